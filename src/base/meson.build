@@ -1,5 +1,5 @@
 base_sources = files(
-  'arena.c', 'assert.c', 'buf.c', 'decimal.c', 'hash.c', 'log.c', 'map.c', 'mem.c', 'name_order.c', 'nuid.c', 'rand.c', 'shared.c', 'slice.c', 'status.c', 'utf8.c',
+  'arena.c', 'assert.c', 'buf.c', 'decimal.c', 'hash.c', 'log.c', 'map.c', 'mem.c', 'name_order.c', 'nuid.c', 'rand.c', 'shared.c', 'slice.c', 'status.c', 'utf8.c', 'wait.c',
 )
 hash_wide = static_library(
   # not part of link-time optimisation, which would take its processor for everyone's
@@ -12,6 +12,7 @@ base_tests = [
   'containers_test',
   'decimal_test',
   'name_order_test',
+  'wait_test',
 ]
 foreach name : base_tests
   test(name, executable(name, name + '.c', implicit_include_directories: false, dependencies: [base_dep, cmocka]), suite: 'unit')

@@ -156,8 +156,8 @@ void rig_run_without_commit(Rig *r) {
         ASSERT(turns < 100000);
         run_list(&r->ready);
         for (Link *link; (link = list_pop_front(&r->fetches)) != NULL;) {
-            StreamWait *wait = CONTAINER_OF(link, StreamWait, link);
-            wait->ready(wait);
+            Wait *wait = CONTAINER_OF(link, Wait, link);
+            wait->done(wait, WAIT_READY);
         }
         run_list(&r->soon);
         if (list_is_empty(&r->ready) && list_is_empty(&r->soon) && list_is_empty(&r->fetches))

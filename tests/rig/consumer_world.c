@@ -360,15 +360,11 @@ void stored_msg_done(StoredMsg *msg) {
     (void)msg;
 }
 
-void stream_fetch(Stream *stream, uint64_t seq, StreamWait *wait) {
+void stream_fetch(Stream *stream, uint64_t seq, Wait *wait) {
     (void)stream;
     for (uint64_t i = seq; i < seq + 4 && rig_msg(i); i++)
         rig_msg(i)->is_cold = false;
     list_push_back(&rig->fetches, &wait->link);
-}
-
-void stream_cancel_wait(StreamWait *wait) {
-    list_remove(&wait->link);
 }
 
 uint64_t stream_next(Stream *stream, const Filters *filters, uint64_t from) {

@@ -10,7 +10,6 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/call_route.h"
-#include "jetstream/stream/read_wait.h"
 
 /* Sub.cookie: which of the four prefixes. */
 enum { ON_API, ON_ACK, ON_FLOW, ON_DOMAIN, PREFIX_COUNT };
@@ -83,7 +82,6 @@ Api *api_new(JetStream *js) {
 
     api->js = js;
     api->direct_get = direct_get_answer;
-    list_init(&api->waits);
     if (js->options->domain.len)
         buf_printf(&api->domain, "$JS.%.*s.API.", SLICE_ARG(js->options->domain));
     ports->direct = direct_queue_new(js->home);
@@ -97,7 +95,6 @@ void api_free(Api *api) {
     ApiPorts *ports = CONTAINER_OF(api, ApiPorts, api);
     api->is_closing = true;
     direct_queue_free(ports->direct);
-    read_waits_end(api, NULL);
     for (size_t i = 0; i < ports->count; i++) {
         for (size_t k = 0; k < PREFIX_COUNT; k++)
             if (ports->at[i]->subs[k])

@@ -5,8 +5,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/message/get_options.h"
 #include "jetstream/message/msg_query.h"
-#include "jetstream/message/stream_await.h"
-#include "jetstream/stream/read_wait.h"
+#include "jetstream/message/stream_wait.h"
 #include "proto/base64.h"
 #include "proto/timefmt.h"
 
@@ -14,7 +13,8 @@
 
 /* The call while its message comes from the disk. */
 typedef struct GetWait {
-    ReadWait wait;
+    Wait wait;
+    Stream *stream;
     ApiCall *call;
     uint64_t seq;
     bool no_hdr;
@@ -61,8 +61,7 @@ static void reply_message(ApiCall *call, const StoredMsg *msg, bool no_hdr) {
     api_finish(call, &out);
 }
 
-static void get_ready(ReadWait *wait);
-static void get_gone(ReadWait *wait);
+static void get_ready(Wait *wait, WaitEnd end);
 
 /* Answers call now, or when the message was read; waiting is the earlier wait, or NULL. */
 static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWait *waiting) {
@@ -72,13 +71,14 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
     if (status == ERR_AGAIN && (!waiting || waiting->tries < FETCH_TRIES_MAX)) {
         if (!waiting) {
             waiting = mem_zalloc(sizeof *waiting);
-            *waiting = (GetWait){.wait = {.ready = get_ready, .gone = get_gone},
+            *waiting = (GetWait){.wait = {.done = get_ready},
+                                 .stream = stream,
                                  .call = call,
                                  .seq = seq,
                                  .no_hdr = no_hdr};
         }
         waiting->tries++;
-        read_wait(&waiting->wait, call->js->api, stream, seq);
+        stream_fetch(stream, seq, &waiting->wait);
         return;
     }
     mem_free(waiting);
@@ -92,16 +92,14 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
     }
 }
 
-static void get_ready(ReadWait *wait) {
+static void get_ready(Wait *wait, WaitEnd end) {
     GetWait *waiting = CONTAINER_OF(wait, GetWait, wait);
 
-    get(waiting->call, wait->stream, waiting->seq, waiting->no_hdr, waiting);
-}
-
-static void get_gone(ReadWait *wait) {
-    GetWait *waiting = CONTAINER_OF(wait, GetWait, wait);
-
-    api_reply_error(waiting->call, api_error(JSStreamNotFoundErr));
+    if (end == WAIT_READY) {
+        get(waiting->call, waiting->stream, waiting->seq, waiting->no_hdr, waiting);
+        return;
+    }
+    stream_end_call(waiting->call, end);
     mem_free(waiting);
 }
 
@@ -132,40 +130,34 @@ static void answer_late(ApiCall *call, Stream *stream) {
 
 /* A call that waits until its stream has applied what it wants to see. */
 typedef struct CallWait {
-    StreamAwait await;
+    StateWait wait;
     ApiCall *call;
-    void (*then)(ApiCall *call, Stream *stream);
 } CallWait;
 
-static void call_ended(StreamAwait *await, AwaitEnd end) {
-    CallWait *waiting = CONTAINER_OF(await, CallWait, await);
+static void on_state(StateWait *wait, WaitEnd end) {
+    CallWait *waiting = CONTAINER_OF(wait, CallWait, wait);
     ApiCall *call = waiting->call;
 
-    if (end == AWAIT_REACHED)
-        waiting->then(call, await->stream);
-    else if (end == AWAIT_GONE)
-        api_reply_error(call, api_error(JSStreamNotFoundErr));
-    else
+    if (end == WAIT_READY)
+        answer_late(call, wait->stream);
+    else if (end == WAIT_TIMED_OUT)
         api_reply_error(call, api_error_with_u64(api_arena(call), HWSequenceNotReachedF,
-                                                 await->stream->state.last_seq));
+                                                 wait->stream->state.last_seq));
+    else
+        stream_end_call(call, end);
     mem_free(waiting);
 }
 
-/* True: call waits until its stream has applied what it wants to see, then is called with it; or it
- * was answered. */
-static bool wait_for_state(ApiCall *call, Stream *stream, const GetOptions *options,
-                           void (*then)(ApiCall *call, Stream *stream)) {
-    if (stream_await_is_reached(stream, options->min_seq, options->is_linearizable,
-                                options->is_linearizable))
+/* True: took call, which waits or was refused. */
+static bool wait_for_state(ApiCall *call, Stream *stream, const GetOptions *options) {
+    const StateWanted wanted = {.seq = options->min_seq,
+                                .is_settling = options->is_linearizable,
+                                .is_linearizable = options->is_linearizable};
+    if (stream_has_state(stream, wanted))
         return false;
-    CallWait *waiting = mem_zalloc(sizeof *waiting);
-    waiting->call = call;
-    waiting->then = then;
-    waiting->await.seq = options->min_seq;
-    waiting->await.is_settling = waiting->await.is_linearizable = options->is_linearizable;
-    waiting->await.wait_ns = options->wait_ns;
-    waiting->await.ended = call_ended;
-    if (stream_await(stream, &waiting->await)) {
+    CallWait *waiting = mem_alloc(sizeof *waiting);
+    *waiting = (CallWait){.wait = {.wanted = wanted, .done = on_state}, .call = call};
+    if (stream_wait_for_state(stream, &waiting->wait, options->wait_ns)) {
         mem_free(waiting);
         api_reply_error(call, api_error(HWTooManyWaitingErr));
     }
@@ -186,7 +178,6 @@ void api_on_stream_msg_get(ApiCall *call) {
         api_reply_error(call, api_error(JSStreamNotFoundErr));
     else if (call->headers.len && get_options_parse(call->headers, &options, &bad))
         api_reply_error(call, api_error_with(api_arena(call), HWBadHeaderF, bad));
-    else if (!get_options_must_wait(&options) ||
-             !wait_for_state(call, stream, &options, answer_late))
+    else if (!get_options_must_wait(&options) || !wait_for_state(call, stream, &options))
         answer(call, stream, &request, &options);
 }

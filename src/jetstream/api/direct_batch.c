@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "jetstream/api/direct_message.h"
-#include "jetstream/stream/read_wait.h"
 #include "proto/headers.h"
 
 enum {
@@ -20,10 +19,8 @@ enum {
 
 typedef enum Progress { BATCH_MORE, BATCH_DONE, BATCH_WAITS } Progress;
 
-static void batch_ready(ReadWait *wait);
-static void batch_gone(ReadWait *wait);
+static void batch_ready(Wait *wait, WaitEnd end);
 static void batch_drained(DrainWait *drain);
-static void batch_run(Task *task);
 
 static void send_end(DirectBatch *batch) {
     Buf *headers = &batch->api->headers;
@@ -126,18 +123,10 @@ static DirectBatch *move_to_heap(DirectBatch *batch) {
         memcpy(at, batch->filter.ptr, batch->filter.len);
     copy->filter = slice_from(at, batch->filter.len);
     copy->is_on_heap = true;
-    copy->wait = (ReadWait){.ready = batch_ready, .gone = batch_gone};
-    link_init(&copy->wait.link);
-    link_init(&copy->wait.wait.link);
+    copy->wait = (Wait){.done = batch_ready};
     copy->drain = (DrainWait){.drained = batch_drained};
     link_init(&copy->drain.link);
-    task_init(&copy->task, batch_run);
     return copy;
-}
-
-/* Between slices nothing of the stream is waited for, yet the batch must hear of its end. */
-static void rest_in_list(DirectBatch *batch) {
-    read_wait_rest(&batch->wait, batch->api, batch->stream);
 }
 
 static void go_on(DirectBatch *batch) {
@@ -152,25 +141,26 @@ static void go_on(DirectBatch *batch) {
     batch = move_to_heap(batch);
     if (progress == BATCH_WAITS) {
         batch->tries++;
-        read_wait(&batch->wait, batch->api, batch->stream, next_seq(batch));
+        stream_fetch(batch->stream, next_seq(batch), &batch->wait);
+    } else if (bus_is_congested(batch->account, batch->reply)) {
+        stream_wait_for_end(batch->stream, &batch->wait);
+        bus_wait_for_drain(account_bus(batch->account), &batch->drain);
+    } else {
+        stream_wait_for_turn(batch->stream, &batch->wait);
+    }
+}
+
+static void batch_ready(Wait *wait, WaitEnd end) {
+    DirectBatch *batch = CONTAINER_OF(wait, DirectBatch, wait);
+
+    if (end == WAIT_READY) {
+        go_on(batch);
         return;
     }
-    rest_in_list(batch);
-    if (bus_is_congested(batch->account, batch->reply))
-        bus_wait_for_drain(account_bus(batch->account), &batch->drain);
-    else
-        worker_run_next_turn(batch->api->js->home, &batch->task);
-}
-
-static void batch_ready(ReadWait *wait) {
-    go_on(CONTAINER_OF(wait, DirectBatch, wait));
-}
-
-static void batch_run(Task *task) {
-    DirectBatch *batch = CONTAINER_OF(task, DirectBatch, task);
-
-    list_remove(&batch->wait.link);
-    go_on(batch);
+    bus_cancel_wait(&batch->drain);
+    if (end == WAIT_GONE)
+        send_end(batch);
+    mem_free(batch);
 }
 
 static void batch_drained(DrainWait *drain) {
@@ -180,17 +170,8 @@ static void batch_drained(DrainWait *drain) {
         bus_wait_for_drain(account_bus(batch->account), &batch->drain);
         return;
     }
-    list_remove(&batch->wait.link);
+    wait_cancel(&batch->wait);
     go_on(batch);
-}
-
-static void batch_gone(ReadWait *wait) {
-    DirectBatch *batch = CONTAINER_OF(wait, DirectBatch, wait);
-
-    task_cancel(&batch->task);
-    bus_cancel_wait(&batch->drain);
-    send_end(batch);
-    mem_free(batch);
 }
 
 void direct_batch_start(Api *api, Stream *stream, const DirectBatch *asked, Slice reply) {

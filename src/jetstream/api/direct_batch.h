@@ -3,7 +3,7 @@
 #pragma once
 
 #include "jetstream/api/api_private.h"
-#include "jetstream/stream/read_wait.h"
+#include "jetstream/message/stream_wait.h"
 
 typedef struct DirectBatch {
     /* Set by the caller. */
@@ -22,8 +22,7 @@ typedef struct DirectBatch {
     Stream *stream;
     Account *account;
     Slice reply;
-    ReadWait wait;
-    Task task;
+    Wait wait;
     DrainWait drain;
     bool is_on_heap;
     size_t seq_at;

@@ -8,7 +8,7 @@
 #include "jetstream/api/direct_query.h"
 #include "jetstream/api/forward.h"
 #include "jetstream/message/stream_ahead.h"
-#include "jetstream/message/stream_await.h"
+#include "jetstream/message/stream_wait.h"
 #include "jetstream/source/mirror_direct.h"
 #include "proto/headers.h"
 
@@ -111,7 +111,7 @@ static void find_streams(DirectQueue *queue) {
 static bool is_behind_its_origin(const Stream *stream) {
     const StreamConfig *config = stream->config;
     return (config->has_mirror || config->source_count) &&
-           !stream_await_is_reached(stream, 0, true, false);
+           !stream_has_state(stream, (StateWanted){.is_settling = true});
 }
 
 /* NULL unless it lives here and may be asked. */
@@ -191,7 +191,7 @@ static void send_late(Api *api, Stream *stream, Slice reply, Slice status) {
 
 /* A get that waits until its stream has applied what it wants to see. */
 typedef struct DirectWait {
-    StreamAwait await;
+    StateWait wait;
     Api *api;
     GetOptions options;
     Slice rest;
@@ -199,21 +199,21 @@ typedef struct DirectWait {
     char bytes[];
 } DirectWait;
 
-static void direct_ended(StreamAwait *await, AwaitEnd end) {
-    DirectWait *waiting = CONTAINER_OF(await, DirectWait, await);
-    Stream *stream = await->stream;
+static void direct_ended(StateWait *wait, WaitEnd end) {
+    DirectWait *waiting = CONTAINER_OF(wait, DirectWait, wait);
+    Stream *stream = wait->stream;
 
-    if (!stream->js->api) { /* closing */
+    if (end == WAIT_ABANDONED) {
         mem_free(waiting);
         return;
     }
-    if (end == AWAIT_GONE)
+    if (end == WAIT_GONE)
         api_send_status(waiting->api, stream->account, waiting->message.reply, not_found);
-    else if (end == AWAIT_REACHED || !get_options_must_wait(&waiting->options))
+    else if (end == WAIT_READY || !get_options_must_wait(&waiting->options))
         direct_query(waiting->api, stream, waiting->rest, &waiting->message, &waiting->options);
     else
         send_late(waiting->api, stream, waiting->message.reply,
-                  await->is_settling ? not_settled : not_reached);
+                  wait->wanted.is_settling ? not_settled : not_reached);
     mem_free(waiting);
 }
 
@@ -229,9 +229,11 @@ static Slice keep(char **at, Slice slice) {
  * for what was appended before, and is never refused for that. */
 static bool wait_for_state(Api *api, Stream *stream, Slice rest, const Message *message,
                            const GetOptions *options) {
-    bool is_asked = get_options_must_wait(options),
-         is_settling = options->is_linearizable || !is_asked;
-    if (stream_await_is_reached(stream, options->min_seq, is_settling, options->is_linearizable))
+    bool is_asked = get_options_must_wait(options);
+    const StateWanted wanted = {.seq = options->min_seq,
+                                .is_settling = options->is_linearizable || !is_asked,
+                                .is_linearizable = options->is_linearizable};
+    if (stream_has_state(stream, wanted))
         return false;
     DirectWait *waiting =
         mem_zalloc(sizeof *waiting + rest.len + message->reply.len + message->payload.len);
@@ -241,12 +243,9 @@ static bool wait_for_state(Api *api, Stream *stream, Slice rest, const Message *
     waiting->rest = keep(&at, rest);
     waiting->message.reply = keep(&at, message->reply);
     waiting->message.payload = keep(&at, message->payload);
-    waiting->await.seq = options->min_seq;
-    waiting->await.is_settling = is_settling;
-    waiting->await.is_linearizable = options->is_linearizable;
-    waiting->await.wait_ns = is_asked ? options->wait_ns : (int64_t)GET_WAIT_DEFAULT_MS * NS_PER_MS;
-    waiting->await.ended = direct_ended;
-    if (stream_await(stream, &waiting->await) == OK)
+    waiting->wait = (StateWait){.wanted = wanted, .done = direct_ended};
+    int64_t wait_ns = is_asked ? options->wait_ns : (int64_t)GET_WAIT_DEFAULT_MS * NS_PER_MS;
+    if (stream_wait_for_state(stream, &waiting->wait, wait_ns) == OK)
         return true;
     mem_free(waiting);
     if (is_asked)

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "jetstream/stream/read_wait.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
 
@@ -57,9 +56,9 @@ static void send_message(Api *api, Stream *stream, Slice reply, const StoredMsg 
 
 /* A single message that comes from the disk. */
 typedef struct SingleWait {
-    ReadWait wait;
+    Wait wait;
     Api *api;
-    Account *account;
+    Stream *stream;
     uint64_t seq;
     AsOf as_of;
     unsigned tries;
@@ -68,8 +67,7 @@ typedef struct SingleWait {
     char reply[];
 } SingleWait;
 
-static void single_ready(ReadWait *wait);
-static void single_gone(ReadWait *wait);
+static void single_ready(Wait *wait, WaitEnd end);
 
 static void answer(Api *api, Stream *stream, uint64_t seq, bool no_hdr, AsOf as_of, Slice reply,
                    SingleWait *waiting) {
@@ -82,9 +80,9 @@ static void answer(Api *api, Stream *stream, uint64_t seq, bool no_hdr, AsOf as_
     } else if (status == ERR_AGAIN && (!waiting || waiting->tries < FETCH_TRIES_MAX)) {
         if (!waiting) {
             waiting = mem_zalloc(sizeof *waiting + reply.len);
-            *waiting = (SingleWait){.wait = {.ready = single_ready, .gone = single_gone},
+            *waiting = (SingleWait){.wait = {.done = single_ready},
                                     .api = api,
-                                    .account = stream->account,
+                                    .stream = stream,
                                     .seq = seq,
                                     .as_of = as_of,
                                     .no_hdr = no_hdr,
@@ -92,7 +90,7 @@ static void answer(Api *api, Stream *stream, uint64_t seq, bool no_hdr, AsOf as_
             memcpy(waiting->reply, reply.ptr, reply.len);
         }
         waiting->tries++;
-        read_wait(&waiting->wait, api, stream, seq);
+        stream_fetch(stream, seq, &waiting->wait);
         return;
     } else {
         api_send_status(api, stream->account, reply, status == ERR_NOT_FOUND ? not_found : damaged);
@@ -100,18 +98,17 @@ static void answer(Api *api, Stream *stream, uint64_t seq, bool no_hdr, AsOf as_
     mem_free(waiting);
 }
 
-static void single_ready(ReadWait *wait) {
+static void single_ready(Wait *wait, WaitEnd end) {
     SingleWait *waiting = CONTAINER_OF(wait, SingleWait, wait);
+    Slice reply = slice_from(waiting->reply, waiting->reply_len);
 
-    answer(waiting->api, wait->stream, waiting->seq, waiting->no_hdr, waiting->as_of,
-           slice_from(waiting->reply, waiting->reply_len), waiting);
-}
-
-static void single_gone(ReadWait *wait) {
-    SingleWait *waiting = CONTAINER_OF(wait, SingleWait, wait);
-
-    api_send_status(waiting->api, waiting->account, slice_from(waiting->reply, waiting->reply_len),
-                    not_found);
+    if (end == WAIT_READY) {
+        answer(waiting->api, waiting->stream, waiting->seq, waiting->no_hdr, waiting->as_of, reply,
+               waiting);
+        return;
+    }
+    if (end == WAIT_GONE)
+        api_send_status(waiting->api, waiting->stream->account, reply, not_found);
     mem_free(waiting);
 }
 

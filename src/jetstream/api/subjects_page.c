@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "jetstream/index/subject_order.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/first_subjects.h"
-#include "jetstream/stream/read_wait.h"
 #include "jetstream/stream/stream_keys.h"
 #include "proto/json.h"
 #include "proto/subject.h"
@@ -58,8 +58,7 @@ static bool make_of_few(Stream *stream, Slice filter, uint64_t offset, SubjectsP
 
 typedef struct PageWalk {
     SubjectsPage page;
-    ReadWait wait;
-    Task task;
+    Wait wait;
     ApiCall *call;
     Stream *stream;
     PageReady *ready;
@@ -109,10 +108,8 @@ static bool take_one(PageWalk *walk, const SubjectEntry *entry) {
 
 static void walk_on(PageWalk *walk) {
     Stream *stream = walk->stream;
-    read_wait_rest(&walk->wait, stream->js->api, stream);
-    if (!stream_keys_are_ordered(stream, &walk->wait.wait))
+    if (!stream_keys_are_ordered(stream, &walk->wait))
         return;
-    list_remove(&walk->wait.link);
 
     const SubjectOrder *order = stream->subjects.order;
     bool has_begun = walk->after.len > 0;
@@ -128,26 +125,16 @@ static void walk_on(PageWalk *walk) {
     }
     buf_clear(&walk->after);
     buf_append(&walk->after, subject_entry_text(subject_index_entry(&stream->subjects, last)));
-    read_wait_rest(&walk->wait, stream->js->api, stream); /* it must hear of the stream's end */
-    worker_run_next_turn(stream->group.home, &walk->task);
+    stream_wait_for_turn(stream, &walk->wait);
 }
 
-static void on_task(Task *task) {
-    PageWalk *walk = CONTAINER_OF(task, PageWalk, task);
-    list_remove(&walk->wait.link);
-    walk_on(walk);
-}
-
-static void on_ordered(StreamWait *wait) {
-    PageWalk *walk = CONTAINER_OF(CONTAINER_OF(wait, ReadWait, wait), PageWalk, wait);
-    list_remove(&walk->wait.link);
-    walk_on(walk);
-}
-
-static void on_gone(ReadWait *wait) {
+static void on_waited(Wait *wait, WaitEnd end) {
     PageWalk *walk = CONTAINER_OF(wait, PageWalk, wait);
-    task_cancel(&walk->task);
-    api_reply_error(walk->call, api_error(JSStreamNotFoundErr));
+    if (end == WAIT_READY) {
+        walk_on(walk);
+        return;
+    }
+    stream_end_call(walk->call, end);
     walk_free(walk);
 }
 
@@ -172,11 +159,7 @@ static void make_of_many(ApiCall *call, Stream *stream, Slice filter, uint64_t o
     walk->offset = offset;
     buf_append(&walk->filter, filter);
     walk->literal = subject_literal_begin(buf_slice(&walk->filter));
-    walk->wait.gone = on_gone;
-    link_init(&walk->wait.link);
-    link_init(&walk->wait.wait.link);
-    walk->wait.wait.ready = on_ordered;
-    task_init(&walk->task, on_task);
+    walk->wait.done = on_waited;
     resume(walk);
     if (stream_all_filter(filter)) {
         walk->page.total = stream->state.num_subjects;

@@ -36,7 +36,7 @@ struct Snapshot {
     bool is_started, is_written, is_over;
     uint64_t cursor, upto;   /* next to be read, last */
     VEC(RemovedMsg) removed; /* a heap, the lowest sequence first */
-    StreamWait wait;
+    Wait wait;
     bool is_waiting;
     RemovedFetch *fetch;
     Buf plain, packed; /* before and after S2; packed from packed_at on is not sent yet */

@@ -90,7 +90,7 @@ void snapshot_read_done(Snapshot *snapshot) {
         let_go(snapshot, &snapshot->removed.at[i]);
     vec_done(&snapshot->removed);
     if (snapshot->is_waiting)
-        stream_cancel_wait(&snapshot->wait);
+        wait_cancel(&snapshot->wait);
     snapshot->is_waiting = false;
     if (snapshot->fetch)
         snapshot->fetch->snapshot = NULL;
@@ -154,7 +154,9 @@ static Status read_removed(Snapshot *snapshot, const RemovedMsg *removed, Stored
 
 /* ---- messages ---- */
 
-static void on_ready(StreamWait *wait) {
+static void on_ready(Wait *wait, WaitEnd end) {
+    if (end != WAIT_READY)
+        return;
     Snapshot *snapshot = CONTAINER_OF(wait, Snapshot, wait);
     snapshot->is_waiting = false;
     worker_run_next_turn(snapshot->port.home, &snapshot->task);
@@ -164,7 +166,7 @@ static Status read_live(Snapshot *snapshot, uint64_t seq, StoredMsg *out_msg) {
     Status status = stream_read(snapshot->stream, seq, out_msg);
     if (status == ERR_AGAIN) {
         link_init(&snapshot->wait.link);
-        snapshot->wait.ready = on_ready;
+        snapshot->wait.done = on_ready;
         snapshot->is_waiting = true;
         stream_fetch(snapshot->stream, seq, &snapshot->wait);
     }

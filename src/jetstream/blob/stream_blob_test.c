@@ -655,16 +655,16 @@ static void a_damaged_checkpoint_is_not_believed(void **state) {
 }
 
 static unsigned ready_count;
-static void on_ready(StreamWait *wait) {
+static void on_ready(Wait *wait, WaitEnd end) {
     (void)wait;
-    ready_count++;
+    ready_count += end == WAIT_READY;
 }
 
 static void both_parts_are_fetched_when_they_are_cold(void **state) {
     (void)state;
     Stream *stream = world_stream(PLAIN);
     StoredMsg msg;
-    StreamWait wait = {.ready = on_ready};
+    Wait wait = {.done = on_ready};
     (void)put(stream, "s.a", "A: b\n", 'x');
     world.is_cold = true;
     ready_count = 0;

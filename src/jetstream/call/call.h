@@ -6,7 +6,7 @@
 
 #include <stdbool.h>
 
-#include "base/list.h"
+#include "base/wait.h"
 #include "bus/bus.h"
 #include "jetstream/call/api_error.h"
 #include "jetstream/call/endpoint.h"
@@ -28,7 +28,6 @@ struct Api {
     bool is_closing; /* nothing is sent any more */
     Buf domain;      /* "$JS.<domain>.API." or empty */
     Buf headers;     /* of the reply being made */
-    List waits;      /* ReadWait */
     /* Answers a DIRECT.GET of a stream that lives here. rest: the subject behind the stream's name,
      * or empty. */
     void (*direct_get)(Api *api, Stream *stream, Slice rest, const Message *message);
@@ -47,6 +46,7 @@ typedef enum ApiStage {
 /* Heap; crosses workers as mail. */
 struct ApiCall {
     Mail mail;
+    Wait wait;                   /* for entries of its stream, or of the catalog */
     void (*then)(ApiCall *call); /* private to api_continue */
     Worker *home;                /* where it is now */
     JetStream *js;               /* of that worker */

@@ -8,7 +8,6 @@
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/consumer/consumer_limits.h"
-#include "jetstream/stream/read_wait.h"
 
 /* What the catalog decided, on its way to the workers. All others are told before the home, which
  * answers the client: posted at once and in that order, the news is known everywhere before the
@@ -263,7 +262,6 @@ static void on_removed(JetStream *js, Account *account, News *news) {
     jetstream_remove_ref(js, account, name);
     if (!stream)
         return;
-    read_waits_end(js->api, stream);
     stream_delete(stream);
     api_advise_stream(js, account, name, LIT("delete"));
     if (news->call)

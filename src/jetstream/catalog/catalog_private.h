@@ -69,7 +69,7 @@ struct Catalog {
     Map64 hidden;        /* group -> Asset: being restored; their names are free */
     uint32_t group_last; /* newest group given to a stream */
     List proposals;      /* Proposal: appended, not applied yet */
-    List deferred;       /* Deferred: wait for those (catalog_settle.c) */
+    List deferred;       /* calls that wait for those (catalog_settle.c) */
     bool is_started;
     struct Txns *txns;       /* txn.c; NULL until the first */
     Members *members;        /* members.h; NULL: this server is alone */
@@ -86,7 +86,6 @@ struct Catalog {
 };
 
 /* An entry on its way, and what it will take from the limits when it is accepted. */
-typedef struct Deferred Deferred;
 typedef struct Proposal {
     Link link;
     ApiCall *call; /* may be NULL */

@@ -1,16 +1,17 @@
 /* Calls that wait until what was proposed before them is applied. */
-#include "base/mem.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 
 /* Calls that wait for entries on their way, so that a client that did not wait for its answers
  * meets what it did: lists for all of the account, the others for the stream of that name. */
 
-struct Deferred {
-    Link link; /* in catalog->deferred */
-    ApiCall *call;
-    uint64_t index; /* of the newest entry before it */
-};
+static void on_settled(Wait *wait, WaitEnd end) {
+    ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
+    if (end == WAIT_READY)
+        api_run(call);
+    else
+        api_drop(call);
+}
 
 static bool is_about(const Proposal *proposal, const ApiCall *call) {
     if (proposal->account != account_index(call->account))
@@ -20,11 +21,8 @@ static bool is_about(const Proposal *proposal, const ApiCall *call) {
 }
 
 void catalog_defer_until(Catalog *catalog, ApiCall *call, uint64_t index) {
-    Deferred *deferred = mem_zalloc(sizeof *deferred);
-
-    deferred->call = call;
-    deferred->index = index;
-    list_push_back(&catalog->deferred, &deferred->link);
+    call->wait.done = on_settled;
+    wait_add_until(&catalog->deferred, &call->wait, index);
 }
 
 static void defer(Catalog *catalog, ApiCall *call) {
@@ -56,29 +54,11 @@ bool catalog_wait(Catalog *catalog, size_t account, ApiCall *call) {
 
 void catalog_settle(Catalog *catalog) {
     const JournalGroup *group = &catalog->group;
-    List due;
-
-    list_init(&due);
-    LIST_FOR_EACH(link, &catalog->deferred) {
-        bool is_coming =
-            group->in_flight > 0 || CONTAINER_OF(link, Deferred, link)->index > group->index_last;
-        if (is_coming && group->index_applied < CONTAINER_OF(link, Deferred, link)->index)
-            continue;
-        list_remove(link);
-        list_push_back(&due, link);
-    }
-    for (Link *link; (link = list_pop_front(&due)) != NULL;) {
-        Deferred *deferred = CONTAINER_OF(link, Deferred, link);
-        ApiCall *call = deferred->call;
-        mem_free(deferred);
-        api_run(call);
-    }
+    /* A refused entry is never applied. */
+    bool has_refused = group->in_flight == 0 && group->index_last > group->index_applied;
+    waits_reach(&catalog->deferred, has_refused ? group->index_last : group->index_applied);
 }
 
 void catalog_settle_done(Catalog *catalog) {
-    for (Link *link; (link = list_pop_front(&catalog->deferred)) != NULL;) {
-        Deferred *deferred = CONTAINER_OF(link, Deferred, link);
-        api_drop(deferred->call);
-        mem_free(deferred);
-    }
+    waits_end(&catalog->deferred, WAIT_ABANDONED);
 }

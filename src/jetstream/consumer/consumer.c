@@ -160,7 +160,7 @@ Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
     consumer->is_logged = creation->is_logged;
     link_init(&consumer->behind);
     link_init(&consumer->fetch.link);
-    consumer->fetch.ready = consumer_on_fetched;
+    consumer->fetch.done = consumer_on_fetched;
     timer_init(&consumer->timer, consumer_on_timer);
     consumer->options = consumer_options_take(&set->options, config);
     consumer->filters = consumer_filters_new(config);
@@ -200,7 +200,7 @@ static void stop_waiting(Consumer *consumer) {
     if (consumer->pump_task.run)
         task_cancel(&consumer->pump_task);
     if (consumer->is_fetching)
-        stream_cancel_wait(&consumer->fetch);
+        wait_cancel(&consumer->fetch);
     consumer->is_fetching = false;
 }
 

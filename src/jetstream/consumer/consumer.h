@@ -124,7 +124,7 @@ struct Consumer {
     int64_t created_ns;
     Timer timer;
     Task pump_task;
-    StreamWait fetch;
+    Wait fetch;
     char text[]; /* "$JS.ACK.<stream>.<name>.", or "$JS.ACK.<domain>.<account>.<stream>.<name>." */
 };
 
@@ -269,7 +269,7 @@ void consumer_pump_soon(Consumer *consumer);
 void consumer_pump_after_input(Consumer *consumer);
 /* A message that matches was stored; num_pending was raised. */
 void consumer_offer(Consumer *consumer, const StoredMsg *msg);
-void consumer_on_fetched(StreamWait *wait);
+void consumer_on_fetched(Wait *wait, WaitEnd end);
 
 /* consumer_deliver.c */
 /* "$JS.ACK.<domain>.<account>.<stream>.<name>." */

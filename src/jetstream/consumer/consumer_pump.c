@@ -148,7 +148,9 @@ static Status read_message(Consumer *consumer, uint64_t seq, StoredMsg *out_msg)
     return status;
 }
 
-void consumer_on_fetched(StreamWait *wait) {
+void consumer_on_fetched(Wait *wait, WaitEnd end) {
+    if (end != WAIT_READY)
+        return;
     Consumer *consumer = CONTAINER_OF(wait, Consumer, fetch);
     consumer->is_fetching = false;
     consumer_pump(consumer);

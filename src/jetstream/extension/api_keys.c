@@ -7,7 +7,7 @@
 #include "jetstream/index/subject_order.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/retained.h"
-#include "jetstream/stream/read_wait.h"
+#include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_keys.h"
 #include "proto/base64.h"
 #include "proto/subject.h"
@@ -55,8 +55,7 @@ static const JsonSchema keys_schema = JSON_SCHEMA("KeysRequest", keys_rows);
 
 /* One request under way. */
 typedef struct KeysWalk {
-    ReadWait wait;
-    Task task;
+    Wait wait;
     ApiCall *call;
     Stream *stream;
     Arena *arena; /* of body's strings */
@@ -71,9 +70,6 @@ typedef struct KeysWalk {
 } KeysWalk;
 
 typedef enum Step { STEP_NEXT, STEP_END, STEP_WAITS } Step;
-
-static void walk_on(KeysWalk *walk);
-static void on_ordered(StreamWait *stream_wait);
 
 static void walk_free(KeysWalk *walk) {
     buf_done(&walk->after);
@@ -177,7 +173,7 @@ static Step list_one(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot 
     if (walk->body.values) {
         status = stream_read(walk->stream, seq, &msg);
         if (status == ERR_AGAIN && walk->tries++ < FETCH_TRIES_MAX) {
-            read_wait(&walk->wait, walk->call->js->api, walk->stream, seq);
+            stream_fetch(walk->stream, seq, &walk->wait);
             return STEP_WAITS;
         }
         walk->tries = 0;
@@ -227,17 +223,9 @@ static OrderCursor start(const KeysWalk *walk, const SubjectOrder *order) {
     return subject_order_seek(order, least, false);
 }
 
-/* Between turns nothing is waited for, yet the walk must hear of the stream's end. */
-static void rest(KeysWalk *walk) {
-    read_wait_rest(&walk->wait, walk->call->js->api, walk->stream);
-}
-
 static void walk_on(KeysWalk *walk) {
-    rest(walk);
-    walk->wait.wait.ready = on_ordered; /* read_wait has its own */
-    if (!stream_keys_are_ordered(walk->stream, &walk->wait.wait))
+    if (!stream_keys_are_ordered(walk->stream, &walk->wait))
         return;
-    list_remove(&walk->wait.link);
 
     const SubjectOrder *order = walk->stream->subjects.order;
     OrderCursor cursor = start(walk, order);
@@ -254,31 +242,17 @@ static void walk_on(KeysWalk *walk) {
     if (step == STEP_END) {
         finish(walk);
     } else if (step == STEP_NEXT) {
-        rest(walk);
-        worker_run_next_turn(walk->call->home, &walk->task);
+        stream_wait_for_turn(walk->stream, &walk->wait);
     }
 }
 
-static void on_task(Task *task) {
-    KeysWalk *walk = CONTAINER_OF(task, KeysWalk, task);
-    list_remove(&walk->wait.link);
-    walk_on(walk);
-}
-
-static void on_ordered(StreamWait *stream_wait) {
-    KeysWalk *walk = CONTAINER_OF(CONTAINER_OF(stream_wait, ReadWait, wait), KeysWalk, wait);
-    list_remove(&walk->wait.link);
-    walk_on(walk);
-}
-
-static void on_read(ReadWait *wait) {
-    walk_on(CONTAINER_OF(wait, KeysWalk, wait));
-}
-
-static void on_gone(ReadWait *wait) {
+static void on_waited(Wait *wait, WaitEnd end) {
     KeysWalk *walk = CONTAINER_OF(wait, KeysWalk, wait);
-    task_cancel(&walk->task);
-    api_reply_error(walk->call, api_error(JSStreamNotFoundErr));
+    if (end == WAIT_READY) {
+        walk_on(walk);
+        return;
+    }
+    stream_end_call(walk->call, end);
     walk_free(walk);
 }
 
@@ -323,11 +297,7 @@ void api_on_hw_keys(ApiCall *call) {
     walk->arena = arena_new();
     walk->call = call;
     walk->stream = api_call_stream(call);
-    walk->wait = (ReadWait){.ready = on_read, .gone = on_gone};
-    link_init(&walk->wait.link);
-    link_init(&walk->wait.wait.link);
-    walk->wait.wait.ready = on_ordered;
-    task_init(&walk->task, on_task);
+    walk->wait.done = on_waited;
 
     ApiError error = API_OK;
     if (!walk->stream)

@@ -5,7 +5,7 @@
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/message/messages.h"
-#include "jetstream/stream/read_wait.h"
+#include "jetstream/message/stream_wait.h"
 #include "proto/base64.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
@@ -52,8 +52,7 @@ static const JsonField meta_rows[] = {
 static const JsonSchema meta_schema = JSON_SCHEMA("ObjectInfo", meta_rows);
 
 typedef struct ObjectRead {
-    ReadWait wait;
-    Task task;
+    Wait wait;
     DrainWait drain;
     ApiCall *call;
     Stream *stream;
@@ -101,7 +100,7 @@ static void end(ObjectRead *read, Slice status) {
 
 static Step wait_for(ObjectRead *read, uint64_t seq) {
     read->tries++;
-    read_wait(&read->wait, read->call->js->api, read->stream, seq);
+    stream_fetch(read->stream, seq, &read->wait);
     return STEP_LATER;
 }
 
@@ -213,13 +212,14 @@ static Step take_chunk(ObjectRead *read, unsigned *budget) {
     return send_chunk(read, slot);
 }
 
-/* Between turns nothing of the stream is waited for, yet it must hear of the stream's end. */
+/* Until the next turn, or until the client has read what was sent. */
 static void rest(ObjectRead *read) {
-    read_wait_rest(&read->wait, read->call->js->api, read->stream);
-    if (bus_is_congested(read->call->account, read->call->reply))
-        bus_wait_for_drain(account_bus(read->call->account), &read->drain);
-    else
-        worker_run_next_turn(read->call->home, &read->task);
+    if (!bus_is_congested(read->call->account, read->call->reply)) {
+        stream_wait_for_turn(read->stream, &read->wait);
+        return;
+    }
+    stream_wait_for_end(read->stream, &read->wait);
+    bus_wait_for_drain(account_bus(read->call->account), &read->drain);
 }
 
 static void go_on(ObjectRead *read) {
@@ -236,27 +236,20 @@ static void go_on(ObjectRead *read) {
         end(read, done);
 }
 
-static void on_ready(ReadWait *wait) {
-    go_on(CONTAINER_OF(wait, ObjectRead, wait));
-}
-
-static void on_task(Task *task) {
-    ObjectRead *read = CONTAINER_OF(task, ObjectRead, task);
-    list_remove(&read->wait.link);
-    go_on(read);
+static void on_ready(Wait *wait, WaitEnd how) {
+    ObjectRead *read = CONTAINER_OF(wait, ObjectRead, wait);
+    if (how == WAIT_READY) {
+        go_on(read);
+        return;
+    }
+    bus_cancel_wait(&read->drain);
+    end(read, no_bucket);
 }
 
 static void on_drained(DrainWait *drain) {
     ObjectRead *read = CONTAINER_OF(drain, ObjectRead, drain);
-    list_remove(&read->wait.link);
+    wait_cancel(&read->wait);
     rest(read);
-}
-
-static void on_gone(ReadWait *wait) {
-    ObjectRead *read = CONTAINER_OF(wait, ObjectRead, wait);
-    task_cancel(&read->task);
-    bus_cancel_wait(&read->drain);
-    end(read, no_bucket);
 }
 
 static ObjectRead *new_read(ApiCall *call, Stream *stream, const ObjectBody *body) {
@@ -265,12 +258,9 @@ static ObjectRead *new_read(ApiCall *call, Stream *stream, const ObjectBody *bod
     read->stream = stream;
     read->offset = body->offset;
     read->left = body->length ? body->length : UINT64_MAX;
-    read->wait = (ReadWait){.ready = on_ready, .gone = on_gone};
-    link_init(&read->wait.link);
-    link_init(&read->wait.wait.link);
+    read->wait = (Wait){.done = on_ready};
     read->drain = (DrainWait){.drained = on_drained};
     link_init(&read->drain.link);
-    task_init(&read->task, on_task);
     return read;
 }
 

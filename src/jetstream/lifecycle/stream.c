@@ -118,7 +118,7 @@ void stream_stop(Stream *stream) {
     stream_parts_abandon(stream);
     if (stream->leases)
         stream->js->leases->stop(stream);
-    stream_settle_done(stream, false);
+    stream_abandon_calls(stream);
     sources_hand_over(stream);
     mirror_direct_configure(stream);
     stream->serving = stream->consumers;
@@ -170,9 +170,8 @@ void stream_delete(Stream *stream) {
 
     stream_unsubscribe(stream);
     stream_parts_stop(stream);
-    stream_settle_done(stream, true);
+    stream_end_waits(stream, WAIT_GONE);
     snapshot_end_all(stream, LIT("500 stream deleted"));
-    stream_awaits_end(stream);
     sources_stop(stream);
     mirror_direct_configure(stream);
     consumer_set_stop(stream->serving);
@@ -185,10 +184,9 @@ void stream_free(Stream *stream) {
         return;
 
     stream_parts_stop(stream);
-    stream_settle_done(stream, false);
+    stream_end_waits(stream, WAIT_ABANDONED);
     snapshot_end_all(stream, (Slice){0});
     restore_free(stream->restore);
-    stream_awaits_end(stream);
     if (stream->leases)
         stream->js->leases->free(stream);
     stream_parts_leave(stream);

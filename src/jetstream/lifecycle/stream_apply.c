@@ -223,7 +223,7 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
         restore_completed(stream);
     }
     stream_arm(stream);
-    if (stream->waiting)
+    if (stream->has_waits)
         stream_wake(stream);
     stream_end_congestion(stream);
 }
@@ -336,7 +336,7 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
         stream_move_completed(stream, why);
         break;
     }
-    if (stream->waiting)
+    if (stream->has_waits)
         stream_wake(stream);
     stream_end_congestion(stream);
 }

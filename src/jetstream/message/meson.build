@@ -13,15 +13,14 @@ jetstream_sources += files(
   'retained.c',
   'stored_size.c',
   'stream_ahead.c',
-  'stream_await.c',
+  'stream_wait.c',
   'stream_find.c',
   'stream_read.c',
-  'stream_settle.c',
 )
 jetstream_tests += files(
   'frame_entry_test.c',
 )
 stream_world_tests += files(
   'stream_ahead_test.c',
-  'stream_await_test.c',
+  'stream_wait_test.c',
 )

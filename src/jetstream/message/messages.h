@@ -27,13 +27,13 @@ struct RemovalWatch {
 
 /* With the stream, when it has its config. */
 void messages_new(Stream *stream);
-/* The stream is deleted, or freed without effects: who waits for entries is told, or dropped. */
-void stream_settle_done(Stream *stream, bool has_answers);
-void stream_awaits_end(Stream *stream);
-/* The last of it: nobody is called any more. */
+/* The stream has lost the lead: the calls of stream_run_settled get no answer. */
+void stream_abandon_calls(Stream *stream);
+/* The stream is about to be freed. */
+void stream_end_waits(Stream *stream, WaitEnd end);
 void messages_free(Stream *stream);
 
-/* After an entry was applied or refused, if there is who waits for that. */
+/* After an entry was applied or refused, if Stream.has_waits. */
 void stream_wake(Stream *stream);
 
 static inline bool stream_is_file(const Stream *stream) {

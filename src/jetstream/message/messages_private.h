@@ -13,28 +13,28 @@ typedef struct Unreadable {
 } Unreadable;
 enum { UNREADABLE_MAX = 16 };
 
-/* A call that reads the state, until the entries up to index are applied. */
-typedef struct SettlingCall {
-    ApiCall *call;
-    uint64_t index;
-} SettlingCall;
+/* What the waits of a stream are for (stream_wait.c). */
+typedef enum WaitEvent {
+    FOR_TURN,
+    FOR_END,
+    FOR_CALL_INDEX, /* calls, which end with the lead */
+    FOR_END_OF_INPUT,
+    FOR_INDEX,
+    FOR_SEQ,
+    WAIT_EVENTS,
+} WaitEvent;
 
 typedef struct Messages {
     Stream *stream;
-    List fetches, waits; /* StreamFetch under way; waits that are ready in the next turn */
-    Task wait_task;
+    List fetches;                          /* StreamFetch under way */
     Unreadable unreadable[UNREADABLE_MAX]; /* stream_read.c */
     unsigned unreadable_count;
-    VEC(SettlingCall) settling; /* stream_settle.c */
-    Task settle_task;
-    List confirm_awaits, settle_awaits, seq_awaits; /* stream_await.c */
-    size_t await_count;
+    List waits[WAIT_EVENTS];
+    Task turn_task, input_task;
+    size_t state_wait_count;
     RetainedMarks retained;
     Map64 blob_uses; /* seq -> BlobUse (blob_read.h) */
 } Messages;
 
-/* stream_settle.c, stream_await.c */
-void stream_settle_init(Stream *stream);
-void stream_settle(Stream *stream);
-void stream_awaits_init(Stream *stream);
-void stream_awaits_check(Stream *stream);
+void stream_waits_init(Stream *stream);
+void stream_end_fetch_waits(Stream *stream, WaitEnd end);

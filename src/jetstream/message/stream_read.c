@@ -8,6 +8,7 @@
 #include "jetstream/message/copy_entry.h"
 #include "jetstream/message/frame_read.h"
 #include "jetstream/message/messages_private.h"
+#include "jetstream/message/stream_wait.h"
 
 enum {
     UNREADABLE_NS = 1000 * 1000 * 1000,
@@ -252,27 +253,6 @@ Status stream_subject_of(Stream *stream, uint64_t seq, Slice *out_subject) {
     return OK;
 }
 
-static void wake_all(List *waits) {
-    /* A waiter may cancel others, or wait anew: those come into another list. */
-    for (Link *link; (link = list_pop_front(waits));) {
-        StreamWait *wait = CONTAINER_OF(link, StreamWait, link);
-        wait->ready(wait);
-    }
-}
-
-static void take_all(List *from, List *to) {
-    list_init(to);
-    for (Link *link; (link = list_pop_front(from));)
-        list_push_back(to, link);
-}
-
-static void run_waits(Task *task) {
-    Messages *messages = CONTAINER_OF(task, Messages, wait_task);
-    List waits;
-    take_all(&messages->waits, &waits);
-    wake_all(&waits);
-}
-
 static void on_fetched(void *cookie, Status status) {
     StreamFetch *fetch = cookie;
     Stream *stream = fetch->stream;
@@ -294,7 +274,7 @@ static void on_fetched(void *cookie, Status status) {
         if (fetch->blob)
             blob_unref(stream->js->blobs, fetch->blob);
     }
-    wake_all(&fetch->waits);
+    waits_end(&fetch->waits, WAIT_READY);
     mem_free(fetch);
 }
 
@@ -305,13 +285,6 @@ static StreamFetch *find_fetch(Messages *messages, uint64_t seq) {
             return fetch;
     }
     return NULL;
-}
-
-/* Ready in the next turn: there is nothing to be read. */
-static void wait_a_turn(Stream *stream, StreamWait *wait) {
-    Messages *messages = stream->messages;
-    list_push_back(&messages->waits, &wait->link);
-    worker_run_next_turn(stream->group.home, &messages->wait_task);
 }
 
 /* What of it is not in memory. False: nothing. */
@@ -350,18 +323,18 @@ Status stream_read_now(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     }
 }
 
-void stream_fetch(Stream *stream, uint64_t seq, StreamWait *wait) {
+void stream_fetch(Stream *stream, uint64_t seq, Wait *wait) {
     ASSERT_HOME(&stream->group);
     Messages *messages = stream->messages;
     StreamFetch *fetch = find_fetch(messages, seq);
     if (fetch) {
-        list_push_back(&fetch->waits, &wait->link);
+        wait_add(&fetch->waits, wait);
         return;
     }
     BlobPart part;
     Blob *blob;
     if (!part_to_fetch(stream, seq, &part, &blob)) {
-        wait_a_turn(stream, wait);
+        stream_wait_for_turn(stream, wait);
         return;
     }
     fetch = mem_alloc(sizeof *fetch);
@@ -370,42 +343,30 @@ void stream_fetch(Stream *stream, uint64_t seq, StreamWait *wait) {
                            .blob = blob ? blob_ref(stream->js->blobs, blob) : NULL,
                            .place = part.place};
     list_init(&fetch->waits);
-    list_push_back(&fetch->waits, &wait->link);
+    wait_add(&fetch->waits, wait);
     list_push_back(&messages->fetches, &fetch->link);
     stream_fetch_record(stream, part.place, part.bytes, on_fetched, fetch);
 }
 
-void stream_cancel_wait(StreamWait *wait) {
-    list_remove(&wait->link);
+void stream_end_fetch_waits(Stream *stream, WaitEnd end) {
+    LIST_FOR_EACH(link, &stream->messages->fetches) {
+        waits_end(&CONTAINER_OF(link, StreamFetch, link)->waits, end);
+    }
 }
 
 void messages_new(Stream *stream) {
     Messages *messages = stream->messages = mem_zalloc(sizeof *messages);
     messages->stream = stream;
     list_init(&messages->fetches);
-    list_init(&messages->waits);
-    task_init(&messages->wait_task, run_waits);
-    stream_settle_init(stream);
-    stream_awaits_init(stream);
+    stream_waits_init(stream);
     retained_on_config(stream);
-}
-
-void stream_wake(Stream *stream) {
-    stream_settle(stream);
-    stream_awaits_check(stream);
 }
 
 void messages_free(Stream *stream) {
     Messages *messages = stream->messages;
-    List dropped;
-    task_cancel(&messages->wait_task);
-    take_all(&messages->waits, &dropped);
-    while (list_pop_front(&dropped)) {
-    }
+    stream_end_waits(stream, WAIT_ABANDONED);
     LIST_FOR_EACH(link, &messages->fetches) {
         StreamFetch *fetch = CONTAINER_OF(link, StreamFetch, link);
-        while (list_pop_front(&fetch->waits)) {
-        }
         list_remove(&fetch->link);
         if (fetch->blob)
             blob_unref(stream->js->blobs, fetch->blob);

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/list.h"
+#include "base/wait.h"
 #include "bus/bus.h"
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/config/stream_config.h"
@@ -54,7 +54,7 @@ struct Stream {
     SubjectIndex subjects;
     Map64 blob_uses; /* seq -> BlobUse (blob_read.h): messages whose payload is a blob */
     uint64_t unseen; /* recovery: live messages of the checkpoint whose record has not come */
-    size_t waiting;  /* readers that wait until entries are applied (stream_wake) */
+    bool has_waits;  /* readers may wait until entries are applied (stream_wake) */
     List watches;    /* RemovalWatch (messages.h): who is told of messages that go */
     /* NULL, or: the disk does not give a live message; or gives it again. */
     void (*on_damaged)(Stream *stream, uint64_t seq, Slice subject, bool is_damaged);
@@ -91,15 +91,9 @@ void stored_msg_done(StoredMsg *msg);
 /* OK; ERR_NOT_FOUND (never was, or removed); ERR_AGAIN (on disk only); ERR_CORRUPT (damaged). O(1).
  */
 MUST_CHECK Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg);
-/* Brings seq (and what follows it) into memory, then calls ready once, in a later turn, on home.
- * The waiter may cancel. */
-typedef struct StreamWait StreamWait;
-struct StreamWait {
-    Link link;
-    void (*ready)(StreamWait *wait);
-};
-void stream_fetch(Stream *stream, uint64_t seq, StreamWait *wait);
-void stream_cancel_wait(StreamWait *wait);
+/* Brings seq (and what follows it) into memory, then ends the wait, in a later turn. A part of the
+ * stream may ignore any end but WAIT_READY: it is freed with the stream. */
+void stream_fetch(Stream *stream, uint64_t seq, Wait *wait);
 
 /* Filters: zero patterns = everything. Patterns are borrowed. */
 typedef struct Filters {

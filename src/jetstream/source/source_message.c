@@ -91,7 +91,7 @@ static Slice make_subject(SourceOrigin *source, Slice subject) {
     return stream_transformed(source_stream(source), subject);
 }
 
-static void on_counter_read(StreamWait *wait) {
+static void on_counter_read(Wait *wait, WaitEnd end) {
     (void)wait; /* the next try finds it */
 }
 
@@ -105,8 +105,8 @@ static bool count(SourceOrigin *source, Record *draft) {
     if (status == OK)
         return true;
     if (status == ERR_AGAIN) {
-        stream_cancel_wait(&source->counter_wait);
-        source->counter_wait.ready = on_counter_read;
+        wait_cancel(&source->counter_wait);
+        source->counter_wait.done = on_counter_read;
         counters_fetch(stream, draft->subject, &source->counter_wait);
         source_origin_restart(source);
         return false;

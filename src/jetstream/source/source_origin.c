@@ -127,7 +127,7 @@ void source_origin_free(SourceOrigin *source) {
     if (!source)
         return;
     timer_cancel(source_home(source), &source->timer);
-    stream_cancel_wait(&source->counter_wait);
+    wait_cancel(&source->counter_wait);
     for (size_t i = 0; i < source->transform_count; i++)
         transform_free(source->transforms[i]);
     mem_free(source->transforms);

@@ -59,7 +59,7 @@ struct SourceOrigin {
     char restored_identity[SOURCE_IDENTITY_LEN];
     uint64_t in_flight, appended, applied;
     SourceFlow flow;
-    StreamWait counter_wait;
+    Wait counter_wait;
     uint16_t error_http, error_code;
     Buf error; /* text; empty = none */
 };

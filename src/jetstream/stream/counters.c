@@ -349,7 +349,7 @@ void counters_completed(Stream *stream, const Record *record) {
     counters_flight_left(counters, flight);
 }
 
-void counters_fetch(Stream *stream, Slice subject, StreamWait *wait) {
+void counters_fetch(Stream *stream, Slice subject, Wait *wait) {
     const SubjectEntry *entry = live_entry(stream, subject);
     stream_fetch(stream, entry ? entry->last : 0, wait);
 }

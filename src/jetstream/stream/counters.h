@@ -44,8 +44,8 @@ MUST_CHECK Status counters_propose_batch(Stream *stream, Slice members, int64_t 
 MUST_CHECK Status counters_propose(Stream *stream, Record *draft, Slice origin_total);
 
 /* After ERR_AGAIN: calls ready once, in a later turn, when counters_propose may be tried again.
- * stream_cancel_wait takes it back. */
-void counters_fetch(Stream *stream, Slice subject, StreamWait *wait);
+ * wait_cancel takes it back. */
+void counters_fetch(Stream *stream, Slice subject, Wait *wait);
 
 /* Apply: whether the RECORD_COUNTED entry is what the state gives; whether a batch that was decided
  * on is. */

@@ -12,7 +12,7 @@
 
 /* A publish or a batch that waits until a total was read. */
 typedef struct Waiting {
-    StreamWait wait;
+    Wait wait;
     Link link;
     Stream *stream;
     ProposalContext
@@ -71,7 +71,9 @@ static void unlist(Counters *counters, Waiting *waiting) {
 static void publish_now(Stream *stream, const Record *draft, const ProposalContext *context);
 static void publish_batch_now(Stream *stream, Slice members, const ProposalContext *context);
 
-static void on_ready(StreamWait *wait) {
+static void on_ready(Wait *wait, WaitEnd end) {
+    if (end != WAIT_READY)
+        return;
     Waiting *waiting = CONTAINER_OF(wait, Waiting, wait);
     Stream *stream = waiting->stream;
     unlist(stream->parts->counters, waiting);
@@ -103,7 +105,7 @@ static void wait_for_total(Stream *stream, Slice subject, Slice body, uint8_t fl
     }
     const Slice parts[] = {subject, body, context->data};
     Waiting *waiting = mem_alloc(sizeof *waiting + subject.len + body.len + context->data.len);
-    *waiting = (Waiting){.wait.ready = on_ready,
+    *waiting = (Waiting){.wait.done = on_ready,
                          .stream = stream,
                          .context = *context,
                          .flags = flags,
@@ -124,7 +126,7 @@ void counters_drop_waitings(Stream *stream, Counters *counters) {
     while (!list_is_empty(&counters->waitings)) {
         Waiting *waiting = CONTAINER_OF(counters->waitings.next, Waiting, link);
         unlist(counters, waiting);
-        stream_cancel_wait(&waiting->wait);
+        wait_cancel(&waiting->wait);
         if (waiting->context.kind == PROPOSED_FAST)
             stream_fast_applied(stream, waiting->context.pointer,
                                 &(PubVerdict){.error = api_error(JSStreamNotFoundErr)});

@@ -15,7 +15,6 @@ jetstream_sources += files(
   'puback.c',
   'puback_current.c',
   'purge_walk.c',
-  'read_wait.c',
   'remains.c',
   'schedules.c',
   'stream_batch.c',

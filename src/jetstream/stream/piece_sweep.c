@@ -19,7 +19,7 @@ struct Sweep {
     Stream *stream;
     Task task;
     Timer timer;
-    StreamWait wait;
+    Wait wait;
     bool is_waiting;
     uint64_t began_ns;
     Buf names, pieces; /* the filters */
@@ -45,7 +45,7 @@ static void sweep_free(Stream *stream) {
     if (!sweep)
         return;
     if (sweep->is_waiting)
-        stream_cancel_wait(&sweep->wait);
+        wait_cancel(&sweep->wait);
     task_cancel(&sweep->task);
     timer_cancel(stream->group.home, &sweep->timer);
     mem_free(sweep->seqs);
@@ -96,7 +96,9 @@ static Status read_one(struct Sweep *sweep) {
     return status == OK ? OK : ERR_CORRUPT;
 }
 
-static void on_fetched(StreamWait *wait) {
+static void on_fetched(Wait *wait, WaitEnd end) {
+    if (end != WAIT_READY)
+        return;
     struct Sweep *sweep = CONTAINER_OF(wait, struct Sweep, wait);
     sweep->is_waiting = false;
     worker_run_next_turn(sweep->stream->group.home, &sweep->task);
@@ -193,7 +195,7 @@ static void begin(Stream *stream) {
     stream->parts->piece_sweep.sweep = sweep;
     sweep->stream = stream;
     sweep->began_ns = clock_mono_ns();
-    sweep->wait.ready = on_fetched;
+    sweep->wait.done = on_fetched;
     task_init(&sweep->task, run_some);
     timer_init(&sweep->timer, on_retry);
     buf_printf(&sweep->names, "$O.%.*s.M.>", SLICE_ARG(bucket));

@@ -20,8 +20,7 @@ enum {
 };
 
 typedef struct CurrentWait {
-    StreamWait wait;
-    Link link; /* in StreamParts.current_waits */
+    Wait wait;
     Stream *stream;
     uint64_t seq;
     unsigned tries;
@@ -69,7 +68,12 @@ static void send(Stream *stream, Slice reply, ApiError error, uint64_t seq, bool
     buf_done(&text);
 }
 
-static void on_ready(StreamWait *wait);
+static void on_ready(Wait *wait, WaitEnd end);
+
+static void wait_free(CurrentWait *waiting) {
+    waiting->stream->parts->current_count--;
+    mem_free(waiting);
+}
 
 /* waiting: the earlier wait, or NULL; taken. */
 static void send_with_value(Stream *stream, Slice reply, ApiError error, uint64_t seq,
@@ -83,7 +87,7 @@ static void send_with_value(Stream *stream, Slice reply, ApiError error, uint64_
     if (status == ERR_AGAIN && may_wait) {
         if (!waiting) {
             waiting = mem_zalloc(sizeof *waiting + error.text.len + reply.len);
-            *waiting = (CurrentWait){.wait = {.ready = on_ready},
+            *waiting = (CurrentWait){.wait = {.done = on_ready},
                                      .stream = stream,
                                      .seq = seq,
                                      .error_len = error.text.len,
@@ -92,7 +96,6 @@ static void send_with_value(Stream *stream, Slice reply, ApiError error, uint64_
             memcpy(waiting->bytes, error.text.ptr, error.text.len);
             memcpy(waiting->bytes + error.text.len, reply.ptr, reply.len);
             waiting->error.text = slice_from(waiting->bytes, error.text.len);
-            list_push_back(&parts->current_waits, &waiting->link);
             parts->current_count++;
         }
         waiting->tries++;
@@ -103,18 +106,18 @@ static void send_with_value(Stream *stream, Slice reply, ApiError error, uint64_
     send(stream, reply, error, seq, true, is_sent ? &msg : NULL);
     if (status == OK)
         stored_msg_done(&msg);
-    if (waiting) {
-        list_remove(&waiting->link);
-        parts->current_count--;
-        mem_free(waiting);
-    }
+    if (waiting)
+        wait_free(waiting);
 }
 
-static void on_ready(StreamWait *wait) {
+static void on_ready(Wait *wait, WaitEnd end) {
     CurrentWait *waiting = CONTAINER_OF(wait, CurrentWait, wait);
-    send_with_value(waiting->stream,
-                    slice_from(waiting->bytes + waiting->error_len, waiting->reply_len),
-                    waiting->error, waiting->seq, waiting);
+    if (end != WAIT_READY)
+        wait_free(waiting);
+    else
+        send_with_value(waiting->stream,
+                        slice_from(waiting->bytes + waiting->error_len, waiting->reply_len),
+                        waiting->error, waiting->seq, waiting);
 }
 
 void puback_refuse_current(Stream *stream, Slice reply, ApiError error, uint64_t current,
@@ -125,18 +128,4 @@ void puback_refuse_current(Stream *stream, Slice reply, ApiError error, uint64_t
         send_with_value(stream, reply, error, current, NULL);
     else
         send(stream, reply, error, current, false, NULL);
-}
-
-void puback_current_init(Stream *stream) {
-    list_init(&stream->parts->current_waits);
-}
-
-void puback_current_done(Stream *stream) {
-    StreamParts *parts = stream->parts;
-    for (Link *link; (link = list_pop_front(&parts->current_waits));) {
-        CurrentWait *waiting = CONTAINER_OF(link, CurrentWait, link);
-        stream_cancel_wait(&waiting->wait);
-        mem_free(waiting);
-    }
-    parts->current_count = 0;
 }

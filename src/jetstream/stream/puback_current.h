@@ -8,7 +8,3 @@
  * which may have to come from the disk first; whatever else adds its sequence only. */
 void puback_refuse_current(Stream *stream, Slice reply, ApiError error, uint64_t current,
                            Slice want);
-
-/* For stream.c: answers that wait for the disk are forgotten. */
-void puback_current_init(Stream *stream);
-void puback_current_done(Stream *stream);

@@ -36,7 +36,7 @@ typedef struct Standing {
 
 /* One that waits for bytes from disk. */
 typedef struct Firing {
-    StreamWait wait;
+    Wait wait;
     Link link;
     Stream *stream;
     uint64_t seq;
@@ -378,7 +378,9 @@ Status schedules_load(Stream *stream, Slice bytes) {
 
 static void fire(Stream *stream, uint64_t seq);
 
-static void on_ready(StreamWait *wait) {
+static void on_ready(Wait *wait, WaitEnd end) {
+    if (end != WAIT_READY)
+        return;
     Firing *firing = CONTAINER_OF(wait, Firing, wait);
     Stream *stream = firing->stream;
     uint64_t seq = firing->seq;
@@ -390,7 +392,7 @@ static void on_ready(StreamWait *wait) {
 
 static void wait_for(Stream *stream, uint64_t seq, uint64_t wanted_seq) {
     Firing *firing = mem_zalloc(sizeof *firing);
-    firing->wait.ready = on_ready;
+    firing->wait.done = on_ready;
     firing->stream = stream;
     firing->seq = seq;
     list_push_back(&schedules_of(stream)->firings, &firing->link);
@@ -543,7 +545,7 @@ void schedules_stop(Schedules *schedules) {
     schedules->timer_due_ns = INT64_MAX;
     for (Link *link; (link = list_pop_front(&schedules->firings));) {
         Firing *firing = CONTAINER_OF(link, Firing, link);
-        stream_cancel_wait(&firing->wait);
+        wait_cancel(&firing->wait);
         schedules_completed(schedules->stream, (void *)(uintptr_t)firing->seq);
         mem_free(firing);
     }

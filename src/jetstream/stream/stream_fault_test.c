@@ -58,14 +58,14 @@ static void a_newer_config_takes_the_place_of_one_that_was_refused(void **state)
     stream_free(stream);
 }
 
-static void on_ready(StreamWait *wait) {
+static void on_ready(Wait *wait, WaitEnd end) {
     (void)wait;
 }
 
 static void a_read_that_fails_once_does_not_damage_the_message(void **state) {
     (void)state;
     StoredMsg msg;
-    StreamWait wait = {.ready = on_ready};
+    Wait wait = {.done = on_ready};
     Stream *stream = with_messages();
     link_init(&wait.link);
     world.is_cold = true;

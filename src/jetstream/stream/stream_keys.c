@@ -3,30 +3,18 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/index/subject_order.h"
+#include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_parts.h"
 
 enum { BUILD_PER_TURN = 2000 };
 static const uint64_t idle_ns = 600ull * 1000000000; /* then the order is dropped */
-
-static void wake(StreamParts *parts) {
-    List due;
-    list_init(&due);
-    for (Link *link; (link = list_pop_front(&parts->keys.waits));)
-        list_push_back(&due, link);
-    for (Link *link; (link = list_pop_front(&due));) {
-        StreamWait *wait = CONTAINER_OF(link, StreamWait, link);
-        wait->ready(wait);
-    }
-}
 
 static void build_some(Task *task) {
     StreamParts *parts = CONTAINER_OF(task, StreamParts, keys.task);
     SubjectIndex *subjects = &parts->stream->subjects;
     if (!subjects->order)
         subject_order_begin(subjects);
-    if (subject_order_build(subjects->order, BUILD_PER_TURN))
-        wake(parts);
-    else
+    if (!subject_order_build(subjects->order, BUILD_PER_TURN))
         worker_run_next_turn(parts->stream->group.home, task);
 }
 
@@ -60,7 +48,7 @@ const KeyMark *stream_keys_find_mark(const Stream *stream, Slice filter, uint64_
 
 static void on_idle(Timer *timer) {
     StreamParts *parts = CONTAINER_OF(timer, StreamParts, keys.idle);
-    if (!list_is_empty(&parts->keys.waits) || task_is_listed(&parts->keys.task)) {
+    if (task_is_listed(&parts->keys.task)) {
         timer_set(parts->stream->group.home, timer, clock_mono_ns() + idle_ns);
         return;
     }
@@ -69,20 +57,19 @@ static void on_idle(Timer *timer) {
     parts->stream->subjects.order = NULL;
 }
 
-bool stream_keys_are_ordered(Stream *stream, StreamWait *wait) {
+bool stream_keys_are_ordered(Stream *stream, Wait *wait) {
     StreamParts *parts = stream->parts;
     const SubjectOrder *order = stream->subjects.order;
     timer_set(stream->group.home, &parts->keys.idle, clock_mono_ns() + idle_ns);
     if (order && subject_order_is_built(order))
         return true;
-    list_push_back(&parts->keys.waits, &wait->link);
+    stream_wait_for_turn(stream, wait);
     worker_run_next_turn(stream->group.home, &parts->keys.task);
     return false;
 }
 
 void stream_keys_init(Stream *stream) {
     StreamParts *parts = stream->parts;
-    list_init(&parts->keys.waits);
     task_init(&parts->keys.task, build_some);
     timer_init(&parts->keys.idle, on_idle);
 }
@@ -92,6 +79,4 @@ void stream_keys_done(Stream *stream) {
     marks_done(&parts->keys);
     task_cancel(&parts->keys.task);
     timer_cancel(stream->group.home, &parts->keys.idle);
-    while (list_pop_front(&parts->keys.waits)) {
-    }
 }

@@ -4,9 +4,9 @@
 
 #include "jetstream/message/stream_read.h"
 
-/* True: stream->subjects.order is complete now. Else wait->ready is called when it is; it may have
- * been lost again by then. */
-bool stream_keys_are_ordered(Stream *stream, StreamWait *wait);
+/* True: stream->subjects.order is complete now. Else it is being built, a slice in each turn: the
+ * caller asks again when the wait ends. */
+bool stream_keys_are_ordered(Stream *stream, Wait *wait);
 
 /* Where a page of the subjects that filter covers has ended, for who asks for the next one. */
 typedef struct KeyMark {

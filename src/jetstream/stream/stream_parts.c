@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/stream/puback.h"
-#include "jetstream/stream/puback_current.h"
 #include "jetstream/stream/purge_walk.h"
 #include "jetstream/stream/remains.h"
 #include "jetstream/stream/stream_batch.h"
@@ -46,7 +45,6 @@ void stream_parts_new(Stream *stream) {
         options->max_in_flight_bytes ? options->max_in_flight_bytes : STREAM_IN_FLIGHT_BYTES_MAX;
     parts->ack_prefix =
         puback_prefix(stream->config->name, options->domain, &parts->ack_prefix_len);
-    puback_current_init(stream);
     stream_keys_init(stream);
     list_init(&parts->remains);
     stream_expiry_init(stream);
@@ -123,7 +121,6 @@ void stream_parts_abandon(Stream *stream) {
 }
 
 void stream_parts_leave(Stream *stream) {
-    puback_current_done(stream);
     stream_keys_done(stream);
     stream_owed_done(stream);
     piece_sweep_done(stream);

@@ -85,9 +85,8 @@ typedef struct OwedConfig {
     unsigned in_flight; /* of all configs */
 } OwedConfig;
 
-/* Who waits for the subjects in order (stream_keys.c). */
+/* The subjects in order (stream_keys.c). */
 typedef struct KeyOrder {
-    List waits;
     Task task;
     Timer idle;
     KeyMark marks[KEY_MARKS]; /* texts are owned */
@@ -104,8 +103,7 @@ struct StreamParts {
     Transform *republish;
     char *ack_prefix; /* puback.c */
     size_t ack_prefix_len;
-    List current_waits; /* puback_current.c */
-    size_t current_count;
+    size_t current_count;        /* puback_current.c */
     Schedules *schedules;        /* NULL: none yet, or no stream of schedules */
     Counters *counters;          /* NULL: not made yet, or no counter stream */
     struct OpenBatches *batches; /* stream_batch.c; NULL until the first */

@@ -755,12 +755,12 @@ static void an_object_larger_than_allowed_is_refused(void **state) {
 }
 
 typedef struct Waiter {
-    StreamWait wait;
+    Wait wait;
     int calls;
 } Waiter;
 
-static void on_ready(StreamWait *wait) {
-    CONTAINER_OF(wait, Waiter, wait)->calls++;
+static void on_ready(Wait *wait, WaitEnd end) {
+    CONTAINER_OF(wait, Waiter, wait)->calls += end == WAIT_READY;
 }
 
 static void cold_messages_are_fetched_once_for_all_who_wait(void **state) {
@@ -773,10 +773,10 @@ static void cold_messages_are_fetched_once_for_all_who_wait(void **state) {
     assert_int_equal(stream_read(stream, 1, &msg), ERR_AGAIN);
     for (int i = 0; i < 3; i++) {
         link_init(&waiters[i].wait.link);
-        waiters[i].wait.ready = on_ready;
+        waiters[i].wait.done = on_ready;
         stream_fetch(stream, 1, &waiters[i].wait);
     }
-    stream_cancel_wait(&waiters[1].wait);
+    wait_cancel(&waiters[1].wait);
     assert_int_equal(waiters[0].calls, 0);
     world.fetch_done(world.fetch_cookie, OK);
     assert_int_equal(waiters[0].calls + waiters[2].calls, 2);

@@ -5,28 +5,25 @@
 
 #include <cmocka.h>
 
-#include "jetstream/message/stream_await.h"
+#include "jetstream/message/stream_wait.h"
 #include "rig/stream_fake.h"
 
 enum { PENDING = -1 };
 
 typedef struct Reader {
-    StreamAwait await;
-    int end; /* AwaitEnd, or PENDING */
+    StateWait wait;
+    int end; /* WaitEnd, or PENDING */
 } Reader;
 
-static void on_end(StreamAwait *await, AwaitEnd end) {
-    CONTAINER_OF(await, Reader, await)->end = (int)end;
+static void on_end(StateWait *wait, WaitEnd end) {
+    CONTAINER_OF(wait, Reader, wait)->end = (int)end;
 }
 
 static void begin(Stream *stream, Reader *reader, bool is_linearizable) {
-    *reader = (Reader){.await = {.is_settling = true,
-                                 .is_linearizable = is_linearizable,
-                                 .wait_ns = 1000,
-                                 .ended = on_end},
+    *reader = (Reader){.wait = {.wanted = {.is_settling = true, .is_linearizable = is_linearizable},
+                                .done = on_end},
                        .end = PENDING};
-    link_init(&reader->await.link);
-    assert_int_equal(stream_await(stream, &reader->await), OK);
+    assert_int_equal(stream_wait_for_state(stream, &reader->wait, 1000), OK);
 }
 
 static Stream *make_stream(void) {
@@ -37,23 +34,23 @@ static Stream *make_stream(void) {
 
 static void drop(Stream *stream) {
     stream->group.replica = NULL;
-    stream_free(stream);
+    stream_delete(stream);
 }
 
 static void a_majority_is_asked_before_a_linearizable_read(void **state) {
     (void)state;
     Reader reader, plain;
     Stream *stream = make_stream();
-    assert_true(stream_await_is_reached(stream, 0, true, false));
-    assert_false(stream_await_is_reached(stream, 0, true, true));
+    assert_true(stream_has_state(stream, (StateWanted){0, true, false}));
+    assert_false(stream_has_state(stream, (StateWanted){0, true, true}));
     world_publish(stream, "s.a", NULL, LIT("x"), NULL);
     begin(stream, &reader, true);
     begin(stream, &plain, false);
     world_flush(stream);
-    assert_int_equal(plain.end, AWAIT_REACHED);
+    assert_int_equal(plain.end, WAIT_READY);
     assert_int_equal(reader.end, PENDING);
     world.read->ready(world.read);
-    assert_int_equal(reader.end, AWAIT_REACHED);
+    assert_int_equal(reader.end, WAIT_READY);
     drop(stream);
 }
 
@@ -62,12 +59,12 @@ static void who_hears_of_no_majority_is_told_so(void **state) {
     Reader late, left;
     Stream *stream = make_stream();
     begin(stream, &late, true);
-    late.await.timer.fire(&late.await.timer);
-    assert_int_equal(late.end, AWAIT_TIMED_OUT);
+    late.wait.deadline.fire(&late.wait.deadline);
+    assert_int_equal(late.end, WAIT_TIMED_OUT);
     world.read = NULL;
     begin(stream, &left, true);
     drop(stream);
-    assert_int_equal(left.end, AWAIT_GONE);
+    assert_int_equal(left.end, WAIT_GONE);
 }
 
 int main(void) {

@@ -1,0 +1,159 @@
+#include "jetstream/message/stream_wait.h"
+
+#include "io/clock.h"
+#include "jetstream/call/call.h"
+#include "jetstream/message/messages_private.h"
+
+static List *waits_for(Stream *stream, WaitEvent event) {
+    return &stream->messages->waits[event];
+}
+
+static void on_turn(Task *task) {
+    waits_end(&CONTAINER_OF(task, Messages, turn_task)->waits[FOR_TURN], WAIT_READY);
+}
+
+void stream_wait_for_turn(Stream *stream, Wait *wait) {
+    wait_add(waits_for(stream, FOR_TURN), wait);
+    worker_run_next_turn(stream->group.home, &stream->messages->turn_task);
+}
+
+void stream_wait_for_end(Stream *stream, Wait *wait) {
+    wait_add(waits_for(stream, FOR_END), wait);
+}
+
+static void wait_for_apply(Stream *stream, WaitEvent event, Wait *wait, uint64_t mark) {
+    wait_add_until(waits_for(stream, event), wait, mark);
+    stream->has_waits = true;
+}
+
+/* A refused entry is never applied: with nothing in flight, every index counts as reached. */
+static uint64_t index_reached(const Stream *stream) {
+    return stream->group.in_flight ? stream->group.index_applied : UINT64_MAX;
+}
+
+void stream_wake(Stream *stream) {
+    List *waits = stream->messages->waits;
+    waits_reach(&waits[FOR_CALL_INDEX], index_reached(stream));
+    waits_reach(&waits[FOR_INDEX], index_reached(stream));
+    waits_reach(&waits[FOR_SEQ], stream->state.last_seq);
+    stream->has_waits = !list_is_empty(&waits[FOR_CALL_INDEX]) ||
+                        !list_is_empty(&waits[FOR_INDEX]) || !list_is_empty(&waits[FOR_SEQ]);
+}
+
+/* ---- calls ----
+ * A client sees what it did, though it may not have asked for an acknowledgement. So a call that
+ * reads the state waits for the end of the turn's input (consumers gather their entries until
+ * then), then for the entries in flight. */
+
+void stream_end_call(ApiCall *call, WaitEnd end) {
+    if (end == WAIT_GONE)
+        api_reply_error(call, api_error(JSStreamNotFoundErr));
+    else
+        api_drop(call);
+}
+
+static void on_call_settled(Wait *wait, WaitEnd end) {
+    ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
+    if (end == WAIT_READY)
+        call->endpoint->run(call);
+    else
+        stream_end_call(call, end);
+}
+
+static void on_end_of_input(Task *task) {
+    Stream *stream = CONTAINER_OF(task, Messages, input_task)->stream;
+    for (Link *link; (link = list_pop_front(waits_for(stream, FOR_END_OF_INPUT)));) {
+        Wait *wait = CONTAINER_OF(link, Wait, link);
+        wait->mark = stream->group.index_last + stream->group.held;
+        wait_add(waits_for(stream, FOR_CALL_INDEX), wait); /* no call overtakes another */
+    }
+    stream_wake(stream);
+}
+
+void stream_run_settled(Stream *stream, ApiCall *call) {
+    call->wait.done = on_call_settled;
+    wait_add(waits_for(stream, FOR_END_OF_INPUT), &call->wait);
+    worker_run_this_turn(stream->group.home, &stream->messages->input_task);
+}
+
+void stream_abandon_calls(Stream *stream) {
+    waits_end(waits_for(stream, FOR_CALL_INDEX), WAIT_ABANDONED);
+    waits_end(waits_for(stream, FOR_END_OF_INPUT), WAIT_ABANDONED);
+}
+
+/* ---- states: the quorum first, then the entries in flight, then the sequence ---- */
+
+bool stream_has_state(const Stream *stream, StateWanted wanted) {
+    return stream->state.last_seq >= wanted.seq &&
+           (!wanted.is_settling || stream->group.in_flight == 0) &&
+           (!wanted.is_linearizable || !stream->group.replica);
+}
+
+static void wait_for_entries(StateWait *wait) {
+    if (wait->wanted.is_settling)
+        wait_for_apply(wait->stream, FOR_INDEX, &wait->step, wait->step.mark);
+    else
+        wait_for_apply(wait->stream, FOR_SEQ, &wait->step, wait->wanted.seq);
+}
+
+static void on_step(Wait *step, WaitEnd end) {
+    StateWait *wait = CONTAINER_OF(step, StateWait, step);
+    Stream *stream = wait->stream;
+    if (end == WAIT_READY && stream->state.last_seq < wait->wanted.seq) {
+        wait->wanted.is_settling = false;
+        wait_for_entries(wait);
+        return;
+    }
+    list_remove(&wait->read.link);
+    timer_cancel(stream->group.home, &wait->deadline);
+    stream->messages->state_wait_count--;
+    wait->done(wait, end);
+}
+
+static void on_deadline(Timer *timer) {
+    Wait *step = &CONTAINER_OF(timer, StateWait, deadline)->step;
+    wait_cancel(step);
+    on_step(step, WAIT_TIMED_OUT);
+}
+
+static void on_confirmed(JournalRead *read) {
+    StateWait *wait = CONTAINER_OF(read, StateWait, read);
+    wait_cancel(&wait->step);
+    wait_for_entries(wait);
+    stream_wake(wait->stream);
+}
+
+Status stream_wait_for_state(Stream *stream, StateWait *wait, int64_t wait_ns_max) {
+    ASSERT_HOME(&stream->group);
+    if (stream->messages->state_wait_count >= STATE_WAITS_MAX)
+        return ERR_FULL;
+    stream->messages->state_wait_count++;
+    wait->stream = stream;
+    wait->step = (Wait){.mark = stream->group.index_last, .done = on_step};
+    wait->read.ready = on_confirmed;
+    link_init(&wait->read.link);
+    timer_init(&wait->deadline, on_deadline);
+    timer_set(stream->group.home, &wait->deadline, clock_mono_ns() + (uint64_t)wait_ns_max);
+    if (wait->wanted.is_linearizable && stream->group.replica) {
+        stream_wait_for_end(stream, &wait->step);
+        journal_confirm(stream->js->journal, &stream->group, &wait->read);
+    } else {
+        wait_for_entries(wait);
+    }
+    return OK;
+}
+
+void stream_waits_init(Stream *stream) {
+    for (WaitEvent event = 0; event < WAIT_EVENTS; event++)
+        list_init(waits_for(stream, event));
+    task_init(&stream->messages->turn_task, on_turn);
+    task_init(&stream->messages->input_task, on_end_of_input);
+}
+
+void stream_end_waits(Stream *stream, WaitEnd end) {
+    task_cancel(&stream->messages->turn_task);
+    task_cancel(&stream->messages->input_task);
+    stream_end_fetch_waits(stream, end);
+    for (WaitEvent event = 0; event < WAIT_EVENTS; event++)
+        waits_end(waits_for(stream, event), end);
+}
