@@ -11,6 +11,9 @@ enum {
     FRAME_TELL, /* u8 kind, and what a catalog says; on the control link */
 };
 
+/* No catalog says this, so releases without pulses ignore it. */
+enum { TELL_PULSE = 0 };
+
 enum { CALL_PARTS = 7 }; /* account, subject, reply, client, presence, headers, payload */
 
 /* Little-endian, as all that these servers write. The parts stand behind it. */
@@ -25,6 +28,7 @@ struct FarCalls {
     Worker *home;
     FarOps ops;
     AtomicCount *named;
+    Pulses *pulses;
 };
 
 static bool send(void *cookie, Account *account, const FarServer *server,
@@ -137,6 +141,10 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
 
     (void)owner;
     if (type == FRAME_TELL && link_is_control(link) && body.len > 0) {
+        if (body.ptr[0] == TELL_PULSE) {
+            pulses_on_pulse(calls->pulses, link);
+            return;
+        }
         TellMail *tell = new_tell(peer_name(link_peer(link)), (uint8_t)body.ptr[0],
                                   slice_from_at(body, 1), told);
         worker_post(calls->home, calls->home->all[0], &tell->mail);
@@ -151,11 +159,37 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         api_on_far_request(calls->home->jetstream, account, &request);
 }
 
-FarCalls *far_calls_new(Cluster *cluster, Worker *home, AtomicCount *count) {
-    FarCalls *calls = mem_zalloc(sizeof *calls);
-    LinkHandler handler = {.cookie = calls, .frame = on_frame};
+void far_calls_send_pulse(PeerLink *link) {
+    *link_reserve(link, FRAME_TELL, 1) = TELL_PULSE;
+    link_commit(link, 1);
+}
 
-    *calls = (FarCalls){cluster, home, {calls, send, tell, named}, count};
+static void linked(Worker *here, Mail *mail) {
+    TellMail *tell = CONTAINER_OF(mail, TellMail, mail);
+    if (here->jetstream)
+        catalog_on_linked(here->jetstream->catalog, slice_from(tell->bytes, tell->name_len));
+    mem_free(tell);
+}
+
+static void on_up(void *cookie, PeerLink *link) {
+    const FarCalls *calls = cookie;
+    pulses_on_link(calls->pulses, link, true);
+    if (!link_is_control(link))
+        return;
+    TellMail *tell = new_tell(peer_name(link_peer(link)), 0, (Slice){0}, linked);
+    worker_post(calls->home, calls->home->all[0], &tell->mail);
+}
+
+static void on_down(void *cookie, PeerLink *link) {
+    const FarCalls *calls = cookie;
+    pulses_on_link(calls->pulses, link, false);
+}
+
+FarCalls *far_calls_new(Cluster *cluster, Worker *home, AtomicCount *count, Pulses *pulses) {
+    FarCalls *calls = mem_zalloc(sizeof *calls);
+    LinkHandler handler = {.cookie = calls, .up = on_up, .frame = on_frame, .down = on_down};
+
+    *calls = (FarCalls){cluster, home, {calls, send, tell, named}, count, pulses};
     cluster_handle(cluster, FRAME_CALL_FIRST, FRAME_CALL_LAST, &handler);
     return calls;
 }

@@ -5,11 +5,13 @@ cluster_sources = files(
   'greeting_accept.c',
   'greeting_dial.c',
   'hello.c',
+  'jetstream_links.c',
   'link.c',
   'members.c',
   'peer_interest.c',
   'peer_message.c',
   'peer_port.c',
+  'pulses.c',
   'replica_link.c',
   'routes.c',
 )

@@ -19,6 +19,7 @@ typedef struct __attribute__((packed)) ReplicaHead {
 struct ReplicaLink {
     Cluster *cluster;
     Worker *home;
+    const Pulses *pulses;
     ReplicaWire wire;
 };
 
@@ -179,11 +180,18 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
     }
 }
 
-ReplicaLink *replica_link_new(Cluster *cluster, Worker *home) {
+static uint64_t epoch(void *cookie, uint32_t number) {
+    const ReplicaLink *replicas = cookie;
+    const FarServer *server = jetstream_server(replicas->home->jetstream, number);
+    return server ? pulses_epoch(replicas->pulses, far_server_name(server)) : 0;
+}
+
+ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses) {
     ReplicaLink *replicas = mem_zalloc(sizeof *replicas);
     LinkHandler handler = {.cookie = replicas, .frame = on_frame};
 
-    *replicas = (ReplicaLink){.cluster = cluster, .home = home, .wire = {replicas, send}};
+    *replicas = (ReplicaLink){
+        .cluster = cluster, .home = home, .pulses = pulses, .wire = {replicas, send, epoch}};
     cluster_handle(cluster, FRAME_LOG_FIRST, FRAME_LOG_LAST, &handler);
     return replicas;
 }

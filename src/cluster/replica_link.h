@@ -3,12 +3,13 @@
 #pragma once
 
 #include "cluster/cluster.h"
+#include "cluster/pulses.h"
 #include "journal/replica.h"
 
 typedef struct ReplicaLink ReplicaLink;
 
 /* Set-up, on each working worker, after cluster_new. */
-ReplicaLink *replica_link_new(Cluster *cluster, Worker *home);
+ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses);
 void replica_link_free(ReplicaLink *replicas); /* NULL-safe */
 /* For journal_set_wire; lives as long as replicas. */
 const ReplicaWire *replica_link_wire(const ReplicaLink *replicas);

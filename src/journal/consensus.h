@@ -82,7 +82,7 @@ typedef enum ConsensusMessageType {
 typedef struct ConsensusMessage {
     ConsensusMessageType type;
     bool is_rejected; /* replies */
-    bool is_forced;   /* CONSENSUS_VOTE: the leader wants it */
+    bool is_forced;   /* CONSENSUS_VOTE: the leader wants it. Heartbeats: see replica_quiet.h */
     uint64_t from, to, term;
     uint64_t index, index_term; /* what entries follow; the sender's last; the snapshot's */
     uint64_t commit, commit_term;

@@ -33,6 +33,7 @@ void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t 
     list_init(&journal->replicas);
     list_init(&journal->replicas_gone);
     list_init(&journal->due);
+    list_init(&journal->ticks.awake);
     list_init(&journal->writing);
     journal->reader = log_reader_new(store->log, home, cache_bytes);
     task_init(&journal->more, on_more);

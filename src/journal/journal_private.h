@@ -6,6 +6,7 @@
 #include "io/timer.h"
 #include "journal/journal.h"
 #include "journal/progress.h"
+#include "journal/replica_quiet.h"
 #include "store/format/checkpoint.h"
 
 enum {
@@ -92,7 +93,7 @@ struct Journal {
     const struct ReplicaWire *wire;
     struct Outbox *outbox; /* messages of this turn */
     bool has_damage;       /* the log, at the start */
-    Timer tick;
+    JournalTicks ticks;
 };
 
 struct JournalStore {

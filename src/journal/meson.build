@@ -13,6 +13,7 @@ journal_sources = files(
   'replica_engine.c',
   'replica_entries.c',
   'replica_fill.c',
+  'replica_quiet.c',
   'replica_send.c',
   'replica_start.c',
   'replica_tail.c',

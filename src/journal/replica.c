@@ -30,6 +30,9 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
     }
     replica_tail_begin(&replica->tail, state->index, state->index_term);
     list_init(&replica->reads);
+    /* A late answer to a read of an earlier start must not pass for one of this start. */
+    replica->request = rand_u64(&journal->home->rand) >> 1;
+    replica_quiet_init(replica);
     link_init(&replica->due);
     link_init(&replica->writing);
     link_init(&replica->step.link);
@@ -42,6 +45,7 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
 
 void replica_free(Replica *replica) {
     consensus_close(replica->engine);
+    replica_quiet_done(replica);
     for (size_t i = 0; i < replica->entries.len; i++) {
         shared_unref(replica->entries.at[i].owner);
         mem_free(replica->entries.at[i].proposal);
@@ -75,6 +79,8 @@ void replica_leave(JournalGroup *group) {
     Replica *replica = group->replica;
     Journal *journal = replica->journal;
     replica->takes = false;
+    if (replica->is_leading)
+        replica_wake_followers(replica);
     replica_end_late_notes(replica, ERR_CLOSED);
     replica_refuse_all(replica, ERR_CLOSED);
     task_cancel(&replica->step);
@@ -103,8 +109,7 @@ void replicas_done(Journal *journal) {
     replicas_free(&journal->replicas_gone);
     map64_done(&journal->replicas_by_group);
     replica_outbox_free(journal);
-    if (timer_is_set(&journal->tick))
-        timer_cancel(journal->home, &journal->tick);
+    replicas_stop_ticks(journal);
 }
 
 void replica_touch(Replica *replica) {
@@ -208,8 +213,13 @@ size_t journal_progress(const JournalGroup *group, ConsensusProgress *list, size
     const Replica *replica = group->replica;
     MemberList members = {0};
 
-    if (replica && replica->engine && replica->is_leading)
-        return consensus_progress(replica->engine, list, max);
+    if (replica && replica->engine && replica->is_leading) {
+        size_t count = consensus_progress(replica->engine, list, max);
+        for (size_t i = 0; i < count && i < max; i++)
+            list[i].is_active = (list[i].is_active || replica->quiet.is_quiet) &&
+                                !replica_is_away(replica, list[i].replica);
+        return count;
+    }
     if (!replica)
         return 0;
     replica_members_at(replica, group->index_applied, &members);
@@ -276,13 +286,6 @@ void journal_set_wire(Journal *journal, const ReplicaWire *wire) {
     journal->wire = wire;
 }
 
-void journal_replica_gone(Journal *journal, uint32_t group, uint64_t id) {
-    ASSERT_HOME(journal);
-    Replica *replica = map64_get(&journal->replicas_by_group, group);
-    if (replica && ready_replica(replica->group))
-        (void)replica_called(replica, consensus_gone(replica->engine, id));
-}
-
 /* False: they are not what the message says. */
 static bool read_entries(Replica *replica, const ConsensusMessage *message, Slice records) {
     if (message->count == 0)
@@ -309,6 +312,8 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     ASSERT_HOME(journal);
     Replica *replica = map64_get(&journal->replicas_by_group, group);
     if (!replica || message->to != replica->id || !ready_replica(replica->group))
+        return;
+    if (!replica_quiet_on_receive(replica, message))
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {
         if (replica_keep_fill(replica, records) &&

@@ -82,6 +82,9 @@ typedef struct ReplicaWire {
      * count is 0, and members. */
     void (*send)(void *cookie, uint32_t group, const ConsensusMessage *message,
                  const RecordSpan *records, size_t count);
+    /* Of the server whose number is the upper half of its replicas' ids. 0: it is away; else a
+     * number that changes whenever messages may have been lost. NULL: no group is ever quiet. */
+    uint64_t (*epoch)(void *cookie, uint32_t server);
 } ReplicaWire;
 /* Of this worker; kept. Without one nothing is sent. */
 void journal_set_wire(Journal *journal, const ReplicaWire *wire);
@@ -90,5 +93,3 @@ void journal_set_wire(Journal *journal, const ReplicaWire *wire);
  * broken messages are passed over. records is borrowed for the call. */
 void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *message,
                      Slice records);
-/* The server of that replica is gone, or back: its groups must not wait for it. */
-void journal_replica_gone(Journal *journal, uint32_t group, uint64_t replica);

@@ -13,6 +13,7 @@ static void lose_lead(Replica *replica) {
     JournalGroup *group = replica->group;
     bool has_led = replica->leads;
     replica->leads = replica->takes = false;
+    replica_wake_followers(replica);
     if (has_led && group->ops->lead)
         group->ops->lead(group, false);
     if (!replica->is_gone)
@@ -44,6 +45,7 @@ void replica_damage(Replica *replica, const char *why) {
     if (replica->is_damaged)
         return;
     replica->is_damaged = true;
+    replica_wake(replica);
     LOG_ERR("a copy is damaged and takes part in nothing", "group=%u replica=%llx why=%s",
             replica->group->id, (unsigned long long)replica->id, why);
     replica_look(replica);
@@ -159,7 +161,7 @@ static void on_confirmed(void *cookie, uint64_t request, uint64_t index) {
     Replica *replica = cookie;
     LIST_FOR_EACH(link, &replica->reads) {
         JournalRead *read = CONTAINER_OF(link, JournalRead, link);
-        if (read->request <= request && !read->index)
+        if (read->request <= request && request <= replica->request && !read->index)
             read->index = index;
     }
 }
@@ -305,7 +307,7 @@ static void ask_reads(Replica *replica) {
     replica->read_ticks = 0;
     LIST_FOR_EACH(link, &replica->reads) {
         JournalRead *read = CONTAINER_OF(link, JournalRead, link);
-        if (!read->index)
+        if (read->request > request) /* the others are served by earlier answers too */
             read->request = request;
     }
     (void)replica_called(replica, consensus_confirm(replica->engine, request));
@@ -362,7 +364,7 @@ static void tick(Replica *replica) {
         return;
     if (replica->stand_ticks && --replica->stand_ticks == 0 && !replica->leader)
         stand(replica);
-    if (can_go_on(replica))
+    if (can_go_on(replica) && replica_quiet_on_tick(replica))
         (void)replica_called(replica, consensus_tick(replica->engine));
 }
 
@@ -408,6 +410,7 @@ uint64_t replicas_run(Journal *journal) {
     for (Link *link;
          applied < JOURNAL_ENTRIES_PER_TURN && (link = list_pop_front(&journal->due)) != NULL;) {
         Replica *replica = CONTAINER_OF(link, Replica, due);
+        replica_wake_for_work(replica);
         run_engine(replica);
         if (!replica->is_gone)
             applied += replica_apply(replica, JOURNAL_ENTRIES_PER_TURN - applied);
@@ -417,25 +420,7 @@ uint64_t replicas_run(Journal *journal) {
     return applied;
 }
 
-/* --- time --- */
-
-static void on_tick(Timer *timer) {
-    Journal *journal = CONTAINER_OF(timer, Journal, tick);
-    LIST_FOR_EACH(link, &journal->replicas) {
-        Replica *replica = CONTAINER_OF(link, Replica, link);
-        replica->is_tick_due = true;
-        replica_touch(replica);
-    }
-    if (!list_is_empty(&journal->replicas))
-        timer_set(journal->home, timer, clock_mono_ns() + REPLICA_TICK_MS * NS_PER_MS);
-}
-
 void replicas_end_turn(Journal *journal) {
     replicas_send(journal);
-    if (timer_is_set(&journal->tick) || list_is_empty(&journal->replicas))
-        return;
-    timer_init(&journal->tick, on_tick);
-    timer_set(journal->home, &journal->tick, clock_mono_ns() + REPLICA_TICK_MS * NS_PER_MS);
-    LIST_FOR_EACH(link, &journal->replicas)
-    replica_touch(CONTAINER_OF(link, Replica, link));
+    replicas_start_ticks(journal);
 }

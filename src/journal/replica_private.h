@@ -4,6 +4,7 @@
  * replica_engine.c   what the consensus engine asks and says, and when it runs
  * replica_entries.c  its entries: written, durable, applied
  * replica_again.c    entries that hold the log's floor back are appended again
+ * replica_quiet.c    ticks, and the groups that need none
  * replica_send.c     messages to the others, with records
  * replica_fill.c     states for copies that lack more than the log has
  * replica_start.c    what checkpoints and the log say of it */
@@ -86,6 +87,7 @@ typedef struct Replica {
     Link due;     /* in Journal.due: something is to be done for it */
     Link writing; /* in Journal.writing: it has entries in the open batch */
     uint64_t id;
+    ReplicaQuiet quiet;
 
     Consensus *engine;  /* NULL: not open; see is_damaged */
     bool is_damaged;    /* it takes part in nothing */

@@ -70,6 +70,7 @@ void replica_send(Replica *replica, const ConsensusMessage *message) {
     if (journal->outbox == NULL)
         journal->outbox = mem_zalloc(sizeof *journal->outbox);
     Outgoing out = {.replica = replica, .message = *message};
+    replica_quiet_on_send(replica, &out.message);
     if (message->type == CONSENSUS_SNAPSHOT) {
         replica_note_filling(replica, message->to);
         out.fill =

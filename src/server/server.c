@@ -482,7 +482,7 @@ static void stop(Server *server) {
         jetstream_close(server->all, server->store);
         LOG_INFO("JetStream Shutdown", "%s", "");
     }
-    server_free_jetstream_links(server);
+    jetstream_links_free(server->jetstream_links);
     for (unsigned i = 0; server->all != NULL && i <= server->main->count; i++) {
         leafnodes_free(server->all[i]->leafnodes);
         if (server->peer_ports != NULL && i < server->main->count)

@@ -110,32 +110,6 @@ static void open_peer_ports(Server *server) {
             peer_ports_new(server->all[i]->cluster, server->all[i], &server->peer_facts);
 }
 
-/* What JetStream needs of the others. */
-static void open_jetstream_links(Server *server) {
-    unsigned count = server->main->count;
-    server->far_calls = arena_alloc(server->arena, (count + 1) * sizeof *server->far_calls);
-    server->replica_links = arena_alloc(server->arena, count * sizeof *server->replica_links);
-    server->jetstream_links = arena_alloc(server->arena, count * sizeof *server->jetstream_links);
-    atomic_count_set(&server->named_servers, server->options->cluster.route_count + 1);
-    for (unsigned i = 0; i <= count; i++)
-        server->far_calls[i] =
-            far_calls_new(server->all[i]->cluster, server->all[i], &server->named_servers);
-    for (unsigned i = 0; i < count; i++) {
-        server->replica_links[i] = replica_link_new(server->all[i]->cluster, server->all[i]);
-        server->jetstream_links[i] = (JetStreamLinks){far_calls_ops(server->far_calls[i]),
-                                                      replica_link_wire(server->replica_links[i])};
-    }
-}
-
-void server_free_jetstream_links(Server *server) {
-    if (server->far_calls == NULL)
-        return;
-    for (unsigned i = 0; i <= server->main->count; i++)
-        far_calls_free(server->far_calls[i]);
-    for (unsigned i = 0; i < server->main->count; i++)
-        replica_link_free(server->replica_links[i]);
-}
-
 void server_add_cluster_accounts(const Server *server) {
     for (unsigned i = 0; server->peer_ports != NULL && i < server->main->count; i++)
         peer_ports_add_accounts(server->peer_ports[i]);
@@ -170,7 +144,7 @@ Status server_open_cluster(Server *server) {
     for (unsigned i = 0; i <= server->main->count; i++)
         server->all[i]->cluster = cluster_new(server->all[i], &server->cluster_facts);
     open_peer_ports(server);
-    open_jetstream_links(server);
+    server->jetstream_links = jetstream_links_new(server->all, options->cluster.route_count + 1);
     cluster_configure(server->main->cluster, &options->cluster);
     server->facts.cluster = arena_copy(server->arena, cluster_name(server->main->cluster));
     return OK;

@@ -2,9 +2,8 @@
 #pragma once
 
 #include "cluster/cluster.h"
-#include "cluster/far_calls.h"
+#include "cluster/jetstream_links.h"
 #include "cluster/peer_port.h"
-#include "cluster/replica_link.h"
 #include "front/client/clients.h"
 #include "front/http/http_server.h"
 #include "front/websocket/websocket_door.h"
@@ -51,11 +50,8 @@ struct Server {
     Listener *cluster_listener; /* NULL: none */
     ClusterFacts cluster_facts;
     PeerFacts peer_facts;
-    PeerPorts **peer_ports;      /* of each worker; NULL: no cluster */
-    FarCalls **far_calls;        /* likewise, the main worker's too */
-    ReplicaLink **replica_links; /* of each working worker */
-    JetStreamLinks *jetstream_links;
-    AtomicCount named_servers;
+    PeerPorts **peer_ports; /* of each worker; NULL: no cluster */
+    JetStreamLinkSet *jetstream_links;
     Task members_changed; /* clients are to be told */
     bool workers_run;
     Task last_turn;
@@ -165,8 +161,6 @@ void server_compare_cluster(const Server *server, Options *now, Buf *out_restart
 void server_configure_cluster(Server *server, bool has_new_permissions);
 /* The buses have more accounts. While the workers do not run. */
 void server_add_cluster_accounts(const Server *server);
-/* After JetStream was closed. */
-void server_free_jetstream_links(Server *server);
 /* Lame duck: clients, here and at the other servers, no longer hear of this one. */
 void server_leave_cluster(Server *server);
 /* Where clients reach this server; in arena. */

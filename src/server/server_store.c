@@ -179,7 +179,7 @@ Status server_begin_store(Server *server) {
         return server->exit_code ? ERR_IO : OK;
     }
     wiring_jetstream_options(server->options, &server->facts, server->arena, js);
-    js->links = server->jetstream_links;
+    js->links = jetstream_links_of(server->jetstream_links);
     options_forget_keys(server->options); /* js has them until the store is open */
     js->journal.log.offload = server->offload;
     if (server->recovery.try_lock)

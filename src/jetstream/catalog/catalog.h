@@ -35,6 +35,8 @@ void catalog_wait_for_leader(Catalog *catalog, ApiCall *call);
 
 /* On its worker: another server's catalog has said something (catalog_cluster.c). */
 void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body);
+/* The link to that server is new: it may have missed what was told before. */
+void catalog_on_linked(Catalog *catalog, Slice server);
 
 /* True: took call, which runs (api_run) when the entries in flight that it asks about are applied.
  */

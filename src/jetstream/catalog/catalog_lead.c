@@ -103,6 +103,11 @@ void catalog_on_leads(Catalog *catalog, Slice body) {
     }
 }
 
+void catalog_on_linked(Catalog *catalog, Slice server) {
+    if (catalog->members)
+        catalog_tell_own_leads(catalog, server);
+}
+
 void catalog_tell_own_leads(const Catalog *catalog, Slice server) {
     uint32_t own = members_own_number(catalog->members);
     LeadSaid *said = arena_alloc(catalog->js->home->turn, LEADS_PER_MESSAGE * sizeof *said);

@@ -1,0 +1,97 @@
+#include "cluster/pulses.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "io/atomic_count.h"
+#include "io/clock.h"
+
+/* Silence is counted in our own pulses: a server that was paused does not blame the others. */
+enum { PULSE_MS = 200, SILENT_PULSES_MAX = 5 };
+
+typedef struct PulsedPeer {
+    AtomicCount name; /* its hash; 0: it is away */
+    AtomicCount changes;
+    /* The main worker's own. */
+    PeerLink *control; /* NULL: it is down */
+    bool sends_pulses; /* older releases do not */
+    unsigned silent_pulses;
+} PulsedPeer;
+
+struct Pulses {
+    Worker *main;
+    void (*send)(PeerLink *link);
+    Timer timer;
+    PulsedPeer peers[CLUSTER_PEERS_MAX]; /* by peer_index */
+};
+
+static uint64_t hash_of(Slice name) {
+    return hash_slice(name) | 1;
+}
+
+static void set_present(PulsedPeer *peer, bool is_present) {
+    atomic_count_add(&peer->changes, 1);
+    atomic_count_set(&peer->name, is_present ? hash_of(peer_name(link_peer(peer->control))) : 0);
+}
+
+static void set_timer(Pulses *pulses) {
+    if (!timer_is_set(&pulses->timer))
+        timer_set(pulses->main, &pulses->timer, pulses->main->now_ns + PULSE_MS * NS_PER_MS);
+}
+
+static void on_timer(Timer *timer) {
+    Pulses *pulses = CONTAINER_OF(timer, Pulses, timer);
+    for (size_t i = 0; i < CLUSTER_PEERS_MAX; i++) {
+        PulsedPeer *peer = &pulses->peers[i];
+        if (!peer->control)
+            continue;
+        if (peer->sends_pulses && ++peer->silent_pulses == SILENT_PULSES_MAX)
+            set_present(peer, false);
+        pulses->send(peer->control);
+        set_timer(pulses);
+    }
+}
+
+Pulses *pulses_new(Worker *main, void (*send)(PeerLink *link)) {
+    Pulses *pulses = mem_zalloc(sizeof *pulses);
+    pulses->main = main;
+    pulses->send = send;
+    timer_init(&pulses->timer, on_timer);
+    return pulses;
+}
+
+void pulses_free(Pulses *pulses) {
+    timer_cancel(pulses->main, &pulses->timer);
+    mem_free(pulses);
+}
+
+void pulses_on_link(Pulses *pulses, PeerLink *link, bool is_up) {
+    PulsedPeer *peer = &pulses->peers[peer_index(link_peer(link))];
+    if (!link_is_control(link)) {
+        atomic_count_add(&peer->changes, 1);
+        return;
+    }
+    peer->control = is_up ? link : NULL;
+    peer->sends_pulses = false;
+    peer->silent_pulses = 0;
+    set_present(peer, is_up);
+    if (!is_up)
+        return;
+    pulses->send(link);
+    set_timer(pulses);
+}
+
+void pulses_on_pulse(Pulses *pulses, const PeerLink *link) {
+    PulsedPeer *peer = &pulses->peers[peer_index(link_peer(link))];
+    if (peer->silent_pulses >= SILENT_PULSES_MAX)
+        set_present(peer, true);
+    peer->sends_pulses = true;
+    peer->silent_pulses = 0;
+}
+
+uint64_t pulses_epoch(const Pulses *pulses, Slice name) {
+    uint64_t hash = hash_of(name);
+    for (size_t i = 0; i < CLUSTER_PEERS_MAX; i++)
+        if (atomic_count_get(&pulses->peers[i].name) == hash)
+            return 1 + i + CLUSTER_PEERS_MAX * atomic_count_get(&pulses->peers[i].changes);
+    return 0;
+}

@@ -1,0 +1,268 @@
+#include "journal/replica_quiet.h"
+
+#include "io/clock.h"
+#include "journal/replica_private.h"
+
+enum {
+    /* A group with more members is never quiet. */
+    MEMBERS_MAX = 16,
+    /* After so many ticks without a heartbeat a follower gives up a leader whose server is away, */
+    GONE_TICKS = 2,
+    /* and after so many it wakes one whose server is there. */
+    CALL_TICKS = 4,
+};
+
+void replica_quiet_init(Replica *replica) {
+    list_push_back(&replica->journal->ticks.awake, &replica->quiet.awake);
+}
+
+void replica_quiet_done(Replica *replica) {
+    list_remove(&replica->quiet.awake);
+    vec_done(&replica->quiet.agreed);
+}
+
+/* --- other servers --- */
+
+static uint32_t server_of(uint64_t member) {
+    return (uint32_t)(member >> 32);
+}
+
+static bool has_epochs(const Journal *journal) {
+    return journal->wire && journal->wire->epoch;
+}
+
+/* As of the last look. The server is watched from now on. */
+static uint64_t epoch_of(Journal *journal, uint32_t number) {
+    JournalTicks *ticks = &journal->ticks;
+    for (size_t i = 0; i < ticks->servers.len; i++)
+        if (ticks->servers.at[i].number == number)
+            return ticks->servers.at[i].epoch;
+    uint64_t epoch = journal->wire->epoch(journal->wire->cookie, number);
+    vec_push(&ticks->servers, ((WatchedServer){number, epoch}));
+    return epoch;
+}
+
+bool replica_is_away(const Replica *replica, uint64_t member) {
+    return member != replica->id && has_epochs(replica->journal) &&
+           epoch_of(replica->journal, server_of(member)) == 0;
+}
+
+static bool depends_on(const Replica *replica, uint32_t server) {
+    ConsensusMember members[MEMBERS_MAX];
+    if (!replica->is_leading)
+        return server_of(replica->leader) == server;
+    size_t count = journal_members(replica->group, members, MEMBERS_MAX);
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++)
+        if (server_of(members[i].replica) == server)
+            return true;
+    return false;
+}
+
+/* O(replicas) for each server that has a new epoch. */
+static void look_at_servers(Journal *journal) {
+    for (size_t i = 0; i < journal->ticks.servers.len; i++) {
+        WatchedServer *server = &journal->ticks.servers.at[i];
+        uint64_t epoch = journal->wire->epoch(journal->wire->cookie, server->number);
+        if (epoch == server->epoch)
+            continue;
+        server->epoch = epoch;
+        LIST_FOR_EACH(link, &journal->replicas) {
+            Replica *replica = CONTAINER_OF(link, Replica, link);
+            if (depends_on(replica, server->number))
+                replica_wake(replica);
+        }
+    }
+}
+
+/* --- waking --- */
+
+/* Nothing waits, and nothing needs ticks. The catalog always has them. */
+static bool is_settled(const Replica *replica) {
+    return replica->group->id != 0 && replica->engine && !replica->is_damaged &&
+           !replica->has_failed && replica->leader &&
+           (!replica->is_leading || replica_takes(replica)) &&
+           replica->group->index_applied == replica_tail_last(&replica->tail) &&
+           replica->written == replica->returned && list_is_empty(&replica->reads) &&
+           replica->filling.len == 0 && has_epochs(replica->journal);
+}
+
+static void fall_quiet(Replica *replica) {
+    replica->quiet.is_quiet = true;
+    replica->quiet.silent_ticks = GONE_TICKS - 1;
+    list_remove(&replica->quiet.awake);
+}
+
+void replica_wake(Replica *replica) {
+    ReplicaQuiet *quiet = &replica->quiet;
+    quiet->is_offering = false;
+    quiet->index = 0;
+    if (!quiet->is_quiet)
+        return;
+    quiet->is_quiet = false;
+    list_push_back(&replica->journal->ticks.awake, &quiet->awake);
+    replica_forget(replica, log_floor(replica->journal->store->log)); /* as its ticks would have */
+}
+
+void replica_wake_for_work(Replica *replica) {
+    if ((replica->quiet.is_quiet || replica->quiet.is_offering) && !is_settled(replica))
+        replica_wake(replica);
+}
+
+static void call(Replica *replica, uint64_t to) {
+    vec_push(&replica->journal->ticks.calls,
+             ((WakeCall){replica->group->id, replica->id, to, replica->term}));
+}
+
+void replica_wake_followers(Replica *replica) {
+    ConsensusMember members[MEMBERS_MAX];
+    size_t count =
+        has_epochs(replica->journal) ? journal_members(replica->group, members, MEMBERS_MAX) : 0;
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++)
+        if (members[i].replica != replica->id)
+            call(replica, members[i].replica);
+}
+
+/* An unmarked reply to no heartbeat: it promises nothing, and engines of all releases bear it. */
+static void send_calls(Journal *journal) {
+    for (size_t i = 0; i < journal->ticks.calls.len; i++) {
+        const WakeCall *one = &journal->ticks.calls.at[i];
+        const ConsensusMessage message = {
+            .type = CONSENSUS_HEARTBEAT_REPLY, .from = one->from, .to = one->to, .term = one->term};
+        journal->wire->send(journal->wire->cookie, one->group, &message, NULL, 0);
+    }
+    vec_done(&journal->ticks.calls);
+}
+
+/* --- the leader --- */
+
+static bool has_agreed(const Replica *replica, uint64_t member) {
+    for (size_t i = 0; i < replica->quiet.agreed.len; i++)
+        if (replica->quiet.agreed.at[i] == member)
+            return true;
+    return member == replica->id;
+}
+
+static bool have_all_agreed(const Replica *replica) {
+    ConsensusProgress members[MEMBERS_MAX];
+    size_t count = consensus_progress(replica->engine, members, MEMBERS_MAX);
+    size_t voters = 0, votes = 0;
+    if (count > MEMBERS_MAX)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        bool is_there = !replica_is_away(replica, members[i].replica);
+        if (is_there && !has_agreed(replica, members[i].replica))
+            return false;
+        voters += !members[i].is_learner;
+        votes += !members[i].is_learner && is_there;
+    }
+    return 2 * votes > voters;
+}
+
+static void tick_leader(Replica *replica) {
+    ReplicaQuiet *quiet = &replica->quiet;
+    bool is_idle = is_settled(replica) && quiet->index == replica->group->index_applied;
+    if (is_idle && quiet->is_offering && have_all_agreed(replica))
+        fall_quiet(replica);
+    if (!quiet->is_offering)
+        vec_clear(&quiet->agreed);
+    quiet->is_offering = is_idle;
+    quiet->index = replica->group->index_applied;
+}
+
+/* --- followers --- */
+
+static bool has_leader_away(const Replica *replica) {
+    return replica->leader && replica_is_away(replica, replica->leader);
+}
+
+/* It stands for election within a few ticks, and votes at once. */
+static bool give_up_leader(Replica *replica) {
+    return replica_called(replica, consensus_gone(replica->engine, replica->leader));
+}
+
+static bool tick_follower(Replica *replica) {
+    unsigned ticks = ++replica->quiet.silent_ticks;
+    if (ticks >= GONE_TICKS && has_leader_away(replica))
+        return give_up_leader(replica);
+    if (ticks == CALL_TICKS && replica->leader && has_epochs(replica->journal))
+        call(replica, replica->leader);
+    return true;
+}
+
+/* --- ticks and messages --- */
+
+bool replica_quiet_on_tick(Replica *replica) {
+    if (replica->quiet.is_quiet)
+        return false;
+    if (!replica->is_leading)
+        return tick_follower(replica);
+    tick_leader(replica);
+    return !replica->quiet.is_quiet;
+}
+
+bool replica_quiet_on_receive(Replica *replica, const ConsensusMessage *message) {
+    ReplicaQuiet *quiet = &replica->quiet;
+    bool is_marked = message->is_forced && message->term == replica->term &&
+                     message->commit == replica->group->index_applied;
+    if (message->type == CONSENSUS_HEARTBEAT_REPLY && is_marked) {
+        if (quiet->is_offering && !has_agreed(replica, message->from))
+            vec_push(&quiet->agreed, message->from);
+        return true;
+    }
+    if (message->type == CONSENSUS_HEARTBEAT && is_marked && is_settled(replica) &&
+        !has_leader_away(replica)) {
+        fall_quiet(replica);
+        return true;
+    }
+    /* The replies to its own last heartbeats are no work for a leader. */
+    if (message->type != CONSENSUS_HEARTBEAT_REPLY || quiet->is_quiet || quiet->is_offering)
+        replica_wake(replica);
+    if (message->type == CONSENSUS_HEARTBEAT || message->type == CONSENSUS_APPEND)
+        quiet->silent_ticks = 0;
+    if (message->type != CONSENSUS_PREVOTE)
+        return true;
+    look_at_servers(replica->journal); /* the candidate may have noticed first */
+    return !has_leader_away(replica) || give_up_leader(replica);
+}
+
+void replica_quiet_on_send(const Replica *replica, ConsensusMessage *message) {
+    if (message->type == CONSENSUS_HEARTBEAT)
+        message->is_forced = replica->quiet.is_offering;
+    else if (message->type == CONSENSUS_HEARTBEAT_REPLY)
+        message->is_forced = replica->quiet.is_quiet;
+}
+
+static void set_timer(Journal *journal) {
+    timer_set(journal->home, &journal->ticks.timer, clock_mono_ns() + REPLICA_TICK_MS * NS_PER_MS);
+}
+
+static void on_timer(Timer *timer) {
+    Journal *journal = CONTAINER_OF(timer, Journal, ticks.timer);
+    send_calls(journal);
+    look_at_servers(journal);
+    LIST_FOR_EACH(link, &journal->ticks.awake) {
+        Replica *replica = CONTAINER_OF(link, Replica, quiet.awake);
+        if (replica->is_gone)
+            continue;
+        replica->is_tick_due = true;
+        replica_touch(replica);
+    }
+    if (!list_is_empty(&journal->replicas))
+        set_timer(journal);
+}
+
+void replicas_start_ticks(Journal *journal) {
+    if (timer_is_set(&journal->ticks.timer) || list_is_empty(&journal->replicas))
+        return;
+    timer_init(&journal->ticks.timer, on_timer);
+    set_timer(journal);
+    LIST_FOR_EACH(link, &journal->replicas)
+    replica_touch(CONTAINER_OF(link, Replica, link));
+}
+
+void replicas_stop_ticks(Journal *journal) {
+    if (timer_is_set(&journal->ticks.timer))
+        timer_cancel(journal->home, &journal->ticks.timer);
+    vec_done(&journal->ticks.servers);
+    vec_done(&journal->ticks.calls);
+}
