@@ -393,6 +393,9 @@ void journal_store_close(JournalStore *store) {
     if (store->is_started)
         log_stop(store->log);
     unsigned count = store->all[0]->count;
+    for (unsigned i = 0; i < count && !store->is_started; i++)
+        if (store->journals[i].submitted) /* a stepped log has no thread that would take them */
+            log_commit_now(store->log);
     for (unsigned i = 0; i < count; i++)
         journal_done(&store->journals[i]);
     scrubber_free(store->scrubber);

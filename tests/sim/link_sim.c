@@ -9,7 +9,7 @@
 #include "base/vec.h"
 #include "machine_sim.h"
 
-enum { CONTROL = CLUSTER_LANES, LINKS, HANDLERS_MAX = 4, FRAMES_MAX = 1000 };
+enum { CONTROL = CLUSTER_LANES, LINKS, HANDLERS_MAX = 8, FRAMES_MAX = 1000 };
 
 typedef struct Frame {
     uint64_t life; /* of the link that it was sent on */
@@ -45,6 +45,8 @@ struct Cluster {
     Handled handled[HANDLERS_MAX];
     unsigned handled_count;
     Peer peers[MACHINES_MAX];
+    uint16_t stirred[MACHINES_MAX]; /* links that may have news, a bit each */
+    bool is_stirred;
 };
 
 typedef struct Server {
@@ -56,11 +58,19 @@ typedef struct Server {
 } Server;
 
 static Server servers[MACHINES_MAX];
-static uint64_t lives[MACHINES_MAX][MACHINES_MAX]; /* of the links of two; the lower one is first */
+static uint64_t lives[MACHINES_MAX][MACHINES_MAX][LINKS]; /* the lower machine is first */
 static bool is_cut[MACHINES_MAX][MACHINES_MAX];
 
-static uint64_t *life_of(unsigned one, unsigned other) {
-    return one < other ? &lives[one][other] : &lives[other][one];
+static uint64_t *life_of(unsigned one, unsigned other, unsigned lane) {
+    return one < other ? &lives[one][other][lane] : &lives[other][one][lane];
+}
+
+static void stir(unsigned from, unsigned to, unsigned lane) {
+    Cluster *cluster = servers[to].links[from][lane].cluster;
+    if (!servers[to].is_there)
+        return;
+    cluster->stirred[from] |= (uint16_t)(1u << lane);
+    cluster->is_stirred = true;
 }
 
 static bool are_joined(unsigned one, unsigned other) {
@@ -95,14 +105,20 @@ void link_sim_begin(void) {
     servers[self].is_there = true;
     servers[self].starts++;
     for (unsigned i = 0; i < MACHINES_MAX; i++)
-        ++*life_of(self, i);
+        link_sim_break(self, i);
 }
 
 static void drop_frames(PeerLink *link, size_t count) {
+    if (count == 0)
+        return;
     for (size_t i = 0; i < count; i++)
         shared_unref(link->frames.at[i].owner);
     link->frames.len -= count;
     memmove(link->frames.at, link->frames.at + count, link->frames.len * sizeof *link->frames.at);
+}
+
+void link_sim_silence(void) {
+    servers[machine_entered()].is_there = false;
 }
 
 void link_sim_leave(void) {
@@ -110,7 +126,7 @@ void link_sim_leave(void) {
     Server *server = &servers[self];
     server->is_there = false;
     for (unsigned i = 0; i < MACHINES_MAX; i++) {
-        ++*life_of(self, i);
+        link_sim_break(self, i);
         for (unsigned lane = 0; lane < LINKS; lane++) {
             PeerLink *link = &server->links[i][lane];
             drop_frames(link, link->frames.len);
@@ -123,11 +139,24 @@ void link_sim_leave(void) {
 }
 
 void link_sim_cut(unsigned from, unsigned to, bool is_now_cut) {
+    for (unsigned lane = 0; is_cut[from][to] && lane < LINKS; lane++)
+        stir(from, to, lane);
     is_cut[from][to] = is_now_cut;
 }
 
+bool link_sim_is_cut(unsigned from, unsigned to) {
+    return is_cut[from][to];
+}
+
+void link_sim_break_lane(unsigned one, unsigned other, unsigned lane) {
+    ++*life_of(one, other, lane);
+    stir(one, other, lane);
+    stir(other, one, lane);
+}
+
 void link_sim_break(unsigned one, unsigned other) {
-    ++*life_of(one, other);
+    for (unsigned lane = 0; lane < LINKS; lane++)
+        link_sim_break_lane(one, other, lane);
 }
 
 /* ---- what arrives ---- */
@@ -144,12 +173,12 @@ static void tell(PeerLink *link, bool is_up) {
 /* True: it went or came. */
 static bool follow(PeerLink *link, unsigned self) {
     unsigned other = link->peer->machine;
-    uint64_t life = are_joined(self, other) ? *life_of(self, other) : 0;
-    if (link->life == life || (life && is_cut[other][self]))
+    uint64_t life = are_joined(self, other) ? *life_of(self, other, link->lane) : 0;
+    if (link->life == life || is_cut[other][self])
         return false;
     if (link->life) {
-        tell(link, false);
         link->life = 0;
+        tell(link, false);
     }
     if (life) {
         link->life = life;
@@ -171,25 +200,46 @@ static void take(PeerLink *link, const Frame *frame) {
     ASSERT(false); /* somebody takes each type of frame */
 }
 
-bool link_sim_run(Rand *rand) {
-    unsigned self = machine_entered();
+static bool run_link(PeerLink *link, Rand *rand) {
+    unsigned self = machine_entered(), other = link->peer->machine;
+    bool has_changed = follow(link, self);
+    size_t count = link->frames.len;
+    if (is_cut[other][self])
+        return false;
+    if (rand && count)
+        count = rand_below(rand, count + 1);
+    for (size_t i = 0; i < count; i++)
+        if (link->frames.at[i].life == link->life)
+            take(link, &link->frames.at[i]);
+    drop_frames(link, count);
+    if (link->frames.len)
+        stir(other, self, link->lane);
+    return has_changed || count > 0;
+}
+
+bool link_sim_has_input(const Worker *worker) {
+    return worker->cluster->is_stirred;
+}
+
+bool link_sim_run_worker(Worker *worker, Rand *rand) {
+    Cluster *cluster = worker->cluster;
     bool has_run = false;
-    for (unsigned i = 0; i < MACHINES_MAX * LINKS && servers[self].is_there; i++) {
-        PeerLink *link = &servers[self].links[i / LINKS][i % LINKS];
-        has_run |= follow(link, self);
-        size_t count = link->frames.len, taken = 0;
-        if (is_cut[link->peer->machine][self])
-            count = 0;
-        if (rand && count)
-            count = rand_below(rand, count + 1);
-        for (; taken < count && link->frames.at[taken].life <= link->life; taken++) {
-            Frame frame = link->frames.at[taken]; /* an answer to itself may move the others */
-            if (frame.life == link->life)
-                take(link, &frame);
-        }
-        drop_frames(link, taken);
-        has_run |= taken > 0;
+    cluster->is_stirred = false;
+    for (unsigned other = 0; other < MACHINES_MAX; other++) {
+        unsigned lanes = cluster->stirred[other];
+        cluster->stirred[other] = 0;
+        for (; lanes; lanes &= lanes - 1)
+            has_run |=
+                run_link(&servers[machine_entered()].links[other][__builtin_ctz(lanes)], rand);
     }
+    return has_run;
+}
+
+bool link_sim_run(Rand *rand) {
+    const Server *server = &servers[machine_entered()];
+    bool has_run = false;
+    for (unsigned i = 0; server->is_there && i <= server->workers; i++)
+        has_run |= link_sim_run_worker(server->clusters[i].home, rand);
     return has_run;
 }
 
@@ -217,6 +267,8 @@ void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count,
         to += parts[i].len;
     }
     vec_push(&servers[other].links[self][link->lane].frames, frame);
+    if (!is_cut[self][other])
+        stir(self, other, link->lane);
 }
 
 char *link_reserve(PeerLink *link, FrameType type, size_t size_max) {
@@ -281,6 +333,13 @@ PeerLink *peer_lane(const Peer *peer, unsigned lane) {
 
 PeerLink *peer_control(const Peer *peer) {
     return peer_lane(peer, CONTROL);
+}
+
+Peer *cluster_find_peer(const Cluster *cluster, Slice name) {
+    for (unsigned i = 0; i < MACHINES_MAX; i++)
+        if (slice_equal(peer_name(&cluster->peers[i]), name))
+            return (Peer *)&cluster->peers[i];
+    return NULL;
 }
 
 void cluster_each_peer(const Cluster *cluster, void (*each)(void *cookie, Peer *peer),

@@ -13,14 +13,22 @@
 void link_sim_join(Worker **all, unsigned workers);
 /* From now on it has links to all machines that did the same. */
 void link_sim_begin(void);
+/* What it sends from now on goes nowhere. */
+void link_sim_silence(void);
 /* It ended, or died: the others see their links go. Before its workers are freed. */
 void link_sim_leave(void);
 
 /* The machine whose turn it is takes what has arrived, some of it or all (rand NULL). False: there
  * was nothing. */
 bool link_sim_run(Rand *rand);
+/* The same for the links of one worker. */
+bool link_sim_run_worker(Worker *worker, Rand *rand);
+/* False: that would find nothing. */
+bool link_sim_has_input(const Worker *worker);
 
 /* Nothing arrives from one at the other, until it is mended: then what waits does. */
 void link_sim_cut(unsigned from, unsigned to, bool is_cut);
+bool link_sim_is_cut(unsigned from, unsigned to);
 /* All links between the two end; they begin anew by themselves. */
 void link_sim_break(unsigned one, unsigned other);
+void link_sim_break_lane(unsigned one, unsigned other, unsigned lane);

@@ -52,6 +52,21 @@ if has_clusters
     dependencies: [journal_dep, cmocka],
   )
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
+  cluster_sim_test = executable(
+    'cluster_sim_test',
+    'cluster_sim_test.c',
+    'cluster_clients.c',
+    'cluster_faults.c',
+    'cluster_ledger.c',
+    'cluster_scenarios.c',
+    'cluster_sim.c',
+    'cluster_watch.c',
+    'cluster_world.c',
+    'link_sim.c',
+    sim_sources,
+    include_directories: sim_inc,
+    dependencies: [cluster_dep, plain],
+  )
 endif
 mutated_sources = [sims['delivery'], sims['timed'], sims['whole']]
 

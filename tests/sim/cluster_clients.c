@@ -1,0 +1,326 @@
+#include "cluster_clients.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/vec.h"
+#include "jetstream_sim.h"
+
+enum { REQUESTS_MAX = 8192, WAIT_MS = 5000, TEXT_BYTES = 512 };
+
+typedef struct Answer {
+    const char *headers, *payload;
+    bool is_success;
+} Answer;
+
+struct Request {
+    Book *book;
+    void (*on_answer)(const Request *request, const Answer *answer); /* may be NULL */
+    Value *value;
+    unsigned key;
+    uint64_t number;
+    Certainty *confirms; /* MAYBE when it is sent, YES by a success; may be NULL */
+    bool is_answered, is_success;
+};
+
+typedef struct Delivery {
+    Value *value;
+    char *ack_subject;
+} Delivery;
+
+static Request requests[REQUESTS_MAX];
+static unsigned request_count;
+static VEC(Delivery) unacked;
+static bool is_draining;
+
+/* Valid for the next few calls. */
+__attribute__((format(printf, 1, 2))) static const char *text(const char *format, ...) {
+    static char texts[8][TEXT_BYTES];
+    static unsigned next;
+    char *to = texts[next++ % 8];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(to, TEXT_BYTES, format, args);
+    va_end(args);
+    return to;
+}
+
+static Request *ask(unsigned via, Request draft, const char *subject, const char *header,
+                    const char *payload) {
+    ASSERT(request_count < REQUESTS_MAX);
+    unsigned number = request_count++;
+    const Message message = {
+        .subject = slice_of_text(subject),
+        .reply = slice_of_text(text("r.%u.%u", via, number)),
+        .headers = slice_of_text(header[0] ? text("NATS/1.0\r\n%s\r\n\r\n", header) : ""),
+        .payload = slice_of_text(payload)};
+    requests[number] = draft;
+    if (draft.book)
+        draft.book->unanswered++;
+    if (draft.confirms && *draft.confirms == NO)
+        *draft.confirms = MAYBE;
+    seed_tell("#%u via n%u: %s %s %.70s\n", number, via, subject, header, payload);
+    server_publish(via, draft.book == NULL, &message);
+    return &requests[number];
+}
+
+static Request *call(unsigned via, Request draft, const char *endpoint, const char *payload) {
+    return ask(via, draft, text("$JS.API.%s.%s", endpoint, draft.book->name), "", payload);
+}
+
+bool client_wait(const Request *request) {
+    for (uint64_t until_ms = world.now_ms + WAIT_MS;
+         !request->is_answered && world.now_ms < until_ms;)
+        world_step(WAIT_MS);
+    return request->is_success;
+}
+
+/* ---- streams ---- */
+
+/* No request that is still under way could reach a new stream of that name. */
+static bool is_name_free(const char *name) {
+    for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++)
+        if (strcmp(book->name, name) == 0 && (book->deleted != YES || book->unanswered))
+            return false;
+    return true;
+}
+
+Book *client_new_book(BookKind kind, unsigned replicas) {
+    ASSERT(ledger.book_count < BOOKS_MAX);
+    Book *book = &ledger.books[ledger.book_count];
+    unsigned name = 0;
+    do
+        (void)snprintf(book->name, sizeof book->name, "S%u", name++);
+    while (!is_name_free(book->name));
+    book->number = ledger.book_count++;
+    book->kind = kind;
+    book->replicas = replicas;
+    return book;
+}
+
+static const char *config_of(const Book *book, unsigned replicas) {
+    static const char *const kinds[BOOK_KINDS] = {[BOOK_LOG] = "\"duplicate_window\":3600000000000",
+                                                  [BOOK_BUCKET] = "\"max_msgs_per_subject\":2",
+                                                  [BOOK_QUEUE] = "\"retention\":\"workqueue\"",
+                                                  [BOOK_AGING] = "\"max_age\":2000000000"};
+    return text("{\"num_replicas\":%u,%s,\"name\":\"%s\",\"description\":\"%u\","
+                "\"subjects\":[\"s%u.*\"],\"allow_direct\":true}",
+                replicas, kinds[book->kind], book->name, book->number, book->number);
+}
+
+Request *client_create(unsigned via, Book *book) {
+    return call(via, (Request){book, .confirms = &book->created}, "STREAM.CREATE",
+                config_of(book, book->replicas));
+}
+
+Request *client_scale(unsigned via, Book *book, unsigned replicas) {
+    return call(via, (Request){book}, "STREAM.UPDATE", config_of(book, replicas));
+}
+
+Request *client_delete(unsigned via, Book *book) {
+    return call(via, (Request){book, .confirms = &book->deleted}, "STREAM.DELETE", "");
+}
+
+Request *client_info(unsigned via, Book *book) {
+    return call(via, (Request){book}, "STREAM.INFO", "");
+}
+
+Request *client_step_down(unsigned via, Book *book) {
+    return book ? call(via, (Request){book}, "STREAM.LEADER.STEPDOWN", "")
+                : ask(via, (Request){0}, "$JS.API.META.LEADER.STEPDOWN", "", "");
+}
+
+Request *client_remove_peer(unsigned via, Book *book, unsigned server) {
+    return call(via, (Request){book}, "STREAM.PEER.REMOVE", text("{\"peer\":\"n%u\"}", server));
+}
+
+/* ---- messages ---- */
+
+static void on_published(const Request *request, const Answer *answer) {
+    Value *value = request->value;
+    uint64_t last = number_after(answer->payload, "wrong last sequence: ");
+    if (answer->is_success)
+        ledger_note_stored(value, number_after(answer->payload, "\"seq\":"));
+    if (last == UINT64_MAX)
+        return;
+    if (value->seq)
+        seed_fail("%s refuses what it has at %" PRIu64, value->book->name, value->seq);
+    value->is_refused = true;
+    ledger_note_read(value->book, value->key, value->expected, last);
+}
+
+static Request *send_value(unsigned via, Value *value) {
+    const char *header = "";
+    if (value->is_conditional)
+        header = text("Nats-Expected-Last-Subject-Sequence: %" PRIu64, value->expected);
+    else if (value->has_id)
+        header = text("Nats-Msg-Id: %td", value - ledger.values);
+    char payload[PAYLOAD_BYTES_MAX];
+    return ask(via, (Request){value->book, on_published, value},
+               text("s%u.%u", value->book->number, value->key), header,
+               ledger_payload(value, payload));
+}
+
+static Value *new_value(Book *book) {
+    ASSERT(ledger.value_count < VALUES_MAX);
+    Value *value = &ledger.values[ledger.value_count++];
+    *value = (Value){.book = book, .key = pick(KEYS), .has_id = book->kind == BOOK_LOG && pick(2)};
+    return value;
+}
+
+Request *client_publish(unsigned via, Book *book) {
+    return send_value(via, new_value(book));
+}
+
+static void compare_and_swap(unsigned via, Book *book) {
+    Value *value = new_value(book);
+    value->is_conditional = true;
+    value->expected = book->last_of_key[value->key];
+    (void)send_value(via, value);
+}
+
+/* An earlier publish with an id, acknowledged or not. */
+static void retry(unsigned via, const Book *book) {
+    for (unsigned i = ledger.value_count; i-- > 0;)
+        if (ledger.values[i].book == book && ledger.values[i].has_id && pick(3) == 0) {
+            (void)send_value(via, &ledger.values[i]);
+            return;
+        }
+}
+
+static void on_read(const Request *request, const Answer *answer) {
+    uint64_t seq = number_after(answer->headers, "Nats-Sequence: ");
+    if (seq != UINT64_MAX) {
+        ledger_note_stored(ledger_value_of(slice_of_text(answer->payload)), seq);
+        ledger_note_read(request->book, request->key, request->number, seq);
+    } else if (strstr(answer->headers, "404 Message Not Found")) {
+        ledger_note_read(request->book, request->key, request->number, 0);
+    }
+}
+
+Request *client_read(unsigned via, Book *book) {
+    unsigned key = pick(KEYS);
+    return ask(via, (Request){book, on_read, .key = key, .number = book->last_of_key[key]},
+               text("$JS.API.DIRECT.GET.%s.s%u.%u", book->name, book->number, key),
+               "HW-Linearizable: 1", "");
+}
+
+static void on_purged(const Request *request, const Answer *answer) {
+    if (answer->is_success && request->number > request->book->purge_confirmed)
+        request->book->purge_confirmed = request->number;
+}
+
+Request *client_purge(unsigned via, Book *book) {
+    uint64_t below = 1 + book->last_seq / 2;
+    book->purge_asked = below;
+    return call(via, (Request){book, on_purged, .number = below}, "STREAM.PURGE",
+                text("{\"seq\":%" PRIu64 "}", below));
+}
+
+static void remove_message(unsigned via, Book *book) {
+    Value *value = book->at[pick_wide(book->last_seq + 1)];
+    if (value)
+        (void)call(via, (Request){book, .confirms = &value->removed}, "STREAM.MSG.DELETE",
+                   text("{\"seq\":%" PRIu64 ",\"no_erase\":true}", value->seq));
+}
+
+/* ---- the consumer ---- */
+
+Request *client_add_consumer(unsigned via, Book *book) {
+    return ask(via, (Request){book, .confirms = &book->has_consumer},
+               text("$JS.API.CONSUMER.CREATE.%s.C", book->name), "",
+               text("{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"C\","
+                    "\"ack_policy\":\"explicit\",\"ack_wait\":1000000000}}",
+                    book->name));
+}
+
+Request *client_pull(unsigned via, Book *book, unsigned batch) {
+    return ask(via, (Request){book}, text("$JS.API.CONSUMER.MSG.NEXT.%s.C", book->name), "",
+               text("{\"batch\":%u,\"expires\":500000000}", batch));
+}
+
+static void ack_some(unsigned via) {
+    while (unacked.len && pick(8)) {
+        size_t at = pick_wide(unacked.len);
+        Delivery one = unacked.at[at];
+        vec_remove_unordered(&unacked, at);
+        if (one.value->book->deleted == NO)
+            (void)ask(via, (Request){one.value->book, .confirms = &one.value->acked},
+                      one.ack_subject, "", "+ACK");
+        mem_free(one.ack_subject);
+    }
+}
+
+static uint64_t token_of(Slice subject, unsigned at) {
+    Slice token = {0};
+    uint64_t number;
+    for (unsigned i = 0; i <= at; i++)
+        (void)slice_cut(&subject, '.', &token);
+    if (slice_parse_u64(token, &number) != OK)
+        seed_fail("no number in a subject: %.*s", SLICE_ARG(token));
+    return number;
+}
+
+static void on_delivery(const Message *message) {
+    Value *value = ledger_value_of(message->payload);
+    seed_tell("  delivered: %.*s\n", SLICE_ARG(message->reply));
+    ledger_note_stored(value, token_of(message->reply, 5));
+    if (is_draining && value->acked == YES)
+        seed_fail("%s delivers %" PRIu64 " after its ack", value->book->name, value->seq);
+    value->is_drained = is_draining;
+    vec_push(&unacked, ((Delivery){value, slice_to_text(message->reply)}));
+}
+
+void clients_begin_drain(void) {
+    is_draining = true;
+}
+
+/* ---- all together ---- */
+
+void client_do_anything(unsigned via, Book *book) {
+    unsigned what = pick(20);
+    if (what < 4)
+        (void)client_read(via, book);
+    else if (what < 6 && book->has_consumer != YES)
+        (void)client_add_consumer(via, book);
+    else if (what < 6)
+        (void)client_pull(via, book, 1 + pick(5));
+    else if (what < 8)
+        ack_some(via);
+    else if (what < 16 && book->kind == BOOK_BUCKET)
+        compare_and_swap(via, book);
+    else if (what < 9 && book->kind == BOOK_LOG && book->last_seq > 4)
+        (void)client_purge(via, book);
+    else if (what < 10 && book->kind == BOOK_LOG)
+        remove_message(via, book);
+    else if (what < 12 && book->kind == BOOK_LOG)
+        retry(via, book);
+    else
+        (void)client_publish(via, book);
+}
+
+void clients_on_message(const Message *message) {
+    if (slice_starts_with(message->reply, LIT("$JS.ACK."))) {
+        on_delivery(message);
+        return;
+    }
+    Request *request = &requests[token_of(message->subject, 2)];
+    char *headers = slice_to_text(message->headers), *payload = slice_to_text(message->payload);
+    const char *error = strstr(payload, "\"error\"");
+    const Answer answer = {headers, payload, !error && !strstr(headers, "NATS/1.0 ")};
+    seed_tell("  #%td: %.*s %.130s\n", request - requests, (int)strcspn(headers, "\r"), headers,
+              error ? error : payload);
+    if (request->book && !request->is_answered)
+        request->book->unanswered--;
+    request->is_answered = true;
+    request->is_success = answer.is_success;
+    if (request->confirms && answer.is_success)
+        *request->confirms = YES;
+    if (request->on_answer)
+        request->on_answer(request, &answer);
+    mem_free(headers);
+    mem_free(payload);
+}

@@ -1,0 +1,32 @@
+/* Clients of the simulated cluster. Each function sends one request through server `via` and
+ * returns at once; the answer goes into the ledger whenever it comes. */
+#pragma once
+
+#include "cluster_ledger.h"
+
+typedef struct Request Request;
+
+/* Not yet created. It may have the name of one that is deleted. */
+Book *client_new_book(BookKind kind, unsigned replicas);
+Request *client_create(unsigned via, Book *book);
+Request *client_scale(unsigned via, Book *book, unsigned replicas);
+Request *client_delete(unsigned via, Book *book);
+Request *client_info(unsigned via, Book *book);
+/* book NULL: the catalog. */
+Request *client_step_down(unsigned via, Book *book);
+Request *client_remove_peer(unsigned via, Book *book, unsigned server);
+Request *client_publish(unsigned via, Book *book);
+/* The last message of a key, linearizable. */
+Request *client_read(unsigned via, Book *book);
+Request *client_purge(unsigned via, Book *book);
+Request *client_add_consumer(unsigned via, Book *book);
+Request *client_pull(unsigned via, Book *book, unsigned batch);
+/* A publish, a retry, a read, a removal, a pull or acks. */
+void client_do_anything(unsigned via, Book *book);
+
+/* Runs the world until the answer comes. False: none within 5 s, or an error. */
+bool client_wait(const Request *request);
+/* The faults are over: no message whose ack was confirmed may come again. */
+void clients_begin_drain(void);
+
+void clients_on_message(const Message *message);

@@ -1,0 +1,175 @@
+#include "cluster_faults.h"
+
+#include <string.h>
+
+#include "base/vec.h"
+#include "disk_sim.h"
+#include "link_sim.h"
+#include "machine_sim.h"
+
+static unsigned other_than(unsigned n) {
+    return (n + 1 + pick(world.count - 1)) % world.count;
+}
+
+/* ---- processes ---- */
+
+static void end(unsigned n) {
+    server_end(n, (ServerEnd)pick(3));
+}
+
+static void restart(unsigned n) {
+    end(n);
+    server_start(n);
+}
+
+static void end_in_a_write(unsigned n) {
+    if (world.servers[n].is_up)
+        disk_sim_stop_after(1 + pick(8));
+}
+
+static void cut_all_power(unsigned n) {
+    for (unsigned i = 0; i < world.count; i++)
+        server_end(i, END_POWER_CUT);
+    for (unsigned i = 0; i < world.count; i++)
+        if (i != n)
+            server_start(i);
+}
+
+static void pause_server(unsigned n) {
+    seed_tell("n%u is paused\n", n);
+    world.servers[n].is_paused = world.servers[n].is_up;
+}
+
+/* ---- links ---- */
+
+void fault_isolate(unsigned n) {
+    seed_tell("n%u is isolated\n", n);
+    for (unsigned i = 0; i < world.count; i++) {
+        link_sim_cut(n, i, true);
+        link_sim_cut(i, n, true);
+    }
+}
+
+static void cut_pair(unsigned n) {
+    unsigned other = other_than(n), way = pick(3);
+    seed_tell("cut: n%u %s n%u\n", n, (const char *[]){"from", "to", "and"}[way], other);
+    link_sim_cut(n, other, way != 0);
+    link_sim_cut(other, n, way != 1);
+}
+
+static void break_links(unsigned n) {
+    unsigned other = other_than(n);
+    seed_tell("links of n%u and n%u break\n", n, other);
+    link_sim_break(n, other);
+}
+
+static void break_lanes(unsigned n) {
+    unsigned other = other_than(n);
+    seed_tell("some lanes of n%u and n%u break\n", n, other);
+    for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
+        if (pick(2))
+            link_sim_break_lane(n, other, lane);
+}
+
+/* ---- disks ---- */
+
+static void stall_disk(unsigned n) {
+    seed_tell("the disk of n%u stalls\n", n);
+    world.servers[n].is_disk_stalled = true;
+}
+
+static void fail_disk(unsigned n) {
+    if (!world.servers[n].is_up)
+        return;
+    seed_tell("the disk of n%u is going to fail\n", n);
+    uint64_t after = 1 + pick(4);
+    disk_sim_fail_for(after, 1 + pick(3));
+}
+
+typedef struct SavedFile {
+    char *path, *bytes;
+    uint64_t len;
+} SavedFile;
+
+static VEC(SavedFile) backup;
+
+void fault_back_up(unsigned n) {
+    machine_enter(n);
+    seed_tell("the store of n%u is backed up\n", n);
+    for (const char *path; (path = disk_sim_name(backup.len)) != NULL;) {
+        SavedFile file = {.path = mem_copy(path, strlen(path))};
+        const char *bytes = disk_sim_bytes(path, &file.len);
+        file.bytes = mem_copy(bytes, file.len);
+        vec_push(&backup, file);
+    }
+}
+
+void fault_wipe(unsigned n) {
+    machine_enter(n);
+    seed_tell("the store of n%u is wiped\n", n);
+    disk_sim_reset(pick_wide(UINT64_MAX), 0);
+    world.has_damage = true;
+}
+
+void fault_restore(unsigned n) {
+    fault_wipe(n);
+    seed_tell("and put back from its backup\n");
+    if (disk_make_dirs("/sim") != OK || disk_make_dirs("/sim/log") != OK)
+        seed_fail("no folders");
+    for (size_t i = 0; i < backup.len; i++)
+        disk_sim_put(backup.at[i].path, backup.at[i].bytes, backup.at[i].len);
+}
+
+void fault_rot(unsigned n) {
+    enum { PAGE_BYTES = 4096, TRIES = 1000, FILES = 64 };
+    machine_enter(n);
+    world.has_damage = true;
+    for (unsigned i = 0; i < TRIES; i++) {
+        const char *path = disk_sim_name(pick(FILES));
+        uint64_t len = 0;
+        const char *bytes = path && strstr(path, "/log/") ? disk_sim_bytes(path, &len) : NULL;
+        uint64_t at = len > PAGE_BYTES ? pick_wide(len / PAGE_BYTES) * PAGE_BYTES : 0;
+        if (at == 0 || bytes[at] == 0)
+            continue;
+        seed_tell("%s of n%u rots at %llu\n", path, n, (unsigned long long)at);
+        for (unsigned k = 0; k < SECTOR_BYTES; k++)
+            (void)disk_sim_flip(path, at + k, pick(DISK_SIM_FLIPS));
+        return;
+    }
+}
+
+/* ---- any, and their end ---- */
+
+void fault_any(unsigned n, unsigned kinds) {
+    static void (*const faults[])(unsigned n) = {
+        end,      restart,     end_in_a_write, cut_all_power, pause_server, fault_isolate,
+        cut_pair, break_links, break_lanes,    stall_disk,    fail_disk,    server_checkpoint};
+    enum { KINDS = sizeof faults / sizeof faults[0] };
+    unsigned kind = pick(KINDS);
+    for (unsigned i = 0; i < KINDS && !(kinds & 1u << kind); i++)
+        kind = pick(KINDS);
+    machine_enter(n);
+    faults[kind](n);
+}
+
+void fault_heal(unsigned n) {
+    SimServer *server = &world.servers[n];
+    machine_enter(n);
+    seed_tell("n%u is healed\n", n);
+    disk_sim_stop_after(0);
+    disk_sim_fail_for(0, 0);
+    server->is_paused = server->is_disk_stalled = false;
+    for (unsigned i = 0; i < world.count; i++) {
+        if ((link_sim_is_cut(n, i) || link_sim_is_cut(i, n)) && pick(2))
+            link_sim_break(n, i); /* else what waited arrives */
+        link_sim_cut(n, i, false);
+        link_sim_cut(i, n, false);
+    }
+    if (!server->is_up)
+        server_start(n);
+}
+
+void fault_heal_all(void) {
+    for (unsigned n = 0; n < world.count; n++)
+        fault_heal(n);
+}

@@ -1,0 +1,19 @@
+/* What happens to the servers, disks and links of the simulated cluster. */
+#pragma once
+
+#include "cluster_world.h"
+
+/* Nothing comes from server n or reaches it; its links stay up. */
+void fault_isolate(unsigned n);
+/* Of a server that is down: its files are copied; they are put back; it gets an empty disk; a
+ * sector of its log is overwritten. */
+void fault_back_up(unsigned n);
+void fault_restore(unsigned n);
+void fault_wipe(unsigned n);
+void fault_rot(unsigned n);
+
+/* One of the faults that lose nothing durable. kinds: a bit for each that may be chosen. */
+void fault_any(unsigned n, unsigned kinds);
+/* Server n runs, and its disk and links work. */
+void fault_heal(unsigned n);
+void fault_heal_all(void);

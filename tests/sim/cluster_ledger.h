@@ -1,0 +1,66 @@
+/* What clients of the simulated cluster were told, and what follows from it. Each publish has a
+ * value of its own. An operation without an answer may take effect at any time, or never. Each
+ * function ends the seed when the news contradicts the ledger. */
+#pragma once
+
+#include "cluster_world.h"
+
+enum { KEYS = 3, VALUES_MAX = 4096, BOOKS_MAX = 32, HISTORY = 2, PAYLOAD_BYTES_MAX = 5000 };
+
+typedef enum BookKind {
+    BOOK_LOG,    /* keeps everything; purges and deletes */
+    BOOK_BUCKET, /* HISTORY messages a subject */
+    BOOK_QUEUE,  /* an ack removes the message */
+    BOOK_AGING,  /* max_age */
+    BOOK_KINDS
+} BookKind;
+
+typedef enum Certainty { NO, MAYBE, YES } Certainty;
+
+typedef struct Value {
+    struct Book *book;
+    unsigned key;
+    bool is_conditional, has_id;
+    uint64_t expected; /* last sequence of the key, if is_conditional */
+    uint64_t seq;      /* 0: not known */
+    bool is_refused;
+    Certainty removed, acked;
+    bool is_drained; /* delivered after the last fault */
+} Value;
+
+/* One life of a stream. */
+typedef struct Book {
+    char name[16];
+    unsigned number; /* its subjects are "s<number>.<key>" */
+    BookKind kind;
+    unsigned replicas; /* when it is created */
+    Certainty created, deleted, has_consumer;
+    unsigned unanswered;
+    Value *at[VALUES_MAX]; /* by sequence */
+    uint64_t last_seq, last_of_key[KEYS];
+    uint64_t purge_asked, purge_confirmed; /* sequences below these */
+} Book;
+
+typedef struct Ledger {
+    Book books[BOOKS_MAX];
+    Value values[VALUES_MAX];
+    unsigned book_count, value_count;
+} Ledger;
+
+extern Ledger ledger;
+
+static inline bool book_is_live(const Book *book) {
+    return book->created == YES && book->deleted == NO;
+}
+Book *ledger_book_of(const Stream *stream);
+/* Returns text. */
+const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]);
+Value *ledger_value_of(Slice payload);
+
+void ledger_note_stored(Value *value, uint64_t seq);
+/* A linearizable read found seq (0: nothing) as the last of its key; floor was when it began. */
+void ledger_note_read(const Book *book, unsigned key, uint64_t floor, uint64_t seq);
+/* The stream has all that was confirmed so far, and nothing whose removal was. */
+void ledger_check_stream(const Book *book, Stream *stream);
+/* No other write came between a conditional one and what it expected. */
+void ledger_check_conditions(const Book *book);

@@ -1,0 +1,2 @@
+#include "cluster_sim.h"
+const ClusterScenario cluster_scenarios[] = {{0}};

@@ -1,0 +1,25 @@
+/* Runs of the simulated cluster: random ones, and scenarios. */
+#pragma once
+
+#include "cluster_ledger.h"
+
+typedef void ClusterRun(void);
+
+/* In a process of its own, so that a server that crashes or loops fails one seed. False:
+ * *out_problem says what is wrong. */
+bool cluster_seed(ClusterRun *run, uint64_t seed, bool is_telling, char *out_problem,
+                  size_t problem_size);
+
+void cluster_run_random(void);
+
+typedef struct ClusterScenario {
+    const char *name;
+    ClusterRun *run;
+} ClusterScenario;
+/* The last one has no name. */
+extern const ClusterScenario cluster_scenarios[];
+
+/* For runs. A stream that exists. */
+Book *cluster_make_book(BookKind kind, unsigned replicas);
+/* Heals everything, and judges. */
+void cluster_finish(void);

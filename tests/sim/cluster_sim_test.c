@@ -1,0 +1,57 @@
+/* Whole clusters under one seed: see README.md.
+ *
+ *     cluster_sim_test                                 some seeds, the scenarios, the mutations
+ *     cluster_sim_test [scenario] first [count [step]]  one seed alone tells what it does */
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster_sim.h"
+
+enum { SEEDS = 40, SCENARIO_SEEDS = 5, PROBLEM_BYTES = 512 };
+
+static const ClusterScenario random_run = {"", cluster_run_random};
+
+/* Returns how many failed. */
+static unsigned run_seeds(const ClusterScenario *scenario, uint64_t first, uint64_t count,
+                          uint64_t step) {
+    char problem[PROBLEM_BYTES];
+    unsigned failed = 0;
+    for (uint64_t seed = first; seed < first + count * step; seed += step) {
+        if (cluster_seed(scenario->run, seed, count == 1, problem, sizeof problem))
+            continue;
+        (void)fprintf(stderr, "cluster_sim_test %s %" PRIu64 ": %s\n", scenario->name, seed,
+                      problem);
+        failed++;
+    }
+    return failed;
+}
+
+static const ClusterScenario *find_scenario(const char *name) {
+    for (const ClusterScenario *one = cluster_scenarios; one->name; one++)
+        if (strcmp(one->name, name) == 0)
+            return one;
+    (void)fprintf(stderr, "no such scenario: %s\n", name);
+    exit(EXIT_FAILURE);
+}
+
+static unsigned run_all(void) {
+    unsigned failed = run_seeds(&random_run, 1, SEEDS, 1);
+    for (const ClusterScenario *one = cluster_scenarios; one->name; one++)
+        failed += run_seeds(one, 1, SCENARIO_SEEDS, 1);
+    return failed;
+}
+
+int main(int argc, char **argv) {
+    if (argc == 1)
+        return run_all() != 0;
+    const ClusterScenario *scenario = isdigit(argv[1][0]) ? &random_run : find_scenario(*++argv);
+    uint64_t numbers[] = {1, 1, 1};
+    for (unsigned i = 0; i < 3 && argv[i + 1]; i++)
+        numbers[i] = strtoull(argv[i + 1], NULL, 10);
+    unsigned failed = run_seeds(scenario, numbers[0], numbers[1], numbers[2]);
+    (void)printf("%" PRIu64 " seeds, %u failed\n", numbers[1], failed);
+    return failed != 0;
+}

@@ -1,0 +1,268 @@
+#include "cluster_watch.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "cluster_clients.h"
+#include "jetstream/catalog/catalog.h"
+#include "jetstream/consumer/consumer.h"
+#include "journal/replica_private.h"
+#include "machine_sim.h"
+
+enum { GROUPS_MAX = 256, LOOK_MS = 200 };
+
+typedef enum Fact { LEADER_OF_TERM, ENTRY_AT, MESSAGES_AT, CONSUMERS_AT } Fact;
+
+/* What was seen of a replica last. */
+typedef struct Seen {
+    uint64_t applied, last, term, led_term;
+} Seen;
+
+static Map64 facts;
+static Seen seen[SERVERS_MAX][GROUPS_MAX];
+static uint64_t newest_term[GROUPS_MAX]; /* that had a leader */
+
+static uint64_t mix(uint64_t sum, uint64_t more) {
+    return hash_u64(sum + 1) ^ more;
+}
+
+/* Whoever says it later must say the same. */
+static void agree(Fact fact, uint32_t group, uint64_t index, uint64_t term, uint64_t value) {
+    static const char *const texts[] = {"two leaders", "two entries",
+                                        "replicas with other messages",
+                                        "replicas with other consumers"};
+    void *said = (void *)(uintptr_t)(hash_u64(value) | 1);
+    void *before = map64_put(&facts, mix(mix(mix(fact, group), index), term), said);
+    if (before && before != said)
+        seed_fail("%s: group %u, index %" PRIu64 ", term %" PRIu64 ", on n%u", texts[fact], group,
+                  index, term, machine_entered());
+}
+
+static uint64_t digest_messages(const Stream *stream) {
+    const StreamState *state = &stream->state;
+    uint64_t sum = mix(mix(state->first_seq, state->last_seq), state->bytes), seq;
+    MsgScan scan;
+    msg_scan_up(&scan, stream->index, 0);
+    for (const MsgSlot *slot; (slot = msg_scan_next_up(&scan, &seq)) != NULL;)
+        sum = mix(sum + seq, (uint64_t)slot->time_ns);
+    return sum;
+}
+
+static uint64_t digest_consumers(const Stream *stream) {
+    uint64_t sum = 0;
+    for (size_t i = 0; i < stream->consumers->all.len; i++) {
+        const Consumer *consumer = stream->consumers->all.at[i];
+        const Acks *acks = consumer->acks;
+        sum = mix(mix(sum, consumer->delivered.sseq), consumer->delivered.dseq);
+        for (const PendingEntry *entry = acks ? pending_above(&acks->pending, 0) : NULL; entry;
+             entry = pending_above(&acks->pending, entry->sseq))
+            sum = mix(mix(sum, entry->sseq), entry->deliveries);
+    }
+    return sum;
+}
+
+/* Those that are new since the last look, and in memory. */
+static void watch_entries(const Replica *replica, Seen *last) {
+    uint64_t from = replica->group->index_applied, to = replica_tail_last(&replica->tail);
+    if (replica->term == last->term && last->last > from)
+        from = last->last;
+    for (uint64_t index = from + 1; index <= to; index++) {
+        Record record;
+        Shared *owner;
+        if (replica_read(replica, index, &record, &owner) != OK)
+            continue;
+        agree(ENTRY_AT, record.group, index, record.term, hash_slice(record_raw(&record)));
+        shared_unref(owner);
+    }
+    last->last = to;
+    last->term = replica->term;
+}
+
+static void watch_replica(unsigned n, const Replica *replica) {
+    const JournalGroup *group = replica->group;
+    ASSERT(group->id < GROUPS_MAX);
+    Seen *last = &seen[n][group->id];
+    Stream *stream = group->id ? CONTAINER_OF(replica->group, Stream, group) : NULL;
+    watch_entries(replica, last);
+    if (replica->is_leading)
+        agree(LEADER_OF_TERM, group->id, 0, replica->term, replica->id);
+    if (replica->leads && replica->term != last->led_term) {
+        last->led_term = replica->term;
+        seed_tell("    n%u leads group %u in term %" PRIu64 "\n", n, group->id, replica->term);
+        if (stream && replica->term > newest_term[group->id])
+            ledger_check_stream(ledger_book_of(stream), stream);
+        if (replica->term > newest_term[group->id])
+            newest_term[group->id] = replica->term;
+    }
+    if (!stream || group->index_applied == last->applied || replica->is_in_steps)
+        return;
+    last->applied = group->index_applied;
+    if (last->applied == 0) /* it waits for a snapshot */
+        return;
+    seed_tell("      n%u group %u at %" PRIu64 ": %" PRIu64 " messages, %" PRIu64 " to %" PRIu64
+              "\n",
+              n, group->id, last->applied, stream->state.messages, stream->state.first_seq,
+              stream->state.last_seq);
+    agree(MESSAGES_AT, group->id, last->applied, 0, digest_messages(stream));
+    agree(CONSUMERS_AT, group->id, last->applied, 0, digest_consumers(stream));
+}
+
+void watch_worker(unsigned n, Worker *worker) {
+    LIST_FOR_EACH(link, &worker->journal->replicas) {
+        const Replica *replica = CONTAINER_OF(link, Replica, link);
+        if (replica->has_forgotten && !world.has_damage)
+            seed_fail("n%u takes its replica of group %u for damaged", n, replica->group->id);
+        if (!replica->is_damaged && !replica->quiet.is_quiet)
+            watch_replica(n, replica);
+    }
+}
+
+/* ---- after the last fault ---- */
+
+static Stream *replica_on(unsigned n, const Book *book) {
+    Stream *stream = server_stream(n, book->name);
+    return stream && ledger_book_of(stream) == book ? stream : NULL;
+}
+
+unsigned watch_leader_of(const Book *book) {
+    unsigned leader = NOBODY;
+    uint64_t term = 0;
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = replica_on(n, book);
+        if (stream && stream->is_started && journal_term(&stream->group) >= term) {
+            term = journal_term(&stream->group);
+            leader = n;
+        }
+    }
+    return leader;
+}
+
+/* NULL: it is settled. */
+static const char *trouble_of(const Book *book) {
+    unsigned leader = watch_leader_of(book), count = 0;
+    const Stream *led = leader == NOBODY ? NULL : replica_on(leader, book);
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = replica_on(n, book);
+        if (!stream)
+            continue;
+        count++;
+        if (book->deleted == YES)
+            return "was deleted and is there";
+        if (!led)
+            return "has no leader";
+        if (stream->group.index_applied != led->group.index_last)
+            return "has a replica that is behind";
+        if (stream->group.replica && !stream->group.replica->quiet.is_quiet)
+            return "is not quiet";
+    }
+    if (!led)
+        return book_is_live(book) ? "is gone" : NULL;
+    return count == led->config->num_replicas ? NULL : "has another number of replicas";
+}
+
+static const char *trouble_of_catalog(void) {
+    const JournalGroup *first = catalog_group(world.servers[0].all[0]->jetstream->catalog);
+    for (unsigned n = 0; n < world.count; n++) {
+        const JournalGroup *group = catalog_group(world.servers[n].all[0]->jetstream->catalog);
+        if (!journal_leader(group))
+            return "has no leader";
+        if (group->index_applied != first->index_last)
+            return "has a replica that is behind";
+    }
+    return NULL;
+}
+
+static void tell_replicas(void) {
+    for (unsigned n = 0; n < world.count; n++)
+        for (unsigned i = 0; i < world.servers[n].all[0]->count; i++)
+            LIST_FOR_EACH(link, &world.servers[n].all[i]->journal->replicas) {
+                const Replica *one = CONTAINER_OF(link, Replica, link);
+                ConsensusMember member;
+                seed_tell("n%u group %u: id %" PRIx64 ", leader %" PRIx64 ", term %" PRIu64
+                          ", applied %" PRIu64 " of %" PRIu64 ", %zu members%s%s\n",
+                          n, one->group->id, one->id, one->leader, one->term,
+                          one->group->index_applied, one->group->index_last,
+                          journal_members(one->group, &member, 1),
+                          one->quiet.is_quiet ? ", quiet" : "", one->is_damaged ? ", damaged" : "");
+            }
+}
+
+void watch_until_settled(uint64_t ms_max) {
+    enum { LOOKS = 6 }; /* in a row: what was under way has come, acks are overdue */
+    uint64_t until_ms = world.now_ms + ms_max;
+    for (unsigned looks = 0; looks < LOOKS;) {
+        world_run(LOOK_MS);
+        const char *name = "the catalog", *trouble = trouble_of_catalog();
+        for (unsigned i = 0; i < ledger.book_count && !trouble; i++) {
+            name = ledger.books[i].name;
+            trouble = trouble_of(&ledger.books[i]);
+        }
+        looks = trouble ? 0 : looks + 1;
+        if (trouble && world.now_ms > until_ms) {
+            tell_replicas();
+            seed_fail("%" PRIu64 " ms after the last fault %s %s", ms_max, name, trouble);
+        }
+    }
+}
+
+static bool is_fetching;
+
+static void on_fetched(Wait *wait, WaitEnd end) {
+    is_fetching = false;
+}
+
+static void audit_replica(unsigned n, const Book *book) {
+    static Wait wait = {.done = on_fetched};
+    Stream *stream;
+    for (uint64_t seq = 1;
+         (stream = replica_on(n, book)) != NULL && (seq = stream_next_of_all(stream, seq)) != 0;) {
+        StoredMsg message;
+        Status status = stream_read(stream, seq, &message);
+        if (status == ERR_AGAIN) {
+            is_fetching = true;
+            link_init(&wait.link);
+            stream_fetch(stream, seq, &wait);
+            while (is_fetching)
+                world_step(1);
+            continue;
+        }
+        if (status != OK)
+            seed_fail("%s on n%u cannot read %" PRIu64 ": %s", book->name, n, seq,
+                      status_text(status));
+        ledger_note_stored(ledger_value_of(message.payload), seq++);
+        stored_msg_done(&message);
+    }
+    if (stream)
+        ledger_check_stream(book, stream);
+}
+
+static void audit_deliveries(const Book *book) {
+    const Stream *stream = replica_on(watch_leader_of(book), book);
+    for (uint64_t seq = 1; (seq = stream_next_of_all(stream, seq)) != 0; seq++)
+        if (book->at[seq]->acked == NO && !book->at[seq]->is_drained)
+            seed_fail("%s does not deliver %" PRIu64, book->name, seq);
+}
+
+static void audit_book(Book *book) {
+    for (unsigned n = 0; n < world.count; n++)
+        audit_replica(n, book);
+    ledger_check_conditions(book);
+    for (unsigned n = 0; n < world.count; n++) {
+        if (!client_wait(client_publish(n, book)))
+            seed_fail("%s takes no publish through n%u", book->name, n);
+        if (!client_wait(client_info(n, book)))
+            seed_fail("%s gives no info through n%u", book->name, n);
+    }
+    if (book->has_consumer != YES)
+        return;
+    (void)client_wait(client_pull(pick(world.count), book, VALUES_MAX));
+    audit_deliveries(book);
+}
+
+void watch_audit(void) {
+    clients_begin_drain();
+    for (unsigned i = 0; i < ledger.book_count; i++)
+        if (book_is_live(&ledger.books[i]))
+            audit_book(&ledger.books[i]);
+}

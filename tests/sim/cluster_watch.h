@@ -1,0 +1,16 @@
+/* Looks into the servers of the simulated cluster; what is wrong ends the seed. */
+#pragma once
+
+#include "cluster_ledger.h"
+
+/* After each turn: one leader a term; one entry for an index and term; replicas that have applied
+ * the same index have the same state; a new leader has all that was confirmed. */
+void watch_worker(unsigned n, Worker *worker);
+
+/* The server that serves the stream in the highest term; NOBODY. */
+unsigned watch_leader_of(const Book *book);
+/* Runs until all streams are led, have their replicas, and these are equal and quiet. */
+void watch_until_settled(uint64_t ms_max);
+/* Of a settled cluster: each replica has what the ledger says, byte for byte; each server takes
+ * writes and reads; consumers deliver all that was not acknowledged. */
+void watch_audit(void);

@@ -1,0 +1,285 @@
+#include "cluster_world.h"
+
+#include <stdio.h>
+
+#include "base/log.h"
+#include "clock_sim.h"
+#include "cluster/cluster.h"
+#include "cluster/jetstream_links.h"
+#include "cluster/peer_port.h"
+#include "cluster_clients.h"
+#include "cluster_watch.h"
+#include "disk_sim.h"
+#include "io/loop.h"
+#include "jetstream/start/jetstream.h"
+#include "journal/journal_private.h"
+#include "link_sim.h"
+#include "machine_sim.h"
+#include "offload_sim.h"
+
+enum { ACCOUNTS = 2, SEGMENT_BYTES = 64 * 1024 };
+
+World world;
+
+/* In the place of the cluster library's: each server's configuration names all. */
+size_t cluster_named_count(const Cluster *main) {
+    return world.count;
+}
+
+/* ---- a server's life ---- */
+
+static void on_message(Port *port, Sub *sub, const Message *message) {
+    if (!disk_sim_is_stopped()) /* else the process is dead already */
+        clients_on_message(message);
+}
+
+static void set_options(SimServer *server) {
+    static JetStreamAccountLimits limits[ACCOUNTS] = {{-1, -1, -1, -1, -1, -1, -1, false, true}};
+    server->enabled[0] = true;
+    server->options = (JetStreamOptions){
+        .is_enabled = true,
+        .is_stepped = true,
+        .journal = {.log = {.dir = "/sim",
+                            .segment_bytes = SEGMENT_BYTES,
+                            .offload = server->offload},
+                    .checkpoint_bytes = world.checkpoint_bytes,
+                    .clean_ns = 300 * NS_PER_MS,
+                    .is_cleaned = true},
+        .max_memory = -1,
+        .max_file = -1,
+        .server_name = slice_of_text(server->name),
+        .server_id = slice_of_text(server->name),
+        .cluster_name = LIT("C"),
+        .version = LIT("2.15.1"),
+        .limits = {.max_stream_bytes = -1, .is_strict = true},
+        .max_consumers_default = -1,
+        .account_is_enabled = server->enabled,
+        .account_limits = limits,
+        .links = jetstream_links_of(server->links),
+    };
+}
+
+void server_start(unsigned n) {
+    static const Slice accounts[ACCOUNTS] = {LIT("$G"), LIT("$SYS")};
+    static const PortOps port_ops = {.kind = PORT_CLIENT, .deliver = on_message};
+    static const PeerFacts facts;
+    SimServer *server = &world.servers[n];
+    unsigned workers = 1 + pick(3);
+    char inbox[16];
+
+    machine_enter(n);
+    seed_tell("n%u starts with %u workers\n", n, workers);
+    if (offload_start(1, &server->offload) != OK || workers_new(workers, &server->all) != OK)
+        seed_fail("no workers");
+    Worker **all = server->all;
+    link_sim_join(all, workers);
+    for (unsigned i = 0; i <= workers; i++)
+        rand_init(&all[i]->rand, pick_wide(UINT64_MAX));
+    for (unsigned i = 0; i < workers; i++)
+        (void)bus_new(all[i], accounts, ACCOUNTS);
+    for (unsigned i = 0; i < workers; i++)
+        server->peer_ports[i] = peer_ports_new(all[i]->cluster, all[i], &facts);
+    server->links = jetstream_links_new(all, world.count);
+    set_options(server);
+    Status status = jetstream_open(&server->options, all, &server->store);
+    if (status != OK)
+        seed_fail("the store of n%u does not open: %s", n, status_text(status));
+    server->port = (Port){.ops = &port_ops, .home = all[pick(workers)]};
+    (void)snprintf(inbox, sizeof inbox, "r.%u.>", n);
+    for (unsigned i = 0; i < ACCOUNTS; i++)
+        (void)sub_add(bus_account(server->port.home->bus, i), &server->port, slice_of_text(inbox),
+                      (Slice){0}, (Slice){0}, false);
+    for (unsigned i = 0; i < workers; i++)
+        loop_post_mail(all[i]->loop); /* as workers_start does */
+    link_sim_begin();
+    server->is_up = true;
+    server->due = UINT32_MAX;
+    server->sync_one_in = 1u << pick(4);
+}
+
+void server_end(unsigned n, ServerEnd how) {
+    static const char *const words[] = {"is killed", "loses power", "stops"};
+    SimServer *server = &world.servers[n];
+    if (!server->is_up)
+        return;
+    machine_enter(n);
+    seed_tell("n%u %s\n", n, words[how]);
+    server->is_up = server->is_paused = server->is_disk_stalled = server->is_checkpointing = false;
+    link_sim_silence();
+    if (how != END_STOP)
+        disk_sim_stop_now();
+    offload_stop(server->offload);
+    jetstream_close(server->all, server->store);
+    jetstream_links_free(server->links);
+    for (unsigned i = 0; i < server->all[0]->count; i++)
+        peer_ports_free(server->peer_ports[i]);
+    link_sim_leave();
+    for (unsigned i = 0; i < server->all[0]->count; i++)
+        bus_free(server->all[i]->bus);
+    workers_free(server->all);
+    if (how == END_POWER_CUT)
+        disk_sim_power_cut();
+    else
+        disk_sim_kill();
+    disk_sim_fail_for(0, 0);
+}
+
+/* ---- from outside ---- */
+
+/* As in a turn: the worker takes its mail before any input. */
+static void prepare_input(SimServer *server, Worker *worker) {
+    worker->now_ns = clock_mono_ns();
+    (void)loop_take_mail(worker->loop);
+    server->due |= 1u << worker->index;
+}
+
+static void on_checkpoint(CheckpointAsk *ask) {
+    CONTAINER_OF(ask, SimServer, checkpoint)->is_checkpointing = false;
+}
+
+void server_checkpoint(unsigned n) {
+    SimServer *server = &world.servers[n];
+    if (!server->is_up || server->is_checkpointing)
+        return;
+    machine_enter(n);
+    seed_tell("n%u makes a checkpoint\n", n);
+    server->is_checkpointing = true;
+    server->checkpoint = (CheckpointAsk){
+        .store = server->store, .home = server->all[server->all[0]->count], .done = on_checkpoint};
+    journal_store_checkpoint(&server->checkpoint);
+}
+
+void server_publish(unsigned n, bool is_system, const Message *message) {
+    SimServer *server = &world.servers[n];
+    if (!server->is_up || server->is_paused)
+        return;
+    machine_enter(n);
+    prepare_input(server, server->port.home);
+    (void)bus_publish(bus_account(server->port.home->bus, is_system), message->subject, message,
+                      &server->port);
+}
+
+Stream *server_stream(unsigned n, const char *name) {
+    const SimServer *server = &world.servers[n];
+    uint64_t group;
+    void *stream;
+    machine_enter(n);
+    for (unsigned i = 0; server->is_up && i < server->all[0]->count; i++)
+        for (size_t at = 0; map64_next(&server->all[i]->jetstream->streams, &at, &group, &stream);)
+            if (slice_equal(stream_name(stream), slice_of_text(name)) &&
+                !((Stream *)stream)->is_hidden)
+                return stream;
+    return NULL;
+}
+
+/* ---- turns and time ---- */
+
+static bool has_work(const SimServer *server, Worker *worker) {
+    WorkerLoop *loop = worker->loop;
+    if (server->due & 1u << worker->index || loop->is_restless || loop->dirty_count ||
+        !list_is_empty(&loop->ready) || !list_is_empty(&loop->soon) ||
+        timer_heap_next_ns(&loop->timers) <= clock_mono_ns() || link_sim_has_input(worker) ||
+        !mailbox_sleep(loop->box))
+        return true;
+    mailbox_awake(loop->box);
+    return false;
+}
+
+/* The log's thread and the offload threads. True: they had work. */
+static bool run_disk(SimServer *server) {
+    unsigned waiting = 0;
+    for (unsigned i = 0; i < server->all[0]->count; i++)
+        waiting |= (unsigned)(server->all[i]->journal->submitted != 0) << i;
+    bool has_jobs = !offload_sim_is_empty(server->offload);
+    if (pick(server->sync_one_in) == 0) {
+        for (unsigned i = 0; i < server->all[0]->count; i++)
+            if (waiting & 1u << i)
+                prepare_input(server, server->all[i]);
+        log_commit_now(journal_log(server->all[0]->journal));
+    }
+    if (has_jobs && pick(2))
+        (void)offload_sim_run(server->offload);
+    return waiting || has_jobs;
+}
+
+/* True: it had work. */
+static bool run_server(unsigned n) {
+    SimServer *server = &world.servers[n];
+    bool is_busy = false;
+    machine_enter(n);
+    for (unsigned i = 0; i <= server->all[0]->count && !disk_sim_is_stopped(); i++) {
+        Worker *worker = server->all[i];
+        if (!has_work(server, worker))
+            continue;
+        is_busy = true;
+        if (pick(8) == 0)
+            continue;
+        prepare_input(server, worker);
+        (void)link_sim_run_worker(worker, pick(4) ? NULL : &world.network);
+        worker_turn(worker, false);
+        server->due &= ~(1u << i);
+        if (worker->journal)
+            watch_worker(n, worker);
+    }
+    if (!server->is_disk_stalled)
+        is_busy |= run_disk(server);
+    if (disk_sim_is_stopped())
+        server_end(n, pick(2) ? END_KILL : END_POWER_CUT);
+    return is_busy;
+}
+
+static bool is_running(unsigned n) {
+    return world.servers[n].is_up && !world.servers[n].is_paused;
+}
+
+/* Until the next timer, rounded up so that timers fire together. */
+static uint64_t idle_ms(uint64_t ms_max) {
+    enum { SLACK_MS = 20 };
+    for (unsigned n = 0; n < world.count; n++) {
+        machine_enter(n);
+        for (unsigned i = 0; is_running(n) && i <= world.servers[n].all[0]->count; i++) {
+            uint64_t due_ns = timer_heap_next_ns(&world.servers[n].all[i]->loop->timers);
+            uint64_t ms = (due_ns - clock_mono_ns()) / NS_PER_MS + SLACK_MS;
+            ms_max = ms < ms_max ? ms : ms_max;
+        }
+    }
+    return ms_max;
+}
+
+void world_step(uint64_t ms_max) {
+    bool is_busy = false;
+    for (unsigned i = 0, first = pick(world.count); i < world.count; i++)
+        if (is_running((first + i) % world.count))
+            is_busy |= run_server((first + i) % world.count);
+    uint64_t ms = is_busy ? 1 : idle_ms(ms_max);
+    world.now_ms += ms;
+    for (unsigned n = 0; n < world.count; n++) {
+        machine_enter(n);
+        clock_sim_move(ms * world.servers[n].clock_per_1000 * (NS_PER_MS / 1000));
+    }
+}
+
+void world_run(uint64_t ms) {
+    for (uint64_t until_ms = world.now_ms + ms; world.now_ms < until_ms;)
+        world_step(until_ms - world.now_ms);
+}
+
+static void on_log_line(LogLevel level, const char *event, const char *facts) {
+    seed_tell("    n%u | %s %s\n", machine_entered(), event, facts);
+}
+
+void world_begin(unsigned count) {
+    world = (World){.count = count, .checkpoint_bytes = (uint64_t)SEGMENT_BYTES << 2 * pick(4)};
+    rand_init(&world.network, pick_wide(UINT64_MAX));
+    log_init(on_log_line, LOG_INFO_LEVEL);
+    for (unsigned n = 0; n < count; n++) {
+        SimServer *server = &world.servers[n];
+        (void)snprintf(server->name, sizeof server->name, "n%u", n % 10);
+        server->clock_per_1000 = 995 + pick(11);
+        machine_enter(n);
+        clock_sim_reset();
+        clock_sim_set_wall(pick(200 * NS_PER_MS));
+        disk_sim_reset(pick_wide(UINT64_MAX), 0);
+        server_start(n);
+    }
+}

@@ -1,0 +1,56 @@
+/* Three to five whole JetStream servers in one thread: workers, bus, catalog, streams, replication
+ * and log as they are, on simulated disks, clocks and links. The seed decides who runs when. */
+#pragma once
+
+#include "jetstream/message/stream_read.h"
+#include "seed_sim.h"
+
+enum { SERVERS_MAX = 5, NOBODY = SERVERS_MAX };
+
+typedef struct SimServer {
+    bool is_up;
+    bool is_paused;       /* no turns; its clocks go on */
+    bool is_disk_stalled; /* no write ends */
+    Worker **all;
+    /* The rest is cluster_world.c's own. */
+    char name[8];
+    JournalStore *store;
+    JetStreamOptions options;
+    bool enabled[2];
+    Offload *offload;
+    struct JetStreamLinkSet *links;
+    struct PeerPorts *peer_ports[3];
+    Port port;
+    unsigned due;            /* workers that were given something, a bit each */
+    unsigned clock_per_1000; /* its rate */
+    unsigned sync_one_in;    /* rounds */
+    CheckpointAsk checkpoint;
+    bool is_checkpointing;
+} SimServer;
+
+typedef struct World {
+    SimServer servers[SERVERS_MAX];
+    unsigned count;
+    uint64_t now_ms;
+    uint64_t checkpoint_bytes;
+    Rand network;
+    bool has_damage; /* a store has lost what was durable */
+} World;
+
+extern World world;
+
+/* Starts them with empty disks. */
+void world_begin(unsigned count);
+void world_run(uint64_t ms);
+/* One round of all servers; time passes, up to ms_max when all are idle. */
+void world_step(uint64_t ms_max);
+
+void server_start(unsigned n);
+typedef enum ServerEnd { END_KILL, END_POWER_CUT, END_STOP } ServerEnd;
+/* Harmless when it is down. */
+void server_end(unsigned n, ServerEnd how);
+void server_checkpoint(unsigned n);
+/* A client of server n publishes; what comes for "r.<n>.>" goes to clients_on_message. */
+void server_publish(unsigned n, bool is_system, const Message *message);
+/* Its replica of that stream, or NULL. Enters its machine. */
+Stream *server_stream(unsigned n, const char *name);
