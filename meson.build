@@ -37,7 +37,7 @@ if get_option('b_lto') and cc.has_argument('-ffat-lto-objects')
 endif
 
 inc = include_directories('src')
-test_inc = include_directories('tests') # tests/rig: the worlds that unit tests share
+test_inc = include_directories('tests') # tests/rig: the world that unit tests share
 fs = import('fs')
 threads = dependency('threads')
 cmocka = declare_dependency(dependencies: [dependency('cmocka'), plain])
@@ -75,6 +75,7 @@ subdir('src/front/http')
 subdir('src/front/websocket')
 subdir('src/server')
 subdir('packaging')
+subdir('tests/rig')
 subdir('tests/sim')
 subdir('tests/faults')
 subdir('bench')

@@ -2,7 +2,7 @@
  * Included after cmocka.h. */
 #pragma once
 
-#include "rig/consumer_rig.h"
+#include "rig/world_consumer.h"
 
 #define EXPLICIT "\"ack_policy\":\"explicit\",\"ack_wait\":1000000000"
 

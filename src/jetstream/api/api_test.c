@@ -11,7 +11,7 @@
 #include "io/clock.h"
 #include "jetstream/call/account_hash.h"
 #include "jetstream/consumer/consumer_set.h"
-#include "rig/api_rig.h"
+#include "rig/world.h"
 
 /* The API end to end: two workers, a log on disk, consumers; answers compared with those of the
  * original. */
@@ -26,7 +26,7 @@ typedef struct Case {
 
 static void run(const Case *cases, size_t n) {
     for (size_t i = 0; i < n; i++) {
-        const char *got = rig_ask(cases[i].subject, cases[i].body);
+        const char *got = world_ask(cases[i].subject, cases[i].body);
         if (strcmp(got, cases[i].want) != 0)
             print_error("%s %s\n", cases[i].subject, cases[i].body);
         assert_string_equal(got, cases[i].want);
@@ -223,17 +223,17 @@ static void what_cannot_be_done_is_said_as_the_original_says_it(void **state) {
     RUN(cases);
 
     assert_string_equal(
-        rig_ask_with(API "STREAM.NAMES", "NATS/1.0\r\nNats-Required-Api-Level: 6\r\n\r\n", ""),
+        world_ask_with(API "STREAM.NAMES", "NATS/1.0\r\nNats-Required-Api-Level: 6\r\n\r\n", ""),
         TYPE("stream_names_response") ERROR(
             412, 10185, "JetStream minimum api level required") ",\"total\":0,\"offset\":0,"
                                                                 "\"limit\":0,\"streams\":null}");
     for (const char *const *subject =
              (const char *const[]){API "STREAM.INFO.a", API "FOO", API "DIRECT.GET.a", NULL};
          *subject; subject++)
-        assert_string_equal(rig_ask_as(1, *subject, ""),
+        assert_string_equal(world_ask_as(1, *subject, ""),
                             TYPE("system_response")
                                 ERROR(503, 10039, "JetStream not enabled for account") "}");
-    assert_string_equal(rig_ask_as(1, API "META.LEADER.STEPDOWN", ""), "silence");
+    assert_string_equal(world_ask_as(1, API "META.LEADER.STEPDOWN", ""), "silence");
 }
 
 static void make_stream(const char *name, const char *more) {
@@ -241,7 +241,7 @@ static void make_stream(const char *name, const char *more) {
     (void)snprintf(subject, sizeof subject, API "STREAM.CREATE.%s", name);
     (void)snprintf(body, sizeof body, "{\"name\":\"%s\",\"subjects\":[\"%s.>\"]%s}", name, name,
                    more);
-    assert_non_null(strstr(rig_ask(subject, body), "\"did_create\":true"));
+    assert_non_null(strstr(world_ask(subject, body), "\"did_create\":true"));
 }
 
 static void an_account_is_purged(void **state) {
@@ -249,40 +249,40 @@ static void an_account_is_purged(void **state) {
     static const char initiated[] = TYPE("account_purge_response") ",\"initiated\":true}";
     for (const char *const *name = (const char *const[]){"a", "b", "c", NULL}; *name; name++)
         make_stream(*name, "");
-    assert_string_equal(rig_ask(API "ACCOUNT.PURGE.$G", ""), "silence");
-    assert_string_equal(rig_ask_as(1, API "ACCOUNT.PURGE.other", ""), initiated);
-    assert_non_null(strstr(rig_ask(API "STREAM.NAMES", ""), "\"a\",\"b\",\"c\""));
-    assert_string_equal(rig_ask_as(1, API "ACCOUNT.PURGE.$G", "x"), initiated);
-    assert_non_null(strstr(rig_ask(API "STREAM.NAMES", ""), "\"streams\":null"));
+    assert_string_equal(world_ask(API "ACCOUNT.PURGE.$G", ""), "silence");
+    assert_string_equal(world_ask_as(1, API "ACCOUNT.PURGE.other", ""), initiated);
+    assert_non_null(strstr(world_ask(API "STREAM.NAMES", ""), "\"a\",\"b\",\"c\""));
+    assert_string_equal(world_ask_as(1, API "ACCOUNT.PURGE.$G", "x"), initiated);
+    assert_non_null(strstr(world_ask(API "STREAM.NAMES", ""), "\"streams\":null"));
     make_stream("a", "");
 }
 
 static void calls_meet_what_was_asked_before(void **state) {
     (void)state;
     for (int round = 0; round < 3; round++) {
-        rig_tell(API "STREAM.CREATE.w", "", "{\"name\":\"w\"}");
-        assert_non_null(strstr(rig_ask(API "STREAM.NAMES", ""), "\"streams\":[\"w\"]"));
-        rig_tell(API "STREAM.DELETE.w", "", "");
-        assert_non_null(strstr(rig_ask(API "STREAM.NAMES", ""), "\"streams\":null"));
-        rig_tell(API "STREAM.CREATE.w", "", "{\"name\":\"w\"}");
-        assert_non_null(strstr(rig_ask(API "STREAM.UPDATE.w", "{\"name\":\"w\",\"max_msgs\":5}"),
+        world_tell(API "STREAM.CREATE.w", "", "{\"name\":\"w\"}");
+        assert_non_null(strstr(world_ask(API "STREAM.NAMES", ""), "\"streams\":[\"w\"]"));
+        world_tell(API "STREAM.DELETE.w", "", "");
+        assert_non_null(strstr(world_ask(API "STREAM.NAMES", ""), "\"streams\":null"));
+        world_tell(API "STREAM.CREATE.w", "", "{\"name\":\"w\"}");
+        assert_non_null(strstr(world_ask(API "STREAM.UPDATE.w", "{\"name\":\"w\",\"max_msgs\":5}"),
                                "\"max_msgs\":5"));
-        rig_tell(API "STREAM.DELETE.w", "", "");
+        world_tell(API "STREAM.DELETE.w", "", "");
         assert_non_null(
-            strstr(rig_ask(API "STREAM.CREATE.w", "{\"name\":\"w\"}"), "\"did_create\":true"));
-        rig_tell(API "STREAM.DELETE.w", "", "");
-        assert_non_null(strstr(rig_ask(API "STREAM.LIST", ""), "\"streams\":[]"));
+            strstr(world_ask(API "STREAM.CREATE.w", "{\"name\":\"w\"}"), "\"did_create\":true"));
+        world_tell(API "STREAM.DELETE.w", "", "");
+        assert_non_null(strstr(world_ask(API "STREAM.LIST", ""), "\"streams\":[]"));
     }
 }
 
 static void a_message_is_read_in_every_way(void **state) {
     (void)state;
     make_stream("m", ",\"allow_direct\":true");
-    assert_string_equal(rig_ask("m.a", "one"), "{\"stream\":\"m\",\"seq\":1}");
-    assert_string_equal(rig_ask_with("m.b", "NATS/1.0\r\nK: v\r\n\r\n", "two"),
+    assert_string_equal(world_ask("m.a", "one"), "{\"stream\":\"m\",\"seq\":1}");
+    assert_string_equal(world_ask_with("m.b", "NATS/1.0\r\nK: v\r\n\r\n", "two"),
                         "{\"stream\":\"m\",\"seq\":2}");
-    assert_string_equal(rig_ask("m.a", "three"), "{\"stream\":\"m\",\"seq\":3}");
-    assert_string_equal(rig_ask("m.c", ""), "{\"stream\":\"m\",\"seq\":4}");
+    assert_string_equal(world_ask("m.a", "three"), "{\"stream\":\"m\",\"seq\":3}");
+    assert_string_equal(world_ask("m.c", ""), "{\"stream\":\"m\",\"seq\":4}");
 #define GET(tail) TYPE("stream_msg_get_response") ",\"message\":{" tail ",\"time\":\"T\"}}"
 #define STAMP(subject, seq)                                                                        \
     "Nats-Stream: m|Nats-Subject: " subject "|Nats-Sequence: " seq "|Nats-Time-Stamp: T|"
@@ -345,10 +345,10 @@ static void a_message_is_read_in_every_way(void **state) {
 }
 
 static void expect_all(const char *body, const char *const *want) {
-    const char *got = rig_ask(API "DIRECT.GET.m", body);
+    const char *got = world_ask(API "DIRECT.GET.m", body);
     for (size_t i = 0; want[i]; i++) {
         assert_string_equal(got, want[i]);
-        got = rig_next();
+        got = world_next();
         if (strncmp(got, "_INBOX.x ", 9) == 0)
             got += 9;
     }
@@ -358,10 +358,10 @@ static void expect_all(const char *body, const char *const *want) {
 static void a_batch_ends_with_its_end(void **state) {
     (void)state;
     make_stream("m", ",\"allow_direct\":true");
-    (void)rig_ask("m.a", "one");
-    (void)rig_ask_with("m.b", "NATS/1.0\r\nK: v\r\n\r\n", "two");
-    (void)rig_ask("m.a", "three");
-    (void)rig_ask("m.c", "");
+    (void)world_ask("m.a", "one");
+    (void)world_ask_with("m.b", "NATS/1.0\r\nK: v\r\n\r\n", "two");
+    (void)world_ask("m.a", "three");
+    (void)world_ask("m.c", "");
 #define COUNTS(pending, last) "Nats-Num-Pending: " pending "|Nats-Last-Sequence: " last "|"
     expect_all("{\"seq\":1,\"batch\":2}",
                (const char *const[]){MSG1 COUNTS("3", "0") "|one", MSG2 COUNTS("2", "1") "|two",
@@ -390,7 +390,7 @@ static void messages_are_deleted_and_purged(void **state) {
     (void)state;
     make_stream("m", "");
     for (int i = 0; i < 6; i++)
-        (void)rig_ask(i % 2 ? "m.a" : "m.b", "x");
+        (void)world_ask(i % 2 ? "m.a" : "m.b", "x");
 #define DELETED(tail) TYPE("stream_msg_delete_response") tail "}"
 #define PURGED(n)     TYPE("stream_purge_response") ",\"success\":true,\"purged\":" n "}"
     static const Case cases[] = {
@@ -412,7 +412,7 @@ static void messages_are_deleted_and_purged(void **state) {
 static void consumers_are_managed(void **state) {
     (void)state;
     make_stream("s", "");
-    const char *got = rig_ask(
+    const char *got = world_ask(
         API "CONSUMER.CREATE.s.c",
         "{\"stream_name\":\"s\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\"}}");
 #define DURABLE_WITH(meta)                                                                         \
@@ -475,38 +475,39 @@ static void pulls_and_acks_reach_the_consumer_on_any_worker(void **state) {
                        "{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":"
                        "\"explicit\"}}",
                        name);
-        assert_non_null(strstr(rig_ask(text, body), "\"num_pending\":0"));
+        assert_non_null(strstr(world_ask(text, body), "\"num_pending\":0"));
         (void)snprintf(text, sizeof text, "%s.x", name);
-        (void)rig_ask(text, "hello");
+        (void)world_ask(text, "hello");
         (void)snprintf(text, sizeof text, API "CONSUMER.MSG.NEXT.%s.c", name);
-        assert_string_equal(rig_ask(text, ""), "hello");
-        char *ack = slice_to_text(slice_of_text(rig.got[rig.got_count - 1].reply));
+        assert_string_equal(world_ask(text, ""), "hello");
+        char *ack = slice_to_text(slice_of_text(world.got[world.got_count - 1].reply));
         (void)snprintf(want, sizeof want, "$JS.ACK.%s.c.1.1.1.", name);
         assert_memory_equal(ack, want, strlen(want));
-        assert_string_equal(rig_ask(ack, "+ACK"), "");
+        assert_string_equal(world_ask(ack, "+ACK"), "");
         mem_free(ack);
         (void)snprintf(text, sizeof text, API "CONSUMER.INFO.%s.c", name);
         assert_non_null(
-            strstr(rig_ask(text, ""), "\"ack_floor\":{\"consumer_seq\":1,\"stream_seq\":1,"));
+            strstr(world_ask(text, ""), "\"ack_floor\":{\"consumer_seq\":1,\"stream_seq\":1,"));
         /* The long form names domain and account first. */
         (void)snprintf(text, sizeof text, "$JS.ACK._.%s.%s.c.1.1.1.1.0", "HASHG", name);
-        assert_memory_equal(rig_ask(text, ""), "NATS/1.0 503|", 13);
+        assert_memory_equal(world_ask(text, ""), "NATS/1.0 503|", 13);
         (void)snprintf(text, sizeof text, "$JS.ACK._.%.8s.%s.c.1.1.1.1.0", hash, name);
-        assert_string_equal(rig_ask(text, ""), "");
+        assert_string_equal(world_ask(text, ""), "");
         (void)snprintf(text, sizeof text, "$JS.ACK._.%.8s.%s.c.1.1.1.1.0.more", hash, name);
-        assert_string_equal(rig_ask(text, ""), "");
+        assert_string_equal(world_ask(text, ""), "");
         (void)snprintf(text, sizeof text, "$JS.ACK.%s.nope.1.1.1.1.1", name);
-        assert_memory_equal(rig_ask(text, ""), "NATS/1.0 503|", 13);
+        assert_memory_equal(world_ask(text, ""), "NATS/1.0 503|", 13);
     }
 }
 
-/* Steps until a message behind the first ones came with such a reply: the reply, until rig_done. */
+/* Steps until a message behind the first ones came with such a reply: the reply, until world_done.
+ */
 static const char *await_reply(size_t first, const char *start) {
     for (uint64_t until_ns = clock_mono_ns() + UINT64_C(600) * NS_PER_S; clock_mono_ns() < until_ns;
-         rig_step(4))
-        for (size_t i = first; i < rig.got_count; i++)
-            if (strncmp(rig.got[i].reply, start, strlen(start)) == 0)
-                return rig.got[i].reply;
+         world_step(4))
+        for (size_t i = first; i < world.got_count; i++)
+            if (strncmp(world.got[i].reply, start, strlen(start)) == 0)
+                return world.got[i].reply;
     fail_msg("nothing with a reply like %s", start);
     return NULL;
 }
@@ -516,16 +517,16 @@ static void answers_to_flow_control_may_name_domain_and_account(void **state) {
     char hash[ACCOUNT_HASH_LEN], subject[128], body[32], want[64];
     account_hash_write(LIT("$G"), hash);
     make_stream("s", "");
-    (void)rig_subscribe("d");
-    assert_non_null(strstr(rig_ask(API "CONSUMER.CREATE.s.f",
-                                   "{\"stream_name\":\"s\",\"config\":{\"durable_name\":\"f\","
-                                   "\"ack_policy\":\"flow_control\",\"deliver_subject\":\"d\","
-                                   "\"max_ack_pending\":2}}"),
+    (void)world_subscribe("d");
+    assert_non_null(strstr(world_ask(API "CONSUMER.CREATE.s.f",
+                                     "{\"stream_name\":\"s\",\"config\":{\"durable_name\":\"f\","
+                                     "\"ack_policy\":\"flow_control\",\"deliver_subject\":\"d\","
+                                     "\"max_ack_pending\":2}}"),
                            "\"flow_control\":true"));
-    rig_tell("s.x", "", "0");
+    world_tell("s.x", "", "0");
     for (unsigned i = 1; i <= 2; i++) {
-        size_t first = rig.got_count;
-        rig_tell("s.x", "", "1");
+        size_t first = world.got_count;
+        world_tell("s.x", "", "1");
         const char *token = await_reply(first, "$JS.FC.s.f.") + strlen("$JS.FC.s.f.");
         if (i == 1)
             (void)snprintf(subject, sizeof subject, "$JS.FC.s.f.%s", token);
@@ -535,11 +536,11 @@ static void answers_to_flow_control_may_name_domain_and_account(void **state) {
         Buf headers = {0};
         buf_printf(&headers, "NATS/1.0\r\nNats-Last-Consumer: %u\r\nNats-Last-Stream: %u\r\n\r\n",
                    i, i);
-        (void)rig_ask_with(subject, buf_text(&headers), "");
+        (void)world_ask_with(subject, buf_text(&headers), "");
         buf_done(&headers);
         (void)snprintf(want, sizeof want, "\"ack_floor\":{\"consumer_seq\":%u,\"stream_seq\":%u", i,
                        i);
-        assert_non_null(strstr(rig_ask(API "CONSUMER.INFO.s.f", ""), want));
+        assert_non_null(strstr(world_ask(API "CONSUMER.INFO.s.f", ""), want));
     }
 }
 
@@ -547,21 +548,21 @@ static void acks_name_domain_and_account_where_that_is_wanted(void **state) {
     (void)state;
     char hash[ACCOUNT_HASH_LEN], want[128];
     account_hash_write(LIT("$G"), hash);
-    rig_new();
-    rig.options.domain = LIT("hub");
-    rig.options.has_long_acks = true;
-    rig_open();
+    world_new();
+    world.options.domain = LIT("hub");
+    world.options.has_long_acks = true;
+    world_open();
     make_stream("s", "");
-    (void)rig_ask(API "CONSUMER.CREATE.s.c",
-                  "{\"stream_name\":\"s\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":"
-                  "\"explicit\"}}");
-    (void)rig_ask("s.x", "hello");
-    assert_string_equal(rig_ask(API "CONSUMER.MSG.NEXT.s.c", ""), "hello");
+    (void)world_ask(API "CONSUMER.CREATE.s.c",
+                    "{\"stream_name\":\"s\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":"
+                    "\"explicit\"}}");
+    (void)world_ask("s.x", "hello");
+    assert_string_equal(world_ask(API "CONSUMER.MSG.NEXT.s.c", ""), "hello");
     (void)snprintf(want, sizeof want, "$JS.ACK.hub.%.8s.s.c.1.1.1.", hash);
-    assert_string_equal(rig_ask(await_reply(0, want), "+ACK"), "");
-    assert_non_null(strstr(rig_ask(API "CONSUMER.INFO.s.c", ""),
+    assert_string_equal(world_ask(await_reply(0, want), "+ACK"), "");
+    assert_non_null(strstr(world_ask(API "CONSUMER.INFO.s.c", ""),
                            "\"ack_floor\":{\"consumer_seq\":1,\"stream_seq\":1,"));
-    rig_done();
+    world_done();
 }
 
 static void limits_of_server_and_account_are_kept(void **state) {
@@ -595,58 +596,59 @@ static void limits_of_server_and_account_are_kept(void **state) {
                                        "\"max_bytes_required\":false},\"api\":{\"level\":5,"
                                        "\"total\":7,\"errors\":5}}"},
     };
-    rig.limits[0].max_file = 1000;
-    rig.limits[0].max_streams = 2;
-    rig.limits[0].max_file_stream_bytes = 700;
-    rig.options.max_memory = 10;
+    world.limits[0].max_file = 1000;
+    world.limits[0].max_streams = 2;
+    world.limits[0].max_file_stream_bytes = 700;
+    world.options.max_memory = 10;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const char *got = rig_ask(cases[i].subject, cases[i].body);
+        const char *got = world_ask(cases[i].subject, cases[i].body);
         if (cases[i].want)
             assert_string_equal(got, cases[i].want);
         else
             assert_non_null(strstr(got, "\"did_create\":true"));
     }
     /* Another account has limits of its own. */
-    assert_non_null(strstr(
-        rig_ask_as(2, API "STREAM.CREATE.a", "{\"name\":\"a\",\"max_bytes\":900}"), "did_create"));
+    assert_non_null(
+        strstr(world_ask_as(2, API "STREAM.CREATE.a", "{\"name\":\"a\",\"max_bytes\":900}"),
+               "did_create"));
 }
 
 static void an_update_must_suit_the_consumers(void **state) {
     (void)state;
     make_stream("s", "");
-    (void)rig_ask(
+    (void)world_ask(
         API "CONSUMER.CREATE.s.c",
         "{\"stream_name\":\"s\",\"config\":{\"ack_policy\":\"explicit\",\"durable_name\":\"c\"}}");
     assert_string_equal(
-        rig_ask(
+        world_ask(
             API "STREAM.UPDATE.s",
             "{\"name\":\"s\",\"subjects\":[\"s.>\"],\"consumer_limits\":{\"max_ack_pending\":50}}"),
         TYPE("stream_update_response")
             ERROR(500, 10069, "change to limits violates consumers: c") "}");
     assert_non_null(
-        strstr(rig_ask(API "STREAM.UPDATE.s", "{\"name\":\"s\",\"subjects\":[\"s.>\"],\"consumer_"
-                                              "limits\":{\"max_ack_pending\":1000}}"),
+        strstr(world_ask(API "STREAM.UPDATE.s", "{\"name\":\"s\",\"subjects\":[\"s.>\"],\"consumer_"
+                                                "limits\":{\"max_ack_pending\":1000}}"),
                "\"consumer_limits\":{\"max_ack_pending\":1000}"));
 }
 
 static void advisories_tell_who_listens(void **state) {
     (void)state;
-    (void)rig_subscribe("$JS.EVENT.ADVISORY.STREAM.>");
-    rig_tell(API "STREAM.CREATE.a", "", "{\"name\":\"a\"}");
-    const char *got = rig_next();
+    (void)world_subscribe("$JS.EVENT.ADVISORY.STREAM.>");
+    world_tell(API "STREAM.CREATE.a", "", "{\"name\":\"a\"}");
+    const char *got = world_next();
     assert_memory_equal(got,
                         "$JS.EVENT.ADVISORY.STREAM.CREATED.a "
                         "{\"type\":\"io.nats.jetstream.advisory.v1.stream_action\",\"id\":\"",
                         96);
     assert_non_null(strstr(got, "\",\"timestamp\":\"T\",\"stream\":\"a\",\"action\":\"create\"}"));
-    rig_tell(API "STREAM.UPDATE.a", "", "{\"name\":\"a\",\"description\":\"x\"}");
-    assert_non_null(strstr(rig_next(), "STREAM.UPDATED.a "));
-    rig_tell(API "STREAM.DELETE.a", "", "");
-    assert_non_null(strstr(rig_next(), "STREAM.DELETED.a "));
+    world_tell(API "STREAM.UPDATE.a", "", "{\"name\":\"a\",\"description\":\"x\"}");
+    assert_non_null(strstr(world_next(), "STREAM.UPDATED.a "));
+    world_tell(API "STREAM.DELETE.a", "", "");
+    assert_non_null(strstr(world_next(), "STREAM.DELETED.a "));
 
-    (void)rig_subscribe("$JS.EVENT.ADVISORY.API");
-    rig_tell(API "STREAM.NAMES", "", "{}");
-    got = rig_next();
+    (void)world_subscribe("$JS.EVENT.ADVISORY.API");
+    world_tell(API "STREAM.NAMES", "", "{}");
+    got = world_next();
     assert_non_null(
         strstr(got, "\"server\":\"srv\",\"client\":{\"acc\":\"$G\"},\"subject\":\"$JS.API.STREAM."
                     "NAMES\",\"request\":\"{}\",\"response\":\"{\\\"type\\\":"));
@@ -655,8 +657,8 @@ static void advisories_tell_who_listens(void **state) {
 /* Requests of consumer "c" that wait, on a worker that is the stream's home. */
 static uint64_t pulls_waiting(const char *stream) {
     ConsumerStats stats;
-    Account *account = bus_account(rig.all[0]->bus, 0);
-    StreamRef *ref = jetstream_find(rig.all[0]->jetstream, account, slice_of_text(stream));
+    Account *account = bus_account(world.all[0]->bus, 0);
+    StreamRef *ref = jetstream_find(world.all[0]->jetstream, account, slice_of_text(stream));
 
     consumer_stats(consumer_set_find(ref->stream->serving, LIT("c")), &stats);
     return stats.waiting;
@@ -676,13 +678,13 @@ static void only_a_pull_that_does_not_wait_is_held_for_what_is_on_its_way(void *
     char name[2] = "a", text[128];
 
     /* Streams lie on the workers in turn. */
-    for (; name[0] < 'a' + RIG_WORKERS; name[0]++) {
+    for (; name[0] < 'a' + WORLD_WORKERS; name[0]++) {
         (void)snprintf(text, sizeof text, "{\"name\":\"%s\",\"subjects\":[\"%s\"]}", name, name);
         char subject[64];
         (void)snprintf(subject, sizeof subject, API "STREAM.CREATE.%s", name);
-        assert_non_null(strstr(rig_ask(subject, text), "\"did_create\":true"));
-        Account *account = bus_account(rig.all[0]->bus, 0);
-        if (jetstream_find(rig.all[0]->jetstream, account, slice_of_text(name))->stream)
+        assert_non_null(strstr(world_ask(subject, text), "\"did_create\":true"));
+        Account *account = bus_account(world.all[0]->bus, 0);
+        if (jetstream_find(world.all[0]->jetstream, account, slice_of_text(name))->stream)
             break;
     }
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -692,22 +694,22 @@ static void only_a_pull_that_does_not_wait_is_held_for_what_is_on_its_way(void *
                        "{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"c\","
                        "\"deliver_policy\":\"new\",\"ack_policy\":\"explicit\"}}",
                        name);
-        assert_null(strstr(rig_ask(text, body), "\"error\""));
-        rig_tell(name, "", "sent without waiting");
+        assert_null(strstr(world_ask(text, body), "\"error\""));
+        world_tell(name, "", "sent without waiting");
         (void)snprintf(text, sizeof text, API "CONSUMER.MSG.NEXT.%s.c", name);
-        rig_tell(text, "_INBOX.pull", cases[i].body);
+        world_tell(text, "_INBOX.pull", cases[i].body);
         assert_int_equal(pulls_waiting(name), cases[i].waiting);
-        assert_non_null(strstr(rig_next(), "sent without waiting"));
+        assert_non_null(strstr(world_next(), "sent without waiting"));
         (void)snprintf(text, sizeof text, API "CONSUMER.DELETE.%s.c", name);
-        assert_non_null(strstr(rig_ask(text, ""), "\"success\":true"));
+        assert_non_null(strstr(world_ask(text, ""), "\"success\":true"));
     }
 }
 
 static void a_domain_is_another_name_of_the_api(void **state) {
     (void)state;
-    rig_new();
-    rig.options.domain = LIT("hub");
-    rig_open();
+    world_new();
+    world.options.domain = LIT("hub");
+    world_open();
     static const Case cases[] = {
         {"$JS.hub.API.STREAM.NAMES", "",
          TYPE(
@@ -716,13 +718,13 @@ static void a_domain_is_another_name_of_the_api(void **state) {
         {"$JS.hub.API.FOO.BAR", "", "NATS/1.0 503|Nats-Subject: $JS.hub.API.FOO.BAR||"},
     };
     RUN(cases);
-    assert_non_null(strstr(
-        rig_ask("$JS.hub.API.STREAM.CREATE.KV_b", "{\"name\":\"KV_b\",\"subjects\":[\"$KV.b.>\"]}"),
-        "did_create"));
-    assert_string_equal(rig_ask("$JS.hub.API.$KV.b.key", "v"),
+    assert_non_null(strstr(world_ask("$JS.hub.API.STREAM.CREATE.KV_b",
+                                     "{\"name\":\"KV_b\",\"subjects\":[\"$KV.b.>\"]}"),
+                           "did_create"));
+    assert_string_equal(world_ask("$JS.hub.API.$KV.b.key", "v"),
                         "{\"stream\":\"KV_b\",\"domain\":\"hub\",\"seq\":1}");
-    assert_non_null(strstr(rig_ask(API "INFO", ""), "\"domain\":\"hub\",\"api\""));
-    rig_done();
+    assert_non_null(strstr(world_ask(API "INFO", ""), "\"domain\":\"hub\",\"api\""));
+    world_done();
 }
 
 static void a_restart_brings_everything_back_but_memory(void **state) {
@@ -731,25 +733,25 @@ static void a_restart_brings_everything_back_but_memory(void **state) {
     make_stream("b", "");
     make_stream("gone", "");
     assert_non_null(
-        strstr(rig_ask(API "STREAM.CREATE.mem",
-                       "{\"name\":\"mem\",\"subjects\":[\"mem\"],\"storage\":\"memory\"}"),
+        strstr(world_ask(API "STREAM.CREATE.mem",
+                         "{\"name\":\"mem\",\"subjects\":[\"mem\"],\"storage\":\"memory\"}"),
                "did_create"));
     assert_non_null(
-        strstr(rig_ask(API "STREAM.CREATE.OBJ_o",
-                       "{\"name\":\"OBJ_o\",\"max_value_size\":77,\"max_bucket_size\":1000}"),
+        strstr(world_ask(API "STREAM.CREATE.OBJ_o",
+                         "{\"name\":\"OBJ_o\",\"max_value_size\":77,\"max_bucket_size\":1000}"),
                "\"max_value_size\":77"));
-    (void)rig_ask("a.x", "one");
-    (void)rig_ask("a.y", "two");
-    (void)rig_ask("b.x", "three");
-    (void)rig_ask(API "STREAM.DELETE.gone", "");
-    (void)rig_ask(API "STREAM.UPDATE.b", "{\"name\":\"b\",\"subjects\":[\"b.>\",\"bb\"]}");
-    (void)rig_ask(
+    (void)world_ask("a.x", "one");
+    (void)world_ask("a.y", "two");
+    (void)world_ask("b.x", "three");
+    (void)world_ask(API "STREAM.DELETE.gone", "");
+    (void)world_ask(API "STREAM.UPDATE.b", "{\"name\":\"b\",\"subjects\":[\"b.>\",\"bb\"]}");
+    (void)world_ask(
         API "CONSUMER.CREATE.a.c",
         "{\"stream_name\":\"a\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\"}}");
 
     for (int i = 0; i < 2; i++) { /* twice: what the first restart wrote counts too */
-        rig_close();
-        rig_open();
+        world_close();
+        world_open();
         static const Case cases[] = {
             {API "STREAM.NAMES", "",
              TYPE("stream_names_response") ",\"total\":3,\"offset\":0,\"limit\":1024,\"streams\":["
@@ -761,34 +763,34 @@ static void a_restart_brings_everything_back_but_memory(void **state) {
                                              "\"consumers\":[\"c\"]}"},
         };
         RUN(cases);
-        assert_non_null(strstr(rig_ask(API "STREAM.INFO.OBJ_o", ""), "\"max_value_size\":77"));
+        assert_non_null(strstr(world_ask(API "STREAM.INFO.OBJ_o", ""), "\"max_value_size\":77"));
         assert_non_null(
-            strstr(rig_ask(API "STREAM.INFO.b", ""), "\"subjects\":[\"b.\\u003e\",\"bb\"]"));
-        assert_non_null(strstr(rig_ask(API "CONSUMER.INFO.a.c", ""), "\"num_pending\":2"));
+            strstr(world_ask(API "STREAM.INFO.b", ""), "\"subjects\":[\"b.\\u003e\",\"bb\"]"));
+        assert_non_null(strstr(world_ask(API "CONSUMER.INFO.a.c", ""), "\"num_pending\":2"));
     }
-    assert_non_null(strstr(rig_ask("bb", "x"), "\"seq\":2"));
+    assert_non_null(strstr(world_ask("bb", "x"), "\"seq\":2"));
     make_stream("gone", "");
     assert_non_null(
-        strstr(rig_ask(API "STREAM.CREATE.mem", "{\"name\":\"mem\",\"subjects\":[\"mem2\"]}"),
+        strstr(world_ask(API "STREAM.CREATE.mem", "{\"name\":\"mem\",\"subjects\":[\"mem2\"]}"),
                "did_create"));
-    rig_close();
-    rig_open();
-    assert_non_null(strstr(rig_ask(API "STREAM.INFO.mem", ""), "\"mem2\""));
-    assert_non_null(strstr(rig_ask(API "STREAM.INFO.gone", ""), "\"messages\":0"));
+    world_close();
+    world_open();
+    assert_non_null(strstr(world_ask(API "STREAM.INFO.mem", ""), "\"mem2\""));
+    assert_non_null(strstr(world_ask(API "STREAM.INFO.gone", ""), "\"messages\":0"));
 }
 
 static void reopen(void) {
-    rig_close();
-    rig_open();
+    world_close();
+    world_open();
 }
 
 static void what_is_only_on_disk_is_waited_for(void **state) {
     (void)state;
     make_stream("m", ",\"allow_direct\":true");
-    (void)rig_ask("m.a", "one");
-    (void)rig_ask("m.b", "two");
+    (void)world_ask("m.a", "one");
+    (void)world_ask("m.b", "two");
     reopen();
-    assert_string_equal(rig_ask(API "STREAM.MSG.GET.m", "{\"seq\":1}"),
+    assert_string_equal(world_ask(API "STREAM.MSG.GET.m", "{\"seq\":1}"),
                         GET("\"subject\":\"m.a\",\"seq\":1,\"data\":\"b25l\""));
     reopen();
     expect_all("{\"seq\":1,\"batch\":9}",
@@ -801,7 +803,8 @@ static void what_is_only_on_disk_is_waited_for(void **state) {
                                      "NATS/1.0 204 EOB|" COUNTS("0", "2") "Nats-UpTo-Sequence: 2||",
                                      NULL});
     reopen();
-    assert_string_equal(rig_ask(API "DIRECT.GET.m.m.b", ""), "NATS/1.0|" STAMP("m.b", "2") "|two");
+    assert_string_equal(world_ask(API "DIRECT.GET.m.m.b", ""),
+                        "NATS/1.0|" STAMP("m.b", "2") "|two");
 }
 
 /* More than a turn sends, and a stream that goes meanwhile. */
@@ -810,20 +813,20 @@ static void a_long_batch_goes_on_in_later_turns(void **state) {
     enum { MESSAGES = 1000 };
     make_stream("m", ",\"allow_direct\":true");
     for (int i = 0; i < MESSAGES; i++)
-        rig_tell("m.a", "", "x");
-    (void)rig_ask("m.b", "x");
-    (void)rig_ask(API "DIRECT.GET.m", "{\"next_by_subj\":\"m.a\",\"seq\":1,\"batch\":5000}");
+        world_tell("m.a", "", "x");
+    (void)world_ask("m.b", "x");
+    (void)world_ask(API "DIRECT.GET.m", "{\"next_by_subj\":\"m.a\",\"seq\":1,\"batch\":5000}");
     const char *got = "";
     for (int i = 1; i < MESSAGES; i++)
-        got = rig_next();
+        got = world_next();
     assert_non_null(strstr(got, "Nats-Sequence: 1000|"));
-    assert_non_null(strstr(rig_next(), "204 EOB|" COUNTS("0", "1000")));
+    assert_non_null(strstr(world_next(), "204 EOB|" COUNTS("0", "1000")));
 
-    rig_tell(API "DIRECT.GET.m", "_INBOX.x", "{\"seq\":1,\"batch\":5000}");
-    rig_step(2);
-    rig_tell(API "STREAM.DELETE.m", "_INBOX.y", "");
+    world_tell(API "DIRECT.GET.m", "_INBOX.x", "{\"seq\":1,\"batch\":5000}");
+    world_step(2);
+    world_tell(API "STREAM.DELETE.m", "_INBOX.y", "");
     unsigned ends = 0, answers = 0;
-    while (strcmp(got = rig_next(), "silence") != 0) {
+    while (strcmp(got = world_next(), "silence") != 0) {
         ends += strstr(got, "204 EOB") != NULL;
         answers += strncmp(got, "_INBOX.y", 8) == 0;
     }
@@ -831,7 +834,7 @@ static void a_long_batch_goes_on_in_later_turns(void **state) {
     assert_int_equal(answers, 1);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

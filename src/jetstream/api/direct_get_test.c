@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "jetstream/message/stream_read.h"
-#include "rig/api_rig.h"
+#include "rig/world.h"
 
 /* More in one turn than are answered together, of streams in memory and on disk. */
 enum { KEYS = 40, ASKED = DIRECT_QUEUE_MAX * 2 + 5, STREAMS = 2 };
@@ -25,12 +25,12 @@ static void make_streams(void) {
                        "{\"name\":\"KV_%c\",\"subjects\":[\"$KV.%c.>\"],\"storage\":\"%s\","
                        "\"max_msgs_per_subject\":1,\"allow_direct\":true}",
                        names[s], names[s], s ? "file" : "memory");
-        assert_non_null(strstr(rig_ask(subject, body), "\"did_create\":true"));
+        assert_non_null(strstr(world_ask(subject, body), "\"did_create\":true"));
         for (int round = 0; round < 2; round++)
             for (int k = 0; k < KEYS; k++) {
                 (void)snprintf(subject, sizeof subject, "$KV.%c.key%d", names[s], k);
                 (void)snprintf(body, sizeof body, "%c%d of round %d", names[s], k, round);
-                assert_non_null(strstr(rig_ask(subject, body), "\"seq\":"));
+                assert_non_null(strstr(world_ask(subject, body), "\"seq\":"));
             }
     }
 }
@@ -39,13 +39,13 @@ static void ask(int i, const char *stream, const char *key, const char *body) {
     char subject[96], reply[32];
     (void)snprintf(subject, sizeof subject, "$JS.API.DIRECT.GET.%s.%s", stream, key);
     (void)snprintf(reply, sizeof reply, "_INBOX.%d", i);
-    rig_tell(subject, reply, body);
+    world_tell(subject, reply, body);
 }
 
 /* The answer to the i-th, which may come after later ones. */
 static void gather(char (*answers)[256], int count) {
     for (int i = 0; i < count; i++) {
-        const char *got = rig_next();
+        const char *got = world_next();
         int which = -1;
         assert_int_equal(sscanf(got, "_INBOX.%d", &which), 1);
         assert_true(which >= 0 && which < count);
@@ -98,12 +98,12 @@ static void what_is_not_there_is_told_among_others(void **state) {
     static char answers[CASES][256];
     memset(answers, 0, sizeof answers);
     make_streams();
-    assert_non_null(strstr(rig_ask("$JS.API.STREAM.CREATE.closed",
-                                   "{\"name\":\"closed\",\"subjects\":[\"closed.*\"]}"),
+    assert_non_null(strstr(world_ask("$JS.API.STREAM.CREATE.closed",
+                                     "{\"name\":\"closed\",\"subjects\":[\"closed.*\"]}"),
                            "\"did_create\":true"));
-    assert_non_null(strstr(rig_ask("closed.1", "never told"), "\"seq\":1"));
-    assert_non_null(strstr(rig_ask("$KV.b.gone", "soon"), "\"seq\":81"));
-    assert_non_null(strstr(rig_ask("$JS.API.STREAM.MSG.DELETE.KV_b", "{\"seq\":81}"), "true"));
+    assert_non_null(strstr(world_ask("closed.1", "never told"), "\"seq\":1"));
+    assert_non_null(strstr(world_ask("$KV.b.gone", "soon"), "\"seq\":81"));
+    assert_non_null(strstr(world_ask("$JS.API.STREAM.MSG.DELETE.KV_b", "{\"seq\":81}"), "true"));
     for (int i = 0; i < CASES; i++)
         ask(i, cases[i].stream, cases[i].key, cases[i].body);
     gather(answers, CASES);
@@ -117,25 +117,25 @@ static void who_has_no_leader_says_so(void **state) {
     (void)state;
     const char *from = "$JS.API.DIRECT.GET.KV_b.$KV.b.key1";
     make_streams();
-    assert_null(strstr(rig_ask(from, ""), "HW-No-Leader-Since"));
-    for (unsigned i = 0; i < rig.all[0]->count; i++) {
-        Account *account = bus_account(rig.all[i]->bus, 0);
-        StreamRef *ref = jetstream_find(rig.all[i]->jetstream, account, LIT("KV_b"));
+    assert_null(strstr(world_ask(from, ""), "HW-No-Leader-Since"));
+    for (unsigned i = 0; i < world.all[0]->count; i++) {
+        Account *account = bus_account(world.all[i]->bus, 0);
+        StreamRef *ref = jetstream_find(world.all[i]->jetstream, account, LIT("KV_b"));
         if (ref->stream)
             ref->stream->unled_ns = 1700000000ll * 1000000000;
     }
-    const char *answer = rig_ask(from, "");
+    const char *answer = world_ask(from, "");
     assert_non_null(strstr(answer, "HW-No-Leader-Since: T|"));
     assert_non_null(strstr(answer, "b1 of round 1"));
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_gets_its_own_however_many_ask_in_a_turn, rig_setup,
-                                        rig_teardown),
-        cmocka_unit_test_setup_teardown(what_is_not_there_is_told_among_others, rig_setup,
-                                        rig_teardown),
-        cmocka_unit_test_setup_teardown(who_has_no_leader_says_so, rig_setup, rig_teardown),
+        cmocka_unit_test_setup_teardown(each_gets_its_own_however_many_ask_in_a_turn, world_setup,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(what_is_not_there_is_told_among_others, world_setup,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(who_has_no_leader_says_so, world_setup, world_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

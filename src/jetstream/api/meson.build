@@ -17,7 +17,7 @@ jetstream_sources += files(
   'forward.c',
   'subjects_page.c',
 )
-api_world_tests += files(
+world_tests += files(
   'api_test.c',
   'direct_get_test.c',
   'subjects_page_test.c',

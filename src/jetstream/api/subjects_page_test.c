@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "rig/api_rig.h"
+#include "rig/world.h"
 
 enum { SUBJECTS = 9100 }; /* more than are gathered at once */
 
@@ -17,7 +17,7 @@ static unsigned page(const char *filter, unsigned offset, unsigned total, unsign
     char body[64], head[64];
     unsigned count = 0;
     (void)snprintf(body, sizeof body, "{\"subjects_filter\":\"%s\",\"offset\":%u}", filter, offset);
-    const char *answer = rig_ask("$JS.API.STREAM.INFO.S", body);
+    const char *answer = world_ask("$JS.API.STREAM.INFO.S", body);
     (void)snprintf(head, sizeof head, "\"total\":%u,\"offset\":%u,", total, offset);
     if (!strstr(answer, head))
         printf("%.300s\n%s\n", answer, head);
@@ -33,16 +33,16 @@ static unsigned page(const char *filter, unsigned offset, unsigned total, unsign
 static void a_page_has_every_subject_once(void **state) {
     (void)state;
     static unsigned char seen[SUBJECTS];
-    (void)rig_ask("$JS.API.STREAM.CREATE.S",
-                  "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"memory\"}");
+    (void)world_ask("$JS.API.STREAM.CREATE.S",
+                    "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"memory\"}");
     for (unsigned i = 0; i < SUBJECTS; i++) {
         char subject[32];
         (void)snprintf(subject, sizeof subject, "s.%u.%u", i % 7, i);
-        rig_tell(subject, "", "x");
+        world_tell(subject, "", "x");
         if (i % 1000 == 0)
-            rig_step(1);
+            world_step(1);
     }
-    rig_step(4);
+    world_step(4);
     static const char *const filters[] = {">", "s.*.*"};
     for (unsigned f = 0; f < 2; f++) {
         memset(seen, 0, sizeof seen);
@@ -59,7 +59,7 @@ static void a_page_has_every_subject_once(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_page_has_every_subject_once, rig_setup, rig_teardown),
+        cmocka_unit_test_setup_teardown(a_page_has_every_subject_once, world_setup, world_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,6 @@ jetstream_sources += files(
   'stream_blob_put.c',
   'stream_blob_save.c',
 )
-stream_world_tests += files(
+world_tests += files(
   'stream_blob_test.c',
 )

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 #include "sim/mutants.h"
 
 enum { BIG = 40000 };
@@ -22,12 +22,12 @@ static Slice filled_with(char c) {
 
 /* "ok", or what was answered. */
 static const char *put(Stream *stream, const char *subject, const char *headers, char c) {
-    size_t before = world.sent_count;
+    size_t before = script.sent_count;
     world_publish(stream, subject, headers, filled_with(c), "reply");
     world_flush(stream);
-    if (world.sent_count == before)
+    if (script.sent_count == before)
         return "";
-    const char *answer = world.sent[world.sent_count - 1].payload;
+    const char *answer = script.sent[script.sent_count - 1].payload;
     return strstr(answer, "\"seq\":") && !strstr(answer, "error") ? "ok" : answer;
 }
 
@@ -41,11 +41,11 @@ static void holds(Stream *stream, uint64_t seq, const char *headers, char c) {
 }
 
 static RecordType type_of(size_t entry) {
-    return world.entries[entry].record.type;
+    return script.entries[entry].record.type;
 }
 
 static bool is_ref(size_t entry) {
-    return type_of(entry) == RECORD_PUBLISH && world.entries[entry].record.flags & RECORD_REF;
+    return type_of(entry) == RECORD_PUBLISH && script.entries[entry].record.flags & RECORD_REF;
 }
 
 static void save_three_times(Stream *stream) {
@@ -58,19 +58,19 @@ static void save_three_times(Stream *stream) {
 
 /* The entries as a start would replay them, from the `done`-th on, over state. */
 static Stream *replayed(const Stream *stream, const Buf *state, size_t done) {
-    memset(&world.usage, 0, sizeof world.usage);
-    for (size_t i = 0; i < world.entry_count; i++)
-        world.entries[i].live = 0;
-    world.js.blobs = blob_table_new(NULL);
+    memset(script.js->usage, 0, sizeof *script.js->usage);
+    for (size_t i = 0; i < script.entry_count; i++)
+        script.entries[i].live = 0;
+    script.js->blobs = blob_table_new(NULL);
     Buf json = {0};
     stream_config_write(&json, stream->config, false);
-    Stream *copy = stream_new(&world.js, stream->account, 7, world_config(buf_text(&json)),
+    Stream *copy = stream_new(script.js, stream->account, 7, world_config(buf_text(&json)),
                               stream->created_ns);
     buf_done(&json);
     if (state)
         assert_int_equal(stream_load(&copy->group, buf_slice(state)), OK);
-    for (size_t i = done; i < world.entry_count; i++) {
-        const FakeEntry *entry = &world.entries[i];
+    for (size_t i = done; i < script.entry_count; i++) {
+        const ScriptEntry *entry = &script.entries[i];
         if (entry->is_gone)
             stream_group_ops.lost(&copy->group, &entry->record, entry->place);
         else
@@ -84,8 +84,8 @@ static Stream *replayed(const Stream *stream, const Buf *state, size_t done) {
 /* Frees what replayed made. */
 static void end_replay(Stream *copy, BlobTable *before) {
     stream_free(copy);
-    blob_table_free(world.js.blobs);
-    world.js.blobs = before;
+    blob_table_free(script.js->blobs);
+    script.js->blobs = before;
 }
 
 static void equal_payloads_are_written_once(void **state) {
@@ -94,18 +94,18 @@ static void equal_payloads_are_written_once(void **state) {
     assert_string_equal(put(stream, "s.a", NULL, 'x'), "ok");
     assert_string_equal(put(stream, "s.b", "Foo: bar\n", 'x'), "ok");
     assert_string_equal(put(stream, "s.c", NULL, 'y'), "ok");
-    assert_int_equal(world.entry_count, 5);
+    assert_int_equal(script.entry_count, 5);
     assert_true(type_of(0) == RECORD_BLOB && is_ref(1));
     assert_true(is_ref(2));
     assert_true(type_of(3) == RECORD_BLOB && is_ref(4));
-    assert_int_equal(world.entries[0].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[0].live, record_blob_bytes(BIG));
     holds(stream, 1, "", 'x');
     holds(stream, 2, "NATS/1.0\r\nFoo: bar\r\n\r\n", 'x');
     holds(stream, 3, "", 'y');
     assert_int_equal(stream->state.bytes, 3 * (3 + BIG + 30) + 22 + 4); /* as without blobs */
     assert_int_equal(stream->parts->intake.bytes, 0);
-    assert_int_equal(world.usage[0].blob_messages, 3);
-    assert_int_equal(world.usage[0].blob_bytes, 3 * BIG);
+    assert_int_equal(script.js->usage[0].blob_messages, 3);
+    assert_int_equal(script.js->usage[0].blob_bytes, 3 * BIG);
     Buf info = {0};
     stream_info_write(&info, stream, &(StreamInfoOptions){.chunks = true});
     assert_non_null(strstr(buf_text(&info), "\"hw_chunks\":{\"messages\":3,\"bytes\":120000}"));
@@ -122,10 +122,10 @@ static void what_is_small_or_switched_off_lies_in_its_message(void **state) {
         "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_schedules\":true}",
     };
     for (size_t i = 0; i < sizeof configs / sizeof configs[0]; i++) {
-        size_t before = world.entry_count;
+        size_t before = script.entry_count;
         Stream *stream = world_stream(configs[i]);
         (void)put(stream, "s.a", NULL, 'x');
-        assert_int_equal(world.entry_count, before + 1);
+        assert_int_equal(script.entry_count, before + 1);
         assert_false(is_ref(before));
         stream_free(stream);
     }
@@ -134,17 +134,17 @@ static void what_is_small_or_switched_off_lies_in_its_message(void **state) {
     for (unsigned i = 0; i < 2; i++) { /* the account's, then the server's */
         Stream *off = world_stream(PLAIN);
         (void)put(off, "s.a", NULL, 'x');
-        assert_false(is_ref(world.entry_count - 1));
+        assert_false(is_ref(script.entry_count - 1));
         stream_free(off);
         limits.is_deduplicated = true;
         world.options.is_deduplicated = i != 0;
     }
     Stream *stream = world_stream(PLAIN);
-    size_t before = world.entry_count;
+    size_t before = script.entry_count;
     world_publish(stream, "s.a", NULL, slice_from(big, BLOB_PAYLOAD_MIN - 1), "reply");
-    assert_int_equal(world.entry_count, before + 1);
+    assert_int_equal(script.entry_count, before + 1);
     world_publish(stream, "s.a", NULL, slice_from(big, BLOB_PAYLOAD_MIN), "reply");
-    assert_int_equal(world.entry_count, before + 3);
+    assert_int_equal(script.entry_count, before + 3);
     world_flush(stream);
     stream_free(stream);
 }
@@ -208,7 +208,7 @@ static void however_a_message_goes_its_blob_goes_with_the_last(void **state) {
     };
     for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
         Stream *stream = world_stream(PLAIN);
-        size_t blob = world.entry_count;
+        size_t blob = script.entry_count;
         assert_string_equal(put(stream, "s.a", NULL, 'x'), "ok");
         assert_int_equal(type_of(blob), RECORD_BLOB);
         ways[i](stream);
@@ -217,11 +217,11 @@ static void however_a_message_goes_its_blob_goes_with_the_last(void **state) {
         assert_int_equal(stream->blob_uses.len, 0);
         assert_int_equal(stream->blobs->bytes, 0);
         /* A start may still load a checkpoint that has the message. */
-        assert_int_equal(world.entries[blob].live, record_blob_bytes(BIG));
+        assert_int_equal(script.entries[blob].live, record_blob_bytes(BIG));
         save_three_times(stream);
-        assert_int_equal(world.entries[blob].live, 0);
-        assert_int_equal(world.entries[blob + 1].live, 0);
-        assert_int_equal(blob_table_totals(world.js.blobs).blobs, 0);
+        assert_int_equal(script.entries[blob].live, 0);
+        assert_int_equal(script.entries[blob + 1].live, 0);
+        assert_int_equal(blob_table_totals(script.js->blobs).blobs, 0);
         stream_free(stream);
     }
 }
@@ -235,12 +235,12 @@ static void a_deleted_stream_needs_no_blobs(void **state) {
     world_flush(stream);
     world_publish(stream, "s.a", NULL, filled_with('y'), "reply"); /* is on its way */
     stream_drop_log_bytes(stream);
-    assert_int_equal(world.entries[0].live, 0);
+    assert_int_equal(script.entries[0].live, 0);
     world_refuse(stream, ERR_CLOSED);
     stream_free(stream);
-    for (size_t i = 0; i < world.entry_count; i++)
-        assert_int_equal(world.entries[i].live, 0);
-    assert_int_equal(blob_table_totals(world.js.blobs).blobs, 0);
+    for (size_t i = 0; i < script.entry_count; i++)
+        assert_int_equal(script.entries[i].live, 0);
+    assert_int_equal(blob_table_totals(script.js->blobs).blobs, 0);
 }
 
 static void what_was_deleted_is_known_until_checkpoints_forget_it(void **state) {
@@ -249,11 +249,11 @@ static void what_was_deleted_is_known_until_checkpoints_forget_it(void **state) 
     (void)put(stream, "s.a", NULL, 'x');
     remove_by_delete(stream);
     world_flush(stream);
-    size_t before = world.entry_count;
+    size_t before = script.entry_count;
     (void)put(stream, "s.a", NULL, 'x');
-    assert_int_equal(world.entry_count, before + 1);
+    assert_int_equal(script.entry_count, before + 1);
     save_three_times(stream);
-    assert_int_equal(world.entries[0].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[0].live, record_blob_bytes(BIG));
     holds(stream, 2, "", 'x');
     stream_free(stream);
 }
@@ -265,13 +265,13 @@ static void a_message_on_its_way_keeps_its_blob(void **state) {
     (void)put(stream, "s.a", NULL, 'x');
     remove_by_delete(stream);
     world_publish(stream, "s.a", NULL, filled_with('x'), "reply");
-    size_t last = world.entry_count - 1;
+    size_t last = script.entry_count - 1;
     assert_true(is_ref(last));
-    world.entry_count--; /* the delete alone */
+    script.entry_count--; /* the delete alone */
     world_flush(stream);
-    world.entry_count++;
+    script.entry_count++;
     save_three_times(stream);
-    assert_int_equal(world.entries[0].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[0].live, record_blob_bytes(BIG));
     world_flush(stream);
     holds(stream, 2, "", 'x');
     stream_free(stream);
@@ -282,27 +282,27 @@ static void a_message_whose_blob_was_refused_is_not_stored(void **state) {
     Stream *stream = world_stream(PLAIN);
     (void)put(stream, "s.a", NULL, 'a');
     world_publish(stream, "s.a", NULL, filled_with('x'), "reply");
-    size_t blob = world.applied_count++; /* the disk was full for a moment */
-    FakeEntry entry = world.entries[blob];
+    size_t blob = script.applied_count++; /* the disk was full for a moment */
+    ScriptEntry entry = script.entries[blob];
     stream->group.in_flight--;
     stream_group_ops.refused(&stream->group, &entry.record, &entry.context, ERR_FULL);
     world_flush(stream);
-    assert_non_null(strstr(world.sent[world.sent_count - 1].payload, "10047"));
+    assert_non_null(strstr(script.sent[script.sent_count - 1].payload, "10047"));
     assert_int_equal(stream->state.last_seq, 1);
     assert_int_equal(stream->parts->intake.bytes, 0);
     assert_string_equal(put(stream, "s.a", NULL, 'x'), "ok");
     holds(stream, 2, "", 'x');
 
     /* A start sees the message and not its blob, and no damage. */
-    BlobTable *before = world.js.blobs;
-    memmove(world.entries + blob, world.entries + blob + 1,
-            (world.entry_count - blob - 1) * sizeof *world.entries);
-    world.entry_count--;
+    BlobTable *before = script.js->blobs;
+    memmove(script.entries + blob, script.entries + blob + 1,
+            (script.entry_count - blob - 1) * sizeof *script.entries);
+    script.entry_count--;
     Stream *copy = replayed(stream, NULL, 0);
     assert_int_equal(copy->state.last_seq, 2);
     assert_int_equal(copy->state.damaged, 0);
     end_replay(copy, before);
-    world.entries[world.entry_count++] = entry;
+    script.entries[script.entry_count++] = entry;
     stream_free(stream);
 }
 
@@ -313,26 +313,26 @@ static void what_is_damaged_is_stored_anew_for_new_messages(void **state) {
     StoredMsg msg;
     (void)put(stream, "s.a", NULL, 'x');
     (void)put(stream, "s.b", "A: b\n", 'x');
-    world.entries[0].is_gone = true;
-    size_t before = world.entry_count;
+    script.entries[0].is_gone = true;
+    size_t before = script.entry_count;
     (void)put(stream, "s.c", NULL, 'x'); /* nobody knew */
     assert_int_equal(type_of(before), RECORD_BLOB);
-    assert_int_equal(world.entries[before].record.flags, 0);
-    assert_int_equal(blob_table_totals(world.js.blobs).damaged, 1);
+    assert_int_equal(script.entries[before].record.flags, 0);
+    assert_int_equal(blob_table_totals(script.js->blobs).damaged, 1);
     holds(stream, 3, "", 'x');
     assert_int_equal(stream_read(stream, 1, &msg), ERR_CORRUPT);
     assert_int_equal(stream_read(stream, 2, &msg), ERR_CORRUPT);
     assert_int_equal(stream->state.damaged, 2);
     (void)put(stream, "s.d", NULL, 'x');
-    assert_true(world.entry_count == before + 3 && is_ref(before + 2));
+    assert_true(script.entry_count == before + 3 && is_ref(before + 2));
     holds(stream, 4, "", 'x');
     stream_propose_delete(stream, 1, true, world_call());
     stream_propose_delete(stream, 2, true, world_call());
     world_flush(stream);
     save_three_times(stream);
-    assert_int_equal(world.entries[0].live, 0);
-    assert_int_equal(blob_table_totals(world.js.blobs).damaged, 0);
-    assert_int_equal(world.entries[before].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[0].live, 0);
+    assert_int_equal(blob_table_totals(script.js->blobs).damaged, 0);
+    assert_int_equal(script.entries[before].live, record_blob_bytes(BIG));
     stream_free(stream);
 }
 
@@ -343,8 +343,8 @@ static void a_lost_blob_damages_its_messages_alone(void **state) {
     (void)put(stream, "s.a", NULL, 'x');
     (void)put(stream, "s.a", NULL, 'y');
     (void)put(stream, "s.a", NULL, 'x');
-    world.entries[0].is_gone = true;
-    BlobTable *table = world.js.blobs;
+    script.entries[0].is_gone = true;
+    BlobTable *table = script.js->blobs;
     Stream *copy = replayed(stream, NULL, 0);
     assert_int_equal(copy->state.last_seq, 3);
     assert_int_equal(copy->state.damaged, 2);
@@ -352,7 +352,7 @@ static void a_lost_blob_damages_its_messages_alone(void **state) {
     assert_int_equal(stream_read(copy, 1, &msg), ERR_CORRUPT);
     holds(copy, 2, "", 'y');
     assert_int_equal(stream_read(copy, 3, &msg), ERR_CORRUPT);
-    world.applied_count = world.entry_count;
+    script.applied_count = script.entry_count;
     (void)put(copy, "s.a", NULL, 'x');
     holds(copy, 4, "", 'x');
     assert_int_equal(copy->state.damaged, 2);
@@ -368,15 +368,15 @@ static void equal_hashes_do_not_make_payloads_equal(void **state) {
     Buf saved = {0};
     for (const char *c = "xyzxyz"; *c; c++)
         (void)put(stream, "s.a", NULL, *c);
-    assert_int_equal(world.entry_count, 9);
-    assert_int_equal(blob_table_totals(world.js.blobs).blobs, 3);
+    assert_int_equal(script.entry_count, 9);
+    assert_int_equal(blob_table_totals(script.js->blobs).blobs, 3);
     stream_save(&stream->group, &saved);
-    BlobTable *table = world.js.blobs;
+    BlobTable *table = script.js->blobs;
     for (unsigned way = 0; way < 2; way++) {
-        Stream *copy = replayed(stream, way ? &saved : NULL, way ? world.entry_count : 0);
+        Stream *copy = replayed(stream, way ? &saved : NULL, way ? script.entry_count : 0);
         for (uint64_t seq = 1; seq <= 6; seq++)
             holds(copy, seq, "", "zxyzxyz"[seq % 3]);
-        assert_int_equal(blob_table_totals(world.js.blobs).blobs, 3);
+        assert_int_equal(blob_table_totals(script.js->blobs).blobs, 3);
         end_replay(copy, table);
     }
     for (uint64_t seq = 1; seq <= 6; seq++)
@@ -385,7 +385,7 @@ static void equal_hashes_do_not_make_payloads_equal(void **state) {
     stream_propose_delete(stream, 5, true, world_call());
     world_flush(stream);
     save_three_times(stream);
-    assert_int_equal(blob_table_totals(world.js.blobs).blobs, 2);
+    assert_int_equal(blob_table_totals(script.js->blobs).blobs, 2);
     holds(stream, 1, "", 'x');
     holds(stream, 3, "", 'z');
     buf_done(&saved);
@@ -409,23 +409,23 @@ static void copies_refer_to_blobs_too(void **state) {
     Stream *stream = world_stream(PLAIN);
     Buf saved = {0};
     (void)put(stream, "s.a", NULL, 'x');
-    size_t before = world.entry_count;
+    size_t before = script.entry_count;
     copy(stream, 7, "", 'x');
     copy(stream, 9, "NATS/1.0\r\nA: b\r\n\r\n", 'y');
     copy(stream, 10, "", 'y');
     world_flush(stream);
-    assert_int_equal(world.entry_count, before + 4);
+    assert_int_equal(script.entry_count, before + 4);
     assert_true(type_of(before) == RECORD_COPY && type_of(before + 1) == RECORD_BLOB);
     for (size_t i = 0; i < 4; i++)
-        assert_true(i == 1 || world.entries[before + i].record.flags & RECORD_REF);
+        assert_true(i == 1 || script.entries[before + i].record.flags & RECORD_REF);
     assert_int_equal(stream->parts->intake.bytes, 0);
     assert_int_equal(stream->state.last_seq, 10);
-    assert_int_equal(blob_table_totals(world.js.blobs).blobs, 2);
+    assert_int_equal(blob_table_totals(script.js->blobs).blobs, 2);
     assert_int_equal(stream->blobs->bytes, 4 * BIG);
     stream_save(&stream->group, &saved);
-    BlobTable *table = world.js.blobs;
+    BlobTable *table = script.js->blobs;
     for (unsigned way = 0; way < 2; way++) {
-        Stream *again = replayed(stream, way ? &saved : NULL, way ? world.entry_count : 0);
+        Stream *again = replayed(stream, way ? &saved : NULL, way ? script.entry_count : 0);
         assert_int_equal(again->state.bytes, stream->state.bytes);
         assert_int_equal(msg_index_get(again->index, 9)->time_ns, 1009);
         holds(again, 7, "", 'x');
@@ -437,23 +437,23 @@ static void copies_refer_to_blobs_too(void **state) {
     copy(stream, 11, "", 'z');
     copy(stream, 12, "", 'x');
     world_refuse(stream, ERR_FULL);
-    assert_int_equal(world.restore_refused, ERR_FULL);
+    assert_int_equal(script.restore_refused, ERR_FULL);
     assert_int_equal(stream->parts->intake.bytes, 0);
-    world.restore_refused = OK;
+    script.restore_refused = OK;
     copy(stream, 11, "", 'z');
-    FakeEntry entry = world.entries[world.applied_count++]; /* the blob alone is refused */
+    ScriptEntry entry = script.entries[script.applied_count++]; /* the blob alone is refused */
     stream->group.in_flight--;
     stream_group_ops.refused(&stream->group, &entry.record, &entry.context, ERR_FULL);
     world_flush(stream);
-    assert_int_equal(world.restore_refused, ERR_FULL);
+    assert_int_equal(script.restore_refused, ERR_FULL);
     assert_int_equal(stream->parts->intake.bytes, 0);
     assert_int_equal(stream->state.last_seq, 10);
     stream_propose_purge(stream, (Slice){0}, 0, 0, world_call());
     world_flush(stream);
     save_three_times(stream);
-    assert_int_equal(blob_table_totals(world.js.blobs).blobs, 0);
-    for (size_t i = 0; i < world.entry_count; i++)
-        assert_int_equal(world.entries[i].live, 0);
+    assert_int_equal(blob_table_totals(script.js->blobs).blobs, 0);
+    for (size_t i = 0; i < script.entry_count; i++)
+        assert_int_equal(script.entries[i].live, 0);
     buf_done(&saved);
     stream_free(stream);
 }
@@ -469,10 +469,10 @@ static void what_is_on_its_way_is_waited_for_in_order(void **state) {
     publish_big(stream, "s.5", 'y');
     publish_big(stream, "s.6", 'z');
     publish_big(stream, "s.7", 'z');
-    assert_int_equal(world.entry_count, 4);
+    assert_int_equal(script.entry_count, 4);
     assert_int_equal(stream->group.in_flight, 4 + 5);
     world_flush(stream);
-    assert_int_equal(world.entry_count, 6 + 7 - 3);
+    assert_int_equal(script.entry_count, 6 + 7 - 3);
     assert_int_equal(stream->group.in_flight, 0);
     assert_int_equal(stream->parts->intake.bytes, 0);
     assert_null(stream->group.owner);
@@ -496,10 +496,10 @@ static void what_is_on_its_way_is_waited_for_in_order(void **state) {
 }
 
 static void fetched(Status status) {
-    void (*done)(void *, Status) = world.fetch_done;
+    void (*done)(void *, Status) = script.fetch_done;
     assert_non_null(done);
-    world.fetch_done = NULL;
-    done(world.fetch_cookie, status);
+    script.fetch_done = NULL;
+    done(script.fetch_cookie, status);
 }
 
 static void what_is_cold_is_read_before_it_is_compared(void **state) {
@@ -507,21 +507,21 @@ static void what_is_cold_is_read_before_it_is_compared(void **state) {
     Stream *stream = world_stream(PLAIN);
     (void)put(stream, "s.a", NULL, 'x');
     (void)put(stream, "s.a", NULL, 'y');
-    size_t before = world.entry_count;
-    world.is_cold = true;
-    world.fetched = 0;
+    size_t before = script.entry_count;
+    script.is_cold = true;
+    script.fetched = 0;
     publish_big(stream, "s.1", 'x');
     publish_big(stream, "s.2", 'y');
     world_publish(stream, "s.3", NULL, LIT("small"), "reply");
-    assert_int_equal(world.entry_count, before);
+    assert_int_equal(script.entry_count, before);
     fetched(OK); /* the fake remembers one place: y is cold */
-    assert_int_equal(world.entry_count, before + 1);
+    assert_int_equal(script.entry_count, before + 1);
     assert_true(is_ref(before));
     fetched(OK);
-    assert_int_equal(world.entry_count, before + 3);
+    assert_int_equal(script.entry_count, before + 3);
     assert_true(is_ref(before + 1));
     world_flush(stream);
-    world.is_cold = false;
+    script.is_cold = false;
     holds(stream, 3, "", 'x');
     holds(stream, 4, "", 'y');
     assert_int_equal(stream->state.last_seq, 5);
@@ -534,23 +534,23 @@ static void what_cannot_be_read_is_stored_anew(void **state) {
     for (size_t i = 0; i < sizeof whys / sizeof whys[0]; i++) {
         Stream *stream = world_stream(PLAIN);
         (void)put(stream, "s.a", NULL, 'x');
-        size_t before = world.entry_count;
-        world.is_cold = true;
-        world.fetched = 0;
+        size_t before = script.entry_count;
+        script.is_cold = true;
+        script.fetched = 0;
         publish_big(stream, "s.b", 'x');
-        world.fetched = 0;
+        script.fetched = 0;
         fetched(whys[i]);
         if (whys[i] == OK) { /* it was gone again */
-            assert_int_equal(world.entry_count, before);
-            world.fetched = 0;
+            assert_int_equal(script.entry_count, before);
+            script.fetched = 0;
             fetched(OK);
         }
-        world.is_cold = false;
-        assert_int_equal(world.entry_count, before + 2);
+        script.is_cold = false;
+        assert_int_equal(script.entry_count, before + 2);
         assert_int_equal(type_of(before), RECORD_BLOB);
         world_flush(stream);
         holds(stream, 2, "", 'x');
-        assert_int_equal(blob_table_totals(world.js.blobs).damaged, whys[i] == ERR_CORRUPT);
+        assert_int_equal(blob_table_totals(script.js->blobs).damaged, whys[i] == ERR_CORRUPT);
         stream_drop_log_bytes(stream);
         stream_free(stream);
     }
@@ -560,14 +560,13 @@ static void a_stream_may_go_while_a_blob_is_read(void **state) {
     (void)state;
     Stream *stream = world_stream(PLAIN);
     (void)put(stream, "s.a", NULL, 'x');
-    world.is_cold = true;
-    world.fetched = 0;
+    script.is_cold = true;
+    script.fetched = 0;
     publish_big(stream, "s.b", 'x');
     stream_drop_log_bytes(stream);
-    world_drop_gate(stream);
     stream_free(stream);
     fetched(OK);
-    assert_int_equal(blob_table_totals(world.js.blobs).blobs, 0);
+    assert_int_equal(blob_table_totals(script.js->blobs).blobs, 0);
 }
 
 static void a_checkpoint_says_where_blobs_lie(void **state) {
@@ -580,19 +579,19 @@ static void a_checkpoint_says_where_blobs_lie(void **state) {
     stream_propose_delete(stream, 3, true, world_call());
     world_flush(stream);
     stream_save(&stream->group, &saved);
-    size_t done = world.entry_count;
+    size_t done = script.entry_count;
     (void)put(stream, "s.d", NULL, 'x');
     (void)put(stream, "s.e", NULL, 'z');
-    BlobTable *table = world.js.blobs;
+    BlobTable *table = script.js->blobs;
     Stream *copy = replayed(stream, &saved, done);
     assert_int_equal(copy->state.damaged, 0);
     holds(copy, 1, "", 'x');
     holds(copy, 2, "NATS/1.0\r\nA: b\r\n\r\n", 'x');
     holds(copy, 4, "", 'x');
     holds(copy, 5, "", 'z');
-    assert_int_equal(blob_table_totals(world.js.blobs).blobs, 2);
+    assert_int_equal(blob_table_totals(script.js->blobs).blobs, 2);
     assert_int_equal(copy->blobs->bytes, 4 * BIG);
-    assert_int_equal(world.entries[0].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[0].live, record_blob_bytes(BIG));
     end_replay(copy, table);
     buf_done(&saved);
     stream_free(stream);
@@ -604,15 +603,15 @@ static void a_checkpoint_knows_a_blob_whose_message_comes_next(void **state) {
     Stream *stream = world_stream(PLAIN);
     Buf saved = {0};
     world_publish(stream, "s.a", NULL, filled_with('x'), "reply");
-    world.entry_count--;
+    script.entry_count--;
     world_flush(stream);
     stream_save(&stream->group, &saved);
-    world.entry_count++;
+    script.entry_count++;
     world_flush(stream);
-    BlobTable *table = world.js.blobs;
+    BlobTable *table = script.js->blobs;
     Stream *copy = replayed(stream, &saved, 1);
     holds(copy, 1, "", 'x');
-    assert_int_equal(world.entries[0].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[0].live, record_blob_bytes(BIG));
     end_replay(copy, table);
     buf_done(&saved);
     stream_free(stream);
@@ -624,10 +623,10 @@ static void a_message_names_the_place_of_its_blob(void **state) {
     Stream *stream = world_stream(PLAIN);
     (void)put(stream, "s.a", NULL, 'x');
     (void)put(stream, "s.b", NULL, 'x');
-    BlobTable *table = world.js.blobs;
+    BlobTable *table = script.js->blobs;
     Stream *copy = replayed(stream, NULL, 2);
     holds(copy, 1, "", 'x');
-    assert_int_equal(world.entries[0].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[0].live, record_blob_bytes(BIG));
     end_replay(copy, table);
     stream_free(stream);
 }
@@ -639,12 +638,12 @@ static void a_damaged_checkpoint_is_not_believed(void **state) {
     (void)put(stream, "s.a", NULL, 'x');
     (void)put(stream, "s.b", "A: b\n", 'x');
     stream_blobs_save(stream, &saved);
-    BlobTable *table = world.js.blobs;
+    BlobTable *table = script.js->blobs;
     for (size_t len = 0; len <= saved.len; len++) {
-        world.js.blobs = blob_table_new(NULL);
-        memset(&world.usage, 0, sizeof world.usage);
+        script.js->blobs = blob_table_new(NULL);
+        memset(script.js->usage, 0, sizeof *script.js->usage);
         Stream *copy =
-            stream_new(&world.js, stream->account, 7, world_config(PLAIN), stream->created_ns);
+            stream_new(script.js, stream->account, 7, world_config(PLAIN), stream->created_ns);
         assert_int_equal(stream_blobs_load(copy, slice_from(saved.ptr, len)),
                          len == saved.len ? OK : ERR_CORRUPT);
         assert_int_equal(copy->blob_uses.len, 0); /* it has no such messages */
@@ -666,28 +665,28 @@ static void both_parts_are_fetched_when_they_are_cold(void **state) {
     StoredMsg msg;
     Wait wait = {.done = on_ready};
     (void)put(stream, "s.a", "A: b\n", 'x');
-    world.is_cold = true;
+    script.is_cold = true;
     ready_count = 0;
     for (unsigned part = 0; part < 2; part++) {
         assert_int_equal(stream_read(stream, 1, &msg), ERR_AGAIN);
         link_init(&wait.link);
         stream_fetch(stream, 1, &wait);
-        world.fetch_done(world.fetch_cookie, OK);
+        script.fetch_done(script.fetch_cookie, OK);
         assert_int_equal(ready_count, part + 1);
         /* The fake remembers one place: the small one is warm now. */
         if (part == 0)
-            assert_int_equal(world.fetched, world.entries[1].place);
+            assert_int_equal(script.fetched, script.entries[1].place);
         else
-            assert_int_equal(world.fetched, world.entries[0].place);
-        world.is_cold = part == 0;
+            assert_int_equal(script.fetched, script.entries[0].place);
+        script.is_cold = part == 0;
     }
     holds(stream, 1, "NATS/1.0\r\nA: b\r\n\r\n", 'x');
-    world.is_cold = true;
-    world.fetched = 0;
+    script.is_cold = true;
+    script.fetched = 0;
     link_init(&wait.link);
     stream_fetch(stream, 1, &wait); /* of what is gone when it comes */
     stream_free(stream);
-    world.fetch_done(world.fetch_cookie, OK);
+    script.fetch_done(script.fetch_cookie, OK);
     assert_int_equal(ready_count, 2);
 }
 
@@ -702,13 +701,13 @@ static void a_known_payload_is_kept_for_who_waits(void **state) {
     Stream *stream = world_stream(PLAIN);
     (void)put(stream, "s.a", NULL, 'x');
     (void)put(stream, "s.a", "A: b\n", 'x');
-    assert_int_equal(world.stored_count, 2);
-    assert_int_equal(world.unread_count, 0);
-    world.wants = nothing;
+    assert_int_equal(script.stored_count, 2);
+    assert_int_equal(script.unread_count, 0);
+    script.wants = nothing;
     (void)put(stream, "s.a", NULL, 'x');
-    assert_int_equal(world.stored_count, 3);
-    assert_int_equal(world.unread_count, 1);
-    world.wants = NULL;
+    assert_int_equal(script.stored_count, 3);
+    assert_int_equal(script.unread_count, 1);
+    script.wants = NULL;
     world_publish(stream, "s.a", NULL, filled_with('x'), "reply"); /* never comes back */
     world_publish(stream, "s.a", NULL, filled_with('x'), "reply");
     world_refuse(stream, ERR_IO);
@@ -723,26 +722,26 @@ static void a_blob_that_moves_is_found_where_it_went(void **state) {
     Stream *stream = world_stream(PLAIN);
     (void)put(stream, "s.a", "A: b\n", 'x');
     (void)put(stream, "s.b", NULL, 'x');
-    Record again = world.entries[0].record;
-    size_t moved = world.entry_count;
+    Record again = script.entries[0].record;
+    size_t moved = script.entry_count;
     again.flags = RECORD_BLOB_INSTEAD;
     journal_append(NULL, &stream->group, &again, &(ProposalContext){.kind = PROPOSED_CALL}, true);
     world_flush(stream);
-    assert_int_equal(world.entries[moved].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[moved].live, record_blob_bytes(BIG));
     for (unsigned i = 0; i < 3; i++) {
-        assert_int_equal(world.entries[0].live, record_blob_bytes(BIG)); /* others' checkpoints */
-        blob_table_age(world.js.blobs);
+        assert_int_equal(script.entries[0].live, record_blob_bytes(BIG)); /* others' checkpoints */
+        blob_table_age(script.js->blobs);
     }
-    assert_int_equal(world.entries[0].live, 0);
-    world.entries[0].is_gone = true;
+    assert_int_equal(script.entries[0].live, 0);
+    script.entries[0].is_gone = true;
     holds(stream, 1, "NATS/1.0\r\nA: b\r\n\r\n", 'x');
     holds(stream, 2, "", 'x');
     (void)put(stream, "s.c", NULL, 'x');
-    assert_true(is_ref(world.entry_count - 1) && world.entry_count == moved + 2);
+    assert_true(is_ref(script.entry_count - 1) && script.entry_count == moved + 2);
     stream_propose_purge(stream, (Slice){0}, 0, 0, world_call());
     world_flush(stream);
     save_three_times(stream);
-    assert_int_equal(world.entries[moved].live, 0);
+    assert_int_equal(script.entries[moved].live, 0);
     stream_free(stream);
 }
 
@@ -751,22 +750,22 @@ static void a_blob_without_its_message_is_let_go(void **state) {
     (void)state;
     Stream *stream = world_stream(PLAIN);
     world_publish(stream, "s.a", NULL, filled_with('x'), "reply");
-    world.entry_count--;
+    script.entry_count--;
     world_flush(stream);
-    world.entry_count++;
+    script.entry_count++;
     world_refuse(stream, ERR_FULL);
-    assert_int_equal(world.entries[0].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[0].live, record_blob_bytes(BIG));
     (void)world_request(stream, "s.a", NULL, "small");
-    assert_int_equal(world.entries[0].live, 0);
+    assert_int_equal(script.entries[0].live, 0);
     stream_free(stream);
 }
 
 static int forget_equal_hashes(void **state) {
     mutant_has_equal_hashes = false;
-    return world_teardown(state);
+    return script_teardown(state);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(equal_payloads_are_written_once),
@@ -778,7 +777,7 @@ int main(void) {
         TEST(a_message_whose_blob_was_refused_is_not_stored),
         TEST(what_is_damaged_is_stored_anew_for_new_messages),
         TEST(a_lost_blob_damages_its_messages_alone),
-        cmocka_unit_test_setup_teardown(equal_hashes_do_not_make_payloads_equal, world_setup,
+        cmocka_unit_test_setup_teardown(equal_hashes_do_not_make_payloads_equal, script_setup,
                                         forget_equal_hashes),
         TEST(copies_refer_to_blobs_too),
         TEST(what_is_on_its_way_is_waited_for_in_order),

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "rig/api_rig.h"
+#include "rig/world.h"
 
 /* Streams that come and go, also several at a time. */
 
@@ -16,11 +16,11 @@ static void make(const char *name, const char *subject) {
     char to[64], config[128];
     (void)snprintf(to, sizeof to, API "STREAM.CREATE.%s", name);
     (void)snprintf(config, sizeof config, "{\"name\":\"%s\",\"subjects\":[\"%s\"]}", name, subject);
-    rig_tell(to, "_INBOX.made", config);
+    world_tell(to, "_INBOX.made", config);
 }
 
 static void next_has(const char *want) {
-    const char *got = rig_next();
+    const char *got = world_next();
     if (!strstr(got, want))
         fail_msg("%s instead of %s", got, want);
 }
@@ -30,7 +30,7 @@ static void next_have(const char *const *wants, size_t count) {
     const char *got[8];
     assert_true(count <= sizeof got / sizeof got[0]);
     for (size_t i = 0; i < count; i++)
-        got[i] = rig_next();
+        got[i] = world_next();
     for (size_t i = 0; i < count; i++) {
         size_t at = 0;
         while (at < count && !(got[at] && strstr(got[at], wants[i])))
@@ -43,19 +43,19 @@ static void next_have(const char *const *wants, size_t count) {
 
 static void what_is_on_its_way_counts_before_a_create_is_refused(void **state) {
     (void)state;
-    rig.limits[0].max_streams = 1;
+    world.limits[0].max_streams = 1;
     make("A", "a.*");
     next_has("\"did_create\":true");
-    rig_tell(API "STREAM.DELETE.A", "_INBOX.gone", "");
+    world_tell(API "STREAM.DELETE.A", "_INBOX.gone", "");
     make("B", "a.*");
     next_have((const char *[]){"\"success\":true", "\"did_create\":true"}, 2);
     make("C", "c.*");
     next_has("\"err_code\":10027");
 
-    rig.limits[0].max_streams = -1;
+    world.limits[0].max_streams = -1;
     make("C", "a.1");
     next_has("\"err_code\":10065");
-    rig_tell(API "STREAM.UPDATE.B", "_INBOX.other", "{\"name\":\"B\",\"subjects\":[\"b.*\"]}");
+    world_tell(API "STREAM.UPDATE.B", "_INBOX.other", "{\"name\":\"B\",\"subjects\":[\"b.*\"]}");
     make("C", "a.1");
     next_have((const char *[]){"\"subjects\":[\"b.*\"]", "\"did_create\":true"}, 2);
 }
@@ -69,7 +69,7 @@ static void of_two_that_overlap_one_comes(void **state) {
         next_have(
             (const char *[]){"\"did_create\":true", "\"err_code\":10065", "\"did_create\":true"},
             3);
-        rig_tell(API "STREAM.DELETE.A", "_INBOX.gone", "");
+        world_tell(API "STREAM.DELETE.A", "_INBOX.gone", "");
         next_has("\"success\":true");
     }
 }
@@ -81,10 +81,10 @@ static void restores_are_counted_while_they_come(void **state) {
         char to[64], request[128];
         (void)snprintf(to, sizeof to, API "STREAM.RESTORE.R%u", i);
         (void)snprintf(request, sizeof request, "{\"config\":{\"name\":\"R%u\"},\"state\":{}}", i);
-        rig_tell(to, "_INBOX.restore", request);
+        world_tell(to, "_INBOX.restore", request);
     }
     for (unsigned i = 0; i < 80; i++) {
-        const char *got = rig_next();
+        const char *got = world_next();
         refused += strstr(got, "\"err_code\":10023") != NULL;
         taken += strstr(got, "\"deliver_subject\":\"$JS.") != NULL;
     }
@@ -95,18 +95,18 @@ static void restores_are_counted_while_they_come(void **state) {
 static void streams_of_an_account_without_jetstream_are_kept_and_not_served(void **state) {
     (void)state;
     assert_non_null(
-        strstr(rig_ask_as(2, API "STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s\"]}"),
+        strstr(world_ask_as(2, API "STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s\"]}"),
                "\"did_create\":true"));
-    assert_string_equal(rig_ask_as(2, "s", "one"), "{\"stream\":\"S\",\"seq\":1}");
-    rig_close();
-    rig.enabled[2] = false;
-    rig_open();
-    assert_string_equal(rig_ask_as(2, "s", "two"), "no responders");
-    assert_non_null(strstr(rig_ask_as(2, API "STREAM.INFO.S", ""), "\"err_code\":10039"));
-    rig_close();
-    rig.enabled[2] = true;
-    rig_open();
-    assert_string_equal(rig_ask_as(2, "s", "two"), "{\"stream\":\"S\",\"seq\":2}");
+    assert_string_equal(world_ask_as(2, "s", "one"), "{\"stream\":\"S\",\"seq\":1}");
+    world_close();
+    world.enabled[2] = false;
+    world_open();
+    assert_string_equal(world_ask_as(2, "s", "two"), "no responders");
+    assert_non_null(strstr(world_ask_as(2, API "STREAM.INFO.S", ""), "\"err_code\":10039"));
+    world_close();
+    world.enabled[2] = true;
+    world_open();
+    assert_string_equal(world_ask_as(2, "s", "two"), "{\"stream\":\"S\",\"seq\":2}");
 }
 
 static void a_purge_of_an_account_takes_all_its_streams(void **state) {
@@ -117,21 +117,21 @@ static void a_purge_of_an_account_takes_all_its_streams(void **state) {
         (void)snprintf(to, sizeof to, API "STREAM.CREATE.S%u", i);
         (void)snprintf(config, sizeof config, "{\"name\":\"S%u\",\"storage\":\"%s\"}", i,
                        i % 2 ? "file" : "memory");
-        (void)rig_ask_as(2, to, config);
+        (void)world_ask_as(2, to, config);
     }
     make("KEPT", "kept");
     next_has("\"did_create\":true");
-    assert_string_equal(rig_ask_as(1, API "ACCOUNT.PURGE.other", ""),
+    assert_string_equal(world_ask_as(1, API "ACCOUNT.PURGE.other", ""),
                         "{\"type\":\"io.nats.jetstream.api.v1.account_purge_response\","
                         "\"initiated\":true}");
-    assert_non_null(strstr(rig_ask_as(2, API "STREAM.NAMES", ""), "\"total\":0"));
-    assert_non_null(strstr(rig_ask(API "STREAM.NAMES", ""), "\"streams\":[\"KEPT\"]"));
-    rig_close();
-    rig_open();
-    assert_non_null(strstr(rig_ask_as(2, API "STREAM.NAMES", ""), "\"total\":0"));
+    assert_non_null(strstr(world_ask_as(2, API "STREAM.NAMES", ""), "\"total\":0"));
+    assert_non_null(strstr(world_ask(API "STREAM.NAMES", ""), "\"streams\":[\"KEPT\"]"));
+    world_close();
+    world_open();
+    assert_non_null(strstr(world_ask_as(2, API "STREAM.NAMES", ""), "\"total\":0"));
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

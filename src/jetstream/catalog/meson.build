@@ -26,6 +26,6 @@ jetstream_tests += files(
   'founding_test.c',
   'placement_test.c',
 )
-api_world_tests += files(
+world_tests += files(
   'catalog_test.c',
 )

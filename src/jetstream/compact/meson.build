@@ -7,7 +7,7 @@ jetstream_sources += files(
   'stream_move_find.c',
   'stream_move_read.c',
 )
-stream_world_tests += files(
+world_tests += files(
   'stream_blob_move_test.c',
   'stream_frame_test.c',
   'stream_move_test.c',

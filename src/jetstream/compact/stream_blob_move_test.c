@@ -8,7 +8,7 @@
 
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/message/blob_entry.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 #define PLAIN  "{\"name\":\"S\",\"subjects\":[\"s.>\"]}"
 #define PACKED "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"compression\":\"s2\"}"
@@ -77,7 +77,7 @@ static void run_move(Stream *stream, GroupMove *move) {
 static void age(Stream *stream) {
     Buf unused = {0};
     for (int saves = 0; saves < DROP_AGES; saves++) {
-        blob_table_age(world.js.blobs);
+        blob_table_age(script.js->blobs);
         stream_save(&stream->group, &unused);
     }
     buf_done(&unused);
@@ -90,22 +90,22 @@ static void what_refers_to_a_blob_moves_and_the_blob_once(void **state) {
     put(stream, "s.b", "A: b\n", 'x');
     put(stream, "s.c", NULL, 'y');
     put(stream, "s.d", NULL, 'x');
-    size_t old = world.entry_count;
+    size_t old = script.entry_count;
     GroupMove move = order(0, old);
     run_move(stream, &move);
     assert_int_equal(move.records, 4 + 2);
     age(stream);
     for (size_t i = 0; i < old; i++) {
-        assert_int_equal(world.entries[i].live, 0);
-        world.entries[i].is_gone = true;
+        assert_int_equal(script.entries[i].live, 0);
+        script.entries[i].is_gone = true;
     }
     holds(stream, 1, "", 'x');
     holds(stream, 2, "NATS/1.0\r\nA: b\r\n\r\n", 'x');
     holds(stream, 3, "", 'y');
     holds(stream, 4, "", 'x');
     stream_delete(stream);
-    for (size_t i = 0; i < world.entry_count; i++)
-        assert_int_equal(world.entries[i].live, 0);
+    for (size_t i = 0; i < script.entry_count; i++)
+        assert_int_equal(script.entries[i].live, 0);
 }
 
 /* A checkpoint may have been made while it moved. */
@@ -113,14 +113,14 @@ static void where_a_blob_lay_is_kept_for_others_though_the_stream_goes(void **st
     (void)state;
     Stream *stream = world_stream(PLAIN);
     put(stream, "s.a", NULL, 'x');
-    GroupMove move = order(0, world.entry_count);
+    GroupMove move = order(0, script.entry_count);
     run_move(stream, &move);
     stream_delete(stream);
-    assert_int_equal(world.entries[0].live, record_blob_bytes(BIG));
-    assert_int_equal(world.entries[1].live, 0);
+    assert_int_equal(script.entries[0].live, record_blob_bytes(BIG));
+    assert_int_equal(script.entries[1].live, 0);
     for (int saves = 0; saves < 3; saves++)
-        blob_table_age(world.js.blobs);
-    assert_int_equal(world.entries[0].live, 0);
+        blob_table_age(script.js->blobs);
+    assert_int_equal(script.entries[0].live, 0);
 }
 
 static GroupMove pack_order(GroupMoveKind kind) {
@@ -140,17 +140,17 @@ static Stream *stream_with(const char *config, const char *all) {
     return stream;
 }
 
-static const FakeEntry *packed_entry(size_t at) {
-    const FakeEntry *entry = &world.entries[at];
+static const ScriptEntry *packed_entry(size_t at) {
+    const ScriptEntry *entry = &script.entries[at];
     assert_true(entry->record.type == RECORD_BLOB && entry->record.flags & RECORD_BLOB_PACKED);
     assert_int_equal(entry->live, record_bytes(&entry->record));
     return entry;
 }
 
 static void check_nothing_is_live(void) {
-    for (size_t i = 0; i < world.entry_count; i++) {
-        assert_int_equal(world.entries[i].live, 0);
-        assert_int_equal(world.entries[i].dead, 0);
+    for (size_t i = 0; i < script.entry_count; i++) {
+        assert_int_equal(script.entries[i].live, 0);
+        assert_int_equal(script.entries[i].dead, 0);
     }
 }
 
@@ -158,20 +158,20 @@ static void check_nothing_is_live(void) {
 static void end(Stream *stream) {
     stream_delete(stream);
     for (int saves = 0; saves < DROP_AGES; saves++)
-        blob_table_age(world.js.blobs);
+        blob_table_age(script.js->blobs);
     check_nothing_is_live();
 }
 
 static void packing_takes_blobs_that_become_smaller_and_that_once(void **state) {
     (void)state;
     Stream *stream = stream_with(PACKED, "xxNyN");
-    size_t old = world.entry_count;
+    size_t old = script.entry_count;
     GroupMove look = pack_order(MOVE_LOOK);
     run_move(stream, &look);
     assert_int_equal(look.plain_bytes, 5 * record_blob_bytes(BIG));
     GroupMove move = pack_order(MOVE_PACK);
     run_move(stream, &move);
-    assert_int_equal(world.entry_count, old + 2);
+    assert_int_equal(script.entry_count, old + 2);
     assert_int_equal(move.packed_bytes, 2 * record_blob_bytes(BIG));
     assert_in_range(move.frame_bytes, 1, move.packed_bytes / 2);
     (void)packed_entry(old), (void)packed_entry(old + 1);
@@ -180,9 +180,9 @@ static void packing_takes_blobs_that_become_smaller_and_that_once(void **state) 
     run_move(stream, &move);
     look = pack_order(MOVE_LOOK);
     run_move(stream, &look);
-    assert_true(world.entry_count == old + 2 && look.plain_bytes == 0);
+    assert_true(script.entry_count == old + 2 && look.plain_bytes == 0);
     age(stream);
-    assert_int_equal(world.entries[0].live, 0);
+    assert_int_equal(script.entries[0].live, 0);
     end(stream);
 }
 
@@ -191,14 +191,14 @@ static void what_is_known_packed_or_not_is_not_stored_again(void **state) {
     Stream *stream = stream_with(PACKED, "xN");
     GroupMove move = pack_order(MOVE_PACK);
     run_move(stream, &move);
-    size_t old = world.entry_count;
+    size_t old = script.entry_count;
     put(stream, "s.a", NULL, 'x');
     put(stream, "s.a", NULL, 'N');
-    assert_int_equal(world.entry_count, old + 2);
+    assert_int_equal(script.entry_count, old + 2);
     RecordRef ref;
-    assert_true(record_ref_read(&world.entries[old].record, &ref));
+    assert_true(record_ref_read(&script.entries[old].record, &ref));
     assert_true(ref.place == packed_entry(old - 1)->place);
-    assert_int_equal(ref.bytes, record_bytes(&world.entries[old - 1].record));
+    assert_int_equal(ref.bytes, record_bytes(&script.entries[old - 1].record));
     holds_all(stream, "xNxN");
     end(stream);
 }
@@ -206,21 +206,21 @@ static void what_is_known_packed_or_not_is_not_stored_again(void **state) {
 static void a_packed_blob_moves_as_it_is(void **state) {
     (void)state;
     Stream *stream = stream_with(PACKED, "xy");
-    GroupMove move = order(0, world.entry_count);
+    GroupMove move = order(0, script.entry_count);
     run_move(stream, &move);
-    size_t old = world.entry_count;
+    size_t old = script.entry_count;
     stream_config_free(stream->config);
     stream->config = world_config(PLAIN);
     move = order(0, old);
     run_move(stream, &move);
     unsigned packed = 0;
-    for (size_t i = old; i < world.entry_count; i++)
-        packed += world.entries[i].record.type == RECORD_BLOB && packed_entry(i) != NULL;
+    for (size_t i = old; i < script.entry_count; i++)
+        packed += script.entries[i].record.type == RECORD_BLOB && packed_entry(i) != NULL;
     assert_int_equal(packed, 2);
     age(stream);
     for (size_t i = 0; i < old; i++) {
-        assert_int_equal(world.entries[i].live, 0);
-        world.entries[i].is_gone = true;
+        assert_int_equal(script.entries[i].live, 0);
+        script.entries[i].is_gone = true;
     }
     holds_all(stream, "xy");
     end(stream);
@@ -234,19 +234,19 @@ static void a_start_knows_what_packed_blobs_take(void **state) {
         Stream *stream = stream_with(PACKED, "xy");
         GroupMove move = pack_order(MOVE_PACK);
         run_move(stream, &move);
-        size_t packed = world.entry_count - 2;
+        size_t packed = script.entry_count - 2;
         put(stream, "s.a", NULL, 'x');
         if (form == 0)
             stream_save(&stream->group, &saved);
-        for (size_t i = 0; i < world.entry_count; i++)
-            world.entries[i].live = world.entries[i].dead = 0;
-        BlobTable *before = world.js.blobs;
-        world.js.blobs = blob_table_new(NULL);
-        Stream *copy = stream_new(&world.js, stream->account, 7, world_config(PACKED), 1);
+        for (size_t i = 0; i < script.entry_count; i++)
+            script.entries[i].live = script.entries[i].dead = 0;
+        BlobTable *before = script.js->blobs;
+        script.js->blobs = blob_table_new(NULL);
+        Stream *copy = stream_new(script.js, stream->account, 7, world_config(PACKED), 1);
         if (form == 0)
             assert_int_equal(stream_load(&copy->group, buf_slice(&saved)), OK);
-        for (size_t i = form == 2 ? packed + 2 : 0; form && i < world.entry_count; i++) {
-            const FakeEntry *entry = &world.entries[i];
+        for (size_t i = form == 2 ? packed + 2 : 0; form && i < script.entry_count; i++) {
+            const ScriptEntry *entry = &script.entries[i];
             stream_group_ops.apply(&copy->group, &entry->record, entry->place, entry->bytes, NULL);
         }
         stream_start(copy);
@@ -255,12 +255,12 @@ static void a_start_knows_what_packed_blobs_take(void **state) {
             (void)packed_entry(packed + 1);
         holds_all(copy, form < 2 ? "xyx" : "x");
         end(copy);
-        blob_table_free(world.js.blobs);
-        world.js.blobs = before;
+        blob_table_free(script.js->blobs);
+        script.js->blobs = before;
         stream_free(stream);
         buf_done(&saved);
-        world_end();
-        world_begin();
+        script_end();
+        script_begin();
     }
 }
 
@@ -273,19 +273,19 @@ static void checkpoints_of_before_are_read(void **state) {
     char *version = memmem(saved.ptr, saved.len, part.ptr, part.len);
     assert_true(version && *version == 3);
     *version = 2;
-    BlobTable *before = world.js.blobs;
-    world.js.blobs = blob_table_new(NULL);
-    Stream *copy = stream_new(&world.js, stream->account, 7, world_config(PLAIN), 1);
+    BlobTable *before = script.js->blobs;
+    script.js->blobs = blob_table_new(NULL);
+    Stream *copy = stream_new(script.js, stream->account, 7, world_config(PLAIN), 1);
     assert_int_equal(stream_load(&copy->group, buf_slice(&saved)), OK);
     stream_start(copy);
     holds_all(copy, "xyx");
     *version = 4;
-    Stream *other = stream_new(&world.js, stream->account, 8, world_config(PLAIN), 1);
+    Stream *other = stream_new(script.js, stream->account, 8, world_config(PLAIN), 1);
     assert_int_equal(stream_load(&other->group, buf_slice(&saved)), ERR_VERSION);
     stream_free(other);
     stream_free(copy);
-    blob_table_free(world.js.blobs);
-    world.js.blobs = before;
+    blob_table_free(script.js->blobs);
+    script.js->blobs = before;
     stream_free(stream);
     buf_done(&saved);
     buf_done(&part);
@@ -298,13 +298,13 @@ static void a_damaged_packed_blob_gives_no_other_bytes(void **state) {
         GroupMove move = pack_order(MOVE_PACK);
         run_move(stream, &move);
         StoredMsg msg;
-        shared_bytes(packed_entry(world.entry_count - 1)->bytes)[at] ^= 4;
+        shared_bytes(packed_entry(script.entry_count - 1)->bytes)[at] ^= 4;
         assert_int_equal(stream_read(stream, 1, &msg), ERR_CORRUPT);
         put(stream, "s.b", NULL, 'x');
         holds(stream, 2, "", 'x');
         stream_free(stream);
-        world_end();
-        world_begin();
+        script_end();
+        script_begin();
     }
 }
 
@@ -329,7 +329,7 @@ static void what_cannot_be_its_length_is_refused(void **state) {
     blob_packer_done(&packer);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(what_refers_to_a_blob_moves_and_the_blob_once),

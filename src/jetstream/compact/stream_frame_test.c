@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/index/msg_base.h"
-#include "rig/stream_fake_run.h"
+#include "rig/world_index_file.h"
 
 #define PACKED "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"file\",\"compression\":\"s2\"}"
 
@@ -113,9 +113,9 @@ static void check_all(Stream *stream, uint64_t count) {
 }
 
 static void check_nothing_is_live(void) {
-    for (size_t i = 0; i < world.entry_count; i++) {
-        assert_int_equal(world.entries[i].live, 0);
-        assert_int_equal(world.entries[i].dead, 0);
+    for (size_t i = 0; i < script.entry_count; i++) {
+        assert_int_equal(script.entries[i].live, 0);
+        assert_int_equal(script.entries[i].dead, 0);
     }
 }
 
@@ -129,11 +129,11 @@ static void age(Stream *stream) {
 /* Live bytes of all frames, and what they take. */
 static void frames_of(uint64_t *out_live, uint64_t *out_bytes, unsigned *out_count) {
     *out_live = *out_bytes = *out_count = 0;
-    for (size_t i = 0; i < world.entry_count; i++) {
-        if (world.entries[i].record.type != RECORD_FRAME)
+    for (size_t i = 0; i < script.entry_count; i++) {
+        if (script.entries[i].record.type != RECORD_FRAME)
             continue;
-        *out_live += (uint64_t)world.entries[i].live;
-        *out_bytes += record_bytes(&world.entries[i].record);
+        *out_live += (uint64_t)script.entries[i].live;
+        *out_bytes += record_bytes(&script.entries[i].record);
         ++*out_count;
     }
 }
@@ -156,7 +156,7 @@ static void moved_records_are_compressed_and_read_as_before(void **state) {
     check_all(stream, MESSAGES);
     age(stream);
     for (size_t i = 0; i < MESSAGES; i++)
-        assert_int_equal(world.entries[i].live, 0);
+        assert_int_equal(script.entries[i].live, 0);
     frames_of(&live, &bytes, &count);
     assert_in_range(live, bytes - 64 * count, bytes + 64 * count);
     stream_propose_delete(stream, 5, true, world_call());
@@ -242,14 +242,14 @@ static void a_frame_half_dead_moves_on_as_what_lives(void **state) {
     for (uint64_t seq = 2; seq <= MESSAGES; seq += 2)
         stream_propose_delete(stream, seq, true, world_call());
     world_flush(stream);
-    size_t old = world.entry_count;
+    size_t old = script.entry_count;
     move = order(MESSAGES, old, 1);
     run_move(stream, &move);
     assert_int_equal(move.records, MESSAGES / 2);
     check_all(stream, MESSAGES);
     age(stream);
     for (size_t i = 0; i < old; i++)
-        assert_int_equal(world.entries[i].live, 0);
+        assert_int_equal(script.entries[i].live, 0);
     stream_delete(stream);
     check_nothing_is_live();
 }
@@ -267,7 +267,7 @@ static void checkpoints_and_runs_know_of_frames(void **state) {
         if (has_run)
             world_freeze(stream, 2);
         if (has_more) {
-            move = order(400, world.entry_count, 2);
+            move = order(400, script.entry_count, 2);
             run_move(stream, &move);
         }
         stream_propose_delete(stream, 55, true, world_call());
@@ -280,8 +280,8 @@ static void checkpoints_and_runs_know_of_frames(void **state) {
         buf_done(&saved);
         buf_done(&world_frozen);
         stream_free(stream);
-        world_end();
-        world_begin();
+        script_end();
+        script_begin();
     }
 }
 
@@ -290,9 +290,9 @@ static void replay_puts_everything_where_it_lies(void **state) {
     Stream *stream = full_stream(MESSAGES);
     GroupMove move = order(0, MESSAGES, 2);
     run_move(stream, &move);
-    Stream *copy = stream_new(&world.js, stream->account, 7, world_config(PACKED), 1);
-    for (size_t i = 0; i < world.entry_count; i++) {
-        FakeEntry *entry = &world.entries[i];
+    Stream *copy = stream_new(script.js, stream->account, 7, world_config(PACKED), 1);
+    for (size_t i = 0; i < script.entry_count; i++) {
+        ScriptEntry *entry = &script.entries[i];
         stream_group_ops.apply(&copy->group, &entry->record, entry->place, entry->bytes, NULL);
     }
     stream_start(copy);
@@ -308,7 +308,7 @@ static void a_damaged_frame_damages_its_records_and_no_others(void **state) {
     Stream *stream = full_stream(MESSAGES);
     GroupMove move = order(0, MESSAGES, 1);
     run_move(stream, &move);
-    FakeEntry *frame = &world.entries[MESSAGES];
+    ScriptEntry *frame = &script.entries[MESSAGES];
     assert_int_equal(frame->record.type, RECORD_FRAME);
     shared_bytes(frame->bytes)[shared_len(frame->bytes) / 2] ^= 1;
     unsigned hit = 0;
@@ -324,7 +324,7 @@ static void a_damaged_frame_damages_its_records_and_no_others(void **state) {
     assert_in_range(hit, 100, MESSAGES - 1);
     assert_int_equal(stream->state.damaged, hit);
     /* They stay where they are. */
-    move = order(MESSAGES, world.entry_count, 1);
+    move = order(MESSAGES, script.entry_count, 1);
     run_move(stream, &move);
     assert_int_equal(move.records, MESSAGES - hit);
     stream_free(stream);
@@ -336,7 +336,7 @@ static void a_falsified_frame_is_never_served(void **state) {
     Stream *stream = full_stream(MESSAGES);
     GroupMove move = order(0, MESSAGES, 1);
     run_move(stream, &move);
-    FakeEntry *entry = &world.entries[MESSAGES];
+    ScriptEntry *entry = &script.entries[MESSAGES];
     Record record = entry->record;
     char *payload = mem_alloc(record.payload.len);
     memcpy(payload, record.payload.ptr, record.payload.len);
@@ -357,9 +357,9 @@ static void a_frame_is_fetched_once(void **state) {
     Stream *stream = full_stream(MESSAGES);
     GroupMove move = order(0, MESSAGES, 1);
     run_move(stream, &move);
-    frame_cache_free(world.js.frames);
-    world.js.frames = NULL;
-    world.is_cold = true;
+    frame_cache_free(script.js->frames);
+    script.js->frames = NULL;
+    script.is_cold = true;
     unsigned fetches = 0;
     for (uint64_t seq = 1; seq <= MESSAGES; seq++) {
         StoredMsg msg;
@@ -377,7 +377,7 @@ static void a_frame_is_fetched_once(void **state) {
 }
 
 int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
     const struct CMUnitTest tests[] = {
         TEST(moved_records_are_compressed_and_read_as_before),
         TEST(what_does_not_become_smaller_is_moved_as_it_is),

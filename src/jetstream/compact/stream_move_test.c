@@ -8,7 +8,7 @@
 
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/index/msg_base.h"
-#include "rig/stream_fake_run.h"
+#include "rig/world_index_file.h"
 
 #define PLAIN "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"file\"}"
 
@@ -84,16 +84,16 @@ static void a_moved_message_is_read_where_it_lies_now(void **state) {
     assert_int_equal(stream->state.messages, 30);
     /* The old record is given up two checkpoints later. */
     for (int saves = 0; saves < DROP_AGES; saves++) {
-        assert_true(world.entries[0].live > 0);
-        assert_int_equal(world.entries[0].dead, world.entries[0].live);
+        assert_true(script.entries[0].live > 0);
+        assert_int_equal(script.entries[0].dead, script.entries[0].live);
         stream_save(&stream->group, &unused);
     }
-    assert_int_equal(world.entries[0].live, 0);
-    assert_int_equal(world.entries[0].dead, 0);
+    assert_int_equal(script.entries[0].live, 0);
+    assert_int_equal(script.entries[0].dead, 0);
     buf_done(&unused);
     stream_delete(stream);
-    for (size_t i = 0; i < world.entry_count; i++)
-        assert_int_equal(world.entries[i].live, 0);
+    for (size_t i = 0; i < script.entry_count; i++)
+        assert_int_equal(script.entries[i].live, 0);
 }
 
 static void an_entry_moves_only_what_lies_where_it_says(void **state) {
@@ -124,8 +124,8 @@ static void an_entry_moves_only_what_lies_where_it_says(void **state) {
     check_message(stream, 3);
     moved_writer_done(&writer);
     stream_delete(stream);
-    for (size_t i = 0; i < world.entry_count; i++)
-        assert_int_equal(world.entries[i].live, 0);
+    for (size_t i = 0; i < script.entry_count; i++)
+        assert_int_equal(script.entries[i].live, 0);
 }
 
 /* The run is lost, and a bit in one of the members of the newest entry. */
@@ -137,29 +137,29 @@ static void whole_members_of_a_damaged_entry_are_not_lost(void **state) {
     world_freeze(stream, 1);
     GroupMove move = order(100, 400, 7);
     run_move(stream, &move);
-    size_t newest = world.entry_count - 1;
-    assert_int_equal(world.entries[newest].record.type, RECORD_MOVED);
+    size_t newest = script.entry_count - 1;
+    assert_int_equal(script.entries[newest].record.type, RECORD_MOVED);
     stream_save(&stream->group, &saved);
     world_flip_run(1);
     uint64_t hit = 0, inside = 0;
     for (uint64_t seq = 1; seq <= MESSAGES; seq++) {
         LogPosition at = place_of_seq(stream, seq);
-        if (log_position_segment(at) != log_position_segment(world.entries[newest].place))
+        if (log_position_segment(at) != log_position_segment(script.entries[newest].place))
             continue;
         if (++inside == 3) {
             hit = seq;
-            shared_bytes(world.entries[newest].bytes)[at - world.entries[newest].place + 45] ^= 1;
+            shared_bytes(script.entries[newest].bytes)[at - script.entries[newest].place + 45] ^= 1;
         }
     }
     assert_true(inside > 5 && hit > 0);
 
-    Stream *copy = stream_new(&world.js, stream->account, 7, world_config(PLAIN), 1);
+    Stream *copy = stream_new(script.js, stream->account, 7, world_config(PLAIN), 1);
     assert_int_equal(stream_load(&copy->group, buf_slice(&saved)), OK);
     assert_true(copy->group.needs_log);
     for (size_t i = 0; i < newest; i++)
-        stream_group_ops.place(&copy->group, &world.entries[i].record, world.entries[i].place);
-    stream_group_ops.place_damaged(&copy->group, &world.entries[newest].record,
-                                   world.entries[newest].place);
+        stream_group_ops.place(&copy->group, &script.entries[i].record, script.entries[i].place);
+    stream_group_ops.place_damaged(&copy->group, &script.entries[newest].record,
+                                   script.entries[newest].place);
     stream_start(copy);
     assert_int_equal(copy->state.damaged, 1);
     for (uint64_t seq = 1; seq <= MESSAGES; seq++)
@@ -189,8 +189,8 @@ static void a_large_stream_knows_what_moved_with_its_run_and_without(void **stat
         world_check_loaded(stream, PLAIN, buf_slice(&saved), is_rebuilt, MESSAGES, check_message);
         stream_free(stream);
         buf_done(&saved);
-        world_end();
-        world_begin();
+        script_end();
+        script_begin();
     }
 }
 
@@ -212,8 +212,8 @@ static void the_next_run_says_where_they_lie(void **state) {
                            check_message);
         buf_done(&world_frozen);
         stream_free(stream);
-        world_end();
-        world_begin();
+        script_end();
+        script_begin();
     }
 }
 
@@ -227,7 +227,7 @@ static void what_moves_while_a_run_is_made_is_known_afterwards(void **state) {
     run_move(stream, &first);
 
     GroupFreeze freeze = {.generation = 2, .done = world_on_frozen};
-    world.inline_max = 4;
+    script.inline_max = 4;
     world.mono_step_ns = 1000000; /* many slices */
     GroupMove move = order(1, MESSAGES, 2);
     assert_true(stream_freeze(&stream->group, &freeze));
@@ -240,9 +240,9 @@ static void what_moves_while_a_run_is_made_is_known_afterwards(void **state) {
             assert_true(log_position_segment(place_of_seq(stream, seq)) > MESSAGES);
     }
     /* The state is that of the moment: what moved later lies where it did. */
-    for (size_t i = 0; i < world.entry_count; i++)
-        world.entries[i].live = world.entries[i].dead = 0;
-    Stream *copy = stream_new(&world.js, stream->account, 7, world_config(PLAIN), 1);
+    for (size_t i = 0; i < script.entry_count; i++)
+        script.entries[i].live = script.entries[i].dead = 0;
+    Stream *copy = stream_new(script.js, stream->account, 7, world_config(PLAIN), 1);
     assert_int_equal(stream_load(&copy->group, buf_slice(&world_frozen)), OK);
     stream_start(copy);
     assert_true(place_of_seq(copy, 2) == log_position_of(2, 64));
@@ -258,13 +258,13 @@ static void a_damaged_record_stays_where_it_is(void **state) {
     Stream *stream = world_stream(PLAIN);
     publish_all(stream, 10);
     const LogPosition at = place_of_seq(stream, 4);
-    shared_bytes(world.entries[3].bytes)[45] ^= 1;
+    shared_bytes(script.entries[3].bytes)[45] ^= 1;
     GroupMove move = order(0, 10, 1);
     run_move(stream, &move);
     assert_int_equal(move.records, 9);
     assert_true(place_of_seq(stream, 4) == at);
     assert_int_equal(stream->state.damaged, 1);
-    assert_true(world.entries[3].live > 0 && world.entries[3].dead == 0);
+    assert_true(script.entries[3].live > 0 && script.entries[3].dead == 0);
     stream_free(stream);
 }
 
@@ -272,17 +272,17 @@ static void cold_records_are_fetched_first(void **state) {
     (void)state;
     Stream *stream = world_stream(PLAIN);
     publish_all(stream, 5);
-    world.is_cold = true;
+    script.is_cold = true;
     GroupMove move = order(0, 5, 1);
     done_count = 0;
     assert_true(stream_move(&stream->group, &move));
     for (int i = 0; i < 100 && !done_count; i++) {
         (void)world_run_ready();
         world_flush(stream);
-        if (world.fetch_done) {
-            void (*fetched)(void *cookie, Status status) = world.fetch_done;
-            world.fetch_done = NULL;
-            fetched(world.fetch_cookie, i == 2 ? ERR_IO : OK);
+        if (script.fetch_done) {
+            void (*fetched)(void *cookie, Status status) = script.fetch_done;
+            script.fetch_done = NULL;
+            fetched(script.fetch_cookie, i == 2 ? ERR_IO : OK);
         }
     }
     assert_int_equal(done_count, 1);
@@ -316,16 +316,16 @@ static void an_entry_of_small_records_holds_few_of_them(void **state) {
     (void)state;
     Stream *stream = world_stream(PLAIN);
     publish_all(stream, 600);
-    size_t before = world.entry_count;
+    size_t before = script.entry_count;
     unsigned moved = 0;
     GroupMove move = order(0, 600, 1);
     move.entry_bytes = move.piece_bytes = 128 * 100;
     run_move(stream, &move);
-    for (size_t i = before; i < world.entry_count; i++) {
+    for (size_t i = before; i < script.entry_count; i++) {
         MovedScan scan;
         MovedMember member;
         unsigned members = 0;
-        moved_scan(&scan, &world.entries[i].record, world.entries[i].place);
+        moved_scan(&scan, &script.entries[i].record, script.entries[i].place);
         while (moved_next(&scan, false, &member))
             members++;
         assert_in_range(members, 1, 101);
@@ -347,7 +347,7 @@ static void nothing_to_move_is_said_at_once(void **state) {
 }
 
 int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_moved_message_is_read_where_it_lies_now),
         TEST(an_entry_moves_only_what_lies_where_it_says),

@@ -17,6 +17,6 @@ jetstream_tests += files(
   'pattern_set_test.c',
   'stream_config_test.c',
 )
-stream_world_tests += files(
+world_tests += files(
   'zones_test.c',
 )

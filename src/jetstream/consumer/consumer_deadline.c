@@ -57,6 +57,8 @@ int64_t consumer_delivered_at(const Consumer *consumer, const PendingEntry *entr
 uint64_t consumer_delayed_until(const Consumer *consumer, const PendingEntry *entry,
                                 int64_t wall_ns) {
     ASSERT(entry->flags & PENDING_DELAYED);
+    if (entry->due_ns == 0)
+        return 1; /* the delay is over; a checkpoint with 0 would not load */
     return consumer->is_started ? entry->due_ns + ((uint64_t)wall_ns - consumer->home->now_ns)
                                 : entry->due_ns;
 }

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "rig/consumer_rig.h"
+#include "rig/world_consumer.h"
 
 #include "rig/consumer_script.h"
 

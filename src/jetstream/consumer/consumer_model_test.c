@@ -1,6 +1,6 @@
 /* One consumer against a model of it, by random operations; then recovery from the log, and from a
  * checkpoint and the rest of the log. */
-#include "rig/consumer_rig.h"
+#include "rig/world_consumer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -124,10 +124,10 @@ static void check_delivery(const char *line) {
         msg->is_pending = model.policy != ACK_NONE;
         assert_true(count_pending() - count_acking() <= MAX_ACK_PENDING);
     } else {
-        assert_true(msg->is_pending && !msg->is_acking && msg->due_ns <= rig->worker.now_ns);
+        assert_true(msg->is_pending && !msg->is_acking && msg->due_ns <= script.worker->now_ns);
         assert_true(msg->deliveries <= MAX_DELIVER);
     }
-    msg->due_ns = rig->worker.now_ns + WAIT_NS;
+    msg->due_ns = script.worker->now_ns + WAIT_NS;
     assert_int_equal(numbers[3], count_awaited());
 }
 
@@ -135,7 +135,7 @@ static void check_max_delivered(const char *line) {
     uint64_t sseq = strtoull(strstr(line, "stream_seq\":") + strlen("stream_seq\":"), NULL, 10);
     ModelMsg *msg = &model.msgs[sseq];
     assert_true(msg->is_pending && !msg->is_acking && msg->deliveries == MAX_DELIVER);
-    assert_true(msg->due_ns <= rig->worker.now_ns);
+    assert_true(msg->due_ns <= script.worker->now_ns);
     msg->is_pending = false;
     msg->is_max_delivered = true;
 }
@@ -173,7 +173,7 @@ static void check_progress(void) {
         return;
     for (uint64_t i = 1; i <= model.last_seq; i++) {
         const ModelMsg *msg = &model.msgs[i];
-        assert_false(msg->is_pending && !msg->is_acking && msg->due_ns <= rig->worker.now_ns);
+        assert_false(msg->is_pending && !msg->is_acking && msg->due_ns <= script.worker->now_ns);
     }
     bool is_stalled =
         model.policy != ACK_NONE && count_pending() - count_acking() >= MAX_ACK_PENDING;
@@ -182,11 +182,10 @@ static void check_progress(void) {
 
 /* The model learns what an entry's acks do, just before it is applied. */
 static void commit_one(void) {
-    const RigEntry *entry = &rig->proposals.at[0];
+    const Record *entry = &script.entries[script.applied_count].record;
     if (entry->type == RECORD_CONSUMER_STATE) {
         DeltaOp op;
-        for (DeltaReader reader = delta_read(slice_from(entry->payload, entry->payload_len));
-             delta_next(&reader, &op);) {
+        for (DeltaReader reader = delta_read(entry->payload); delta_next(&reader, &op);) {
             if (op.kind == DELTA_ACK)
                 model_ack(op.sseq);
             else if (op.kind == DELTA_ACK_ALL)
@@ -198,7 +197,7 @@ static void commit_one(void) {
 }
 
 static void commit_all(void) {
-    while (rig->proposals.len > 0)
+    while (rig_proposals() > 0)
         commit_one();
     check_numbers();
 }
@@ -251,7 +250,7 @@ static void op_ack(const char *body) {
 static void op_nak(void) {
     static const char *const bodies[] = {"-NAK", "-NAK 300ms", "-NAK {\"delay\":1500000000}"};
     static const uint64_t delays[] = {0, 300000000, 1500000000};
-    uint64_t sseq = some_delivered(), which = pick(3), now_ns = rig->worker.now_ns;
+    uint64_t sseq = some_delivered(), which = pick(3), now_ns = script.worker->now_ns;
     ModelMsg *msg = &model.msgs[sseq];
     if (sseq == 0 || model.policy == ACK_NONE)
         return;
@@ -263,7 +262,7 @@ static void op_nak(void) {
 }
 
 static void op_progress(void) {
-    uint64_t sseq = some_delivered(), now_ns = rig->worker.now_ns;
+    uint64_t sseq = some_delivered(), now_ns = script.worker->now_ns;
     ModelMsg *msg = &model.msgs[sseq];
     if (sseq == 0 || model.policy == ACK_NONE)
         return;
@@ -285,10 +284,10 @@ static void op_wait(void) {
 static void op_delete(void) {
     uint64_t sseq = model.last_seq ? pick(model.last_seq) + 1 : 0;
     /* not the first: a purge of the first moves the position, which has a test of its own */
-    if (sseq == 0 || !model.msgs[sseq].is_live || sseq == rig->stream.state.first_seq)
+    if (sseq == 0 || !model.msgs[sseq].is_live || sseq == rig->stream->state.first_seq)
         return;
     model_removed(sseq);
-    rig_delete(rig, sseq, true);
+    rig_delete(rig, sseq);
 }
 
 static void op_purge_all(void) {
@@ -305,7 +304,7 @@ static void op_purge_all(void) {
 static void op_refuse(void) {
     for (uint64_t i = 1; i <= model.last_seq; i++) {
         if (model.msgs[i].is_acking)
-            model.msgs[i].due_ns = rig->worker.now_ns + WAIT_NS;
+            model.msgs[i].due_ns = script.worker->now_ns + WAIT_NS;
         model.msgs[i].is_acking = false;
     }
     rig_refuse(rig, ERR_FULL);
@@ -372,7 +371,7 @@ static void same_floor(const Consumer *a, const Consumer *b) {
 /* After a restart at once. */
 static void same_deadline(const Consumer *a, const PendingEntry *before,
                           const PendingEntry *after) {
-    uint64_t wake_ns = rig->worker.now_ns + consumer_wake_ns(a);
+    uint64_t wake_ns = script.worker->now_ns + consumer_wake_ns(a);
     bool is_later = !(before->flags & PENDING_QUEUED) && before->due_ns > wake_ns;
     assert_int_equal(after->due_ns, is_later ? before->due_ns : wake_ns);
 }
@@ -410,7 +409,7 @@ static void same_state(const Consumer *a, const Consumer *b) {
 
 /* Everything is committed: what recovery makes of the log must be what is. */
 static void check_recovery(Slice saved, size_t saved_at) {
-    ConsumerSet *replayed = rig_other_set(rig), *loaded = rig_other_set(rig);
+    ConsumerSet *replayed = rig_other_set(rig, 0), *loaded = rig_other_set(rig, saved_at);
     rig_replay(rig, replayed, 0);
     consumer_set_start(replayed);
     same_state(only_consumer(rig->set), only_consumer(replayed));
@@ -420,23 +419,23 @@ static void check_recovery(Slice saved, size_t saved_at) {
     same_state(only_consumer(rig->set), only_consumer(loaded));
 
     Buf one = {0}, two = {0}; /* what was loaded is saved the same */
-    ConsumerSet *again = rig_other_set(rig);
+    ConsumerSet *again = rig_other_set(rig, script.applied_count);
     consumer_set_save(loaded, &one);
     assert_int_equal(consumer_set_load(again, buf_slice(&one)), OK);
     consumer_set_save(again, &two);
     assert_true(slice_equal(buf_slice(&one), buf_slice(&two)));
-    consumer_set_free(again);
+    rig_other_free(again);
     for (size_t i = 0; i < saved.len; i++) { /* cut short it is refused */
         if (pick(8) != 0)
             continue;
-        ConsumerSet *cut = rig_other_set(rig);
+        ConsumerSet *cut = rig_other_set(rig, 0);
         assert_int_not_equal(consumer_set_load(cut, slice_first(saved, i)), OK);
-        consumer_set_free(cut);
+        rig_other_free(cut);
     }
     buf_done(&one);
     buf_done(&two);
-    consumer_set_free(replayed);
-    consumer_set_free(loaded);
+    rig_other_free(replayed);
+    rig_other_free(loaded);
 }
 
 static void run_seed(uint64_t seed) {
@@ -464,11 +463,11 @@ static void run_seed(uint64_t seed) {
         step(false);
         check_numbers();
         check_progress();
-        while (rig->proposals.len > 0 && pick(3) == 0)
+        while (rig_proposals() > 0 && pick(3) == 0)
             commit_one();
         if (i == save_step && is_logged) {
             consumer_set_save_begin(rig->set);
-            saved_at = rig->events.len;
+            saved_at = script.applied_count;
         }
         if (rig->set->saving && (pick(8) == 0 || i + 1 == STEPS)) { /* later, but as of then */
             while (consumer_set_save_one(rig->set)) {
@@ -483,7 +482,7 @@ static void run_seed(uint64_t seed) {
         step(true);
         check_numbers();
         check_progress();
-        while (rig->proposals.len > 0 && pick(3) == 0)
+        while (rig_proposals() > 0 && pick(3) == 0)
             commit_one();
     }
     buf_done(&saved);

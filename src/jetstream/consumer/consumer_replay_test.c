@@ -1,5 +1,5 @@
 /* What consumers find again: from the log, from a checkpoint, beside a server that serves. */
-#include "rig/consumer_rig.h"
+#include "rig/world_consumer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -27,7 +27,7 @@ static void deliveries_whose_entry_was_refused_are_told_again(void **state) {
     rig_ack(rig, "C", "1.2.2", "", "r");
     info("C", "delivered 4/4 floor 0/0 ack 3 redelivered 0 waiting 0 pending 0");
 
-    ConsumerSet *other = rig_other_set(rig);
+    ConsumerSet *other = rig_other_set(rig, 0);
     rig_replay(rig, other, 0);
     consumer_set_start(other);
     Consumer *consumer = consumer_set_find(other, LIT("C"));
@@ -35,7 +35,7 @@ static void deliveries_whose_entry_was_refused_are_told_again(void **state) {
     assert_int_equal(consumer->delivered.sseq, 4);
     assert_int_equal(consumer_pending_count(consumer), 3);
     assert_null(pending_find(&consumer->acks->pending, 2));
-    consumer_set_free(other);
+    rig_other_free(other);
     rig_free(rig);
 }
 
@@ -57,7 +57,7 @@ what_was_collected_before_a_refusal_was_known_stands_behind_what_is_told_again(v
     sent("r -\n");
     info("C", "delivered 3/3 floor 0/0 ack 2 redelivered 0 waiting 0 pending 1");
 
-    ConsumerSet *other = rig_other_set(rig);
+    ConsumerSet *other = rig_other_set(rig, 0);
     rig_replay(rig, other, 0);
     consumer_set_start(other);
     Consumer *consumer = consumer_set_find(other, LIT("C"));
@@ -65,7 +65,7 @@ what_was_collected_before_a_refusal_was_known_stands_behind_what_is_told_again(v
     assert_int_equal(consumer->delivered.sseq, 3);
     assert_int_equal(consumer_pending_count(consumer), 2);
     assert_null(pending_find(&consumer->acks->pending, 2));
-    consumer_set_free(other);
+    rig_other_free(other);
     rig_free(rig);
 }
 
@@ -81,16 +81,16 @@ static void a_delay_that_is_over_is_not_waited_for_again_after_a_restart(void **
     rig_run(rig);
     rig_advance_ms(rig, 300); /* it waits for a request */
     consumer_set_save(rig->set, &saved);
-    ConsumerSet *loaded = rig_other_set(rig);
+    ConsumerSet *loaded = rig_other_set(rig, script.applied_count);
     assert_int_equal(consumer_set_load(loaded, buf_slice(&saved)), OK);
     consumer_set_start(loaded);
     const Consumer *consumer = consumer_set_find(loaded, LIT("C"));
     const Pending *pending = &consumer->acks->pending;
-    uint64_t wake_ns = rig->worker.now_ns + consumer_wake_ns(consumer);
+    uint64_t wake_ns = script.worker->now_ns + consumer_wake_ns(consumer);
     assert_int_equal(pending_find(pending, 1)->due_ns, wake_ns);
-    uint64_t left_ns = rig->worker.now_ns + 700 * MS;
+    uint64_t left_ns = script.worker->now_ns + 700 * MS;
     assert_int_equal(pending_find(pending, 2)->due_ns, left_ns > wake_ns ? left_ns : wake_ns);
-    consumer_set_free(loaded);
+    rig_other_free(loaded);
     buf_done(&saved);
     rig_free(rig);
 }
@@ -105,9 +105,9 @@ static void check_waits(ConsumerSet *set, const uint64_t *waits_ms) {
     for (uint64_t seq = 1; seq <= 5; seq++) {
         const PendingEntry *entry = pending_find(&consumer->acks->pending, seq);
         uint64_t wait_ns = waits_ms[seq - 1] ? waits_ms[seq - 1] * MS : wake_ns;
-        assert_int_equal(entry->due_ns - rig->worker.now_ns, wait_ns);
+        assert_int_equal(entry->due_ns - script.worker->now_ns, wait_ns);
     }
-    consumer_set_free(set);
+    rig_other_free(set);
 }
 
 /* From the log, and from a checkpoint. */
@@ -139,14 +139,18 @@ static void deadlines_go_on_after_a_restart(void **state) {
     consumer_set_save(rig->set, &saved);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         int64_t later_ns = (cases[i].down_ms + cases[i].clock_ms) * (int64_t)MS;
-        ConsumerSet *replayed = rig_other_set(rig), *loaded = rig_other_set(rig);
+        ConsumerSet *replayed = rig_other_set(rig, 0),
+                    *loaded = rig_other_set(rig, script.applied_count);
         rig_replay(rig, replayed, 0);
         assert_int_equal(consumer_set_load(loaded, buf_slice(&saved)), OK);
-        rig->clock_ns = rig->wall_ns; /* a stream's clock never goes back */
-        rig->wall_ns += later_ns;
+        replayed->stream->clock_ns = loaded->stream->clock_ns =
+            world.wall_ns; /* a stream's clock never goes back */
+        world.wall_ns += later_ns;
+        world.mono_ns -= (uint64_t)later_ns;
         check_waits(replayed, cases[i].waits_ms);
         check_waits(loaded, cases[i].waits_ms);
-        rig->wall_ns -= later_ns;
+        world.wall_ns -= later_ns;
+        world.mono_ns += (uint64_t)later_ns;
     }
     buf_done(&saved);
     rig_free(rig);
@@ -162,7 +166,7 @@ static void who_is_pushed_elsewhere_gets_everything_again_after_a_restart(void *
     create("C", "{" EXPLICIT ",\"deliver_subject\":\"d\"}");
     rig_unsub(rig, "d");
     create("C", "{" EXPLICIT ",\"deliver_subject\":\"e\"}");
-    ConsumerSet *replayed = rig_other_set(rig);
+    ConsumerSet *replayed = rig_other_set(rig, 0);
     rig_replay(rig, replayed, 0);
     check_waits(replayed, waits_ms);
     rig_free(rig);
@@ -197,14 +201,14 @@ static void a_checkpoint_of_version_2_lets_deadlines_begin_anew(void **state) {
     buf_append(&old, config);
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         varint_write(&old, numbers[i]);
-    ConsumerSet *loaded = rig_other_set(rig);
+    ConsumerSet *loaded = rig_other_set(rig, script.applied_count);
     assert_int_equal(consumer_set_load(loaded, buf_slice(&old)), OK);
     consumer_set_start(loaded);
     const Pending *pending = &consumer_set_find(loaded, LIT("C"))->acks->pending;
-    assert_int_equal(pending_find(pending, 1)->due_ns, rig->worker.now_ns + 10000 * MS);
-    assert_int_equal(pending_find(pending, 2)->due_ns, rig->worker.now_ns + 10000 * MS);
+    assert_int_equal(pending_find(pending, 1)->due_ns, script.worker->now_ns + 10000 * MS);
+    assert_int_equal(pending_find(pending, 2)->due_ns, script.worker->now_ns + 10000 * MS);
     assert_int_equal(pending_find(pending, 2)->deliveries, 3);
-    consumer_set_free(loaded);
+    rig_other_free(loaded);
     buf_done(&old);
     rig_free(rig);
 }
@@ -216,16 +220,13 @@ static void a_new_filter_lets_messages_go_in_a_replay_too(void **state) {
     create("A", "{" EXPLICIT ",\"filter_subject\":\"s.a\"}");
     store("a");
     create("A", "{" EXPLICIT ",\"filter_subject\":\"s.b\"}");
-    assert_false(rig->msgs.at[0].is_live);
-    for (size_t i = rig->events.len; i-- > 0;)
-        if (rig->events.at[i].kind == EVENT_REMOVED)
-            vec_remove_ordered(&rig->events, i);
+    assert_false(rig_is_live(1));
 
-    ConsumerSet *live = rig->set;
-    rig->set = rig->stream.consumers = rig_other_set(rig);
-    rig_replay(rig, rig->set, 0);
-    assert_false(rig->msgs.at[0].is_live);
-    consumer_set_free(live);
+    ConsumerSet *replayed = rig_other_set(rig, 0);
+    rig_replay(rig, replayed, 0);
+    assert_int_equal(replayed->stream->state.last_seq, 1);
+    assert_int_equal(replayed->stream->state.messages, 0);
+    rig_other_free(replayed);
     rig_free(rig);
 }
 
@@ -233,24 +234,25 @@ static void a_new_filter_lets_messages_go_in_a_replay_too(void **state) {
 static void who_serves_changes_nothing_before_the_others_are_told(void **state) {
     (void)state;
     (void)rig_new(STORAGE_FILE, RETENTION_WORKQUEUE);
+    rig_replicate(rig);
     rig_sub(rig, "in");
     create("C", "{" EXPLICIT "}");
     store("ab");
-    ConsumerSet *told = rig->stream.consumers = rig_other_set(rig);
-    rig_replay(rig, told, 0);
-    size_t from = rig->events.len;
+    const Consumer *told = consumer_set_find(rig->stream->consumers, LIT("C"));
+    rig->holds_commits = true;
     rig_pull(rig, "C", "in", "2");
     rig_ack(rig, "C", "1.1.1", "", "r");
-    info("C", "delivered 2/2 floor 1/1 ack 1 redelivered 0 waiting 0 pending 0");
-    assert_true(rig->msgs.at[0].is_live);
+    assert_int_equal(rig_consumer(rig, "C")->delivered.sseq, 2);
+    assert_int_equal(told->delivered.sseq, 0);
+    assert_true(rig_is_live(1));
 
-    rig_replay(rig, told, from);
-    assert_false(rig->msgs.at[0].is_live);
-    assert_true(rig->msgs.at[1].is_live);
-    const Consumer *consumer = consumer_set_find(told, LIT("C"));
-    assert_int_equal(consumer->delivered.sseq, 2);
-    assert_int_equal(consumer_pending_count(consumer), 1);
-    consumer_set_free(told);
+    rig->holds_commits = false;
+    rig_run(rig);
+    info("C", "delivered 2/2 floor 1/1 ack 1 redelivered 0 waiting 0 pending 0");
+    assert_false(rig_is_live(1));
+    assert_true(rig_is_live(2));
+    assert_int_equal(told->delivered.sseq, 2);
+    assert_int_equal(consumer_pending_count(told), 1);
     rig_free(rig);
 }
 

@@ -1,5 +1,5 @@
 /* The rules of consumers, one trace per rule: life, acks, numbers. */
-#include "rig/consumer_rig.h"
+#include "rig/world_consumer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -168,8 +168,8 @@ static void acks_count_when_they_are_durable(void **state) {
     rig_run(rig);
     sent("r -\nr2 -\n");
     info("C", "delivered 3/2 floor 1/1 ack 1 redelivered 1 waiting 1 pending 0");
-    assert_false(rig->msgs.at[0].is_live);
-    assert_true(rig->msgs.at[1].is_live);
+    assert_false(rig_is_live(1));
+    assert_true(rig_is_live(2));
 
     rig->holds_commits = true;
     rig_ack(rig, "C", "1.2.2", "", "r");
@@ -183,21 +183,21 @@ static void acks_count_when_they_are_durable(void **state) {
 
 static void what_the_disk_does_not_give_is_delivered_later(void **state) {
     (void)state;
-    FOR_EACH_STORAGE(RETENTION_LIMITS) {
-        rig_sub(rig, "in");
-        store("abc");
-        create("C", "{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"}");
-        rig->msgs.at[1].is_refused = true;
-        rig_pull(rig, "C", "in", "3");
-        sent("in s.a 1.1.1.2 x\n");
-        rig_advance_ms(rig, 500);
-        sent("");
-        rig->msgs.at[1].is_refused = false;
-        rig_advance_ms(rig, 499);
-        sent("");
-        rig_advance_ms(rig, 1);
-        sent("in s.b 1.2.2.1 x\nin s.c 1.3.3.0 x\n");
-    }
+    start(STORAGE_FILE, RETENTION_LIMITS);
+    rig_sub(rig, "in");
+    store("abc");
+    create("C", "{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"}");
+    rig_entry_of(2)->is_unreadable = true;
+    rig_pull(rig, "C", "in", "3");
+    sent("in s.a 1.1.1.2 x\n");
+    rig_advance_ms(rig, 500);
+    sent("");
+    rig_entry_of(2)->is_unreadable = false;
+    rig_advance_ms(rig, 499);
+    sent("");
+    rig_advance_ms(rig, 1);
+    sent("in s.b 1.2.2.1 x\nin s.c 1.3.3.0 x\n");
+    rig_free(rig);
 }
 
 static void naks_are_redelivered_in_their_order_before_anything_new(void **state) {
@@ -273,11 +273,11 @@ static void a_message_is_max_delivered_after_max_deliver(void **state) {
         sent("! max_deliver "
              "\"stream\":\"S\",\"consumer\":\"C\",\"stream_seq\":1,\"deliveries\":2\n");
         info("C", "delivered 3/2 floor 0/0 ack 0 redelivered 1 waiting 0 pending 0");
-        assert_true(rig->msgs.at[0].is_live);
+        assert_true(rig_is_live(1));
         rig_ack(rig, "C", "2.1.3", "", "r"); /* late, but it counts */
         sent("r -\n");
         info("C", "delivered 3/2 floor 3/2 ack 0 redelivered 0 waiting 0 pending 0");
-        assert_false(rig->msgs.at[0].is_live);
+        assert_false(rig_is_live(1));
 
         store("c");
         rig_pull(rig, "C", "in", "1");
@@ -303,9 +303,9 @@ static void purges_and_deletes_move_the_numbers(void **state) {
         create("C", "{" EXPLICIT "}");
         rig_pull(rig, "C", "in", "4");
         rig_ack(rig, "C", "1.2.2", "", "");
-        rig_delete(rig, 1, true);
+        rig_delete(rig, 1);
         info("C", "delivered 4/4 floor 2/2 ack 2 redelivered 0 waiting 0 pending 4");
-        rig_delete(rig, 6, true);
+        rig_delete(rig, 6);
         info("C", "delivered 4/4 floor 2/2 ack 2 redelivered 0 waiting 0 pending 3");
         rig_purge_below(rig, 4);
         info("C", "delivered 4/4 floor 3/3 ack 1 redelivered 0 waiting 0 pending 3");
@@ -330,7 +330,7 @@ static void a_removed_message_is_not_redelivered_and_its_end_is_told(void **stat
         rig_pull(rig, "C", "in", "2");
         rig_ack(rig, "C", "1.1.1", "-NAK", "");
         rig_trace(rig);
-        rig_delete(rig, 1, true);
+        rig_delete(rig, 1);
         sent("! terminated "
              "\"stream\":\"S\",\"consumer\":\"C\",\"consumer_seq\":1,\"stream_seq\":1,"
              "\"deliveries\":1,"
@@ -355,7 +355,7 @@ static void last_per_subject_then_live(void **state) {
         info("C", "delivered 0/2 floor 0/2 ack 0 redelivered 0 waiting 0 pending 4");
         rig_pull(rig, "C", "in", "1");
         sent("in s.c 1.3.1.3 x\n");
-        rig_delete(rig, 5, false); /* one of them goes, one comes */
+        rig_delete(rig, 5); /* one of them goes, one comes */
         store("e");
         info("C", "delivered 1/3 floor 1/3 ack 0 redelivered 0 waiting 0 pending 3");
         rig_pull(rig, "C", "in", "9");
@@ -376,7 +376,7 @@ static void new_filters_of_a_last_per_subject_are_for_what_comes(void **state) {
                "{\"deliver_policy\":\"last_per_subject\",\"filter_subjects\":[\"s.a\",\"s.b\"]}");
         store("bc");
         info("C", "delivered 0/5 floor 0/5 ack 0 redelivered 0 waiting 0 pending 3");
-        rig_delete(rig, 6, false); /* which the new filters do not cover */
+        rig_delete(rig, 6); /* which the new filters do not cover */
         info("C", "delivered 0/5 floor 0/5 ack 0 redelivered 0 waiting 0 pending 2");
         rig_pull(rig, "C", "in", "1");
         sent("in s.a 1.7.1.1 x\n");
@@ -396,7 +396,7 @@ static void pause_holds_and_resumes(void **state) {
         rig_pull(rig, "C", "in", "9");
         rig_trace(rig);
         rig->hides_advisories = false;
-        assert_string_equal(rig_pause(rig, "C", rig->wall_ns + 5 * (int64_t)NS_PER_S),
+        assert_string_equal(rig_pause(rig, "C", world.wall_ns + 5 * (int64_t)NS_PER_S),
                             "{\"type\":\"t\",\"paused\":true,\"pause_until\":\"2023-11-14T22:13:"
                             "25Z\",\"pause_remaining\":5000000000}");
         sent("! consumer_pause "
@@ -451,7 +451,7 @@ static void interest_streams_drop_what_everybody_has(void **state) {
     FOR_EACH_STORAGE(RETENTION_INTEREST) {
         rig_sub(rig, "in");
         store("a"); /* nobody: not stored */
-        assert_false(rig->msgs.at[0].is_live);
+        assert_false(rig_is_live(1));
         create("A", "{" EXPLICIT ",\"filter_subject\":\"s.a\"}");
         create("B", "{" EXPLICIT "}");
         create("N", "{\"ack_policy\":\"none\"}");
@@ -459,17 +459,17 @@ static void interest_streams_drop_what_everybody_has(void **state) {
         rig_pull(rig, "B", "in", "5");
         rig_pull(rig, "N", "in", "5");
         rig_ack(rig, "B", "1.3.2", "", "");
-        assert_false(rig->msgs.at[2].is_live); /* A does not want s.b, N had it */
+        assert_false(rig_is_live(3)); /* A does not want s.b, N had it */
         rig_ack(rig, "B", "1.2.1", "", "");
-        assert_true(rig->msgs.at[1].is_live);
+        assert_true(rig_is_live(2));
         rig_pull(rig, "A", "in", "5");
         rig_ack(rig, "A", "1.2.1", "+TERM", "");
-        assert_false(rig->msgs.at[1].is_live);
+        assert_false(rig_is_live(2));
         store("a");
         rig_delete_consumer(rig, "A");
-        assert_true(rig->msgs.at[3].is_live);
+        assert_true(rig_is_live(4));
         rig_delete_consumer(rig, "B");
-        assert_false(rig->msgs.at[3].is_live); /* only N is left, and had it */
+        assert_false(rig_is_live(4)); /* only N is left, and had it */
     }
 }
 
@@ -519,7 +519,7 @@ static void create_update_and_their_errors(void **state) {
         const char *reply = rig_create(rig, "", "{}");
         assert_non_null(strstr(reply, "\"config\":{\"deliver_policy\":\"all\""));
         assert_string_equal(rig_delete_consumer(rig, "ZZ"), "10014 consumer not found");
-        rig->config.max_consumers = 4;
+        rig->stream->config->max_consumers = 4;
         assert_string_equal(rig_create(rig, "F", "{}"), "10026 maximum consumers limit reached");
         create("I", "{\"inactive_threshold\":7000000000}");
     }
@@ -548,16 +548,16 @@ static void work_queues_want_disjoint_consumers(void **state) {
 static void creations_wait_only_where_the_verdict_may_change(void **state) {
     (void)state;
     start(STORAGE_FILE, RETENTION_LIMITS);
-    rig->config.max_consumers = 3;
+    rig->stream->config->max_consumers = 3;
     rig->holds_commits = true;
     rig_create(rig, "A", "{\"durable_name\":\"A\"}");
     rig_create(rig, "B", "{\"durable_name\":\"B\"}");
     rig_create(rig, "C", "{\"durable_name\":\"C\"}");
     rig_create(rig, "D", "{\"durable_name\":\"D\"}");
-    assert_int_equal(rig->proposals.len, 3);
+    assert_int_equal(rig_proposals(), 3);
     rig->holds_commits = false;
     rig_run(rig);
-    assert_string_equal(buf_text(&rig->reply), "10026 maximum consumers limit reached");
+    assert_string_equal(rig_reply(), "10026 maximum consumers limit reached");
     assert_int_equal(consumer_set_count(rig->set), 3);
     rig_free(rig);
 
@@ -567,7 +567,7 @@ static void creations_wait_only_where_the_verdict_may_change(void **state) {
     rig_create(rig, "B", "{" EXPLICIT ",\"durable_name\":\"B\",\"filter_subject\":\"s.b\"}");
     rig_create(rig, "C", "{" EXPLICIT ",\"durable_name\":\"C\",\"filter_subject\":\"s.*\"}");
     rig_create(rig, "D", "{" EXPLICIT ",\"durable_name\":\"D\"}");
-    assert_int_equal(rig->proposals.len, 2);
+    assert_int_equal(rig_proposals(), 2);
     rig->holds_commits = false;
     rig_run(rig);
     assert_int_equal(consumer_set_count(rig->set), 2);
@@ -578,21 +578,21 @@ static void creations_wait_only_where_the_verdict_may_change(void **state) {
 static void creations_in_flight_do_not_pass_each_other(void **state) {
     (void)state;
     start(STORAGE_FILE, RETENTION_LIMITS);
-    rig->config.max_consumers = 1;
+    rig->stream->config->max_consumers = 1;
     rig->holds_commits = true;
     rig_create(rig, "A", "{\"durable_name\":\"A\"}");
     rig_create(rig, "B", "{\"durable_name\":\"B\"}"); /* waits: the limit */
-    assert_int_equal(rig->proposals.len, 1);
+    assert_int_equal(rig_proposals(), 1);
     rig->holds_commits = false;
     rig_run(rig);
-    assert_string_equal(buf_text(&rig->reply), "10026 maximum consumers limit reached");
-    rig->config.max_consumers = -1;
+    assert_string_equal(rig_reply(), "10026 maximum consumers limit reached");
+    rig->stream->config->max_consumers = -1;
     rig->holds_commits = true;
     rig_create_with(rig, "D", "{\"durable_name\":\"D\"}", CONSUMER_CREATE);
     rig_create_with(rig, "D", "{\"durable_name\":\"D\",\"description\":\"x\"}", CONSUMER_CREATE);
     rig->holds_commits = false;
     rig_run(rig);
-    assert_string_equal(buf_text(&rig->reply), "10148 consumer already exists");
+    assert_string_equal(rig_reply(), "10148 consumer already exists");
     rig->holds_commits = true;
     rig_delete_consumer(rig, "D");
     rig_create(rig, "D", "{\"durable_name\":\"D\",\"description\":\"y\"}"); /* after the deletion */
@@ -602,7 +602,7 @@ static void creations_in_flight_do_not_pass_each_other(void **state) {
     rig->holds_commits = true;
     rig_create(rig, "F", "{\"durable_name\":\"F\"}");
     rig_refuse(rig, ERR_FULL);
-    assert_string_equal(buf_text(&rig->reply), "10047 insufficient storage resources available");
+    assert_string_equal(rig_reply(), "10047 insufficient storage resources available");
     rig->holds_commits = false;
     create("F", "{\"durable_name\":\"F\"}");
     rig_free(rig);
@@ -635,10 +635,10 @@ static void what_is_pending_beside_the_filters_goes_too(void **state) {
         create("E", "{" EXPLICIT ",\"filter_subject\":\"s.d\"}");
         create("F", "{" EXPLICIT ",\"filter_subject\":\"s.>\"}");
         create("C", "{" EXPLICIT ",\"filter_subject\":\"s.b\"}");
-        rig_delete(rig, 1, false);
+        rig_delete(rig, 1);
         info("C", "delivered 1/1 floor 1/1 ack 0 redelivered 0 waiting 0 pending 1");
         info("F", "delivered 0/0 floor 0/0 ack 0 redelivered 0 waiting 0 pending 3");
-        rig_delete(rig, 3, false);
+        rig_delete(rig, 3);
         info("D", "delivered 0/0 floor 0/0 ack 0 redelivered 0 waiting 0 pending 0");
         info("E", "delivered 0/0 floor 0/0 ack 0 redelivered 0 waiting 0 pending 1");
         info("F", "delivered 0/0 floor 0/0 ack 0 redelivered 0 waiting 0 pending 2");
@@ -661,7 +661,7 @@ static void what_matches_crossing_filters_comes_once(void **state) {
         create("M", "{" EXPLICIT ",\"filter_subject\":\"s.a.b\"}");
         create("O", "{" EXPLICIT ",\"filter_subject\":\"s.*.a\"}");
         create("P", "{" EXPLICIT ",\"filter_subject\":\"s.b.a\"}");
-        rig_delete(rig, both, false);
+        rig_delete(rig, both);
         info("X", "delivered 0/0 floor 0/0 ack 0 redelivered 0 waiting 0 pending 3");
         info("Y", "delivered 0/0 floor 0/0 ack 0 redelivered 0 waiting 0 pending 3");
         rig_pull(rig, "X", "in", "9");

@@ -28,7 +28,7 @@ jetstream_tests += files(
   'consumer_delta_test.c',
   'pending_test.c',
 )
-consumer_world_tests += files(
+world_tests += files(
   'consumer_inactive_test.c',
   'consumer_model_test.c',
   'consumer_replay_test.c',

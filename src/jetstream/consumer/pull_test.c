@@ -1,5 +1,5 @@
 /* The rules of pull requests and their groups, one trace per rule. */
-#include "rig/consumer_rig.h"
+#include "rig/world_consumer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -250,9 +250,9 @@ static void requests_that_do_not_wait_end_when_what_was_held_up_goes(void **stat
         create("C", "{" EXPLICIT ",\"max_ack_pending\":1}");
         rig_pull(rig, "C", "in", "{\"batch\":9,\"no_wait\":true,\"expires\":60000000000}");
         sent("in s.a 1.1.1.2 x\n");
-        rig_delete(rig, 2, false);
+        rig_delete(rig, 2);
         sent("");
-        rig_delete(rig, 3, false);
+        rig_delete(rig, 3);
         sent("in 404 No Messages\n");
         store("de");
         rig_pull(rig, "C", "in", "{\"batch\":9,\"no_wait\":true,\"expires\":60000000000}");

@@ -1,5 +1,5 @@
 /* The rules of push consumers and of what is sent, one trace per rule. */
-#include "rig/consumer_rig.h"
+#include "rig/world_consumer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -55,7 +55,7 @@ static void push_heartbeats(void **state) {
         sent("d s.a 1.3.1.0 x\n");
         rig_advance_ms(rig, 1);
         sent("d 100 Idle Heartbeat|Nats-Last-Consumer: 1|Nats-Last-Stream: 4\n");
-        rig_pause(rig, "C", rig->wall_ns + 10 * (int64_t)NS_PER_S);
+        rig_pause(rig, "C", world.wall_ns + 10 * (int64_t)NS_PER_S);
         rig_advance_ms(rig, 100);
         sent("d 100 Idle Heartbeat|Nats-Last-Consumer: 1|Nats-Last-Stream: 4\n");
         rig_delete_consumer(rig, "C");
@@ -155,7 +155,7 @@ static void a_rate_limit_paces_after_the_burst(void **state) {
     start(STORAGE_MEMORY, RETENTION_LIMITS);
     char *payload = mem_zalloc(100000);
     memset(payload, 'y', 100000 - 43);
-    rig->config.max_msg_size = 100000;
+    rig->stream->config->max_msg_size = 100000;
     rig_sub(rig, "d");
     create("C", "{\"deliver_subject\":\"d\",\"rate_limit_bps\":8000000}");
     for (int i = 0; i < 3; i++)
@@ -227,33 +227,32 @@ static void a_congested_receiver_is_waited_for(void **state) {
 
 static void cold_messages_are_fetched_and_damaged_ones_skipped(void **state) {
     (void)state;
-    FOR_EACH_STORAGE(RETENTION_LIMITS) {
-        rig_sub(rig, "in");
-        store("abcdefghi");
-        for (size_t i = 0; i < rig->msgs.len; i++)
-            rig->msgs.at[i].is_cold = true;
-        rig->msgs.at[2].is_damaged = true;
-        create("C", "{" EXPLICIT "}");
-        rig_pull(rig, "C", "in", "9");
-        sent("in s.a 1.1.1.8 x\nin s.b 1.2.2.6 x\nin s.d 1.4.3.5 x\nin s.e 1.5.4.4 x\nin s.f "
-             "1.6.5.3 x\n"
-             "in s.g 1.7.6.2 x\nin s.h 1.8.7.1 x\nin s.i 1.9.8.0 x\n");
-        info("C", "delivered 8/9 floor 0/0 ack 8 redelivered 0 waiting 1 pending 0");
-    }
+    start(STORAGE_FILE, RETENTION_LIMITS);
+    rig_sub(rig, "in");
+    store("abcdefghi");
+    script.is_cold = true;
+    rig_entry_of(3)->is_gone = true;
+    create("C", "{" EXPLICIT "}");
+    rig_pull(rig, "C", "in", "9");
+    sent("in s.a 1.1.1.8 x\nin s.b 1.2.2.6 x\nin s.d 1.4.3.5 x\nin s.e 1.5.4.4 x\nin s.f "
+         "1.6.5.3 x\n"
+         "in s.g 1.7.6.2 x\nin s.h 1.8.7.1 x\nin s.i 1.9.8.0 x\n");
+    info("C", "delivered 8/9 floor 0/0 ack 8 redelivered 0 waiting 1 pending 0");
+    rig_free(rig);
 }
 
 static void nobody_waits_for_damaged_messages_at_the_end(void **state) {
     (void)state;
-    FOR_EACH_STORAGE(RETENTION_LIMITS) {
-        rig_sub(rig, "in");
-        store("abcde");
-        rig->msgs.at[3].is_damaged = rig->msgs.at[4].is_damaged = true;
-        create("C", "{" EXPLICIT "}");
-        rig_pull(rig, "C", "in", "3");
-        sent("in s.a 1.1.1.4 x\nin s.b 1.2.2.3 x\nin s.c 1.3.3.0 x\n");
-        create("D", "{" EXPLICIT "}");
-        info("D", "delivered 0/0 floor 0/0 ack 0 redelivered 0 waiting 0 pending 3");
-    }
+    start(STORAGE_FILE, RETENTION_LIMITS);
+    rig_sub(rig, "in");
+    store("abcde");
+    rig_entry_of(4)->is_gone = rig_entry_of(5)->is_gone = true;
+    create("C", "{" EXPLICIT "}");
+    rig_pull(rig, "C", "in", "3");
+    sent("in s.a 1.1.1.4 x\nin s.b 1.2.2.3 x\nin s.c 1.3.3.0 x\n");
+    create("D", "{" EXPLICIT "}");
+    info("D", "delivered 0/0 floor 0/0 ack 0 redelivered 0 waiting 0 pending 3");
+    rig_free(rig);
 }
 
 static void many_watchers_share_a_filter_and_take_little_memory(void **state) {
@@ -270,7 +269,7 @@ static void many_watchers_share_a_filter_and_take_little_memory(void **state) {
                        i);
         create(name, config);
     }
-    assert_int_equal(rig->log.len, 0);
+    assert_int_equal(script.applied_count, 0);
     assert_int_equal(rig->set->options.len, 1);
     assert_int_equal(rig->set->index.wildcards != NULL, 1);
     assert_true(sizeof(Consumer) + 64 + 200 < 700);

@@ -10,10 +10,8 @@ jetstream_sources += files(
   'txn_part.c',
   'txn_request.c',
 )
-api_world_tests += files(
+world_tests += files(
   'extension_test.c',
   'txn_test.c',
-)
-stream_world_tests += files(
   'stream_extension_test.c',
 )

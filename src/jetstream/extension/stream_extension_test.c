@@ -10,7 +10,7 @@
 #include "jetstream/extension/lease.h"
 #include "jetstream/extension/stream_refresh.h"
 #include "jetstream/message/messages_private.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 /* What our extensions keep beside the messages, in checkpoints. */
 
@@ -81,7 +81,7 @@ static void checkpoints_keep_what_extensions_know(void **state) {
     check(stream);
     stream_free(stream);
 
-    stream = stream_new(&world.js, account, 7, world_config(CONFIG), 0);
+    stream = stream_new(script.js, account, 7, world_config(CONFIG), 0);
     assert_int_equal(stream_load(&stream->group, buf_slice(&saved)), OK);
     check(stream);
     stream_free(stream);
@@ -107,7 +107,7 @@ static void damaged_checkpoints_break_nothing(void **state) {
         for (int bit = 0; bit < 8; bit++) {
             char *bytes = mem_copy(saved.ptr, saved.len);
             bytes[at] ^= (char)(1 << bit);
-            stream = stream_new(&world.js, account, 7, world_config(CONFIG), 0);
+            stream = stream_new(script.js, account, 7, world_config(CONFIG), 0);
             if (stream_load(&stream->group, slice_from(bytes, saved.len)) == OK) {
                 check_count(stream);
                 stream_expire(stream, world.wall_ns + 61 * second_ns, UINT64_MAX, true);
@@ -132,7 +132,7 @@ static void a_purge_takes_leases_and_touched_times_along(void **state) {
     stream_free(stream);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -7,6 +7,6 @@ jetstream_sources += files(
   'stream_info.c',
   'stream_save.c',
 )
-stream_world_tests += files(
+world_tests += files(
   'stream_lead_test.c',
 )

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 #define PLAIN "{\"name\":\"S\",\"subjects\":[\"s.>\"]}"
 #define AGED  "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"max_age\":10000000000}"
@@ -26,7 +26,7 @@ static void lead(Stream *stream, bool leads) {
 
 /* The oldest entry that waits, as another server's. */
 static void apply_as_follower(Stream *stream) {
-    const FakeEntry *entry = &world.entries[world.applied_count];
+    const ScriptEntry *entry = &script.entries[script.applied_count];
     stream_group_ops.apply(&stream->group, &entry->record, entry->place, entry->bytes, NULL);
 }
 
@@ -43,7 +43,7 @@ static void who_lost_the_lead_applies_and_answers_nobody(void **state) {
     Stream *stream = replicated_stream(PLAIN);
     world_publish(stream, "s.a", NULL, LIT("x"), "reply");
     stream_propose_delete(stream, 7, true, world_call());
-    world.js.on_lead = on_lead;
+    script.js->on_lead = on_lead;
     lead(stream, false);
     lead(stream, false); /* another one leads, or none */
     assert_false(stream->is_started);
@@ -52,7 +52,7 @@ static void who_lost_the_lead_applies_and_answers_nobody(void **state) {
     world_refuse(stream, ERR_LEAD_LOST);
     assert_int_equal(stream->state.messages, 1);
     assert_int_equal(stream->parts->intake.bytes, 0);
-    assert_int_equal(world.sent_count, 0);
+    assert_int_equal(script.sent_count, 0);
     assert_string_equal(world_api_text(), "");
 
     lead(stream, true);
@@ -69,11 +69,11 @@ static void an_update_that_waits_for_another_ends_with_the_lead(void **state) {
     Stream *stream = replicated_stream(PLAIN);
     for (int i = 0; i < 2; i++)
         world_publish(stream, "s.a", "Nats-Expected-Last-Subject-Sequence: 0\n", LIT("x"), "reply");
-    size_t appended = world.entry_count;
+    size_t appended = script.entry_count;
     lead(stream, false);
     world_refuse(stream, ERR_LEAD_LOST);
-    assert_true(world.entry_count <= appended);
-    assert_int_equal(world.sent_count, 0);
+    assert_true(script.entry_count <= appended);
+    assert_int_equal(script.sent_count, 0);
     stream_free(stream);
 }
 
@@ -86,16 +86,16 @@ static void batches_end_with_the_lead(void **state) {
                   "i.f.3.fail.2.1.$FI");
     world_publish(stream, "s.a", NULL, LIT("3"), "i.f.3.fail.3.1.$FI"); /* waits for the second */
     world_publish(stream, "s.a", "Nats-Batch-Id: a\nNats-Batch-Sequence: 1\n", LIT("4"), "atomic");
-    size_t sent = world.sent_count;
+    size_t sent = script.sent_count;
     lead(stream, false);
     world_refuse(stream, ERR_LEAD_LOST);
-    assert_int_equal(world.sent_count, sent);
+    assert_int_equal(script.sent_count, sent);
 
     lead(stream, true);
     assert_non_null(strstr(
         world_request(stream, "s.a", "Nats-Batch-Id: a\nNats-Batch-Sequence: 2\n", "5"), "10176"));
     world_publish(stream, "s.a", NULL, LIT("6"), "i.f.3.fail.3.1.$FI");
-    assert_non_null(strstr(world.sent[world.sent_count - 1].payload, "10208"));
+    assert_non_null(strstr(script.sent[script.sent_count - 1].payload, "10208"));
     assert_int_equal(stream->state.last_seq, 0);
     stream_free(stream);
 }
@@ -106,7 +106,7 @@ static void nothing_happens_by_itself_without_the_lead(void **state) {
     Stream *stream = replicated_stream(ALL);
     world_request(stream, "s.a", "Nats-Schedule: @every 5s\nNats-Schedule-Target: t.a\n", "x");
     lead(stream, false);
-    assert_null(world.timer);
+    assert_null(world_timer());
     world.wall_ns += 6ll * NS_PER_S;
     lead(stream, true);
     world.wall_ns += NS_PER_S;
@@ -121,13 +121,13 @@ static void what_is_due_goes_by_an_entry(void **state) {
     Stream *stream = replicated_stream(AGED);
     world_request(stream, "s.a", NULL, "x");
     world.wall_ns += 11ll * NS_PER_S;
-    size_t appended = world.entry_count;
-    Timer *timer = world.timer;
+    size_t appended = script.entry_count;
+    Timer *timer = world_timer();
     assert_non_null(timer);
     timer->fire(timer);
     assert_int_equal(stream->state.messages, 1);
-    assert_int_equal(world.entry_count, appended + 1);
-    assert_int_equal(world.entries[appended].record.type, RECORD_EXPIRE);
+    assert_int_equal(script.entry_count, appended + 1);
+    assert_int_equal(script.entries[appended].record.type, RECORD_EXPIRE);
     apply_as_follower(stream);
     assert_int_equal(stream->state.messages, 0);
     stream_free(stream);
@@ -163,9 +163,9 @@ static void nothing_is_refused_without_an_entry(void **state) {
     (void)state;
     Stream *stream = replicated_stream(PLAIN);
     world_publish(stream, "s.a", "Nats-Expected-Last-Sequence: 5\n", LIT("x"), "reply");
-    assert_int_equal(world.sent_count, 0);
+    assert_int_equal(script.sent_count, 0);
     world_flush(stream);
-    assert_non_null(strstr(world.sent[0].payload, "10071"));
+    assert_non_null(strstr(script.sent[0].payload, "10071"));
     stream_free(stream);
 }
 
@@ -181,10 +181,10 @@ static void a_long_purge_goes_in_steps_on_followers_too(void **state) {
     stream->group.replica = (struct Replica *)stream;
     unsigned steps = 0;
     do {
-        world.is_again = false;
+        script.is_again = false;
         apply_as_follower(stream);
         steps++;
-    } while (world.is_again);
+    } while (script.is_again);
     assert_true(steps > 1);
     assert_int_equal(stream->state.messages, 1);
     stream->group.replica = NULL;
@@ -193,7 +193,7 @@ static void a_long_purge_goes_in_steps_on_followers_too(void **state) {
 }
 
 int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
     const struct CMUnitTest tests[] = {
         TEST(who_lost_the_lead_applies_and_answers_nobody),
         TEST(an_update_that_waits_for_another_ends_with_the_lead),

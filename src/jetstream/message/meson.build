@@ -20,7 +20,7 @@ jetstream_sources += files(
 jetstream_tests += files(
   'frame_entry_test.c',
 )
-stream_world_tests += files(
+world_tests += files(
   'stream_ahead_test.c',
   'stream_wait_test.c',
 )

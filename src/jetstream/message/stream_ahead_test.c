@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "rig/stream_fake_run.h"
+#include "rig/world_index_file.h"
 
 /* So many in a run; after it each CHANGED-th comes again, each REMOVED-th goes, some are new. */
 enum { OLD_KEYS = 600, KEYS = 650, CHANGED = 7, REMOVED = 11, TOGETHER = 64 };
@@ -78,8 +78,8 @@ static void the_last_message_is_known_wherever_it_lies(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_last_message_is_known_wherever_it_lies, world_setup,
-                                        world_teardown),
+        cmocka_unit_test_setup_teardown(the_last_message_is_known_wherever_it_lies, script_setup,
+                                        script_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "jetstream/message/stream_wait.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 enum { PENDING = -1 };
 
@@ -49,7 +49,7 @@ static void a_majority_is_asked_before_a_linearizable_read(void **state) {
     world_flush(stream);
     assert_int_equal(plain.end, WAIT_READY);
     assert_int_equal(reader.end, PENDING);
-    world.read->ready(world.read);
+    script.read->ready(script.read);
     assert_int_equal(reader.end, WAIT_READY);
     drop(stream);
 }
@@ -61,14 +61,14 @@ static void who_hears_of_no_majority_is_told_so(void **state) {
     begin(stream, &late, true);
     late.wait.deadline.fire(&late.wait.deadline);
     assert_int_equal(late.end, WAIT_TIMED_OUT);
-    world.read = NULL;
+    script.read = NULL;
     begin(stream, &left, true);
     drop(stream);
     assert_int_equal(left.end, WAIT_GONE);
 }
 
 int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_majority_is_asked_before_a_linearizable_read),
         TEST(who_hears_of_no_majority_is_told_so),

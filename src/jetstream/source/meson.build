@@ -10,9 +10,7 @@ jetstream_sources += files(
   'source_request.c',
   'source_restore.c',
 )
-api_world_tests += files(
+world_tests += files(
   'source_test.c',
-)
-stream_world_tests += files(
   'stream_source_test.c',
 )

@@ -8,7 +8,7 @@
 
 #include "io/clock.h"
 #include "jetstream/source/source_positions.h"
-#include "rig/api_rig.h"
+#include "rig/world.h"
 
 /* Mirrors and sources, end to end over the bus, the log and restarts. */
 
@@ -18,11 +18,11 @@ static void make(const char *name, const char *more) {
     char subject[64], config[512];
     (void)snprintf(subject, sizeof subject, API "STREAM.CREATE.%s", name);
     (void)snprintf(config, sizeof config, "{\"name\":\"%s\"%s}", name, more);
-    assert_non_null(strstr(rig_ask(subject, config), "\"did_create\":true"));
+    assert_non_null(strstr(world_ask(subject, config), "\"did_create\":true"));
 }
 
 static void put(const char *subject, const char *headers, const char *value) {
-    assert_non_null(strstr(rig_ask_with(subject, headers, value), "\"seq\":"));
+    assert_non_null(strstr(world_ask_with(subject, headers, value), "\"seq\":"));
 }
 
 /* Steps until the stream's info says so. */
@@ -32,10 +32,10 @@ static void await(const char *name, const char *part) {
     (void)snprintf(subject, sizeof subject, API "STREAM.INFO.%s", name);
     for (uint64_t until_ns = clock_mono_ns() + UINT64_C(600) * NS_PER_S;
          clock_mono_ns() < until_ns;) {
-        got = rig_ask(subject, "");
+        got = world_ask(subject, "");
         if (strstr(got, part))
             return;
-        rig_step(4);
+        world_step(4);
     }
     assert_string_equal(got, part);
 }
@@ -44,7 +44,7 @@ static const char *get(const char *name, unsigned seq) {
     char subject[64], body[32];
     (void)snprintf(subject, sizeof subject, API "DIRECT.GET.%s", name);
     (void)snprintf(body, sizeof body, "{\"seq\":%u}", seq);
-    return rig_ask(subject, body);
+    return world_ask(subject, body);
 }
 
 #define ORIGIN ",\"subjects\":[\"o.>\"],\"allow_direct\":true"
@@ -84,9 +84,9 @@ static void a_mirror_shows_what_has_come_to_it(void **state) {
         (void)snprintf(want, sizeof want, "||%u", i);
         put("o.a", "", value);
         for (int k = 0; k < together[i % 2]; k++)
-            rig_tell(API "DIRECT.GET.M.o.a", "_INBOX.get", "");
+            world_tell(API "DIRECT.GET.M.o.a", "_INBOX.get", "");
         for (int k = 0; k < together[i % 2]; k++) {
-            const char *got = rig_next();
+            const char *got = world_next();
             assert_non_null(strstr(got, "Nats-Stream: M|"));
             assert_string_equal(strstr(got, "||"), want);
         }
@@ -116,8 +116,8 @@ static void a_restart_copies_nothing_twice_and_leaves_nothing_out(void **state) 
     make("S", DIRECT ",\"sources\":[{\"name\":\"O\"}]");
     await("M", "\"messages\":3");
     await("S", "\"messages\":3");
-    rig_close();
-    rig_open();
+    world_close();
+    world_open();
     put("o.d", "", "four");
     await("M", "\"messages\":4");
     await("S", "\"messages\":4");
@@ -132,10 +132,10 @@ static void a_promoted_mirror_goes_on_by_itself(void **state) {
     three_messages();
     make("M", ",\"mirror\":{\"name\":\"O\"}");
     await("M", "\"messages\":3");
-    rig_ask(API "STREAM.UPDATE.M", "{\"name\":\"M\",\"subjects\":[\"m.>\"]}");
-    assert_string_equal(rig_ask("m.x", "mine"), "{\"stream\":\"M\",\"seq\":4}");
+    world_ask(API "STREAM.UPDATE.M", "{\"name\":\"M\",\"subjects\":[\"m.>\"]}");
+    assert_string_equal(world_ask("m.x", "mine"), "{\"stream\":\"M\",\"seq\":4}");
     put("o.a", "", "not copied");
-    rig_step(50);
+    world_step(50);
     await("M", "\"messages\":4");
 }
 
@@ -146,7 +146,7 @@ static void a_work_queue_is_emptied_by_its_mirror(void **state) {
     put("w.a", "", "2");
     make("M", ",\"mirror\":{\"name\":\"W\"}");
     await("M", "\"messages\":2");
-    assert_non_null(strstr(rig_ask(API "CONSUMER.NAMES.W", ""), "JS_MIRROR_"));
+    assert_non_null(strstr(world_ask(API "CONSUMER.NAMES.W", ""), "JS_MIRROR_"));
 }
 
 static void a_mirror_answers_for_an_origin_that_is_gone(void **state) {
@@ -154,7 +154,7 @@ static void a_mirror_answers_for_an_origin_that_is_gone(void **state) {
     three_messages();
     make("M", ",\"mirror\":{\"name\":\"O\"}");
     await("M", "\"messages\":3");
-    rig_ask(API "STREAM.DELETE.O", "");
+    world_ask(API "STREAM.DELETE.O", "");
     assert_string_equal(get("O", 2), "NATS/1.0|Nats-Stream: M|Nats-Subject: o.b|Nats-Sequence: 2|"
                                      "Nats-Time-Stamp: T||two");
 }
@@ -164,11 +164,11 @@ static void a_full_stream_takes_up_where_it_stopped(void **state) {
     three_messages();
     make("F", DIRECT ",\"discard\":\"new\",\"max_msgs\":2,\"sources\":[{\"name\":\"O\"}]");
     await("F", "\"messages\":2");
-    rig_step(50);
+    world_step(50);
     await("F", "\"last_seq\":2");
-    rig_ask(API "STREAM.PURGE.F", "{\"keep\":1}");
-    rig_close(); /* a new start does not wait for the next try */
-    rig_open();
+    world_ask(API "STREAM.PURGE.F", "{\"keep\":1}");
+    world_close(); /* a new start does not wait for the next try */
+    world_open();
     await("F", "\"last_seq\":3");
     assert_non_null(strstr(get("F", 3), "Nats-Stream-Source: O 3 > > o.a "));
 }
@@ -176,7 +176,7 @@ static void a_full_stream_takes_up_where_it_stopped(void **state) {
 static void another_incarnation_of_the_origin_is_refused(void **state) {
     (void)state;
     three_messages();
-    const char *got = rig_ask_with(
+    const char *got = world_ask_with(
         API "CONSUMER.CREATE.O", "NATS/1.0\r\nNats-Stream-Identity: WRONGxxx\r\n\r\n",
         "{\"stream_name\":\"O\",\"config\":{\"name\":\"JS_SRC_x\",\"deliver_subject\":\"$JS.S.x\","
         "\"direct\":true,\"sourcing\":true,\"ack_policy\":\"none\"}}");
@@ -187,32 +187,32 @@ static void another_incarnation_of_the_origin_is_refused(void **state) {
 static void what_an_origin_says_is_no_other_subject(void **state) {
     (void)state;
     const char *reply = NULL;
-    rig_subscribe("ext.>");
+    world_subscribe("ext.>");
     make("M",
          ",\"mirror\":{\"name\":\"O\",\"external\":{\"api\":\"ext.API\",\"deliver\":\"ext.d\"}}");
-    for (size_t i = 0; i < rig.got_count; i++)
-        if (strstr(rig.got[i].subject, "CONSUMER.CREATE"))
-            reply = rig.got[i].reply;
+    for (size_t i = 0; i < world.got_count; i++)
+        if (strstr(world.got[i].subject, "CONSUMER.CREATE"))
+            reply = world.got[i].reply;
     assert_non_null(reply);
-    rig_tell(reply, "",
-             "{\"name\":\"n 1 2\\r\\nMSG x\",\"config\":{\"ack_policy\":\"none\"},\"delivered\":"
-             "{\"consumer_seq\":0}}");
-    rig_step(4);
-    size_t before = rig.got_count;
-    rig_ask(API "STREAM.DELETE.M", "");
-    rig_step(4);
-    for (size_t i = before; i < rig.got_count; i++)
-        assert_null(strchr(rig.got[i].subject, ' '));
+    world_tell(reply, "",
+               "{\"name\":\"n 1 2\\r\\nMSG x\",\"config\":{\"ack_policy\":\"none\"},\"delivered\":"
+               "{\"consumer_seq\":0}}");
+    world_step(4);
+    size_t before = world.got_count;
+    world_ask(API "STREAM.DELETE.M", "");
+    world_step(4);
+    for (size_t i = before; i < world.got_count; i++)
+        assert_null(strchr(world.got[i].subject, ' '));
 }
 
 /* The name of a stream elsewhere is not checked as that of one here. */
 static void what_a_config_calls_an_origin_is_no_other_subject(void **state) {
     (void)state;
-    rig_subscribe("ext.>");
+    world_subscribe("ext.>");
     make("M", ",\"mirror\":{\"name\":\"O 1\\r\\nMSG x\",\"external\":{\"api\":\"ext.API\"}}");
-    rig_step(50);
-    for (size_t i = 0; i < rig.got_count; i++)
-        assert_null(strchr(rig.got[i].subject, ' '));
+    world_step(50);
+    for (size_t i = 0; i < world.got_count; i++)
+        assert_null(strchr(world.got[i].subject, ' '));
     await("M", "\"err_code\":10142");
 }
 
@@ -238,21 +238,21 @@ static void positions_come_back_as_they_were_saved(void **state) {
     buf_done(&saved);
 }
 
-#define RIG_TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown)
+#define WORLD_TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        RIG_TEST(a_mirror_has_sequence_time_and_bytes_of_its_origin),
-        RIG_TEST(a_mirror_shows_what_has_come_to_it),
-        RIG_TEST(sources_say_where_a_message_is_from),
-        RIG_TEST(a_restart_copies_nothing_twice_and_leaves_nothing_out),
-        RIG_TEST(a_promoted_mirror_goes_on_by_itself),
-        RIG_TEST(a_work_queue_is_emptied_by_its_mirror),
-        RIG_TEST(a_mirror_answers_for_an_origin_that_is_gone),
-        RIG_TEST(what_an_origin_says_is_no_other_subject),
-        RIG_TEST(what_a_config_calls_an_origin_is_no_other_subject),
-        RIG_TEST(a_full_stream_takes_up_where_it_stopped),
-        RIG_TEST(another_incarnation_of_the_origin_is_refused),
+        WORLD_TEST(a_mirror_has_sequence_time_and_bytes_of_its_origin),
+        WORLD_TEST(a_mirror_shows_what_has_come_to_it),
+        WORLD_TEST(sources_say_where_a_message_is_from),
+        WORLD_TEST(a_restart_copies_nothing_twice_and_leaves_nothing_out),
+        WORLD_TEST(a_promoted_mirror_goes_on_by_itself),
+        WORLD_TEST(a_work_queue_is_emptied_by_its_mirror),
+        WORLD_TEST(a_mirror_answers_for_an_origin_that_is_gone),
+        WORLD_TEST(what_an_origin_says_is_no_other_subject),
+        WORLD_TEST(what_a_config_calls_an_origin_is_no_other_subject),
+        WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
+        WORLD_TEST(another_incarnation_of_the_origin_is_refused),
         cmocka_unit_test(positions_come_back_as_they_were_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "jetstream/source/source_origin.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 #define PLAIN "{\"name\":\"S\",\"subjects\":[\"s.>\"]}"
 
@@ -52,8 +52,8 @@ static void sources_keep_sequence_time_and_bytes(void **state) {
     world_request(stream, "s.b", NULL, "x");
     assert_int_equal(stream->state.last_seq, 10);
     stream_delete(stream);
-    for (size_t i = 0; i < world.entry_count; i++)
-        assert_int_equal(world.entries[i].live, 0);
+    for (size_t i = 0; i < script.entry_count; i++)
+        assert_int_equal(script.entries[i].live, 0);
 }
 
 static void skipped_sequences_hold_nothing(void **state) {
@@ -88,10 +88,10 @@ static void sources_come_back_from_a_checkpoint(void **state) {
     Account *account = stream->account;
     stream_free(stream);
 
-    stream = stream_new(&world.js, account, 7, world_config(PLAIN), 0);
+    stream = stream_new(script.js, account, 7, world_config(PLAIN), 0);
     assert_int_equal(stream_load(&stream->group, buf_slice(&saved)), OK);
-    for (size_t i = 0; i < world.entry_count; i++)
-        stream_group_ops.place(&stream->group, &world.entries[i].record, world.entries[i].place);
+    for (size_t i = 0; i < script.entry_count; i++)
+        stream_group_ops.place(&stream->group, &script.entries[i].record, script.entries[i].place);
     stream_start(stream);
     assert_int_equal(stream->state.damaged, 0);
     assert_int_equal(stream->state.messages, 3);
@@ -107,7 +107,7 @@ static void a_refused_copy_is_remembered(void **state) {
     Stream *stream = world_stream(PLAIN);
     copy(stream, 1, 1000, none, LIT("x"));
     world_refuse(stream, ERR_FULL);
-    assert_int_equal(world.restore_refused, ERR_FULL);
+    assert_int_equal(script.restore_refused, ERR_FULL);
     assert_int_equal(stream->parts->intake.bytes, 0);
     stream_free(stream);
 }
@@ -133,28 +133,24 @@ static SourceOrigin *origin_of(Stream *stream) {
 
 static void an_origin_that_is_not_there_is_not_asked(void **state) {
     (void)state;
-    Worker *all[] = {&world.worker};
-    world.worker.all = all;
-    world.worker.count = 1;
     Stream *stream = world_stream("{\"name\":\"M\",\"mirror\":{\"name\":\"O\"}}");
     assert_true(source_may_ask(origin_of(stream))); /* once, to learn why */
     origin_of(stream)->error_code = JSStreamNotFoundErr;
     assert_false(source_may_ask(origin_of(stream)));
-    jetstream_add_ref(&world.js, stream->account, LIT("O"), 7, NULL);
+    jetstream_add_ref(script.js, stream->account, LIT("O"), 7, NULL);
     assert_true(source_may_ask(origin_of(stream)));
-    jetstream_remove_ref(&world.js, stream->account, LIT("O"));
-    map_done(&world.js.directory);
+    jetstream_remove_ref(script.js, stream->account, LIT("O"));
     stream_free(stream);
 
     stream = world_stream(
         "{\"name\":\"M\",\"mirror\":{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}}");
     assert_false(source_may_ask(origin_of(stream)));
-    world.has_interest = true; /* the link is there */
+    (void)world_listen(LIT("$JS.hub.API.>"), (Slice){0}); /* the link is there */
     assert_true(source_may_ask(origin_of(stream)));
     stream_free(stream);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "jetstream/stream/counters_private.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 #define COUNTED     "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_counter\":true}"
 #define VAL(seq, v) "{\"stream\":\"S\",\"seq\":" #seq ",\"val\":\"" v "\"}"
@@ -67,15 +67,15 @@ static void increments_follow_the_rules(void **state) {
 static void increments_in_flight_follow_the_same_rules(void **state) {
     (void)state;
     Stream *stream = world_stream(COUNTED);
-    size_t before = world.sent_count;
+    size_t before = script.sent_count;
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++)
         world_publish(stream, rules[i].subject, rules[i].headers, slice_of_text(rules[i].payload),
                       "reply");
     world_flush(stream);
-    assert_int_equal(world.sent_count - before, sizeof rules / sizeof rules[0]);
+    assert_int_equal(script.sent_count - before, sizeof rules / sizeof rules[0]);
     /* The duplicate was only known when it was applied, so what came behind it was made anew. */
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++)
-        assert_string_equal(world.sent[before + i].payload, rules[i].answer);
+        assert_string_equal(script.sent[before + i].payload, rules[i].answer);
     stream_free(stream);
 }
 
@@ -104,14 +104,14 @@ static void after_a_purge_in_flight_it_counts_from_nothing(void **state) {
     Stream *stream = world_stream(COUNTED);
     (void)world_request(stream, "s.a", "Nats-Incr: 5\n", "");
     stream_propose_purge(stream, LIT("s.a"), 0, 0, world_call());
-    size_t before = world.sent_count;
+    size_t before = script.sent_count;
     for (unsigned i = 0; i < 3; i++)
         world_publish(stream, "s.a", "Nats-Incr: 1\n", (Slice){0}, "reply");
     world_flush(stream);
-    assert_int_equal(world.sent_count, before + 3);
-    assert_string_equal(world.sent[before].payload, VAL(2, "1"));
-    assert_string_equal(world.sent[before + 1].payload, VAL(3, "2"));
-    assert_string_equal(world.sent[before + 2].payload, VAL(4, "3"));
+    assert_int_equal(script.sent_count, before + 3);
+    assert_string_equal(script.sent[before].payload, VAL(2, "1"));
+    assert_string_equal(script.sent[before + 1].payload, VAL(3, "2"));
+    assert_string_equal(script.sent[before + 2].payload, VAL(4, "3"));
     assert_int_equal(stream->parts->intake.bytes, 0);
     expect_payload(stream, 4, "{\"val\":\"3\"}");
     stream_free(stream);
@@ -123,13 +123,13 @@ static void without_its_last_message_it_counts_from_the_one_before(void **state)
     (void)world_request(stream, "s.a", "Nats-Incr: 5\n", "");
     (void)world_request(stream, "s.a", "Nats-Incr: 2\n", "");
     delete_last(stream, 2);
-    size_t before = world.sent_count;
+    size_t before = script.sent_count;
     world_publish(stream, "s.a", "Nats-Incr: 1\n", (Slice){0}, "reply");
     world_publish(stream, "s.a", "Nats-Incr: 1\n", (Slice){0}, "reply");
     world_flush(stream);
-    assert_int_equal(world.sent_count, before + 2);
-    assert_string_equal(world.sent[before].payload, VAL(3, "6"));
-    assert_string_equal(world.sent[before + 1].payload, VAL(4, "7"));
+    assert_int_equal(script.sent_count, before + 2);
+    assert_string_equal(script.sent[before].payload, VAL(3, "6"));
+    assert_string_equal(script.sent[before + 1].payload, VAL(4, "7"));
     stream_free(stream);
 }
 
@@ -140,25 +140,25 @@ static void a_total_on_disk_is_read_first(void **state) {
     (void)world_request(stream, "s.a", "Nats-Incr: 2\n", "");
     delete_last(stream, 2);
     world_flush(stream);
-    world.is_cold = true;
-    size_t before = world.sent_count;
+    script.is_cold = true;
+    size_t before = script.sent_count;
     world_publish(stream, "s.a", "Nats-Incr: 1\n", (Slice){0}, "reply");
     world_publish(stream, "s.a", "Nats-Incr: 2\n", (Slice){0}, "reply");
     world_flush(stream);
-    assert_int_equal(world.sent_count, before);
-    world.is_cold = false;
-    world.fetch_done(world.fetch_cookie, OK);
+    assert_int_equal(script.sent_count, before);
+    script.is_cold = false;
+    script.fetch_done(script.fetch_cookie, OK);
     world_flush(stream);
-    assert_int_equal(world.sent_count, before + 2);
-    assert_string_equal(world.sent[before].payload, VAL(3, "6"));
-    assert_string_equal(world.sent[before + 1].payload, VAL(4, "8"));
+    assert_int_equal(script.sent_count, before + 2);
+    assert_string_equal(script.sent[before].payload, VAL(3, "6"));
+    assert_string_equal(script.sent[before + 1].payload, VAL(4, "8"));
 
     delete_last(stream, 4); /* a stream that goes while a publish waits */
     world_flush(stream);
-    world.is_cold = true;
+    script.is_cold = true;
     world_publish(stream, "s.a", "Nats-Incr: 1\n", (Slice){0}, "reply");
     stream_free(stream);
-    world.fetch_done(world.fetch_cookie, OK);
+    script.fetch_done(script.fetch_cookie, OK);
 }
 
 static void what_is_refused_leaves_the_total_alone(void **state) {
@@ -173,18 +173,18 @@ static void what_is_refused_leaves_the_total_alone(void **state) {
 }
 
 static void apply_again(Stream *stream, size_t from) {
-    for (size_t i = from; i < world.entry_count; i++)
-        stream_group_ops.apply(&stream->group, &world.entries[i].record, world.entries[i].place,
-                               world.entries[i].bytes, NULL);
+    for (size_t i = from; i < script.entry_count; i++)
+        stream_group_ops.apply(&stream->group, &script.entries[i].record, script.entries[i].place,
+                               script.entries[i].bytes, NULL);
 }
 
 static void place_again(Stream *stream, size_t upto) {
     for (size_t i = 0; i < upto; i++)
-        stream_group_ops.place(&stream->group, &world.entries[i].record, world.entries[i].place);
+        stream_group_ops.place(&stream->group, &script.entries[i].record, script.entries[i].place);
 }
 
 static Stream *new_copy(Account *account) {
-    return stream_new(&world.js, account, 7, world_config(COUNTED), world.wall_ns);
+    return stream_new(script.js, account, 7, world_config(COUNTED), world.wall_ns);
 }
 
 static void recovery_finds_the_same_totals(void **state) {
@@ -198,12 +198,12 @@ static void recovery_finds_the_same_totals(void **state) {
     delete_last(stream, 2);
     world_flush(stream);
     stream_save(&stream->group, &checkpoint);
-    size_t saved_at = world.entry_count;
+    size_t saved_at = script.entry_count;
     assert_string_equal(world_request(stream, "s.a", "Nats-Incr: 1\n", ""), VAL(4, "6"));
     stream_free(stream);
 
     for (unsigned from_checkpoint = 0; from_checkpoint < 2; from_checkpoint++) {
-        size_t entries = world.entry_count;
+        size_t entries = script.entry_count;
         Stream *copy = new_copy(account);
         if (from_checkpoint) {
             assert_int_equal(stream_load(&copy->group, buf_slice(&checkpoint)), OK);
@@ -211,7 +211,7 @@ static void recovery_finds_the_same_totals(void **state) {
         }
         apply_again(copy, from_checkpoint ? saved_at : 0);
         stream_start(copy);
-        assert_int_equal(world.entry_count, entries);
+        assert_int_equal(script.entry_count, entries);
         assert_int_equal(copy->state.last_seq, 4);
         expect_payload(copy, 4, "{\"val\":\"6\"}");
         assert_string_equal(world_request(copy, "s.a", "Nats-Incr: 1\n", ""), VAL(5, "7"));
@@ -232,14 +232,14 @@ static void a_checkpoint_keeps_that_a_total_is_unknown(void **state) {
     /* Proposed on the second message; refused, as that is gone, although the sum would be right. */
     delete_last(stream, 2);
     world_publish(stream, "s.a", "Nats-Incr: 1\n", (Slice){0}, NULL);
-    size_t saved_at = world.applied_count + 1;
-    FakeEntry entry = world.entries[world.applied_count++];
+    size_t saved_at = script.applied_count + 1;
+    ScriptEntry entry = script.entries[script.applied_count++];
     stream->group.in_flight--;
     stream_group_ops.apply(&stream->group, &entry.record, entry.place, entry.bytes, &entry.context);
     stream_save(&stream->group, &checkpoint);
     world_flush(stream);
     assert_int_equal(stream->state.last_seq, 3);
-    size_t last = world.entry_count - 1;
+    size_t last = script.entry_count - 1;
     stream_free(stream);
 
     Stream *copy = new_copy(account);
@@ -248,7 +248,7 @@ static void a_checkpoint_keeps_that_a_total_is_unknown(void **state) {
     apply_again(copy, saved_at);
     stream_start(copy);
     assert_int_equal(copy->state.last_seq, 3);
-    assert_true(msg_index_get(copy->index, 3)->place == world.entries[last].place);
+    assert_true(msg_index_get(copy->index, 3)->place == script.entries[last].place);
     expect_payload(copy, 3, "{\"val\":\"6\"}");
     stream_free(copy);
     buf_done(&checkpoint);
@@ -273,7 +273,7 @@ static void publish(Stream *stream, const char *subject, const char *headers) {
 static void expect_completed(const Stream *stream) {
     assert_int_equal(stream->parts->intake.bytes, 0);
     assert_int_equal(stream->parts->counters->flights.len, 0);
-    assert_int_equal(batch_counts_add(world.js.batch_counts, BATCHES_OPEN_BYTES, 0), 0);
+    assert_int_equal(batch_counts_add(script.js->batch_counts, BATCHES_OPEN_BYTES, 0), 0);
 }
 
 static void increments_of_a_batch_add_up(void **state) {
@@ -297,7 +297,7 @@ static void increments_of_a_batch_add_up(void **state) {
 static void batches_in_flight_follow_each_other(void **state) {
     (void)state;
     Stream *stream = world_stream(BATCHED);
-    size_t before = world.sent_count;
+    size_t before = script.sent_count;
     world_publish(stream, "s.b", "Nats-Incr: 3\nNats-Msg-Id: i\n", (Slice){0}, NULL);
     publish(stream, "s.a", "Nats-Incr: 10\n");
     world_publish(stream, "s.a", MEMBER("b", 1, "1"), (Slice){0}, NULL);
@@ -307,15 +307,15 @@ static void batches_in_flight_follow_each_other(void **state) {
     publish(stream, "s.a", MEMBER("c", 2, "2000") COMMIT);
     publish(stream, "s.b", "Nats-Incr: 4\n");
     world_flush(stream);
-    assert_int_equal(world.sent_count, before + 5);
-    assert_string_equal(world.sent[before].payload, VAL(2, "10"));
-    assert_string_equal(world.sent[before + 1].payload,
+    assert_int_equal(script.sent_count, before + 5);
+    assert_string_equal(script.sent[before].payload, VAL(2, "10"));
+    assert_string_equal(script.sent[before + 1].payload,
                         ERR(10201, "atomic publish batch contains duplicate message id"));
     size_t seen = 0;
     for (size_t i = before + 2; i < before + 5; i++) {
-        seen += !strcmp(world.sent[i].payload, VAL(3, "110"));
-        seen += !strcmp(world.sent[i].payload, STORED(5, "c", 2));
-        seen += !strcmp(world.sent[i].payload, VAL(6, "1007"));
+        seen += !strcmp(script.sent[i].payload, VAL(3, "110"));
+        seen += !strcmp(script.sent[i].payload, STORED(5, "c", 2));
+        seen += !strcmp(script.sent[i].payload, VAL(6, "1007"));
     }
     assert_int_equal(seen, 3);
     expect_payload(stream, 4, "{\"val\":\"1003\"}");
@@ -334,29 +334,29 @@ static void a_batch_waits_for_totals_on_disk(void **state) {
     delete_last(stream, 3);
     delete_last(stream, 4);
     world_flush(stream);
-    world.is_cold = true;
-    size_t before = world.sent_count;
+    script.is_cold = true;
+    size_t before = script.sent_count;
     world_publish(stream, "s.a", MEMBER("b", 1, "1"), (Slice){0}, NULL);
     publish(stream, "s.b", MEMBER("b", 2, "1") COMMIT);
     world_flush(stream);
-    assert_int_equal(world.sent_count, before);
-    assert_true(batch_counts_add(world.js.batch_counts, BATCHES_OPEN_BYTES, 0) > 0);
-    world.is_cold = false;
-    world.fetch_done(world.fetch_cookie, OK);
+    assert_int_equal(script.sent_count, before);
+    assert_true(batch_counts_add(script.js->batch_counts, BATCHES_OPEN_BYTES, 0) > 0);
+    script.is_cold = false;
+    script.fetch_done(script.fetch_cookie, OK);
     world_flush(stream);
-    assert_int_equal(world.sent_count, before + 1);
-    assert_string_equal(world.sent[before].payload, STORED(6, "b", 2));
+    assert_int_equal(script.sent_count, before + 1);
+    assert_string_equal(script.sent[before].payload, STORED(6, "b", 2));
     expect_payload(stream, 5, "{\"val\":\"6\"}");
     expect_payload(stream, 6, "{\"val\":\"8\"}");
     expect_completed(stream);
 
     delete_last(stream, 6); /* a stream that goes while a batch waits */
     world_flush(stream);
-    world.is_cold = true;
+    script.is_cold = true;
     publish(stream, "s.b", MEMBER("c", 1, "1") COMMIT);
     stream_free(stream);
-    assert_int_equal(batch_counts_add(world.js.batch_counts, BATCHES_OPEN_BYTES, 0), 0);
-    world.fetch_done(world.fetch_cookie, OK);
+    assert_int_equal(batch_counts_add(script.js->batch_counts, BATCHES_OPEN_BYTES, 0), 0);
+    script.fetch_done(script.fetch_cookie, OK);
 }
 
 static void a_refused_batch_leaves_the_totals_alone(void **state) {
@@ -378,14 +378,14 @@ static void fast_batches_count_and_answer_in_order(void **state) {
                                           "x.f.1.ok.3.1.$FI", "x.f.1.ok.4.2.$FI"};
     static const char *const headers[] = {"Nats-Incr: 1\n", "Nats-Incr: 2\nNats-Msg-Id: i\n",
                                           "Nats-Incr: 3\n", "Nats-Incr: 4\n"};
-    size_t before = world.sent_count;
+    size_t before = script.sent_count;
     world_publish(stream, "s.b", "Nats-Incr: 3\nNats-Msg-Id: i\n", (Slice){0}, NULL);
     for (unsigned i = 0; i < 4; i++)
         world_publish(stream, "s.a", headers[i], (Slice){0}, replies[i]);
     world_flush(stream); /* the second is a duplicate; what follows it is made anew */
-    assert_string_equal(world.sent[world.sent_count - 1].payload, STORED(4, "f", 4));
-    for (size_t i = before + 1; i < world.sent_count; i++)
-        assert_true(strcmp(world.sent[i - 1].to, world.sent[i].to) <= 0);
+    assert_string_equal(script.sent[script.sent_count - 1].payload, STORED(4, "f", 4));
+    for (size_t i = before + 1; i < script.sent_count; i++)
+        assert_true(strcmp(script.sent[i - 1].to, script.sent[i].to) <= 0);
     expect_payload(stream, 4, "{\"val\":\"8\"}");
     expect_completed(stream);
 
@@ -410,7 +410,7 @@ static void recovery_finds_the_totals_of_batches(void **state) {
     assert_int_equal(stream->state.last_seq, 4);
     stream_free(stream);
 
-    Stream *copy = stream_new(&world.js, account, 7, world_config(BATCHED), world.wall_ns);
+    Stream *copy = stream_new(script.js, account, 7, world_config(BATCHED), world.wall_ns);
     apply_again(copy, 0);
     stream_start(copy);
     assert_int_equal(copy->state.last_seq, 4);
@@ -434,12 +434,12 @@ static void increments_behind_a_lost_one_stay(void **state) {
     stream_free(stream);
 
     for (unsigned is_known = 0; is_known < 2; is_known++) {
-        size_t entries = world.entry_count;
-        Stream *copy = stream_new(&world.js, account, 7, world_config(BATCHED), world.wall_ns);
-        const FakeEntry *lost = &world.entries[1];
+        size_t entries = script.entry_count;
+        Stream *copy = stream_new(script.js, account, 7, world_config(BATCHED), world.wall_ns);
+        const ScriptEntry *lost = &script.entries[1];
         Record unknown = {.index = lost->record.index};
-        stream_group_ops.apply(&copy->group, &world.entries[0].record, world.entries[0].place,
-                               world.entries[0].bytes, NULL);
+        stream_group_ops.apply(&copy->group, &script.entries[0].record, script.entries[0].place,
+                               script.entries[0].bytes, NULL);
         stream_group_ops.lost(&copy->group, is_known ? &lost->record : &unknown,
                               is_known ? lost->place : 0);
         apply_again(copy, 2);
@@ -466,37 +466,39 @@ static void what_was_counted_is_not_in_flight_any_more(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(increments_follow_the_rules, world_setup, world_teardown),
-        cmocka_unit_test_setup_teardown(increments_in_flight_follow_the_same_rules, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(an_ordinary_stream_takes_no_increments, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(after_a_purge_in_flight_it_counts_from_nothing, world_setup,
-                                        world_teardown),
+        cmocka_unit_test_setup_teardown(increments_follow_the_rules, script_setup, script_teardown),
+        cmocka_unit_test_setup_teardown(increments_in_flight_follow_the_same_rules, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(an_ordinary_stream_takes_no_increments, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(after_a_purge_in_flight_it_counts_from_nothing,
+                                        script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(without_its_last_message_it_counts_from_the_one_before,
-                                        world_setup, world_teardown),
-        cmocka_unit_test_setup_teardown(a_total_on_disk_is_read_first, world_setup, world_teardown),
-        cmocka_unit_test_setup_teardown(what_is_refused_leaves_the_total_alone, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(recovery_finds_the_same_totals, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(a_checkpoint_keeps_that_a_total_is_unknown, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(increments_of_a_batch_add_up, world_setup, world_teardown),
-        cmocka_unit_test_setup_teardown(batches_in_flight_follow_each_other, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(a_batch_waits_for_totals_on_disk, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(a_refused_batch_leaves_the_totals_alone, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(fast_batches_count_and_answer_in_order, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(recovery_finds_the_totals_of_batches, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(increments_behind_a_lost_one_stay, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(what_was_counted_is_not_in_flight_any_more, world_setup,
-                                        world_teardown),
+                                        script_setup, script_teardown),
+        cmocka_unit_test_setup_teardown(a_total_on_disk_is_read_first, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(what_is_refused_leaves_the_total_alone, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(recovery_finds_the_same_totals, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(a_checkpoint_keeps_that_a_total_is_unknown, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(increments_of_a_batch_add_up, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(batches_in_flight_follow_each_other, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(a_batch_waits_for_totals_on_disk, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(a_refused_batch_leaves_the_totals_alone, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(fast_batches_count_and_answer_in_order, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(recovery_finds_the_totals_of_batches, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(increments_behind_a_lost_one_stay, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(what_was_counted_is_not_in_flight_any_more, script_setup,
+                                        script_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

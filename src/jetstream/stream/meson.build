@@ -49,7 +49,7 @@ jetstream_tests += files(
   'counter_test.c',
   'first_subjects_test.c',
 )
-stream_world_tests += files(
+world_tests += files(
   'counters_test.c',
   'piece_sweep_test.c',
   'schedules_test.c',

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 #define OBJECTS "{\"name\":\"OBJ_b\",\"subjects\":[\"$O.b.C.>\",\"$O.b.M.>\"]"
 static const int64_t hour_ns = 3600ll * NS_PER_S;
@@ -78,7 +78,7 @@ static void nothing_goes_where_a_name_cannot_be_read(void **state) {
 }
 
 int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
     const struct CMUnitTest tests[] = {
         TEST(pieces_that_nobody_names_go_after_hours),
         TEST(nothing_goes_where_a_name_cannot_be_read),

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 /* The world begins at 2023-11-14T22:13:20Z. */
 #define CONFIG                                                                                     \
@@ -22,9 +22,10 @@
 /* Time passes, and what is due happens. */
 static void pass(Stream *stream, int64_t ns) {
     world.wall_ns += ns;
-    if (stream->parts->schedules && world.timer)
-        world.timer->due_ns = 0;
+    if (stream->parts->schedules && world_timer())
+        world_timer()->due_ns = 0;
     world_fire(stream);
+    world_fire(stream); /* expiry has a timer too */
 }
 
 static void expect(Stream *stream, uint64_t seq, const char *subject, const char *headers,
@@ -145,22 +146,22 @@ static void one_on_disk_is_read_first(void **state) {
     Stream *stream = world_stream(CONFIG);
     (void)world_request(stream, "s.src", NULL, "of source");
     (void)world_request(stream, "s.a", IN_10_S "Nats-Schedule-Source: s.src\n", "own");
-    world.is_cold = true;
+    script.is_cold = true;
     pass(stream, 10ll * NS_PER_S);
     assert_int_equal(stream->state.last_seq, 2);
-    world.fetch_done(world.fetch_cookie, OK); /* the schedule; then its source is wanted */
+    script.fetch_done(script.fetch_cookie, OK); /* the schedule; then its source is wanted */
     world_flush(stream);
     assert_int_equal(stream->state.last_seq, 2);
-    world.is_cold = false;
-    world.fetch_done(world.fetch_cookie, OK);
+    script.is_cold = false;
+    script.fetch_done(script.fetch_cookie, OK);
     world_flush(stream);
     expect(stream, 3, "t.a", PURGE("s.a"), "of source");
 
     (void)world_request(stream, "s.a", EVERY_5S, "own"); /* a stream that goes while one is read */
-    world.is_cold = true;
+    script.is_cold = true;
     pass(stream, 10ll * NS_PER_S);
     stream_free(stream);
-    world.fetch_done(world.fetch_cookie, OK);
+    script.fetch_done(script.fetch_cookie, OK);
 }
 
 static void one_that_the_log_refused_fires_later(void **state) {
@@ -168,9 +169,8 @@ static void one_that_the_log_refused_fires_later(void **state) {
     Stream *stream = world_stream(CONFIG);
     (void)world_request(stream, "s.a", IN_10_S, "body");
     world.wall_ns += 10ll * NS_PER_S;
-    Timer *timer = world.timer;
-    world.timer = NULL;
-    timer->heap_at = 0;
+    Timer *timer = world_timer();
+    timer_cancel(script.worker, timer);
     timer->fire(timer);
     world_refuse(stream, ERR_FULL);
     assert_int_equal(stream->state.last_seq, 1);
@@ -190,24 +190,24 @@ static void recovery_knows_what_is_due(void **state) {
     pass(stream, 5ll * NS_PER_S);
     pass(stream, 5ll * NS_PER_S);
     assert_int_equal(stream->state.last_seq, 5);
-    size_t count = world.entry_count;
+    size_t count = script.entry_count;
     stream_free(stream);
 
     for (size_t saved_at = 0; saved_at <= count; saved_at++) {
         Buf checkpoint = {0};
-        Stream *copy = stream_new(&world.js, account, 7, world_config(CONFIG), world.wall_ns);
+        Stream *copy = stream_new(script.js, account, 7, world_config(CONFIG), world.wall_ns);
         for (size_t i = 0; i < saved_at; i++)
-            stream_group_ops.apply(&copy->group, &world.entries[i].record, world.entries[i].place,
-                                   world.entries[i].bytes, NULL);
+            stream_group_ops.apply(&copy->group, &script.entries[i].record, script.entries[i].place,
+                                   script.entries[i].bytes, NULL);
         stream_save(&copy->group, &checkpoint);
         stream_free(copy);
 
-        copy = stream_new(&world.js, account, 7, world_config(CONFIG), world.wall_ns);
+        copy = stream_new(script.js, account, 7, world_config(CONFIG), world.wall_ns);
         copy->group.index_last = count;
         assert_int_equal(stream_load(&copy->group, buf_slice(&checkpoint)), OK);
         for (size_t i = saved_at; i < count; i++)
-            stream_group_ops.apply(&copy->group, &world.entries[i].record, world.entries[i].place,
-                                   world.entries[i].bytes, NULL);
+            stream_group_ops.apply(&copy->group, &script.entries[i].record, script.entries[i].place,
+                                   script.entries[i].bytes, NULL);
         int64_t now_ns = world.wall_ns;
         stream_start(copy);
         assert_int_equal(copy->state.last_seq, 5);
@@ -240,7 +240,7 @@ static void a_repetition_follows_a_clock_that_was_ahead(void **state) {
             stream_save(&stream->group, &checkpoint);
             uint64_t index_last = stream->group.index_last;
             stream_free(stream);
-            stream = stream_new(&world.js, account, 7, world_config(CONFIG), world.wall_ns);
+            stream = stream_new(script.js, account, 7, world_config(CONFIG), world.wall_ns);
             stream->group.index_last = index_last;
             assert_int_equal(stream_load(&stream->group, buf_slice(&checkpoint)), OK);
             stream_start(stream);
@@ -257,23 +257,23 @@ static void a_repetition_follows_a_clock_that_was_ahead(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_time_comes_once, world_setup, world_teardown),
-        cmocka_unit_test_setup_teardown(a_repetition_comes_again_and_again, world_setup,
-                                        world_teardown),
+        cmocka_unit_test_setup_teardown(a_time_comes_once, script_setup, script_teardown),
+        cmocka_unit_test_setup_teardown(a_repetition_comes_again_and_again, script_setup,
+                                        script_teardown),
         cmocka_unit_test_setup_teardown(a_schedule_outlives_what_another_delivers_to_its_subject,
-                                        world_setup, world_teardown),
-        cmocka_unit_test_setup_teardown(a_repetition_follows_a_clock_that_was_ahead, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(what_follows_on_the_subject_ends_it, world_setup,
-                                        world_teardown),
+                                        script_setup, script_teardown),
+        cmocka_unit_test_setup_teardown(a_repetition_follows_a_clock_that_was_ahead, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(what_follows_on_the_subject_ends_it, script_setup,
+                                        script_teardown),
         cmocka_unit_test_setup_teardown(one_that_is_replaced_while_it_fires_does_not_fire,
-                                        world_setup, world_teardown),
-        cmocka_unit_test_setup_teardown(a_source_gives_headers_and_body, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(one_on_disk_is_read_first, world_setup, world_teardown),
-        cmocka_unit_test_setup_teardown(one_that_the_log_refused_fires_later, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(recovery_knows_what_is_due, world_setup, world_teardown),
+                                        script_setup, script_teardown),
+        cmocka_unit_test_setup_teardown(a_source_gives_headers_and_body, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(one_on_disk_is_read_first, script_setup, script_teardown),
+        cmocka_unit_test_setup_teardown(one_that_the_log_refused_fires_later, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(recovery_knows_what_is_due, script_setup, script_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

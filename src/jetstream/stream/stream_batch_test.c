@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 #define ATOMIC           "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_atomic\":true}"
 #define FAST             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_batched\":true}"
@@ -39,8 +39,8 @@ static void a_batch_is_stored_when_it_is_committed(void **state) {
     assert_string_equal(ask(stream, OPEN("b", 3) COMMIT),
                         "{\"stream\":\"S\",\"seq\":4,\"batch\":\"b\",\"count\":3}");
     assert_int_equal(stream->state.messages, 4);
-    assert_int_equal(batch_counts_add(world.js.batch_counts, BATCHES_OPEN, 0), 0);
-    assert_int_equal(batch_counts_add(world.js.batch_counts, BATCHES_OPEN_BYTES, 0), 0);
+    assert_int_equal(batch_counts_add(script.js->batch_counts, BATCHES_OPEN, 0), 0);
+    assert_int_equal(batch_counts_add(script.js->batch_counts, BATCHES_OPEN_BYTES, 0), 0);
 
     StoredMsg msg;
     assert_int_equal(stream_read(stream, 3, &msg), OK);
@@ -84,7 +84,7 @@ static void what_breaks_a_batch_at_once_drops_it(void **state) {
         assert_true(cases[i].reason ? strstr(told, cases[i].reason) != NULL : !*told);
         assert_true(has_error(ask(stream, OPEN("b", 2)), 10176));
     }
-    assert_int_equal(world.entry_count, 0);
+    assert_int_equal(script.entry_count, 0);
     stream_free(stream);
 }
 
@@ -135,12 +135,12 @@ static void a_batch_of_which_an_entry_is_lost_never_was(void **state) {
     ask(stream, OPEN("c", 1));
     ask(stream, OPEN("c", 2) EOB);
     static const uint64_t want[] = {0, 1, 4, 5, 6};
-    assert_int_equal(world.entry_count, 4);
+    assert_int_equal(script.entry_count, 4);
     for (size_t keep = 0; keep <= 4; keep++) {
-        Stream *again = stream_new(&world.js, stream->account, 7, world_config(ATOMIC), 1);
+        Stream *again = stream_new(script.js, stream->account, 7, world_config(ATOMIC), 1);
         for (size_t i = 0; i < keep; i++)
-            stream_group_ops.apply(&again->group, &world.entries[i].record, world.entries[i].place,
-                                   world.entries[i].bytes, NULL);
+            stream_group_ops.apply(&again->group, &script.entries[i].record,
+                                   script.entries[i].place, script.entries[i].bytes, NULL);
         assert_int_equal(again->state.messages, want[keep]);
         assert_int_equal(again->state.last_seq, want[keep]);
         stream_free(again);
@@ -157,11 +157,11 @@ static void members_are_placed_after_a_checkpoint(void **state) {
         world_request(stream, "s.b", OPEN("b", 2) COMMIT, "payload");
     }
     stream_save(&stream->group, &saved);
-    Stream *again = stream_new(&world.js, stream->account, 8, world_config(ATOMIC), 1);
+    Stream *again = stream_new(script.js, stream->account, 8, world_config(ATOMIC), 1);
     again->group.id = 7;
     assert_int_equal(stream_load(&again->group, buf_slice(&saved)), OK);
-    for (size_t i = 0; i < world.entry_count; i++)
-        stream_place(&again->group, &world.entries[i].record, world.entries[i].place);
+    for (size_t i = 0; i < script.entry_count; i++)
+        stream_place(&again->group, &script.entries[i].record, script.entries[i].place);
     assert_int_equal(again->unseen, 0);
     assert_int_equal(again->state.bytes, stream->state.bytes);
     for (uint64_t seq = 1; seq <= 6; seq++) {
@@ -184,7 +184,7 @@ static void a_batch_that_the_disk_refuses_is_refused_whole(void **state) {
     ask(stream, OPEN("b", 1));
     world_publish(stream, "s.a", OPEN("b", 2) COMMIT, LIT("x"), "reply");
     world_refuse(stream, ERR_FULL);
-    assert_true(has_error(world.sent[world.sent_count - 1].payload, 10047));
+    assert_true(has_error(script.sent[script.sent_count - 1].payload, 10047));
     assert_int_equal(stream->state.last_seq, 0);
     assert_int_equal(stream->parts->intake.bytes, 0);
     assert_true(has_error(ask(stream, OPEN("b", 3)), 10176));
@@ -218,19 +218,19 @@ static void open_batches_are_bounded(void **state) {
     assert_true(has_error(ask(stream, OPEN("a", 3)), 10199));
     assert_string_equal(ask(stream, OPEN("c", 1)), "");
     stream_free(stream);
-    assert_int_equal(batch_counts_add(world.js.batch_counts, BATCHES_OPEN, 0), 0);
-    assert_int_equal(batch_counts_add(world.js.batch_counts, BATCHES_OPEN_BYTES, 0), 0);
+    assert_int_equal(batch_counts_add(script.js->batch_counts, BATCHES_OPEN, 0), 0);
+    assert_int_equal(batch_counts_add(script.js->batch_counts, BATCHES_OPEN_BYTES, 0), 0);
 }
 
 static const char *fast(Stream *stream, const char *reply, const char *headers) {
-    size_t before = world.sent_count;
+    size_t before = script.sent_count;
     static char all[2048];
     all[0] = 0;
     world_publish(stream, "s.a", headers, LIT("x"), reply);
     world_flush(stream);
-    for (size_t i = before; i < world.sent_count; i++)
+    for (size_t i = before; i < script.sent_count; i++)
         snprintf(all + strlen(all), sizeof all - strlen(all), "%s%s", i > before ? " " : "",
-                 world.sent[i].payload);
+                 script.sent[i].payload);
     return all;
 }
 
@@ -250,7 +250,7 @@ static void a_fast_batch_is_acked_as_its_reply_says(void **state) {
     assert_true(has_error(fast(stream, "i.b.3.fail.2.0.$FI", NULL), 10206));
     assert_true(has_error(fast(stream, "x.$FI", NULL), 10206));
     stream_free(stream);
-    assert_int_equal(batch_counts_add(world.js.batch_counts, BATCHES_FAST, 0), 0);
+    assert_int_equal(batch_counts_add(script.js->batch_counts, BATCHES_FAST, 0), 0);
 }
 
 static void a_gap_ends_a_fast_batch_that_does_not_go_on(void **state) {
@@ -266,7 +266,7 @@ static void a_gap_ends_a_fast_batch_that_does_not_go_on(void **state) {
     assert_true(has_error(fast(stream, "i.c.9.fail.2.1.$FI", NULL), 10208));
     assert_int_equal(stream->state.last_seq, 3);
     stream_free(stream); /* with b open */
-    assert_int_equal(batch_counts_add(world.js.batch_counts, BATCHES_FAST, 0), 0);
+    assert_int_equal(batch_counts_add(script.js->batch_counts, BATCHES_FAST, 0), 0);
 }
 
 static void answers_of_a_fast_batch_wait_for_the_messages_before(void **state) {
@@ -274,10 +274,10 @@ static void answers_of_a_fast_batch_wait_for_the_messages_before(void **state) {
     Stream *stream = world_stream(FAST);
     world_publish(stream, "s.a", NULL, LIT("x"), "i.b.9.fail.1.0.$FI");
     world_publish(stream, "s.a", NULL, LIT("x"), "i.b.9.fail.3.1.$FI");
-    assert_int_equal(world.sent_count, 0);
+    assert_int_equal(script.sent_count, 0);
     world_flush(stream);
-    assert_int_equal(world.sent_count, 3);
-    assert_string_equal(world.sent[2].payload,
+    assert_int_equal(script.sent_count, 3);
+    assert_string_equal(script.sent[2].payload,
                         "{\"stream\":\"S\",\"seq\":1,\"batch\":\"b\",\"count\":1}");
     stream_free(stream);
 }
@@ -293,7 +293,7 @@ static void nothing_of_a_fast_batch_is_stored_behind_a_refused_message(void **st
     world_publish(stream, "s.a", NULL, LIT("x"), "i.b.9.fail.4.2.$FI");
     world_flush(stream);
     assert_int_equal(stream->state.last_seq, 1);
-    assert_true(has_error(world.sent[world.sent_count - 1].payload, 10208));
+    assert_true(has_error(script.sent[script.sent_count - 1].payload, 10208));
 
     const char *right = "NATS/1.0\r\nNats-Expected-Last-Sequence: 2\r\n\r\n";
     world_publish(stream, "s.a", NULL, LIT("x"), "i.c.9.fail.1.0.$FI");
@@ -301,7 +301,7 @@ static void nothing_of_a_fast_batch_is_stored_behind_a_refused_message(void **st
     world_publish(stream, "s.a", NULL, LIT("x"), "i.c.9.fail.3.2.$FI");
     world_flush(stream);
     world_flush(stream);
-    assert_string_equal(world.sent[world.sent_count - 1].payload,
+    assert_string_equal(script.sent[script.sent_count - 1].payload,
                         "{\"stream\":\"S\",\"seq\":4,\"batch\":\"c\",\"count\":3}");
 
     world_publish(stream, "s.a", wrong, LIT("x"), "i.d.9.ok.1.0.$FI");
@@ -312,7 +312,7 @@ static void nothing_of_a_fast_batch_is_stored_behind_a_refused_message(void **st
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
         TEST(a_batch_is_stored_when_it_is_committed),
         TEST(an_end_marks_the_message_before_it),
         TEST(what_breaks_a_batch_at_once_drops_it),

@@ -13,7 +13,7 @@
 #include "io/disk.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/stream/stream_build.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 #define COUNTED   "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_counter\":true}"
 #define SCHEDULED "{\"name\":\"S\",\"subjects\":[\"s.>\",\"t.>\"],\"allow_msg_schedules\":true}"
@@ -34,20 +34,20 @@ static void on_frozen(GroupFreeze *freeze) {
 
 static void begin_freeze(Stream *stream, uint64_t generation, Frozen *frozen) {
     *frozen = (Frozen){.freeze = {.generation = generation, .done = on_frozen},
-                       .entries = world.entry_count};
-    world.inline_max = 4;
+                       .entries = script.entry_count};
+    script.inline_max = 4;
     assert_true(stream_freeze(&stream->group, &frozen->freeze));
 }
 
 static void end_freeze(Stream *stream) {
     while (stream->parts->build)
         (void)world_run_ready();
-    world.inline_max = UINT64_MAX;
+    script.inline_max = UINT64_MAX;
     assert_non_null(stream->index->base);
 }
 
 static void damage_run(uint64_t generation) {
-    char *bytes = NULL, *path = journal_run_path(NULL, GROUP, generation);
+    char *bytes = NULL, *path = journal_run_path(script.js->journal, GROUP, generation);
     size_t len = 0;
     assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
     bytes[5000] ^= 1;
@@ -59,15 +59,15 @@ static void damage_run(uint64_t generation) {
 /* A start from what was frozen. */
 static Stream *start_again(Account *account, const char *config, const Frozen *frozen,
                            bool is_rebuilt) {
-    Stream *copy = stream_new(&world.js, account, GROUP, world_config(config), world.wall_ns);
+    Stream *copy = stream_new(script.js, account, GROUP, world_config(config), world.wall_ns);
     assert_int_equal(stream_load(&copy->group, buf_slice(&frozen->state)), OK);
     assert_int_equal(copy->group.needs_log, is_rebuilt);
     for (size_t i = 0; i < frozen->entries && is_rebuilt; i++)
-        stream_group_ops.place(&copy->group, &world.entries[i].record, world.entries[i].place);
-    for (size_t i = frozen->entries; i < world.entry_count; i++)
-        stream_group_ops.apply(&copy->group, &world.entries[i].record, world.entries[i].place,
-                               world.entries[i].bytes, NULL);
-    copy->group.index_last = copy->group.index_applied = world.entry_count;
+        stream_group_ops.place(&copy->group, &script.entries[i].record, script.entries[i].place);
+    for (size_t i = frozen->entries; i < script.entry_count; i++)
+        stream_group_ops.apply(&copy->group, &script.entries[i].record, script.entries[i].place,
+                               script.entries[i].bytes, NULL);
+    copy->group.index_last = copy->group.index_applied = script.entry_count;
     stream_start(copy);
     return copy;
 }
@@ -139,8 +139,8 @@ static void sums_are_right_on_a_run_and_without_it(void **state) {
             add(stream, i, 1000);
         buf_done(&frozen.state);
         stream_free(stream);
-        world_end();
-        world_begin();
+        script_end();
+        script_begin();
     }
 }
 
@@ -148,8 +148,8 @@ static void sums_are_right_on_a_run_and_without_it(void **state) {
 
 static void pass(Stream *stream, int64_t ns) {
     world.wall_ns += ns;
-    if (stream->parts->schedules && world.timer)
-        world.timer->due_ns = 0;
+    if (stream->parts->schedules && world_timer())
+        world_timer()->due_ns = 0;
     world_fire(stream);
 }
 
@@ -187,17 +187,17 @@ static void schedules_on_a_run_fire_with_it_and_without(void **state) {
         stored_msg_done(&msg);
         buf_done(&frozen.state);
         stream_free(stream);
-        world_end();
-        world_begin();
+        script_end();
+        script_begin();
     }
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(sums_are_right_on_a_run_and_without_it, world_setup,
-                                        world_teardown),
-        cmocka_unit_test_setup_teardown(schedules_on_a_run_fire_with_it_and_without, world_setup,
-                                        world_teardown),
+        cmocka_unit_test_setup_teardown(sums_are_right_on_a_run_and_without_it, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(schedules_on_a_run_fire_with_it_and_without, script_setup,
+                                        script_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

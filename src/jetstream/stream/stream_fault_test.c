@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 #define PLAIN "{\"name\":\"S\",\"subjects\":[\"s.>\"]}"
 #define FEW   "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"max_msgs\":2}"
@@ -32,15 +32,15 @@ static void a_config_that_was_refused_is_stored_when_the_disk_works(void **state
     world_refuse(stream, ERR_FULL);
     assert_non_null(strstr(world_api_text(), "10047"));
     assert_int_equal(stream->state.messages, 4);
-    world.health = ERR_FULL;
+    script.health = ERR_FULL;
     pass_a_second(stream);
     assert_int_equal(stream->state.messages, 4);
-    world.health = OK;
+    script.health = OK;
     pass_a_second(stream);
     assert_int_equal(stream->state.messages, 2);
-    size_t entries = world.entry_count;
+    size_t entries = script.entry_count;
     pass_a_second(stream);
-    assert_int_equal(world.entry_count, entries);
+    assert_int_equal(script.entry_count, entries);
     stream_free(stream);
 }
 
@@ -68,15 +68,15 @@ static void a_read_that_fails_once_does_not_damage_the_message(void **state) {
     Wait wait = {.done = on_ready};
     Stream *stream = with_messages();
     link_init(&wait.link);
-    world.is_cold = true;
+    script.is_cold = true;
     assert_int_equal(stream_read(stream, 2, &msg), ERR_AGAIN);
     stream_fetch(stream, 2, &wait);
-    world.fetch_done(world.fetch_cookie, ERR_IO);
+    script.fetch_done(script.fetch_cookie, ERR_IO);
     assert_int_equal(stream_read(stream, 2, &msg), ERR_IO); /* not asked for again at once */
     assert_int_equal(stream_read(stream, 3, &msg), ERR_AGAIN);
     assert_int_equal(stream->state.damaged, 0);
     world.wall_ns += 2ll * NS_PER_S;
-    world.is_cold = false;
+    script.is_cold = false;
     assert_int_equal(stream_read(stream, 2, &msg), OK);
     stored_msg_done(&msg);
     stream_free(stream);
@@ -84,7 +84,7 @@ static void a_read_that_fails_once_does_not_damage_the_message(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
         TEST(a_config_that_was_refused_is_stored_when_the_disk_works),
         TEST(a_newer_config_takes_the_place_of_one_that_was_refused),
         TEST(a_read_that_fails_once_does_not_damage_the_message),

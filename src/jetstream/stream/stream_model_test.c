@@ -17,7 +17,8 @@
 #include "jetstream/index/packed.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
+#include "sim/disk_sim.h"
 
 enum { SUBJECTS = 12, TEXT = 256, CHECKPOINTS = 64, MOVE_SEGMENTS = 40 };
 
@@ -322,7 +323,7 @@ static void model_purge(const Record *record) {
              (unsigned long long)purged);
 }
 
-static void before_apply(const FakeEntry *entry) {
+static void before_apply(const ScriptEntry *entry) {
     const Record *record = &entry->record;
     Record whole = *record;
     if (record->type == RECORD_PUBLISH && record_refers(record) &&
@@ -356,7 +357,8 @@ static void check_state(Stream *stream) {
     assert_int_equal(stream->state.num_subjects, distinct);
     assert_int_equal(stream->state.first_time_ns,
                      count ? model_at(model.first)->time_ns : TIME_ZERO);
-    assert_int_equal(model.is_file ? world.usage[0].storage : world.usage[0].memory, bytes);
+    assert_int_equal(model.is_file ? script.js->usage[0].storage : script.js->usage[0].memory,
+                     bytes);
 }
 
 static void check_messages(Stream *stream) {
@@ -445,7 +447,7 @@ static void check_deleted_and_time(Stream *stream, Rand *rand) {
 
 /* ---- operations ---- */
 
-typedef struct IndexFile {
+typedef struct Run {
     Rand rand;
     Stream *stream;
     char json[1024];
@@ -462,12 +464,12 @@ typedef struct IndexFile {
     uint64_t segments[MOVE_SEGMENTS];
     GroupMove move;
     bool is_moving;
-} IndexFile;
+} Run;
 
 static unsigned builds_in_all, loads_in_all, rebuilds_in_all, failures_in_all, moves_in_all;
 static uint64_t chunks_in_all, moved_in_all;
 
-static void random_config(IndexFile *run) {
+static void random_config(Run *run) {
     Rand *rand = &run->rand;
     bool is_new = rand_below(rand, 3) == 0, has_ttl = rand_below(rand, 2),
          has_markers = has_ttl && rand_below(rand, 2);
@@ -487,7 +489,7 @@ static void random_config(IndexFile *run) {
              2ll * NS_PER_S, has_ttl ? "true" : "false", has_markers ? 3ll * NS_PER_S : 0ll);
 }
 
-static void random_headers(IndexFile *run, const char *subject, Buf *out) {
+static void random_headers(Run *run, const char *subject, Buf *out) {
     Rand *rand = &run->rand;
     uint64_t first, last;
     if (rand_below(rand, 8) == 0)
@@ -520,18 +522,18 @@ static void random_headers(IndexFile *run, const char *subject, Buf *out) {
 
 /* What was sent there since then; "": nothing. */
 static const char *answer_to(const char *reply, size_t since) {
-    for (size_t i = since; i < world.sent_count; i++)
-        if (strcmp(world.sent[i].to, reply) == 0)
-            return world.sent[i].payload;
+    for (size_t i = since; i < script.sent_count; i++)
+        if (strcmp(script.sent[i].to, reply) == 0)
+            return script.sent[i].payload;
     return "";
 }
 
 /* The answer is the model's. An early refusal had no entry: the model is asked what it says now. */
-static void publish(IndexFile *run, bool flushes) {
+static void publish(Run *run, bool flushes) {
     const char *subject = subjects[rand_below(&run->rand, SUBJECTS)];
     Buf headers = {0};
     char reply[32];
-    size_t before_sent = world.sent_count, before_entries = world.entry_count;
+    size_t before_sent = script.sent_count, before_entries = script.entry_count;
 
     random_headers(run, subject, &headers);
     snprintf(reply, sizeof reply, "reply.%u", run->replies++);
@@ -539,9 +541,9 @@ static void publish(IndexFile *run, bool flushes) {
     world_publish(run->stream, subject, headers.len ? buf_text(&headers) : NULL,
                   slice_from(all_p, rand_below(&run->rand, PAYLOAD_MAX)), reply);
     bool is_gated = run->stream->group.owner != NULL; /* it comes when what it is like has come */
-    bool has_no_entry = world.entry_count == before_entries;
+    bool has_no_entry = script.entry_count == before_entries;
     /* Who competes for a subject stands in line for the answer: update_race_test.c. */
-    bool is_told_later = has_no_entry && world.sent_count == before_sent;
+    bool is_told_later = has_no_entry && script.sent_count == before_sent;
     run->is_one_told_later |= is_told_later;
     if (has_no_entry && !is_gated && !is_told_later) {
         assert_true(is_alone);
@@ -561,13 +563,13 @@ static void publish(IndexFile *run, bool flushes) {
             model_expire(record.time_ns);
         if (model.config->max_bytes <= 0) { /* the payload's length does not matter then */
             assert_true(model_refuses(&record));
-            assert_string_equal(world.sent[before_sent].payload, model.reply);
+            assert_string_equal(script.sent[before_sent].payload, model.reply);
         }
         buf_done(&block);
     }
-    if (flushes && world.applied_count < world.entry_count) {
-        size_t waiting = world.entry_count - world.applied_count;
-        if (world.entries[world.applied_count].record.type == RECORD_BLOB)
+    if (flushes && script.applied_count < script.entry_count) {
+        size_t waiting = script.entry_count - script.applied_count;
+        if (script.entries[script.applied_count].record.type == RECORD_BLOB)
             waiting--;
         world_flush(run->stream);
         assert_null(run->stream->group.owner);
@@ -581,7 +583,7 @@ static void publish(IndexFile *run, bool flushes) {
     buf_done(&headers);
 }
 
-static void purge(IndexFile *run) {
+static void purge(Run *run) {
     Rand *rand = &run->rand;
     uint64_t kind = rand_below(rand, 6), seq = 0, keep = 0;
     Slice filter = {0};
@@ -595,26 +597,27 @@ static void purge(IndexFile *run) {
     if (kind < 2 && rand_below(rand, 4))
         return;
     world_flush(run->stream);
-    buf_clear(&world.api);
+    buf_clear(&script.api);
     stream_propose_purge(run->stream, filter, seq, keep, world_call());
     world_flush(run->stream);
     assert_string_equal(world_api_text(), model.reply);
 }
 
-static void add_checkpoint(IndexFile *run, Buf state, size_t applied) {
+static void add_checkpoint(Run *run, Buf state, size_t applied) {
     run->checkpoints[run->checkpoint_count].state = state;
     run->checkpoints[run->checkpoint_count++].applied = applied;
 }
 
-static void save(IndexFile *run) {
+static void save(Run *run) {
     Buf state = {0};
-    blob_table_age(world.js.blobs);
+    blob_table_age(script.js->blobs);
     stream_save(&run->stream->group, &state);
-    add_checkpoint(run, state, world.applied_count);
+    add_checkpoint(run, state, script.applied_count);
 }
 
 static void on_frozen(GroupFreeze *freeze) {
-    IndexFile *run = CONTAINER_OF(freeze, IndexFile, freeze);
+    Run *run = CONTAINER_OF(freeze, Run, freeze);
+    disk_sim_fail_for(0, 0);
     if (freeze->status == OK) {
         builds_in_all++;
         add_checkpoint(run, freeze->state, run->frozen_at);
@@ -626,35 +629,35 @@ static void on_frozen(GroupFreeze *freeze) {
     save(run);
 }
 
-static void checkpoint(IndexFile *run) {
+static void checkpoint(Run *run) {
     if (run->stream->parts->build)
         return;
-    world.inline_max = rand_below(&run->rand, 4) ? 4 : UINT64_MAX;
+    script.inline_max = rand_below(&run->rand, 4) ? 4 : UINT64_MAX;
     run->freeze = (GroupFreeze){.generation = run->checkpoint_count + 1, .done = on_frozen};
-    run->frozen_at = world.applied_count;
+    run->frozen_at = script.applied_count;
     run->is_disk_failing = rand_below(&run->rand, 8) == 0;
-    world.consumer_count = rand_below(&run->rand, 2) * 1000;
-    world.inline_max = run->is_disk_failing ? 4 : world.inline_max;
-    world.has_no_run_dir = run->is_disk_failing;
+    script.consumer_count = rand_below(&run->rand, 2) * 1000;
+    script.inline_max = run->is_disk_failing ? 4 : script.inline_max;
     if (!stream_freeze(&run->stream->group, &run->freeze))
         save(run);
-    world.has_no_run_dir = false;
+    else if (run->is_disk_failing)
+        disk_sim_fail_for(1, UINT32_MAX);
 }
 
 static void on_moved(GroupMove *move) {
-    IndexFile *run = CONTAINER_OF(move, IndexFile, move);
+    Run *run = CONTAINER_OF(move, Run, move);
     moves_in_all++;
     moved_in_all += move->records;
     run->is_moving = false;
 }
 
 /* Records leave some of the entries, each of which is a segment of its own. */
-static void move(IndexFile *run) {
-    if (run->is_moving || !world.entry_count)
+static void move(Run *run) {
+    if (run->is_moving || !script.entry_count)
         return;
     size_t count = 0;
-    uint64_t segment = 1 + rand_below(&run->rand, world.entry_count);
-    for (; count < MOVE_SEGMENTS && segment <= world.entry_count;
+    uint64_t segment = 1 + rand_below(&run->rand, script.entry_count);
+    for (; count < MOVE_SEGMENTS && segment <= script.entry_count;
          segment += 1 + rand_below(&run->rand, 3))
         run->segments[count++] = segment;
     uint64_t bytes = 100 + rand_below(&run->rand, 1000);
@@ -667,7 +670,7 @@ static void move(IndexFile *run) {
     run->is_moving = stream_move(&run->stream->group, &run->move);
 }
 
-static void operate(IndexFile *run) {
+static void operate(Run *run) {
     Rand *rand = &run->rand;
     if (rand_below(rand, 3) == 0)
         (void)world_run_ready();
@@ -695,7 +698,7 @@ static void operate(IndexFile *run) {
     if (rand_below(rand, 3))
         return;
     world_flush(run->stream);
-    buf_clear(&world.api);
+    buf_clear(&script.api);
     if (!stream_has_markers(run->stream)) {
         stream_expire_quietly(run->stream, stream_clock(run->stream));
         model_expire(run->stream->clock_ns);
@@ -720,13 +723,13 @@ static uint64_t generation_of(Slice state) {
 }
 
 /* A damaged run costs nothing. */
-static void load(IndexFile *run, Stream *copy, const Buf *state) {
+static void load(Run *run, Stream *copy, const Buf *state) {
     char *path = NULL, *bytes = NULL;
     size_t len = 0, at = 0;
     Slice from = buf_slice(state);
     uint64_t generation = generation_of(from);
     if (generation && rand_below(&run->rand, 4)) {
-        path = journal_run_path(NULL, 7, generation);
+        path = journal_run_path(script.js->journal, 7, generation);
         assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
         at = rand_below(&run->rand, 4) ? 4096 + rand_below(&run->rand, (len - 4096) / 2)
                                        : rand_below(&run->rand, 200);
@@ -746,30 +749,30 @@ static void load(IndexFile *run, Stream *copy, const Buf *state) {
 
 /* Recovers from the n-th newest checkpoint (0: from nothing) as the journal does. Segments without
  * live bytes before the floor are gone. */
-static void recover(IndexFile *run, unsigned back) {
+static void recover(Run *run, unsigned back) {
     Stream *stream = run->stream;
     unsigned count = run->checkpoint_count;
     size_t done = back ? run->checkpoints[count - back].applied : 0;
     size_t floor = count >= 2 ? run->checkpoints[count - 2].applied : 0;
     if (back == 0)
         floor = 0;
-    bool *is_gone = mem_zalloc(world.entry_count + 1);
+    bool *is_gone = mem_zalloc(script.entry_count + 1);
     for (size_t i = 0; i < floor; i++)
-        world.entries[i].is_gone = is_gone[i] = world.entries[i].live == 0;
-    for (size_t i = 0; i < world.entry_count; i++)
-        world.entries[i].live = world.entries[i].dead = 0;
+        script.entries[i].is_gone = is_gone[i] = script.entries[i].live == 0;
+    for (size_t i = 0; i < script.entry_count; i++)
+        script.entries[i].live = script.entries[i].dead = 0;
 
     uint64_t index_last = stream->group.index_last;
     int64_t clock_ns = stream->clock_ns;
-    memset(&world.usage, 0, sizeof world.usage);
-    BlobTable *blobs = world.js.blobs;
-    world.js.blobs = blob_table_new(NULL);
+    memset(script.js->usage, 0, sizeof *script.js->usage);
+    BlobTable *blobs = script.js->blobs;
+    script.js->blobs = blob_table_new(NULL);
     Stream *copy =
-        stream_new(&world.js, stream->account, 7, world_config(run->json), stream->created_ns);
+        stream_new(script.js, stream->account, 7, world_config(run->json), stream->created_ns);
     if (back)
         load(run, copy, &run->checkpoints[count - back].state);
-    for (size_t i = 0; i < world.entry_count; i++) {
-        const FakeEntry *entry = &world.entries[i];
+    for (size_t i = 0; i < script.entry_count; i++) {
+        const ScriptEntry *entry = &script.entries[i];
         if (i < done && !is_gone[i])
             stream_group_ops.place(&copy->group, &entry->record, entry->place);
         else if (i >= done)
@@ -798,23 +801,23 @@ static void recover(IndexFile *run, unsigned back) {
         assert_int_equal(a, b);
     }
     check_find(copy, &run->rand);
-    chunks_in_all += blob_table_totals(world.js.blobs).blobs;
+    chunks_in_all += blob_table_totals(script.js->blobs).blobs;
     stream_drop_log_bytes(copy);
     for (int checkpoints = 0; checkpoints < 3; checkpoints++)
-        blob_table_age(world.js.blobs); /* where blobs lay before they moved */
-    for (size_t i = 0; i < world.entry_count; i++)
-        assert_int_equal(world.entries[i].live, 0);
-    assert_int_equal(blob_table_totals(world.js.blobs).blobs, 0);
+        blob_table_age(script.js->blobs); /* where blobs lay before they moved */
+    for (size_t i = 0; i < script.entry_count; i++)
+        assert_int_equal(script.entries[i].live, 0);
+    assert_int_equal(blob_table_totals(script.js->blobs).blobs, 0);
     mem_free(is_gone);
     stream->usage = copy->usage;
     stream_free(copy);
-    blob_table_free(world.js.blobs);
-    world.js.blobs = blobs;
+    blob_table_free(script.js->blobs);
+    script.js->blobs = blobs;
 }
 
 static void run_seed(uint64_t seed, unsigned operations) {
-    IndexFile *run = mem_zalloc(sizeof *run);
-    world_begin();
+    Run *run = mem_zalloc(sizeof *run);
+    script_begin();
     rand_init(&run->rand, seed);
     random_config(run);
     world.options.blob_bytes_min = rand_below(&run->rand, 2) ? BLOB_MIN : 0;
@@ -822,8 +825,8 @@ static void run_seed(uint64_t seed, unsigned operations) {
     memset(&model, 0, sizeof model);
     model.config = run->stream->config;
     model.is_file = !run->stream->group.is_memory;
-    world.wants = wants;
-    world.before_apply = before_apply;
+    script.wants = wants;
+    script.before_apply = before_apply;
     model.first = model.base = 1; /* of an empty stream the first is shown as 0 */
 
     world.wall_ns += NS_PER_S;
@@ -853,16 +856,16 @@ static void run_seed(uint64_t seed, unsigned operations) {
         run->stream = NULL;
     }
     if (run->stream) {
-        memset(&world.usage, 0, sizeof world.usage);
-        for (size_t i = 0; i < world.entry_count; i++)
-            world.entries[i].live = 1ll << 40;
+        memset(script.js->usage, 0, sizeof *script.js->usage);
+        for (size_t i = 0; i < script.entry_count; i++)
+            script.entries[i].live = 1ll << 40;
         stream_free(run->stream);
     }
     for (unsigned i = 0; i < run->checkpoint_count; i++)
         buf_done(&run->checkpoints[i].state);
     vec_done(&model.messages);
     vec_done(&model.ids);
-    world_end();
+    script_end();
     mem_free(run);
 }
 

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "jetstream/stream/remains.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 static void purge_takes_by_filter_sequence_and_keep(void **state) {
     (void)state;
@@ -44,8 +44,8 @@ static uint64_t removed_before, steps;
 
 static void count_step(Stream *stream) {
     (void)stream;
-    assert_true(world.removed_count - removed_before <= STREAM_DROPS_PER_TURN);
-    removed_before = world.removed_count;
+    assert_true(script.removed_count - removed_before <= STREAM_DROPS_PER_TURN);
+    removed_before = script.removed_count;
     steps++;
 }
 
@@ -64,7 +64,7 @@ static void long_purges_go_in_steps(void **state) {
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         char want[128];
         Stream *stream = world_stream("{\"name\":\"S\",\"subjects\":[\"s.>\",\"x\"]}");
-        world.is_caught_up = true;
+        script.is_caught_up = true;
         for (int n = 0; n < 40000; n++) {
             static const char *const kinds[] = {"s.a.%d", "s.b.%d", "s.c.%d", "x"};
             char subject[32];
@@ -72,13 +72,13 @@ static void long_purges_go_in_steps(void **state) {
             world_publish(stream, subject, NULL, (Slice){0}, NULL);
             world_flush(stream);
         }
-        removed_before = world.removed_count;
+        removed_before = script.removed_count;
         steps = 0;
-        world.between_steps = count_step;
+        script.between_steps = count_step;
         stream_propose_purge(stream, slice_of_text(cases[i].filter), cases[i].seq, cases[i].keep,
                              world_call());
         world_flush(stream);
-        world.between_steps = NULL;
+        script.between_steps = NULL;
         snprintf(want, sizeof want, "{\"type\":\"t\",\"success\":true,\"purged\":%llu}\n",
                  (unsigned long long)cases[i].purged);
         assert_string_equal(world_api_text(), want);
@@ -86,8 +86,8 @@ static void long_purges_go_in_steps(void **state) {
         assert_int_equal(stream->state.first_seq, cases[i].first);
         assert_true(steps >= cases[i].purged / STREAM_DROPS_PER_TURN);
         stream_free(stream);
-        world_teardown(NULL);
-        world_setup(NULL);
+        script_teardown(NULL);
+        script_setup(NULL);
     }
 }
 
@@ -100,7 +100,7 @@ static void what_very_many_messages_took_is_given_back(void **state) {
         snprintf(json, sizeof json, "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"%s\"}",
                  storages[way % 2]);
         Stream *stream = world_stream(json);
-        world.is_caught_up = true;
+        script.is_caught_up = true;
         for (int n = 0; n < REMAINS_MIN + 100; n++) {
             char subject[32];
             snprintf(subject, sizeof subject, "s.%d", n % 5000);
@@ -117,14 +117,14 @@ static void what_very_many_messages_took_is_given_back(void **state) {
         world_flush(stream);
         assert_int_equal(stream->state.messages, 1);
         stream_delete(stream);
-        for (size_t i = 0; i < world.entry_count; i++)
-            assert_int_equal(world.entries[i].live, 0);
-        world_teardown(NULL);
-        world_setup(NULL);
+        for (size_t i = 0; i < script.entry_count; i++)
+            assert_int_equal(script.entries[i].live, 0);
+        script_teardown(NULL);
+        script_setup(NULL);
     }
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

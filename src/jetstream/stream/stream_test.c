@@ -13,7 +13,7 @@
 #include "io/clock.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/index/packed.h"
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 static const Filters everything = {0};
 
@@ -188,7 +188,7 @@ static void discard_old_acks_and_evicts(void **state) {
     assert_int_equal(stream->state.last_seq, 2);
     assert_int_equal(stream->state.first_time_ns, TIME_ZERO);
     assert_true(stream->state.last_time_ns != TIME_ZERO);
-    assert_int_equal(world.stored_count, 1);
+    assert_int_equal(script.stored_count, 1);
     stream_free(stream);
 }
 
@@ -213,7 +213,7 @@ static void sizes_are_checked_before_anything_else(void **state) {
     char *big = mem_zalloc(STREAM_MESSAGE_BYTES_MAX);
     stream = world_stream(PLAIN);
     world_publish(stream, "s.a", NULL, slice_from(big, STREAM_MESSAGE_BYTES_MAX), "reply");
-    assert_string_equal(world.sent[world.sent_count - 1].payload,
+    assert_string_equal(script.sent[script.sent_count - 1].payload,
                         ERR(503, 10077, "message too large"));
     mem_free(big);
     stream_free(stream);
@@ -245,7 +245,7 @@ static void interest_without_consumers_takes_a_sequence_and_acks(void **state) {
         {"s.a", "Nats-Expected-Last-Msg-Id: 5\n", "x", OK_ACK(2)},
         {"s.a", "Nats-TTL: 0\n", "x", OK_ACK(3)},
     };
-    world.wants = wants_nothing;
+    script.wants = wants_nothing;
     Stream *stream =
         world_stream("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"interest\"}");
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++)
@@ -264,7 +264,7 @@ static void what_nobody_needs_goes(void **state) {
         world_stream("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"interest\"}");
     for (int i = 0; i < 6; i++)
         world_request(stream, "s.a", NULL, "x");
-    world.needs = needs_even;
+    script.needs = needs_even;
     stream_on_consumed(stream, NULL, 3);
     stream_on_consumed(stream, NULL, 4);
     assert_int_equal(stream->state.messages, 5);
@@ -303,15 +303,15 @@ static void subjects_are_transformed_and_messages_republished(void **state) {
     world.wall_ns = 1700000000ll * NS_PER_S + 5;
     world_request(stream, "s.a", NULL, "one");
     assert_string_equal(world_request(stream, "s.a", "A: b\n", "two"), OK_ACK(2));
-    assert_int_equal(world.sent_count, 4);
-    assert_string_equal(world.sent[0].to, "r.a"); /* before the ack */
+    assert_int_equal(script.sent_count, 4);
+    assert_string_equal(script.sent[0].to, "r.a"); /* before the ack */
     assert_string_equal(
-        world.sent[0].headers,
+        script.sent[0].headers,
         "NATS/1.0\r\nNats-Stream: S\r\nNats-Subject: t.a\r\nNats-Sequence: 1\r\n"
         "Nats-Time-Stamp: 2023-11-14T22:13:20.000000005Z\r\nNats-Last-Sequence: 0\r\n\r\n");
-    assert_string_equal(world.sent[0].payload, "one");
+    assert_string_equal(script.sent[0].payload, "one");
     assert_string_equal(
-        world.sent[2].headers,
+        script.sent[2].headers,
         "NATS/1.0\r\nA: b\r\nNats-Stream: S\r\nNats-Subject: t.a\r\nNats-Sequence: 2\r\n"
         "Nats-Time-Stamp: 2023-11-14T22:13:20.000000005Z\r\nNats-Last-Sequence: 1\r\n\r\n");
     stream_free(stream);
@@ -320,10 +320,10 @@ static void subjects_are_transformed_and_messages_republished(void **state) {
                           "\"dest\":\"r\",\"headers_only\":true}}");
     world_request(stream, "s.a", NULL, "one");
     world_request(stream, "s.b", NULL, "one");
-    assert_int_equal(world.sent_count, 7);
-    assert_string_equal(world.sent[4].payload, "");
+    assert_int_equal(script.sent_count, 7);
+    assert_string_equal(script.sent[4].payload, "");
     assert_non_null(
-        strstr(world.sent[4].headers, "Nats-Last-Sequence: 0\r\nNats-Msg-Size: 3\r\n\r\n"));
+        strstr(script.sent[4].headers, "Nats-Last-Sequence: 0\r\nNats-Msg-Size: 3\r\n\r\n"));
     stream_free(stream);
 }
 
@@ -392,7 +392,7 @@ static void an_expired_subject_leaves_a_marker(void **state) {
         LIT("NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: 5s\r\nNats-Rollup: sub\r\n\r\n")));
     assert_int_equal(msg.payload.len, 0);
     stored_msg_done(&msg);
-    assert_int_equal(world.stored_count, 4);
+    assert_int_equal(script.stored_count, 4);
     assert_string_equal(
         world_request(stream, "s.a", "Nats-Expected-Last-Subject-Sequence: 0\n", "x"), WRONG(4));
     world.wall_ns += 2500ll * NS_PER_MS; /* max_age is shorter than its TTL; no further marker */
@@ -578,11 +578,11 @@ static void a_new_config_trims_and_subscribes(void **state) {
                                    "\"last_seq\":6,\"last_ts\":\"2023-11-14T22:13:20Z\",\"num_"
                                    "subjects\":2,\"consumer_count\":0}"));
     assert_int_equal(stream->parts->intake.sub_count, 2);
-    assert_int_equal(world.usage[0].reserved_storage, 1000);
+    assert_int_equal(script.js->usage[0].reserved_storage, 1000);
     stream_free(stream);
-    assert_int_equal(world.usage[0].reserved_storage, 0);
-    assert_int_equal(world.usage[0].storage, 0);
-    assert_int_equal(world.usage[0].messages, 0);
+    assert_int_equal(script.js->usage[0].reserved_storage, 0);
+    assert_int_equal(script.js->usage[0].storage, 0);
+    assert_int_equal(script.js->usage[0].messages, 0);
 }
 
 static void info_shows_subjects_deleted_and_lost(void **state) {
@@ -599,21 +599,22 @@ static void info_shows_subjects_deleted_and_lost(void **state) {
     stream_propose_delete(stream, 12, true, world_call());
     world_flush(stream);
     buf_clear(&out);
-    world.read_status = ERR_CORRUPT;
+    script.read_status = ERR_CORRUPT;
     StoredMsg msg;
     assert_int_equal(stream_read(stream, 13, &msg), ERR_CORRUPT);
-    world.read_status = OK;
+    script.read_status = OK;
     assert_int_equal(stream_read(stream, 13, &msg), ERR_CORRUPT); /* once damaged, it stays so */
     assert_int_equal(stream->state.damaged, 1);
     stream_info_write(
         &out, stream,
         &(StreamInfoOptions){.has_cluster = true,
                              .state = {.deleted_details = true, .subjects = LIT("\"s.a\":2")}});
-    assert_non_null(strstr(
-        buf_text(&out),
-        "\"num_subjects\":2,\"subjects\":{\"s.a\":2},\"num_deleted\":1,\"deleted\":[12],"
-        "\"lost\":{\"msgs\":[13],\"bytes\":0},\"consumer_count\":0},\"cluster\":{\"leader\":\"S1\"}"
-        ",\"ts\":"));
+    assert_non_null(
+        strstr(buf_text(&out),
+               "\"num_subjects\":2,\"subjects\":{\"s.a\":2},\"num_deleted\":1,\"deleted\":[12],"
+               "\"lost\":{\"msgs\":[13],\"bytes\":0},\"consumer_count\":0},\"cluster\":{\"leader\":"
+               "\"srv\"}"
+               ",\"ts\":"));
     buf_done(&out);
     stream_free(stream);
 }
@@ -627,17 +628,17 @@ static void a_refused_entry_is_answered(void **state) {
         stream,
         &(ConsumerProposal){.type = RECORD_CONSUMER_PUT, .name = LIT("c"), .call = world_call()});
     world_refuse(stream, ERR_FULL);
-    assert_string_equal(world.sent[0].payload,
+    assert_string_equal(script.sent[0].payload,
                         ERR(500, 10047, "insufficient storage resources available"));
     assert_non_null(strstr(world_api_text(), "500 10047"));
     assert_int_equal(stream->parts->intake.bytes, 0);
-    world.health = ERR_IO;
+    script.health = ERR_IO;
     assert_string_equal(world_request(stream, "s.a", NULL, "x"),
                         ERR(503, 10077, "write error on the log"));
-    world.health = OK;
+    script.health = OK;
     assert_string_equal(world_request(stream, "s.a", NULL, "x"), OK_ACK(1));
     world.options.max_file = 10;
-    world.worker.now_ns = 1;
+    script.worker->now_ns = 1;
     assert_string_equal(world_request(stream, "s.a", NULL, "x"),
                         ERR(503, 10023, "insufficient resources"));
     stream_free(stream);
@@ -651,7 +652,7 @@ static void nobody_is_answered_when_another_server_leads(void **state) {
     stream_propose_delete(stream, 1, true, world_call());
     stream_propose_config(stream, world_config(PLAIN), world_call());
     world_refuse(stream, ERR_LEAD_LOST);
-    assert_int_equal(world.sent_count, 0);
+    assert_int_equal(script.sent_count, 0);
     assert_string_equal(world_api_text(), "");
     assert_int_equal(stream->parts->intake.bytes, 0);
     assert_int_equal(stream->failed_writes, 0);
@@ -670,9 +671,9 @@ static void the_account_may_not_exceed_its_limit(void **state) {
     assert_string_equal(world_request(stream, "s.a", NULL, "x"), full);
     limits.max_file = 102;
     world_publish(stream, "s.a", NULL, LIT("x"), "first");
-    size_t at = world.sent_count;
+    size_t at = script.sent_count;
     world_publish(stream, "s.a", NULL, LIT(""), "second"); /* the first is on its way */
-    assert_string_equal(world.sent[at].payload, full);
+    assert_string_equal(script.sent[at].payload, full);
     world_refuse(stream, ERR_FULL);
     assert_string_equal(world_request(stream, "s.a", NULL, "x"), "{\"stream\":\"S\",\"seq\":3}");
     assert_string_equal(world_request(stream, "s.a", "Nats-Expected-Last-Sequence: 9\n", "x"),
@@ -692,29 +693,18 @@ static void the_account_may_not_exceed_its_limit(void **state) {
 static void the_server_counts_what_all_workers_hold(void **state) {
     (void)state;
     static const char full[] = ERR(503, 10023, "insufficient resources");
-    Worker other = {.index = 1, .count = 2}, *all[] = {&world.worker, &other};
-    JetStreamUsage usage[1] = {0};
-    JetStream there = {
-        .home = &other, .options = &world.options, .usage = usage, .held = usage_table_new(1)};
-    world.worker.count = 2;
-    world.worker.now_ns = 1;
-    world.worker.all = other.all = all;
-    world.worker.jetstream = &world.js;
-    other.jetstream = &there;
     world.options.max_file = 70;
     Stream *stream = world_stream(PLAIN), elsewhere = *stream;
-    elsewhere.js = &there;
+    elsewhere.js = world.all[0]->jetstream;
     usage_count(&elsewhere, 40);
     world_request(stream, "s.a", NULL, "x"); /* 74 now */
     assert_string_equal(world_request(stream, "s.a", NULL, "x"), full);
     usage_count(&elsewhere, -20);
     assert_string_equal(world_request(stream, "s.a", NULL, "x"), full); /* looked at once a turn */
-    world.worker.now_ns++;
+    script.worker->now_ns++;
     assert_string_equal(world_request(stream, "s.a", NULL, "x"), "{\"stream\":\"S\",\"seq\":2}");
     assert_string_equal(world_request(stream, "s.a", NULL, "x"), full);
     stream_free(stream);
-    usage_table_free(there.held);
-    world.worker.count = 0;
 }
 
 static void too_many_in_flight_are_refused(void **state) {
@@ -722,8 +712,8 @@ static void too_many_in_flight_are_refused(void **state) {
     Stream *stream = world_stream(PLAIN);
     stream->group.in_flight = STREAM_IN_FLIGHT_MAX;
     world_publish(stream, "s.a", NULL, LIT("x"), "reply");
-    assert_string_equal(world.sent[0].headers, "NATS/1.0 429 Too Many Requests\r\n\r\n");
-    assert_string_equal(world.sent[0].payload, ERR(429, 10167, "too many requests"));
+    assert_string_equal(script.sent[0].headers, "NATS/1.0 429 Too Many Requests\r\n\r\n");
+    assert_string_equal(script.sent[0].payload, ERR(429, 10167, "too many requests"));
     stream->group.in_flight = 0;
     stream_free(stream);
 }
@@ -769,7 +759,7 @@ static void cold_messages_are_fetched_once_for_all_who_wait(void **state) {
     StoredMsg msg;
     Stream *stream = world_stream(PLAIN);
     world_request(stream, "s.a", NULL, "x");
-    world.is_cold = true;
+    script.is_cold = true;
     assert_int_equal(stream_read(stream, 1, &msg), ERR_AGAIN);
     for (int i = 0; i < 3; i++) {
         link_init(&waiters[i].wait.link);
@@ -778,7 +768,7 @@ static void cold_messages_are_fetched_once_for_all_who_wait(void **state) {
     }
     wait_cancel(&waiters[1].wait);
     assert_int_equal(waiters[0].calls, 0);
-    world.fetch_done(world.fetch_cookie, OK);
+    script.fetch_done(script.fetch_cookie, OK);
     assert_int_equal(waiters[0].calls + waiters[2].calls, 2);
     assert_int_equal(waiters[1].calls, 0);
     assert_int_equal(stream_read(stream, 1, &msg), OK);
@@ -789,12 +779,12 @@ static void cold_messages_are_fetched_once_for_all_who_wait(void **state) {
     (void)world_run_ready();
     assert_int_equal(waiters[0].calls, 2);
 
-    world.fetched = 0;
+    script.fetched = 0;
     stream_fetch(stream, 1, &waiters[0].wait);
     stream_delete(stream); /* nobody is called any more */
-    world.fetch_done(world.fetch_cookie, OK);
+    script.fetch_done(script.fetch_cookie, OK);
     assert_int_equal(waiters[0].calls, 2);
-    assert_int_equal(world.entries[0].live, 0);
+    assert_int_equal(script.entries[0].live, 0);
 }
 
 /* As before version 3: of the messages only places, all in a row. */
@@ -819,7 +809,7 @@ static void save_as_before(Stream *stream, Buf *out) {
         last = place;
     }
     packed_write_u64(out, 0);
-    packed_write_slice(out, LIT("consumers"));
+    packed_write_slice(out, LIT("\2\0"));
     buf_done(&json);
 }
 
@@ -834,13 +824,13 @@ static void a_lost_record_is_counted_and_skipped_by_nobody(void **state) {
     Account *account = stream->account;
     stream_free(stream);
 
-    stream = stream_new(&world.js, account, 7, world_config(PLAIN), 0);
+    stream = stream_new(script.js, account, 7, world_config(PLAIN), 0);
     assert_int_equal(stream_load(&stream->group, buf_slice(&saved)), OK);
     assert_true(stream->group.needs_log);
     for (size_t i = 0; i < 5; i++)
         if (i != 1)
-            stream_group_ops.place(&stream->group, &world.entries[i].record,
-                                   world.entries[i].place);
+            stream_group_ops.place(&stream->group, &script.entries[i].record,
+                                   script.entries[i].place);
     stream_start(stream);
     assert_int_equal(stream->state.damaged, 1);
     assert_int_equal(stream->state.messages, 5);
@@ -872,7 +862,7 @@ static void damaged_states_are_refused(void **state) {
     stream_free(stream);
     for (size_t len = 0; len <= saved.len; len++)
         for (int bit = 0; bit < 8; bit++) {
-            Stream *copy = stream_new(&world.js, account, 7, world_config(PLAIN), 0);
+            Stream *copy = stream_new(script.js, account, 7, world_config(PLAIN), 0);
             char *bytes = mem_copy(saved.ptr, saved.len);
             bool is_whole = len == saved.len;
             if (!is_whole && bit)
@@ -889,7 +879,7 @@ static void damaged_states_are_refused(void **state) {
     buf_done(&saved);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
 static void publish_traced(Stream *stream, Slice headers, Trace *trace) {
     Message message = {
@@ -902,9 +892,10 @@ static void publish_traced(Stream *stream, Slice headers, Trace *trace) {
 static void a_traced_message_tells_what_became_of_it(void **state) {
     (void)state;
     Stream *stream = world_stream(PLAIN);
-    Trace trace = {0};
+    Trace trace = {.home = script.worker};
     Slice block = LIT("NATS/1.0\r\nNats-Trace-Dest: t\r\n\r\n");
-    const Slice stored = LIT(",{\"type\":\"js\",\"stream\":\"S\",\"subject\":\"s.a\"}");
+    const Slice stored = LIT(
+        ",{\"type\":\"js\",\"ts\":\"2023-11-14T22:13:20Z\",\"stream\":\"S\",\"subject\":\"s.a\"}");
 
     publish_traced(stream, block, &trace);
     assert_int_equal(trace.holds, 2); /* until it is applied */
@@ -927,9 +918,10 @@ static void a_traced_message_tells_what_became_of_it(void **state) {
                    LIT("NATS/1.0\r\nNats-Trace-Dest: t\r\nNats-Expected-Last-Sequence: 9\r\n\r\n"),
                    &trace);
     assert_int_equal(trace.holds, 1);
-    assert_true(slice_equal(buf_slice(&trace.events),
-                            LIT(",{\"type\":\"js\",\"stream\":\"S\","
-                                "\"error\":\"last sequence mismatch: 9 vs 1\"}")));
+    assert_true(
+        slice_equal(buf_slice(&trace.events),
+                    LIT(",{\"type\":\"js\",\"ts\":\"2023-11-14T22:13:20Z\",\"stream\":\"S\","
+                        "\"error\":\"last sequence mismatch: 9 vs 1\"}")));
 
     trace.is_only = true;
     publish_traced(stream, block, &trace);
@@ -975,8 +967,8 @@ int main(void) {
         TEST(cold_messages_are_fetched_once_for_all_who_wait),
         TEST(a_lost_record_is_counted_and_skipped_by_nobody),
         TEST(damaged_states_are_refused),
-        cmocka_unit_test_setup_teardown(a_traced_message_tells_what_became_of_it, world_setup,
-                                        world_teardown),
+        cmocka_unit_test_setup_teardown(a_traced_message_tells_what_became_of_it, script_setup,
+                                        script_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

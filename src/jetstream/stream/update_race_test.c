@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 static Stream *stream_of(const char *more) {
     char json[256];
@@ -29,10 +29,10 @@ static const char *answers(void) {
     static char text[512];
     static size_t at;
     text[0] = 0;
-    if (at > world.sent_count)
+    if (at > script.sent_count)
         at = 0;
-    for (; at < world.sent_count; at++) {
-        const FakeSent *sent = &world.sent[at];
+    for (; at < script.sent_count; at++) {
+        const ScriptSent *sent = &script.sent[at];
         const char *last = strstr(sent->payload, "wrong last sequence: "),
                    *seq = strstr(sent->payload, "\"seq\":");
         size_t len = strlen(text);
@@ -43,7 +43,7 @@ static const char *answers(void) {
 }
 
 static int setup(void **state) {
-    int status = world_setup(state);
+    int status = script_setup(state);
     (void)answers();
     return status;
 }
@@ -55,11 +55,11 @@ static void who_must_lose_waits_and_writes_nothing(void **state) {
     update(stream, "s.b", 0, "other");
     update(stream, "s.a", 0, "B");
     update(stream, "s.a", 0, "C");
-    assert_int_equal(world.entry_count, 2);
+    assert_int_equal(script.entry_count, 2);
     assert_string_equal(answers(), "");
     world_flush(stream);
     assert_string_equal(answers(), "B:!1 C:!1 A:1 other:2");
-    assert_int_equal(world.entry_count, 2);
+    assert_int_equal(script.entry_count, 2);
     stream_free(stream);
 }
 
@@ -69,7 +69,7 @@ static void the_stream_s_last_sequence_is_competed_for_too(void **state) {
     const char *expects = "Nats-Expected-Last-Sequence: 0\n";
     world_publish(stream, "s.a", expects, LIT("x"), "A");
     world_publish(stream, "s.b", expects, LIT("x"), "B");
-    assert_int_equal(world.entry_count, 1);
+    assert_int_equal(script.entry_count, 1);
     world_flush(stream);
     assert_string_equal(answers(), "B:!1 A:1");
     stream_free(stream);
@@ -81,7 +81,7 @@ static void who_may_still_win_is_written(void **state) {
     Stream *stream = stream_of("");
     update(stream, "s.a", 0, "A");
     update(stream, "s.a", 1, "B"); /* knows what A will get */
-    assert_int_equal(world.entry_count, 2);
+    assert_int_equal(script.entry_count, 2);
     world_flush(stream);
     assert_string_equal(answers(), "A:1 B:2");
 
@@ -105,7 +105,7 @@ static void when_the_log_refuses_the_winner_the_others_get_their_own_answer(void
     update(stream, "s.a", 0, "A");
     update(stream, "s.a", 0, "B");
     world_refuse(stream, ERR_FULL);
-    assert_int_equal(world.entry_count, 2);
+    assert_int_equal(script.entry_count, 2);
     assert_string_equal(answers(), "A:0 B:0");
     update(stream, "s.a", 0, "B");
     world_flush(stream);
@@ -114,9 +114,9 @@ static void when_the_log_refuses_the_winner_the_others_get_their_own_answer(void
 }
 
 static void fire(void) {
-    Timer *timer = world.timer;
+    Timer *timer = world_timer();
     assert_non_null(timer);
-    timer_cancel(&world.worker, timer);
+    timer_cancel(script.worker, timer);
     timer->fire(timer);
 }
 
@@ -168,7 +168,7 @@ static void nobody_stays_in_line_when_the_stream_stops(void **state) {
     stream_free(stream);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, script_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -1,4 +1,4 @@
-#include "rig/stream_fake_run.h"
+#include "rig/world_index_file.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,15 +20,15 @@ void world_on_frozen(GroupFreeze *freeze) {
 
 void world_freeze(Stream *stream, uint64_t generation) {
     GroupFreeze freeze = {.generation = generation, .done = world_on_frozen};
-    world.inline_max = 4;
+    script.inline_max = 4;
     assert_true(stream_freeze(&stream->group, &freeze));
     while (stream->parts->build)
         (void)world_run_ready();
-    world.inline_max = UINT64_MAX;
+    script.inline_max = UINT64_MAX;
 }
 
 void world_flip_run(uint64_t generation) {
-    char *bytes = NULL, *path = journal_run_path(NULL, 7, generation);
+    char *bytes = NULL, *path = journal_run_path(script.js->journal, 7, generation);
     size_t len = 0;
     assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
     bytes[5000] ^= 1;
@@ -39,13 +39,13 @@ void world_flip_run(uint64_t generation) {
 
 void world_check_loaded(Stream *stream, const char *config, Slice saved, bool is_rebuilt,
                         uint64_t last, void (*check)(Stream *copy, uint64_t seq)) {
-    for (size_t i = 0; i < world.entry_count; i++)
-        world.entries[i].live = world.entries[i].dead = 0;
-    Stream *copy = stream_new(&world.js, stream->account, 7, world_config(config), 1);
+    for (size_t i = 0; i < script.entry_count; i++)
+        script.entries[i].live = script.entries[i].dead = 0;
+    Stream *copy = stream_new(script.js, stream->account, 7, world_config(config), 1);
     assert_int_equal(stream_load(&copy->group, saved), OK);
     assert_int_equal(copy->group.needs_log, is_rebuilt);
-    for (size_t i = 0; i < world.entry_count && is_rebuilt; i++)
-        stream_group_ops.place(&copy->group, &world.entries[i].record, world.entries[i].place);
+    for (size_t i = 0; i < script.entry_count && is_rebuilt; i++)
+        stream_group_ops.place(&copy->group, &script.entries[i].record, script.entries[i].place);
     stream_start(copy);
     assert_int_equal(copy->state.damaged, 0);
     for (uint64_t seq = 1; seq <= last; seq++) {
@@ -58,6 +58,6 @@ void world_check_loaded(Stream *stream, const char *config, Slice saved, bool is
         check(copy, seq);
     }
     stream_delete(copy);
-    for (size_t i = 0; i < world.entry_count; i++)
-        assert_int_equal(world.entries[i].live, 0);
+    for (size_t i = 0; i < script.entry_count; i++)
+        assert_int_equal(script.entries[i].live, 0);
 }

@@ -1,8 +1,8 @@
-/* For tests: checkpoints of the stream of stream_fake.h that stand on index files, and what is
+/* For tests: checkpoints of the stream of world_stream.h that stand on index files, and what is
  * loaded from them. */
 #pragma once
 
-#include "rig/stream_fake.h"
+#include "rig/world_stream.h"
 
 /* The state that was frozen last; the test ends it. */
 extern Buf world_frozen;

@@ -1,56 +1,20 @@
-/* Rig: a stream, a bus, a clock and a journal just real enough for the consumer's tests. Time
- * stands still until a test moves it. What consumers send is written to a trace, one line per
- * message. Not part of the library. */
+/* The consumers of a scripted stream (world_stream.h). What they send is read as a trace, one line
+ * for each message. */
 #pragma once
 
 #include "jetstream/consumer/consumer.h"
-
-typedef struct RigMsg {
-    bool is_live, is_cold, is_damaged, is_refused;
-    bool was_damaged; /* that it is has been found */
-    int64_t time_ns;
-    char *subject, *payload, *headers;
-} RigMsg;
-
-/* A proposal, or its copy in the log of what was applied. */
-typedef struct RigEntry {
-    RecordType type;
-    char *name, *payload, *replies;
-    size_t payload_len, replies_len;
-    int64_t time_ns;
-    ApiCall *call;
-} RigEntry;
-
-typedef struct RigEvent { /* for replays: what happened to the stream */
-    enum { EVENT_STORED, EVENT_REMOVED, EVENT_PURGED, EVENT_ENTRY } kind;
-    uint64_t seq;
-    size_t entry;
-} RigEvent;
+#include "rig/world_stream.h"
 
 typedef struct Rig {
-    Worker worker;
-    Worker *all[2];
-    JetStream js;
-    JetStreamOptions options;
-    StreamConfig config;
-    Stream stream;
+    Stream *stream;
     ConsumerSet *set;
-    int64_t wall_ns, clock_ns; /* the stream's is the later one */
-    VEC(RigMsg) msgs;          /* [seq - 1] */
-    VEC(RigEntry) proposals;   /* not committed */
-    VEC(RigEntry) log;         /* applied */
-    VEC(RigEvent) events;      /* in order */
-    VEC(char *) subs;          /* "subject" or "subject queue" */
-    VEC(char *) congested;
-    VEC(Timer *) timers;
-    VEC(InterestWatch *) watches;
-    List ready, soon, drains, fetches;
-    Buf trace;          /* what was sent */
-    Buf reply;          /* of the last call */
-    bool holds_commits; /* rig_run leaves proposals alone */
+    VEC(Sub *) subs;
+    Port slow; /* subscribes what rig_congest names */
+    bool is_congested;
+    size_t traced; /* of script.sent */
+    Buf trace;
+    bool holds_commits; /* rig_run leaves the consumers' entries alone */
     bool hides_advisories;
-    bool is_silent; /* no trace: benchmarks */
-    uint64_t sends;
 } Rig;
 
 /* The one in use. */
@@ -58,9 +22,12 @@ extern Rig *rig;
 
 /* Stream "S" with subjects "s.>"; its consumers are started. */
 Rig *rig_new(Storage storage, Retention retention);
+/* Before anything is stored: the stream behaves as the leader of several replicas. */
+void rig_replicate(Rig *rig);
 void rig_free(Rig *rig);
-/* A second set over the same stream, for replays; the caller frees it. */
-ConsumerSet *rig_other_set(Rig *rig);
+/* Recovery: the empty set of a second stream that has applied so many entries. Not started. */
+ConsumerSet *rig_other_set(Rig *rig, size_t entries);
+void rig_other_free(ConsumerSet *set);
 
 void rig_sub(Rig *rig, const char *subject);
 void rig_unsub(Rig *rig, const char *subject);
@@ -69,16 +36,14 @@ void rig_congest(Rig *rig, const char *subject, bool is_congested);
 /* Stores a message and runs. Returns its sequence. */
 uint64_t rig_store(Rig *rig, const char *subject, const char *payload);
 uint64_t rig_store_with(Rig *rig, const char *subject, const char *headers, const char *payload);
-void rig_delete(Rig *rig, uint64_t seq, bool has_advisory);
+void rig_delete(Rig *rig, uint64_t seq);
 void rig_purge_below(Rig *rig, uint64_t seq);
 void rig_purge_all(Rig *rig);
 
 /* Tasks, coalesced work and commits until nothing is left. */
 void rig_run(Rig *rig);
-void rig_run_without_commit(Rig *rig);
-void rig_commit(Rig *rig);
 void rig_commit_one(Rig *rig);
-/* Recovery: what happened from that event on happens to a set that was not started. */
+/* Recovery: the entries from that one on are applied to the stream of such a set. */
 void rig_replay(Rig *rig, ConsumerSet *set, size_t from);
 /* The oldest proposals do not become durable. */
 void rig_refuse(Rig *rig, Status why);
@@ -92,7 +57,8 @@ const char *rig_delete_consumer(Rig *rig, const char *name);
 const char *rig_reset(Rig *rig, const char *name, uint64_t seq);
 const char *rig_pause(Rig *rig, const char *name, int64_t until_ns);
 const char *rig_unpin(Rig *rig, const char *name, const char *group);
-ApiCall *rig_call(Rig *rig);
+/* To the last call that was answered. */
+const char *rig_reply(void);
 
 Consumer *rig_consumer(Rig *rig, const char *name);
 void rig_pull(Rig *rig, const char *name, const char *inbox, const char *body);
@@ -108,11 +74,7 @@ const char *rig_info_json(Rig *rig, const char *name);
 /* What was sent since the last call; borrowed until the next. */
 const char *rig_trace(Rig *rig);
 
-/* Between the rig and its world. */
-struct Account {
-    int unused;
-};
-extern Account rig_account;
-RigMsg *rig_msg(uint64_t seq); /* NULL when it never was */
-void rig_remove(uint64_t seq, bool has_advisory);
-void rig_set_first(Rig *rig);
+/* Entries that wait. */
+size_t rig_proposals(void);
+bool rig_is_live(uint64_t seq);
+ScriptEntry *rig_entry_of(uint64_t seq);

@@ -1,0 +1,61 @@
+# The world of JetStream's unit tests (world.h).
+world_wraps = []
+foreach name : [
+  'bus_publish',
+  'consumer_set_count',
+  'consumer_set_needs',
+  'consumer_set_on_removed',
+  'consumer_set_on_stored',
+  'consumer_set_wants',
+  'journal_add_group',
+  'journal_append',
+  'journal_apply_again',
+  'journal_confirm',
+  'journal_health',
+  'journal_inline_max',
+  'journal_move_pause_ns',
+  'journal_note',
+  'journal_remove_group',
+  'log_add_dead',
+  'log_add_live',
+  'log_drop_dead',
+  'log_drop_live',
+  'log_reader_fetch',
+  'log_reader_look',
+  'log_reader_peek',
+  'log_reader_read',
+  'log_revive',
+  'restore_refused',
+]
+  world_wraps += '-Wl,--wrap=' + name
+endforeach
+world_lib = static_library(
+  'world',
+  'world.c',
+  'world_client.c',
+  'world_consumer.c',
+  'world_index_file.c',
+  'world_log.c',
+  'world_stream.c',
+  '../sim/disk_sim.c',
+  '../sim/offload_sim.c',
+  '../sim/poll_sim.c',
+  include_directories: test_inc,
+  dependencies: [jetstream_dep, cmocka],
+)
+foreach source : world_tests
+  name = fs.stem(source)
+  test(
+    name,
+    executable(
+      name,
+      source,
+      name == 'stream_blob_test' ? mutant_blob_table : [],
+      include_directories: test_inc,
+      link_whole: world_lib,
+      link_args: world_wraps,
+      dependencies: [jetstream_dep, cmocka],
+    ),
+    suite: 'unit',
+  )
+endforeach
