@@ -20,6 +20,8 @@ foreach name : [
   'log_recovery_fuzz',
   'lz4_block_fuzz',
   'nats_parser_fuzz',
+  'nkey_fuzz',
+  'proxy_header_fuzz',
   'record_fuzz',
   's2_fuzz',
   'sealed_box_fuzz',

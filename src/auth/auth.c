@@ -3,22 +3,30 @@
 #include <crypt.h>
 
 #include "auth/callout.h"
+#include "auth/nonce.h"
 #include "auth/token_user.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "proto/base64.h"
 #include "proto/conf_password.h"
+#include "proto/creds.h"
 #include "proto/nkey.h"
+
+/* What a door accepts beside the table of users, or in its place. */
+typedef struct Login {
+    AuthUser own; /* a user, or without a name a token; all empty = the table decides */
+    const AuthUser *no_auth_user;
+} Login;
 
 struct Credentials {
     Map users; /* name -> AuthUser, each owned with its texts */
     Map keys;  /* public key -> AuthUser, the same */
-    AuthUser anonymous, token;
-    const AuthUser *no_auth_user;
+    AuthUser anonymous;
+    Login top, doors[AUTH_DOORS];
+    ClaimList proxies;      /* in arena */
     Trust *trust;           /* NULL = no operators */
     CalloutOptions callout; /* with an issuer, if there is one; texts in arena */
-    Arena *arena;           /* NULL: nothing in it */
+    Arena *arena;
     bool is_required;
 };
 
@@ -28,7 +36,7 @@ unsigned auth_connection(Slice name) {
         AuthConnection way;
     } known[] = {{"STANDARD", AUTH_STANDARD}, {"WEBSOCKET", AUTH_WEBSOCKET},
                  {"LEAFNODE", AUTH_LEAFNODE}, {"LEAFNODE_WS", AUTH_LEAFNODE_WEBSOCKET},
-                 {"MQTT", AUTH_ELSE},         {"MQTT_WS", AUTH_ELSE},
+                 {"MQTT", AUTH_MQTT},         {"MQTT_WS", AUTH_MQTT_WEBSOCKET},
                  {"IN_PROCESS", AUTH_ELSE},   {"INPROCESS", AUTH_ELSE}};
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
         if (slice_equal_ignoring_case(name, slice_of_text(known[i].name)))
@@ -70,6 +78,7 @@ static Status add_user(Credentials *credentials, const AuthOptions *options,
     AuthUser *user = mem_zalloc(sizeof *user);
     user->name = copy(from->name);
     user->has_key = from->has_key;
+    user->needs_proxy = from->needs_proxy;
     /* The one who stands in for those without credentials need not show a certificate either. */
     user->needs_certificate =
         from->needs_certificate && !slice_equal(from->name, options->no_auth_user);
@@ -87,27 +96,53 @@ static Status add_user(Credentials *credentials, const AuthOptions *options,
     return OK;
 }
 
-static ClaimList copy_list(Arena *arena, const ClaimList *from) {
-    ClaimList to = {arena_alloc(arena, (from->count + 1) * sizeof *to.at), from->count};
-    for (size_t i = 0; i < from->count; i++)
-        to.at[i] = arena_copy(arena, from->at[i]);
+static ClaimList copy_list(Arena *arena, const Slice *from, size_t count) {
+    ClaimList to = {arena_alloc(arena, (count + 1) * sizeof *to.at), count};
+    for (size_t i = 0; i < count; i++)
+        to.at[i] = arena_copy(arena, from[i]);
     return to;
 }
 
 static void keep_callout(Credentials *credentials, const CalloutOptions *from) {
-    Arena *arena = credentials->arena = arena_new_small();
+    Arena *arena = credentials->arena;
     credentials->callout = (CalloutOptions){
         .issuer = arena_copy(arena, from->issuer),
         .account = from->account,
-        .users = copy_list(arena, &from->users),
+        .users = copy_list(arena, from->users.at, from->users.count),
         .xkey = arena_copy(arena, from->xkey),
-        .allowed_accounts = copy_list(arena, &from->allowed_accounts),
+        .delegated_count = from->delegated_count,
     };
+    if (from->delegated_count) {
+        size_t bytes = from->delegated_count * sizeof *from->delegated;
+        credentials->callout.delegated = memcpy(arena_alloc(arena, bytes), from->delegated, bytes);
+    }
+}
+
+static Status fill_login(Credentials *credentials, const AuthOptions *options,
+                         const DoorLogin *from, Buf *out_error, Login *login) {
+    static const PermissionsOptions none;
+    if (from->no_auth_user.len &&
+        !(login->no_auth_user = auth_find(credentials, from->no_auth_user))) {
+        if (out_error)
+            buf_printf(out_error,
+                       "no_auth_user: \"%.*s\" not present as user or nkey in authorization "
+                       "block or account configuration",
+                       SLICE_ARG(from->no_auth_user));
+        return ERR_NOT_FOUND;
+    }
+    if (from->token.len == 0 && from->user.len == 0)
+        return OK;
+    login->own.name = copy(from->token.len ? LIT("") : from->user);
+    login->own.password = copy(from->token.len ? from->token : from->password);
+    login->own.needs_proxy = options->needs_proxy;
+    return make_permissions(&none, &options->default_permissions, out_error,
+                            &login->own.permissions);
 }
 
 static Status fill(Credentials *credentials, const AuthOptions *options, Buf *out_error) {
-    static const PermissionsOptions none;
-
+    const DoorLogin top = {.token = options->token, .no_auth_user = options->no_auth_user};
+    credentials->arena = arena_new_small();
+    credentials->proxies = copy_list(credentials->arena, options->proxies, options->proxy_count);
     for (size_t i = 0; i < options->user_count; i++) {
         Status status = add_user(credentials, options, &options->users[i], out_error);
         if (status != OK)
@@ -118,25 +153,11 @@ static Status fill(Credentials *credentials, const AuthOptions *options, Buf *ou
         keep_callout(credentials, options->callout);
     credentials->is_required =
         options->trust || options->callout || options->user_count > 0 || options->token.len > 0;
-    if (options->token.len) {
-        credentials->token.password = copy(options->token);
-        Status status = make_permissions(&none, &options->default_permissions, out_error,
-                                         &credentials->token.permissions);
-        if (status != OK)
-            return status;
-    }
-    if (options->no_auth_user.len) {
-        credentials->no_auth_user = auth_find(credentials, options->no_auth_user);
-        if (!credentials->no_auth_user) {
-            if (out_error)
-                buf_printf(out_error,
-                           "no_auth_user: \"%.*s\" not present as user or nkey in authorization "
-                           "block or account configuration",
-                           SLICE_ARG(options->no_auth_user));
-            return ERR_NOT_FOUND;
-        }
-    }
-    return OK;
+    Status status = fill_login(credentials, options, &top, out_error, &credentials->top);
+    for (size_t i = 0; i < AUTH_DOORS && status == OK; i++)
+        status =
+            fill_login(credentials, options, &options->doors[i], out_error, &credentials->doors[i]);
+    return status;
 }
 
 Status credentials_new(const AuthOptions *options, Buf *out_error, Credentials **out_credentials) {
@@ -165,24 +186,63 @@ void credentials_free(Credentials *credentials) {
     free_users(&credentials->keys);
     trust_unref(credentials->trust);
     arena_free(credentials->arena);
-    done_user(&credentials->token);
+    done_user(&credentials->top.own);
+    for (size_t i = 0; i < AUTH_DOORS; i++)
+        done_user(&credentials->doors[i].own);
     mem_free(credentials);
 }
 
-bool auth_is_required(const Credentials *credentials) {
-    return credentials->is_required;
+static bool has_own(const Login *login) {
+    return login->own.name.len > 0 || login->own.password.len > 0;
+}
+
+/* Leafnodes over WebSockets take only the no_auth_user of that door. */
+static const Login *login_of(const Credentials *credentials, unsigned way) {
+    const Login *door = NULL;
+    if (way & (AUTH_WEBSOCKET | AUTH_LEAFNODE_WEBSOCKET))
+        door = &credentials->doors[AUTH_DOOR_WEBSOCKET];
+    else if (way & (AUTH_MQTT | AUTH_MQTT_WEBSOCKET))
+        door = &credentials->doors[AUTH_DOOR_MQTT];
+    bool overrides =
+        door && (door->no_auth_user || (has_own(door) && way != AUTH_LEAFNODE_WEBSOCKET));
+    return overrides ? door : &credentials->top;
+}
+
+static bool replaces_table(const Credentials *credentials, const Login *login) {
+    return login != &credentials->top && has_own(login);
+}
+
+bool auth_is_required(const Credentials *credentials, AuthConnection way) {
+    return credentials->is_required || has_own(login_of(credentials, way));
+}
+
+bool auth_has_operators(const Credentials *credentials) {
+    return credentials->trust != NULL;
 }
 
 bool auth_wants_signatures(const Credentials *credentials) {
-    return credentials->keys.len > 0 || credentials->trust != NULL;
+    return credentials->keys.len > 0 || credentials->trust != NULL ||
+           credentials->proxies.count > 0;
 }
 
-const AuthUser *auth_anonymous(const Credentials *credentials) {
-    const AuthUser *user = credentials->no_auth_user;
+/* The configuration decides about clients of accounts that allowed_accounts leaves out. */
+static bool is_delegated(const CalloutOptions *callout, const AuthUser *user, unsigned way) {
+    enum { GLOBAL_ACCOUNT = 0 };
+    for (size_t i = 0; i < callout->delegated_count; i++)
+        if (callout->delegated[i] == user->account)
+            return true;
+    return callout->delegated_count == 0 || user->account == GLOBAL_ACCOUNT ||
+           (way & (AUTH_LEAFNODE | AUTH_LEAFNODE_WEBSOCKET));
+}
+
+const AuthUser *auth_anonymous(const Credentials *credentials, AuthConnection way) {
+    const AuthUser *user = login_of(credentials, way)->no_auth_user;
     const CalloutOptions *callout = &credentials->callout;
-    if (user && (callout->issuer.len == 0 || callout_spares(callout, user->name)))
+    if (user && !user->needs_proxy &&
+        (callout->issuer.len == 0 || callout_spares(callout, user->name) ||
+         !is_delegated(callout, user, way)))
         return user;
-    return credentials->is_required ? NULL : &credentials->anonymous;
+    return auth_is_required(credentials, way) ? NULL : &credentials->anonymous;
 }
 
 const AuthUser *auth_find(const Credentials *credentials, Slice name) {
@@ -249,15 +309,25 @@ static AuthVerdict check_secret(const AuthUser *user, Slice secret, const AuthUs
     return AUTH_GRANTED;
 }
 
-static bool is_signed(const AuthClaim *claim, Slice public_key) {
-    uint8_t key[NKEY_BYTES];
-    Buf signature = {0};
-    bool is_good = claim->nonce.len > 0 && nkey_parse_public(public_key, NKEY_USER, key) == OK &&
-                   base64_read_url(&signature, claim->signature) == OK &&
-                   signature.len == NKEY_SIGNATURE_BYTES &&
-                   nkey_verify(key, claim->nonce, (const uint8_t *)signature.ptr);
-    buf_done(&signature);
-    return is_good;
+Status auth_find_proxy(const Credentials *credentials, Slice nonce, Slice signature,
+                       Slice *out_key) {
+    if (signature.len == 0 || credentials->proxies.count == 0) {
+        *out_key = (Slice){0};
+        return OK;
+    }
+    for (size_t i = 0; i < credentials->proxies.count; i++)
+        if (nonce_is_signed(nonce, signature, credentials->proxies.at[i])) {
+            *out_key = credentials->proxies.at[i];
+            return OK;
+        }
+    return ERR_DENIED;
+}
+
+bool auth_trusts_proxy(const Credentials *credentials, Slice key) {
+    for (size_t i = 0; i < credentials->proxies.count; i++)
+        if (slice_equal(credentials->proxies.at[i], key))
+            return true;
+    return false;
 }
 
 static bool goes_by_key(const Credentials *credentials, const AuthClaim *claim) {
@@ -271,28 +341,46 @@ bool auth_goes_by_name(const Credentials *credentials, const AuthClaim *claim) {
 /* Whom the claim is about: he is the one to be spared by the callout, and to be let in. NULL:
  * nobody of the table. */
 static const AuthUser *find_claimed(const Credentials *credentials, const AuthClaim *claim) {
+    const Login *login = login_of(credentials, claim->way);
+    if (replaces_table(credentials, login))
+        return login->own.name.len == 0 || slice_equal(login->own.name, claim->user) ? &login->own
+                                                                                     : NULL;
     if (goes_by_key(credentials, claim))
         return map_get(&credentials->keys, claim->key);
     if (claim->user.len)
         return map_get(&credentials->users, claim->user);
-    if (credentials->no_auth_user && claim->password.len == 0 && claim->token.len == 0)
-        return credentials->no_auth_user;
-    return credentials->token.password.len ? &credentials->token : NULL;
+    if (login->no_auth_user && claim->password.len == 0 && claim->token.len == 0)
+        return login->no_auth_user;
+    return has_own(login) ? &login->own : NULL;
+}
+
+AuthClaim auth_with_defaults(const Credentials *credentials, const AuthClaim *claim) {
+    const AuthUser *user = login_of(credentials, claim->way)->no_auth_user;
+    AuthClaim whole = *claim;
+    if (credentials->trust && !creds_is_token(slice_trim(claim->token_of_user)))
+        whole.token_of_user = trust_sentinel(credentials->trust);
+    if (user && claim->user.len == 0 && find_claimed(credentials, claim) == user) {
+        *(user->has_key ? &whole.key : &whole.user) = user->name;
+        whole.password = user->password;
+    }
+    return whole;
 }
 
 /* user: find_claimed. */
 static AuthVerdict check_claimed(const Credentials *credentials, const AuthClaim *claim,
                                  const AuthUser *user, const AuthUser **out_user,
                                  Slice *out_secret) {
-    if (user == &credentials->token)
-        return check_secret(user, claim->token, out_user, out_secret);
+    const Login *login = login_of(credentials, claim->way);
+    if (user == &login->own)
+        return check_secret(user, user->name.len ? claim->password : claim->token, out_user,
+                            out_secret);
     if (claim->user.len && !goes_by_key(credentials, claim)) {
         if (user->needs_certificate && !claim->is_certified)
             return AUTH_DENIED;
         return check_secret(user, claim->password, out_user, out_secret);
     }
     /* The one who stands in for those without credentials need not prove anything. */
-    if (user != credentials->no_auth_user && !is_signed(claim, user->name))
+    if (user != login->no_auth_user && !nonce_is_signed(claim->nonce, claim->signature, user->name))
         return AUTH_DENIED;
     *out_user = user;
     return AUTH_GRANTED;
@@ -330,6 +418,7 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
     const TokenClaim shown = {.token = claim->token_of_user,
                               .address = claim->address,
                               .way = claim->way,
+                              .is_proxied = claim->is_proxied,
                               .now_s = clock_wall_ns() / NS_PER_S,
                               .is_vouched = true};
     TokenUser *user = NULL;
@@ -345,11 +434,11 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
         why = "Auth callout violation: the user is not the expected one";
     else if (credentials->trust && !may_place(callout, &user->claims))
         why = "Auth callout violation: the user's account is not allowed";
+    else if (!credentials->trust && user->claims.issuer_account.len)
+        why = "Error non operator mode account: attempted to use issuer_account";
     if (!credentials->trust && !why) {
-        bool is_limited = callout->allowed_accounts.count > 0;
         user->user.account = find_account(cookie, user->account_name);
-        if (user->user.account == SIZE_MAX ||
-            (is_limited && !callout_may_place(callout, user->account_name)))
+        if (user->user.account == SIZE_MAX)
             why = "No valid account for auth callout response";
     }
     if (!why) {
@@ -363,16 +452,15 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
 
 static AuthVerdict check_token(const Credentials *credentials, const AuthClaim *claim,
                                const AuthUser **out_user, Slice *out_secret, Buf *out_why) {
-    TokenClaim shown = {.token = claim->token_of_user,
+    TokenClaim shown = {.token = auth_with_defaults(credentials, claim).token_of_user,
                         .signature = claim->signature,
                         .nonce = claim->nonce,
                         .address = claim->address,
                         .way = claim->way,
+                        .is_proxied = claim->is_proxied,
                         .now_s = clock_wall_ns() / NS_PER_S};
     TokenUser *user = NULL;
     Buf why = {0};
-    if (shown.token.len == 0)
-        shown.token = trust_sentinel(credentials->trust);
     if (shown.token.len == 0)
         return AUTH_DENIED;
     Status status =
@@ -382,27 +470,34 @@ static AuthVerdict check_token(const Credentials *credentials, const AuthClaim *
     else if (out_why)
         buf_append(out_why, buf_slice(&why));
     buf_done(&why);
-    return status == OK              ? AUTH_GRANTED
-           : status == ERR_NOT_FOUND ? AUTH_ASK_ACCOUNT
-           : status == ERR_BUSY      ? AUTH_ASK_CALLOUT
-                                     : AUTH_DENIED;
+    return status == OK                ? AUTH_GRANTED
+           : status == ERR_NOT_FOUND   ? AUTH_ASK_ACCOUNT
+           : status == ERR_BUSY        ? AUTH_ASK_CALLOUT
+           : status == ERR_UNSUPPORTED ? AUTH_PROXY_REQUIRED
+                                       : AUTH_DENIED;
 }
 
 AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
                        const AuthUser **out_user, Slice *out_secret, Buf *out_why) {
     if (credentials->trust)
         return check_token(credentials, claim, out_user, out_secret, out_why);
-    if (!credentials->is_required) {
+    if (!auth_is_required(credentials, claim->way)) {
         *out_user = &credentials->anonymous;
         return AUTH_GRANTED;
     }
     const AuthUser *user = find_claimed(credentials, claim);
     const CalloutOptions *callout = &credentials->callout;
-    if (callout->issuer.len && !(user && callout_spares(callout, user->name))) {
-        *out_secret = callout->issuer;
-        return AUTH_ASK_CALLOUT;
+    if (user && user->needs_proxy && !claim->is_proxied)
+        return AUTH_PROXY_REQUIRED;
+    if (callout->issuer.len == 0 || (user && callout_spares(callout, user->name)))
+        return user ? check_claimed(credentials, claim, user, out_user, out_secret) : AUTH_DENIED;
+    if (user && !is_delegated(callout, user, claim->way)) {
+        AuthVerdict verdict = check_claimed(credentials, claim, user, out_user, out_secret);
+        if (verdict != AUTH_DENIED)
+            return verdict;
     }
-    return user ? check_claimed(credentials, claim, user, out_user, out_secret) : AUTH_DENIED;
+    *out_secret = callout->issuer;
+    return AUTH_ASK_CALLOUT;
 }
 
 Status auth_hash(Slice secret, Slice setting, Buf *out_hash) {
@@ -452,20 +547,24 @@ static const AuthUser *renew(const Credentials *now, const TokenUser *old, Statu
     return user ? &user->user : NULL;
 }
 
-const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, Status *out_why) {
+const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, AuthConnection way,
+                               Status *out_why) {
+    const Login *login = login_of(now, way);
     const AuthUser *found = NULL;
     *out_why = ERR_DENIED;
     if (old->token)
         return renew(now, old->token, out_why);
     if (now->trust)
         return NULL;
-    if (old->name.len)
+    if (replaces_table(now, login))
+        found = slice_equal(old->name, login->own.name) ? &login->own : NULL;
+    else if (old->name.len)
         found = map_get(old->has_key ? &now->keys : &now->users, old->name);
     else if (old->password.len)
-        found = now->token.password.len ? &now->token : NULL;
+        found = has_own(login) ? &login->own : NULL;
     else if (!now->is_required)
         found = &now->anonymous;
-    bool is_same = found && found->account == old->account &&
+    bool is_same = may_come_by(found, way) && found->account == old->account &&
                    (old->needs_certificate || !found->needs_certificate) &&
                    equal_in_constant_time(found->password, old->password);
     return is_same ? found : NULL;

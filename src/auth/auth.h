@@ -29,7 +29,9 @@ typedef enum AuthConnection {
     AUTH_WEBSOCKET = 2,
     AUTH_LEAFNODE = 4,
     AUTH_LEAFNODE_WEBSOCKET = 8,
-    AUTH_ELSE = 16
+    AUTH_ELSE = 16,
+    AUTH_MQTT = 32,
+    AUTH_MQTT_WEBSOCKET = 64
 } AuthConnection;
 
 typedef struct Trust Trust;
@@ -45,10 +47,19 @@ typedef struct UserOptions {
     bool has_key;
     Slice password;         /* plain or bcrypt */
     bool needs_certificate; /* its name alone does not let in: see AuthClaim.is_certified */
+    bool needs_proxy;       /* proxy_required */
     size_t account;         /* index in the bus */
     unsigned connections;   /* AuthConnection; 0 = all */
     PermissionsOptions permissions;
 } UserOptions;
+
+/* The authorization block and no_auth_user of one door. A user, a token or a no_auth_user here
+ * replaces all three of the top level for the clients of that door. */
+typedef struct DoorLogin {
+    Slice user, password, token, no_auth_user;
+    double timeout_s; /* 0 = as at the top level */
+} DoorLogin;
+typedef enum AuthDoor { AUTH_DOOR_WEBSOCKET, AUTH_DOOR_MQTT, AUTH_DOORS } AuthDoor;
 
 typedef struct AuthOptions {
     const UserOptions *users;
@@ -58,6 +69,10 @@ typedef struct AuthOptions {
     PermissionsOptions default_permissions; /* of users without own ones */
     const CalloutOptions *callout;          /* NULL = the table decides who comes in */
     Trust *trust; /* NULL = no operators; referenced. With it, only tokens count */
+    DoorLogin doors[AUTH_DOORS];
+    const Slice *proxies; /* public keys of trusted proxies */
+    size_t proxy_count;
+    bool needs_proxy; /* proxy_required of the token and of the doors' own logins */
 } AuthOptions;
 
 typedef struct Credentials Credentials;
@@ -66,7 +81,7 @@ typedef struct Credentials Credentials;
 typedef struct AuthUser {
     Slice name; /* or the public key */
     bool has_key;
-    bool needs_certificate;
+    bool needs_certificate, needs_proxy;
     Slice password;
     size_t account;
     unsigned connections;     /* AuthConnection; 0 = all */
@@ -82,13 +97,15 @@ MUST_CHECK Status credentials_new(const AuthOptions *options, Buf *out_error,
 void credentials_free(Credentials *credentials);
 
 /* INFO auth_required; with it a client must authenticate before it does anything else. */
-bool auth_is_required(const Credentials *credentials);
+bool auth_is_required(const Credentials *credentials, AuthConnection way);
+
+bool auth_has_operators(const Credentials *credentials);
 
 /* INFO nonce: somebody may sign it. */
 bool auth_wants_signatures(const Credentials *credentials);
 
 /* The user of clients that give no credentials; NULL when they are refused. Borrowed. */
-const AuthUser *auth_anonymous(const Credentials *credentials);
+const AuthUser *auth_anonymous(const Credentials *credentials, AuthConnection way);
 
 /* By name, else by public key; NULL when there is none. Borrowed. */
 const AuthUser *auth_find(const Credentials *credentials, Slice name);
@@ -106,17 +123,25 @@ typedef struct AuthClaim {
     Slice nonce;          /* that it was greeted with */
     Slice token_of_user;  /* a JWT */
     Slice address;        /* where it comes from */
+    bool is_proxied;      /* a trusted proxy has signed the nonce: auth_find_proxy */
     unsigned way;         /* AuthConnection */
     Arena *arena;         /* for what is said of it; only looked at with trust */
 } AuthClaim;
 
 typedef enum AuthVerdict {
     AUTH_DENIED,
+    AUTH_PROXY_REQUIRED, /* denied: the user has to connect through a trusted proxy */
     AUTH_GRANTED,
     AUTH_CHECK_HASH,  /* granted when auth_hash_matches(out_user->password, secret) */
     AUTH_ASK_CALLOUT, /* another program decides: that of out_secret, see auth_callout */
     AUTH_ASK_ACCOUNT, /* the account, whose key is out_secret, is not known here: it may be found */
 } AuthVerdict;
+
+/* out_key: the trusted proxy that signed nonce; empty without a signature or trusted proxies.
+ * Borrowed from credentials. ERR_DENIED: none of them made the signature. */
+MUST_CHECK Status auth_find_proxy(const Credentials *credentials, Slice nonce, Slice signature,
+                                  Slice *out_key);
+bool auth_trusts_proxy(const Credentials *credentials, Slice key);
 
 /* Whether auth_check goes by the name of a user, so that a certificate can say who that is: not
  * with operators, and not for who shows a key where keys are known. */
@@ -132,6 +157,9 @@ AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
 /* Whom to ask when auth_check says so; borrowed from credentials. issuer: its out_secret. False:
  * there is none any more. */
 bool auth_callout(const Credentials *credentials, Slice issuer, CalloutOptions *out);
+/* The claim as the callout gets it: with default_sentinel or no_auth_user where it shows nothing.
+ */
+AuthClaim auth_with_defaults(const Credentials *credentials, const AuthClaim *claim);
 /* What it answered: the token of a user, whose key has to be user_key. find_account: its index by
  * name, SIZE_MAX = none. Not NULL: as auth_check with AUTH_GRANTED. */
 const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOptions *callout,
@@ -152,6 +180,7 @@ MUST_CHECK Status auth_hash(Slice secret, Slice setting, Buf *out_hash);
  * after a reload. One with a token is made anew, for the same owner. NULL = none; out_why is then
  * ERR_NOT_FOUND when the account of its token is gone, ERR_CLOSED when it was revoked, else
  * ERR_DENIED. */
-const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, Status *out_why);
+const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, AuthConnection way,
+                               Status *out_why);
 
 DEFINE_CLEANUP(Credentials, credentials_free)

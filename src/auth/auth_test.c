@@ -27,10 +27,10 @@ static void without_users_everyone_is_anonymous(void **state) {
     AuthClaim claim = {.user = LIT("any"), .password = LIT("thing")};
     const AuthUser *user = NULL;
     Slice secret;
-    assert_false(auth_is_required(credentials));
+    assert_false(auth_is_required(credentials, AUTH_STANDARD));
     assert_int_equal(auth_check(credentials, &claim, &user, &secret, NULL), AUTH_GRANTED);
     assert_int_equal(user->name.len, 0);
-    assert_ptr_equal(auth_anonymous(credentials), user);
+    assert_ptr_equal(auth_anonymous(credentials, AUTH_STANDARD), user);
     credentials_free(credentials);
 }
 
@@ -51,8 +51,8 @@ static void users_are_checked_by_name_and_password(void **state) {
     };
     AuthOptions options = {.users = users, .user_count = 2};
     Credentials *credentials = make(&options);
-    assert_true(auth_is_required(credentials));
-    assert_null(auth_anonymous(credentials));
+    assert_true(auth_is_required(credentials, AUTH_STANDARD));
+    assert_null(auth_anonymous(credentials, AUTH_STANDARD));
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         AuthClaim claim = {slice_of_text(cases[i].user), slice_of_text(cases[i].password),
                            slice_of_text(cases[i].token)};
@@ -146,8 +146,9 @@ static void a_name_alone_is_no_certificate(void **state) {
     options.no_auth_user = (Slice){0};
     Credentials *without = make(&options);
     Status why;
-    assert_null(auth_same_user(without, auth_find(credentials, LIT("web")), &why));
-    assert_non_null(auth_same_user(without, auth_find(credentials, LIT("ann")), &why));
+    assert_null(auth_same_user(without, auth_find(credentials, LIT("web")), AUTH_STANDARD, &why));
+    assert_non_null(
+        auth_same_user(without, auth_find(credentials, LIT("ann")), AUTH_STANDARD, &why));
     credentials_free(without);
     credentials_free(credentials);
 }
@@ -185,7 +186,7 @@ static void a_key_is_proven_by_a_signature(void **state) {
     claim.signature = buf_slice(&text);
     assert_int_equal(auth_check(credentials, &claim, &user, &checked, NULL), AUTH_GRANTED);
     assert_int_equal(user->account, 2);
-    assert_ptr_equal(auth_same_user(credentials, user, &why), user);
+    assert_ptr_equal(auth_same_user(credentials, user, AUTH_STANDARD, &why), user);
     claim.nonce = slice_from(other, NONCE_LEN);
     assert_int_equal(auth_check(credentials, &claim, &user, &checked, NULL), AUTH_DENIED);
     buf_done(&text);
@@ -216,7 +217,8 @@ static void others_decide_but_about_their_own_users(void **state) {
         Slice issuer;
         assert_int_equal(auth_check(credentials, &claim, &user, &issuer, NULL), cases[i].want);
     }
-    assert_null(auth_anonymous(credentials)); /* who says nothing at all is not asked about */
+    assert_null(auth_anonymous(credentials,
+                               AUTH_STANDARD)); /* who says nothing at all is not asked about */
     credentials_free(credentials);
 }
 
@@ -228,8 +230,8 @@ static void a_callout_alone_closes_the_door(void **state) {
     AuthClaim claim = {.user = LIT("any")};
     const AuthUser *user = NULL;
     Slice issuer;
-    assert_true(auth_is_required(credentials));
-    assert_null(auth_anonymous(credentials));
+    assert_true(auth_is_required(credentials, AUTH_STANDARD));
+    assert_null(auth_anonymous(credentials, AUTH_STANDARD));
     assert_int_equal(auth_check(credentials, &claim, &user, &issuer, NULL), AUTH_ASK_CALLOUT);
     credentials_free(credentials);
 }
@@ -284,12 +286,12 @@ static void a_user_stays_the_same_while_secret_and_account_do(void **state) {
     Credentials *open = make(&options);
     const AuthUser *ann = auth_find(old, LIT("ann"));
 
-    assert_ptr_equal(auth_same_user(same, ann, &why), auth_find(same, LIT("ann")));
-    assert_null(auth_same_user(other_password, ann, &why));
-    assert_null(auth_same_user(other_account, ann, &why));
-    assert_null(auth_same_user(open, ann, &why));
-    assert_null(auth_same_user(old, auth_anonymous(open), &why));
-    assert_non_null(auth_same_user(open, auth_anonymous(open), &why));
+    assert_ptr_equal(auth_same_user(same, ann, AUTH_STANDARD, &why), auth_find(same, LIT("ann")));
+    assert_null(auth_same_user(other_password, ann, AUTH_STANDARD, &why));
+    assert_null(auth_same_user(other_account, ann, AUTH_STANDARD, &why));
+    assert_null(auth_same_user(open, ann, AUTH_STANDARD, &why));
+    assert_null(auth_same_user(old, auth_anonymous(open, AUTH_STANDARD), AUTH_STANDARD, &why));
+    assert_non_null(auth_same_user(open, auth_anonymous(open, AUTH_STANDARD), AUTH_STANDARD, &why));
     credentials_free(old);
     credentials_free(same);
     credentials_free(other_password);

@@ -1,9 +1,11 @@
 #include "auth/callout.h"
 
+#include "io/clock.h"
 #include "io/process.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/sealed_box.h"
+#include "tls/tls_codec.h"
 
 Status server_keys_new(ServerKeys *out) {
     uint8_t key[NKEY_BYTES];
@@ -35,22 +37,6 @@ bool callout_may_place(const CalloutOptions *callout, Slice account) {
 
 /* ---- the request ---- */
 
-typedef struct ConnectOptions {
-    Slice jwt, nkey, sig, token, user, password, name, lang, version;
-    int64_t protocol;
-} ConnectOptions;
-
-#define SHOWN(field, name)                                                                         \
-    JSON_ROW(ConnectOptions, field, name, JSON_STRING, .flags = JSON_OMIT_EMPTY)
-static const JsonField connect_fields[] = {
-    SHOWN(jwt, "jwt"),         SHOWN(nkey, "nkey"),
-    SHOWN(sig, "sig"),         SHOWN(token, "auth_token"),
-    SHOWN(user, "user"),       SHOWN(password, "pass"),
-    SHOWN(name, "name"),       SHOWN(lang, "lang"),
-    SHOWN(version, "version"), JSON_ROW(ConnectOptions, protocol, "protocol", JSON_INT),
-};
-static const JsonSchema connect_schema = JSON_SCHEMA("ConnectOptions", connect_fields);
-
 static void write_server(const CalloutAsk *ask, bool is_sealed, Buf *out) {
     json_add_name(out, "server_id");
     buf_append_char(out, '{');
@@ -59,30 +45,82 @@ static void write_server(const CalloutAsk *ask, bool is_sealed, Buf *out) {
     json_add_text(out, "id", slice_of_text(ask->keys->id));
     json_add_text_unless_empty(out, "version", ask->server_version);
     json_add_text_unless_empty(out, "cluster", ask->server_cluster);
+    if (ask->server_tag_count)
+        json_add_list(out, "tags", ask->server_tags, ask->server_tag_count);
     if (is_sealed)
         json_add_text(out, "xkey", slice_of_text(ask->keys->curve_id));
     buf_append_char(out, '}');
 }
 
-static void write_client(const CalloutAsk *ask, Buf *out) {
+static Slice claimed_name(const AuthClaim *claim, const UserClaims *token) {
+    if (claim->key.len || claim->user.len)
+        return claim->key.len ? claim->key : claim->user;
+    return token->jwt.subject.len || claim->token.len == 0 ? token->jwt.subject : LIT("[REDACTED]");
+}
+
+static void write_client(const CalloutAsk *ask, Arena *arena, Buf *out) {
+    const AuthClaim *claim = &ask->claim;
+    const bool is_leafnode = claim->way & (AUTH_LEAFNODE | AUTH_LEAFNODE_WEBSOCKET);
+    UserClaims token = {0};
+    if (ask->has_verified_token &&
+        claims_read_user(slice_trim(claim->token_of_user), arena, NULL, &token) != OK)
+        token = (UserClaims){0};
     json_add_name(out, "client_info");
     buf_append_char(out, '{');
-    json_add_text_unless_empty(out, "host", ask->address);
+    json_add_text_unless_empty(out, "host", claim->address);
     json_add_u64(out, "id", ask->connection);
-    json_add_text_unless_empty(out, "user", ask->user);
+    json_add_text_unless_empty(out, "user", claimed_name(claim, &token));
     json_add_text_unless_empty(out, "name", ask->name);
-    json_add_text(out, "kind", LIT("Client"));
-    json_add_text(out, "type", ask->type);
-    json_add_text_unless_empty(out, "nonce", ask->nonce);
+    if (token.tags.count)
+        json_add_list(out, "tags", token.tags.at, token.tags.count);
+    json_add_text_unless_empty(out, "name_tag", token.jwt.name);
+    json_add_text(out, "kind", is_leafnode ? LIT("Leafnode") : LIT("Client"));
+    if (claim->way & (AUTH_MQTT | AUTH_MQTT_WEBSOCKET))
+        json_add_text(out, "type", LIT("mqtt"));
+    else if (!is_leafnode)
+        json_add_text(out, "type", claim->way == AUTH_WEBSOCKET ? LIT("websocket") : LIT("nats"));
+    json_add_text_unless_empty(out, "mqtt_id", ask->mqtt_id);
+    if (claim->signature.len)
+        json_add_text_unless_empty(out, "nonce", claim->nonce);
     buf_append_char(out, '}');
 }
 
-static Status write_claims(const CalloutOptions *callout, const CalloutAsk *ask, Arena *arena,
-                           const char *user_key, Buf *out) {
-    ConnectOptions connect = {0};
-    Status status = json_read(ask->connect, &connect_schema, JSON_LOOSE, arena, &connect, NULL);
-    if (status != OK)
-        return status;
+static void write_connect(const CalloutAsk *ask, Buf *out) {
+    json_add_name(out, "connect_opts");
+    buf_append_char(out, '{');
+    json_add_text_unless_empty(out, "jwt", ask->claim.token_of_user);
+    json_add_text_unless_empty(out, "nkey", ask->claim.key);
+    json_add_text_unless_empty(out, "sig", ask->claim.signature);
+    json_add_text_unless_empty(out, "auth_token", ask->claim.token);
+    json_add_text_unless_empty(out, "user", ask->claim.user);
+    json_add_text_unless_empty(out, "pass", ask->claim.password);
+    json_add_text_unless_empty(out, "name", ask->name);
+    json_add_text_unless_empty(out, "lang", ask->lang);
+    json_add_text_unless_empty(out, "version", ask->version);
+    json_add_name(out, "protocol");
+    buf_append_i64(out, ask->protocol);
+    buf_append_char(out, '}');
+}
+
+static void write_tls(const ConnCodec *codec, Arena *arena, Buf *out) {
+    TlsSession session;
+    Slice *chain = NULL;
+    if (!tls_session(codec, &session))
+        return;
+    json_add_name(out, "client_tls");
+    buf_append_char(out, '{');
+    json_add_text(out, "version", slice_of_text(session.version));
+    json_add_text(out, "cipher", slice_of_text(session.cipher_suite));
+    size_t count = tls_verified_chain(codec, arena, &chain);
+    for (size_t i = 0; i < count; i++) {
+        buf_append(out, i ? LIT(",") : LIT(",\"verified_chains\":[["));
+        json_write_string(out, chain[i]);
+    }
+    buf_append(out, count ? LIT("]]}") : LIT("}"));
+}
+
+static void write_claims(const CalloutOptions *callout, const CalloutAsk *ask, Arena *arena,
+                         const char *user_key, Buf *out) {
     buf_append_char(out, '{');
     json_add_text(out, "aud", LIT("nats-authorization-request"));
     json_add_u64(out, "exp", (uint64_t)ask->expires_s);
@@ -93,12 +131,10 @@ static Status write_claims(const CalloutOptions *callout, const CalloutAsk *ask,
     buf_append_lit(out, ",\"nats\":{");
     write_server(ask, callout->xkey.len > 0, out);
     json_add_text(out, "user_nkey", slice_of_text(user_key));
-    write_client(ask, out);
-    json_add_name(out, "connect_opts");
-    json_write(out, &connect_schema, &connect);
-    json_add_text_unless_empty(out, "request_nonce", ask->nonce);
+    write_client(ask, arena, out);
+    write_connect(ask, out);
+    write_tls(ask->codec, arena, out);
     buf_append_lit(out, ",\"type\":\"authorization_request\",\"version\":2}}");
-    return OK;
 }
 
 Status callout_write(const CalloutOptions *callout, const CalloutAsk *ask, Arena *arena, Buf *out,
@@ -106,10 +142,10 @@ Status callout_write(const CalloutOptions *callout, const CalloutAsk *ask, Arena
     uint8_t to[NKEY_BYTES];
     Buf claims = {0}, token = {0};
     Status status = nkey_public_of_seed(NKEY_USER, ask->user_seed, out_user_key);
-    if (status == OK)
-        status = write_claims(callout, ask, arena, out_user_key, &claims);
-    if (status == OK)
+    if (status == OK) {
+        write_claims(callout, ask, arena, out_user_key, &claims);
         status = jwt_write(&token, buf_slice(&claims), ask->keys->seed);
+    }
     if (status == OK && callout->xkey.len == 0)
         buf_append(out, buf_slice(&token));
     else if (status == OK)
@@ -179,6 +215,8 @@ Status callout_read(const CalloutOptions *callout, const ServerKeys *keys, Slice
                              "user");
     if (!slice_equal(jwt.audience, slice_of_text(keys->id)))
         return deny(out_why, "Auth callout violation: auth callout response is not for server");
+    if (jwt.expires_s && jwt.expires_s < clock_wall_ns() / NS_PER_S)
+        return deny(out_why, "Authorization response had validation errors: claim is expired");
     if (said.error.len || said.jwt.len == 0) {
         buf_printf(out_why, "Auth callout service returned an error: %.*s",
                    SLICE_ARG(slice_first(said.error, 256)));

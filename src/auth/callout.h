@@ -21,16 +21,24 @@ struct CalloutOptions {
     size_t account;             /* where it is asked; index */
     ClaimList users;            /* names and keys of those who come in without it, such as itself */
     Slice xkey;                 /* its X25519 key: then all is sealed; empty = none */
-    ClaimList allowed_accounts; /* where its users may be; "*": everywhere */
+    ClaimList allowed_accounts; /* with operators: where its users may be; "*": everywhere */
+    const size_t *delegated; /* without: the accounts whose users it is asked about; none = all */
+    size_t delegated_count;
 };
 
 /* What a connection has shown. All may be empty. */
 typedef struct CalloutAsk {
     const ServerKeys *keys;
     Slice server_name, server_host, server_version, server_cluster;
-    Slice address, name, user, nonce, type; /* type: "nats" */
+    const Slice *server_tags;
+    size_t server_tag_count;
+    AuthClaim claim; /* its credentials, address and way */
+    Slice name, lang, version, mqtt_id;
+    int64_t protocol;
+    const ConnCodec *codec; /* for its TLS session and certificates; may be NULL */
     uint64_t connection;
-    Slice connect; /* the JSON of its CONNECT */
+    /* The rest is set by callout_call_new. */
+    bool has_verified_token; /* an operator vouches for claim.token_of_user */
     int64_t now_s, expires_s;
     Slice id;                      /* of the request: unique */
     uint8_t user_seed[NKEY_BYTES]; /* random: the answer has to name its key */

@@ -9,8 +9,6 @@
 #include "auth/token_rig.h"
 #include "proto/sealed_box.h"
 
-#define CONNECT LIT("{\"user\":\"joe\",\"pass\":\"secret\",\"other\":1}")
-
 typedef struct World {
     Arena *arena;
     ServerKeys keys;
@@ -27,8 +25,9 @@ static void world_init(World *world) {
                      .stranger = rig_key(NKEY_ACCOUNT, 3)};
     assert_int_equal(server_keys_new(&world->keys), OK);
     world->callout.issuer = slice_of_text(world->issuer.text);
-    world->ask = (CalloutAsk){
-        .keys = &world->keys, .connect = CONNECT, .type = LIT("nats"), .user_seed = {5}};
+    world->ask = (CalloutAsk){.keys = &world->keys,
+                              .claim = {.user = LIT("joe"), .password = LIT("secret")},
+                              .user_seed = {5}};
 }
 
 static void the_program_hears_what_was_shown(void **state) {

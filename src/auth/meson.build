@@ -1,6 +1,7 @@
 auth_sources = files(
   'auth.c',
   'callout.c',
+  'callout_call.c',
   'claims.c',
   'hash_checks.c',
   'hours.c',

@@ -2,9 +2,9 @@
 
 #include "auth/hours.h"
 #include "auth/networks.h"
+#include "auth/nonce.h"
 #include "auth/template.h"
 #include "base/mem.h"
-#include "proto/base64.h"
 
 static Status deny(Buf *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static Status deny(Buf *why, const char *format, ...) {
@@ -73,13 +73,8 @@ static Status check_issuer(const AccountClaims *account, TokenUser *user, Buf *w
 }
 
 static Status check_signature(const TokenClaim *claim, const UserClaims *user, Buf *why) {
-    uint8_t key[NKEY_BYTES];
-    Buf signature = {0};
-    bool is_good = nkey_parse_public(user->jwt.subject, NKEY_USER, key) == OK &&
-                   base64_read_url(&signature, claim->signature) == OK &&
-                   signature.len == NKEY_SIGNATURE_BYTES && claim->nonce.len > 0 &&
-                   nkey_verify(key, claim->nonce, (const uint8_t *)signature.ptr);
-    buf_done(&signature);
+    bool is_good = nkey_is_public(user->jwt.subject, NKEY_USER) &&
+                   nonce_is_signed(claim->nonce, claim->signature, user->jwt.subject);
     return is_good ? OK : deny(why, "Signature not verified");
 }
 
@@ -96,8 +91,10 @@ static Status check_coming(const TokenClaim *claim, const AccountClaims *account
     const UserGrant *grant = &user->grant;
     if (grant->is_bearer && account && account->no_bearers)
         return deny(why, "Account does not allow bearer tokens");
-    if (grant->needs_proxy)
-        return deny(why, "User has to come through a trusted proxy, which is not supported yet");
+    if (grant->needs_proxy && !claim->is_proxied) {
+        buf_append_lit(why, "Proxy connection required");
+        return ERR_UNSUPPORTED;
+    }
     if (grant->connections && !(grant->connections & claim->way))
         return deny(why, "Connection type not allowed");
     if (!grant->is_bearer && !claim->is_vouched && check_signature(claim, user, why) != OK)
@@ -176,8 +173,8 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     }
     if (claim->before)
         user->hours_end_s = claim->before->hours_end_s;
-    else if (check_coming(claim, &account->claims, claims, &left_s, why) != OK)
-        return ERR_DENIED;
+    else if ((status = check_coming(claim, &account->claims, claims, &left_s, why)) != OK)
+        return status;
     else if (left_s < INT64_MAX)
         user->hours_end_s = claim->now_s + left_s;
     set_end(user, user->hours_end_s, false);

@@ -25,6 +25,7 @@ typedef struct TokenClaim {
     Slice address;           /* of the other side */
     unsigned way;            /* AuthConnection */
     int64_t now_s;           /* Unix time */
+    bool is_proxied;         /* it came through a trusted proxy */
     bool is_vouched;         /* a callout has answered with it: nothing is to be signed */
     const TokenUser *before; /* NULL, or who it is since it was let in: then only what accounts and
                                 operators may have changed is checked */
@@ -32,8 +33,8 @@ typedef struct TokenClaim {
 
 /* ERR_BUSY: he is his account's, but others are to be asked who he is; out_account as below.
  * ERR_NOT_FOUND: his account is not known, or not valid any more; out_account has its key, in
- * arena. ERR_CLOSED: he was revoked. ERR_SYNTAX, ERR_DENIED: he may not come in. out_why says why,
- * for the log; it shows no secret. About 0.3 ms.
+ * arena. ERR_CLOSED: he was revoked. ERR_UNSUPPORTED: he needs a trusted proxy. ERR_SYNTAX,
+ * ERR_DENIED: he may not come in. out_why says why, for the log; it shows no secret. About 0.3 ms.
  */
 MUST_CHECK Status token_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena,
                                  Buf *out_why, Slice *out_account, TokenUser **out_user);

@@ -11,6 +11,7 @@
 #include "base/status.h"
 
 typedef struct ConnCodec ConnCodec;
+typedef struct Conn Conn;
 
 typedef struct ConnCodecOps {
     /* Takes all of coded; appends to plain what the owner shall see, and to codec->replies what is
@@ -30,6 +31,8 @@ typedef struct ConnCodecOps {
 struct ConnCodec {
     const ConnCodecOps *ops;
     ConnCodec *under; /* owned; NULL: the socket. See conn_codec_stack */
+    Conn *conn;       /* that has it, or had it last */
+    Buf early;        /* private: coded bytes that came before conn_push_codec */
     Buf replies;      /* written before anything else */
     size_t sent;      /* private: of replies, which begin with what was coded before */
     bool is_behind;
@@ -45,6 +48,7 @@ static inline void conn_codec_free(ConnCodec *codec) {
     for (ConnCodec *under; codec; codec = under) {
         under = codec->under;
         buf_done(&codec->replies);
+        buf_done(&codec->early);
         codec->ops->free(codec);
     }
 }
@@ -54,3 +58,11 @@ static inline ConnCodec *conn_codec_stack(ConnCodec *over, ConnCodec *under) {
     over->under = under;
     return over;
 }
+
+/* In mid-stream: conn takes codec, on top of those that it has. What the owner wrote so far goes
+ * out without it. early: input that the owner got already and leaves to the codec; on_data then
+ * counts it as used. */
+void conn_push_codec(Conn *conn, ConnCodec *codec, Slice early);
+
+/* A codec that waited for something other than input can go on: decode is called, with nothing. */
+void conn_wake_codec(ConnCodec *codec);

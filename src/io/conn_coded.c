@@ -49,8 +49,19 @@ void conn_set_codec(Conn *conn, ConnCodec *codec) {
     ASSERT_HOME(conn);
     ASSERT(conn->codec == NULL && conn->pending_bytes == 0);
     conn->codec = codec;
+    for (ConnCodec *one = codec; one; one = one->under)
+        one->conn = conn;
+    if (codec->is_behind)
+        conn_wake_codec(codec);
     if (conn_has_coded_output(conn))
         conn_flush_later(conn);
+}
+
+void conn_wake_codec(ConnCodec *codec) {
+    Conn *conn = codec->conn;
+    conn->codec->is_behind = true;
+    if (conn_takes_input(conn))
+        conn_read_later(conn);
 }
 
 void conn_append_uncoded(Conn *conn, Slice bytes) {
@@ -126,6 +137,28 @@ static Slice next_part(const Conn *conn, Buf *gathered) {
     return buf_slice(gathered);
 }
 
+void conn_push_codec(Conn *conn, ConnCodec *codec, Slice early) {
+    OutPool *pool = &conn->home->loop->out;
+    Buf first = {0};
+    if (conn->state != CONN_OPEN) {
+        conn_codec_free(codec);
+        return;
+    }
+    while (conn->pending_bytes != 0) {
+        Slice part = next_part(conn, &pool->gathered);
+        buf_append(&first, part);
+        out_consume(pool, conn, part.len);
+    }
+    buf_append(&first, buf_slice(&codec->replies));
+    buf_done(&codec->replies);
+    codec->replies = first;
+    buf_append(&codec->early, early);
+    codec->under = conn->codec;
+    codec->is_behind = early.len > 0 || (codec->under && codec->under->is_behind);
+    conn->codec = NULL;
+    conn_set_codec(conn, codec);
+}
+
 /* From the highest down: each one's go through those below it. */
 static void end(ConnCodec *codec) {
     for (; codec; codec = codec->under) {
@@ -164,17 +197,34 @@ void conn_encode(Conn *conn) {
     conn->coded_bytes = coded;
 }
 
+static Status decode_one(ConnCodec *codec, Slice coded, Buf *plain) {
+    if (codec->early.len == 0)
+        return codec->ops->decode(codec, coded, plain);
+    buf_append(&codec->early, coded);
+    Status status = codec->ops->decode(codec, buf_slice(&codec->early), plain);
+    buf_done(&codec->early);
+    return status;
+}
+
 /* From the lowest up. What a lower one has made plain before it failed is still decoded. */
 static Status decode(ConnCodec *codec, Slice coded, Buf *plain) {
     codec->is_behind = false;
     if (codec->under == NULL)
-        return codec->ops->decode(codec, coded, plain);
+        return decode_one(codec, coded, plain);
     Buf middle = {0};
     Status below = decode(codec->under, coded, &middle);
-    Status status = codec->ops->decode(codec, buf_slice(&middle), plain);
+    Status status = decode_one(codec, buf_slice(&middle), plain);
     codec->is_behind = codec->is_behind || codec->under->is_behind;
     buf_done(&middle);
     return status == OK ? below : status;
+}
+
+/* The lowest codec that failed is the cause. */
+static const char *failure_of(const ConnCodec *codec) {
+    const char *why = "the connection ended";
+    for (; codec; codec = codec->under)
+        why = codec->why ? codec->why : why;
+    return why;
 }
 
 /* Returns false when the owner has closed the connection. */
@@ -190,7 +240,8 @@ Status conn_act_on_coded(Conn *conn, Slice coded) {
     Status status = decode(conn->codec, coded, &conn->kept);
     if (conn->kept.len - before > coded.len) /* what it takes to act on counts */
         conn->home->loop->input_bytes += conn->kept.len - before - coded.len;
-    if (was_opening && status == OK && !conn_is_opening(conn) && !tell_of_handshake(conn, NULL))
+    bool has_opened = was_opening && !conn_is_opening(conn);
+    if (has_opened && !tell_of_handshake(conn, NULL))
         return OK;
     if (conn->kept.len)
         conn_offer_kept(conn);
@@ -206,7 +257,7 @@ Status conn_act_on_coded(Conn *conn, Slice coded) {
         conn_flush_later(conn);
     if (status == OK)
         return OK;
-    if (was_opening && !tell_of_handshake(conn, conn->codec->why))
+    if (was_opening && !has_opened && !tell_of_handshake(conn, failure_of(conn->codec)))
         return OK;
     conn_end_after_flush(conn, status == ERR_CLOSED ? CONN_END_PEER : CONN_END_READ_ERROR);
     return OK;

@@ -53,6 +53,7 @@ typedef struct Admitted {
     LeafGuests *guests;
     uint64_t id;
     Timer timer; /* its token may end */
+    AuthConnection way;
 } Admitted;
 
 static size_t on_data(Conn *conn, char *data, size_t len);
@@ -150,7 +151,8 @@ static void recheck_admitted(LeafGuests *guests, const Credentials *now) {
     for (size_t i = 0; map64_next(&guests->admitted, &i, &id, &value);) {
         Admitted *admitted = value;
         Status why;
-        const AuthUser *user = admitted->user ? auth_same_user(now, admitted->user, &why) : NULL;
+        const AuthUser *user =
+            admitted->user ? auth_same_user(now, admitted->user, admitted->way, &why) : NULL;
         if (!user || !is_same_permissions(user, admitted->user)) {
             leaf_close_elsewhere(guests->main, admitted->home, id, 0, "Authentication Failure");
             auth_release(user);
@@ -563,7 +565,8 @@ static bool let_in(LeafGuest *guest, const AuthUser *user) {
     if (!admission)
         return false;
     Admitted *admitted = mem_zalloc(sizeof *admitted);
-    *admitted = (Admitted){.user = user, .home = home, .guests = guests, .id = guest->id};
+    *admitted = (Admitted){
+        .user = user, .home = home, .guests = guests, .id = guest->id, .way = guest->way};
     timer_init(&admitted->timer, on_stay_over);
     (void)map64_put(&guests->admitted, guest->id, admitted);
     limit_stay(admitted);

@@ -189,10 +189,10 @@ static void post_end(Events *events, Worker *here, const ClientInfo *info, Kind 
     write_client(&event->fields, info, kind, event->time_ns);
     buf_printf(&event->fields,
                ",\"sent\":{\"msgs\":%llu,\"bytes\":%llu},\"received\":{\"msgs\":%llu,"
-               "\"bytes\":%llu},\"reason\":\"%s\"",
+               "\"bytes\":%llu}",
                (unsigned long long)info->in_msgs, (unsigned long long)info->in_bytes,
-               (unsigned long long)info->out_msgs, (unsigned long long)info->out_bytes,
-               info->reason);
+               (unsigned long long)info->out_msgs, (unsigned long long)info->out_bytes);
+    json_add_text(&event->fields, "reason", slice_of_text(info->reason));
     worker_post(here, events->main, &event->mail);
 }
 
@@ -229,10 +229,13 @@ static void on_disconnect(void *cookie, Worker *here, const ClientInfo *info) {
     tell_disconnect(cookie, here, &own, KIND_CLIENT);
 }
 
-static void on_auth_error(void *cookie, Worker *here, const ClientInfo *info) {
+static void on_auth_error(void *cookie, Worker *here, const ClientInfo *info, size_t account,
+                          const char *why) {
     Events *events = cookie;
-    const ClientInfo own = with_account(here, info);
-    tell_end(events, here, &own, KIND_CLIENT, GLOBAL_ACCOUNT, LIT("$SYS.ACCOUNT.CLIENT.AUTH.ERR"));
+    ClientInfo own = with_account(here, info), detailed = own;
+    detailed.account = account_name(bus_account(here->bus, account));
+    detailed.reason = why;
+    tell_end(events, here, &detailed, KIND_CLIENT, account, LIT("$SYS.ACCOUNT.CLIENT.AUTH.ERR"));
     tell_end(events, here, &own, KIND_CLIENT, events->system, auth_error_subject(events, here));
 }
 

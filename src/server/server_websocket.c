@@ -8,12 +8,14 @@
 
 #define HANDSHAKE_TIMEOUT_NS (2 * (uint64_t)NS_PER_S)
 
-static void take(void *cookie, int fd, ConnCodec *codec, bool is_leafnode) {
+static void take(void *cookie, int fd, ConnCodec *codec, const WebSocketRequest *request) {
     Server *server = cookie;
-    if (is_leafnode)
+    if (request->is_leafnode)
         leafnodes_accept(server->main->leafnodes, fd, codec);
     else
-        clients_accept_websocket(server->main->clients, fd, codec);
+        clients_accept_websocket(
+            server->main->clients, fd, codec,
+            client_cookies_new(request->cookies, &server->options->websocket.cookies));
 }
 
 /* A reload frees the options; the door stays. */

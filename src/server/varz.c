@@ -82,8 +82,12 @@ static void write_websocket(Buf *out, const WebSocketServerOptions *options, uns
     json_add_text(out, "host", options->host);
     json_add_u64(out, "port", port);
     json_add_text_unless_empty(out, "advertise", options->advertise);
+    json_add_text_unless_empty(out, "no_auth_user", options->login.no_auth_user);
+    json_add_text_unless_empty(out, "jwt_cookie", options->cookies.jwt);
     if (options->handshake_timeout_ns)
         json_add_u64(out, "handshake_timeout", (uint64_t)options->handshake_timeout_ns);
+    if (options->login.timeout_s > 0)
+        buf_printf(out, ",\"auth_timeout\":%g", options->login.timeout_s);
     json_add_true_if(out, "no_tls", options->is_without_tls);
     json_add_true_if(out, "tls_map", options->tls.map);
     if (options->tls.pinned_count)
@@ -331,6 +335,14 @@ static void write_operators(Buf *out, const OperatorOptions *operator) {
     arena_free(arena);
 }
 
+static void write_proxies(Buf *out, const TextList *keys) {
+    for (size_t i = 0; i < keys->count; i++) {
+        buf_append(out, i ? LIT(",{") : LIT(",\"proxies\":{\"trusted\":[{"));
+        json_add_text(out, "key", keys->at[i]);
+        buf_append(out, i + 1 < keys->count ? LIT("}") : LIT("}]}"));
+    }
+}
+
 static void finish(Gather *gather) {
     Varz *varz = CONTAINER_OF(gather, Varz, gather);
     const VarzFacts *facts = varz->facts;
@@ -351,6 +363,7 @@ static void finish(Gather *gather) {
     write_stale(out, &varz->sum);
     buf_append_lit(out, ",\"disk_io_wait_stats\":{\"waiters\":0,\"waits\":0,\"wait_time\":0,"
                         "\"max_wait_time\":0}");
+    write_proxies(out, &facts->options->proxies);
     write_term(out, &facts->options->tls);
     buf_append_char(out, '}');
     page_finish(varz->page);

@@ -48,6 +48,8 @@ void wiring_client_options(const Options *options, const ServerFacts *facts, Are
     out->ping_max = (unsigned)options->ping_max;
     out->write_deadline_ns = (uint64_t)options->write_deadline_ns;
     out->auth_timeout_ns = (uint64_t)(options->authorization.timeout_s * NS_PER_S);
+    out->websocket_auth_timeout_ns = (uint64_t)(options->websocket.login.timeout_s * NS_PER_S);
+    out->has_proxy_protocol = options->proxy_protocol;
     out->max_closed_clients = (size_t)options->max_closed_clients;
     out->max_traced_bytes = (size_t)limit_of(options->max_traced_bytes);
     out->no_header_support = options->no_header_support;
@@ -104,9 +106,14 @@ void wiring_auth_options(const Options *options, AuthOptions *out) {
         .token = options->authorization.token,
         .no_auth_user = options->no_auth_user,
         .trust = options->trust,
+        .proxies = options->proxies.at,
+        .proxy_count = options->proxies.count,
+        .needs_proxy = options->authorization.needs_proxy,
         .callout =
             options->authorization.callout.issuer.len ? &options->authorization.callout : NULL,
     };
+    if (options->websocket.port != 0)
+        out->doors[AUTH_DOOR_WEBSOCKET] = options->websocket.login;
 }
 
 /* Whole pages, within what the log can do. */

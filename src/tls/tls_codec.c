@@ -358,3 +358,25 @@ void tls_each_peer_cert(const ConnCodec *codec, void (*each)(void *cookie, const
         if (X509_cmp(sk_X509_value(chain, i), own) != 0) /* a client has its own in it */
             tell_cert(sk_X509_value(chain, i), each, cookie);
 }
+
+static Slice pem_of(X509 *cert, Arena *arena) {
+    BIO *text = BIO_new(BIO_s_mem());
+    char *bytes = NULL;
+    (void)PEM_write_bio_X509(text, cert);
+    long len = BIO_get_mem_data(text, &bytes);
+    Slice pem = arena_copy(arena, slice_from(bytes, (size_t)len));
+    BIO_free(text);
+    return pem;
+}
+
+size_t tls_verified_chain(const ConnCodec *codec, Arena *arena, Slice **out_chain) {
+    X509 *own = tls_peer(codec);
+    if (own == NULL || SSL_get_verify_result(find(codec)->ssl) != X509_V_OK)
+        return 0;
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(find(codec)->ssl);
+    int count = chain ? sk_X509_num(chain) : 1;
+    *out_chain = arena_alloc(arena, (size_t)count * sizeof(Slice));
+    for (int i = 0; i < count; i++)
+        (*out_chain)[i] = pem_of(chain ? sk_X509_value(chain, i) : own, arena);
+    return (size_t)count;
+}

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/arena.h"
 #include "base/buf.h"
 #include "base/slice.h"
 #include "io/conn_codec.h"
@@ -46,6 +47,10 @@ typedef struct TlsPeerCert {
 } TlsPeerCert;
 void tls_each_peer_cert(const ConnCodec *codec, void (*each)(void *cookie, const TlsPeerCert *cert),
                         void *cookie);
+
+/* From the peer's certificate up to its authority, each as PEM in arena; returns how many. A
+ * resumed session has only the first. */
+size_t tls_verified_chain(const ConnCodec *codec, Arena *arena, Slice **out_chain);
 
 /* For tls_names.c: the certificate of the other side, borrowed; NULL when it has shown none. */
 typedef struct x509_st X509;

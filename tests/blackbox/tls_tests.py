@@ -16,7 +16,7 @@ import urllib.request
 from certs import Certs
 from run import test
 from server import HANG_S, Server, until
-from websocket_tests import WebWire, web_port
+from web_wire import WebWire, web_port
 from wire import Closed, Msg, Wire
 
 

@@ -16,11 +16,13 @@ class Wire:
     take_s = HANG_S  # how long a message that may not come is waited for
     patience = 1  # so many times longer
 
-    def __init__(self, port, connect={}, host="127.0.0.1", timeout=None, tls=None, tls_first=False):
-        """tls: an ssl.SSLContext; the handshake follows INFO unless tls_first."""
+    def __init__(self, port, connect={}, host="127.0.0.1", timeout=None, tls=None, tls_first=False, ahead=b""):
+        """tls: an ssl.SSLContext; the handshake follows INFO unless tls_first. ahead: sent before all else."""
         self.timeout, self.buffer, self.sids = timeout or self.take_s, b"", 0
         self.socket = socket.create_connection((host, port), HANG_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if ahead:
+            self.socket.sendall(ahead)
         if tls and tls_first:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.info = json.loads(self.line()[5:])

@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 
+#include "auth/callout_call.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -17,30 +18,36 @@ static Client *client_of(Conn *conn) {
     return CONTAINER_OF(conn, Client, conn);
 }
 
-static void remember_peer(Client *client) {
-    char ip[46];
-    uint16_t port = 0;
-    Slice text = LIT("0.0.0.0");
-    if (conn_peer(&client->conn, ip, &port) == OK)
-        text = slice_of_text(ip);
-    client->texts = mem_copy(text.ptr, text.len);
-    client->ip_len = (uint16_t)text.len;
+void client_set_peer(Client *client, const char *ip, uint16_t port) {
+    mem_free(client->texts);
+    client->ip_len = (uint16_t)strlen(ip);
+    client->texts = mem_copy(ip, client->ip_len);
     client->peer_port = port;
 }
 
-void client_open(Clients *clients, int fd, ConnCodec *codec, uint64_t cid, const char *refusal) {
+static void remember_peer(Client *client) {
+    char ip[46];
+    uint16_t port = 0;
+    bool is_known = conn_peer(&client->conn, ip, &port) == OK;
+    client_set_peer(client, is_known ? ip : "0.0.0.0", port);
+}
+
+void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cookies, uint64_t cid,
+                 const char *refusal) {
     Client *client = mem_zalloc(sizeof *client);
     Worker *home = clients->home;
 
     if (conn_open(&client->conn, home, fd, &CONN_OPS) != OK) {
         mem_free(client);
         conn_codec_free(codec);
+        client_cookies_free(cookies);
         closed_client_send_gone(clients);
         return;
     }
     client->is_websocket = codec != NULL;
-    if (codec == NULL)
-        codec = client_tls_codec(clients);
+    client->cookies = cookies;
+    client->awaits_proxy_header = !codec && clients->options->has_proxy_protocol;
+    client->is_info_due = client->is_tls_first = !codec && clients->options->is_tls_first;
     if (codec)
         conn_set_codec(&client->conn, codec);
     (void)tls_session(codec, &client->tls); /* one that is done: of a WebSocket */
@@ -58,23 +65,23 @@ void client_open(Clients *clients, int fd, ConnCodec *codec, uint64_t cid, const
     clients->stats.open++;
     CLIENT_LOG(client, LOG_DEBUG_LEVEL, "Client connection created");
     timer_init(&client->timer, client_on_timer);
-    if (codec && codec->is_opening)
-        client_await_handshake(client);
-    else
+    if (!client->is_info_due)
         client_send_info(client, INFO_FIRST);
     if (refusal) {
         CLIENT_LOG(client, LOG_ERROR, "%s", refusal);
         client_close(client, CLOSE_MAX_CONNECTIONS, refusal);
         return;
     }
-    if (!client->is_opening)
-        client_begin(client);
+    if (client->awaits_proxy_header)
+        client_await_proxy_header(client);
+    else
+        (void)client_start(client, (Slice){0});
 }
 
 void client_begin(Client *client) {
     const Credentials *credentials = client->clients->credentials;
-    if (!auth_is_required(credentials))
-        client_bind(client, auth_anonymous(credentials));
+    if (!auth_is_required(credentials, client_way(client)))
+        client_bind(client, auth_anonymous(credentials, client_way(client)));
     client_start_timer(client);
 }
 
@@ -154,6 +161,11 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
     client->last_ns = conn->home->now_ns;
     if (!client_is_open(client) || client->is_waiting)
         return 0;
+    if (__builtin_expect(client->awaits_proxy_header, 0)) {
+        at = client_read_proxy_header(client, slice_from(data, len));
+        if (client->awaits_proxy_header)
+            return at;
+    }
     while (at < len) {
         NatsOp op;
         size_t used;
@@ -202,7 +214,8 @@ static void end(Client *client, CloseReason reason) {
     hash_check_drop(client->check);
     client->check = NULL;
     client_forget_held(client);
-    client_forget_callout(client);
+    callout_call_free(client->callout);
+    client->callout = NULL;
     client->closed = closed_client_new(client, reason);
     client->reason = (uint8_t)reason;
     CLIENT_LOG(client, LOG_DEBUG_LEVEL, "Client connection closed: %s", close_reason_text(reason));
@@ -219,8 +232,6 @@ static void end(Client *client, CloseReason reason) {
     ClientInfo info;
     client_info(client, &info);
     info.reason = close_reason_text(reason);
-    if (reason == CLOSE_AUTH_FAILURE && !client->user && clients->events.on_auth_error)
-        clients->events.on_auth_error(clients->events.cookie, clients->home, &info);
     if (clients->events.on_disconnect)
         clients->events.on_disconnect(clients->events.cookie, clients->home, &info);
     if (client->user) {
@@ -245,20 +256,26 @@ void client_close(Client *client, CloseReason reason, const char *error) {
         conn_close_after_flush(&client->conn);
 }
 
+static void free_client(Client *client) {
+    shared_unref(client->port.denials);
+    client_cookies_free(client->cookies);
+    mem_free(client->proxy);
+    mem_free(client->texts);
+    mem_free(client);
+}
+
 void client_discard(Client *client) {
     timer_cancel(client->clients->home, &client->timer);
     conn_done(&client->conn);
     sub_table_done(&client->subs); /* the bus frees what is left in it */
     responses_free(client->responses);
     client_forget_held(client);
-    client_drop_callout(client);
+    callout_call_discard(client->callout);
     auth_release(client->user);
     client->user = NULL;
     client_limit_stay(client);
     closed_client_free(client->closed);
-    shared_unref(client->port.denials);
-    mem_free(client->texts);
-    mem_free(client);
+    free_client(client);
 }
 
 static CloseReason reason_of(ConnEnd end) {
@@ -306,9 +323,7 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
     }
     closed_client_send(clients, client->closed);
     map64_remove(&clients->by_cid, client->cid);
-    shared_unref(client->port.denials);
-    mem_free(client->texts);
-    mem_free(client);
+    free_client(client);
 }
 
 void client_send_error(Client *client, const char *format, ...) {

@@ -12,7 +12,7 @@ enum { PROTOCOL_INVALID = 255 };
 typedef struct ConnectArgs {
     bool verbose, pedantic, echo, headers, no_responders, new_account;
     int64_t protocol;
-    Slice name, lang, version, user, pass, auth_token, account, nkey, sig, jwt;
+    Slice name, lang, version, user, pass, auth_token, account, nkey, sig, jwt, proxy_sig;
 } ConnectArgs;
 
 static const JsonField CONNECT_FIELDS[] = {
@@ -33,6 +33,7 @@ static const JsonField CONNECT_FIELDS[] = {
     JSON_ROW(ConnectArgs, nkey, "nkey", JSON_STRING),
     JSON_ROW(ConnectArgs, sig, "sig", JSON_STRING),
     JSON_ROW(ConnectArgs, jwt, "jwt", JSON_STRING),
+    JSON_ROW(ConnectArgs, proxy_sig, "proxy_sig", JSON_STRING),
 };
 static const JsonSchema CONNECT_SCHEMA = JSON_SCHEMA("ClientOpts", CONNECT_FIELDS);
 
@@ -73,6 +74,26 @@ static void remember_texts(Client *client, const ConnectArgs *args) {
     client->claim_len = (uint16_t)claim.len;
 }
 
+static void fill_from_cookies(ConnectArgs *args, const ClientCookies *cookies) {
+    args->jwt = args->jwt.len ? args->jwt : cookies->jwt;
+    args->user = args->user.len ? args->user : cookies->user;
+    args->pass = args->pass.len ? args->pass : cookies->password;
+    args->auth_token = args->auth_token.len ? args->auth_token : cookies->token;
+}
+
+/* False: a proxy that is not trusted has signed the nonce. */
+static bool remember_proxy(Client *client, Slice signature, AuthClaim *claim) {
+    Slice key;
+    if (auth_find_proxy(client->clients->credentials, claim->nonce, signature, &key) != OK) {
+        CLIENT_LOG(client, LOG_ERROR, "proxy is not trusted");
+        return false;
+    }
+    mem_free(client->proxy);
+    client->proxy = key.len ? slice_to_text(key) : NULL;
+    claim->is_proxied = key.len > 0;
+    return true;
+}
+
 void client_connect(Client *client, Slice json) {
     /* What a second CONNECT leaves out stays as it was. */
     ConnectArgs args = {
@@ -106,6 +127,8 @@ void client_connect(Client *client, Slice json) {
         args.protocol == 0 || args.protocol == 1 ? (uint8_t)args.protocol : PROTOCOL_INVALID;
     if (!client->rtt_ns) /* from our INFO to their CONNECT */
         client->rtt_ns = now_ns > client->start_ns ? now_ns - client->start_ns : 1;
+    if (client->cookies)
+        fill_from_cookies(&args, client->cookies);
     remember_texts(client, &args);
     if (args.account.len || args.new_account) {
         client_refuse(client);
@@ -123,7 +146,9 @@ void client_connect(Client *client, Slice json) {
                        .address = client_ip(client),
                        .way = client_way(client),
                        .arena = clients->home->turn};
-    if (client_map_certificate(client, &claim))
+    if (!remember_proxy(client, args.proxy_sig, &claim))
+        client_refuse_for(client, CLOSE_PROXY_NOT_TRUSTED);
+    else if (client_map_certificate(client, &claim))
         authenticate(client, json, &claim);
     else
         client_refuse(client);
@@ -147,7 +172,7 @@ static void authenticate(Client *client, Slice json, const AuthClaim *claim) {
 
     AuthVerdict verdict = auth_check(client->clients->credentials, claim, &user, &secret, &why);
     if ((verdict == AUTH_ASK_ACCOUNT && client_hold_for_account(client, json, secret)) ||
-        (verdict == AUTH_ASK_CALLOUT && client_ask_callout(client, json, secret))) {
+        (verdict == AUTH_ASK_CALLOUT && client_ask_callout(client, claim, secret))) {
         buf_done(&why);
         return;
     }
@@ -157,6 +182,10 @@ static void authenticate(Client *client, Slice json, const AuthClaim *claim) {
         break;
     case AUTH_CHECK_HASH:
         ask_for_hash(client, claim, user->password, secret);
+        break;
+    case AUTH_PROXY_REQUIRED:
+        CLIENT_LOG(client, LOG_ERROR, "proxy connection required");
+        client_refuse_for(client, CLOSE_PROXY_REQUIRED);
         break;
     case AUTH_ASK_ACCOUNT:
     case AUTH_ASK_CALLOUT:
@@ -171,7 +200,7 @@ static void authenticate(Client *client, Slice json, const AuthClaim *claim) {
 }
 
 bool client_connect_anonymously(Client *client) {
-    const AuthUser *user = auth_anonymous(client->clients->credentials);
+    const AuthUser *user = auth_anonymous(client->clients->credentials, client_way(client));
     if (!user || !client_may_be(client, user)) {
         CLIENT_LOG(client, LOG_ERROR, "authentication error");
         client_refuse(client);
@@ -183,16 +212,35 @@ bool client_connect_anonymously(Client *client) {
     return true;
 }
 
+void client_report_refusal(Client *client, CloseReason reason, size_t account, const char *why) {
+    const Clients *clients = client->clients;
+    ClientInfo info;
+    if (client->user || !client_is_open(client) || !clients->events.on_auth_error)
+        return;
+    client_info(client, &info);
+    info.reason = close_reason_text(reason);
+    clients->events.on_auth_error(clients->events.cookie, clients->home, &info, account, why);
+}
+
+void client_refuse_for(Client *client, CloseReason reason) {
+    enum { GLOBAL_ACCOUNT = 0 };
+    client_report_refusal(client, reason, GLOBAL_ACCOUNT, close_reason_text(reason));
+    client_close(client, reason, "Authorization Violation");
+}
+
 void client_refuse(Client *client) {
-    client_close(client, CLOSE_AUTH_FAILURE, "Authorization Violation");
+    client_refuse_for(client, CLOSE_AUTH_FAILURE);
 }
 
 static void on_hash_checked(void *asker, const HashQuestion *question, bool matches) {
     Client *client = asker;
     const AuthUser *user = NULL;
-    /* Who names no user has shown a token. */
-    AuthClaim claim = {.user = question->user};
-    *(question->user.len ? &claim.password : &claim.token) = question->secret;
+    /* auth_check picks the one of both secrets that it asked for. */
+    const AuthClaim claim = {.user = question->user,
+                             .password = question->secret,
+                             .token = question->secret,
+                             .is_proxied = client->proxy != NULL,
+                             .way = client_way(client)};
     Slice secret;
 
     client->check = NULL;

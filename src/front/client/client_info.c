@@ -10,8 +10,9 @@ static void write_info(const Client *client, InfoKind kind, Buf *out) {
     const Credentials *credentials = clients->credentials;
     /* Clients without credentials must not take the first INFO as a refusal when a user stands in
      * for them. */
-    bool auth_required =
-        auth_is_required(credentials) && (kind != INFO_FIRST || !auth_anonymous(credentials));
+    bool auth_required = auth_is_required(credentials, client_way(client)) &&
+                         (kind != INFO_FIRST || client_is_websocket(client) ||
+                          !auth_anonymous(credentials, client_way(client)));
 
     buf_append_lit(out, "INFO {");
     json_add_text(out, "server_id", options->server_id);
@@ -33,7 +34,8 @@ static void write_info(const Client *client, InfoKind kind, Buf *out) {
     json_add_u64(out, "max_payload", client->payload_max);
     json_add_true_if(out, "jetstream", options->jetstream);
     json_add_u64(out, "client_id", client->cid);
-    json_add_text_unless_empty(out, "client_ip", client_ip(client));
+    if (!client->awaits_proxy_header)
+        json_add_text_unless_empty(out, "client_ip", client_ip(client));
     if (kind == INFO_FIRST && auth_wants_signatures(credentials)) {
         char nonce[NONCE_LEN];
         nonce_write(&clients->nonce_secret, client->cid, nonce);

@@ -32,9 +32,12 @@ typedef struct ClientOptions {
     uint64_t websocket_ping_interval_ns; /* 0 = the same */
     unsigned ping_max;                   /* unanswered PINGs */
     uint64_t write_deadline_ns;
-    uint64_t auth_timeout_ns;  /* only used when authentication is required */
-    size_t max_closed_clients; /* remembered for monitoring; not changed by reload */
-    size_t max_traced_bytes;   /* of a payload in a trace line; 0 = all */
+    uint64_t auth_timeout_ns;           /* only used when authentication is required */
+    size_t max_closed_clients;          /* remembered for monitoring; not changed by reload */
+    size_t max_traced_bytes;            /* of a payload in a trace line; 0 = all */
+    uint64_t websocket_auth_timeout_ns; /* 0 = the same */
+    bool has_proxy_protocol;
+    bool retries_writes; /* write_timeout: retry */
     bool no_header_support;
     bool no_fast_producer_stall;
     bool no_short_first_ping;

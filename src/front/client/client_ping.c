@@ -17,13 +17,19 @@ static uint64_t interval_of(const Client *client) {
                : options->ping_interval_ns;
 }
 
+static uint64_t auth_timeout_of(const Client *client) {
+    const ClientOptions *options = client->clients->options;
+    return client_is_websocket(client) && options->websocket_auth_timeout_ns
+               ? options->websocket_auth_timeout_ns
+               : options->auth_timeout_ns;
+}
+
 /* Where there are users, everybody has only so long to say who he is: also when one stands in for
  * those who say nothing. */
 void client_start_timer(Client *client) {
     Clients *clients = client->clients;
     if (!client->user)
-        timer_set(clients->home, &client->timer,
-                  clients->home->now_ns + clients->options->auth_timeout_ns);
+        timer_set(clients->home, &client->timer, clients->home->now_ns + auth_timeout_of(client));
     else
         client_start_pings(client);
 }
@@ -54,6 +60,10 @@ void client_on_timer(Timer *timer) {
     const ClientOptions *options = clients->options;
     uint64_t now_ns = clients->home->now_ns;
 
+    if (client->awaits_proxy_header) {
+        client_on_proxy_header_timer(client);
+        return;
+    }
     if (client->is_opening) {
         client_on_handshake_timer(client);
         return;

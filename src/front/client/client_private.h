@@ -36,7 +36,7 @@ enum {
 /* Of client_held.c and client_stay.c. */
 typedef struct HeldConnect HeldConnect;
 typedef struct ClientStay ClientStay;
-typedef struct ClientCallout ClientCallout;
+typedef struct CalloutCall CalloutCall;
 
 struct Client {
     Conn conn; /* first: see io/conn.h */
@@ -53,7 +53,9 @@ struct Client {
     HashCheck *check;       /* of its password, while it waits for that */
     HeldConnect *held;      /* its CONNECT, while that waits for others; NULL = it does not */
     ClientStay *stay;       /* when it has to end; NULL = never */
-    ClientCallout *callout; /* NULL: nobody else is asked who it is */
+    CalloutCall *callout;   /* NULL: nobody else is asked who it is */
+    ClientCookies *cookies; /* NULL = none */
+    char *proxy;            /* key of the trusted proxy that it came through; NULL = none */
     ClosedClient *closed;   /* what will be remembered, once it is closing */
     char *texts;            /* ip, name, lang, version, claimed user */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
@@ -75,6 +77,7 @@ struct Client {
     bool is_announced : 1; /* on_connect was called */
     bool is_congested_counted : 1;
     bool is_websocket : 1;
+    bool awaits_proxy_header : 1;
     bool is_opening : 1;   /* with TLS: the handshake is not done */
     bool is_info_due : 1;  /* until it is */
     bool is_tls_first : 1; /* INFO was */
@@ -142,8 +145,11 @@ struct Clients {
 };
 
 /* client.c */
-/* Takes fd and codec (NULL: none). refusal: it is told so and closed; NULL: it may come. */
-void client_open(Clients *clients, int fd, ConnCodec *codec, uint64_t cid, const char *refusal);
+/* Takes fd, codec and cookies (NULL: none). With a refusal it is told that and closed. */
+void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cookies, uint64_t cid,
+                 const char *refusal);
+/* Before its CONNECT. */
+void client_set_peer(Client *client, const char *ip, uint16_t port);
 static inline bool client_is_websocket(const Client *client) {
     return client->is_websocket;
 }
@@ -172,15 +178,22 @@ void client_send_ok(Client *client);
 void client_send_first(Client *client, Slice line);
 
 /* client_tls.c */
-/* The codec of a client that came by TCP: NULL without TLS. */
-ConnCodec *client_tls_codec(const Clients *clients);
-/* Sends INFO, unless the handshake comes first, and waits for that. */
-void client_await_handshake(Client *client);
+/* Waits for the handshake, whose first bytes are early. True: there is no TLS, the client may
+ * speak. */
+bool client_start(Client *client, Slice early);
+/* No handshake came first: sends INFO. */
+void client_fall_back(Client *client);
 void client_on_handshake(Conn *conn, const char *why);
 /* Where certificates tell who a client is: claim gets that user. False: it is nobody. */
 bool client_map_certificate(const Client *client, AuthClaim *claim);
 /* The timer has fired before its end. */
 void client_on_handshake_timer(Client *client);
+
+/* client_proxy_header.c */
+void client_await_proxy_header(Client *client);
+void client_on_proxy_header_timer(Client *client);
+/* Returns how many bytes it used. */
+size_t client_read_proxy_header(Client *client, Slice bytes);
 
 /* client.c: it may speak; from now on it has to say who it is. */
 void client_begin(Client *client);
@@ -195,6 +208,9 @@ void client_unbind(Client *client);
 void client_rebind(Client *client, const AuthUser *user);
 void client_apply_limits(Client *client);
 void client_refuse(Client *client);
+void client_refuse_for(Client *client, CloseReason reason);
+/* Only the advisories of that; see ClientsEvents. */
+void client_report_refusal(Client *client, CloseReason reason, size_t account, const char *why);
 /* Takes user, if he has a token. */
 void client_connect_as(Client *client, const AuthUser *user);
 /* Who it said it is. */
@@ -209,11 +225,8 @@ bool client_hold_for_account(Client *client, Slice json, Slice account);
 void client_forget_held(Client *client);
 
 /* client_callout.c */
-/* json: its CONNECT; issuer: as auth_callout wants it. False: nobody can be asked. */
-bool client_ask_callout(Client *client, Slice json, Slice issuer);
-void client_forget_callout(Client *client);
-/* The same after workers_join. */
-void client_drop_callout(Client *client);
+/* issuer: as auth_callout wants it. False: nobody can be asked. */
+bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer);
 
 /* client_stay.c */
 /* Its user may have to leave at some time: begins, or ends, to wait for that. */

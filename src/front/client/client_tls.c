@@ -6,27 +6,23 @@
 /* So long a handshake may wait for its turn, over its time: the server is busy. */
 #define TURN_WAIT_NS ((uint64_t)10 * NS_PER_S)
 
-ConnCodec *client_tls_codec(const Clients *clients) {
-    const ClientOptions *options = clients->options;
-    if (options->tls_context == NULL)
-        return NULL;
-    return tls_codec_accept(options->tls_context, options->is_tls_optional);
-}
-
-void client_await_handshake(Client *client) {
+bool client_start(Client *client, Slice early) {
     const ClientOptions *options = client->clients->options;
     uint64_t now_ns = client->clients->home->now_ns;
+    if (client->is_websocket || options->tls_context == NULL) {
+        client_begin(client);
+        return true;
+    }
     client->is_opening = true;
-    client->is_info_due = client->is_tls_first = options->is_tls_first;
-    if (!client->is_info_due)
-        client_send_info(client, INFO_FIRST);
+    conn_push_codec(&client->conn, tls_codec_accept(options->tls_context, options->is_tls_optional),
+                    early);
     timer_set(client->clients->home, &client->timer,
               now_ns + (client->is_info_due && options->tls_fallback_ns ? options->tls_fallback_ns
                                                                         : options->tls_timeout_ns));
+    return false;
 }
 
-/* Nobody who begins with a handshake: it is told what there is. */
-static void fall_back(Client *client) {
+void client_fall_back(Client *client) {
     client->is_info_due = client->is_tls_first = false;
     client_send_info(client, INFO_FIRST);
     timer_set(client->clients->home, &client->timer,
@@ -40,7 +36,7 @@ void client_on_handshake_timer(Client *client) {
     bool is_untouched = tls_codec_is_untouched(client->conn.codec);
 
     if (client->is_info_due && is_untouched && options->tls_fallback_ns) {
-        fall_back(client);
+        client_fall_back(client);
     } else if (age_ns < options->tls_timeout_ns) { /* it came before the fall-back was due */
         timer_set(clients->home, &client->timer, client->start_ns + options->tls_timeout_ns);
     } else if (client->conn.codec->is_behind && age_ns < options->tls_timeout_ns + TURN_WAIT_NS) {

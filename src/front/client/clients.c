@@ -8,8 +8,9 @@
 typedef struct AcceptMail {
     Mail mail; /* first */
     int fd;
-    ConnCodec *codec;    /* NULL: none */
-    const char *refusal; /* static; NULL: it may come */
+    ConnCodec *codec;       /* NULL: none */
+    ClientCookies *cookies; /* the same */
+    const char *refusal;    /* static; NULL: it may come */
     uint64_t cid;
 } AcceptMail;
 
@@ -108,7 +109,8 @@ void clients_set_directory(Clients *clients, const ClientsDirectory *directory) 
 
 static void accept_arrives(Worker *here, Mail *mail) {
     AcceptMail *accepted = CONTAINER_OF(mail, AcceptMail, mail);
-    client_open(here->clients, accepted->fd, accepted->codec, accepted->cid, accepted->refusal);
+    client_open(here->clients, accepted->fd, accepted->codec, accepted->cookies, accepted->cid,
+                accepted->refusal);
     mem_free(accepted);
 }
 
@@ -143,7 +145,7 @@ static const char *refusal_of(Clients *main, bool is_websocket) {
     return NULL;
 }
 
-static void accept_any(Clients *main, int fd, ConnCodec *codec) {
+static void accept_any(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies) {
     ASSERT_HOME(main);
     ClientsMain *own = main->main;
     AcceptMail *accepted = mem_zalloc(sizeof *accepted);
@@ -152,6 +154,7 @@ static void accept_any(Clients *main, int fd, ConnCodec *codec) {
     accepted->mail.arrive = accept_arrives;
     accepted->fd = fd;
     accepted->codec = codec;
+    accepted->cookies = cookies;
     accepted->cid = ++own->last_cid;
     accepted->refusal = refusal_of(main, codec != NULL);
     own->open++;
@@ -166,11 +169,11 @@ uint64_t clients_next_id(Clients *main) {
 }
 
 void clients_accept(Clients *main, int fd) {
-    accept_any(main, fd, NULL);
+    accept_any(main, fd, NULL, NULL);
 }
 
-void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec) {
-    accept_any(main, fd, codec);
+void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies) {
+    accept_any(main, fd, codec, cookies);
 }
 
 static void account_verdict_arrives(Worker *here, Mail *mail) {

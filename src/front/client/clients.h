@@ -14,6 +14,7 @@
 #include "auth/auth.h"
 #include "auth/hash_checks.h"
 #include "base/slice.h"
+#include "front/client/client_cookies.h"
 #include "front/client/client_options.h"
 #include "io/conn_codec.h"
 #include "io/worker.h"
@@ -43,8 +44,8 @@ uint64_t clients_next_id(Clients *main);
 
 /* Takes fd, gives it to the worker with the fewest clients. */
 void clients_accept(Clients *main, int fd);
-/* The same for a connection that became a WebSocket; takes codec too. */
-void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec);
+/* The same for a connection that became a WebSocket; takes codec and cookies (may be NULL). */
+void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies);
 
 /* Copies. Clients whose user is gone or changed are closed, and as many as are too many for lowered
  * limits on connections; subscriptions that lost permission are dropped with an -ERR. Nothing
@@ -86,7 +87,8 @@ typedef struct ClientInfo {
     bool is_websocket;
     TlsSession tls; /* version NULL: without */
     bool is_tls_first;
-    Slice user; /* empty = none; "[REDACTED]" for a token */
+    Slice proxy; /* key of the trusted proxy that it came through; empty = none */
+    Slice user;  /* empty = none; "[REDACTED]" for a token */
     Slice account;
     size_t account_index;
     /* Of who showed a JWT; else empty. */
@@ -148,7 +150,9 @@ typedef struct ClientsEvents {
     void *cookie;
     void (*on_connect)(void *cookie, Worker *here, const ClientInfo *info);
     void (*on_disconnect)(void *cookie, Worker *here, const ClientInfo *info);
-    void (*on_auth_error)(void *cookie, Worker *here, const ClientInfo *info);
+    /* account is told why: that of the auth callout, else the global one. */
+    void (*on_auth_error)(void *cookie, Worker *here, const ClientInfo *info, size_t account,
+                          const char *why);
 } ClientsEvents;
 void clients_set_events(Clients *clients, const ClientsEvents *events);
 

@@ -70,6 +70,12 @@ static void keep_or_close(Client *client, const AuthUser *user, Status why) {
         return;
     }
     client_rebind(client, user);
+    if (client->proxy
+            ? !auth_trusts_proxy(client->clients->credentials, slice_of_text(client->proxy))
+            : user->needs_proxy) {
+        client_refuse_for(client, client->proxy ? CLOSE_PROXY_NOT_TRUSTED : CLOSE_PROXY_REQUIRED);
+        return;
+    }
     client_recheck_subs(client);
     if (client->payload_max != payload_max)
         send_info_update(client);
@@ -90,7 +96,8 @@ static void obey_reload(Clients *clients, Order *order) {
         vec_push(&all, client);
     for (size_t i = 0; i < all.len; i++) {
         const AuthUser *was = all.at[i]->user;
-        const AuthUser *user = was ? auth_same_user(clients->credentials, was, &why) : NULL;
+        const AuthUser *user =
+            was ? auth_same_user(clients->credentials, was, client_way(all.at[i]), &why) : NULL;
         keep_or_close(all.at[i], user, why);
     }
     vec_done(&all);

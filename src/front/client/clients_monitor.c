@@ -33,6 +33,7 @@ void client_info(const Client *client, ClientInfo *out) {
         .subscriptions = client->subs.len,
         .is_websocket = client_is_websocket(client),
         .tls = client->tls,
+        .proxy = slice_of_text(client->proxy),
         .is_tls_first = client->is_tls_first && client->tls.version != NULL,
         .name = client_name(client),
         .lang = client_lang(client),

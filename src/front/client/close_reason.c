@@ -23,6 +23,8 @@ static const char *const TEXTS[] = {
     [CLOSE_KICKED] = "Kicked",
     [CLOSE_AUTH_EXPIRED] = "Authentication Expired",
     [CLOSE_REVOKED] = "Credentials Revoked",
+    [CLOSE_PROXY_NOT_TRUSTED] = "Proxy Not Trusted",
+    [CLOSE_PROXY_REQUIRED] = "Proxy Required",
 };
 
 const char *close_reason_text(CloseReason reason) {

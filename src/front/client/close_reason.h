@@ -24,6 +24,8 @@ typedef enum CloseReason {
     CLOSE_KICKED,
     CLOSE_AUTH_EXPIRED,
     CLOSE_REVOKED,
+    CLOSE_PROXY_NOT_TRUSTED,
+    CLOSE_PROXY_REQUIRED,
 } CloseReason;
 
 /* "Client Closed"; never NULL. */

@@ -177,6 +177,8 @@ static void add_row(Connz *all, const ClientInfo *info, const Client *client, co
         json_add_text_unless_empty(&out, "name_tag", info->account_name);
     if (all->auth && info->tag_count)
         json_add_list(&out, "tags", info->tags, info->tag_count);
+    if (info->proxy.len)
+        json_add_map(&out, "proxy", (Slice[]){LIT("key"), info->proxy}, 2);
     buf_append_char(&out, '}');
     (void)buf_text(&out);
     vec_push(&all->rows,

@@ -27,6 +27,7 @@ enum {
     HEADER_EXTENSIONS,
     HEADER_ORIGIN,
     HEADER_NO_MASKING,
+    HEADER_COOKIE,
     HEADER_COUNT
 };
 static const char *const HEADER_NAMES[HEADER_COUNT] = {"Host",
@@ -36,7 +37,8 @@ static const char *const HEADER_NAMES[HEADER_COUNT] = {"Host",
                                                        "Sec-WebSocket-Key",
                                                        "Sec-WebSocket-Extensions",
                                                        "Origin",
-                                                       "Nats-No-Masking"};
+                                                       "Nats-No-Masking",
+                                                       "Cookie"};
 
 struct WebSocketDoor {
     Worker *home;
@@ -141,7 +143,8 @@ static int on_field_end(llhttp_t *parser) {
         if (slice_equal_ignoring_case(buf_slice(&handshake->name), slice_of_text(HEADER_NAMES[i])))
             handshake->value = &handshake->values[i];
     if (handshake->value && handshake->value->len) /* said twice: the values are a list */
-        buf_append_lit(handshake->value, ", ");
+        buf_append(handshake->value,
+                   handshake->value == &handshake->values[HEADER_COOKIE] ? LIT("; ") : LIT(", "));
     buf_clear(&handshake->name);
     return 0;
 }
@@ -225,9 +228,12 @@ static void hand_over(Handshake *handshake, Slice accept) {
     buf_append_lit(&answer, "\r\n");
     ConnCodec *codec = websocket_codec_new(&agreed, buf_slice(&answer));
     buf_done(&answer);
+    const WebSocketRequest request = {.is_leafnode = is_leafnode(handshake),
+                                      .is_compressed = agreed.is_compressed,
+                                      .cookies = header(handshake, HEADER_COOKIE)};
     ConnCodec *under;
     int fd = conn_detach(&handshake->conn, &under);
-    door->take(door->cookie, fd, conn_codec_stack(codec, under), is_leafnode(handshake));
+    door->take(door->cookie, fd, conn_codec_stack(codec, under), &request);
 }
 
 /* Texts are nats-server's. */

@@ -26,8 +26,16 @@ typedef struct WebSocketDoorOptions {
     uint64_t handshake_timeout_ns;
 } WebSocketDoorOptions;
 
-/* Takes fd and codec. is_leafnode: another server, by the path that it asked for. */
-typedef void WebSocketTaker(void *cookie, int fd, ConnCodec *codec, bool is_leafnode);
+/* What the HTTP request asked for and brought along. */
+typedef struct WebSocketRequest {
+    bool is_leafnode; /* another server, by the path */
+    bool is_compressed;
+    Slice cookies; /* the Cookie header */
+} WebSocketRequest;
+
+/* Takes fd and codec. */
+typedef void WebSocketTaker(void *cookie, int fd, ConnCodec *codec,
+                            const WebSocketRequest *request);
 
 /* What options point to must live on. ERR_IO: errno says why; ERR_NOT_FOUND: no such host. */
 MUST_CHECK Status websocket_door_open(Worker *main, const WebSocketDoorOptions *options,

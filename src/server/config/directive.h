@@ -134,6 +134,8 @@ MUST_CHECK Status options_apply_cluster_flags(OptionsReader *reader);
 DirectiveHandler read_user_key, read_leaf_key, read_account_key, read_remote_seed;
 /* Of options_callout.c. */
 DirectiveHandler read_callout;
+/* Of options_logins.c. read_door_login: a door's authorization block, into a DoorLogin. */
+DirectiveHandler read_door_login, read_proxies;
 /* False without a key, after an error was noted unless it is just empty. whose: "a user". */
 bool reader_public_key(OptionsReader *reader, const ConfValue *value, NkeyKind kind,
                        const char *whose, Slice *out_key);

@@ -15,6 +15,7 @@ options_sources = files(
   'options_domains.c',
   'options_keys.c',
   'options_leafnodes.c',
+  'options_logins.c',
   'options_nkeys.c',
   'options_operator.c',
   'options_permissions.c',

@@ -248,8 +248,10 @@ static void resolve(Options *options) {
         options->accounts.at[ACCOUNT_GLOBAL].has_jetstream = true;
 
     if (has_single) {
-        UserOptions user = {
-            .name = auth->user, .password = auth->password, .account = ACCOUNT_GLOBAL};
+        UserOptions user = {.name = auth->user,
+                            .password = auth->password,
+                            .needs_proxy = auth->needs_proxy,
+                            .account = ACCOUNT_GLOBAL};
         vec_push(&auth->users, user);
     }
     if (configured == 0 && system_users > 0 && system_users == auth->users.len &&
@@ -260,6 +262,12 @@ static void resolve(Options *options) {
         options->is_system_only = true;
     }
     want_certificates(options);
+    options_resolve_callout(options);
+    if (options->operator.tls.is_set &&
+        slice_equal_ignoring_case(slice_first(options->operator.resolver.url, 5), LIT("http:")))
+        buf_append_lit(&options->oddities,
+                       "resolver_tls has no effect, and accounts are fetched without TLS: the "
+                       "resolver's URL begins with http://, not https://\n");
 }
 
 static Status parse_conf(Options *options, Slice file_name, Slice text, const ConfSource *source,
@@ -411,9 +419,6 @@ Status options_check_start(const Options *options, Buf *out_error) {
                    (long long)options->http_port, (long long)options->https_port);
     else if (options->https_port != 0 && !options->tls.is_set)
         buf_append_lit(out_error, "TLS cert and key required for HTTPS");
-    else if (options->websocket.port != 0 && !options->websocket.is_without_tls &&
-             !options->websocket.tls.is_set)
-        buf_append_lit(out_error, "websocket requires TLS configuration");
     else if (options->workers < 0 || options->workers > LIMIT_WORKERS)
         buf_printf(out_error, "workers must be 1 to %d", LIMIT_WORKERS);
     else if (options->lame_duck_grace_ns >= options->lame_duck_duration_ns) {
@@ -427,6 +432,7 @@ Status options_check_start(const Options *options, Buf *out_error) {
     } else if (check_advertised(options, out_error) == OK &&
                options_check_operator(options, out_error) == OK &&
                options_check_callout(options, out_error) == OK &&
+               options_check_websocket(options, out_error) == OK &&
                options_check_leafnodes(options, out_error) == OK &&
                options_check_cluster(options, out_error) == OK &&
                options_check_domains(options, out_error) == OK) {

@@ -18,6 +18,7 @@
 #include "base/vec.h"
 #include "bus/bus.h"
 #include "cluster/cluster_options.h"
+#include "front/client/client_cookies.h"
 #include "leafnode/leaf_options.h"
 #include "proto/conf.h"
 #include "tls/tls_options.h"
@@ -74,6 +75,7 @@ typedef struct AuthorizationOptions {
     PermissionsOptions default_permissions;
     VEC(UserOptions) users; /* of all accounts */
     CalloutOptions callout; /* no issuer: there is none */
+    bool needs_proxy;
     bool is_configured;
 } AuthorizationOptions;
 
@@ -94,6 +96,8 @@ typedef struct WebSocketServerOptions {
     bool is_without_tls, is_same_origin, is_compressed;
     TextList allowed_origins;
     TextPairs headers;
+    DoorLogin login;
+    ClientCookies cookies;                          /* their names */
     int64_t handshake_timeout_ns, ping_interval_ns; /* 0 = default */
     TlsOptions tls;
 } WebSocketServerOptions;
@@ -212,6 +216,8 @@ typedef struct Options {
     TlsFlags tls_flags;
     OcspOptions ocsp;
     bool allow_non_tls;
+    bool proxy_protocol;
+    TextList proxies; /* public keys of the trusted ones */
 
     AuthorizationOptions authorization;
     OperatorOptions operator;
@@ -260,6 +266,12 @@ MUST_CHECK Status options_check_start(const Options *options, Buf *out_error);
 /* Part of options_check_start. */
 MUST_CHECK Status options_check_operator(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_callout(const Options *options, Buf *out_error);
+MUST_CHECK Status options_check_websocket(const Options *options, Buf *out_error);
+/* door: "websocket". */
+MUST_CHECK Status options_check_door_login(const Options *options, const DoorLogin *login,
+                                           const char *door, Buf *out_error);
+/* Part of building, when all users and accounts are known. */
+void options_resolve_callout(Options *options);
 
 /* Part of building, and of options_check_start: default_js_domain. */
 void options_map_domains(Options *options);

@@ -61,7 +61,7 @@ static const Directive user_rows[] = {
     READ(UserOptions, "allowed_connection_types|connection_types|clients", read_connection_types,
          connections),
     READ(UserOptions, "nkey", read_user_key, name),
-    OTHER("proxy_required", REFUSED),
+    ROW(UserOptions, "proxy_required", BOOL, needs_proxy, 0, 0, NULL, NULL),
 };
 
 static const Directive authorization_rows[] = {
@@ -73,7 +73,7 @@ static const Directive authorization_rows[] = {
     READ(AuthorizationOptions, "default_permissions|default_permission|permissions",
          read_permissions, default_permissions),
     READ(AuthorizationOptions, "auth_callout|auth_hook", read_callout, callout),
-    OTHER("proxy_required", REFUSED),
+    ROW(AuthorizationOptions, "proxy_required", BOOL, needs_proxy, 0, 0, NULL, NULL),
 };
 
 static AccountOptions *account_at(OptionsReader *reader) {

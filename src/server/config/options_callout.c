@@ -48,6 +48,32 @@ void read_callout(OptionsReader *reader, const ConfValue *value, void *target) {
     callout->allowed_accounts = (ClaimList){block.allowed.at, block.allowed.count};
 }
 
+static bool is_user(const AuthorizationOptions *auth, Slice name) {
+    for (size_t i = 0; i < auth->users.len; i++)
+        if (slice_equal(auth->users.at[i].name, name))
+            return true;
+    return false;
+}
+
+void options_resolve_callout(Options *options) {
+    CalloutOptions *callout = &options->authorization.callout;
+    const ClaimList *names = &callout->allowed_accounts;
+    size_t *delegated = arena_alloc(options->arena, (names->count + 1) * sizeof *delegated);
+    for (size_t i = 0; i < names->count; i++)
+        delegated[i] = options_find_account(options, names->at[i]);
+    callout->delegated = delegated;
+    callout->delegated_count = names->count;
+    for (size_t i = 0; i < callout->users.count; i++) {
+        Slice name =
+            nkey_looks_secret(callout->users.at[i]) ? LIT("[REDACTED]") : callout->users.at[i];
+        if (!is_user(&options->authorization, callout->users.at[i]))
+            buf_printf(&options->oddities,
+                       "Authorization callout user \"%.*s\" not valid: auth_users names it, but "
+                       "there is no such user\n",
+                       SLICE_ARG(name));
+    }
+}
+
 static bool is_there(const Options *options, size_t account) {
     return account <= ACCOUNT_SYSTEM || options->accounts.at[account].is_configured;
 }

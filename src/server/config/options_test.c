@@ -563,7 +563,6 @@ static void options_of_later_releases_are_refused_by_name(void **state) {
         {"leaf { remotes: [ {url: 'nats://h', proxy: {url: 'http://p'}} ] }", "proxy"},
         {"mqtt { port: 1883 }", "mqtt"},
         {"tls { ocsp_peer: true }", "ocsp_peer"},
-        {"proxy_protocol: true", "proxy_protocol"},
         {"accounts { A { exports: [ {stream: a} ] } }", "exports"},
         {"accounts { A { imports: [ {stream: {account: B, subject: a}} ] } }", "imports"},
         {"jetstream { tpm { keys_file: a } }", "tpm"},

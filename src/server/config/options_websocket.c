@@ -3,8 +3,6 @@
 
 #define ROW(name, kind, member, field)                                                             \
     { name, DIRECTIVE_##kind, offsetof(WebSocketServerOptions, member), 0, 0, NULL, field, 0 }
-#define REFUSED(name)                                                                              \
-    { name, DIRECTIVE_REFUSED, 0, 0, 0, NULL, NULL, 0 }
 
 static DirectiveHandler read_listen, read_headers;
 
@@ -19,19 +17,20 @@ static const Directive rows[] = {
     ROW("same_origin", BOOL, is_same_origin, "Websocket.SameOrigin"),
     ROW("allowed_origins|allowed_origin|allow_origins|allow_origin|origins|origin", TEXTS,
         allowed_origins, "Websocket.AllowedOrigins"),
-    ROW("handshake_timeout", DURATION_TEXT, handshake_timeout_ns, "Websocket.HandshakeTimeout"),
+    ROW("handshake_timeout", DURATION, handshake_timeout_ns, "Websocket.HandshakeTimeout"),
     ROW("compress|compression", BOOL, is_compressed, "Websocket.Compression"),
     {"headers", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(WebSocketServerOptions, headers), 0, 0,
      read_headers, "Websocket.Headers", DIRECTIVE_TEXTS},
     ROW("ping_interval", DURATION, ping_interval_ns, "Websocket.PingInterval"),
     {"tls", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(WebSocketServerOptions, tls), 0, 0, read_tls,
      NULL, 0},
-    REFUSED("authorization|authentication"),
-    REFUSED("no_auth_user"),
-    REFUSED("jwt_cookie"),
-    REFUSED("user_cookie"),
-    REFUSED("pass_cookie"),
-    REFUSED("token_cookie"),
+    {"authorization|authentication", DIRECTIVE_WHAT_HANDLER_SAYS,
+     offsetof(WebSocketServerOptions, login), 0, 0, read_door_login, NULL, 0},
+    ROW("no_auth_user", TEXT, login.no_auth_user, NULL),
+    ROW("jwt_cookie", TEXT, cookies.jwt, NULL),
+    ROW("user_cookie", TEXT, cookies.user, NULL),
+    ROW("pass_cookie", TEXT, cookies.password, NULL),
+    ROW("token_cookie", TEXT, cookies.token, NULL),
 };
 
 DirectiveTable options_websocket_table(void) {
@@ -51,7 +50,8 @@ static void read_listen(OptionsReader *reader, const ConfValue *value, void *tar
 
 /* What the handshake says itself cannot be set. */
 static void read_headers(OptionsReader *reader, const ConfValue *value, void *target) {
-    static const char *const own[] = {"Upgrade", "Connection"};
+    static const char *const own[] = {"Upgrade", "Connection", "Host", "Content-Length",
+                                      "Nats-No-Masking"};
     TextPairs *pairs = target;
     if (!reader_pairs(reader, value, pairs))
         return;
@@ -82,4 +82,20 @@ void read_websocket(OptionsReader *reader, const ConfValue *value, void *target)
         return;
     }
     directives_read(reader, DIRECTIVE_TABLE(rows), value, websocket);
+}
+
+Status options_check_websocket(const Options *options, Buf *out_error) {
+    const WebSocketServerOptions *websocket = &options->websocket;
+    if (websocket->port == 0)
+        return OK;
+    if (!websocket->is_without_tls && !websocket->tls.is_set)
+        buf_append_lit(out_error, "websocket requires TLS configuration");
+    else if (websocket->cookies.jwt.len && !operator_is_set(&options->operator))
+        buf_printf(out_error,
+                   "trusted operators or trusted keys configuration is required for JWT "
+                   "authentication via cookie \"%.*s\"",
+                   SLICE_ARG(websocket->cookies.jwt));
+    else
+        return options_check_door_login(options, &websocket->login, "websocket", out_error);
+    return ERR_SYNTAX;
 }

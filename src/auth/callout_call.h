@@ -1,0 +1,25 @@
+/* CalloutCall: one request to the auth callout service, and its response. A door makes it when
+ * auth_check says AUTH_ASK_CALLOUT. Before it is sent and after it is done, it may go by mail. */
+#pragma once
+
+#include "auth/callout.h"
+#include "io/worker.h"
+
+typedef struct CalloutCall CalloutCall;
+
+/* issuer: out_secret of auth_check. NULL: there is no callout to ask. */
+CalloutCall *callout_call_new(Worker *here, const Credentials *credentials, Slice issuer,
+                              const CalloutAsk *ask, uint64_t timeout_ns);
+/* On a worker with a bus. done runs there in a later turn: when the response is there, when nobody
+ * listens, or at the timeout. */
+void callout_call_send(CalloutCall *call, Worker *here, void (*done)(void *cookie), void *cookie);
+/* After done: the user that the service granted, as by auth_check with AUTH_GRANTED. NULL: out_why
+ * says why there is none. */
+const AuthUser *callout_call_user(const CalloutCall *call, Worker *here,
+                                  const Credentials *credentials, Buf *out_why);
+/* Index of the account in which the service is asked. */
+size_t callout_call_account(const CalloutCall *call);
+/* At any time; done does not run afterwards. NULL-safe. */
+void callout_call_free(CalloutCall *call);
+/* The same after workers_join. */
+void callout_call_discard(CalloutCall *call);
