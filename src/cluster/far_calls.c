@@ -180,9 +180,20 @@ static void on_up(void *cookie, PeerLink *link) {
     worker_post(calls->home, calls->home->all[0], &tell->mail);
 }
 
+static void unlinked(Worker *here, Mail *mail) {
+    TellMail *tell = CONTAINER_OF(mail, TellMail, mail);
+    if (here->jetstream)
+        catalog_on_unlinked(here->jetstream->catalog, slice_from(tell->bytes, tell->name_len));
+    mem_free(tell);
+}
+
 static void on_down(void *cookie, PeerLink *link) {
     const FarCalls *calls = cookie;
     pulses_on_link(calls->pulses, link, false);
+    if (!link_is_control(link))
+        return;
+    TellMail *tell = new_tell(peer_name(link_peer(link)), 0, (Slice){0}, unlinked);
+    worker_post(calls->home, calls->home->all[0], &tell->mail);
 }
 
 FarCalls *far_calls_new(Cluster *cluster, Worker *home, AtomicCount *count, Pulses *pulses) {

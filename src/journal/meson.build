@@ -16,6 +16,7 @@ journal_sources = files(
   'replica_quiet.c',
   'replica_send.c',
   'replica_start.c',
+  'replica_status.c',
   'replica_tail.c',
   'scrubber.c',
 )

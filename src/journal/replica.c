@@ -58,6 +58,7 @@ void replica_free(Replica *replica) {
     vec_done(&replica->places);
     vec_done(&replica->entries);
     vec_done(&replica->tickets);
+    vec_done(&replica->contact.heard);
     vec_done(&replica->given);
     vec_done(&replica->filling);
     shared_unref(replica->fill);
@@ -313,6 +314,7 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     Replica *replica = map64_get(&journal->replicas_by_group, group);
     if (!replica || message->to != replica->id || !ready_replica(replica->group))
         return;
+    replica_note_contact(replica, message);
     if (!replica_quiet_on_receive(replica, message))
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {

@@ -145,7 +145,12 @@ static void on_append(void *cookie, uint64_t first, const ConsensusEntry *entrie
 }
 
 static void on_send(void *cookie, const ConsensusMessage *message) {
-    replica_send(cookie, message);
+    Replica *replica = cookie;
+    ConsensusMessage sent = *message;
+    /* A heartbeat's commit stops at what the follower has; this tells how far it is behind. */
+    if (sent.type == CONSENSUS_HEARTBEAT)
+        sent.hint = replica->committed;
+    replica_send(replica, &sent);
 }
 
 static void on_commit(void *cookie, uint64_t index) {

@@ -7,6 +7,7 @@
  * replica_quiet.c    ticks, and the groups that need none
  * replica_send.c     messages to the others, with records
  * replica_fill.c     states for copies that lack more than the log has
+ * replica_status.c   what monitoring sees of it
  * replica_start.c    what checkpoints and the log say of it */
 #pragma once
 
@@ -80,6 +81,18 @@ typedef struct LateNote {
     Proposal *proposal;
 } LateNote;
 
+typedef struct ReplicaHeard {
+    uint64_t replica, at_ns;
+} ReplicaHeard;
+
+/* What messages of the others have told, for monitoring only. */
+typedef struct ReplicaContact {
+    VEC(ReplicaHeard) heard;
+    uint64_t commit;        /* the highest of a leader */
+    uint64_t goal, goal_ns; /* a commit whose apply is being timed, and since when */
+    bool met_goal;          /* the one before was applied in time */
+} ReplicaContact;
+
 typedef struct Replica {
     JournalGroup *group;
     Journal *journal;
@@ -97,6 +110,7 @@ typedef struct Replica {
     bool takes;         /* what is appended now can be proposed */
     bool leads;         /* ops->lead was told so */
     uint64_t leader, term;
+    ReplicaContact contact;
     uint64_t proposed; /* written, and not yet told to the engine */
 
     ReplicaTail tail;
@@ -287,6 +301,10 @@ void replica_write_state(Replica *replica, ReplicaFacts facts);
 static inline bool replica_owns(const Record *record) {
     return record->term || record->type == RECORD_REPLICA || record->type == RECORD_FILL;
 }
+
+/* replica_status.c */
+/* Before the engine gets the message. */
+void replica_note_contact(Replica *replica, const ConsensusMessage *message);
 
 /* replica_start.c */
 /* A record of the group, in recovery: true when it was the replica's. is_covered: it lies before

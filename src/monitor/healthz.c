@@ -1,5 +1,6 @@
 /* /healthz: whether the server, an account's stream or its consumer is well. */
 #include "base/mem.h"
+#include "jetstream/catalog/meta_view.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
 #include "journal/progress.h"
@@ -21,6 +22,10 @@ typedef struct Healthz {
     /* Asked by whoever restarts a server that is not well: only what a restart could repair counts.
      */
     bool is_enabled_only;
+    bool checks_meta, checks_replicas;
+    const char *meta_trouble;
+    size_t late_count;          /* replicas that are not current */
+    Buf late_text, late_errors; /* of the first of them; of NAMES_MAX, as details show them */
     Buf account, stream, consumer;
     Buf waiting; /* streams that are not ready: "<account> <stream>\n" */
     bool has_stream, has_consumer;
@@ -28,6 +33,47 @@ typedef struct Healthz {
     uint64_t damaged_bytes;    /* that the scrubber knows of */
     const char *dir, *failure; /* of the log */
 } Healthz;
+
+static void write_error(Buf *out, const char *type, Slice account, Slice stream, Slice consumer,
+                        Slice text);
+
+static void check_replica(Healthz *all, const Stream *stream) {
+    Slice account = account_name(stream->account);
+    GroupView view;
+    Buf text = {0};
+
+    if (stream->is_hidden || !group_view_take(stream->js, &stream->group, &view))
+        return;
+    const char *trouble = group_view_trouble(&view);
+    if (!trouble || ++all->late_count > NAMES_MAX)
+        return;
+    buf_printf(&text, "JetStream stream '%.*s > %.*s' is not current: %s", SLICE_ARG(account),
+               SLICE_ARG(stream_name(stream)), trouble);
+    if (all->late_count == 1)
+        buf_append(&all->late_text, buf_slice(&text));
+    else
+        buf_append_char(&all->late_errors, ',');
+    write_error(&all->late_errors, "STREAM", account, stream_name(stream), (Slice){0},
+                buf_slice(&text));
+    buf_done(&text);
+}
+
+/* account: the one that is asked for, if any. */
+static void check_cluster(Healthz *all, const JetStream *js, const Account *account) {
+    uint64_t group;
+    void *stream;
+
+    if (js->catalog && all->checks_meta) {
+        MetaView meta;
+        meta_view_take(js->catalog, &meta);
+        all->meta_trouble = meta_view_trouble(&meta);
+    }
+    if (!all->checks_replicas || all->stream.len || !jetstream_is_clustered(js))
+        return;
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
+        if (all->account.len == 0 || ((const Stream *)stream)->account == account)
+            check_replica(all, stream);
+}
 
 static void visit(Gather *gather, Worker *here) {
     Healthz *all = CONTAINER_OF(gather, Healthz, gather);
@@ -46,12 +92,15 @@ static void visit(Gather *gather, Worker *here) {
         all->damaged_bytes = scrub.damaged_bytes;
     }
     Account *account = bus_account_by_name(here->bus, buf_slice(&all->account));
+    check_cluster(all, js, account);
     if (account == NULL || all->stream.len == 0)
         return;
     StreamRef *ref = jetstream_find(js, account, buf_slice(&all->stream));
-    if (ref == NULL || ref->home != here || ref->stream == NULL)
+    if (ref == NULL || ref->stream == NULL)
         return;
     all->has_stream = true;
+    if (all->checks_replicas)
+        check_replica(all, ref->stream);
     if (all->consumer.len && consumer_set_find(ref->stream->serving, buf_slice(&all->consumer)))
         all->has_consumer = true;
 }
@@ -67,6 +116,7 @@ static void write_error(Buf *out, const char *type, Slice account, Slice stream,
     buf_append_char(out, '}');
 }
 
+/* type NULL: the details are those of the replicas that are not current. */
 static void write_trouble(Healthz *all, unsigned status, const char *type, const char *state,
                           Slice text) {
     Buf *out = &all->page->body;
@@ -78,8 +128,11 @@ static void write_trouble(Healthz *all, unsigned status, const char *type, const
         return;
     }
     buf_append_lit(out, ",\"errors\":[");
-    write_error(out, type, buf_slice(&all->account), buf_slice(&all->stream),
-                buf_slice(&all->consumer), text);
+    if (type)
+        write_error(out, type, buf_slice(&all->account), buf_slice(&all->stream),
+                    buf_slice(&all->consumer), text);
+    else
+        buf_append(out, buf_slice(&all->late_errors));
     for (Slice rest = buf_slice(&all->waiting), name; slice_cut(&rest, '\n', &name);) {
         Slice account;
         if (name.len == 0 || !slice_cut(&name, ' ', &account))
@@ -145,6 +198,8 @@ static void healthz_free(Healthz *all) {
     buf_done(&all->stream);
     buf_done(&all->consumer);
     buf_done(&all->waiting);
+    buf_done(&all->late_text);
+    buf_done(&all->late_errors);
     mem_free(all);
 }
 
@@ -182,6 +237,10 @@ static void finish(Gather *gather) {
                        "the disk works again",
                        all->dir, all->failure);
         write_trouble(all, 503, "CONN", "unavailable", buf_slice(&text));
+    } else if (all->meta_trouble) {
+        write_trouble(all, 503, "JETSTREAM", "unavailable", slice_of_text(all->meta_trouble));
+    } else if (all->late_count) {
+        write_trouble(all, 503, NULL, "unavailable", buf_slice(&all->late_text));
     } else if (account.len && bus_account_by_name(all->page->home->all[0]->bus, account) == NULL) {
         buf_printf(&text, "JetStream account \"%.*s\" not found", SLICE_ARG(account));
         write_trouble(all, 404, "ACCOUNT", "unavailable", buf_slice(&text));
@@ -205,15 +264,19 @@ static void finish(Gather *gather) {
     healthz_free(all);
 }
 
-static void refuse(Page *page, bool details, const char *text) {
-    page->status = 400;
+static void fail(Page *page, unsigned status, const char *type, bool details, const char *text) {
+    page->status = status;
     buf_append_lit(&page->body, "{\"status\":\"error\"");
     if (details)
-        buf_append_lit(&page->body, ",\"errors\":[{\"type\":\"BAD_REQUEST\"");
+        buf_printf(&page->body, ",\"errors\":[{\"type\":\"%s\"", type);
     buf_append_lit(&page->body, ",\"error\":");
     json_write_string(&page->body, slice_of_text(text));
     buf_append(&page->body, details ? LIT("}]}") : LIT("}"));
     page_finish(page);
+}
+
+static void refuse(Page *page, bool details, const char *text) {
+    fail(page, 400, "BAD_REQUEST", details, text);
 }
 
 void healthz_page(Page *page, void *cookie) {
@@ -236,6 +299,9 @@ void healthz_page(Page *page, void *cookie) {
         return refuse(page, details, "\"account\" must not be empty when checking stream health");
     if (stream.len == 0 && consumer.len)
         return refuse(page, details, "\"stream\" must not be empty when checking consumer health");
+    /* Not ready, yet alive: nobody shall restart it before its clients have left. */
+    if (facts->is_lame_duck && !values[ENABLED_ONLY] && !values[ENABLED])
+        return fail(page, 500, "CONNECTION", details, "not ready for connections: lame duck mode");
     if (facts->jetstream == NULL) { /* as configured: nothing of it can be unwell */
         write_well(page, 0, details ? facts : NULL);
         return;
@@ -247,6 +313,8 @@ void healthz_page(Page *page, void *cookie) {
                      .details = details,
                      .is_enabled_only = values[ENABLED_ONLY] || values[ENABLED]};
     if (!all->is_enabled_only && !values[SERVER_ONLY]) {
+        all->checks_meta = true;
+        all->checks_replicas = !values[META_ONLY];
         buf_append(&all->account, account);
         buf_append(&all->stream, stream);
         buf_append(&all->consumer, consumer);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/vec.h"
+#include "jetstream/catalog/meta_view.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
@@ -24,7 +25,9 @@ typedef struct Jsz {
     Gather gather;
     Page *page;
     const MonitorFacts *facts;
-    bool accounts, streams, consumers, config, direct_consumers, raft, ignored;
+    bool accounts, streams, consumers, config, direct_consumers, raft, leader_only,
+        stream_leader_only;
+    MetaView meta;
     int64_t offset, limit;
     Buf only; /* acc */
     JetStreamUsage sum;
@@ -48,6 +51,23 @@ static void write_consumers(Stream *stream, Buf *out) {
         buf_append_char(out, ']');
 }
 
+/* Consumers are part of their stream's group. */
+static void write_groups(const Jsz *all, Stream *stream, Buf *out) {
+    Consumer **list;
+    size_t n = all->consumers ? consumer_set_page(stream->serving, 0, SIZE_MAX, &list) : 0;
+    stream_add_group_name(out, "stream_raft_group", stream);
+    for (size_t i = 0; i < n; i++) {
+        buf_append(out, i == 0 ? LIT(",\"consumer_raft_groups\":[{") : LIT(",{"));
+        json_add_text(out, "name", consumer_name(list[i]));
+        stream_add_group_name(out, "raft_group", stream);
+        buf_append(out, i + 1 == n ? LIT("}]") : LIT("}"));
+    }
+}
+
+static bool is_shown(const Jsz *all, const Stream *stream) {
+    return !stream->is_hidden && (stream->is_started || !all->stream_leader_only);
+}
+
 static void add_stream(Jsz *all, Worker *here, Stream *stream) {
     StreamText text = {.account = account_index(stream->account),
                        .name = slice_to_text(stream_name(stream))};
@@ -55,9 +75,8 @@ static void add_stream(Jsz *all, Worker *here, Stream *stream) {
     buf_append_char(out, '{');
     json_add_text(out, "name", stream_name(stream));
     json_add_time(out, "created", stream->created_ns);
-    buf_append_lit(out, ",\"cluster\":{");
-    json_add_text(out, "leader", all->facts->server_name);
-    buf_append_char(out, '}');
+    json_add_name(out, "cluster");
+    stream_cluster_write(out, stream);
     if (all->config) {
         buf_append_lit(out, ",\"config\":");
         stream_config_write(out, stream->config, false);
@@ -67,6 +86,8 @@ static void add_stream(Jsz *all, Worker *here, Stream *stream) {
     if (all->consumers)
         write_consumers(stream, out);
     sources_info_write(out, stream);
+    if (all->raft && all->meta.is_clustered)
+        write_groups(all, stream, out);
     buf_append_char(out, '}');
     vec_push(&all->texts, text);
 }
@@ -77,8 +98,10 @@ static void visit(Gather *gather, Worker *here) {
     if (js == NULL)
         return;
     monitor_add_usage(here, &all->sum);
-    if (here->index == 0)
+    if (here->index == 0) {
         journal_scrub_status(js->store, &all->scrub);
+        meta_view_take(js->catalog, &all->meta);
+    }
     for (size_t i = 0; i < all->account_count; i++) {
         const JetStreamUsage *usage = &js->usage[i];
         all->by_account[i].memory += usage->memory;
@@ -89,7 +112,7 @@ static void visit(Gather *gather, Worker *here) {
     void *value;
     uint64_t group;
     for (size_t at = 0; all->streams && map64_next(&js->streams, &at, &group, &value);)
-        if (!((Stream *)value)->is_hidden)
+        if (is_shown(all, value))
             add_stream(all, here, value);
 }
 
@@ -101,13 +124,13 @@ static void write_usage(Buf *out, const JetStreamUsage *usage, bool has_reserve,
                         unsigned level) {
     buf_printf(out,
                "\"memory\":%llu,\"storage\":%llu,\"reserved_memory\":%llu,\"reserved_storage\":%"
-               "llu,\"accounts\":%llu,\"ha_assets\":0,"
+               "llu,\"accounts\":%llu,\"ha_assets\":%llu,"
                "\"api\":{\"level\":%u,\"total\":%llu,\"errors\":%llu}",
                (unsigned long long)usage->memory, (unsigned long long)usage->storage,
                has_reserve ? (unsigned long long)usage->reserved_memory : ~0ull,
                has_reserve ? (unsigned long long)usage->reserved_storage : ~0ull,
-               (unsigned long long)accounts, level, (unsigned long long)usage->api_total,
-               (unsigned long long)usage->api_errors);
+               (unsigned long long)accounts, (unsigned long long)usage->groups, level,
+               (unsigned long long)usage->api_total, (unsigned long long)usage->api_errors);
 }
 
 static void write_account(Jsz *all, Buf *out, size_t index, Slice name) {
@@ -194,11 +217,10 @@ static void write_store(Jsz *all, Buf *out) {
                journal_store_is_at_rest(js->store) ? "true" : "false");
 }
 
-/* One server leads all that it has. */
-static void write_count(Buf *out, const char *name, uint64_t n, bool has_leaders) {
+static void write_count(Buf *out, const char *name, uint64_t n, uint64_t led) {
     buf_printf(out, ",\"%s\":%llu", name, (unsigned long long)n);
-    if (n && has_leaders)
-        buf_printf(out, ",\"%s_leader\":%llu", name, (unsigned long long)n);
+    if (led)
+        buf_printf(out, ",\"%s_leader\":%llu", name, (unsigned long long)led);
 }
 
 static void write_disabled(Page *page, const MonitorFacts *facts) {
@@ -219,16 +241,23 @@ static void finish(Gather *gather) {
         jsz_free(all);
         return;
     }
+    if (all->leader_only && !meta_view_leads(&all->meta)) {
+        all->page->is_for_leader = true;
+        page_fail(all->page, 400, "filtered response: not leader");
+        jsz_free(all);
+        return;
+    }
     uint64_t accounts = enabled_accounts(all);
     buf_append_char(out, '{');
     write_usage(out, &all->sum, true, accounts, 5);
     monitor_write_head(out, all->facts);
     monitor_write_js_config(out, all->facts, true);
     monitor_write_js_limits(out, all->facts);
-    write_count(out, "streams", all->sum.streams, all->raft);
-    write_count(out, "consumers", all->sum.consumers, all->raft);
+    write_count(out, "streams", all->sum.streams, all->raft ? all->sum.streams_led : 0);
+    write_count(out, "consumers", all->sum.consumers, all->raft ? all->sum.consumers_led : 0);
     buf_printf(out, ",\"messages\":%llu,\"bytes\":%llu", (unsigned long long)all->sum.messages,
                (unsigned long long)all->sum.bytes);
+    meta_view_write(out, "meta_cluster", &all->meta);
     write_chunks(all, out);
     write_store(all, out);
     if (all->texts.len)
@@ -244,7 +273,6 @@ static void finish(Gather *gather) {
 
 static bool read_parameters(Page *page, Jsz *all) {
     Slice only = {0};
-    bool *const ignored = &all->ignored; /* what only clusters have */
     if (page_text(page, LIT("acc"), &only)) {
         buf_append(&all->only, only);
         all->accounts = only.len > 0;
@@ -254,8 +282,8 @@ static bool read_parameters(Page *page, Jsz *all) {
            page_bool(page, LIT("consumers"), &all->consumers) &&
            page_bool(page, LIT("config"), &all->config) &&
            page_bool(page, LIT("direct-consumers"), &all->direct_consumers) &&
-           page_bool(page, LIT("leader-only"), ignored) &&
-           page_bool(page, LIT("stream-leader-only"), ignored) &&
+           page_bool(page, LIT("leader-only"), &all->leader_only) &&
+           page_bool(page, LIT("stream-leader-only"), &all->stream_leader_only) &&
            page_bool(page, LIT("raft"), &all->raft) &&
            page_int(page, LIT("offset"), &all->offset) && page_int(page, LIT("limit"), &all->limit);
 }

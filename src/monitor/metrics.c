@@ -10,6 +10,7 @@
 #include "journal/progress.h"
 #include "monitor/gather.h"
 #include "monitor/metrics_assets.h"
+#include "monitor/metrics_cluster.h"
 #include "monitor/metrics_store.h"
 #include "monitor/metrics_text.h"
 
@@ -27,6 +28,7 @@ typedef struct Metrics {
     VEC(JetStreamUsage) by_account;
     uint64_t failed_writes;
     StoreStats store;
+    ReplicationStats replication;
     AssetSamples assets;
     Buf prefix, account;         /* as asked for */
     VEC(double) longest_turns_s; /* by worker */
@@ -41,6 +43,7 @@ static void visit(Gather *gather, Worker *here) {
     if (js == NULL)
         return;
     monitor_add_usage(here, &all->usage);
+    replication_stats_add(&all->replication, js);
     Status status = journal_health(js->journal);
     if (all->journal != ERR_IO && status != OK)
         all->journal = status;
@@ -59,12 +62,14 @@ static void visit(Gather *gather, Worker *here) {
 
 /* --- the text --- */
 
-static void write_labels(const MonitorFacts *facts, Buf *out) {
+static void write_labels(const MonitorFacts *facts, const MetaView *meta, Buf *out) {
     metric_label(out, "server_id", facts->server_id);
     metric_label(out, "server_name", facts->server_name);
     if (facts->jetstream)
         metric_label(out, "domain", facts->jetstream->domain);
-    metric_label(out, "is_meta_leader", LIT("true"));
+    metric_label(out, "cluster", meta->cluster);
+    metric_label(out, "meta_leader", meta->group.leader);
+    metric_label(out, "is_meta_leader", meta_view_leads(meta) ? LIT("true") : LIT("false"));
 }
 
 static void write_server(Metrics *all, Slice labels, Buf *out) {
@@ -142,7 +147,8 @@ static void write_accounts(Metrics *all, Slice common, Buf *out) {
 }
 
 static void write_health(Metrics *all, Slice labels, Buf *out) {
-    bool is_well = !all->is_recovering && all->journal == OK;
+    bool is_well = !all->is_recovering && all->journal == OK &&
+                   !meta_view_trouble(&all->replication.meta) && all->replication.not_current == 0;
     metric_one(out, "gnatsd_healthz_status", METRIC_GAUGE, "0 when healthy, else 1", labels,
                !is_well);
     if (all->facts->monitor->jetstream == NULL)
@@ -199,7 +205,7 @@ static void finish(Gather *gather) {
     Metrics *all = CONTAINER_OF(gather, Metrics, gather);
     Buf *out = &all->page->body, id = {0}, labels = {0};
     metric_label(&id, "server_id", all->facts->monitor->server_id);
-    write_labels(all->facts->monitor, &labels);
+    write_labels(all->facts->monitor, &all->replication.meta, &labels);
     Slice common = buf_slice(&labels);
     if (all->part)
         all->facts->part.write(all->part, gather->main, buf_slice(&id), out);
@@ -211,6 +217,7 @@ static void finish(Gather *gather) {
         asset_samples_write(&all->assets, all->facts->monitor, all->page->home->all[0]->bus, common,
                             out);
         write_left_out(all, buf_slice(&id), out);
+        replication_stats_write(&all->replication, buf_slice(&id), out);
         store_stats_write(&all->store, &all->usage, all->journal, buf_slice(&id), out);
     }
     buf_done(&id);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jetstream/call/group_view.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
@@ -16,6 +17,7 @@ enum { VALUES_MAX = 9 };
 struct AssetSample {
     size_t account;
     char *stream;
+    Slice leader;   /* empty: none is known */
     char *texts[3]; /* NULL: none. Which labels they are depends on the kind */
     double values[VALUES_MAX];
 };
@@ -105,9 +107,17 @@ static const JsonSchema copies_schema = JSON_SCHEMA("StreamInfo", copies_fields)
 
 /* --- on each worker --- */
 
+static Slice leader_of(const Stream *stream) {
+    uint64_t leader = journal_leader(&stream->group);
+    if (!journal_replica(&stream->group))
+        return stream->js->options->server_name;
+    return leader ? replica_server_name(stream->js, leader) : (Slice){0};
+}
+
 static AssetSample sample_of(const Stream *stream) {
     return (AssetSample){.account = account_index(stream->account),
-                         .stream = slice_to_text(stream_name(stream))};
+                         .stream = slice_to_text(stream_name(stream)),
+                         .leader = leader_of(stream)};
 }
 
 static void add_stream(AssetSamples *samples, const Stream *stream) {
@@ -249,14 +259,15 @@ static void write_labels(const Kind *kind, const MonitorFacts *facts, Bus *bus,
     metric_label(out, "account_name", account);
     metric_label(out, "account_id", account);
     metric_label(out, "stream_name", slice_of_text(sample->stream));
-    metric_label(out, "stream_leader", facts->server_name);
-    metric_label(out, "is_stream_leader", LIT("true"));
+    Slice leads = slice_equal(sample->leader, facts->server_name) ? LIT("true") : LIT("false");
+    metric_label(out, "stream_leader", sample->leader);
+    metric_label(out, "is_stream_leader", leads);
     for (size_t i = 0; i < 3 && kind->texts[i]; i++)
         metric_label(out, kind->texts[i], slice_of_text(sample->texts[i]));
     if (kind->texts != consumer_texts)
         return;
-    metric_label(out, "consumer_leader", facts->server_name);
-    metric_label(out, "is_consumer_leader", LIT("true"));
+    metric_label(out, "consumer_leader", sample->leader);
+    metric_label(out, "is_consumer_leader", leads);
 }
 
 /* All samples of a family stand together. */

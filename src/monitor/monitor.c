@@ -17,7 +17,7 @@ void monitor_add_pages(Pages *pages, const MonitorFacts *facts) {
     pages_add(pages, LIT("/healthz"), healthz_page, cookie);
     pages_add(pages, LIT("/routez"), routez_page, cookie);
     pages_add(pages, LIT("/gatewayz"), gatewayz_page, cookie);
-    pages_add(pages, LIT("/raftz"), raftz_page, NULL);
+    pages_add(pages, LIT("/raftz"), raftz_page, cookie);
     pages_add(pages, LIT("/ipqueuesz"), ipqueuesz_page, NULL);
     pages_add(pages, LIT("/leafz"), leafz_page, cookie);
     pages_add(pages, LIT("/scrubz"), scrubz_page, cookie);
@@ -26,7 +26,6 @@ void monitor_add_pages(Pages *pages, const MonitorFacts *facts) {
 
 void monitor_add_actions(Pages *pages, const MonitorFacts *facts) {
     pages_add(pages, LIT("/scrub"), scrub_start_page, (void *)(uintptr_t)facts);
-    pages_add(pages, LIT("/raftz"), nothing_page, NULL);
 }
 
 bool monitor_is_recovering(const MonitorFacts *facts) {
@@ -62,6 +61,14 @@ void monitor_write_js_limits(Buf *out, const MonitorFacts *facts) {
                (long long)js->max_consumers_default);
 }
 
+static void add_stream(JetStreamUsage *sum, const Stream *stream) {
+    size_t consumers = consumer_set_visible_count(stream->serving);
+    sum->consumers += consumers;
+    sum->groups += stream->is_replicated;
+    sum->streams_led += stream->is_started;
+    sum->consumers_led += stream->is_started ? consumers : 0;
+}
+
 void monitor_add_usage(Worker *here, JetStreamUsage *sum) {
     JetStream *js = here->jetstream;
     if (js == NULL)
@@ -83,5 +90,6 @@ void monitor_add_usage(Worker *here, JetStreamUsage *sum) {
     void *stream;
     uint64_t group;
     for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
-        sum->consumers += consumer_set_visible_count(((Stream *)stream)->serving);
+        add_stream(sum, stream);
+    sum->groups += js->catalog && jetstream_is_clustered(js);
 }

@@ -10,6 +10,7 @@ typedef struct MonitorFacts { /* a reload changes jetstream and config_load_ns, 
     Slice system_account;
     const JetStreamOptions *jetstream; /* NULL when off */
     uint64_t sync_interval_ns;
+    bool is_lame_duck;                /* for the main worker */
     int64_t config_load_ns;           /* wall; for the main worker */
     struct JournalProgress *recovery; /* of the start */
     /* What /healthz?details warns of besides; on the main worker. NULL: nothing. */
@@ -20,8 +21,7 @@ typedef struct MonitorFacts { /* a reload changes jetstream and config_load_ns, 
 /* Registers /subsz, /subscriptionsz, /jsz, /healthz, /routez, /gatewayz, /raftz, /ipqueuesz,
  * /leafz, /scrubz, /streamz. facts must live on. */
 void monitor_add_pages(Pages *pages, const MonitorFacts *facts);
-/* What is for the system account only: /scrub, which starts a pass of the scrubber, and /raftz in
- * the words that it has there. */
+/* What is for the system account only: /scrub, which starts a pass of the scrubber. */
 void monitor_add_actions(Pages *pages, const MonitorFacts *facts);
 
 /* The store is still being opened: the workers do not run, and what is theirs is the recovery's. */

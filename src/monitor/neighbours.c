@@ -1,4 +1,4 @@
-/* /gatewayz, /raftz, /ipqueuesz: of what this server has not. What would ask for more of it is only
+/* /gatewayz, /ipqueuesz: of what this server has not. What would ask for more of it is only
  * checked. */
 #include "io/clock.h"
 #include "monitor/monitor.h"
@@ -15,19 +15,11 @@ void gatewayz_page(Page *page, void *cookie) {
     page_finish(page);
 }
 
-void raftz_page(Page *page, void *cookie) {
-    (void)cookie;
-    page_fail(page, 404, "No Raft nodes registered");
-}
-
 void ipqueuesz_page(Page *page, void *cookie) {
     bool unused = false;
-    if (page_bool(page, LIT("all"), &unused))
-        nothing_page(page, cookie);
-}
-
-void nothing_page(Page *page, void *cookie) {
     (void)cookie;
+    if (!page_bool(page, LIT("all"), &unused))
+        return;
     buf_append_lit(&page->body, "{}");
     page_finish(page);
 }

@@ -20,6 +20,7 @@ server_sources = files(
   'check_command.c',
   'claims_service.c',
   'events.c',
+  'hand_over.c',
   'heartbeat.c',
   'http_get.c',
   'import_command.c',

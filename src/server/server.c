@@ -142,6 +142,18 @@ static void close_clients(Gather *goodbye) {
     clients_shutdown(server->main->clients, SHUTDOWN_FLUSH_NS, on_all_closed, server);
 }
 
+static void leave(void *cookie) {
+    Server *server = cookie;
+    if (!server->is_lame_duck) /* that was told */
+        heartbeat_tell(server->heartbeat, LIT("SHUTDOWN"));
+    if (server->main->leafnodes != NULL)
+        leafnodes_shutdown(server->main->leafnodes);
+    if (server->main->cluster != NULL)
+        cluster_shut_down(server->main->cluster);
+    server->goodbye = (Gather){.visit = say_goodbye, .finish = close_clients};
+    gather_start(&server->goodbye, server->main);
+}
+
 void server_shut_down(Server *server) {
     if (server->is_stopping)
         return;
@@ -163,14 +175,7 @@ void server_shut_down(Server *server) {
         heartbeat_stop(server->heartbeat);
     if (!server->is_ready) /* server_on_store ends it */
         return;
-    if (!server->is_lame_duck) /* that was told */
-        heartbeat_tell(server->heartbeat, LIT("SHUTDOWN"));
-    if (server->main->leafnodes != NULL)
-        leafnodes_shutdown(server->main->leafnodes);
-    if (server->main->cluster != NULL)
-        cluster_shut_down(server->main->cluster);
-    server->goodbye = (Gather){.visit = say_goodbye, .finish = close_clients};
-    gather_start(&server->goodbye, server->main);
+    hand_over_start(&server->hand_over, server->main, leave, server);
 }
 
 static void on_lame_duck_done(void *cookie) {
@@ -184,7 +189,7 @@ static void begin_lame_duck(Server *server) {
         server_shut_down(server);
     if (server->is_lame_duck || server->is_stopping)
         return;
-    server->is_lame_duck = true;
+    server->is_lame_duck = server->monitor.is_lame_duck = true;
     LOG_INFO("Entering lame duck mode, stop accepting new clients", "%s", "");
     service_manager_tell("STOPPING=1\nSTATUS=Lame duck: clients leave one after the other");
     listener_close(server->listener);
@@ -194,6 +199,7 @@ static void begin_lame_duck(Server *server) {
     server->websocket = NULL;
     heartbeat_tell(server->heartbeat, LIT("LAMEDUCK"));
     server_leave_cluster(server);
+    hand_over_start(&server->hand_over, server->main, NULL, NULL);
     clients_lame_duck(server->main->clients, grace,
                       (uint64_t)server->options->lame_duck_duration_ns - grace, on_lame_duck_done,
                       server);

@@ -20,6 +20,7 @@
 #include "server/certificates.h"
 #include "server/claims_service.h"
 #include "server/events.h"
+#include "server/hand_over.h"
 #include "server/heartbeat.h"
 #include "server/server.h"
 #include "server/services.h"
@@ -87,6 +88,7 @@ struct Server {
     Staples *staples;
 
     char *pid_file, *ports_file; /* owned; as written */
+    HandOver hand_over;
     bool is_lame_duck, is_stopping, is_in_haste, is_quitting;
     int exit_code;
 };

@@ -43,7 +43,7 @@ static const Endpoint endpoints[] = {
     {LIT("ACCOUNTZ"), LIT("/accountz"), ANSWER_DATA, true, false},
     {LIT("ROUTEZ"), LIT("/routez"), ANSWER_DATA, true, false},
     {LIT("GATEWAYZ"), LIT("/gatewayz"), ANSWER_DATA, true, false},
-    {LIT("RAFTZ"), LIT("/raftz"), ANSWER_ACTION, true, false},
+    {LIT("RAFTZ"), LIT("/raftz"), ANSWER_DATA, true, false},
     {LIT("IPQUEUESZ"), LIT("/ipqueuesz"), ANSWER_DATA, true, false},
     {LIT("EXPVARZ"), LIT("/debug/vars"), ANSWER_DATA, true, false},
     {LIT("LEAFZ"), LIT("/leafz"), ANSWER_DATA, true, true},
@@ -95,10 +95,11 @@ static void call_free(ServiceCall *call) {
 /* What a request may say, and the parameters of pages that it stands for. */
 typedef struct ServiceBody {
     bool auth, subscriptions, subscriptions_detail, streams, config, direct_consumer, details,
-        include_unused, js_enabled, js_enabled_only, raft, exact_match;
+        include_unused, js_enabled, js_enabled_only, js_server_only, js_meta_only, raft,
+        leader_only, stream_leader_only, exact_match;
     int64_t offset, limit, state;
     uint64_t cid;
-    Slice sort, user, acc, account, filter_subject, test, stream;
+    Slice sort, user, acc, account, filter_subject, test, stream, group;
     Slice accounts, consumer; /* true, or something else with other endpoints */
     /* Servers that others are not asked. */
     Slice server_name, host, cluster, domain, *tags;
@@ -118,7 +119,11 @@ static const JsonField body_fields[] = {
     BOOL_FIELD(include_unused, "include_unused"),
     BOOL_FIELD(js_enabled, "js-enabled"),
     BOOL_FIELD(js_enabled_only, "js-enabled-only"),
+    BOOL_FIELD(js_server_only, "js-server-only"),
+    BOOL_FIELD(js_meta_only, "js-meta-only"),
     BOOL_FIELD(raft, "raft"),
+    BOOL_FIELD(leader_only, "leader_only"),
+    BOOL_FIELD(stream_leader_only, "stream_leader_only"),
     BOOL_FIELD(exact_match, "exact_match"),
     JSON_ROW(ServiceBody, offset, "offset", JSON_INT, .go_type = "int"),
     JSON_ROW(ServiceBody, limit, "limit", JSON_INT, .go_type = "int"),
@@ -131,6 +136,7 @@ static const JsonField body_fields[] = {
     TEXT_FIELD(filter_subject),
     TEXT_FIELD(test),
     TEXT_FIELD(stream),
+    TEXT_FIELD(group),
     TEXT_FIELD(server_name),
     TEXT_FIELD(host),
     TEXT_FIELD(cluster),
@@ -180,6 +186,11 @@ static void write_query(Buf *query, const ServiceBody *body) {
     put_bool(query, "direct-consumers", body->direct_consumer);
     put_bool(query, "js-enabled", body->js_enabled);
     put_bool(query, "js-enabled-only", body->js_enabled_only);
+    put_bool(query, "js-server-only", body->js_server_only);
+    put_bool(query, "js-meta-only", body->js_meta_only);
+    put_bool(query, "leader-only", body->leader_only);
+    put_bool(query, "stream-leader-only", body->stream_leader_only);
+    put_text(query, "group", body->group);
     put_bool(query, "unused", body->include_unused);
     put_bool(query, "raft", body->raft);
     put_bool(query, "accounts", slice_equal(body->accounts, LIT("true")));
@@ -324,6 +335,10 @@ static void on_page(Page *page) {
     Slice body = buf_slice(&page->body);
     Buf *out = &call->answer;
 
+    if (page->is_for_leader) {
+        call_free(call);
+        return;
+    }
     if (call->endpoint->answer == ANSWER_COUNT) {
         if (write_count(call, body))
             send_answer(call);

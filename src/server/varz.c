@@ -5,6 +5,7 @@
 #include "io/clock.h"
 #include "io/process.h"
 #include "io/thread.h"
+#include "jetstream/catalog/meta_view.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
 #include "proto/json_members.h"
@@ -16,6 +17,7 @@ typedef struct Varz {
     Page *page;
     const VarzFacts *facts;
     ServerStats sum;
+    MetaView meta;
     bool *is_active; /* [account_count]; statsz only */
     size_t account_count;
     uint64_t active_accounts;
@@ -62,7 +64,10 @@ uint64_t server_stats_stale(const ServerStats *sum) {
 }
 
 static void visit(Gather *gather, Worker *here) {
-    server_stats_add(&CONTAINER_OF(gather, Varz, gather)->sum, here);
+    Varz *varz = CONTAINER_OF(gather, Varz, gather);
+    server_stats_add(&varz->sum, here);
+    if (here->jetstream && here->jetstream->catalog)
+        meta_view_take(here->jetstream->catalog, &varz->meta);
 }
 
 static void write_rules(Buf *out, const TlsOptions *tls) {
@@ -237,12 +242,14 @@ static void write_jetstream(Buf *out, const Varz *varz, bool has_dir) {
     buf_printf(out,
                ",\"stats\":{\"memory\":%llu,\"storage\":%llu,\"reserved_memory\":%llu,\"reserved_"
                "storage\":%llu,\"accounts\":%llu,"
-               "\"ha_assets\":0,\"api\":{\"level\":5,\"total\":%llu,\"errors\":%llu}}",
+               "\"ha_assets\":%llu,\"api\":{\"level\":5,\"total\":%llu,\"errors\":%llu}}",
                (unsigned long long)usage->memory, (unsigned long long)usage->storage,
                (unsigned long long)usage->reserved_memory,
                (unsigned long long)usage->reserved_storage,
                (unsigned long long)enabled_accounts(facts, varz->page->home->all[0]->bus),
-               (unsigned long long)usage->api_total, (unsigned long long)usage->api_errors);
+               (unsigned long long)usage->groups, (unsigned long long)usage->api_total,
+               (unsigned long long)usage->api_errors);
+    meta_view_write(out, "meta", &varz->meta);
     monitor_write_js_limits(out, facts);
     buf_append_char(out, '}');
 }

@@ -2,11 +2,13 @@
 
 with Cluster(context.binary) as cluster: cluster.until_whole(); cluster["n1"].wire()"""
 
+import contextlib
 import json
 import os
 import signal
 import socket
 import sys
+import urllib.error
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from server import Server, free_port, until
@@ -53,7 +55,8 @@ class Member(Server):
     def store(self):
         if not self.cluster.has_jetstream:
             return ""
-        return f'jetstream {{ store_dir: "{self.dir}/store", max_mem: 100MB, max_file: 1GB }}\n'
+        domain = f"domain: {self.cluster.domain}, " if self.cluster.domain else ""
+        return f'jetstream {{ {domain}store_dir: "{self.dir}/store", max_mem: 100MB, max_file: 1GB }}\n'
 
     def start(self):
         self.conf = self.text()
@@ -96,6 +99,13 @@ class Member(Server):
         """Names of the servers that it has routes to."""
         return {route["remote_name"] for route in self.get("/routez")["routes"]}
 
+    def health(self, query=""):
+        """Status code and page of /healthz."""
+        try:
+            return 200, self.get("/healthz" + query)
+        except urllib.error.HTTPError as error:
+            return error.code, json.loads(error.read())
+
     def until_logged(self, text):
         until(lambda: text in self.log_text(), lambda: f"{text!r} in the log of {self.name}:\n{self.log_text()[-3000:]}")
 
@@ -106,10 +116,11 @@ class Cluster:
     block, conf, jetstream: for all of them; credentials: "user:password@" of their routes."""
 
     def __init__(
-        self, binary, size=3, *, block="", conf="", credentials="", name="C1", jetstream=False
+        self, binary, size=3, *, block="", conf="", credentials="", name="C1", jetstream=False, domain=None
     ):
         self.binary, self.block, self.conf, self.credentials = binary, block, conf, credentials
         self.name, self.has_jetstream = name, jetstream
+        self.domain = domain
         self.members = {}
         for at in range(size):
             self.add(f"n{at + 1}")
@@ -145,6 +156,21 @@ class Cluster:
 
         until(is_whole, lambda: {m.name: (m.knows(), m.get("/varz").get("connect_urls")) for m in members})
 
+    def until_healthy(self):
+        """All that run pass /healthz, and the meta leader has heard them."""
+        members = self.running()
+
+        def is_healthy():
+            if any(member.health()[0] != 200 for member in members):
+                return False
+            metas = [member.get("/jsz").get("meta_cluster", {}) for member in members]
+            return any(
+                sum(peer["current"] for peer in meta.get("replicas", [])) == len(members) - 1
+                for meta in metas
+            )
+
+        until(is_healthy, lambda: {member.name: member.health() for member in members})
+
     def __enter__(self):
         try:
             for member in self:
@@ -170,3 +196,47 @@ class Cluster:
         self.close()
         if kind is None and ends:
             raise RuntimeError("\n".join(ends))
+
+
+# Clients without credentials are in account A; SYSTEM are the options of a wire into the other.
+ACCOUNTS = """accounts {
+  A { jetstream: enabled, users: [{user: a, password: a}] }
+  SYS { users: [{user: sys, password: sys}] }
+}
+system_account: SYS
+no_auth_user: a
+"""
+SYSTEM = {"user": "sys", "pass": "sys"}
+
+
+@contextlib.contextmanager
+def healthy_cluster(binary, size=3, *, conf="", **options):
+    """JetStream and ACCOUNTS on servers of either kind; n1 has the tag "on:n1", and so on."""
+    cluster = Cluster(binary, size, jetstream=True, conf=ACCOUNTS + conf, **options)
+    for member in cluster:
+        member.routes = [other.route for other in cluster]
+        member.more += f'\nserver_tags: ["on:{member.name}"]\n'
+    with cluster:
+        cluster.until_healthy()
+        yield cluster
+
+
+def ask(wire, subject, body=None, wanted=lambda answer: "error" not in answer):
+    """An API call, repeated until its answer is the wanted one: leaders may be changing."""
+    answers = []
+
+    def attempt():
+        answers.append(answer := wire.api(subject, body, timeout=6))
+        return isinstance(answer, dict) and wanted(answer) and answer
+
+    return until(attempt, lambda: f"{subject}: {answers[-1]}")
+
+
+def store(wire, subject, data, headers=None):
+    """Publishes until it is acknowledged, under data as its id; returns the acknowledgement."""
+
+    def attempt():
+        answer = wire.request(subject, data, {"Nats-Msg-Id": data, **(headers or {})}, timeout=2)
+        return answer and answer.data and b'"error"' not in answer.data and json.loads(answer.data)
+
+    return until(attempt, f"an acknowledgement of {data} on {subject}")

@@ -215,7 +215,7 @@ static ApiError refuse_early(const ApiPort *port, const ApiCall *call) {
         return api_error(JSClusterUnSupportFeatureErr);
     if (!api_level_is_met(call->headers))
         return api_error(JSRequiredApiLevelErr);
-    if (!port->is_enabled && !looks_first)
+    if (!port->is_enabled && !looks_first && !(endpoint->flags & API_SYSTEM))
         return api_error(JSNotEnabledForAccountErr);
     if (endpoint->body == API_BODY_EMPTY && !json_is_empty_object(call->body))
         return api_error(JSNotEmptyRequestErr);

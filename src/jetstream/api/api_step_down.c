@@ -1,16 +1,21 @@
 /* Requests that a stream, a consumer or the catalog be led by another server. */
+#include "base/mem.h"
 #include "jetstream/api/api_private.h"
+#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/step_down.h"
 #include "jetstream/consumer/consumer_set.h"
 
 typedef struct StepDownRequest {
     bool has_placement;
-    Slice preferred;
+    Slice preferred, cluster, *tags;
+    size_t tag_count;
 } StepDownRequest;
 
 static const JsonField placement_rows[] = {
     JSON_ROW(StepDownRequest, preferred, "preferred", JSON_STRING),
+    JSON_ROW(StepDownRequest, cluster, "cluster", JSON_STRING),
+    JSON_LIST_ROW(StepDownRequest, tags, tag_count, "tags", JSON_STRINGS),
 };
 static const JsonSchema placement_schema = JSON_SCHEMA("Placement", placement_rows);
 static const JsonField request_rows[] = {
@@ -18,60 +23,135 @@ static const JsonField request_rows[] = {
 };
 static const JsonSchema request_schema = JSON_SCHEMA("JSApiLeaderStepdownRequest", request_rows);
 
-static void refuse(ApiCall *call, const char *format, Slice name) {
+/* Only the catalog's worker knows the tags of servers: the call goes there and back. */
+typedef struct TagsMail {
+    Mail mail;
+    ApiCall *call;
+    Worker *home;
+    GroupView view;
+    uint32_t server; /* the answer; 0: none has the tags */
+} TagsMail;
+
+/* False: the call is answered. */
+static bool read_request(ApiCall *call, StepDownRequest *out) {
+    return !json_looks_structured(call->body) ||
+           api_read_body(call, &request_schema, JSON_LOOSE, out);
+}
+
+static void refuse(ApiCall *call, Slice text) {
+    api_reply_error(call, api_error_with(api_arena(call), JSClusterNoPeersErrF, text));
+}
+
+static void refuse_preferred(ApiCall *call, Slice name, const char *why) {
     Buf text = {0};
-    buf_printf(&text, format, SLICE_ARG(name));
-    api_reply_error(call, api_error_with(api_arena(call), JSClusterNoPeersErrF, buf_slice(&text)));
+    buf_printf(&text, "preferred server \"%.*s\" %s", SLICE_ARG(name), why);
+    refuse(call, buf_slice(&text));
     buf_done(&text);
 }
 
-/* The number of the server of that name; 0: it is not known. */
-static uint32_t find_server(const JetStream *js, Slice name) {
-    uint64_t number;
-    void *value;
-    for (size_t at = 0; map64_next(&js->servers, &at, &number, &value);)
-        if (slice_equal(far_server_name(value), name))
-            return (uint32_t)number;
-    return 0;
-}
-
-/* group NULL: it has one copy, and stays. */
-static void answer(ApiCall *call, JournalGroup *group) {
-    JetStream *js = call->js;
-    StepDownRequest request = {0};
-    uint32_t preferred = 0;
-
-    if (json_looks_structured(call->body) &&
-        !api_read_body(call, &request_schema, JSON_LOOSE, &request))
-        return;
-    if (request.preferred.len && slice_equal(request.preferred, js->options->server_name)) {
-        refuse(call, "preferred server \"%.*s\" is already leader", request.preferred);
-        return;
-    }
-    if (request.preferred.len && !(preferred = find_server(js, request.preferred))) {
-        refuse(call, "preferred server \"%.*s\" not known", request.preferred);
-        return;
-    }
-    Status status = group ? step_down(js, group, preferred) : OK;
+static void reply(ApiCall *call, Status status) {
     if (status == ERR_NOT_FOUND)
-        refuse(call, "no replacement peer connected%.*s", (Slice){0});
+        refuse(call, LIT("no replacement peer connected"));
     else if (status != OK)
         api_reply_error(call, api_error(JSClusterNotAvailErr));
     else
         api_reply_success(call);
 }
 
+/* NULL: the stream is gone. */
+static JournalGroup *group_of(ApiCall *call) {
+    if (call->endpoint->place == API_CATALOG)
+        return catalog_group(call->js->catalog);
+    Stream *stream = api_call_stream(call);
+    return stream ? &stream->group : NULL;
+}
+
+static void on_tags_matched(Worker *here, Mail *mail) {
+    TagsMail *tags = CONTAINER_OF(mail, TagsMail, mail);
+    ApiCall *call = tags->call;
+
+    api_attach(call, here);
+    JournalGroup *group = group_of(call);
+    reply(call, group && tags->server ? step_down(call->js, group, tags->server) : ERR_NOT_FOUND);
+    mem_free(tags);
+}
+
+static void match_tags(Worker *here, Mail *mail) {
+    TagsMail *tags = CONTAINER_OF(mail, TagsMail, mail);
+    StepDownRequest request = {0};
+
+    api_attach(tags->call, here);
+    bool is_read = read_request(tags->call, &request);
+    ASSERT(is_read); /* as it was on the group's home */
+    for (size_t i = 0; i < tags->view.count && !tags->server; i++) {
+        const PeerView *peer = &tags->view.peers[i];
+        uint32_t server = far_server_of(peer->replica);
+        if (!peer->is_self && !peer->is_learner && !peer->is_offline &&
+            catalog_server_has_tags(here->jetstream->catalog, server, request.tags,
+                                    request.tag_count))
+            tags->server = server;
+    }
+    api_detach(tags->call);
+    mail->arrive = on_tags_matched;
+    worker_post(here, tags->home, mail);
+}
+
+static void step_down_by_tags(ApiCall *call, const GroupView *view) {
+    Worker *here = call->home;
+    TagsMail *tags = mem_alloc(sizeof *tags);
+
+    *tags = (TagsMail){.mail.arrive = match_tags, .call = call, .home = here, .view = *view};
+    api_detach(call);
+    worker_post(here, here->all[0], &tags->mail);
+}
+
+static void step_down_by_name(ApiCall *call, const GroupView *view, Slice name) {
+    const PeerView *peer = NULL;
+
+    for (size_t i = 0; i < view->count; i++)
+        if (slice_equal(view->peers[i].name, name))
+            peer = &view->peers[i];
+    if (!peer)
+        refuse_preferred(call, name, "not known");
+    else if (peer->is_self)
+        refuse_preferred(call, name, "is already leader");
+    else
+        reply(call, step_down(call->js, group_of(call), far_server_of(peer->replica)));
+}
+
+static void answer(ApiCall *call) {
+    StepDownRequest request = {0};
+    GroupView view;
+
+    if (!read_request(call, &request))
+        return;
+    if (!group_view_take(call->js, group_of(call), &view) || view.count == 1)
+        api_reply_success(call); /* an only replica stays the leader */
+    else if (request.preferred.len)
+        step_down_by_name(call, &view, request.preferred);
+    else if (request.cluster.len && !slice_equal(request.cluster, call->js->options->cluster_name))
+        reply(call, ERR_NOT_FOUND);
+    else if (request.tag_count)
+        step_down_by_tags(call, &view);
+    else
+        reply(call, step_down(call->js, group_of(call), 0));
+}
+
 void api_on_stream_step_down(ApiCall *call) {
     Stream *stream = api_call_stream(call);
+    const Consumer *consumer =
+        stream && call->consumer.len ? consumer_set_find(stream->serving, call->consumer) : NULL;
 
     if (!stream)
         api_reply_error(call, api_error(JSStreamNotFoundErr));
-    else if (call->consumer.len && !consumer_set_find(stream->serving, call->consumer))
+    else if (call->consumer.len && !consumer)
         api_reply_error(call, api_error(JSConsumerNotFoundErr));
+    else if (consumer && !consumer_shows_replicas(consumer))
+        api_reply_success(call);
     else
-        answer(call, stream->is_replicated ? &stream->group : NULL);
+        answer(call);
 }
 
 void api_on_catalog_step_down(ApiCall *call) {
-    answer(call, catalog_group(call->js->catalog));
+    answer(call);
 }

@@ -3,6 +3,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/subjects_page.h"
 #include "jetstream/call/call.h"
+#include "jetstream/catalog/alternates.h"
 #include "jetstream/lifecycle/stream.h"
 #include "proto/headers.h"
 
@@ -41,6 +42,7 @@ static void answer_info(ApiCall *call, Stream *stream, const SubjectsPage *page)
     StreamInfoOptions options = {
         .has_cluster = true,
         .has_domain = true,
+        .alternates = alternates_of(stream),
         .chunks = request.chunks,
         .state = {.deleted_details = request.deleted_details,
                   .subjects = page ? buf_slice(&page->list) : (Slice){0}},

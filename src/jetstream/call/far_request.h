@@ -3,13 +3,27 @@
 #pragma once
 
 #include "bus/bus.h"
+#include "io/atomic_count.h"
+#include "io/clock.h"
 
 /* Named by the catalog, which keeps them until it is freed: any worker may hold a pointer. */
 typedef struct FarServer {
     uint32_t number; /* of the member; never given twice */
+    /* Set by the catalog's worker. Monotonic time of its last report, 0: none yet; whether the
+     * link has gone down since. */
+    AtomicCount reported_ns, is_lost;
     uint16_t name_len;
     char name[];
 } FarServer;
+
+/* Servers report each second. */
+#define FAR_SILENCE_NS ((uint64_t)5 * NS_PER_S)
+
+static inline bool far_server_is_online(const FarServer *server, uint64_t now_ns) {
+    uint64_t reported_ns = atomic_count_get(&server->reported_ns);
+    return reported_ns && !atomic_count_get(&server->is_lost) &&
+           now_ns < reported_ns + FAR_SILENCE_NS;
+}
 
 static inline Slice far_server_name(const FarServer *server) {
     return slice_from(server->name, server->name_len);

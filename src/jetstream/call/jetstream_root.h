@@ -20,6 +20,8 @@ typedef struct Stream Stream;
 typedef struct Catalog Catalog;
 typedef struct ApiCall ApiCall;
 
+enum { JETSTREAM_SYSTEM_ACCOUNT = 1 }; /* its index in the bus */
+
 /* Figures per account and server, for account info and jsz; kept by the homes, added up when asked.
  */
 typedef struct JetStreamUsage {
@@ -27,6 +29,7 @@ typedef struct JetStreamUsage {
     uint64_t streams, consumers, messages, bytes;
     uint64_t blob_messages, blob_bytes; /* of these, those whose payload is a blob; of payloads */
     uint64_t api_total, api_errors;
+    uint64_t groups, streams_led, consumers_led; /* in sums only; groups: replicated ones */
 } JetStreamUsage;
 
 typedef struct StreamRef { /* directory entry; owned by the directory of its worker */
@@ -59,6 +62,13 @@ struct JetStream {
     struct FrameCache *frames;        /* frame_read.h; NULL until the first was read */
     const FarOps *far_ops;            /* NULL: there are no other servers */
     Map64 servers;                    /* number -> FarServer: other members of the cluster */
+    Account *system;                  /* the system account on this worker */
+    Map mirrors;                      /* catalog/alternates.c */
+    Map64 step_downs;                 /* catalog/step_down.c: those under way */
+    bool refuses_unwritten; /* what is refused now waited for a step-down: no log has it */
+    /* In a cluster, what consumers need of their stream's group. */
+    void (*write_consumer_cluster)(Buf *out, const Stream *stream, bool is_replicated);
+    void (*on_consumer_led)(Stream *stream, Slice consumer);
     /* Takes call: the server that is to go on with it cannot be reached. */
     void (*on_stranded)(ApiCall *call);
     /* NULL or: a replicated stream leads now and has started, or has stopped. */
@@ -73,6 +83,10 @@ static inline Slice stream_ref_name(const StreamRef *ref) {
 
 /* NULL when unknown. O(1). */
 StreamRef *jetstream_find(JetStream *js, const Account *account, Slice name);
+
+static inline bool jetstream_is_clustered(const JetStream *js) {
+    return js->servers.len > 0;
+}
 
 /* The other server of that number; NULL when there is none. */
 static inline const FarServer *jetstream_server(const JetStream *js, uint32_t number) {

@@ -6,6 +6,7 @@ jetstream_sources += files(
   'api_error.c',
   'call.c',
   'far_request.c',
+  'group_view.c',
   'jetstream_root.c',
   'late_answer.c',
   'server_id.c',

@@ -33,10 +33,15 @@ bool catalog_route(Catalog *catalog, ApiCall *call);
 /* Takes call, which runs again when its stream has a leader; else it is refused in the end. */
 void catalog_wait_for_leader(Catalog *catalog, ApiCall *call);
 
+/* As its last report says. */
+bool catalog_server_has_tags(const Catalog *catalog, uint32_t server, const Slice *tags,
+                             size_t count);
+
 /* On its worker: another server's catalog has said something (catalog_cluster.c). */
 void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body);
 /* The link to that server is new: it may have missed what was told before. */
 void catalog_on_linked(Catalog *catalog, Slice server);
+void catalog_on_unlinked(Catalog *catalog, Slice server);
 
 /* True: took call, which runs (api_run) when the entries in flight that it asks about are applied.
  */

@@ -1,6 +1,7 @@
 /* The assets of each account: in the order of their names, and by the subjects they take. */
 #include <stdlib.h>
 
+#include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "journal/progress.h"
 #include "proto/subject.h"
@@ -104,6 +105,7 @@ static void index_config(Catalog *catalog, Asset *asset) {
         filter_index_add(&asset->shelf->subjects, config->subjects[i], asset, &asset->links[i]);
     reserve(&asset->shelf->reserves, config, 1);
     reserve(&catalog->reserves, config, 1);
+    alternates_note(catalog, asset_account(asset), config, true);
 }
 
 static void unindex_config(Catalog *catalog, Asset *asset) {
@@ -113,6 +115,7 @@ static void unindex_config(Catalog *catalog, Asset *asset) {
     asset->links = NULL;
     reserve(&asset->shelf->reserves, asset->config, -1);
     reserve(&catalog->reserves, asset->config, -1);
+    alternates_note(catalog, asset_account(asset), asset->config, false);
 }
 
 void catalog_shelve(Catalog *catalog, Asset *asset) {

@@ -248,6 +248,8 @@ static void on_added(JetStream *js, Account *account, News *news) {
     ref->stream = stream;
     if (stream->is_replicated && news->replica) { /* else as if, in a simulation */
         catalog_replicate(stream, news->replica, news->copies, news->copy_count, false);
+        if (news->replica == news->copies[0]) /* one replica tells for all */
+            api_advise_stream(js, account, name, LIT("create"));
         return;
     }
     stream_start(stream);
@@ -262,8 +264,10 @@ static void on_removed(JetStream *js, Account *account, News *news) {
     jetstream_remove_ref(js, account, name);
     if (!stream)
         return;
+    bool is_follower = stream->is_replicated && !stream->is_started;
     stream_delete(stream);
-    api_advise_stream(js, account, name, LIT("delete"));
+    if (!is_follower)
+        api_advise_stream(js, account, name, LIT("delete"));
     if (news->call)
         api_reply_success(news->call);
 }

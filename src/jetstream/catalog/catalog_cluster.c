@@ -7,6 +7,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/founding.h"
+#include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/survey.h"
 #include "journal/replica.h"
 
@@ -323,6 +324,7 @@ static void on_timer(Timer *timer) {
     Worker *home = cluster->catalog->js->home;
 
     tell_report(cluster);
+    advise_lost_quorums(cluster->catalog);
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
     if (!cluster->catalog->members && !cluster->is_promising)
         consider_founding(cluster);
@@ -411,6 +413,18 @@ void catalog_apply_promise(Catalog *catalog, const Record *record) {
 }
 
 /* ---- from and to the others ---- */
+
+void catalog_on_linked(Catalog *catalog, Slice server) {
+    if (!catalog->cluster || !catalog->members)
+        return;
+    tell_report(catalog->cluster);
+    catalog_tell_own_leads(catalog, server);
+}
+
+void catalog_on_unlinked(Catalog *catalog, Slice server) {
+    if (catalog->members)
+        members_note_lost(catalog->members, server);
+}
 
 void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body) {
     uint64_t number;

@@ -4,9 +4,12 @@
 #include "io/clock.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/leader_advisory.h"
 
 /* So long a call waits for a leader of the catalog. */
 #define LEADER_WAIT_NS ((uint64_t)4 * NS_PER_S)
+/* The same when no server with a replica of its stream is online. */
+#define OFFLINE_WAIT_NS ((uint64_t)500 * NS_PER_MS)
 
 /* The founder of a cluster brings its streams along; they have no list of copies. */
 enum { FOUNDER = 1 };
@@ -58,11 +61,39 @@ static void set_timer(Catalog *catalog) {
         timer_set(catalog->js->home, &catalog->held_timer, first_ns);
 }
 
+static bool is_online(const Catalog *catalog, uint32_t number) {
+    const FarServer *far = members_far(catalog->members, number);
+    return !far || far_server_is_online(far, catalog->js->home->now_ns);
+}
+
+/* The call is for a stream whose servers are all offline. */
+static bool is_for_offline(const Catalog *catalog, const ApiCall *call) {
+    const Asset *asset = catalog->members && call->endpoint->place == API_STREAM
+                             ? catalog_find(catalog, account_name(call->account), call->stream)
+                             : NULL;
+    if (!asset)
+        return false;
+    for (size_t i = 0; i < asset->copy_count; i++)
+        if (is_online(catalog, replica_server(asset->copies[i])))
+            return false;
+    return asset->copy_count > 0 || !is_online(catalog, FOUNDER);
+}
+
+static void refuse_held(const Catalog *catalog, ApiCall *call) {
+    if (!is_for_offline(catalog, call))
+        api_reply_error(call, api_error(JSClusterNotAvailErr));
+    else if (slice_equal(call->endpoint->verb, LIT("CONSUMER.INFO")))
+        api_reply_error(call, api_error(JSConsumerOfflineErr));
+    else
+        api_reply_error(call, api_error(JSStreamOfflineErr));
+}
+
 void catalog_hold(Catalog *catalog, ApiCall *call) {
     Held *held = mem_zalloc(sizeof *held);
     held->call = call;
     if (call->held_until_ns == 0)
-        call->held_until_ns = catalog->js->home->now_ns + LEADER_WAIT_NS;
+        call->held_until_ns = catalog->js->home->now_ns +
+                              (is_for_offline(catalog, call) ? OFFLINE_WAIT_NS : LEADER_WAIT_NS);
     list_push_back(&catalog->held, &held->link);
     set_timer(catalog);
 }
@@ -74,9 +105,14 @@ static void run_here(ApiCall *call) {
 /* Nobody leads the stream, and its copy here can say how it was last. */
 static bool answer_by_own_copy(Catalog *catalog, ApiCall *call) {
     const Asset *asset = catalog_find(catalog, account_name(call->account), call->stream);
-    bool is_read = call->endpoint->place == API_STREAM && call->endpoint->flags & API_SETTLED;
+    /* Reads of messages promise the newest state, which only a leader has. */
+    bool is_read = call->endpoint->place == API_STREAM &&
+                   (call->endpoint->flags & (API_SETTLED | API_QUIET)) == API_SETTLED;
 
-    if (!asset || !is_read || !catalog_is_here(catalog, asset) || catalog_far_of(catalog, asset))
+    if (!asset || !is_read || !catalog_is_here(catalog, asset))
+        return false;
+    const FarServer *leader = catalog_far_of(catalog, asset);
+    if (leader && is_online(catalog, leader->number))
         return false;
     api_continue(call, jetstream_home_of(call->home, asset->group), run_here);
     return true;
@@ -93,7 +129,7 @@ void catalog_on_held_timer(Timer *timer) {
         list_remove(link);
         mem_free(held);
         if (!answer_by_own_copy(catalog, call))
-            api_reply_error(call, api_error(JSClusterNotAvailErr));
+            refuse_held(catalog, call);
     }
     set_timer(catalog);
 }
@@ -132,8 +168,10 @@ void catalog_release(Catalog *catalog, const Asset *asset) {
 
 void catalog_on_leader(Catalog *catalog, uint32_t number) {
     members_set_leader(catalog->members, number);
-    if (number != 0)
-        release(catalog, NULL);
+    if (number == 0)
+        return;
+    advise_meta_leader(catalog);
+    release(catalog, NULL);
 }
 
 void catalog_drop_held(Catalog *catalog) {

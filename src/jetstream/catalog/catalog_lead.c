@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/leader_advisory.h"
 #include "journal/replica.h"
 
 /* What servers tell each other of the streams that they lead: one behind the other. */
@@ -76,6 +77,8 @@ static void on_lead(Stream *stream, bool leads) {
     *lead =
         (LeadMail){{.arrive = lead_arrived}, stream->group.id, leads, journal_term(&stream->group)};
     worker_post(here, here->all[0], &lead->mail);
+    if (leads)
+        advise_stream_leader(stream);
 }
 
 static void hold(ApiCall *call) {
@@ -92,6 +95,7 @@ void catalog_watch_leads(const Catalog *catalog) {
     for (unsigned i = 0; i < first->count; i++) {
         first->all[i]->jetstream->on_lead = on_lead;
         first->all[i]->jetstream->on_stranded = on_stranded;
+        first->all[i]->jetstream->on_consumer_led = advise_consumer_leader;
     }
 }
 
@@ -101,11 +105,6 @@ void catalog_on_leads(Catalog *catalog, Slice body) {
         memcpy(&said, body.ptr, sizeof said);
         (void)note(catalog, said.group, said.server, said.term);
     }
-}
-
-void catalog_on_linked(Catalog *catalog, Slice server) {
-    if (catalog->members)
-        catalog_tell_own_leads(catalog, server);
 }
 
 void catalog_tell_own_leads(const Catalog *catalog, Slice server) {

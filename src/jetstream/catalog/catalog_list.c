@@ -50,6 +50,20 @@ void catalog_on_stream_names(ApiCall *call) {
     api_finish(call, &out);
 }
 
+/* Streams that exist, and of which no server has told. */
+static void write_missing(Buf *out, const Survey *survey, const ApiCall *call) {
+    Slice *names = arena_alloc(api_arena(call), (survey->item_count + 1) * sizeof *names);
+    size_t count = 0;
+
+    for (size_t i = 0; i < survey->item_count; i++) {
+        const Asset *asset = map64_get(&call->js->catalog->by_group, survey->items[i].group);
+        if (asset && survey->items[i].info.len == 0)
+            names[count++] = asset->config->name;
+    }
+    if (count > 0)
+        json_add_list(out, "missing", names, count);
+}
+
 static void end_list(Survey *survey, ApiCall *call) {
     Buf out;
     bool is_first = true;
@@ -67,6 +81,7 @@ static void end_list(Survey *survey, ApiCall *call) {
         }
     }
     buf_append_char(&out, ']');
+    write_missing(&out, survey, call);
     api_finish(call, &out);
 }
 
@@ -110,6 +125,7 @@ static void write_limits(Buf *out, const JetStreamAccountLimits *limits) {
 static void end_account(Survey *survey, ApiCall *call) {
     const JetStreamOptions *options = call->js->options;
     const JetStreamUsage *sum = &survey->sum;
+    const Shelf *shelf = map_get(&call->js->catalog->shelves, account_name(call->account));
     Buf out;
 
     api_begin(call, &out);
@@ -117,7 +133,7 @@ static void end_account(Survey *survey, ApiCall *call) {
     json_add_u64(&out, "storage", sum->storage);
     json_add_u64(&out, "reserved_memory", sum->reserved_memory);
     json_add_u64(&out, "reserved_storage", sum->reserved_storage);
-    json_add_u64(&out, "streams", sum->streams);
+    json_add_u64(&out, "streams", shelf ? shelf->order.len : 0);
     json_add_u64(&out, "consumers", sum->consumers);
     write_limits(&out, jetstream_limits(options, survey->account));
     json_add_text_unless_empty(&out, "domain", options->domain);

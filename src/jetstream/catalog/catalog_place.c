@@ -53,3 +53,11 @@ void catalog_count_copies(Catalog *catalog, const Asset *asset, int change) {
     for (size_t i = 0; catalog->members && i < asset->copy_count; i++)
         members_count_copy(catalog->members, replica_server(asset->copies[i]), change);
 }
+
+bool catalog_server_has_tags(const Catalog *catalog, uint32_t server, const Slice *tags,
+                             size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (!members_has_tag(catalog->members, server, tags[i]))
+            return false;
+    return true;
+}

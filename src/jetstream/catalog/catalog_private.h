@@ -83,6 +83,8 @@ struct Catalog {
     uint64_t last_ask;       /* its number */
     List held;               /* calls that came while nobody led the catalog (catalog_far.c) */
     Timer held_timer;
+    int64_t led_ns;          /* wall: when this server last became the leader */
+    uint64_t quorum_look_ns; /* leader_advisory.c */
 };
 
 /* An entry on its way, and what it will take from the limits when it is accepted. */

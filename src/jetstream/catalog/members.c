@@ -6,9 +6,6 @@
 #include "base/vec.h"
 #include "io/clock.h"
 
-/* Without a report for so long, a member counts as offline. */
-#define MEMBER_SILENCE_NS ((uint64_t)5 * NS_PER_S)
-
 typedef struct Member {
     FarServer *server; /* owned */
     uint64_t store;
@@ -19,7 +16,6 @@ typedef struct Member {
     Slice *tag_slices;
     size_t tag_count;
     uint64_t free_file, free_memory;
-    uint64_t reported_ns; /* 0 = never */
 } Member;
 
 struct Members {
@@ -83,7 +79,7 @@ static Member *find_name(const Members *members, Slice name) {
 void members_add(Members *members, uint32_t number, uint64_t store, Slice name) {
     if (number == 0 || find(members, number))
         return;
-    Member member = {.server = mem_alloc(sizeof *member.server + name.len), .store = store};
+    Member member = {.server = mem_zalloc(sizeof *member.server + name.len), .store = store};
     member.server->number = number;
     member.server->name_len = (uint16_t)name.len;
     memcpy(member.server->name, name.ptr, name.len);
@@ -186,7 +182,22 @@ void members_report(Members *members, const MemberReport *report, uint64_t now_n
     member->tag_count = report->tag_count;
     member->free_file = report->free_file;
     member->free_memory = report->free_memory;
-    member->reported_ns = now_ns;
+    atomic_count_set(&member->server->reported_ns, now_ns);
+    atomic_count_set(&member->server->is_lost, false);
+}
+
+void members_note_lost(Members *members, Slice name) {
+    Member *member = find_name(members, name);
+    if (member)
+        atomic_count_set(&member->server->is_lost, true);
+}
+
+bool members_has_tag(const Members *members, uint32_t number, Slice tag) {
+    const Member *member = find(members, number);
+    for (size_t i = 0; member && i < member->tag_count; i++)
+        if (slice_equal_ignoring_case(member->tag_slices[i], tag))
+            return true;
+    return false;
 }
 
 size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Arena *arena,
@@ -198,7 +209,7 @@ size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Are
         const Member *member = &members->all.at[i];
         if (member->is_gone)
             continue;
-        bool is_heard = member->reported_ns > 0 && now_ns - member->reported_ns < MEMBER_SILENCE_NS;
+        bool is_heard = far_server_is_online(member->server, now_ns);
         (*out)[count] = (PlacementServer){
             .name = far_server_name(member->server),
             .cluster = member->cluster ? slice_of_text(member->cluster) : (Slice){0},

@@ -63,6 +63,9 @@ typedef struct MemberReport {
     uint64_t free_file, free_memory; /* bytes that no stream has reserved */
 } MemberReport;
 void members_report(Members *members, const MemberReport *report, uint64_t now_ns);
+/* The link to it is down: it is offline until its next report. */
+void members_note_lost(Members *members, Slice name);
+bool members_has_tag(const Members *members, uint32_t number, Slice tag);
 /* Those heard of within the last seconds are online. copies are left to the caller. *out is in
  * arena and borrows from members; out_numbers: of each. */
 size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Arena *arena,

@@ -1,6 +1,7 @@
 # Which streams exist, with which config, and on which worker each lives. Creates and deletes
 # them. May include all rooms but extension/ and api/.
 jetstream_sources += files(
+  'alternates.c',
   'call_route.c',
   'catalog.c',
   'catalog_accounts.c',
@@ -18,7 +19,9 @@ jetstream_sources += files(
   'founding.c',
   'step_down.c',
   'survey.c',
+  'leader_advisory.c',
   'leads.c',
+  'meta_view.c',
   'members.c',
   'placement.c',
 )

@@ -2,20 +2,22 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
+#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/lifecycle/stream.h"
-#include "journal/replica.h"
 
-#define LOOK_NS      (50 * NS_PER_MS)
+#define LOOK_NS      ((uint64_t)10 * NS_PER_MS)
 #define HAND_OVER_NS ((uint64_t)2 * NS_PER_S)
 
-enum { COPIES_MAX = 16 };
+/* Of one worker of a server that leaves; its other groups go on serving until it is their turn. */
+enum { STEP_DOWNS_AT_ONCE = 256 };
 
+/* In JetStream.step_downs. */
 typedef struct StepDown {
     Timer timer;
     JetStream *js;
     uint32_t group;
-    uint64_t to, until_ns;
+    uint64_t from, to, until_ns;
 } StepDown;
 
 /* NULL: it is gone. */
@@ -23,60 +25,101 @@ static JournalGroup *find_group(const StepDown *down) {
     if (down->group == 0)
         return catalog_group(down->js->catalog);
     Stream *stream = map64_get(&down->js->streams, down->group);
-    return stream ? &stream->group : NULL;
+    return stream && journal_replica(&stream->group) == down->from ? &stream->group : NULL;
+}
+
+static void release(JetStream *js, JournalGroup *group) {
+    js->refuses_unwritten = true;
+    journal_release(js->journal, group);
+    js->refuses_unwritten = false;
 }
 
 static void on_timer(Timer *timer) {
     StepDown *down = CONTAINER_OF(timer, StepDown, timer);
     JournalGroup *group = find_group(down);
     Worker *home = down->js->home;
-    bool leads = group && journal_leader(group) == journal_replica(group);
+    bool is_open = group && (journal_leader(group) == 0 || journal_leader(group) == down->from);
 
-    if (leads && home->now_ns < down->until_ns) {
+    if (is_open && home->now_ns < down->until_ns) {
         timer_set(home, timer, home->now_ns + LOOK_NS);
         return;
     }
-    if (group)
-        journal_release(down->js->journal, group);
+    map64_remove(&down->js->step_downs, down->group);
+    if (group && journal_is_held(group))
+        release(down->js, group);
     mem_free(down);
 }
 
 static void on_drained(JournalGroup *group, void *cookie) {
     StepDown *down = cookie;
-    if (journal_transfer(down->js->journal, group, down->to) != OK)
-        down->until_ns = 0;
-    timer_set(down->js->home, &down->timer, down->js->home->now_ns);
+    bool has_begun = journal_transfer(down->js->journal, group, down->to) == OK;
+    down->until_ns = has_begun ? down->js->home->now_ns + HAND_OVER_NS : 0;
 }
 
-/* That of the preferred server, or the one that lacks least. 0: none is there. */
-static uint64_t choose(const JournalGroup *group, uint32_t preferred) {
-    ConsensusProgress copies[COPIES_MAX];
-    size_t count = journal_progress(group, copies, COPIES_MAX);
-    const ConsensusProgress *best = NULL;
+/* The voter on the preferred server, or one of those that lack least. 0: none is online. */
+static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t preferred) {
+    const PeerView *best = NULL;
+    GroupView view;
 
-    for (size_t i = 0; i < count; i++) {
-        const ConsensusProgress *one = &copies[i];
-        if (one->replica == journal_replica(group) || one->is_learner || !one->is_active)
+    if (!group_view_take(js, group, &view) || view.count == 0)
+        return 0;
+    size_t first = rand_u64(&js->home->rand) % view.count; /* spreads the leaders */
+    for (size_t i = 0; i < view.count; i++) {
+        const PeerView *peer = &view.peers[(first + i) % view.count];
+        if (peer->is_self || peer->is_learner || peer->is_offline)
             continue;
-        if (preferred && far_server_of(one->replica) != preferred)
+        if (preferred && far_server_of(peer->replica) != preferred)
             continue;
-        if (!best || one->durable > best->durable)
-            best = one;
+        if (!best || peer->lag < best->lag)
+            best = peer;
     }
     return best ? best->replica : 0;
 }
 
 Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
-    uint64_t to = choose(group, preferred);
+    uint64_t to = choose(js, group, preferred);
 
     if (to == 0)
         return ERR_NOT_FOUND;
-    if (journal_is_held(group))
+    if (journal_is_held(group) || map64_get(&js->step_downs, group->id))
         return ERR_BUSY;
-    StepDown *down = mem_zalloc(sizeof *down);
-    *down = (StepDown){
-        .js = js, .group = group->id, .to = to, .until_ns = js->home->now_ns + HAND_OVER_NS};
+    StepDown *down = mem_alloc(sizeof *down);
+    *down = (StepDown){.js = js,
+                       .group = group->id,
+                       .from = journal_replica(group),
+                       .to = to,
+                       .until_ns = js->home->now_ns + HAND_OVER_NS};
+    map64_put(&js->step_downs, group->id, down);
     timer_init(&down->timer, on_timer);
+    timer_set(js->home, &down->timer, js->home->now_ns + LOOK_NS);
     journal_pause(js->journal, group, on_drained, down);
     return OK;
+}
+
+static void step_down_if_leading(JetStream *js, JournalGroup *group) {
+    if (journal_replica(group) && journal_leader(group) == journal_replica(group))
+        (void)(step_down(js, group, 0) == OK); /* else the others elect when this server is gone */
+}
+
+size_t step_down_all(JetStream *js) {
+    uint64_t group;
+    void *stream;
+
+    if (js->catalog)
+        step_down_if_leading(js, catalog_group(js->catalog));
+    for (size_t at = 0;
+         js->step_downs.len < STEP_DOWNS_AT_ONCE && map64_next(&js->streams, &at, &group, &stream);)
+        step_down_if_leading(js, &((Stream *)stream)->group);
+    return js->step_downs.len;
+}
+
+void step_downs_done(JetStream *js) {
+    uint64_t key;
+    void *down;
+
+    for (size_t at = 0; map64_next(&js->step_downs, &at, &key, &down);) {
+        timer_cancel(js->home, &((StepDown *)down)->timer);
+        mem_free(down);
+    }
+    map64_done(&js->step_downs);
 }

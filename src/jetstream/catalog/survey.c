@@ -65,7 +65,7 @@ static void visit_for_account(Survey *survey, JetStream *js) {
     sum->api_errors += usage->api_errors;
     for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
         const Stream *stream = value;
-        if (account_index(stream->account) == survey->account)
+        if (account_index(stream->account) == survey->account && stream->is_started)
             sum->consumers += consumer_set_visible_count(stream->serving);
     }
 }
@@ -111,9 +111,12 @@ static void take_streams(Survey *survey, Slice answer) {
         answer = slice_from_at(answer, sizeof head);
         if (head[1] > answer.len)
             return;
-        for (size_t i = 0; i < survey->item_count; i++)
-            if (survey->items[i].group == head[0] && survey->items[i].info.len == 0)
-                buf_append(&survey->items[i].info, slice_first(answer, head[1]));
+        for (size_t i = 0; head[1] > 0 && i < survey->item_count; i++) {
+            if (survey->items[i].group != head[0])
+                continue;
+            buf_clear(&survey->items[i].info); /* the leader knows better than a follower here */
+            buf_append(&survey->items[i].info, slice_first(answer, head[1]));
+        }
         answer = slice_from_at(answer, head[1]);
     }
 }
@@ -169,6 +172,8 @@ static void ask_others(Survey *survey, Catalog *catalog) {
     for (size_t i = 0; i < far_count; i++) {
         Buf question = {0};
         size_t groups;
+        if (!far_server_is_online(all[i], catalog->js->home->now_ns))
+            continue;
         write_question(survey, all[i], &question, &groups);
         if (groups > 0 || survey->kind == SURVEY_ACCOUNT) {
             asked[count] = all[i];

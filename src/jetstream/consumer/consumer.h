@@ -354,6 +354,7 @@ void consumer_save(const Consumer *consumer, Buf *out);
 
 /* consumer_advisory.c */
 void consumer_advise_action(const Consumer *consumer, bool is_create);
+void consumer_advise_leader(const Consumer *consumer);
 void consumer_advise_pause(const Consumer *consumer);
 void consumer_advise_nak(const Consumer *consumer, uint64_t dseq, uint64_t sseq,
                          uint64_t deliveries);

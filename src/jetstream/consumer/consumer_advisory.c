@@ -54,6 +54,13 @@ void consumer_advise_action(const Consumer *consumer, bool is_create) {
     finish(consumer, tail, LIT("consumer_action"), &fields);
 }
 
+void consumer_advise_leader(const Consumer *consumer) {
+    Stream *stream = consumer_stream(consumer);
+    if (consumer->set->is_started && stream->js->on_consumer_led &&
+        consumer_shows_replicas(consumer))
+        stream->js->on_consumer_led(stream, consumer_name(consumer));
+}
+
 void consumer_advise_pause(const Consumer *consumer) {
     Buf fields = {0};
     Slice tail;

@@ -85,6 +85,7 @@ static void install(ConsumerSet *set, const ConsumerConfig *config,
     if (call)
         consumer_reply_info(consumer, call);
     consumer_advise_action(consumer, true);
+    consumer_advise_leader(consumer);
     if (consumer->is_paused)
         consumer_advise_pause(consumer);
 }

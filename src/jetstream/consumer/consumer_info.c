@@ -82,6 +82,9 @@ void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata
     buf_append_lit(out, ",\"config\":");
     consumer_config_write(out, &config, has_dynamic_metadata);
     write_numbers(out, consumer);
+    const Stream *stream = consumer_stream(consumer);
+    if (jetstream_is_clustered(stream->js))
+        stream->js->write_consumer_cluster(out, stream, consumer_shows_replicas(consumer));
     if (consumer->push && push_is_active(consumer))
         buf_append_lit(out, ",\"push_bound\":true");
     if (config.has_pause_until && config.pause_until_ns > now_ns) {
@@ -91,6 +94,16 @@ void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata
     json_add_time(out, "ts", now_ns);
     if (config.priority_group_count)
         write_groups(out, consumer);
+}
+
+bool consumer_shows_replicas(const Consumer *consumer) {
+    const Stream *stream = consumer_stream(consumer);
+    if (!stream->is_replicated || !consumer->is_logged)
+        return false;
+    const ConsumerConfig config = consumer_whole_config(consumer);
+    if (config.num_replicas != 0)
+        return config.num_replicas > 1;
+    return config.durable_name.len > 0 || stream->config->retention != RETENTION_LIMITS;
 }
 
 bool consumer_awaits_entries(const Consumer *consumer) {

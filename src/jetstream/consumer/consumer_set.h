@@ -102,6 +102,8 @@ void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, ApiCall *cal
  * ... ts, priority_groups. */
 void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata);
 Slice consumer_name(const Consumer *consumer);
+/* Tools see it on all servers of its stream; else on the stream's leader alone. */
+bool consumer_shows_replicas(const Consumer *consumer);
 
 /* What its info says in numbers. */
 typedef struct ConsumerStats {

@@ -37,7 +37,8 @@ void stream_propose_config(Stream *stream, StreamConfig *config, ApiCall *call);
 /* Whole info: config, created, state, cluster, ts ... without the braces' opening (the caller has
  * begun the object). */
 typedef struct StreamInfoOptions {
-    bool has_cluster; /* {"leader": server name}: STREAM.INFO only */
+    bool has_cluster; /* also on a single server, {"leader": its name}: STREAM.INFO only */
+    Slice alternates; /* a JSON list, or empty */
     bool has_domain;
     bool is_list; /* metadata as stored, without the server's version and level: STREAM.LIST */
     bool chunks;
@@ -45,4 +46,9 @@ typedef struct StreamInfoOptions {
 } StreamInfoOptions;
 /* The object "cluster". */
 void stream_cluster_write(Buf *out, const Stream *stream);
+/* The member "cluster" of one of its consumers. */
+void stream_cluster_write_for_consumer(Buf *out, const Stream *stream, bool is_replicated);
+/* "S-R3F-" and eight characters that stay with the group; the same as a JSON member. */
+void stream_group_name(Buf *out, const Stream *stream);
+void stream_add_group_name(Buf *out, const char *member, const Stream *stream);
 void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *options);

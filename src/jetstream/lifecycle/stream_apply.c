@@ -281,6 +281,8 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
             counters_completed(stream, record);
         if (is_told(why))
             puback_refuse(stream, context->data, refusal(stream, why));
+        else if (stream->js->refuses_unwritten)
+            puback_no_responders(stream, context->data);
         stream_tell_trace(stream, context, record, NULL,
                           &(PubVerdict){.error = refusal(stream, why)});
         if (why != ERR_CLOSED)

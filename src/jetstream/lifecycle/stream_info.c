@@ -19,11 +19,15 @@ void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *option
     if (options->has_domain && server->domain.len) {
         json_add_text(out, "domain", server->domain);
     }
-    if (options->has_cluster) {
+    if (options->has_cluster || jetstream_is_clustered(stream->js)) {
         buf_append_lit(out, ",\"cluster\":");
         stream_cluster_write(out, stream);
     }
     sources_info_write(out, stream);
+    if (options->alternates.len) {
+        json_add_name(out, "alternates");
+        buf_append(out, options->alternates);
+    }
     piece_sweep_info_write(out, stream);
     json_add_time(out, "ts", clock_wall_ns());
     if (options->chunks)

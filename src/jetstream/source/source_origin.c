@@ -2,9 +2,9 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "jetstream/call/account_hash.h"
 
-enum { NS_PER_MS = 1000000 };
 static const uint64_t retry_ns = 2000ull * NS_PER_MS, retry_max_ns = 10000ull * NS_PER_MS,
                       silence_ns = 10000ull * NS_PER_MS, answer_ns = 5000ull * NS_PER_MS,
                       look_ns = 500ull * NS_PER_MS; /* for one that is not there */

@@ -7,7 +7,9 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "jetstream/api/api.h"
+#include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/step_down.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/extension/lease.h"
 #include "jetstream/lifecycle/stream.h"
@@ -117,6 +119,10 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalS
         all[i]->jetstream->blobs = blobs;
         all[i]->jetstream->journal = all[i]->journal;
         all[i]->jetstream->store = store;
+        all[i]->jetstream->write_consumer_cluster = stream_cluster_write_for_consumer;
+        bool has_system = bus_account_count(all[i]->bus) > JETSTREAM_SYSTEM_ACCOUNT;
+        all[i]->jetstream->system =
+            bus_account(all[i]->bus, has_system ? JETSTREAM_SYSTEM_ACCOUNT : 0);
         if (options->links) {
             all[i]->jetstream->far_ops = options->links[i].calls;
             journal_set_wire(all[i]->journal, options->links[i].replicas);
@@ -228,6 +234,8 @@ static void free_on_worker(Worker *worker) {
         stream_free(value); /* leaves the map */
     damage_watch_free(js->damage);
     catalog_free(js->catalog);
+    step_downs_done(js);
+    alternates_done(js);
     for (size_t at = 0; map_next(&js->directory, &at, &key, &value);)
         mem_free(value);
     map_done(&js->directory);

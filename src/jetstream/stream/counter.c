@@ -105,8 +105,8 @@ static void append_payload(Buf *out, CounterValue base, Slice increment) {
     buf_append_lit(out, "\"}");
 }
 
-void atomic_count_add(CounterValue base, Slice headers, Slice increment, Buf *out_headers,
-                      Buf *out_payload) {
+void counter_add(CounterValue base, Slice headers, Slice increment, Buf *out_headers,
+                 Buf *out_payload) {
     Slice sources;
     append_payload(out_payload, base, increment);
     if (base.sources.len &&

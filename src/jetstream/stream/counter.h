@@ -26,8 +26,8 @@ unsigned counter_check(const PubHeaders *ask, bool is_enabled, bool has_payload)
 
 /* A client's increment on top of base: appends payload and, when they differ from the published
  * ones, headers as they are stored (else nothing). increment is valid. */
-void atomic_count_add(CounterValue base, Slice headers, Slice increment, Buf *out_headers,
-                      Buf *out_payload);
+void counter_add(CounterValue base, Slice headers, Slice increment, Buf *out_headers,
+                 Buf *out_payload);
 
 /* The same for a message copied from another counter stream: adds what the origin's total has grown
  * by since it was last copied from there. headers are the copy's own, with Nats-Incr and

@@ -51,7 +51,7 @@ static void an_origin_without_totals_is_no_damage(void **state) {
     Buf headers = {0}, payload = {0}, sum = {0};
     buf_append_lit(&headers, "NATS/1.0\r\nNats-Counter-Sources: {\"O1\":null}\r\n\r\n");
     assert_int_equal(counter_read(buf_slice(&headers), LIT("{\"val\":\"1\"}"), &value), OK);
-    atomic_count_add(value, LIT("NATS/1.0\r\nNats-Incr: 5\r\n\r\n"), LIT("5"), &sum, &payload);
+    counter_add(value, LIT("NATS/1.0\r\nNats-Incr: 5\r\n\r\n"), LIT("5"), &sum, &payload);
     assert_true(slice_equal(buf_slice(&payload), LIT("{\"val\":\"6\"}")));
     buf_done(&headers);
     buf_done(&payload);
@@ -62,13 +62,13 @@ static void an_increment_is_added(void **state) {
     (void)state;
     Buf headers = {0}, payload = {0};
     Slice block = LIT("NATS/1.0\r\nNats-Incr: 5\r\n\r\n");
-    atomic_count_add((CounterValue){0}, block, LIT("+005"), &headers, &payload);
+    counter_add((CounterValue){0}, block, LIT("+005"), &headers, &payload);
     assert_true(slice_equal(buf_slice(&payload), LIT("{\"val\":\"5\"}")));
     assert_int_equal(headers.len, 0);
 
     buf_clear(&payload);
     CounterValue base = {LIT("-7"), LIT("{\"K\":{\"k\":\"2\"}}")};
-    atomic_count_add(base, block, LIT("5"), &headers, &payload);
+    counter_add(base, block, LIT("5"), &headers, &payload);
     assert_true(slice_equal(buf_slice(&payload), LIT("{\"val\":\"-2\"}")));
     assert_true(slice_equal(buf_slice(&headers),
                             LIT("NATS/1.0\r\nNats-Incr: 5\r\n"

@@ -243,7 +243,7 @@ Status counters_make(Stream *stream, const Record *draft, CounterValue base, Sli
     pub_headers_parse(draft->headers, &ask);
     if (counter_check(&ask, true, false))
         return ERR_SYNTAX;
-    atomic_count_add(base, draft->headers, ask.increment, &counters->headers, &counters->payload);
+    counter_add(base, draft->headers, ask.increment, &counters->headers, &counters->payload);
     return OK;
 }
 

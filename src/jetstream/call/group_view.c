@@ -1,0 +1,109 @@
+#include "jetstream/call/group_view.h"
+
+#include <stdlib.h>
+
+#include "io/clock.h"
+#include "proto/json_members.h"
+
+Slice replica_server_name(const JetStream *js, uint64_t replica) {
+    const FarServer *far = jetstream_server(js, far_server_of(replica));
+    return far ? far_server_name(far) : js->options->server_name;
+}
+
+static PeerView view_self(const JetStream *js, const ReplicaStatus *status) {
+    return (PeerView){.name = js->options->server_name,
+                      .is_self = true,
+                      .lag = status->lag,
+                      .is_current = status->keeps_up};
+}
+
+static PeerView view_other(const FarServer *server, const ReplicaStatus *status,
+                           const ReplicaPeer *peer, uint64_t now_ns) {
+    PeerView view = {.name = far_server_name(server),
+                     .is_offline = !far_server_is_online(server, now_ns)};
+    bool leads = status->role == CONSENSUS_LEADER;
+    uint64_t heard_ns = peer->heard_ns, reported_ns = atomic_count_get(&server->reported_ns);
+
+    if (leads && status->applied > peer->durable)
+        view.lag = status->applied - peer->durable;
+    /* Replicas that have nothing to tell each other are in touch as long as their servers are. */
+    if (view.lag == 0 && reported_ns > heard_ns)
+        heard_ns = reported_ns;
+    if (heard_ns)
+        view.active_ns = now_ns > heard_ns ? now_ns - heard_ns : 1;
+    view.is_current = !view.is_offline && (leads ? view.lag == 0 && !peer->needs_snapshot
+                                                 : peer->replica == status->leader);
+    return view;
+}
+
+static int by_name(const void *a, const void *b) {
+    return slice_compare(((const PeerView *)a)->name, ((const PeerView *)b)->name);
+}
+
+bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *out_view) {
+    const ReplicaStatus *status = &out_view->status;
+
+    if (!journal_replica_status(group, &out_view->status))
+        return false;
+    uint64_t now_ns = clock_mono_ns();
+    out_view->leader = status->leader ? replica_server_name(js, status->leader) : (Slice){0};
+    out_view->count = out_view->voters = 0;
+    for (size_t i = 0; i < status->peer_count; i++) {
+        const ReplicaPeer *peer = &status->peers[i];
+        const FarServer *server = jetstream_server(js, far_server_of(peer->replica));
+        out_view->voters += !peer->is_learner;
+        if (!server && peer->replica != status->replica)
+            continue; /* the catalog has yet to name its server, or this replica replaces it */
+        PeerView view = server ? view_other(server, status, peer, now_ns) : view_self(js, status);
+        view.replica = peer->replica;
+        view.durable = peer->durable;
+        view.is_learner = peer->is_learner;
+        out_view->peers[out_view->count++] = view;
+    }
+    qsort(out_view->peers, out_view->count, sizeof out_view->peers[0], by_name);
+    return true;
+}
+
+const char *group_view_trouble(const GroupView *view) {
+    bool is_voter = false;
+
+    for (size_t i = 0; i < view->count; i++)
+        is_voter = is_voter || (view->peers[i].is_self && !view->peers[i].is_learner);
+    if (view->status.is_damaged)
+        return "replica is damaged";
+    if (!view->status.leader)
+        return "group has no leader";
+    if (!view->status.keeps_up)
+        return "replica is catching up";
+    return is_voter ? NULL : "replica has no vote yet";
+}
+
+void json_add_peer_id(Buf *out, const char *member, Slice server_name) {
+    char id[FAR_SERVER_ID_LEN + 1];
+
+    if (server_name.len == 0)
+        return;
+    far_server_id(server_name, id);
+    json_add_text(out, member, slice_from(id, FAR_SERVER_ID_LEN));
+}
+
+void group_view_write_peers(Buf *out, const GroupView *view, bool with_self) {
+    size_t written = 0;
+
+    for (size_t i = 0; i < view->count; i++) {
+        const PeerView *peer = &view->peers[i];
+        if (peer->is_self && !with_self)
+            continue;
+        buf_append(out, written++ ? LIT(",{") : LIT(",\"replicas\":[{"));
+        json_add_text(out, "name", peer->name);
+        json_add_bool(out, "current", peer->is_current);
+        json_add_true_if(out, "offline", peer->is_offline);
+        json_add_u64(out, "active", peer->active_ns);
+        if (peer->lag)
+            json_add_u64(out, "lag", peer->lag);
+        json_add_peer_id(out, "peer", peer->name);
+        buf_append_char(out, '}');
+    }
+    if (written)
+        buf_append_char(out, ']');
+}

@@ -1,0 +1,43 @@
+/* GroupView: a replicated group as tools see it from this server: who leads, and how each peer is
+ * doing. Taken on the group's home; a plain value that any worker may read afterwards. */
+#pragma once
+
+#include "jetstream/call/jetstream_root.h"
+#include "journal/replica_status.h"
+
+typedef struct PeerView {
+    Slice name; /* of its server; lives as long as JetStream */
+    uint64_t replica, durable, lag;
+    uint64_t active_ns; /* since the last contact; 0: never heard, or this server itself */
+    bool is_self, is_learner, is_current, is_offline;
+} PeerView;
+
+typedef struct GroupView {
+    ReplicaStatus status;
+    Slice leader; /* empty: none is known */
+    size_t count, voters;
+    PeerView peers[REPLICA_PEERS_MAX]; /* by name; this server too */
+} GroupView;
+
+/* False: the group has one copy; *out_view is untouched. */
+bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *out_view);
+
+static inline size_t group_view_quorum(const GroupView *view) {
+    return view->voters / 2 + 1;
+}
+
+static inline bool group_view_leads(const GroupView *view) {
+    return view->status.role == CONSENSUS_LEADER;
+}
+
+/* Why the group cannot count on this replica yet, as static text; NULL: it can. */
+const char *group_view_trouble(const GroupView *view);
+
+/* The member "replicas"; nothing when the list would be empty. */
+void group_view_write_peers(Buf *out, const GroupView *view, bool with_self);
+
+/* A member whose value is the id that tools know a server by; nothing for an empty name. */
+void json_add_peer_id(Buf *out, const char *member, Slice server_name);
+
+/* Of the server that has the replica. */
+Slice replica_server_name(const JetStream *js, uint64_t replica);

@@ -1,0 +1,138 @@
+#include "jetstream/catalog/leader_advisory.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "jetstream/call/advisory.h"
+#include "jetstream/call/group_view.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/consumer/consumer_set.h"
+#include "proto/json_members.h"
+
+/* Between two looks for streams without a leader, and so between two advisories of one. */
+#define QUORUM_LOOK_NS ((uint64_t)10 * NS_PER_S)
+/* A shorter time without a leader is an election. */
+#define QUORUM_LOST_NS ((int64_t)3 * NS_PER_S)
+
+/* Streams that one look of one worker names in the log. */
+enum { LOGGED_STREAMS_MAX = 10 };
+
+typedef struct Event {
+    const char *subject, *type;
+} Event;
+
+static const Event elected = {"LEADER_ELECTED", "leader_elected"},
+                   quorum_lost = {"QUORUM_LOST", "quorum_lost"};
+
+/* consumer empty: of the stream. */
+static void advise(const Event *event, Stream *stream, Slice consumer) {
+    JetStream *js = stream->js;
+    Account *const accounts[] = {stream->account, js->system};
+    Buf tail = {0}, type = {0}, fields = {0};
+    GroupView view;
+
+    buf_printf(&tail, "ADVISORY.%s.%s.%.*s%s%.*s", consumer.len ? "CONSUMER" : "STREAM",
+               event->subject, SLICE_ARG(stream_name(stream)), consumer.len ? "." : "",
+               SLICE_ARG(consumer));
+    buf_printf(&type, "%s_%s", consumer.len ? "consumer" : "stream", event->type);
+    for (size_t i = 0; i < sizeof accounts / sizeof accounts[0]; i++) {
+        if (!api_advisory_is_wanted(js, accounts[i], buf_slice(&tail)) ||
+            !group_view_take(js, &stream->group, &view))
+            continue;
+        buf_clear(&fields);
+        if (accounts[i] == js->system)
+            json_add_text(&fields, "account", account_name(stream->account));
+        json_add_text(&fields, "stream", stream_name(stream));
+        json_add_text_unless_empty(&fields, "consumer", consumer);
+        json_add_text_unless_empty(&fields, "leader", view.leader);
+        group_view_write_peers(&fields, &view, true);
+        api_advisory(js, accounts[i], buf_slice(&tail), buf_slice(&type), buf_slice(&fields));
+    }
+    buf_done(&tail);
+    buf_done(&type);
+    buf_done(&fields);
+}
+
+static void advise_with_consumers(const Event *event, Stream *stream) {
+    Consumer **consumers;
+
+    advise(event, stream, (Slice){0});
+    size_t count = consumer_set_page(stream->serving, 0, SIZE_MAX, &consumers);
+    for (size_t i = 0; i < count; i++)
+        if (consumer_shows_replicas(consumers[i]))
+            advise(event, stream, consumer_name(consumers[i]));
+}
+
+void advise_stream_leader(Stream *stream) {
+    LOG_INFO("JetStream cluster new stream leader for", "'%.*s > %.*s'",
+             SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
+    advise_with_consumers(&elected, stream);
+}
+
+void advise_consumer_leader(Stream *stream, Slice consumer) {
+    advise(&elected, stream, consumer);
+}
+
+void advise_meta_leader(Catalog *catalog) {
+    JetStream *js = catalog->js;
+    Buf fields = {0};
+    GroupView view;
+
+    if (!group_view_take(js, &catalog->group, &view))
+        return;
+    if (!group_view_leads(&view)) {
+        LOG_INFO("JetStream cluster new metadata leader:", "%.*s/%.*s", SLICE_ARG(view.leader),
+                 SLICE_ARG(js->options->cluster_name));
+        return;
+    }
+    LOG_INFO("Self is new JetStream cluster metadata leader", "%s", "");
+    catalog->led_ns = clock_wall_ns();
+    json_add_peer_id(&fields, "leader", view.leader);
+    group_view_write_peers(&fields, &view, true);
+    json_add_text(&fields, "cluster", js->options->cluster_name);
+    api_advisory(js, js->system, LIT("ADVISORY.DOMAIN.LEADER_ELECTED"),
+                 LIT("domain_leader_elected"), buf_slice(&fields));
+    buf_done(&fields);
+}
+
+static bool has_lost_quorum(const Stream *stream, int64_t now_ns) {
+    int64_t since_ns = stream->unled_ns ? stream->unled_ns : stream->created_ns;
+    return journal_replica(&stream->group) && !journal_leader(&stream->group) &&
+           !stream->is_hidden && now_ns - since_ns >= QUORUM_LOST_NS;
+}
+
+static void look_for_lost_quorums(Worker *here, Mail *mail) {
+    int64_t now_ns = clock_wall_ns();
+    size_t lost = 0;
+    uint64_t group;
+    void *value;
+
+    mem_free(mail);
+    for (size_t at = 0; map64_next(&here->jetstream->streams, &at, &group, &value);) {
+        Stream *stream = value;
+        if (!has_lost_quorum(stream, now_ns))
+            continue;
+        if (++lost <= LOGGED_STREAMS_MAX)
+            LOG_WARNING("JetStream cluster stream", "'%.*s > %.*s' has NO quorum, stalled",
+                        SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
+        advise_with_consumers(&quorum_lost, stream);
+    }
+    if (lost > LOGGED_STREAMS_MAX)
+        LOG_WARNING("JetStream cluster has more streams without quorum:", "%zu",
+                    lost - LOGGED_STREAMS_MAX);
+}
+
+void advise_lost_quorums(Catalog *catalog) {
+    Worker *here = catalog->js->home;
+
+    if (catalog->quorum_look_ns == 0)
+        catalog->quorum_look_ns = here->now_ns;
+    if (here->now_ns - catalog->quorum_look_ns < QUORUM_LOOK_NS)
+        return;
+    catalog->quorum_look_ns = here->now_ns;
+    for (unsigned i = 0; i < here->count; i++) {
+        Mail *mail = mem_zalloc(sizeof *mail);
+        mail->arrive = look_for_lost_quorums;
+        worker_post(here, here->all[i], mail);
+    }
+}

@@ -1,0 +1,15 @@
+/* Advisories and log lines about leaders: one was elected, or a group has been without for long.
+ * They go to the stream's account and to the system account. */
+#pragma once
+
+#include "jetstream/call/jetstream_root.h"
+
+/* On the stream's home: this server leads it now, and so its consumers. */
+void advise_stream_leader(Stream *stream);
+/* The same for a replicated consumer that was just made. */
+void advise_consumer_leader(Stream *stream, Slice consumer);
+/* The meta group has another leader, here or elsewhere. */
+void advise_meta_leader(Catalog *catalog);
+/* Each second or so, on the catalog's worker: now and then all workers report their streams that
+ * have no leader. */
+void advise_lost_quorums(Catalog *catalog);

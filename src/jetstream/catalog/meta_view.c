@@ -1,0 +1,47 @@
+#include "jetstream/catalog/meta_view.h"
+
+#include "jetstream/catalog/catalog_private.h"
+#include "proto/json_members.h"
+
+void meta_view_take(const Catalog *catalog, MetaView *out_view) {
+    *out_view = (MetaView){.is_clustered = catalog->members || catalog_is_founding(catalog)};
+    if (!out_view->is_clustered)
+        return;
+    out_view->cluster = catalog->js->options->cluster_name;
+    out_view->led_ns = catalog->led_ns;
+    out_view->log_bytes = journal_replica_log_bytes(&catalog->group);
+    for (const Link *link = catalog->held.next; link != &catalog->held; link = link->next)
+        out_view->pending++;
+    (void)group_view_take(catalog->js, &catalog->group, &out_view->group);
+}
+
+const char *meta_view_trouble(const MetaView *view) {
+    if (!view->is_clustered)
+        return NULL;
+    if (!view->group.status.leader)
+        return "JetStream has not established contact with a meta leader";
+    return view->group.status.keeps_up ? NULL : "JetStream is not current with the meta leader";
+}
+
+void meta_view_write(Buf *out, const char *member, const MetaView *view) {
+    const GroupView *group = &view->group;
+    const ReplicaStatus *status = &group->status;
+
+    if (!view->is_clustered)
+        return;
+    json_add_name(out, member);
+    buf_append_char(out, '{');
+    json_add_text(out, "name", view->cluster);
+    json_add_text_unless_empty(out, "leader", group->leader);
+    json_add_peer_id(out, "peer", group->leader);
+    if (group_view_leads(group)) /* a follower does not know how far the others are */
+        group_view_write_peers(out, group, false);
+    json_add_u64(out, "cluster_size", group->count);
+    json_add_u64(out, "quorum_needed", group_view_quorum(group));
+    json_add_u64(out, "pending", view->pending);
+    json_add_u64(out, "pending_requests", view->pending);
+    buf_append_lit(out, ",\"pending_infos\":0,\"snapshot\":{");
+    json_add_u64(out, "pending_entries", status->last ? status->last + 1 - status->first : 0);
+    json_add_u64(out, "pending_size", view->log_bytes);
+    buf_append_lit(out, "}}");
+}

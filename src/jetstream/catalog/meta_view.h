@@ -1,0 +1,26 @@
+/* MetaView: the meta group as monitoring shows it. Taken on the catalog's worker; a plain value. */
+#pragma once
+
+#include "jetstream/call/group_view.h"
+
+typedef struct MetaView {
+    bool is_clustered; /* else the rest is zero: the server decides alone */
+    Slice cluster;
+    int64_t led_ns;     /* wall: since when this server leads, if it does */
+    size_t pending;     /* API requests that wait for a leader */
+    uint64_t log_bytes; /* of the entries that followers can still be sent */
+    GroupView group;    /* zero while the cluster is being founded */
+} MetaView;
+
+void meta_view_take(const Catalog *catalog, MetaView *out_view);
+
+/* This server decides about streams: alone, or as the leader. */
+static inline bool meta_view_leads(const MetaView *view) {
+    return !view->is_clustered || group_view_leads(&view->group);
+}
+
+/* Why the server is not healthy, as static text; NULL: the meta group gives no reason. */
+const char *meta_view_trouble(const MetaView *view);
+
+/* A member of that name; nothing outside of clusters. */
+void meta_view_write(Buf *out, const char *member, const MetaView *view);

@@ -1,0 +1,114 @@
+#include "journal/replica_status.h"
+
+#include "io/clock.h"
+#include "journal/replica_private.h"
+
+/* A busy follower always lacks the newest commit. It keeps up while it applies each within this. */
+#define KEEP_UP_NS ((uint64_t)1 * NS_PER_S)
+
+static ReplicaHeard *find_heard(const ReplicaContact *contact, uint64_t peer) {
+    for (size_t i = 0; i < contact->heard.len; i++)
+        if (contact->heard.at[i].replica == peer)
+            return &contact->heard.at[i];
+    return NULL;
+}
+
+static void note_heard(ReplicaContact *contact, uint64_t peer, uint64_t now_ns) {
+    ReplicaHeard *heard = find_heard(contact, peer);
+    if (heard) {
+        heard->at_ns = now_ns;
+        return;
+    }
+    if (contact->heard.len == REPLICA_PEERS_MAX) /* members have come and gone */
+        vec_remove_ordered(&contact->heard, 0);
+    vec_push(&contact->heard, ((ReplicaHeard){peer, now_ns}));
+}
+
+static void note_commit(Replica *replica, uint64_t commit, uint64_t now_ns) {
+    ReplicaContact *contact = &replica->contact;
+    uint64_t applied = replica->group->index_applied;
+    bool was_in_touch = replica->leader != 0;
+
+    if (!was_in_touch || applied >= contact->goal) {
+        contact->met_goal =
+            was_in_touch && (applied >= contact->commit || now_ns - contact->goal_ns < KEEP_UP_NS);
+        contact->goal = commit;
+        contact->goal_ns = now_ns;
+    }
+    if (commit > contact->commit)
+        contact->commit = commit;
+}
+
+void replica_note_contact(Replica *replica, const ConsensusMessage *message) {
+    uint64_t now_ns = replica->journal->home->now_ns;
+
+    note_heard(&replica->contact, message->from, now_ns);
+    if (message->type == CONSENSUS_APPEND)
+        note_commit(replica, message->commit, now_ns);
+    else if (message->type == CONSENSUS_HEARTBEAT) /* older releases send no hint */
+        note_commit(replica, message->hint ? message->hint : message->commit, now_ns);
+    else if (message->type == CONSENSUS_SNAPSHOT)
+        note_commit(replica, message->index, now_ns);
+}
+
+static bool keeps_up(const Replica *replica) {
+    const ReplicaContact *contact = &replica->contact;
+
+    if (replica->is_leading)
+        return replica->leads;
+    if (!replica->leader || replica->has_failed)
+        return false;
+    return replica->group->index_applied >= contact->commit ||
+           (contact->met_goal && replica->journal->home->now_ns - contact->goal_ns < KEEP_UP_NS);
+}
+
+static void list_peers(const Replica *replica, ReplicaStatus *status) {
+    ConsensusProgress all[REPLICA_PEERS_MAX];
+    size_t count = journal_progress(replica->group, all, REPLICA_PEERS_MAX);
+
+    status->peer_count = count < REPLICA_PEERS_MAX ? count : REPLICA_PEERS_MAX;
+    for (size_t i = 0; i < status->peer_count; i++) {
+        const ReplicaHeard *heard = find_heard(&replica->contact, all[i].replica);
+        status->peers[i] = (ReplicaPeer){.replica = all[i].replica,
+                                         .durable = all[i].durable,
+                                         .heard_ns = heard ? heard->at_ns : 0,
+                                         .is_learner = all[i].is_learner,
+                                         .needs_snapshot = all[i].needs_a_state};
+    }
+}
+
+bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status) {
+    const Replica *replica = group->replica;
+    ConsensusView view = {0};
+
+    if (!replica)
+        return false;
+    if (replica->engine && !replica->is_damaged)
+        consensus_view(replica->engine, &view);
+    uint64_t last = replica_tail_last(&replica->tail), told = replica->contact.commit;
+    *out_status = (ReplicaStatus){
+        .role = view.role,
+        .replica = replica->id,
+        .leader = replica->leader,
+        .term = replica->term,
+        .vote = replica->noted.vote,
+        .first = replica_tail_first(&replica->tail),
+        .last = last,
+        .last_term = replica_tail_term(&replica->tail, last),
+        .committed = replica->committed,
+        .applied = group->index_applied,
+        .lag = told > group->index_applied ? told - group->index_applied : 0,
+        .is_damaged = replica->is_damaged,
+        .had_leader = replica->leader != 0 || replica->applied_term > CONSENSUS_FOUNDING_TERM,
+        .keeps_up = keeps_up(replica),
+    };
+    list_peers(replica, out_status);
+    return true;
+}
+
+uint64_t journal_replica_log_bytes(const JournalGroup *group) {
+    uint64_t bytes = 0;
+    for (size_t i = 0; group->replica && i < group->replica->places.len; i++)
+        bytes += group->replica->places.at[i].bytes;
+    return bytes;
+}

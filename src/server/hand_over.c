@@ -1,0 +1,42 @@
+#include "server/hand_over.h"
+
+#include "io/clock.h"
+#include "jetstream/catalog/step_down.h"
+
+#define LOOK_NS ((uint64_t)15 * NS_PER_MS)
+/* Groups that are still led here by then elect when the server is gone. */
+#define HAND_OVER_NS_MAX ((uint64_t)3 * NS_PER_S)
+
+static void visit(Gather *gather, Worker *here) {
+    if (here->jetstream)
+        CONTAINER_OF(gather, HandOver, gather)->under_way += step_down_all(here->jetstream);
+}
+
+static void finish(Gather *gather) {
+    HandOver *hand_over = CONTAINER_OF(gather, HandOver, gather);
+    Worker *main = gather->main;
+
+    hand_over->is_running = hand_over->under_way > 0 && main->now_ns < hand_over->until_ns;
+    hand_over->under_way = 0;
+    if (hand_over->is_running)
+        timer_set(main, &hand_over->timer, main->now_ns + LOOK_NS);
+    else if (hand_over->done)
+        hand_over->done(hand_over->cookie);
+}
+
+static void on_timer(Timer *timer) {
+    Gather *gather = &CONTAINER_OF(timer, HandOver, timer)->gather;
+    gather_start(gather, gather->main);
+}
+
+void hand_over_start(HandOver *hand_over, Worker *main, void (*done)(void *cookie), void *cookie) {
+    hand_over->done = done;
+    hand_over->cookie = cookie;
+    hand_over->until_ns = main->now_ns + HAND_OVER_NS_MAX;
+    if (hand_over->is_running)
+        return;
+    hand_over->is_running = true;
+    hand_over->gather = (Gather){.visit = visit, .finish = finish};
+    timer_init(&hand_over->timer, on_timer);
+    gather_start(&hand_over->gather, main);
+}

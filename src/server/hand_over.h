@@ -1,0 +1,20 @@
+/* HandOver: a server that leaves gives the lead of its groups to other servers first, so that
+ * clients do not wait for elections. On the main worker. */
+#pragma once
+
+#include "io/timer.h"
+#include "monitor/gather.h"
+
+typedef struct HandOver { /* zero at first; private */
+    Gather gather;
+    Timer timer;
+    bool is_running;
+    size_t under_way;
+    uint64_t until_ns;
+    void (*done)(void *cookie);
+    void *cookie;
+} HandOver;
+
+/* Calls done (may be NULL) in a later turn: when the server leads nothing that another one could,
+ * or after a few seconds. While one runs, this done takes the place of the former. */
+void hand_over_start(HandOver *hand_over, Worker *main, void (*done)(void *cookie), void *cookie);
