@@ -51,6 +51,13 @@ static void replicas_have_what_was_acknowledged(void **state) {
     seeds_check(consensus_seed);
 }
 
+static void a_read_index_that_arrives_twice_confirms_no_stale_read(void **state) {
+    enum { SEED = 88351 };
+    char problem[512];
+    if (!consensus_seed(SEED, false, problem, sizeof problem))
+        fail_msg("%s", problem);
+}
+
 static bool scenario_holds(const ConsensusScenario *scenario, bool is_told) {
     char problem[512];
     for (uint64_t seed = 1; seed <= SCENARIO_SEEDS; seed++) {
@@ -127,6 +134,7 @@ static void carelessness_is_noticed(void **state) {
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replicas_have_what_was_acknowledged),
+        cmocka_unit_test(a_read_index_that_arrives_twice_confirms_no_stale_read),
         cmocka_unit_test(objections_are_answered),
         cmocka_unit_test(carelessness_is_noticed),
     };

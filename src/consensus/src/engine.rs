@@ -1,6 +1,7 @@
 //! One replica: the crate's RawNode with what it leaves to its host.
 
 mod pump;
+mod reads;
 mod view;
 
 use std::collections::VecDeque;
@@ -10,7 +11,7 @@ use raft::{Config, RawNode, SnapshotStatus, StateRole};
 
 use crate::abi::{self, Birth, Status, OK};
 use crate::host::{members_of, Host};
-use crate::message::{bytes_of, entry_from, message_from};
+use crate::message::{entry_from, message_from};
 
 const IN_FLIGHT_MAX: usize = 128; // appends to one replica; then it is waited for
 
@@ -27,6 +28,7 @@ struct Wait {
 pub struct Engine {
     raw: RawNode<Host>,
     waits: VecDeque<Wait>,
+    reads: reads::Reads,
     free: Vec<Message>, // synced, and not sent yet
     is_received: bool,  // what the log has not got yet
     told_role: (u32, u64, u64),
@@ -83,6 +85,7 @@ impl Engine {
         let mut engine = Engine {
             raw,
             waits: VecDeque::new(),
+            reads: reads::Reads::default(),
             free: Vec::new(),
             is_received: false,
             told_role: (abi::FOLLOWER, 0, birth.term),
@@ -161,6 +164,7 @@ impl Engine {
     /// # Safety
     /// The message's pointers have as much as it says.
     pub unsafe fn receive(&mut self, message: &abi::Message) -> Result<Status, Damage> {
+        let (asker, request) = (message.asker, message.request);
         let Some(message) = (unsafe { message_from(message) }) else { return Ok(abi::ERR_SYNTAX) };
         let raft = &self.raw.raft;
         if message.to != raft.id {
@@ -186,6 +190,10 @@ impl Engine {
         }
         if kind == MessageType::MsgTimeoutNow && raft.prs().is_singleton() && !self.is_durable() {
             return Ok(OK); // it would lead at once, with what may still be lost
+        }
+        if kind == MessageType::MsgReadIndex && self.leads() {
+            self.lead_read(asker, request);
+            return Ok(OK);
         }
         self.is_received |= has_entries;
         let _ = self.raw.step(message); // an error: from nobody who matters
@@ -267,10 +275,6 @@ impl Engine {
         for replica in late {
             self.raw.raft.send_append(replica);
         }
-    }
-
-    pub fn confirm(&mut self, request: u64) {
-        self.raw.read_index(bytes_of(self.raw.raft.id, request));
     }
 
     pub fn transfer(&mut self, to: u64) -> Status {

@@ -6,7 +6,7 @@ use raft::{Ready, StateRole};
 use super::{Engine, Wait};
 use crate::abi::{self, Change, Members, State};
 use crate::host::list_of;
-use crate::message::{entry_to, message_to, pair};
+use crate::message::{entry_to, message_to};
 
 impl Engine {
     /// Entries to the log, with a note before each change of members: a start that finds two of them
@@ -65,7 +65,7 @@ impl Engine {
         }
     }
 
-    fn send(&self, message: &Message) {
+    pub(super) fn send(&self, message: &Message) {
         let raft = &self.raw.raft;
         let is_old = message.term != raft.term || !self.leads();
         if message.get_msg_type() == MessageType::MsgAppend && is_old {
@@ -171,14 +171,8 @@ impl Engine {
             if self.hand_out(ready) {
                 ticket = number;
             }
-            for read in reads {
-                let host = self.host();
-                match pair(&read.request_ctx) {
-                    Some((asker, request)) if asker == self.raw.raft.id => {
-                        (host.ops.confirmed)(host.cookie, request, read.index)
-                    }
-                    _ => {}
-                }
+            for read in &reads {
+                self.answer_read(read);
             }
             self.settle();
         }
