@@ -422,6 +422,7 @@ uint64_t replicas_run(Journal *journal) {
         if (!replica->is_gone)
             answer_reads(replica);
     }
+    journal_check_holds(journal); /* a paused replica drains here, not when the log answers */
     return applied;
 }
 
