@@ -151,7 +151,7 @@ static const char *trouble_of(const Book *book) {
             return "was deleted and is there";
         if (!led)
             return "has no leader";
-        if (stream->group.index_applied != led->group.index_last)
+        if (stream != led && stream->group.index_applied != led->group.index_last)
             return "has a replica that is behind";
         if (stream->group.replica && !stream->group.replica->quiet.is_quiet)
             return "is not quiet";

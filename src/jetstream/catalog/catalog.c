@@ -393,7 +393,8 @@ static void refused(JournalGroup *group, const Record *record, const ProposalCon
     }
     ApiCall *call = end_proposal(context);
 
-    (void)record;
+    if (record->type == RECORD_CLUSTER && why != ERR_CLOSED)
+        catalog_refuse_promise(CONTAINER_OF(group, Catalog, group));
     if (call && (why == ERR_CLOSED || why == ERR_LEAD_LOST))
         api_drop(call);
     else if (call)

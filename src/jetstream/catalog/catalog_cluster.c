@@ -402,6 +402,12 @@ void catalog_save_promise(const Catalog *catalog, Buf *out) {
     write_promise(out, catalog->members, catalog->founding_index, catalog->founders);
 }
 
+void catalog_refuse_promise(Catalog *catalog) {
+    catalog->cluster->is_promising = false;
+    if (catalog->group.in_flight == 0) /* the founder has left room for one promise only */
+        catalog->group.index_last = catalog->group.index_applied;
+}
+
 void catalog_apply_promise(Catalog *catalog, const Record *record) {
     if (catalog->members)
         return;

@@ -162,6 +162,8 @@ void catalog_save_promise(const Catalog *catalog, Buf *out);
 MUST_CHECK Status catalog_load_promise(Catalog *catalog, Slice from);
 /* RECORD_MEMBER is applied. */
 void catalog_apply_member(Catalog *catalog, const Record *record);
+/* The log refused RECORD_CLUSTER: the server tries again. */
+void catalog_refuse_promise(Catalog *catalog);
 /* RECORD_CLUSTER is durable. */
 void catalog_apply_promise(Catalog *catalog, const Record *record);
 
