@@ -81,7 +81,7 @@ int world_teardown(void **state) {
 
 void world_step(unsigned steps) {
     for (; steps; steps--) {
-        while (offload_sim_run(world.offload))
+        while (!world.holds_jobs && offload_sim_run(world.offload))
             continue;
         for (unsigned i = 0; i < WORLD_WORKERS; i++)
             worker_turn(world.all[i], false);

@@ -17,6 +17,7 @@ typedef struct World {
     Worker **all;
     JournalStore *store;
     Offload *offload;
+    bool holds_jobs; /* offloaded work, such as reading the disk, waits */
     JetStreamOptions options;
     JetStreamAccountLimits limits[WORLD_ACCOUNTS];
     bool enabled[WORLD_ACCOUNTS];

@@ -62,6 +62,7 @@ static void reply_message(ApiCall *call, const StoredMsg *msg, bool no_hdr) {
 }
 
 static void get_ready(Wait *wait, WaitEnd end);
+static void answer_late(ApiCall *call, Stream *stream);
 
 /* Answers call now, or when the message was read; waiting is the earlier wait, or NULL. */
 static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWait *waiting) {
@@ -95,11 +96,14 @@ static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWai
 static void get_ready(Wait *wait, WaitEnd end) {
     GetWait *waiting = CONTAINER_OF(wait, GetWait, wait);
 
-    if (end == WAIT_READY) {
+    if (end == WAIT_READY && msg_index_get(waiting->stream->index, waiting->seq)) {
         get(waiting->call, waiting->stream, waiting->seq, waiting->no_hdr, waiting);
         return;
     }
-    stream_end_call(waiting->call, end);
+    if (end == WAIT_READY) /* removed meanwhile: another one may answer the request */
+        answer_late(waiting->call, waiting->stream);
+    else
+        stream_end_call(waiting->call, end);
     mem_free(waiting);
 }
 

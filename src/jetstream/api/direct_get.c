@@ -147,8 +147,11 @@ static void answer_queue(DirectQueue *queue) {
         const DirectGet *get = &queue->gets[i];
         Message message = {.subject = get->subject, .reply = get->reply};
         if (is_known && aheads[i].seq)
-            direct_message_send(get->port->api, aheads[i].stream, aheads[i].seq, false, (AsOf){0},
-                                get->reply);
+            direct_message_send(get->port->api, aheads[i].stream,
+                                &(DirectPick){.seq = aheads[i].seq,
+                                              .rule = PICK_LAST,
+                                              .filter = get->rest,
+                                              .reply = get->reply});
         else
             answer(get, &message);
     }

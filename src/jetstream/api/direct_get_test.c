@@ -129,6 +129,28 @@ static void who_has_no_leader_says_so(void **state) {
     assert_non_null(strstr(answer, "b1 of round 1"));
 }
 
+static void a_key_that_is_overwritten_while_the_disk_reads_it_is_found(void **state) {
+    static const char *const gets[][3] = {
+        {"$JS.API.DIRECT.GET.KV_b.$KV.b.key1", "", "|new"},
+        {"$JS.API.DIRECT.GET.KV_b", "{\"last_by_subj\":\"$KV.b.key1\"}", "|new"},
+        {"$JS.API.DIRECT.GET.KV_b", "{\"seq\":1,\"next_by_subj\":\"$KV.b.key1\"}", "|new"},
+        {"$JS.API.STREAM.MSG.GET.KV_b", "{\"last_by_subj\":\"$KV.b.key1\"}", "\"bmV3\""},
+    };
+    make_streams();
+    for (size_t i = 0; i < sizeof gets / sizeof gets[0]; i++) {
+        (void)world_ask("$KV.b.key1", "old");
+        world_close();
+        world_open();
+        world.holds_jobs = true;
+        assert_string_equal(world_ask(gets[i][0], gets[i][1]), "silence");
+        (void)world_ask("$KV.b.key1", "new");
+        world.holds_jobs = false;
+        const char *got = world_next();
+        if (!strstr(got, gets[i][2]))
+            fail_msg("%s %s: %s", gets[i][0], gets[i][1], got);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_gets_its_own_however_many_ask_in_a_turn, world_setup,
@@ -136,6 +158,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(what_is_not_there_is_told_among_others, world_setup,
                                         world_teardown),
         cmocka_unit_test_setup_teardown(who_has_no_leader_says_so, world_setup, world_teardown),
+        cmocka_unit_test_setup_teardown(a_key_that_is_overwritten_while_the_disk_reads_it_is_found,
+                                        world_setup, world_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -54,65 +54,70 @@ static void send_message(Api *api, Stream *stream, Slice reply, const StoredMsg 
     api_send(api, stream->account, reply, buf_slice(headers), msg->payload);
 }
 
+DirectPick direct_pick_copy(const DirectPick *pick, char *bytes) {
+    DirectPick copy = *pick;
+    copy.reply.ptr = memcpy(bytes, pick->reply.ptr, pick->reply.len);
+    if (pick->filter.len)
+        copy.filter.ptr = memcpy(bytes + pick->reply.len, pick->filter.ptr, pick->filter.len);
+    return copy;
+}
+
+void direct_pick_renew(DirectPick *pick, Stream *stream) {
+    const Filters filters = {&pick->filter, pick->filter.len > 0};
+    if (pick->rule == PICK_BY_SEQ || msg_index_get(stream->index, pick->seq))
+        return;
+    pick->seq = pick->rule == PICK_LAST ? stream_last(stream, &filters, 0)
+                                        : stream_next(stream, &filters, pick->seq);
+}
+
 /* A single message that comes from the disk. */
 typedef struct SingleWait {
     Wait wait;
-    Api *api;
     Stream *stream;
-    uint64_t seq;
-    AsOf as_of;
+    DirectPick pick;
     unsigned tries;
-    bool no_hdr;
-    size_t reply_len;
-    char reply[];
+    char bytes[];
 } SingleWait;
 
 static void single_ready(Wait *wait, WaitEnd end);
 
-static void answer(Api *api, Stream *stream, uint64_t seq, bool no_hdr, AsOf as_of, Slice reply,
-                   SingleWait *waiting) {
+static void answer(Api *api, Stream *stream, const DirectPick *pick, SingleWait *waiting) {
     StoredMsg msg;
-    Status status = seq ? stream_read(stream, seq, &msg) : ERR_NOT_FOUND;
+    Status status = pick->seq ? stream_read(stream, pick->seq, &msg) : ERR_NOT_FOUND;
 
     if (status == OK) {
-        send_message(api, stream, reply, &msg, no_hdr, as_of);
+        send_message(api, stream, pick->reply, &msg, pick->no_hdr, pick->as_of);
         stored_msg_done(&msg);
     } else if (status == ERR_AGAIN && (!waiting || waiting->tries < FETCH_TRIES_MAX)) {
         if (!waiting) {
-            waiting = mem_zalloc(sizeof *waiting + reply.len);
-            *waiting = (SingleWait){.wait = {.done = single_ready},
-                                    .api = api,
-                                    .stream = stream,
-                                    .seq = seq,
-                                    .as_of = as_of,
-                                    .no_hdr = no_hdr,
-                                    .reply_len = reply.len};
-            memcpy(waiting->reply, reply.ptr, reply.len);
+            waiting = mem_alloc(sizeof *waiting + pick->reply.len + pick->filter.len);
+            *waiting = (SingleWait){.wait.done = single_ready, .stream = stream};
+            waiting->pick = direct_pick_copy(pick, waiting->bytes);
         }
         waiting->tries++;
-        stream_fetch(stream, seq, &waiting->wait);
+        stream_fetch(stream, pick->seq, &waiting->wait);
         return;
     } else {
-        api_send_status(api, stream->account, reply, status == ERR_NOT_FOUND ? not_found : damaged);
+        api_send_status(api, stream->account, pick->reply,
+                        status == ERR_NOT_FOUND ? not_found : damaged);
     }
     mem_free(waiting);
 }
 
 static void single_ready(Wait *wait, WaitEnd end) {
     SingleWait *waiting = CONTAINER_OF(wait, SingleWait, wait);
-    Slice reply = slice_from(waiting->reply, waiting->reply_len);
+    Stream *stream = waiting->stream;
 
     if (end == WAIT_READY) {
-        answer(waiting->api, waiting->stream, waiting->seq, waiting->no_hdr, waiting->as_of, reply,
-               waiting);
+        direct_pick_renew(&waiting->pick, stream);
+        answer(stream->js->api, stream, &waiting->pick, waiting);
         return;
     }
     if (end == WAIT_GONE)
-        api_send_status(waiting->api, waiting->stream->account, reply, not_found);
+        api_send_status(stream->js->api, stream->account, waiting->pick.reply, not_found);
     mem_free(waiting);
 }
 
-void direct_message_send(Api *api, Stream *stream, uint64_t seq, bool no_hdr, AsOf as_of,
-                         Slice reply) {
-    answer(api, stream, seq, no_hdr, as_of, reply, NULL);
+void direct_message_send(Api *api, Stream *stream, const DirectPick *pick) {
+    answer(api, stream, pick, NULL);
 }

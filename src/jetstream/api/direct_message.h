@@ -10,10 +10,24 @@ typedef struct AsOf {
     bool is_exact;
 } AsOf;
 
-/* Sends the message, now or when it was read from the disk; seq 0: 404. no_hdr: its payload only.
- */
-void direct_message_send(Api *api, Stream *stream, uint64_t seq, bool no_hdr, AsOf as_of,
-                         Slice reply);
+typedef enum PickRule { PICK_BY_SEQ, PICK_LAST, PICK_NEXT } PickRule;
+
+/* The message that answers a get. If it is removed before it is read, the rule picks another. */
+typedef struct DirectPick {
+    uint64_t seq; /* 0: there is none */
+    PickRule rule;
+    bool no_hdr; /* the payload alone is sent */
+    AsOf as_of;
+    Slice filter, reply;
+} DirectPick;
+
+/* A copy whose slices point into bytes, which has room for filter and reply. */
+DirectPick direct_pick_copy(const DirectPick *pick, char *bytes);
+/* In a later turn: follows the rule again if the message is gone. */
+void direct_pick_renew(DirectPick *pick, Stream *stream);
+
+/* Sends the message, now or when it was read from the disk; or 404. */
+void direct_message_send(Api *api, Stream *stream, const DirectPick *pick);
 
 /* The stored headers followed by Nats-Stream, -Subject, -Sequence, -Time-Stamp; not closed.
  * Replaces out. */

@@ -118,12 +118,25 @@ static void send_not_modified(Api *api, Stream *stream, Slice reply, uint64_t se
 }
 
 /* The single message, unless the client has it. */
-static void get_one(Api *api, Stream *stream, uint64_t seq, bool no_hdr, Slice reply,
-                    const GetOptions *options, AsOf as_of) {
-    if (seq && options->has_if_not_seq && options->if_not_seq == seq)
-        send_not_modified(api, stream, reply, seq);
+static void get_one(Api *api, Stream *stream, const DirectPick *pick, const GetOptions *options) {
+    if (pick->seq && options->has_if_not_seq && options->if_not_seq == pick->seq)
+        send_not_modified(api, stream, pick->reply, pick->seq);
     else
-        direct_message_send(api, stream, seq, no_hdr, as_of, reply);
+        direct_message_send(api, stream, pick);
+}
+
+static void get_present(Api *api, Stream *stream, const MsgQuery *request, Slice reply,
+                        const GetOptions *options) {
+    DirectPick pick = {
+        .seq = msg_query_find(request, stream), .no_hdr = request->no_hdr, .reply = reply};
+    if (request->last_by_subj.len) {
+        pick.rule = PICK_LAST;
+        pick.filter = request->last_by_subj;
+    } else if (request->next_by_subj.len || request->has_start_time) {
+        pick.rule = PICK_NEXT;
+        pick.filter = request->next_by_subj;
+    }
+    get_one(api, stream, &pick, options);
 }
 
 /* False: the point is not reached yet. */
@@ -170,7 +183,9 @@ static void get_past(Api *api, Stream *stream, Slice subject, bool no_hdr, Slice
     stream_subject_state(stream, subject, &state);
     as_of.is_exact = retained_is_exact(stream, seq, as_of.upto, state.count);
     if (seq)
-        get_one(api, stream, seq, no_hdr, reply, options, as_of);
+        get_one(api, stream,
+                &(DirectPick){.seq = seq, .no_hdr = no_hdr, .as_of = as_of, .reply = reply},
+                options);
     else
         send_point(api, stream, reply, as_of.is_exact ? not_found : not_retained, as_of);
 }
@@ -197,8 +212,7 @@ static void get_by_request(Api *api, Stream *stream, const MsgQuery *request, Sl
     else if (is_past(options))
         get_past(api, stream, request->last_by_subj, request->no_hdr, reply, options);
     else
-        get_one(api, stream, msg_query_find(request, stream), request->no_hdr, reply, options,
-                (AsOf){0});
+        get_present(api, stream, request, reply, options);
 }
 
 void direct_query(Api *api, Stream *stream, Slice rest, const Message *message,
@@ -224,10 +238,9 @@ void direct_query(Api *api, Stream *stream, Slice rest, const Message *message,
         api_send_status(api, stream->account, message->reply, bad_request);
         return;
     }
-    Filters filters = {&rest, 1};
+    request.last_by_subj = rest;
     if (is_past(options))
         get_past(api, stream, rest, request.no_hdr, message->reply, options);
     else
-        get_one(api, stream, stream_last(stream, &filters, 0), request.no_hdr, message->reply,
-                options, (AsOf){0});
+        get_present(api, stream, &request, message->reply, options);
 }
