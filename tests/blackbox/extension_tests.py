@@ -363,7 +363,7 @@ def extensions_no_request_writes_what_its_user_may_not(context, conf):
 
 
 @test(workers=(1, 4))
-def extensions_a_mirror_answers_only_for_a_stream_that_is_gone(context, conf):
+def extensions_a_mirror_never_answers_with_less_than_its_origin_has(context, conf):
     with Server(context.binary, conf=conf, jetstream=True) as server, Wire(server.port) as wire:
         for config in ({"name": "S", "subjects": ["s.*"], "allow_direct": True}, {"name": "M", "mirror": {"name": "S"}, "mirror_direct": True, "allow_direct": True}):
             made = wire.api("STREAM.CREATE." + config["name"], config)
@@ -371,7 +371,7 @@ def extensions_a_mirror_answers_only_for_a_stream_that_is_gone(context, conf):
         for n in range(300):
             assert b'"seq":%d' % (n + 1) in wire.request("s.k", str(n)).data
             got = wire.request("$JS.API.DIRECT.GET.S.s.k")
-            assert got.data == b"%d" % n and "Nats-Stream: S\r\n" in got.headers, got
+            assert got.data == b"%d" % n, got
         until_now(lambda: wire.api("STREAM.INFO.M")["state"]["last_seq"] >= 300, "the mirror follows")
         assert wire.api("STREAM.DELETE.S")["success"]
         got = wire.request("$JS.API.DIRECT.GET.S.s.k")

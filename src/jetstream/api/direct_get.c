@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/api/direct_message.h"
 #include "jetstream/api/direct_query.h"
+#include "jetstream/api/direct_share.h"
 #include "jetstream/api/forward.h"
 #include "jetstream/message/stream_ahead.h"
 #include "jetstream/message/stream_wait.h"
@@ -147,11 +147,11 @@ static void answer_queue(DirectQueue *queue) {
         const DirectGet *get = &queue->gets[i];
         Message message = {.subject = get->subject, .reply = get->reply};
         if (is_known && aheads[i].seq)
-            direct_message_send(get->port->api, aheads[i].stream,
-                                &(DirectPick){.seq = aheads[i].seq,
-                                              .rule = PICK_LAST,
-                                              .filter = get->rest,
-                                              .reply = get->reply});
+            direct_share_send(get->port->api, aheads[i].stream,
+                              &(DirectPick){.seq = aheads[i].seq,
+                                            .rule = PICK_LAST,
+                                            .filter = get->rest,
+                                            .reply = get->reply});
         else
             answer(get, &message);
     }

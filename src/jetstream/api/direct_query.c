@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "jetstream/api/direct_batch.h"
-#include "jetstream/api/direct_message.h"
+#include "jetstream/api/direct_share.h"
 #include "jetstream/message/msg_query.h"
 #include "jetstream/message/retained.h"
 #include "proto/headers.h"
@@ -122,7 +122,7 @@ static void get_one(Api *api, Stream *stream, const DirectPick *pick, const GetO
     if (pick->seq && options->has_if_not_seq && options->if_not_seq == pick->seq)
         send_not_modified(api, stream, pick->reply, pick->seq);
     else
-        direct_message_send(api, stream, pick);
+        direct_share_send(api, stream, pick);
 }
 
 static void get_present(Api *api, Stream *stream, const MsgQuery *request, Slice reply,

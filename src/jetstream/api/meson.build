@@ -13,6 +13,7 @@ jetstream_sources += files(
   'direct_get.c',
   'direct_message.c',
   'direct_query.c',
+  'direct_share.c',
   'domain.c',
   'forward.c',
   'subjects_page.c',

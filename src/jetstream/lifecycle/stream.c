@@ -199,6 +199,7 @@ void stream_free(Stream *stream) {
     consumer_set_free(stream->consumers);
     sources_free(stream->copies);
     mirror_direct_free(stream->mirror_direct);
+    mem_free(stream->direct_mirrors);
     messages_free(stream);
     drop_from_usage(stream);
     stream_parts_free(stream);

@@ -60,18 +60,19 @@ struct Stream {
     void (*on_damaged)(Stream *stream, uint64_t seq, Slice subject, bool is_damaged);
 
     /* What each room has of it; opened there only. */
-    struct Messages *messages;          /* message/ */
-    struct ConsumerSet *consumers;      /* consumer/: what entries tell */
-    struct ConsumerSet *serving;        /* likewise: who delivers, and is asked. The same set, but
-                                           while a replicated stream leads */
-    struct StreamBlobs *blobs;          /* blob/ */
-    struct StreamParts *parts;          /* stream/ */
-    struct StreamMove *move;            /* compact/; NULL: none under way */
-    bool is_unpackable;                 /* likewise: compression was tried, and saved nothing */
-    struct Sources *copies;             /* source/; NULL: takes nothing from other streams */
-    struct MirrorDirect *mirror_direct; /* likewise; NULL: answers for no other stream */
-    struct Restore *restore;            /* archive/; NULL: it is not being filled by one */
-    struct Leases *leases;              /* extension/; NULL: there was none yet */
+    struct Messages *messages;            /* message/ */
+    struct ConsumerSet *consumers;        /* consumer/: what entries tell */
+    struct ConsumerSet *serving;          /* likewise: who delivers, and is asked. The same set, but
+                                             while a replicated stream leads */
+    struct StreamBlobs *blobs;            /* blob/ */
+    struct StreamParts *parts;            /* stream/ */
+    struct StreamMove *move;              /* compact/; NULL: none under way */
+    bool is_unpackable;                   /* likewise: compression was tried, and saved nothing */
+    struct Sources *copies;               /* source/; NULL: takes nothing from other streams */
+    struct MirrorDirect *mirror_direct;   /* likewise; NULL: answers for no other stream */
+    struct DirectMirrors *direct_mirrors; /* likewise; NULL: no mirror shares its gets */
+    struct Restore *restore;              /* archive/; NULL: it is not being filled by one */
+    struct Leases *leases;                /* extension/; NULL: there was none yet */
 };
 
 static inline Slice stream_name(const Stream *stream) {

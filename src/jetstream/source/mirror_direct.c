@@ -66,3 +66,57 @@ bool mirror_direct_pass(Account *account, Slice origin, const Message *message) 
     buf_done(&subject);
     return is_taken;
 }
+
+/* ---- the origin's list ---- */
+
+enum { DIRECT_MIRRORS_MAX = 14 }; /* further ones get no share */
+
+typedef struct DirectMirrors {
+    uint32_t count, turn;
+    uint32_t groups[DIRECT_MIRRORS_MAX];
+} DirectMirrors;
+
+typedef struct Offer {
+    Mail mail;
+    uint32_t origin, mirror;
+} Offer;
+
+uint32_t direct_mirrors_next(Stream *origin) {
+    DirectMirrors *mirrors = origin->direct_mirrors;
+    mirrors->turn = (mirrors->turn + 1) % (mirrors->count + 1);
+    return mirrors->turn < mirrors->count ? mirrors->groups[mirrors->turn] : 0;
+}
+
+void direct_mirrors_remove(Stream *origin, uint32_t mirror) {
+    DirectMirrors *mirrors = origin->direct_mirrors;
+    for (uint32_t i = 0; mirrors && i < mirrors->count; i++)
+        if (mirrors->groups[i] == mirror)
+            mirrors->groups[i] = mirrors->groups[--mirrors->count];
+}
+
+static void on_offer(Worker *here, Mail *mail) {
+    Offer *offer = CONTAINER_OF(mail, Offer, mail);
+    Stream *origin = map64_get(&here->jetstream->streams, offer->origin);
+    if (origin) {
+        if (!origin->direct_mirrors)
+            origin->direct_mirrors = mem_zalloc(sizeof(DirectMirrors));
+        DirectMirrors *mirrors = origin->direct_mirrors;
+        direct_mirrors_remove(origin, offer->mirror);
+        if (mirrors->count < DIRECT_MIRRORS_MAX)
+            mirrors->groups[mirrors->count++] = offer->mirror;
+    }
+    mem_free(offer);
+}
+
+void mirror_direct_offer(Stream *mirror) {
+    const SourceConfig *source = &mirror->config->mirror;
+    if (!mirror->mirror_direct || source->has_external || source->transform_count ||
+        mirror->config->has_subject_transform)
+        return;
+    const StreamRef *origin = jetstream_find(mirror->js, mirror->account, source->name);
+    if (!origin)
+        return;
+    Offer *offer = mem_alloc(sizeof *offer);
+    *offer = (Offer){.mail.arrive = on_offer, .origin = origin->group, .mirror = mirror->group.id};
+    worker_post(mirror->group.home, origin->home, &offer->mail);
+}

@@ -14,3 +14,9 @@ void mirror_direct_free(MirrorDirect *direct);
 
 /* Hands a DIRECT.GET of that stream to a mirror; false: there is none. */
 bool mirror_direct_pass(Account *account, Slice origin, const Message *message);
+
+/* A mirror tells an origin on this server that it takes a share of its gets (direct_share.h). */
+void mirror_direct_offer(Stream *mirror);
+/* Of an origin with Stream.direct_mirrors: the group whose turn it is; 0 = the origin's own. */
+uint32_t direct_mirrors_next(Stream *origin);
+void direct_mirrors_remove(Stream *origin, uint32_t mirror);

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/nuid.h"
 #include "jetstream/call/account_hash.h"
+#include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source_origin.h"
 #include "proto/headers.h"
 #include "proto/json.h"
@@ -347,6 +348,7 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
         identity.len == SOURCE_IDENTITY_LEN)
         memcpy(source->identity, identity.ptr, SOURCE_IDENTITY_LEN);
     source_adopt_identity(source);
+    mirror_direct_offer(source_stream(source));
     buf_clear(&source->consumer);
     buf_append(&source->consumer, answer.name);
     note_error(source, 0, 0, (Slice){0});

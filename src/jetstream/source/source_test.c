@@ -57,6 +57,29 @@ static void three_messages(void) {
     put("o.a", "", "three");
 }
 
+static unsigned answers_of_mirror(const char *subject, const char *value) {
+    unsigned count = 0;
+    for (int i = 0; i < 10; i++) {
+        const char *got = world_ask(subject, "");
+        assert_non_null(strstr(got, value));
+        count += strstr(got, "Nats-Stream: M|") != NULL;
+    }
+    return count;
+}
+
+static void a_direct_mirror_shares_the_gets_of_messages_that_it_has(void **state) {
+    three_messages();
+    make("M", ",\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
+    await("M", "\"last_seq\":3");
+    assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 5);
+    (void)world_ask(API "STREAM.MSG.DELETE.M", "{\"seq\":3}");
+    assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 0);
+    (void)world_ask(API "STREAM.PURGE.O", "{\"filter\":\"o.b\"}");
+    assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.b", "404"), 0);
+    (void)world_ask(API "STREAM.DELETE.M", "");
+    assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 0);
+}
+
 static void a_mirror_has_sequence_time_and_bytes_of_its_origin(void **state) {
     (void)state;
     three_messages();
@@ -254,6 +277,8 @@ int main(void) {
         WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
         WORLD_TEST(another_incarnation_of_the_origin_is_refused),
         cmocka_unit_test(positions_come_back_as_they_were_saved),
+        cmocka_unit_test_setup_teardown(a_direct_mirror_shares_the_gets_of_messages_that_it_has,
+                                        world_setup, world_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
