@@ -3,7 +3,8 @@
 #include "cluster/peer_private.h"
 #include "proto/subject.h"
 
-/* Calls to JetStream and acknowledgements go to servers by what their streams are. */
+/* Calls to JetStream and acknowledgements go to servers by what their streams are; those for the
+ * domain of a leafnode go by interest. */
 static bool is_kept_here(Slice subject) {
     static const Slice kept[] = {LIT("$JS.API.>"), LIT("$JS.*.API.>"), LIT("$JS.ACK.>"),
                                  LIT("$JS.FC.>")};
@@ -23,7 +24,7 @@ static bool may_be_imported(const PeerPort *peer, Slice subject) {
 }
 
 static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t members) {
-    if (is_kept_here(subject) || !may_be_imported(peer, subject))
+    if ((origin.len == 0 && is_kept_here(subject)) || !may_be_imported(peer, subject))
         return;
     const InterestFrame frame = {.account = peer->number,
                                  .members = members > UINT32_MAX ? UINT32_MAX : (uint32_t)members,

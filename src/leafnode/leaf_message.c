@@ -50,8 +50,10 @@ static void identify(Port *port, Buf *out) {
     buf_append_lit(out, ",\"kind\":\"Leafnode\"}");
 }
 
+/* Never empty, which stands for clients: a server without a cluster goes by its own name. */
 static Slice origin_of(const Port *port) {
-    return CONTAINER_OF(port, LeafConn, port)->cluster;
+    const LeafConn *leaf = CONTAINER_OF(port, LeafConn, port);
+    return leaf->cluster.len ? leaf->cluster : leaf->name.len ? leaf->name : LIT("_");
 }
 
 /* The other side has it: it sent it, or its cluster did; or it is its hub, to which each server of

@@ -8,6 +8,7 @@
 #include "jetstream/api/direct_get.h"
 #include "jetstream/api/domain.h"
 #include "jetstream/api/forward.h"
+#include "jetstream/api/hub_request.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/call_route.h"
 
@@ -112,6 +113,9 @@ static void on_message(Port *base, Sub *sub, const Message *message) {
     Message plain;
 
     ASSERT_HOME(base);
+    /* It came for a subscriber here; the server of its publisher has taken the request. */
+    if (message->from && message->from->ops->kind == PORT_PEER)
+        return;
     switch (sub->cookie) {
     case ON_ACK:
         consumer_route_ack(port, message);
@@ -123,6 +127,9 @@ static void on_message(Port *base, Sub *sub, const Message *message) {
         on_api(port, message, NULL);
         break;
     default:
+        if (is_from_hub(message) &&
+            !hub_request_is_ours(port, slice_from_at(message->subject, port->api->domain.len)))
+            break;
         if (domain_plain_request(port, message, &plain))
             on_api(port, &plain, NULL);
         break;

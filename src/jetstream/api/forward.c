@@ -13,8 +13,10 @@ typedef struct Forward {
     char bytes[];
 } Forward;
 
-static const PortOps leaf_ops = {.kind = PORT_LEAF}, peer_ops = {.kind = PORT_PEER};
-static Port leaf_port = {.ops = &leaf_ops}, peer_port = {.ops = &peer_ops};
+static const PortOps leaf_ops = {.kind = PORT_LEAF}, hub_ops = {.kind = PORT_HUB},
+                     peer_ops = {.kind = PORT_PEER};
+static Port leaf_port = {.ops = &leaf_ops}, hub_port = {.ops = &hub_ops},
+            peer_port = {.ops = &peer_ops};
 
 Port *forward_peer(void) {
     return &peer_port;
@@ -22,7 +24,10 @@ Port *forward_peer(void) {
 
 static Port *stand_in(const Message *message) {
     PortKind kind = message->from ? message->from->ops->kind : PORT_CLIENT;
-    return kind == PORT_PEER ? &peer_port : kind == PORT_LEAF ? &leaf_port : NULL;
+    return kind == PORT_PEER   ? &peer_port
+           : kind == PORT_LEAF ? &leaf_port
+           : kind == PORT_HUB  ? &hub_port
+                               : NULL;
 }
 
 static void forward_arrived(Worker *here, Mail *mail) {
@@ -78,7 +83,7 @@ void forward_far(ApiPort *port, const FarServer *to, const Message *message) {
         .payload = message->payload,
         .hops = 1,
     };
-    if (stand_in(message) != &peer_port)
+    if (stand_in(message) != &peer_port && stand_in(message) != &hub_port) /* it tells all */
         (void)far_request_send(port->api->js, port->account, to,
                                &request); /* who asked repeats it */
 }

@@ -48,11 +48,12 @@ struct JetStream {
     const JetStreamOptions *options;
     Journal *journal;
     JournalStore *store;
-    Map directory;         /* key -> StreamRef */
-    Map64 streams;         /* group -> Stream, those at home here */
-    Catalog *catalog;      /* on worker 0 */
-    struct Api *api;       /* ports and counters of this worker */
-    JetStreamUsage *usage; /* [account], of the streams at home here */
+    Map directory;             /* key -> StreamRef */
+    Map64 streams;             /* group -> Stream, those at home here */
+    Catalog *catalog;          /* on worker 0 */
+    AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
+    struct Api *api;           /* ports and counters of this worker */
+    JetStreamUsage *usage;     /* [account], of the streams at home here */
     size_t account_count;
     struct UsageTable *held; /* usage.h: the bytes among it, as other workers may read them */
     struct BatchCounts *batch_counts; /* batch_counts.h; one for all workers */

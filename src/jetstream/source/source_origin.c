@@ -6,7 +6,7 @@
 #include "jetstream/call/account_hash.h"
 
 static const uint64_t retry_ns = 2000ull * NS_PER_MS, retry_max_ns = 10000ull * NS_PER_MS,
-                      silence_ns = 10000ull * NS_PER_MS, answer_ns = 5000ull * NS_PER_MS,
+                      answer_ns = 5000ull * NS_PER_MS,
                       look_ns = 500ull * NS_PER_MS; /* for one that is not there */
 
 static void on_deliver(Port *port, Sub *sub, const Message *message) {
@@ -18,6 +18,15 @@ static void on_deliver(Port *port, Sub *sub, const Message *message) {
 }
 
 static const PortOps port_ops = {.kind = PORT_CONSUMER, .deliver = on_deliver};
+
+/* After so long without a heartbeat the origin's consumer is taken for gone. Within a cluster it
+ * goes whenever the origin changes its leader, and the network is near. */
+static uint64_t silence_ns(const SourceOrigin *source) {
+    const SourceConfig *config = source->config;
+    bool is_near = jetstream_is_clustered(source_stream(source)->js) && !config->has_external &&
+                   !config->has_consumer;
+    return (is_near ? 2500ull : 10000ull) * NS_PER_MS;
+}
 
 static void on_timer(Timer *timer) {
     SourceOrigin *source = CONTAINER_OF(timer, SourceOrigin, timer);
@@ -39,10 +48,10 @@ static void on_timer(Timer *timer) {
         source_origin_restart(source);
         break;
     case SOURCE_RUNNING:
-        if (now_ns - source->heard_ns >= silence_ns)
+        if (now_ns - source->heard_ns >= silence_ns(source))
             source_origin_restart(source);
         else
-            timer_set(source_home(source), timer, source->heard_ns + silence_ns);
+            timer_set(source_home(source), timer, source->heard_ns + silence_ns(source));
         break;
     }
 }

@@ -1,0 +1,127 @@
+"""Mirrors, sources and leafnodes within, into and out of clusters, while leaders change."""
+
+import base64
+import contextlib
+import json
+
+from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
+from run import Skip, test
+from server import Server, until
+from wire import Wire
+
+
+def make(wire, name, replicas=3, **config):
+    ask(wire, f"STREAM.CREATE.{name}", {"name": name, "num_replicas": replicas, **config})
+
+
+def leader(wire, stream):
+    info = ask(wire, f"STREAM.INFO.{stream}", wanted=lambda info: "leader_since" in info.get("cluster", {}))
+    return info["cluster"]["leader"]
+
+
+def fill(wire, subject, first, end):
+    for at in range(first, end):
+        store(wire, subject, str(at))
+
+
+def until_copied(wire, stream, count):
+    """It has each of the messages once, in order."""
+    info = ask(wire, f"STREAM.INFO.{stream}", wanted=lambda info: info.get("state", {}).get("messages", 0) >= count)
+    messages = [ask(wire, f"STREAM.MSG.GET.{stream}", {"seq": seq + 1}) for seq in range(info["state"]["last_seq"])]
+    seen = [int(base64.b64decode(each["message"]["data"])) for each in messages]
+    assert seen == list(range(count)), (stream, seen)
+
+
+@test(only_ours=True)
+def mirrors_and_sources_follow_through_leader_changes(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as wire:
+            make(wire, "S", subjects=["s"])
+            make(wire, "M", mirror={"name": "S"})
+            make(wire, "ALL", sources=[{"name": "S"}])
+            make(wire, "Q", subjects=["q"], retention="workqueue")
+            make(wire, "DRAIN", sources=[{"name": "Q"}])
+            for at, stream in enumerate(("M", "ALL", "DRAIN", "Q", "S")):
+                fill(wire, "s", at * 10, at * 10 + 10), fill(wire, "q", at * 10, at * 10 + 10)
+                ask(wire, f"STREAM.LEADER.STEPDOWN.{stream}")
+            cluster[leader(wire, "S")].kill()
+        with cluster.running()[0].wire() as wire:
+            fill(wire, "s", 50, 60), fill(wire, "q", 50, 60)
+            for stream in ("M", "ALL", "DRAIN"):
+                until_copied(wire, stream, 60)
+            ask(wire, "STREAM.INFO.Q", wanted=lambda info: info.get("state", {}).get("messages") == 0)
+
+
+@contextlib.contextmanager
+def joined(context, *, cluster_is_hub):
+    """Our cluster, domain "three", and one genuine server, domain "one", joined by leafnodes."""
+    if "genuine" not in context.binaries:
+        raise Skip("no genuine server")
+    held = [hold_port() for _ in range(3 if cluster_is_hub else 1)]
+    ports = [each.getsockname()[1] for each in held]
+    urls = json.dumps([f"nats://a:a@127.0.0.1:{port}" for port in ports])
+    leaf = f"leafnodes {{ remotes: [{{urls: {urls}, account: A}}] }}\n"
+    hubs = [f'leafnodes {{ listen: "127.0.0.1:{port}" }}\n' for port in ports]
+    cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS, domain="three")
+    for at, member in enumerate(cluster):
+        member.more += hubs[at] if cluster_is_hub else leaf
+    conf = ACCOUNTS + (leaf if cluster_is_hub else hubs[0])
+    with cluster, Server(context.binaries["genuine"], conf, jetstream="domain: one\n", monitor=True) as one:
+        cluster.until_healthy()
+        until(lambda: one.get("/leafz")["leafnodes"] == (1 if cluster_is_hub else 3))
+        yield cluster, Wire(one.port)
+
+
+def replies(wire, subject, data=""):
+    """All answers to one request: a further one would come before those of three later requests."""
+    inbox = wire.new_inbox()
+    wire.pub(subject, data, inbox)
+    first = wire.take(lambda op: getattr(op, "subject", "") == inbox)
+    for _ in range(3):
+        wire.request("$JS.three.API.INFO")
+    return [json.loads(op.data) for op in (first, *wire.pending) if getattr(op, "subject", "") == inbox]
+
+
+def copy_both_ways(cluster, far):
+    with cluster["n1"].wire() as near:
+        make(near, "IN", subjects=["in"])
+        make(near, "KV_B", subjects=["$KV.B.>"])
+        make(far, "OUT", 1, subjects=["out"])
+        make(near, "OUT_COPY", mirror={"name": "OUT", "external": {"api": "$JS.one.API"}})
+        make(far, "IN_COPY", 1, mirror={"name": "IN", "external": {"api": "$JS.three.API"}})
+        fill(far, "in", 0, 10), fill(near, "out", 0, 10)
+        until_copied(near, "OUT_COPY", 10), until_copied(far, "IN_COPY", 10)
+        assert len(replies(far, "$JS.three.API.STREAM.INFO.IN")) == 1
+        assert [ack["seq"] for ack in replies(far, "$JS.three.API.$KV.B.key", "x")] == [1]
+        assert [ack["seq"] for ack in replies(far, "in", "10")] == [11]
+        ask(near, "STREAM.LEADER.STEPDOWN.OUT_COPY")
+        cluster[leader(near, "IN")].kill()
+    with cluster.running()[0].wire() as near:
+        fill(far, "in", 11, 20), fill(near, "out", 10, 20)
+        until_copied(near, "OUT_COPY", 20), until_copied(far, "IN_COPY", 20)
+
+
+@test(only_ours=True)
+def streams_are_mirrored_between_a_cluster_and_its_leafnode(context):
+    with joined(context, cluster_is_hub=True) as (cluster, far):
+        copy_both_ways(cluster, far)
+
+
+@test(only_ours=True)
+def streams_are_mirrored_between_a_cluster_and_its_hub(context):
+    with joined(context, cluster_is_hub=False) as (cluster, far):
+        copy_both_ways(cluster, far)
+
+
+@test()
+def a_listener_on_another_server_does_not_double_requests(context):
+    with (
+        healthy_cluster(context.binary, domain="three") as cluster,
+        cluster["n1"].wire() as wire,
+        cluster["n2"].wire() as listener,
+    ):
+        make(wire, "KV_B", subjects=["$KV.B.>"])
+        listener.sub(">")
+        until(lambda: wire.pub("hello") or listener.take(lambda op: getattr(op, "subject", "") == "hello", 0.1))
+        assert len(replies(wire, "$JS.API.STREAM.INFO.KV_B")) == 1
+        assert [ack["seq"] for ack in replies(wire, "$JS.three.API.$KV.B.key", "x")] == [1]
