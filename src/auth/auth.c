@@ -347,9 +347,10 @@ static const AuthUser *find_claimed(const Credentials *credentials, const AuthCl
                                                                                      : NULL;
     if (goes_by_key(credentials, claim))
         return map_get(&credentials->keys, claim->key);
-    if (claim->user.len)
+    if (claim->user.len && credentials->users.len > 0)
         return map_get(&credentials->users, claim->user);
-    if (login->no_auth_user && claim->password.len == 0 && claim->token.len == 0)
+    if (login->no_auth_user && claim->user.len == 0 && claim->password.len == 0 &&
+        claim->token.len == 0)
         return login->no_auth_user;
     return has_own(login) ? &login->own : NULL;
 }

@@ -101,6 +101,8 @@ void conn_append_uncoded(Conn *conn, Slice bytes);
 /* Takes the socket out of the loop and out of conn, which ends as by conn_close(CONN_END_OURS): for
  * who hands the connection on to another worker, with its codec, if any. Nothing may be pending. */
 int conn_detach(Conn *conn, ConnCodec **out_codec);
+/* After conn_open of a detached socket: input that its former owner has read and not used. */
+void conn_unread(Conn *conn, Slice plain);
 
 /* Room for n bytes at the end of the outbox; borrowed until the next call on conn. After a close
  * the bytes go nowhere. */

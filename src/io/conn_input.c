@@ -56,6 +56,13 @@ void conn_resume_reading(Conn *conn) {
         conn_read_later(conn);
 }
 
+void conn_unread(Conn *conn, Slice plain) {
+    ASSERT_HOME(conn);
+    buf_append(&conn->kept, plain);
+    conn->is_kept_due = true;
+    conn_read_later(conn);
+}
+
 void conn_read_later(Conn *conn) {
     WorkerLoop *loop = conn->home->loop;
     if (!link_is_listed(&conn->read_link))

@@ -6,16 +6,16 @@
 
 #define DAY_NS (24 * 3600 * (int64_t)NS_PER_S)
 
-enum { DOORS = 4 };
+enum { DOORS = 5 };
 
 /* Before the end; the soonest last. */
 static const int64_t STEPS_NS[] = {30 * DAY_NS, 7 * DAY_NS, 0};
 enum { STEPS = sizeof STEPS_NS / sizeof STEPS_NS[0] };
 
 static const TlsContext *context_at(const Options *options, size_t i) {
-    const TlsContext *const doors[DOORS] = {options->tls.context, options->websocket.tls.context,
-                                            options->leafnodes.tls.context,
-                                            options->cluster.tls.context};
+    const TlsContext *const doors[DOORS] = {
+        options->tls.context, options->websocket.tls.context, options->mqtt.tls.context,
+        options->leafnodes.tls.context, options->cluster.tls.context};
     return i < DOORS ? doors[i] : options->leafnodes.remotes[i - DOORS].tls.context;
 }
 

@@ -135,7 +135,8 @@ static void write_client(Buf *out, const ClientInfo *info, Kind kind, int64_t st
         json_add_list(out, "tags", info->tags, info->tag_count);
     json_add_text(out, "kind", kind == KIND_CLIENT ? LIT("Client") : LIT("Leafnode"));
     if (kind == KIND_CLIENT)
-        json_add_text(out, "client_type", info->is_websocket ? LIT("websocket") : LIT("nats"));
+        json_add_text(out, "client_type", slice_of_text(info->type));
+    json_add_text_unless_empty(out, "client_id", info->mqtt_id);
     buf_append_char(out, '}');
 }
 

@@ -1,6 +1,6 @@
 subdir('config')
 
-server_deps = [client_dep, leafnode_dep, cluster_dep, http_dep, websocket_dep, options_dep]
+server_deps = [client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
 foreach name : ['log_sink', 'signal_command', 'store_dir']
@@ -32,6 +32,7 @@ server_sources = files(
   'server_files.c',
   'server_leafnodes.c',
   'server_log.c',
+  'server_mqtt.c',
   'server_rearrange.c',
   'server_reload.c',
   'server_store.c',

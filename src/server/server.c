@@ -164,6 +164,7 @@ void server_shut_down(Server *server) {
     listener_close(server->listener);
     server_close_leafnode_door(server);
     server_close_cluster_door(server);
+    server_close_mqtt_door(server);
     websocket_door_close(server->websocket);
     http_server_close(server->http);
     server->listener = NULL;
@@ -194,6 +195,7 @@ static void begin_lame_duck(Server *server) {
     service_manager_tell("STOPPING=1\nSTATUS=Lame duck: clients leave one after the other");
     listener_close(server->listener);
     server_close_leafnode_door(server);
+    server_close_mqtt_door(server);
     websocket_door_close(server->websocket);
     server->listener = NULL;
     server->websocket = NULL;
@@ -382,6 +384,8 @@ static Status open_door(Server *server) {
     }
     server->facts.port = server->varz.port = listener_port(server->listener);
     status = server_open_websocket(server);
+    if (status == OK)
+        status = server_open_mqtt(server);
     if (status != OK)
         return status;
     wiring_client_options(options, &server->facts, server->reload, &server->client_options);
@@ -478,6 +482,7 @@ static void stop(Server *server) {
     listener_close(server->listener);
     listener_close(server->leaf_listener);
     listener_close(server->cluster_listener);
+    server_close_mqtt_door(server);
     websocket_door_close(server->websocket);
     http_server_close(server->http);
     signals_close(server->signals);
@@ -496,6 +501,7 @@ static void stop(Server *server) {
         cluster_free(server->all[i]->cluster);
         clients_free(server->all[i]->clients);
     }
+    mqtt_door_free(server->mqtt);
     for (unsigned i = 0; server->all != NULL && i < server->main->count; i++)
         if (server->all[i]->bus != NULL)
             bus_free(server->all[i]->bus);

@@ -6,6 +6,7 @@
 #include "cluster/peer_port.h"
 #include "front/client/clients.h"
 #include "front/http/http_server.h"
+#include "front/mqtt/mqtt_door.h"
 #include "front/websocket/websocket_door.h"
 #include "io/listener.h"
 #include "io/offload.h"
@@ -46,6 +47,8 @@ struct Server {
     Signals *signals;
     Listener *listener;
     WebSocketDoor *websocket; /* NULL: none */
+    MqttDoor *mqtt;           /* NULL: none */
+    Listener *mqtt_listener;  /* NULL: none */
     Listener *leaf_listener;  /* NULL: none */
     LeafFacts leaf_facts;
     Listener *cluster_listener; /* NULL: none */
@@ -143,6 +146,14 @@ MUST_CHECK Status server_renew_certificates(Server *server, const Options *optio
 
 /* Listens for WebSockets where the options say so, before any client is accepted. */
 MUST_CHECK Status server_open_websocket(Server *server);
+
+/* The same for MQTT. */
+MUST_CHECK Status server_open_mqtt(Server *server);
+/* Takes fd, and codec: that of a WebSocket, or NULL. */
+void server_accept_mqtt(Server *server, int fd, ConnCodec *codec);
+/* By a reload, once the options are the server's. */
+void server_configure_mqtt(Server *server);
+void server_close_mqtt_door(Server *server);
 
 /* Listens for leafnodes and makes them known to every worker, where the options say so; after the
  * clients were made. */

@@ -147,6 +147,7 @@ static void keep_ports(const Server *server, Options *now) {
     else
         keep_port(&now->http_port, old->http_port, server->varz.http_port);
     keep_port(&now->websocket.port, old->websocket.port, server->facts.websocket_port);
+    keep_port(&now->mqtt.port, old->mqtt.port, server->facts.mqtt_port);
     keep_port(&now->leafnodes.port, old->leafnodes.port, server->facts.leaf_port);
     keep_port(&now->cluster.port, old->cluster.port, server->facts.cluster_port);
 }
@@ -204,6 +205,7 @@ Status server_reload(Server *server, Buf *out_error) {
     } else {
         server_send_accounts(server);
         server_configure_cluster(server, has_new_permissions);
+        server_configure_mqtt(server);
         server_write_files(server);
         log_lines(LOG_WARN, "Configuration:", &warnings);
         log_lines(LOG_WARN, "Configuration:", &server->options->oddities);

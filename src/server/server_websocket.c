@@ -12,6 +12,8 @@ static void take(void *cookie, int fd, ConnCodec *codec, const WebSocketRequest 
     Server *server = cookie;
     if (request->is_leafnode)
         leafnodes_accept(server->main->leafnodes, fd, codec);
+    else if (request->is_mqtt)
+        server_accept_mqtt(server, fd, codec);
     else
         clients_accept_websocket(
             server->main->clients, fd, codec,
@@ -50,6 +52,7 @@ Status server_open_websocket(Server *server) {
         .is_compressed = options->is_compressed,
         .is_same_origin = options->is_same_origin,
         .takes_leafnodes = server->options->leafnodes.port != 0,
+        .takes_mqtt = server->options->mqtt.port != 0,
         .allowed_origins = keep_texts(server, &options->allowed_origins),
         .allowed_origin_count = options->allowed_origins.count,
         .headers = keep_texts(server, &options->headers),

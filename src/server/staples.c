@@ -10,7 +10,7 @@
 #define USUAL_NS ((uint64_t)24 * 3600 * NS_PER_S)
 #define LEAST_NS ((uint64_t)120 * NS_PER_S)
 
-enum { DOORS = 4 };
+enum { DOORS = 5 };
 
 /* Of one door. */
 typedef struct Staple {
@@ -172,6 +172,7 @@ void staples_configure(Staples *staples, const Options *options) {
         const char *door;
     } doors[DOORS] = {{options->tls.context, "Client"},
                       {options->websocket.tls.context, "Websocket"},
+                      {options->mqtt.tls.context, "MQTT"},
                       {options->leafnodes.tls.context, "Leafnode"},
                       {options->cluster.tls.context, "Router"}};
     size_t before = staples->all.len;

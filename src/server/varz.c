@@ -81,6 +81,26 @@ static void write_term(Buf *out, const TlsOptions *tls) {
         json_add_time(out, "tls_cert_not_after", term.ends_ns);
 }
 
+static void write_mqtt(Buf *out, const MqttOptions *options, unsigned port) {
+    if (port == 0)
+        return;
+    json_add_text(out, "host", options->host);
+    json_add_u64(out, "port", port);
+    json_add_text_unless_empty(out, "no_auth_user", options->login.no_auth_user);
+    if (options->login.timeout_s > 0)
+        buf_printf(out, ",\"auth_timeout\":%g", options->login.timeout_s);
+    json_add_true_if(out, "tls_map", options->tls.map);
+    buf_printf(out, ",\"tls_timeout\":%g", options->tls.timeout_s);
+    if (options->tls.pinned_count)
+        json_add_list(out, "tls_pinned_certs", options->tls.pinned, options->tls.pinned_count);
+    json_add_text_unless_empty(out, "js_domain", options->js_domain);
+    if (options->ack_wait_ns)
+        json_add_u64(out, "ack_wait", (uint64_t)options->ack_wait_ns);
+    if (options->max_ack_pending)
+        json_add_u64(out, "max_ack_pending", (uint64_t)options->max_ack_pending);
+    write_term(out, &options->tls);
+}
+
 static void write_websocket(Buf *out, const WebSocketServerOptions *options, unsigned port) {
     if (port == 0)
         return;
@@ -218,7 +238,9 @@ static void write_settings(Buf *out, const VarzFacts *facts) {
     write_cluster(out, &options->cluster, clients->cluster, facts->cluster_port);
     buf_append_lit(out, "},\"gateway\":{},\"leaf\":{");
     write_leafnodes(out, &options->leafnodes, facts->leaf_port);
-    buf_append_lit(out, "},\"mqtt\":{},\"websocket\":{");
+    buf_append_lit(out, "},\"mqtt\":{");
+    write_mqtt(out, &options->mqtt, clients->mqtt_port);
+    buf_append_lit(out, "},\"websocket\":{");
     write_websocket(out, &options->websocket, clients->websocket_port);
     buf_append_char(out, '}');
 }

@@ -35,6 +35,16 @@ static ClientTls client_tls(const TlsOptions *tls) {
     return (ClientTls){.is_on = tls->is_set, .verifies = tls->verify, .maps = tls->map};
 }
 
+static void wire_mqtt(const MqttOptions *mqtt, const ServerFacts *facts, ClientOptions *out) {
+    out->mqtt_port = facts->mqtt_port;
+    out->mqtt_tls_context = mqtt->tls.context;
+    out->mqtt_tls = client_tls(&mqtt->tls);
+    out->mqtt_tls_timeout_ns = (uint64_t)(mqtt->tls.timeout_s * NS_PER_S);
+    out->mqtt_auth_timeout_ns = mqtt->login.timeout_s > 0
+                                    ? (uint64_t)(mqtt->login.timeout_s * NS_PER_S)
+                                    : out->auth_timeout_ns;
+}
+
 void wiring_client_options(const Options *options, const ServerFacts *facts, Arena *arena,
                            ClientOptions *out) {
     *out = client_options_default();
@@ -66,6 +76,7 @@ void wiring_client_options(const Options *options, const ServerFacts *facts, Are
     /* Who must begin with a handshake cannot do without. */
     out->is_tls_optional =
         options->allow_non_tls && (!out->is_tls_first || out->tls_fallback_ns != 0);
+    wire_mqtt(&options->mqtt, facts, out);
     out->server_id = facts->id;
     out->keys = facts->keys;
     out->server_name = facts->name;
@@ -114,6 +125,8 @@ void wiring_auth_options(const Options *options, AuthOptions *out) {
     };
     if (options->websocket.port != 0)
         out->doors[AUTH_DOOR_WEBSOCKET] = options->websocket.login;
+    if (options->mqtt.port != 0)
+        out->doors[AUTH_DOOR_MQTT] = options->mqtt.login;
 }
 
 /* Whole pages, within what the log can do. */

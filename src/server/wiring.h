@@ -12,9 +12,9 @@
 typedef struct ServerFacts {
     const ServerKeys *keys;
     Slice id, name;
-    Slice cluster;                                          /* empty = none */
-    uint16_t port, websocket_port, leaf_port, cluster_port; /* as bound */
-    UrlLists urls;                                          /* of all servers of the cluster */
+    Slice cluster;                                                     /* empty = none */
+    uint16_t port, websocket_port, mqtt_port, leaf_port, cluster_port; /* as bound */
+    UrlLists urls; /* of all servers of the cluster */
 } ServerFacts;
 
 /* Borrows from options, facts and arena. */

@@ -18,9 +18,8 @@ def a_cluster_without_routes_is_one_server(context, conf):
 
 @test()
 def what_more_servers_need_is_refused_by_name(context):
-    for text, word in (("mqtt { port: 1883 }", "mqtt"), ("gateway { name: g }", "gateway")):
-        code, out = checked(context, text)
-        assert code == 1 and f'option "{word}" is not supported yet' in out, out
+    code, out = checked(context, "gateway { name: g }")
+    assert code == 1 and 'option "gateway" is not supported yet' in out, out
     for text in ("resolver: MEMORY", "resolver: mem", "no_system_account: true", 'default_js_domain { "$G": hub }', "syslog: true", 'remote_syslog: "udp://127.0.0.1:514"'):
         code, out = checked(context, text)
         assert code == 0, out

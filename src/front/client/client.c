@@ -11,6 +11,7 @@ static size_t on_data(Conn *conn, char *data, size_t len);
 static void on_drained(Conn *conn);
 static void on_closed(Conn *conn, ConnEnd end);
 static void on_hung_up(Conn *conn);
+static void free_client(Client *client);
 
 static const ConnOps CONN_OPS = {on_data, on_drained, on_closed, on_hung_up, client_on_handshake};
 
@@ -32,39 +33,47 @@ static void remember_peer(Client *client) {
     client_set_peer(client, is_known ? ip : "0.0.0.0", port);
 }
 
-void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cookies, uint64_t cid,
-                 const char *refusal) {
-    Client *client = mem_zalloc(sizeof *client);
+bool client_settle(Client *client, Clients *clients, int fd, ConnCodec *codec) {
+    const PortOps *ops = client->dialect ? &client->dialect->ops->port : &CLIENT_PORT_OPS;
     Worker *home = clients->home;
 
     if (conn_open(&client->conn, home, fd, &CONN_OPS) != OK) {
-        mem_free(client);
+        free_client(client);
         conn_codec_free(codec);
-        client_cookies_free(cookies);
         closed_client_send_gone(clients);
-        return;
+        return false;
     }
-    client->is_websocket = codec != NULL;
-    client->cookies = cookies;
-    client->awaits_proxy_header = !codec && clients->options->has_proxy_protocol;
-    client->is_info_due = client->is_tls_first = !codec && clients->options->is_tls_first;
     if (codec)
         conn_set_codec(&client->conn, codec);
-    (void)tls_session(codec, &client->tls); /* one that is done: of a WebSocket */
-    client->port = (Port){.ops = &CLIENT_PORT_OPS, .home = home, .id = cid};
+    client->port = (Port){.ops = ops, .home = home, .id = client->cid};
     client->clients = clients;
-    client->cid = cid;
     client->start_ns = client->last_ns = home->now_ns;
-    client->is_verbose = client->is_pedantic = true;
-    client->payload_max = clients->options->max_payload;
-    client->subs_max = UINT32_MAX;
-    link_init(&client->stall_link);
-    remember_peer(client);
     client_apply_limits(client);
-    map64_put(&clients->by_cid, cid, client);
+    map64_put(&clients->by_cid, client->cid, client);
     clients->stats.open++;
-    CLIENT_LOG(client, LOG_DEBUG_LEVEL, "Client connection created");
     timer_init(&client->timer, client_on_timer);
+    return true;
+}
+
+void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cookies,
+                 ClientDialect *dialect, uint64_t cid, const char *refusal) {
+    Client *client = mem_zalloc(sizeof *client);
+    const bool is_of_client_port = !codec && !dialect;
+
+    client->cid = cid;
+    client->cookies = cookies;
+    client->dialect = dialect;
+    client->is_websocket = codec != NULL;
+    client->awaits_proxy_header = is_of_client_port && clients->options->has_proxy_protocol;
+    client->is_info_due = client->is_tls_first =
+        is_of_client_port && clients->options->is_tls_first;
+    client->is_verbose = client->is_pedantic = true;
+    link_init(&client->stall_link);
+    if (!client_settle(client, clients, fd, codec))
+        return;
+    (void)tls_session(codec, &client->tls); /* one that is done: of a WebSocket */
+    remember_peer(client);
+    CLIENT_LOG(client, LOG_DEBUG_LEVEL, "Client connection created");
     if (!client->is_info_due)
         client_send_info(client, INFO_FIRST);
     if (refusal) {
@@ -80,7 +89,7 @@ void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cook
 
 void client_begin(Client *client) {
     const Credentials *credentials = client->clients->credentials;
-    if (!auth_is_required(credentials, client_way(client)))
+    if (!client->dialect && !auth_is_required(credentials, client_way(client)))
         client_bind(client, auth_anonymous(credentials, client_way(client)));
     client_start_timer(client);
 }
@@ -161,6 +170,8 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
     client->last_ns = conn->home->now_ns;
     if (!client_is_open(client) || client->is_waiting)
         return 0;
+    if (client->dialect)
+        return client->dialect->ops->on_data(client, slice_from(data, len));
     if (__builtin_expect(client->awaits_proxy_header, 0)) {
         at = client_read_proxy_header(client, slice_from(data, len));
         if (client->awaits_proxy_header)
@@ -201,6 +212,8 @@ static void on_drained(Conn *conn) {
     }
     bus_port_drained(&client->port);
     client_resume_stalled(client->clients);
+    if (client->dialect)
+        client->dialect->ops->on_drained(client);
 }
 
 static void on_hung_up(Conn *conn) {
@@ -222,6 +235,8 @@ static void end(Client *client, CloseReason reason) {
     timer_cancel(client->clients->home, &client->timer);
     list_remove(&client->stall_link);
     client_remove_subs(client);
+    if (client->dialect)
+        client->dialect->ops->on_close(client, reason);
     client_end_presence(client);
     clients->stats.open--;
     if (client->is_congested_counted) {
@@ -257,6 +272,9 @@ void client_close(Client *client, CloseReason reason, const char *error) {
 }
 
 static void free_client(Client *client) {
+    if (client->dialect)
+        client->dialect->ops->free(client->dialect);
+    mem_free(client->move);
     shared_unref(client->port.denials);
     client_cookies_free(client->cookies);
     mem_free(client->proxy);
@@ -316,6 +334,8 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
     Client *client = client_of(conn);
     Clients *clients = client->clients;
 
+    if (client_depart(client))
+        return;
     if (client_is_open(client)) {
         CloseReason reason = client->is_opening ? CLOSE_TLS_HANDSHAKE : reason_of(conn_end);
         count_slow_consumer(client, reason);
@@ -330,6 +350,8 @@ void client_send_error(Client *client, const char *format, ...) {
     Buf line = {0};
     va_list args;
 
+    if (client->dialect)
+        return;
     buf_append_lit(&line, "-ERR '");
     va_start(args, format);
     buf_vprintf(&line, format, args);

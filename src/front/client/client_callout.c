@@ -41,6 +41,7 @@ bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer) {
                             .version = client_version(client),
                             .protocol = client->protocol,
                             .codec = client->conn.codec,
+                            .mqtt_id = client_mqtt_id(client),
                             .connection = client->cid};
     client->callout = callout_call_new(clients->home, clients->credentials, issuer, &ask,
                                        options->auth_timeout_ns);

@@ -125,7 +125,7 @@ void client_connect(Client *client, Slice json) {
     client->wants_no_responders = args.no_responders;
     client->protocol =
         args.protocol == 0 || args.protocol == 1 ? (uint8_t)args.protocol : PROTOCOL_INVALID;
-    if (!client->rtt_ns) /* from our INFO to their CONNECT */
+    if (!client->rtt_ns && !client->dialect) /* from our INFO to their CONNECT */
         client->rtt_ns = now_ns > client->start_ns ? now_ns - client->start_ns : 1;
     if (client->cookies)
         fill_from_cookies(&args, client->cookies);
@@ -141,7 +141,7 @@ void client_connect(Client *client, Slice json) {
                        .token = args.auth_token,
                        .key = args.nkey,
                        .signature = args.sig,
-                       .nonce = slice_from(nonce, sizeof nonce),
+                       .nonce = slice_from(nonce, client->dialect ? 0 : sizeof nonce),
                        .token_of_user = args.jwt,
                        .address = client_ip(client),
                        .way = client_way(client),
@@ -395,7 +395,7 @@ void client_on_account_verdict(Clients *clients, uint64_t cid, bool is_admitted)
         return;
     }
     finish_connect(client);
-    if (client_is_open(client))
+    if (client_is_open(client) && !client->is_waiting)
         conn_resume_reading(&client->conn);
 }
 
@@ -416,6 +416,10 @@ static void announce(Client *client) {
 static void finish_connect(Client *client) {
     limit_messages(client);
     announce(client);
+    if (client->dialect) {
+        client->dialect->ops->on_login(client);
+        return;
+    }
     if (client->protocol == PROTOCOL_INVALID) {
         client_close(client, CLOSE_BAD_PROTOCOL_VERSION, "invalid client protocol");
         return;

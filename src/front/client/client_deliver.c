@@ -104,10 +104,6 @@ static void trace(const Client *client, Slice line, Slice headers, Slice payload
 static void after_delivery(Client *client, Sub *sub, const Message *message) {
     if (client->responses && message->reply.len)
         responses_permit(client->responses, message->reply, client->clients->home->now_ns);
-    if (client->conn.is_congested && !client->is_congested_counted) {
-        client->is_congested_counted = true;
-        client->clients->congested++;
-    }
     if (sub->max && sub->delivered >= sub->max)
         client_remove_sub(client, sub);
 }
@@ -179,7 +175,6 @@ static inline void deliver_copy(Client *client, const Message *message, Slice si
 
 static void deliver(Port *port, Sub *sub, const Message *message) {
     Client *client = client_of(port);
-    Clients *clients = client->clients;
     Slice headers = client->has_headers ? message->headers : (Slice){NULL, 0};
     const size_t size = headers.len + message->payload.len;
 
@@ -198,11 +193,7 @@ static void deliver(Port *port, Sub *sub, const Message *message) {
     else if (message->many == 0 ||
              !deliver_with_others(client, message, sid, headers, room + message->payload.len))
         deliver_copy(client, message, sid, headers, room + message->payload.len);
-    client->out_msgs++;
-    client->out_bytes += size;
-    client->last_ns = clients->home->now_ns;
-    clients->stats.out_msgs++;
-    clients->stats.out_bytes += size;
+    client_count_out(client, size);
     after_delivery(client, sub, message);
 }
 

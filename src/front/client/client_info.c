@@ -63,6 +63,8 @@ static void write_info(const Client *client, InfoKind kind, Buf *out) {
 
 void client_send_info(Client *client, InfoKind kind) {
     Buf info = {0};
+    if (client->dialect)
+        return;
     write_info(client, kind, &info);
     if (log_wants(LOG_TRACE_LEVEL) && kind != INFO_FIRST)
         client_trace_out(client, slice_trim(buf_slice(&info)));

@@ -51,6 +51,12 @@ typedef struct ClientOptions {
     uint64_t tls_rate_limit;  /* handshakes a second; 0 = none */
     bool is_tls_first, is_tls_optional;
 
+    /* The same of the MQTT port. */
+    TlsContext *mqtt_tls_context;
+    ClientTls mqtt_tls;
+    uint64_t mqtt_tls_timeout_ns, mqtt_auth_timeout_ns;
+    uint16_t mqtt_port;
+
     /* INFO, in the order of the wire. Empty ones are left out where the protocol says so. */
     Slice server_id, server_name, version, git_commit, go, host, websocket_host;
     uint16_t port, websocket_port;

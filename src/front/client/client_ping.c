@@ -10,6 +10,9 @@
 /* So long the check of a password may wait for those of others. */
 #define HASH_WAIT_NS ((uint64_t)30 * NS_PER_S)
 
+/* An MQTT client gets no PINGs. Where it needs no credentials, it has this long for CONNECT. */
+#define MQTT_CONNECT_WAIT_NS ((uint64_t)60 * NS_PER_S)
+
 static uint64_t interval_of(const Client *client) {
     const ClientOptions *options = client->clients->options;
     return client_is_websocket(client) && options->websocket_ping_interval_ns
@@ -19,6 +22,10 @@ static uint64_t interval_of(const Client *client) {
 
 static uint64_t auth_timeout_of(const Client *client) {
     const ClientOptions *options = client->clients->options;
+    if (client->dialect)
+        return auth_is_required(client->clients->credentials, client_way(client))
+                   ? options->mqtt_auth_timeout_ns
+                   : MQTT_CONNECT_WAIT_NS;
     return client_is_websocket(client) && options->websocket_auth_timeout_ns
                ? options->websocket_auth_timeout_ns
                : options->auth_timeout_ns;

@@ -8,6 +8,7 @@
 #include "bus/trace_report.h"
 #include "front/client/clients.h"
 #include "front/client/close_reason.h"
+#include "front/client/dialect.h"
 #include "front/client/responses.h"
 #include "front/client/sub_table.h"
 #include "io/broadcast.h"
@@ -36,6 +37,7 @@ enum {
 /* Of client_held.c and client_stay.c. */
 typedef struct HeldConnect HeldConnect;
 typedef struct ClientStay ClientStay;
+typedef struct ClientMove ClientMove;
 typedef struct CalloutCall CalloutCall;
 
 struct Client {
@@ -56,6 +58,8 @@ struct Client {
     CalloutCall *callout;   /* NULL: nobody else is asked who it is */
     ClientCookies *cookies; /* NULL = none */
     char *proxy;            /* key of the trusted proxy that it came through; NULL = none */
+    ClientDialect *dialect; /* NULL: it speaks NATS */
+    ClientMove *move;       /* NULL: it stays on this worker */
     ClosedClient *closed;   /* what will be remembered, once it is closing */
     char *texts;            /* ip, name, lang, version, claimed user */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
@@ -145,9 +149,11 @@ struct Clients {
 };
 
 /* client.c */
-/* Takes fd, codec and cookies (NULL: none). With a refusal it is told that and closed. */
-void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cookies, uint64_t cid,
-                 const char *refusal);
+/* Takes fd, codec, cookies and dialect (NULL: none). With a refusal it is told that and closed. */
+void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cookies,
+                 ClientDialect *dialect, uint64_t cid, const char *refusal);
+/* Opens its connection on the worker of clients. False: that failed, and the client is freed. */
+bool client_settle(Client *client, Clients *clients, int fd, ConnCodec *codec);
 /* Before its CONNECT. */
 void client_set_peer(Client *client, const char *ip, uint16_t port);
 static inline bool client_is_websocket(const Client *client) {
@@ -155,10 +161,21 @@ static inline bool client_is_websocket(const Client *client) {
 }
 static inline const ClientTls *client_tls(const Client *client) {
     const ClientOptions *options = client->clients->options;
+    if (client->dialect)
+        return &options->mqtt_tls;
     return client->is_websocket ? &options->websocket_tls : &options->tls;
 }
 static inline AuthConnection client_way(const Client *client) {
+    if (client->dialect)
+        return client_is_websocket(client) ? AUTH_MQTT_WEBSOCKET : AUTH_MQTT;
     return client_is_websocket(client) ? AUTH_WEBSOCKET : AUTH_STANDARD;
+}
+/* As monitoring calls it. */
+static inline const char *client_type(const Client *client) {
+    return client->dialect ? "mqtt" : client_is_websocket(client) ? "websocket" : "nats";
+}
+static inline Slice client_mqtt_id(const Client *client) {
+    return client->dialect ? client->dialect->id : (Slice){0};
 }
 /* The user may come in this way. */
 static inline bool client_may_be(const Client *client, const AuthUser *user) {
@@ -228,12 +245,27 @@ void client_forget_held(Client *client);
 /* issuer: as auth_callout wants it. False: nobody can be asked. */
 bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer);
 
+/* client_move.c */
+/* Before it logs in, with no output pending. There on_data gets the input again that is not used.
+ */
+void client_move(Client *client, Worker *to);
+/* Its connection has ended here. True: it goes on elsewhere, and is not this worker's any more. */
+bool client_depart(Client *client);
+
 /* client_stay.c */
 /* Its user may have to leave at some time: begins, or ends, to wait for that. */
 void client_limit_stay(Client *client);
 
 /* client_publish.c */
 void client_publish(Client *client, const NatsOp *op);
+static inline void client_count_in(Client *client, size_t size) {
+    client->in_msgs++;
+    client->in_bytes += size;
+    client->clients->stats.in_msgs++;
+    client->clients->stats.in_bytes += size;
+}
+/* After a publish to subject: may pause reading. */
+void client_stall_if_congested(Client *client, Slice subject, size_t payload_len);
 void client_go_on(Client *client); /* a stall ends */
 void client_on_stream_drained(DrainWait *wait);
 void client_resume_stalled(Clients *clients);
@@ -247,6 +279,10 @@ void client_write_server(const Clients *clients, unsigned flags, uint64_t sequen
 /* client_sub.c */
 void client_subscribe(Client *client, const NatsOp *op);
 void client_unsubscribe(Client *client, const NatsOp *op);
+/* Of a plain subscription: permissions and max_sub_tokens. */
+bool client_may_subscribe(const Client *client, Slice subject);
+/* Checks nothing; sid is new. */
+Sub *client_add_sub(Client *client, Slice subject, Slice queue, Slice sid);
 void client_remove_sub(Client *client, Sub *sub);
 void client_remove_subs(Client *client);
 /* New permissions: drops what is no longer allowed. */
@@ -254,6 +290,19 @@ void client_recheck_subs(Client *client);
 
 /* client_deliver.c */
 extern const PortOps CLIENT_PORT_OPS;
+/* After a message has gone into its outbox. */
+static inline void client_count_out(Client *client, size_t size) {
+    Clients *clients = client->clients;
+    client->out_msgs++;
+    client->out_bytes += size;
+    client->last_ns = clients->home->now_ns;
+    clients->stats.out_msgs++;
+    clients->stats.out_bytes += size;
+    if (client->conn.is_congested && !client->is_congested_counted) {
+        client->is_congested_counted = true;
+        clients->congested++;
+    }
+}
 void client_send_no_responders(Client *client, Slice subject, Slice reply);
 
 /* client_info.c */

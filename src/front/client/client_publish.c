@@ -7,7 +7,6 @@
 
 static Slice map_subject(const Client *client, Slice subject);
 static bool is_permitted(Client *client, const NatsOp *op, Slice to, const TraceRequest *wish);
-static void stall_if_congested(Client *client, Slice subject, size_t payload_len);
 
 static bool is_user_info(Slice subject) {
     const Slice name = LIT("$SYS.REQ.USER.INFO");
@@ -23,10 +22,7 @@ void client_publish(Client *client, const NatsOp *op) {
         client_close(client, CLOSE_PROTOCOL_VIOLATION, NULL);
         return;
     }
-    client->in_msgs++;
-    client->in_bytes += size;
-    clients->stats.in_msgs++;
-    clients->stats.in_bytes += size;
+    client_count_in(client, size);
     if (client->is_pedantic && !subject_is_literal(op->subject))
         client_send_error(client, "Invalid Publish Subject");
     TraceRequest wish =
@@ -67,7 +63,7 @@ void client_publish(Client *client, const NatsOp *op) {
             client_send_no_responders(client, to, op->reply);
         return;
     }
-    stall_if_congested(client, to, op->payload.len);
+    client_stall_if_congested(client, to, op->payload.len);
 }
 
 /* Rights are asked for the subject that the account's mappings make of it. */
@@ -188,7 +184,7 @@ static void wait_for_stream(Client *client) {
 
 /* Who publishes faster than a stream stores waits for it. For another receiver a moment: bounded,
  * so that one bad receiver cannot stop others. */
-static void stall_if_congested(Client *client, Slice subject, size_t payload_len) {
+void client_stall_if_congested(Client *client, Slice subject, size_t payload_len) {
     Clients *clients = client->clients;
 
     if (!is_check_due(client, payload_len))

@@ -53,6 +53,19 @@ static bool fits(const NatsOp *op) {
            op->sid.len <= UINT16_MAX && subject_is_valid(op->subject);
 }
 
+bool client_may_subscribe(const Client *client, Slice subject) {
+    return !has_too_many_tokens(client, subject) && may_subscribe(client, subject, (Slice){0});
+}
+
+Sub *client_add_sub(Client *client, Slice subject, Slice queue, Slice sid) {
+    if (client->subs.len == 0)
+        use_denials(client);
+    Sub *sub = sub_add(client->account, &client->port, subject, queue, sid, false);
+    sub_table_add(&client->subs, sub);
+    client->clients->stats.subscriptions++;
+    return sub;
+}
+
 void client_subscribe(Client *client, const NatsOp *op) {
     if (has_too_many_tokens(client, op->subject)) {
         client_send_error(client,
@@ -74,11 +87,7 @@ void client_subscribe(Client *client, const NatsOp *op) {
             client_send_error(client, "Invalid Subject");
             return;
         }
-        if (client->subs.len == 0)
-            use_denials(client);
-        Sub *sub = sub_add(client->account, &client->port, op->subject, op->queue, op->sid, false);
-        sub_table_add(&client->subs, sub);
-        client->clients->stats.subscriptions++;
+        (void)client_add_sub(client, op->subject, op->queue, op->sid);
     }
     if (client->is_verbose)
         client_send_ok(client);
@@ -135,7 +144,7 @@ static void drop_denied(Client *client, Sub *sub) {
     client_remove_sub(client, sub);
 }
 
-void client_recheck_subs(Client *client) {
+static void drop_all_denied(Client *client) {
     VEC(Sub *) denied = {0};
     Sub *sub;
 
@@ -145,5 +154,12 @@ void client_recheck_subs(Client *client) {
     for (size_t i = 0; i < denied.len; i++)
         drop_denied(client, denied.at[i]);
     vec_done(&denied);
+}
+
+void client_recheck_subs(Client *client) {
+    if (client->dialect)
+        client->dialect->ops->on_new_rights(client);
+    else
+        drop_all_denied(client);
     use_denials(client);
 }

@@ -6,19 +6,24 @@
 /* So long a handshake may wait for its turn, over its time: the server is busy. */
 #define TURN_WAIT_NS ((uint64_t)10 * NS_PER_S)
 
+static uint64_t timeout_of(const Client *client) {
+    const ClientOptions *options = client->clients->options;
+    return client->dialect ? options->mqtt_tls_timeout_ns : options->tls_timeout_ns;
+}
+
 bool client_start(Client *client, Slice early) {
     const ClientOptions *options = client->clients->options;
     uint64_t now_ns = client->clients->home->now_ns;
-    if (client->is_websocket || options->tls_context == NULL) {
+    TlsContext *context = client->dialect ? options->mqtt_tls_context : options->tls_context;
+    if (client->is_websocket || context == NULL) {
         client_begin(client);
         return true;
     }
     client->is_opening = true;
-    conn_push_codec(&client->conn, tls_codec_accept(options->tls_context, options->is_tls_optional),
-                    early);
+    conn_push_codec(&client->conn, tls_codec_accept(context, options->is_tls_optional), early);
     timer_set(client->clients->home, &client->timer,
               now_ns + (client->is_info_due && options->tls_fallback_ns ? options->tls_fallback_ns
-                                                                        : options->tls_timeout_ns));
+                                                                        : timeout_of(client)));
     return false;
 }
 
@@ -26,7 +31,7 @@ void client_fall_back(Client *client) {
     client->is_info_due = client->is_tls_first = false;
     client_send_info(client, INFO_FIRST);
     timer_set(client->clients->home, &client->timer,
-              client->clients->home->now_ns + client->clients->options->tls_timeout_ns);
+              client->clients->home->now_ns + timeout_of(client));
 }
 
 void client_on_handshake_timer(Client *client) {
@@ -37,9 +42,9 @@ void client_on_handshake_timer(Client *client) {
 
     if (client->is_info_due && is_untouched && options->tls_fallback_ns) {
         client_fall_back(client);
-    } else if (age_ns < options->tls_timeout_ns) { /* it came before the fall-back was due */
-        timer_set(clients->home, &client->timer, client->start_ns + options->tls_timeout_ns);
-    } else if (client->conn.codec->is_behind && age_ns < options->tls_timeout_ns + TURN_WAIT_NS) {
+    } else if (age_ns < timeout_of(client)) { /* it came before the fall-back was due */
+        timer_set(clients->home, &client->timer, client->start_ns + timeout_of(client));
+    } else if (client->conn.codec->is_behind && age_ns < timeout_of(client) + TURN_WAIT_NS) {
         timer_set(clients->home, &client->timer, now_ns + NS_PER_S); /* our delay, not theirs */
     } else if (is_untouched && options->is_tls_optional) {
         tls_codec_give_up(client->conn.codec);
@@ -77,8 +82,7 @@ bool client_map_certificate(const Client *client, AuthClaim *claim) {
         return true;
     const AuthUser *user = NULL;
     if (tls_peer_names(client->conn.codec, arena, &names))
-        user = auth_find_certified(credentials, &names,
-                                   client->is_websocket ? AUTH_WEBSOCKET : AUTH_STANDARD, arena);
+        user = auth_find_certified(credentials, &names, client_way(client), arena);
     if (user == NULL) {
         CLIENT_LOG(client, LOG_ERROR,
                    "authentication error - no user is called as its certificate%s%.*s",

@@ -5,14 +5,23 @@
 #include "front/client/client_private.h"
 #include "proto/json.h"
 
+static const char *id_name(const Client *client) {
+    if (client->dialect)
+        return client_is_websocket(client) ? "mid_ws" : "mid";
+    return client_is_websocket(client) ? "wid" : "cid";
+}
+
 static void append_prefix(Buf *out, const Client *client) {
     Slice ip = client_ip(client), name = client_name(client), lang = client_lang(client),
           version = client_version(client);
     bool is_v6 = slice_find(ip, ':') < ip.len;
 
     buf_printf(out, is_v6 ? "[%.*s]:%u - %s:%llu" : "%.*s:%u - %s:%llu", SLICE_ARG(ip),
-               client->peer_port, client_is_websocket(client) ? "wid" : "cid",
-               (unsigned long long)client->cid);
+               client->peer_port, id_name(client), (unsigned long long)client->cid);
+    if (client_mqtt_id(client).len) {
+        buf_append_lit(out, " - ");
+        json_go_quote(out, slice_first(client_mqtt_id(client), CLOSED_TEXT_BYTES_MAX));
+    }
     if (name.len || lang.len || version.len)
         buf_printf(out, " - \"v%.*s:%.*s:%.*s\"", SLICE_ARG(version), SLICE_ARG(lang),
                    SLICE_ARG(name));

@@ -71,8 +71,7 @@ void client_identify(Port *port, Buf *out) {
     if (client->rtt_ns)
         json_add_u64(out, "rtt", client->rtt_ns);
     json_add_text(out, "server", client->clients->options->server_id);
-    buf_printf(out, ",\"kind\":\"Client\",\"client_type\":\"%s\"}",
-               client_is_websocket(client) ? "websocket" : "nats");
+    buf_printf(out, ",\"kind\":\"Client\",\"client_type\":\"%s\"}", client_type(client));
 }
 
 static uint64_t left_ns(const TokenUser *user) {

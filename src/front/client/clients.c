@@ -10,6 +10,7 @@ typedef struct AcceptMail {
     int fd;
     ConnCodec *codec;       /* NULL: none */
     ClientCookies *cookies; /* the same */
+    ClientDialect *dialect; /* the same */
     const char *refusal;    /* static; NULL: it may come */
     uint64_t cid;
 } AcceptMail;
@@ -109,8 +110,8 @@ void clients_set_directory(Clients *clients, const ClientsDirectory *directory) 
 
 static void accept_arrives(Worker *here, Mail *mail) {
     AcceptMail *accepted = CONTAINER_OF(mail, AcceptMail, mail);
-    client_open(here->clients, accepted->fd, accepted->codec, accepted->cookies, accepted->cid,
-                accepted->refusal);
+    client_open(here->clients, accepted->fd, accepted->codec, accepted->cookies, accepted->dialect,
+                accepted->cid, accepted->refusal);
     mem_free(accepted);
 }
 
@@ -137,15 +138,16 @@ static bool is_too_quick(Clients *main) {
     return ++own->handshakes > options->tls_rate_limit;
 }
 
-static const char *refusal_of(Clients *main, bool is_websocket) {
+static const char *refusal_of(Clients *main, bool is_of_client_port) {
     if (main->main->open >= main->options->max_connections)
         return "maximum connections exceeded";
-    if (!is_websocket && is_too_quick(main))
+    if (is_of_client_port && is_too_quick(main))
         return "Connection throttling is active. Please try again later.";
     return NULL;
 }
 
-static void accept_any(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies) {
+static void accept_any(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies,
+                       ClientDialect *dialect) {
     ASSERT_HOME(main);
     ClientsMain *own = main->main;
     AcceptMail *accepted = mem_zalloc(sizeof *accepted);
@@ -155,8 +157,9 @@ static void accept_any(Clients *main, int fd, ConnCodec *codec, ClientCookies *c
     accepted->fd = fd;
     accepted->codec = codec;
     accepted->cookies = cookies;
+    accepted->dialect = dialect;
     accepted->cid = ++own->last_cid;
-    accepted->refusal = refusal_of(main, codec != NULL);
+    accepted->refusal = refusal_of(main, !codec && !dialect);
     own->open++;
     own->open_by_worker[to]++;
     main->stats.total++;
@@ -169,11 +172,15 @@ uint64_t clients_next_id(Clients *main) {
 }
 
 void clients_accept(Clients *main, int fd) {
-    accept_any(main, fd, NULL, NULL);
+    accept_any(main, fd, NULL, NULL, NULL);
 }
 
 void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies) {
-    accept_any(main, fd, codec, cookies);
+    accept_any(main, fd, codec, cookies, NULL);
+}
+
+void clients_accept_mqtt(Clients *main, int fd, ConnCodec *codec, ClientDialect *dialect) {
+    accept_any(main, fd, codec, NULL, dialect);
 }
 
 static void account_verdict_arrives(Worker *here, Mail *mail) {

@@ -22,6 +22,7 @@
 
 typedef struct Clients Clients;
 typedef struct Client Client;
+typedef struct ClientDialect ClientDialect;
 
 /* The bus has more accounts. While the workers do not run. */
 void clients_add_accounts(Clients *clients);
@@ -34,7 +35,7 @@ MUST_CHECK Status clients_new(Worker *home, HashChecks *checks, const ClientOpti
  */
 void clients_free(Clients *clients);
 
-/* The following nine: on the main worker, with its Clients. */
+/* The following: on the main worker, with its Clients. */
 
 /* The JSON object of this server for traces, which are numbered. */
 void clients_write_server(Clients *clients, Buf *out);
@@ -46,6 +47,8 @@ uint64_t clients_next_id(Clients *main);
 void clients_accept(Clients *main, int fd);
 /* The same for a connection that became a WebSocket; takes codec and cookies (may be NULL). */
 void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec, ClientCookies *cookies);
+/* The same for MQTT; takes dialect, and codec, which is that of a WebSocket or NULL. */
+void clients_accept_mqtt(Clients *main, int fd, ConnCodec *codec, ClientDialect *dialect);
 
 /* Copies. Clients whose user is gone or changed are closed, and as many as are too many for lowered
  * limits on connections; subscriptions that lost permission are dropped with an -ERR. Nothing
@@ -84,7 +87,8 @@ typedef struct ClientInfo {
     uint64_t in_msgs, out_msgs, in_bytes, out_bytes, stalls;
     uint64_t subscriptions;
     Slice name, lang, version;
-    bool is_websocket;
+    const char *type; /* static: "nats", "websocket" or "mqtt" */
+    Slice mqtt_id;
     TlsSession tls; /* version NULL: without */
     bool is_tls_first;
     Slice proxy; /* key of the trusted proxy that it came through; empty = none */

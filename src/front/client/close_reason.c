@@ -25,6 +25,7 @@ static const char *const TEXTS[] = {
     [CLOSE_REVOKED] = "Credentials Revoked",
     [CLOSE_PROXY_NOT_TRUSTED] = "Proxy Not Trusted",
     [CLOSE_PROXY_REQUIRED] = "Proxy Required",
+    [CLOSE_DUPLICATE_ID] = "Duplicate Client ID",
 };
 
 const char *close_reason_text(CloseReason reason) {

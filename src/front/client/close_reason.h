@@ -26,6 +26,7 @@ typedef enum CloseReason {
     CLOSE_REVOKED,
     CLOSE_PROXY_NOT_TRUSTED,
     CLOSE_PROXY_REQUIRED,
+    CLOSE_DUPLICATE_ID,
 } CloseReason;
 
 /* "Client Closed"; never NULL. */

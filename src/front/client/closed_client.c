@@ -52,9 +52,9 @@ ClosedClient *closed_client_new(const Client *client, CloseReason reason) {
     ClientInfo info;
 
     client_info(client, &info);
-    bytes += info.ip.len + info.proxy.len + cut_len(info.name) + cut_len(info.lang) +
-             cut_len(info.version) + cut_len(info.user) + cut_len(info.account) +
-             cut_len(info.issuer) + cut_len(info.account_name);
+    bytes += info.ip.len + info.proxy.len + cut_len(info.name) + cut_len(info.mqtt_id) +
+             cut_len(info.lang) + cut_len(info.version) + cut_len(info.user) +
+             cut_len(info.account) + cut_len(info.issuer) + cut_len(info.account_name);
     ClosedClient *closed = mem_zalloc(sizeof *closed + bytes);
     closed->worker = client->clients->home->index;
     closed->info = info;
@@ -63,6 +63,7 @@ ClosedClient *closed_client_new(const Client *client, CloseReason reason) {
     closed->info.ip = keep(closed, info.ip, info.ip.len);
     closed->info.proxy = keep(closed, info.proxy, info.proxy.len);
     closed->info.name = keep(closed, info.name, CLOSED_TEXT_BYTES_MAX);
+    closed->info.mqtt_id = keep(closed, info.mqtt_id, CLOSED_TEXT_BYTES_MAX);
     closed->info.lang = keep(closed, info.lang, CLOSED_TEXT_BYTES_MAX);
     closed->info.version = keep(closed, info.version, CLOSED_TEXT_BYTES_MAX);
     closed->info.user = keep(closed, info.user, CLOSED_TEXT_BYTES_MAX);

@@ -27,7 +27,7 @@ typedef struct Connz {
     bool auth, subs, subs_detail, wants_open, wants_closed;
     int64_t offset, limit;
     uint64_t cid;
-    Buf user, account, filter_subject;
+    Buf user, mqtt_id, account, filter_subject;
     Comparer *compare;
     int64_t now;
     VEC(ConnRow) rows;
@@ -105,7 +105,7 @@ static void write_certs(Buf *out, const Client *client) {
 static void write_conn(const Connz *all, Buf *out, const ClientInfo *info, const Client *client) {
     int64_t until = info->stop_ns ? info->stop_ns : all->now;
     buf_printf(out, "{\"cid\":%llu,\"kind\":\"Client\",\"type\":\"%s\",\"ip\":",
-               (unsigned long long)info->cid, info->is_websocket ? "websocket" : "nats");
+               (unsigned long long)info->cid, info->type);
     json_write_string(out, info->ip);
     buf_printf(out, ",\"port\":%u", info->port);
     json_add_time(out, "start", info->start_ns);
@@ -114,7 +114,7 @@ static void write_conn(const Connz *all, Buf *out, const ClientInfo *info, const
         json_add_time(out, "stop", info->stop_ns);
         json_add_text_unless_empty(out, "reason", slice_of_text(info->reason));
     }
-    if (info->rtt_ns) {
+    if (info->rtt_ns || info->mqtt_id.len) {
         buf_append_lit(out, ",\"rtt\":\"");
         duration_write(out, (int64_t)info->rtt_ns);
         buf_append_char(out, '"');
@@ -157,6 +157,8 @@ static void add_row(Connz *all, const ClientInfo *info, const Client *client, co
     bool is_of_user = all->user.len == 0 || slice_equal(info->user, buf_slice(&all->user));
     bool is_of_account =
         all->account.len == 0 || slice_equal(info->account, buf_slice(&all->account));
+    if (all->mqtt_id.len && !slice_equal(info->mqtt_id, buf_slice(&all->mqtt_id)))
+        return;
     if (all->cid ? info->cid != all->cid : !is_of_user || !is_of_account)
         return;
     Buf out = {0};
@@ -177,6 +179,7 @@ static void add_row(Connz *all, const ClientInfo *info, const Client *client, co
         json_add_text_unless_empty(&out, "name_tag", info->account_name);
     if (all->auth && info->tag_count)
         json_add_list(&out, "tags", info->tags, info->tag_count);
+    json_add_text_unless_empty(&out, "mqtt_client", info->mqtt_id);
     if (info->proxy.len)
         json_add_map(&out, "proxy", (Slice[]){LIT("key"), info->proxy}, 2);
     buf_append_char(&out, '}');
@@ -268,6 +271,7 @@ static void connz_free(Connz *all) {
         mem_free(all->rows.at[i].json);
     vec_done(&all->rows);
     buf_done(&all->user);
+    buf_done(&all->mqtt_id);
     buf_done(&all->account);
     buf_done(&all->filter_subject);
     mem_free(all);
@@ -338,6 +342,8 @@ static bool read_parameters(Connz *all) {
     Page *page = all->page;
     if (page_text(page, LIT("user"), &text))
         buf_append(&all->user, text);
+    if (page_text(page, LIT("mqtt_client"), &text))
+        buf_append(&all->mqtt_id, text);
     if (page_text(page, LIT("acc"), &text))
         buf_append(&all->account, text);
     if (page_text(page, LIT("filter_subject"), &text))

@@ -204,6 +204,11 @@ static bool is_leafnode(const Handshake *handshake) {
     return slice_ends_with(buf_slice(&handshake->url), LIT("/leafnode"));
 }
 
+static bool is_mqtt(const Handshake *handshake) {
+    const Slice url = buf_slice(&handshake->url);
+    return slice_ends_with(slice_first(url, slice_find(url, '?')), LIT("/mqtt"));
+}
+
 static void hand_over(Handshake *handshake, Slice accept) {
     WebSocketDoor *door = handshake->door;
     WebSocketOptions agreed = {
@@ -224,11 +229,14 @@ static void hand_over(Handshake *handshake, Slice accept) {
                        "client_no_context_takeover\r\n");
     if (agreed.takes_unmasked)
         buf_append_lit(&answer, "Nats-No-Masking: true\r\n");
+    if (is_mqtt(handshake))
+        buf_append_lit(&answer, "Sec-Websocket-Protocol: mqtt\r\n");
     append_more_headers(&door->options, &answer);
     buf_append_lit(&answer, "\r\n");
     ConnCodec *codec = websocket_codec_new(&agreed, buf_slice(&answer));
     buf_done(&answer);
     const WebSocketRequest request = {.is_leafnode = is_leafnode(handshake),
+                                      .is_mqtt = is_mqtt(handshake),
                                       .is_compressed = agreed.is_compressed,
                                       .cookies = header(handshake, HEADER_COOKIE)};
     ConnCodec *under;
@@ -258,6 +266,8 @@ static void answer(Handshake *handshake, bool has_more) {
         refuse(handshake, 403, "Forbidden", "origin not allowed");
     else if (is_leafnode(handshake) && !options->takes_leafnodes)
         refuse(handshake, 404, "Not Found", "not configured to accept leaf node connections");
+    else if (is_mqtt(handshake) && !options->takes_mqtt)
+        refuse(handshake, 404, "Not Found", "mqtt websocket endpoint not enabled");
     else if (has_more)
         refuse(handshake, 400, "Bad Request", "client sent data before handshake is complete");
     else

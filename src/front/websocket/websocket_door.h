@@ -19,6 +19,7 @@ typedef struct WebSocketDoorOptions {
     int port; /* -1 = any */
     bool is_compressed, is_same_origin;
     bool takes_leafnodes;         /* else who asks for "/leafnode" is refused */
+    bool takes_mqtt;              /* the same for "/mqtt" */
     const Slice *allowed_origins; /* URLs; none = all */
     size_t allowed_origin_count;
     const Slice *headers; /* of the response: name, value, name, value */
@@ -29,6 +30,7 @@ typedef struct WebSocketDoorOptions {
 /* What the HTTP request asked for and brought along. */
 typedef struct WebSocketRequest {
     bool is_leafnode; /* another server, by the path */
+    bool is_mqtt;     /* by the path too */
     bool is_compressed;
     Slice cookies; /* the Cookie header */
 } WebSocketRequest;

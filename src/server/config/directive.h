@@ -118,12 +118,13 @@ bool key_is(const ConfValue *value, const char *name);
 DirectiveTable options_top_table(void);
 DirectiveTable options_jetstream_table(void);
 DirectiveTable options_websocket_table(void);
+DirectiveTable options_mqtt_table(void);
 DirectiveTable options_leafnodes_table(void);
 DirectiveTable options_cluster_table(void);
 DirectiveTable options_tls_table(void);
 
 /* Handlers of the files that are named after the blocks. read_auth_timeout: a double, seconds. */
-DirectiveHandler read_websocket, read_leafnodes, read_cluster, read_auth_timeout,
+DirectiveHandler read_websocket, read_mqtt, read_leafnodes, read_cluster, read_auth_timeout,
     read_leaf_compression, read_cluster_compression, read_accounts, read_authorization,
     read_global_mappings, read_mappings, read_permissions;
 

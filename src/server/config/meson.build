@@ -16,6 +16,7 @@ options_sources = files(
   'options_keys.c',
   'options_leafnodes.c',
   'options_logins.c',
+  'options_mqtt.c',
   'options_nkeys.c',
   'options_operator.c',
   'options_permissions.c',

@@ -172,8 +172,8 @@ static void set_default(int64_t *value, int64_t to) {
 /* With TLS, who comes has time for the handshake too. */
 static void set_timeouts(Options *options) {
     const double default_s = 2;
-    TlsOptions *all[] = {&options->tls, &options->websocket.tls, &options->leafnodes.tls,
-                         &options->cluster.tls};
+    TlsOptions *all[] = {&options->tls, &options->websocket.tls, &options->mqtt.tls,
+                         &options->leafnodes.tls, &options->cluster.tls};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
         if (all[i]->timeout_s == 0)
             all[i]->timeout_s = default_s;
@@ -192,6 +192,8 @@ static void fill_defaults(Options *options) {
         options->http_host = options->host;
     if (options->websocket.host.len == 0)
         options->websocket.host = LIT("0.0.0.0");
+    if (options->mqtt.host.len == 0)
+        options->mqtt.host = LIT("0.0.0.0");
     if (options->leafnodes.host.len == 0)
         options->leafnodes.host = LIT("0.0.0.0");
     if (options->cluster.host.len == 0)
@@ -220,8 +222,8 @@ static bool is_plain(Slice secret) {
 static void want_certificates(Options *options) {
     const LeafOptions *leafnodes = &options->leafnodes;
     bool has_own_users = leafnodes->user.len || leafnodes->key.len || leafnodes->user_count;
-    bool maps =
-        options->tls.map || options->websocket.tls.map || (leafnodes->tls.map && !has_own_users);
+    bool maps = options->tls.map || options->websocket.tls.map || options->mqtt.tls.map ||
+                (leafnodes->tls.map && !has_own_users);
     for (size_t i = 0; i < options->authorization.users.len; i++) {
         UserOptions *user = &options->authorization.users.at[i];
         user->needs_certificate = maps && !user->has_key && user->password.len == 0;
@@ -433,6 +435,7 @@ Status options_check_start(const Options *options, Buf *out_error) {
                options_check_operator(options, out_error) == OK &&
                options_check_callout(options, out_error) == OK &&
                options_check_websocket(options, out_error) == OK &&
+               options_check_mqtt(options, out_error) == OK &&
                options_check_leafnodes(options, out_error) == OK &&
                options_check_cluster(options, out_error) == OK &&
                options_check_domains(options, out_error) == OK) {

@@ -102,6 +102,16 @@ typedef struct WebSocketServerOptions {
     TlsOptions tls;
 } WebSocketServerOptions;
 
+/* port 0: no MQTT. Other numbers: 0 = default. */
+typedef struct MqttOptions {
+    Slice host, js_domain;
+    int64_t port; /* -1 = any */
+    DoorLogin login;
+    TlsOptions tls;
+    int64_t ack_wait_ns, api_timeout_ns, inactive_threshold_ns, max_ack_pending, stream_replicas;
+    bool has_memory_consumers, rejects_qos2, downgrades_qos2;
+} MqttOptions;
+
 /* When store_dir holds the store of nats-server and none of ours. */
 typedef enum TakeoverMode {
     TAKEOVER_WHOLE,   /* taken over; what cannot be read refuses the start */
@@ -232,6 +242,7 @@ typedef struct Options {
 
     JetStreamServerOptions jetstream;
     WebSocketServerOptions websocket;
+    MqttOptions mqtt;
     LeafOptions leafnodes;
     ClusterOptions cluster;
     Slice cluster_listen, cluster_routes; /* as the command line has them */
@@ -267,6 +278,7 @@ MUST_CHECK Status options_check_start(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_operator(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_callout(const Options *options, Buf *out_error);
 MUST_CHECK Status options_check_websocket(const Options *options, Buf *out_error);
+MUST_CHECK Status options_check_mqtt(const Options *options, Buf *out_error);
 /* door: "websocket". */
 MUST_CHECK Status options_check_door_login(const Options *options, const DoorLogin *login,
                                            const char *door, Buf *out_error);

@@ -105,7 +105,7 @@ static void compare_table(DirectiveTable table, const void *old, void *now, Aren
                           Buf *restart, Buf *changed) {
     for (size_t i = 0; i < table.count; i++) {
         const Directive *row = &table.rows[i];
-        if ((row->kind == DIRECTIVE_WHAT_HANDLER_SAYS && row->field == NULL) ||
+        if ((row->kind == DIRECTIVE_WHAT_HANDLER_SAYS && row->field == NULL && !row->held) ||
             is_same(row, old, now))
             continue;
         if (row->field != NULL) {
@@ -236,6 +236,7 @@ void options_compare(const Options *old, Options *now, Buf *out_restart, Buf *ou
     compare_table(options_top_table(), &before, now, arena, out_restart, out_changed);
     compare_table(options_websocket_table(), &old->websocket, &now->websocket, arena, out_restart,
                   out_changed);
+    compare_table(options_mqtt_table(), &old->mqtt, &now->mqtt, arena, out_restart, out_changed);
     compare_table(options_leafnodes_table(), &old->leafnodes, &now->leafnodes, arena, out_restart,
                   out_changed);
     compare_table(options_cluster_table(), &old->cluster, &now->cluster, arena, out_restart,

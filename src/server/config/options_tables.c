@@ -110,7 +110,7 @@ static const Directive top_rows[] = {
     REFUSED("gateway"),
     READ("leafnodes|leaf", read_leafnodes, leafnodes),
     READ("websocket|ws", read_websocket, websocket),
-    REFUSED("mqtt"),
+    READ("mqtt", read_mqtt, mqtt),
 };
 
 #undef ROW

@@ -561,7 +561,6 @@ static void options_of_later_releases_are_refused_by_name(void **state) {
     static const char *const cases[][2] = {
         {"gateway { name: g }", "gateway"},
         {"leaf { remotes: [ {url: 'nats://h', proxy: {url: 'http://p'}} ] }", "proxy"},
-        {"mqtt { port: 1883 }", "mqtt"},
         {"tls { ocsp_peer: true }", "ocsp_peer"},
         {"accounts { A { exports: [ {stream: a} ] } }", "exports"},
         {"accounts { A { imports: [ {stream: {account: B, subject: a}} ] } }", "imports"},

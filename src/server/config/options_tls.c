@@ -416,6 +416,7 @@ Status options_apply_tls_flags(Options *options, Buf *errors) {
 void options_free_tls(Options *options) {
     tls_context_unref(options->tls.context);
     tls_context_unref(options->websocket.tls.context);
+    tls_context_unref(options->mqtt.tls.context);
     tls_context_unref(options->leafnodes.tls.context);
     tls_context_unref(options->cluster.tls.context);
     tls_context_unref(options->operator.tls.context);

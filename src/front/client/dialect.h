@@ -1,0 +1,28 @@
+/* ClientDialect: a client that speaks MQTT. The client door does its TLS, login, limits and
+ * monitoring; the dialect reads and writes its packets. The door sends it no INFO, PING or -ERR. */
+#pragma once
+
+#include "bus/bus.h"
+#include "front/client/close_reason.h"
+
+typedef struct Client Client;
+typedef struct ClientDialect ClientDialect;
+
+typedef struct DialectOps {
+    PortOps port;
+    /* As ConnOps.on_data. The dialect logs in with client_connect. */
+    size_t (*on_data)(Client *client, Slice data);
+    /* The client has its user and account. From now on its timer is the dialect's. */
+    void (*on_login)(Client *client);
+    void (*on_drained)(Client *client);
+    /* The dialect removes the subscriptions that new permissions forbid. */
+    void (*on_new_rights)(Client *client);
+    /* Its subscriptions are gone; its user is still there, and output still goes out. */
+    void (*on_close)(Client *client, CloseReason reason);
+    void (*free)(ClientDialect *dialect);
+} DialectOps;
+
+struct ClientDialect {
+    const DialectOps *ops;
+    Slice id; /* the client ID; empty before CONNECT */
+};

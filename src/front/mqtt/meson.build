@@ -1,0 +1,19 @@
+mqtt_sources = files(
+  'broker.c',
+  'durables.c',
+  'inbound.c',
+  'mqtt_client.c',
+  'mqtt_door.c',
+  'outbound.c',
+  'requests.c',
+  'retained.c',
+  'scan.c',
+  'session.c',
+  'session_record.c',
+  'streams.c',
+  'subscribe.c',
+  'subscriptions.c',
+  'sweeper.c',
+)
+mqtt_lib = static_library('mqtt', mqtt_sources, include_directories: inc, dependencies: [client_dep])
+mqtt_dep = declare_dependency(link_with: mqtt_lib, include_directories: inc, dependencies: [client_dep])

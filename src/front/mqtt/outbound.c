@@ -1,0 +1,462 @@
+#include "front/mqtt/outbound.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "bus/denials.h"
+#include "front/mqtt/durables.h"
+#include "front/mqtt/mqtt_client.h"
+#include "front/mqtt/subscriptions.h"
+#include "proto/headers.h"
+#include "proto/mqtt_topic.h"
+#include "proto/sparkplug.h"
+#include "proto/subject.h"
+
+enum {
+    /* Of deferred messages. The consumer repeats those beyond after ack_wait. */
+    DEFERRED_BYTES_MAX = 4 * 1024 * 1024,
+    /* With its ack subject and its places in the maps. */
+    DELIVERY_BYTES = 384,
+};
+
+#define ACK_PREFIX LIT("$JS.ACK.")
+
+typedef enum DeliveryState {
+    DEFERRED,
+    IN_FLIGHT, /* this connection has sent the PUBLISH */
+    SUSPENDED, /* an earlier one has */
+    RELEASED,  /* PUBREC has come */
+    COMPLETED, /* PUBCOMP has come before the stream has confirmed the PUBREL */
+} DeliveryState;
+
+typedef struct Delivery {
+    Link link;
+    Session *session;
+    uint64_t consumer; /* hash of its inbox */
+    uint64_t seq;      /* in $MQTT_msgs; 0: a retained message, or only a PUBREL is known */
+    DeliveryState state;
+    uint16_t id;
+    uint8_t qos;
+    bool is_storing;         /* its PUBREL */
+    char *ack, *release_ack; /* subjects that acknowledge the message, the PUBREL; NULL = none */
+    Buf copy;                /* while it is deferred: subject and payload */
+    size_t subject_len;
+} Delivery;
+
+void outbound_init(Outbound *outbound) {
+    *outbound = (Outbound){0};
+    list_init(&outbound->sent);
+    list_init(&outbound->deferred);
+}
+
+static Delivery *delivery_new(Session *session, uint64_t consumer, uint64_t seq, uint8_t qos) {
+    Delivery *delivery = mem_alloc(sizeof *delivery);
+    *delivery = (Delivery){.session = session, .consumer = consumer, .seq = seq, .qos = qos};
+    list_push_back(&session->outbound.deferred, &delivery->link);
+    if (seq)
+        map64_put(&session->outbound.by_message, consumer + seq, delivery);
+    return delivery;
+}
+
+static void set_state(Delivery *delivery, DeliveryState state) {
+    Outbound *outbound = &delivery->session->outbound;
+    outbound->in_flight += (state == IN_FLIGHT) - (delivery->state == IN_FLIGHT);
+    delivery->state = state;
+}
+
+static void drop_copy(Delivery *delivery) {
+    if (delivery->copy.len)
+        delivery->session->outbound.deferred_bytes -= DELIVERY_BYTES + delivery->copy.len;
+    buf_done(&delivery->copy);
+}
+
+static void delivery_free(Delivery *delivery) {
+    Outbound *outbound = &delivery->session->outbound;
+    set_state(delivery, COMPLETED);
+    drop_copy(delivery);
+    list_remove(&delivery->link);
+    if (delivery->id)
+        map64_remove(&outbound->by_id, delivery->id);
+    if (delivery->seq)
+        map64_remove(&outbound->by_message, delivery->consumer + delivery->seq);
+    mem_free(delivery->ack);
+    mem_free(delivery->release_ack);
+    mem_free(delivery);
+}
+
+/* act may free the delivery. */
+static void for_each(Outbound *outbound, void (*act)(Delivery *delivery)) {
+    LIST_FOR_EACH(link, &outbound->sent) {
+        act(CONTAINER_OF(link, Delivery, link));
+    }
+    LIST_FOR_EACH(link, &outbound->deferred) {
+        act(CONTAINER_OF(link, Delivery, link));
+    }
+}
+
+void outbound_done(Outbound *outbound) {
+    for_each(outbound, delivery_free);
+    map64_done(&outbound->by_id);
+    map64_done(&outbound->by_message);
+    buf_done(&outbound->skipped);
+    outbound_init(outbound);
+}
+
+size_t outbound_bytes(const Outbound *outbound) {
+    return (outbound->by_id.len + outbound->by_message.len) * DELIVERY_BYTES / 2 +
+           (outbound->by_id.cap + outbound->by_message.cap) * sizeof(Map64Slot);
+}
+
+static void set_id(Delivery *delivery, uint16_t id) {
+    Outbound *outbound = &delivery->session->outbound;
+    delivery->id = id;
+    map64_put(&outbound->by_id, id, delivery);
+    list_remove(&delivery->link);
+    list_push_back(&outbound->sent, &delivery->link);
+}
+
+static bool has_free_id(const Outbound *outbound) {
+    return outbound->by_id.len < UINT16_MAX;
+}
+
+static void take_next_id(Delivery *delivery) {
+    Outbound *outbound = &delivery->session->outbound;
+    Delivery *owner;
+    do {
+        outbound->last_id = (uint16_t)(outbound->last_id % UINT16_MAX + 1);
+        owner = map64_get(&outbound->by_id, outbound->last_id);
+    } while (owner && owner->state != SUSPENDED);
+    if (owner) /* it has not come again in a whole round: its stream has dropped it */
+        delivery_free(owner);
+    set_id(delivery, outbound->last_id);
+    set_state(delivery, IN_FLIGHT);
+}
+
+static void set_ack(char **ack, Slice subject) {
+    mem_free(*ack);
+    *ack = slice_to_text(subject);
+}
+
+/* The consumer may deliver inside this call: the caller holds no delivery that it could change. */
+static void send_ack(Session *session, char *ack) {
+    if (ack)
+        requests_tell(session->job.requests, slice_of_text(ack), (Slice){0});
+    mem_free(ack);
+}
+
+static char *take(char **ack) {
+    char *taken = *ack;
+    *ack = NULL;
+    return taken;
+}
+
+/* Sending. */
+
+/* Empty: MQTT has no topic for it. Borrowed until the next call. */
+static Slice topic_of(const Session *session, Slice subject) {
+    Buf *topic = &session->broker->brokers->topic;
+    buf_clear(topic);
+    mqtt_subject_to_topic(subject, topic);
+    return topic->len <= UINT16_MAX ? buf_slice(topic) : (Slice){0};
+}
+
+/* publish lacks only its topic and payload. */
+static void send_message(Session *session, MqttPublish *publish, Slice subject,
+                         const Message *message) {
+    const SparkplugKind kind = sparkplug_kind(subject);
+    const Message *held = NULL;
+    Message with_hold;
+    Buf stamped = {0};
+
+    publish->topic = topic_of(session, subject);
+    publish->payload = message->payload;
+    publish->is_retained = kind == SPARKPLUG_CERTIFICATE && publish->qos == 0;
+    if (publish->topic.len == 0)
+        return;
+    if (kind == SPARKPLUG_DEATH) {
+        sparkplug_stamp(message->payload, (uint64_t)clock_wall_ns() / NS_PER_MS, &stamped);
+        publish->payload = buf_slice(&stamped);
+    } else if (message->payload.len >= CLIENT_SHARED_PAYLOAD_BYTES &&
+               (held = message_with_hold(message, &with_hold))) {
+        publish->payload = held->payload;
+    }
+    mqtt_client_send(session->client, publish, held ? held->owner : NULL);
+    client_count_out(session->client->base, message->headers.len + message->payload.len);
+    if (stamped.ptr)
+        buf_done(&stamped);
+}
+
+static bool has_room(const Session *session) {
+    return session->outbound.in_flight < session_settings(session)->max_ack_pending &&
+           has_free_id(&session->outbound);
+}
+
+/* They have DUP, as with nats-server, which lets the consumer repeat them. */
+static void send_deferred(Session *session) {
+    LIST_FOR_EACH(link, &session->outbound.deferred) {
+        Delivery *delivery = CONTAINER_OF(link, Delivery, link);
+        if (!session->client || !session->client->is_connected || !has_room(session))
+            return;
+        const Slice copy = buf_slice(&delivery->copy);
+        take_next_id(delivery);
+        send_message(session,
+                     &(MqttPublish){.id = delivery->id, .qos = delivery->qos, .is_duplicate = true},
+                     slice_first(copy, delivery->subject_len),
+                     &(Message){.payload = slice_from_at(copy, delivery->subject_len)});
+        drop_copy(delivery);
+    }
+}
+
+static void defer(Delivery *delivery, Slice subject, Slice payload) {
+    Outbound *outbound = &delivery->session->outbound;
+    if (outbound->deferred_bytes > DEFERRED_BYTES_MAX) {
+        delivery_free(delivery);
+        return;
+    }
+    buf_append(&delivery->copy, subject);
+    buf_append(&delivery->copy, payload);
+    delivery->subject_len = subject.len;
+    outbound->deferred_bytes += DELIVERY_BYTES + delivery->copy.len;
+}
+
+/* The QoS with which a subscription gets a message. Only MQTT publishes with more than 0. */
+static uint8_t qos_of(const Sub *sub, const Message *message) {
+    const uint8_t granted = sub->cookie & SUB_QOS;
+    Slice value;
+    if (granted == 0 || !header_get(message->headers, LIT(HEADER_QOS), &value))
+        return 0;
+    const uint8_t published = (uint8_t)(value.ptr[0] - '0');
+    return published < granted ? published : granted;
+}
+
+static bool is_hidden(const Sub *sub, Slice subject) {
+    return subject.len == 0 || ((sub->cookie & SUB_HIDES_DOLLAR) && subject.ptr[0] == '$');
+}
+
+/* For stored messages, whose own subject the bus has not seen. */
+static bool may_have(const Sub *sub, Slice subject) {
+    Shared *denials = sub->port->denials;
+    return !is_hidden(sub, subject) && !(denials && denials_cover(denials, subject, (Slice){0}));
+}
+
+/* $JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<count>.<seq>.<consumer seq>.<time>.<pending> */
+static bool parse_ack(Slice ack, uint64_t *out_count, uint64_t *out_seq) {
+    enum { SHORT_TOKENS = 9, LONG_TOKENS = 11 };
+    Slice tokens[LONG_TOKENS];
+    size_t n = 0;
+
+    while (n < LONG_TOKENS && slice_cut(&ack, '.', &tokens[n]))
+        n++;
+    return n >= SHORT_TOKENS && slice_parse_u64(tokens[n - 5], out_count) == OK &&
+           slice_parse_u64(tokens[n - 4], out_seq) == OK && *out_seq > 0;
+}
+
+static void deliver_stored(Session *session, const Sub *sub, const Message *message) {
+    Outbound *outbound = &session->outbound;
+    const Slice subject = slice_from_at(message->subject, LIT(MESSAGES_PREFIX).len);
+    const uint64_t consumer = hash_slice(sub_sid(sub));
+    const uint8_t qos = qos_of(sub, message);
+    uint64_t count, seq;
+
+    if (!parse_ack(message->reply, &count, &seq))
+        return;
+    if (qos == 0 || !may_have(sub, subject)) {
+        buf_append(&outbound->skipped, message->reply);
+        buf_append_char(&outbound->skipped, '\n');
+        job_wake(&session->job);
+        return;
+    }
+    Delivery *delivery = map64_get(&outbound->by_message, consumer + seq);
+    if (delivery && delivery->state != IN_FLIGHT && delivery->state != SUSPENDED)
+        return;
+    if (!delivery) {
+        send_deferred(session); /* a reload may have made room */
+        delivery = delivery_new(session, consumer, seq, qos);
+    }
+    set_ack(&delivery->ack, message->reply);
+    if (delivery->id) {
+        set_state(delivery, IN_FLIGHT);
+    } else if (has_room(session)) {
+        take_next_id(delivery);
+    } else {
+        defer(delivery, subject, message->payload);
+        return;
+    }
+    MqttPublish publish = {.id = delivery->id, .qos = delivery->qos, .is_duplicate = count > 1};
+    send_message(session, &publish, subject, message);
+}
+
+static void deliver_release(Session *session, const Message *message) {
+    Slice value;
+    uint64_t id;
+
+    if (!header_get(message->headers, LIT(HEADER_RELEASE), &value) ||
+        slice_parse_u64(value, &id) != OK || id == 0 || id > UINT16_MAX)
+        return;
+    Delivery *delivery = map64_get(&session->outbound.by_id, id);
+    if (!delivery) {
+        delivery = delivery_new(session, 0, 0, 2);
+        set_id(delivery, (uint16_t)id);
+        set_state(delivery, RELEASED);
+    }
+    if (delivery->state != RELEASED) /* another message has the identifier: it comes again */
+        return;
+    set_ack(&delivery->release_ack, message->reply);
+    mqtt_client_send_ack(session->client, MQTT_PUBREL, delivery->id);
+}
+
+void outbound_deliver(Session *session, const Sub *sub, const Message *message) {
+    if (slice_starts_with(message->reply, ACK_PREFIX)) {
+        if (sub->cookie & SUB_OF_MESSAGES)
+            deliver_stored(session, sub, message);
+        else if (sub->cookie & SUB_OF_RELEASES)
+            deliver_release(session, message);
+    } else if (!(sub->cookie & (SUB_OF_MESSAGES | SUB_OF_RELEASES)) &&
+               !is_hidden(sub, message->subject) && qos_of(sub, message) == 0) {
+        send_message(session, &(MqttPublish){0}, message->subject, message);
+    }
+}
+
+void outbound_flush(Session *session) {
+    Buf skipped = session->outbound.skipped;
+    Slice rest = buf_slice(&skipped), ack;
+
+    session->outbound.skipped = (Buf){0};
+    while (rest.len && slice_cut(&rest, '\n', &ack))
+        requests_tell(session->job.requests, ack, (Slice){0});
+    buf_done(&skipped);
+}
+
+void outbound_write_retained(Session *session, Slice sid, const RetainedMessage *retained,
+                             Buf *out) {
+    const Sub *sub = sub_table_get(&session->client->base->subs, sid);
+    const Durable *durable = durable_of(session, sid);
+    MqttPublish publish = {.topic = topic_of(session, retained->subject),
+                           .payload = retained->payload,
+                           .qos = retained->flags >> 1 & 3,
+                           .is_retained = true};
+
+    if (!sub || !may_have(sub, retained->subject) || publish.topic.len == 0)
+        return;
+    if (publish.qos > (sub->cookie & SUB_QOS))
+        publish.qos = sub->cookie & SUB_QOS;
+    if (publish.qos == 2 && session_settings(session)->rejects_qos2)
+        return;
+    if (publish.qos > 0 && durable && has_free_id(&session->outbound)) {
+        Delivery *delivery = delivery_new(session, hash_slice(durable->inbox), 0, publish.qos);
+        take_next_id(delivery);
+        publish.id = delivery->id;
+    } else {
+        publish.qos = 0;
+    }
+    mqtt_client_trace_publish(session->client, "->>", &publish);
+    mqtt_write_publish(out, &publish);
+}
+
+/* Acknowledgements. */
+
+static Delivery *find_unacknowledged(const Session *session, uint16_t id) {
+    Delivery *delivery = map64_get(&session->outbound.by_id, id);
+    return delivery && delivery->state < RELEASED ? delivery : NULL;
+}
+
+void outbound_on_puback(Session *session, uint16_t id) {
+    Delivery *delivery = find_unacknowledged(session, id);
+    if (!delivery)
+        return;
+    char *ack = take(&delivery->ack);
+    delivery_free(delivery);
+    send_deferred(session);
+    send_ack(session, ack);
+}
+
+static void on_release_stored(void *cookie, const Answer *answer) {
+    Delivery *delivery = cookie;
+    Session *session = delivery->session;
+
+    delivery->is_storing = false;
+    if (answer->error.len && delivery->state == RELEASED && !delivery->release_ack) {
+        set_state(delivery, SUSPENDED);
+        session_fail(session, "unable to store a PUBREL", answer->error);
+        return;
+    }
+    char *ack = take(&delivery->ack);
+    if (delivery->state == COMPLETED)
+        delivery_free(delivery);
+    send_ack(session, ack);
+}
+
+void outbound_on_pubrec(Session *session, uint16_t id) {
+    Delivery *delivery = find_unacknowledged(session, id);
+    Worker *home = session_worker(session);
+
+    if (!delivery || delivery->qos != 2) {
+        mqtt_client_send_ack(session->client, MQTT_PUBREL, id);
+        return;
+    }
+    const Message release = {
+        .subject = turn_printf(home, RELEASES_PREFIX "%.*s", NAME_HASH_LEN, session->hash),
+        .headers = turn_printf(home, "NATS/1.0\r\n" HEADER_RELEASE ":%u\r\n\r\n", id)};
+    set_state(delivery, RELEASED);
+    delivery->is_storing = true;
+    job_store(&session->job, on_release_stored, delivery, LIT(REPLY_STORED), &release);
+    send_deferred(session);
+}
+
+void outbound_on_pubcomp(Session *session, uint16_t id) {
+    Delivery *delivery = map64_get(&session->outbound.by_id, id);
+    if (!delivery || delivery->state != RELEASED)
+        return;
+    char *ack = take(&delivery->release_ack);
+    set_state(delivery, COMPLETED);
+    if (!delivery->is_storing)
+        delivery_free(delivery);
+    send_deferred(session);
+    send_ack(session, ack);
+}
+
+/* Consumers and clients that go and come. */
+
+static void forget_in(List *deliveries, uint64_t consumer) {
+    LIST_FOR_EACH(link, deliveries) {
+        Delivery *delivery = CONTAINER_OF(link, Delivery, link);
+        if (delivery->consumer == consumer && delivery->state < RELEASED)
+            delivery_free(delivery);
+    }
+}
+
+void outbound_forget(Session *session, Slice inbox) {
+    forget_in(&session->outbound.sent, hash_slice(inbox));
+    forget_in(&session->outbound.deferred, hash_slice(inbox));
+    send_deferred(session);
+}
+
+static void suspend(Delivery *delivery) {
+    drop_copy(delivery);
+    if (delivery->state == IN_FLIGHT && delivery->seq == 0)
+        delivery_free(delivery);
+    else if (delivery->state == IN_FLIGHT)
+        set_state(delivery, SUSPENDED);
+}
+
+void outbound_suspend(Session *session) {
+    for_each(&session->outbound, suspend);
+}
+
+/* The client does not listen yet, so nothing is delivered inside this call. */
+static void ask_again(Delivery *delivery) {
+    const char *ack = delivery->state == RELEASED ? delivery->release_ack : delivery->ack;
+    if (ack)
+        requests_tell(delivery->session->job.requests, slice_of_text(ack), LIT("-NAK"));
+    if (delivery->state == DEFERRED)
+        delivery_free(delivery);
+}
+
+void outbound_resume(Session *session) {
+    Outbound *outbound = &session->outbound;
+    /* The client may still hold identifiers of QoS 2 that this server does not know, and would
+     * take a new message with one of them for a duplicate. */
+    if (!outbound->knows_ids && durable_of(session, RELEASES_SID))
+        outbound->last_id = (uint16_t)rand_below(&session_worker(session)->rand, UINT16_MAX);
+    outbound->knows_ids = true;
+    for_each(outbound, ask_again);
+}

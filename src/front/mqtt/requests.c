@@ -1,0 +1,309 @@
+#include "front/mqtt/requests.h"
+
+#include <stdarg.h>
+
+#include "base/mem.h"
+#include "base/nuid.h"
+#include "io/clock.h"
+#include "proto/base64.h"
+#include "proto/json.h"
+#include "proto/json_members.h"
+
+/* A request that nobody has heard is published again this often, until its time is over: a stream
+ * has no listener while it elects a leader, or while a leafnode reconnects. */
+#define RETRY_NS ((uint64_t)50 * NS_PER_MS)
+
+typedef struct Request {
+    Link link, unheard_link;
+    Job *job;
+    OnAnswer *done;
+    void *cookie;
+    uint64_t number, due_ns;
+    Arena *arena;  /* of copy */
+    Message *copy; /* while it is unheard */
+    char *answer;  /* NULL = none came */
+    size_t answer_len;
+} Request;
+
+static const JsonField ERROR_FIELDS[] = {
+    JSON_ROW(Answer, code, "err_code", JSON_INT),
+    JSON_ROW(Answer, error, "description", JSON_STRING),
+};
+static const JsonField MESSAGE_FIELDS[] = {
+    JSON_ROW(Answer, subject, "subject", JSON_STRING),
+    JSON_ROW(Answer, seq, "seq", JSON_UINT),
+    JSON_ROW(Answer, headers, "hdrs", JSON_STRING),
+    JSON_ROW(Answer, payload, "data", JSON_STRING),
+    JSON_TIME_ROW(Answer, time_ns, has_time, JSON_NONE, "time"),
+};
+static const JsonField STATE_FIELDS[] = {JSON_ROW(Answer, subjects, "subjects", JSON_RAW)};
+static const JsonSchema ERROR_SCHEMA = JSON_SCHEMA("ApiError", ERROR_FIELDS),
+                        MESSAGE_SCHEMA = JSON_SCHEMA("StoredMsg", MESSAGE_FIELDS),
+                        STATE_SCHEMA = JSON_SCHEMA("StreamState", STATE_FIELDS);
+static const JsonField ANSWER_FIELDS[] = {
+    JSON_ROW(Answer, seq, "seq", JSON_UINT),
+    JSON_ROW(Answer, domain, "domain", JSON_STRING),
+    JSON_ROW(Answer, total, "total", JSON_UINT),
+    JSON_ROW(Answer, config, "config", JSON_RAW),
+    JSON_OBJECT_ROW("error", &ERROR_SCHEMA, JSON_NONE),
+    JSON_OBJECT_ROW("message", &MESSAGE_SCHEMA, JSON_NONE),
+    JSON_OBJECT_ROW("state", &STATE_SCHEMA, JSON_NONE),
+};
+static const JsonSchema ANSWER_SCHEMA = JSON_SCHEMA("Answer", ANSWER_FIELDS);
+
+static bool decode(Slice *text, Arena *arena) {
+    Buf bytes = {0};
+    if (text->len == 0)
+        return true;
+    Status status = base64_read(&bytes, *text);
+    *text = arena_copy(arena, buf_slice(&bytes));
+    buf_done(&bytes);
+    return status == OK;
+}
+
+void answer_parse(Slice json, Arena *arena, Answer *out) {
+    *out = (Answer){0};
+    if (json_read(json, &ANSWER_SCHEMA, JSON_LOOSE, arena, out, NULL) != OK ||
+        !decode(&out->headers, arena) || !decode(&out->payload, arena))
+        *out = (Answer){.error = LIT("invalid answer from JetStream")};
+}
+
+Slice json_member(Slice object, Slice name) {
+    Slice key, value;
+    if (slice_starts_with(object, LIT("{")))
+        for (size_t i = 0; json_next_member(object, &i, &key, &value);)
+            if (slice_equal(key, name))
+                return value;
+    return (Slice){0};
+}
+
+Slice turn_printf(Worker *home, const char *format, ...) {
+    Buf text = {0};
+    va_list args;
+    va_start(args, format);
+    buf_vprintf(&text, format, args);
+    va_end(args);
+    Slice copy = arena_copy(home->turn, buf_slice(&text));
+    buf_done(&text);
+    return copy;
+}
+
+/* False: nobody listens. The account's mappings apply, which may send the API elsewhere. */
+static bool publish(Requests *requests, Message message) {
+    Slice mapped = account_map_subject(requests->account, message.subject);
+    if (mapped.len == 0)
+        return false;
+    if (mapped.ptr != message.subject.ptr)
+        message.subject = arena_copy(requests->port.home->turn, mapped);
+    requests->is_sending = true;
+    size_t receivers = bus_publish(requests->account, message.subject, &message, NULL);
+    requests->is_sending = false;
+    return receivers > 0;
+}
+
+void requests_tell(Requests *requests, Slice subject, Slice payload) {
+    (void)publish(requests, (Message){.subject = subject, .payload = payload});
+}
+
+static void request_free(Request *request) {
+    arena_free(request->arena);
+    mem_free(request->answer);
+    mem_free(request);
+}
+
+static void mark_heard(Request *request) {
+    if (link_is_listed(&request->unheard_link))
+        request->job->unheard--;
+    list_remove(&request->unheard_link);
+}
+
+static void finish(Requests *requests, Request *request) {
+    map64_remove(&requests->by_number, request->number);
+    mark_heard(request);
+    list_remove(&request->link);
+    list_push_back(&requests->answered, &request->link);
+    /* A job whose answers come at once must not have the turn to itself. */
+    if (requests->is_sending)
+        worker_run_next_turn(requests->port.home, &requests->task);
+    else
+        worker_run_this_turn(requests->port.home, &requests->task);
+}
+
+static void deliver(Port *port, Sub *sub, const Message *message) {
+    Requests *requests = CONTAINER_OF(port, Requests, port);
+    const char *dot = memrchr(message->subject.ptr, '.', message->subject.len);
+    uint64_t number;
+
+    if (!dot || slice_parse_u64(slice_from_at(message->subject, dot + 1 - message->subject.ptr),
+                                &number) != OK)
+        return;
+    Request *request = map64_get(&requests->by_number, number);
+    if (!request)
+        return;
+    request->answer = mem_copy(message->payload.ptr, message->payload.len);
+    request->answer_len = message->payload.len;
+    finish(requests, request);
+}
+
+static void hand_out_answers(Task *task) {
+    Requests *requests = CONTAINER_OF(task, Requests, task);
+    for (Link *link; (link = list_pop_front(&requests->answered));) {
+        Request *request = CONTAINER_OF(link, Request, link);
+        Answer answer = {.error = LIT("timeout: JetStream did not answer within js_api_timeout")};
+        if (request->answer)
+            answer_parse(slice_from(request->answer, request->answer_len),
+                         requests->port.home->turn, &answer);
+        if (request->done)
+            request->done(request->cookie, &answer);
+        job_release(request->job);
+        request_free(request);
+    }
+}
+
+static void wake_by(Requests *requests, uint64_t due_ns) {
+    if (!timer_is_set(&requests->timer) || due_ns < requests->timer.due_ns)
+        timer_set(requests->port.home, &requests->timer, due_ns);
+}
+
+static void on_timer(Timer *timer) {
+    Requests *requests = CONTAINER_OF(timer, Requests, timer);
+    const uint64_t now_ns = requests->port.home->now_ns;
+
+    LIST_FOR_EACH(link, &requests->waiting) {
+        Request *request = CONTAINER_OF(link, Request, link);
+        if (request->due_ns > now_ns) {
+            wake_by(requests, request->due_ns);
+            break;
+        }
+        finish(requests, request);
+    }
+    LIST_FOR_EACH(link, &requests->unheard) {
+        Request *request = CONTAINER_OF(link, Request, unheard_link);
+        if (publish(requests, *request->copy))
+            mark_heard(request);
+        else
+            wake_by(requests, now_ns + RETRY_NS);
+    }
+}
+
+static void retry_later(Requests *requests, Request *request, const Message *message) {
+    Arena *arena = request->arena = arena_new_small();
+    request->copy = arena_alloc(arena, sizeof *request->copy);
+    *request->copy = (Message){.subject = arena_copy(arena, message->subject),
+                               .reply = arena_copy(arena, message->reply),
+                               .headers = arena_copy(arena, message->headers),
+                               .payload = arena_copy(arena, message->payload)};
+    request->job->unheard++;
+    list_push_back(&requests->unheard, &request->unheard_link);
+    wake_by(requests, requests->port.home->now_ns + RETRY_NS);
+}
+
+static Buf *begin_reply(Requests *requests, Slice kind) {
+    Buf *reply = &requests->reply;
+    buf_clear(reply);
+    buf_append_lit(reply, REQUESTS_INBOX);
+    buf_append_bytes(reply, requests->asker, sizeof requests->asker);
+    buf_append_char(reply, '.');
+    buf_append(reply, kind);
+    return reply;
+}
+
+void requests_init(Requests *requests, Worker *home, Account *account, Slice domain,
+                   uint64_t timeout_ns) {
+    static const PortOps ops = {.kind = PORT_SYSTEM, .deliver = deliver};
+    *requests = (Requests){.port = {.ops = &ops, .home = home},
+                           .account = account,
+                           .domain = domain,
+                           .timeout_ns = timeout_ns};
+    nuid_write(&home->rand, requests->asker, sizeof requests->asker);
+    list_init(&requests->waiting);
+    list_init(&requests->answered);
+    list_init(&requests->unheard);
+    timer_init(&requests->timer, on_timer);
+    task_init(&requests->task, hand_out_answers);
+    Slice inbox = buf_slice(begin_reply(requests, LIT(">")));
+    (void)sub_add(account, &requests->port, inbox, (Slice){0}, (Slice){0}, false);
+}
+
+void requests_done(Requests *requests) {
+    LIST_FOR_EACH(link, &requests->waiting) {
+        request_free(CONTAINER_OF(link, Request, link));
+    }
+    LIST_FOR_EACH(link, &requests->answered) {
+        request_free(CONTAINER_OF(link, Request, link));
+    }
+    timer_cancel(requests->port.home, &requests->timer);
+    task_cancel(&requests->task);
+    map64_done(&requests->by_number);
+    buf_done(&requests->reply);
+}
+
+void job_init(Job *job, Requests *requests, void (*run)(Task *task)) {
+    *job = (Job){.requests = requests};
+    task_init(&job->task, run);
+}
+
+void job_hold(Job *job) {
+    job->pending++;
+}
+
+void job_release(Job *job) {
+    if (--job->pending == 0)
+        job_wake(job);
+}
+
+void job_wake(Job *job) {
+    worker_run_this_turn(job_home(job), &job->task);
+}
+
+void job_store(Job *job, OnAnswer *done, void *cookie, Slice kind, const Message *message) {
+    Requests *requests = job->requests;
+    Request *request = mem_alloc(sizeof *request);
+    *request = (Request){.job = job,
+                         .done = done,
+                         .cookie = cookie,
+                         .number = ++requests->last_number,
+                         .due_ns = job_home(job)->now_ns + requests->timeout_ns};
+    link_init(&request->unheard_link);
+    list_push_back(&requests->waiting, &request->link);
+    map64_put(&requests->by_number, request->number, request);
+    wake_by(requests, request->due_ns);
+    job_hold(job);
+
+    Buf *reply = begin_reply(requests, kind);
+    buf_append_char(reply, '.');
+    buf_append_u64(reply, request->number);
+    Message asking = *message;
+    asking.reply = buf_slice(reply);
+    if (job->unheard > 0 || (!publish(requests, asking) && !request->answer))
+        retry_later(requests, request, &asking);
+}
+
+void job_call(Job *job, OnAnswer *done, void *cookie, Slice body, const char *format, ...) {
+    const Slice domain = job->requests->domain;
+    Buf subject = {0};
+    va_list args;
+
+    buf_printf(&subject, "$JS.%.*s%sAPI.", SLICE_ARG(domain), domain.len ? "." : "");
+    va_start(args, format);
+    buf_vprintf(&subject, format, args);
+    va_end(args);
+    job_store(job, done, cookie, LIT("API"),
+              &(Message){.subject = buf_slice(&subject), .payload = body});
+    buf_done(&subject);
+}
+
+void job_load(Job *job, OnAnswer *done, void *cookie, const char *stream, Slice subject) {
+    Buf body = {0};
+    buf_append_char(&body, '{');
+    json_add_text(&body, "last_by_subj", subject);
+    buf_append_char(&body, '}');
+    job_call(job, done, cookie, buf_slice(&body), "STREAM.MSG.GET.%s", stream);
+    buf_done(&body);
+}
+
+void job_delete(Job *job, OnAnswer *done, void *cookie, const char *stream, uint64_t seq) {
+    Slice body =
+        turn_printf(job_home(job), "{\"seq\":%llu,\"no_erase\":true}", (unsigned long long)seq);
+    job_call(job, done, cookie, body, "STREAM.MSG.DELETE.%s", stream);
+}

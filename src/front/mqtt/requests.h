@@ -1,0 +1,99 @@
+/* Requests: what the MQTT door asks of JetStream in one account. They go over the bus like a
+ * client's, so the streams may be on this server, in its cluster or behind a leafnode.
+ *
+ * Each request ends exactly once, with its answer or with an error, and never inside the call that
+ * made it or inside a delivery of the bus. */
+#pragma once
+
+#include "bus/bus.h"
+#include "io/timer.h"
+
+/* Answers come to "$MQTT.JSA.<asker>.<kind>.<number>". */
+#define REQUESTS_INBOX "$MQTT.JSA."
+
+enum { REQUESTS_ASKER_LEN = 8 };
+
+/* The errors of the JetStream API that the door tells apart. */
+enum {
+    CODE_NO_CONSUMER = 10014,
+    CODE_NO_MESSAGE = 10037,
+    CODE_NO_SEQUENCE = 10043,
+    CODE_DELETE_FAILED = 10057,
+    CODE_STREAM_EXISTS = 10058,
+    CODE_NO_STREAM = 10059,
+    CODE_WRONG_SEQUENCE = 10071,
+    CODE_WRONG_SEQUENCE_IN_FLIGHT = 10164,
+};
+
+typedef struct Requests {
+    Port port;
+    Account *account;
+    char asker[REQUESTS_ASKER_LEN];
+    Slice domain; /* of the API; empty = the account's own JetStream */
+    uint64_t timeout_ns, last_number;
+    Map64 by_number;
+    List waiting, answered; /* oldest first */
+    List unheard;           /* of those waiting: nobody has listened yet */
+    Timer timer;
+    Task task;
+    Buf reply;
+    bool is_sending;
+} Requests;
+
+/* Work in steps: task runs whenever the job has nothing more to wait for. */
+typedef struct Job {
+    Requests *requests;
+    unsigned pending;
+    unsigned unheard; /* its later requests stay behind these */
+    Task task;
+} Job;
+
+/* All of it is borrowed for the turn. */
+typedef struct Answer {
+    Slice error;                     /* empty = none */
+    int64_t code;                    /* of the error; 0 when JetStream did not answer */
+    uint64_t seq;                    /* of the message that was stored or loaded */
+    Slice domain;                    /* where it was stored */
+    Slice subject, headers, payload; /* of a loaded message */
+    int64_t time_ns;
+    bool has_time;
+    Slice config;   /* of a stream: JSON */
+    Slice subjects; /* of a stream: one page, a JSON object */
+    uint64_t total; /* of subjects on all pages */
+} Answer;
+
+/* May be NULL wherever one is passed. */
+typedef void OnAnswer(void *cookie, const Answer *answer);
+
+/* domain is borrowed until requests_done. */
+void requests_init(Requests *requests, Worker *home, Account *account, Slice domain,
+                   uint64_t timeout_ns);
+/* After workers_join: open requests are dropped. */
+void requests_done(Requests *requests);
+/* Publishes without waiting for anything. */
+void requests_tell(Requests *requests, Slice subject, Slice payload);
+
+void answer_parse(Slice json, Arena *arena, Answer *out);
+/* The member of a JSON object that was checked; empty = none. */
+Slice json_member(Slice object, Slice name);
+/* Text that lives for the turn. */
+Slice turn_printf(Worker *home, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+void job_init(Job *job, Requests *requests, void (*run)(Task *task));
+static inline Worker *job_home(const Job *job) {
+    return job->requests->port.home;
+}
+/* The job waits for something else than a request, until job_release. */
+void job_hold(Job *job);
+void job_release(Job *job);
+/* Its task runs in this turn, whether or not it waits. */
+void job_wake(Job *job);
+
+/* Calls the API; format is the subject behind "$JS.API.". */
+void job_call(Job *job, OnAnswer *done, void *cookie, Slice body, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
+/* Publishes to a stream. kind: tokens of the reply subject. Stores keep their order. */
+void job_store(Job *job, OnAnswer *done, void *cookie, Slice kind, const Message *message);
+/* The last message of a subject. */
+void job_load(Job *job, OnAnswer *done, void *cookie, const char *stream, Slice subject);
+void job_delete(Job *job, OnAnswer *done, void *cookie, const char *stream, uint64_t seq);

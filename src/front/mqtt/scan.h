@@ -1,0 +1,24 @@
+/* Scan: loads the last message of each subject that a filter covers in a stream, a batch at a time.
+ * Zero-initialised is a scan that has ended. */
+#pragma once
+
+#include "front/mqtt/requests.h"
+
+typedef struct Scan {
+    Job *job;
+    const char *stream;
+    OnAnswer *each;
+    void *cookie;
+    Buf filter;
+    Buf subjects; /* of the current page, a line each */
+    size_t at;    /* in subjects */
+    uint64_t listed;
+    bool has_pages;
+} Scan;
+
+/* each gets the messages, and errors: an error ends the scan. */
+void scan_begin(Scan *scan, Job *job, const char *stream, Slice filter, OnAnswer *each,
+                void *cookie);
+/* When the job waits for nothing: asks for the next batch. False: the scan has ended. */
+bool scan_next(Scan *scan);
+void scan_done(Scan *scan);

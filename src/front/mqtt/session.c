@@ -1,0 +1,347 @@
+#include "front/mqtt/session.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "front/mqtt/durables.h"
+#include "front/mqtt/mqtt_client.h"
+#include "front/mqtt/subscribe.h"
+#include "front/mqtt/subscriptions.h"
+#include "jetstream/call/account_hash.h"
+
+enum {
+    /* Another server may save or delete the record between our load and our save. */
+    OPEN_ATTEMPTS_MAX = 4,
+    /* Bytes of the parked sessions of a worker. Beyond, the oldest are forgotten: their messages
+     * come again with new packet identifiers. */
+    PARKED_BYTES_MAX = 32 * 1024 * 1024,
+};
+
+static SessionStep load;
+static void advance(Task *task);
+
+Worker *session_home(const Worker *any, Slice id) {
+    return any->all[(hash_slice(id) >> 32) % any->count];
+}
+
+static Slice hash_of(const Session *session) {
+    return slice_from(session->hash, sizeof session->hash);
+}
+
+static Session *session_new(Broker *broker, Slice id) {
+    Session *session = mem_zalloc(sizeof *session + id.len);
+    session->broker = broker;
+    session->id = slice_from(memcpy(session + 1, id.ptr, id.len), id.len);
+    account_hash_write(id, session->hash);
+    job_init(&session->job, &broker->requests, advance);
+    link_init(&session->link);
+    inbound_init(&session->inbound);
+    outbound_init(&session->outbound);
+    map_put(&broker->sessions, session->id, session);
+    if (!map_get(&broker->by_hash, hash_of(session)))
+        map_put(&broker->by_hash, hash_of(session), session);
+    return session;
+}
+
+static void unpark(Session *session) {
+    if (session->parked_weight == 0)
+        return;
+    session->broker->brokers->parked_weight -= session->parked_weight;
+    session->parked_weight = 0;
+    list_remove(&session->link);
+}
+
+void session_free(Session *session) {
+    Broker *broker = session->broker;
+    unpark(session);
+    map_remove(&broker->sessions, session->id);
+    if (map_get(&broker->by_hash, hash_of(session)) == session)
+        map_remove(&broker->by_hash, hash_of(session));
+    task_cancel(&session->job.task);
+    subscribing_free(session->subscribing);
+    inbound_done(&session->inbound);
+    outbound_done(&session->outbound);
+    session_record_done(&session->record);
+    mem_free(session);
+}
+
+static bool is_contested(const Session *session) {
+    return session_worker(session)->now_ns < session->contested_until_ns;
+}
+
+static void park(Session *session) {
+    Brokers *brokers = session->broker->brokers;
+    if (!session->outbound.knows_ids && !is_contested(session)) {
+        session_free(session);
+        return;
+    }
+    unpark(session);
+    session_record_done(&session->record);
+    session->parked_weight = sizeof *session + session->id.len + outbound_bytes(&session->outbound);
+    brokers->parked_weight += session->parked_weight;
+    list_push_back(&brokers->parked, &session->link);
+    LIST_FOR_EACH(link, &brokers->parked) {
+        if (brokers->parked_weight <= PARKED_BYTES_MAX)
+            break;
+        session_free(CONTAINER_OF(link, Session, link));
+    }
+}
+
+void session_then(Session *session, SessionStep *step) {
+    session->step = step;
+    job_wake(&session->job);
+}
+
+void session_fail(Session *session, const char *what, Slice why) {
+    if (session->client)
+        mqtt_client_fail(session->client, "%s: %.*s", what, SLICE_ARG(why));
+    else if (!session->has_failed)
+        LOG_ERR("MQTT session", "\"%.*s\": %s: %.*s", SLICE_ARG(session->id), what, SLICE_ARG(why));
+    session->has_failed = true;
+    session->broker->has_streams = false; /* somebody may have deleted one */
+}
+
+/* Closes a client without its will: the device has not gone, it has connected again. */
+static void displace(Session *session, MqttClient *client, const char *why) {
+    if (!client)
+        return;
+    CLIENT_LOG(client->base, LOG_WARN, "%s", why);
+    mqtt_client_close(client, CLOSE_DUPLICATE_ID);
+    session->contested_until_ns = session_worker(session)->now_ns + MQTT_CONTEST_NS;
+}
+
+static void yield_to_rival(Session *session) {
+    session->is_open = false;
+    displace(session, session->client,
+             "Closing because a remote connection has started with the same client ID");
+}
+
+void session_on_saved_elsewhere(Session *session, uint64_t seq) {
+    if (seq > session->rival_seq)
+        session->rival_seq = seq;
+    job_wake(&session->job);
+}
+
+static void on_saved(void *cookie, const Answer *answer) {
+    Session *session = cookie;
+    const bool is_stale =
+        answer->code == CODE_WRONG_SEQUENCE || answer->code == CODE_WRONG_SEQUENCE_IN_FLIGHT;
+
+    if (answer->error.len == 0) {
+        session->seq = answer->seq;
+        session->is_open = true;
+    } else if (is_stale && session->subscribing) {
+        yield_to_rival(session);
+    } else if (is_stale && ++session->attempts < OPEN_ATTEMPTS_MAX) {
+        session_then(session, load);
+    } else {
+        session_fail(session, "unable to persist session", answer->error);
+    }
+}
+
+void session_save(Session *session) {
+    Worker *home = session_worker(session);
+    Message message = {.subject = broker_session_subject(session->broker, hash_of(session))};
+    Buf json = {0};
+
+    if (!session->record.is_changed)
+        return;
+    session->record.is_changed = false;
+    session_record_write(&session->record, session->id, broker_origin(session->broker), home->turn,
+                         &json);
+    message.payload = buf_slice(&json);
+    if (session->seq)
+        message.headers =
+            turn_printf(home, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%llu\r\n\r\n",
+                        (unsigned long long)session->seq);
+    job_store(&session->job, on_saved, session,
+              turn_printf(home, REPLY_SESSION ".%.*s", SLICE_ARG(hash_of(session))), &message);
+    buf_done(&json);
+}
+
+/* Opening: load, clear, claim, check_durables, accept. */
+
+static void accept_client(Session *session) {
+    if (!session->client)
+        return;
+    if (!durables_exist(session)) {
+        session_fail(session, "unable to connect", LIT("a consumer of the session is missing"));
+        return;
+    }
+    mqtt_client_accept(session->client, session->is_resumed);
+    outbound_resume(session);
+    subscriptions_restore(session);
+}
+
+static void check_durables(Session *session) {
+    if (!session->client)
+        return;
+    durables_check(session);
+    session_then(session, accept_client);
+}
+
+static void claim(Session *session) {
+    if (!session->client)
+        return;
+    session->record.is_clean = session->client->is_clean;
+    session->record.is_changed = true;
+    subscriptions_complete(session);
+    session_save(session);
+    session_then(session, check_durables);
+}
+
+/* Deletes all but the stored record. */
+static void clear(Session *session, bool may_hold_messages) {
+    durables_delete_all(session);
+    if (may_hold_messages)
+        inbound_purge(session);
+    outbound_done(&session->outbound);
+    session_record_done(&session->record);
+}
+
+static void on_loaded(void *cookie, const Answer *answer) {
+    Session *session = cookie;
+    Slice id = session->id, origin;
+
+    if (!session->client)
+        return;
+    if (answer->code == CODE_NO_STREAM && ++session->attempts < OPEN_ATTEMPTS_MAX) {
+        session->broker->has_streams = false;
+        broker_await_streams(session->broker, session);
+        session_then(session, load);
+        return;
+    }
+    if (answer->error.len && answer->code != CODE_NO_MESSAGE) {
+        session_fail(session, "unable to connect: loading session record", answer->error);
+        return;
+    }
+    if (answer->seq != session->seq)
+        outbound_done(&session->outbound);
+    session->seq = answer->seq;
+    if (answer->seq &&
+        session_record_parse(&session->record, answer->payload, session_worker(session)->turn, &id,
+                             &origin) != OK &&
+        !session->client->is_clean) {
+        session_fail(session, "unable to connect", LIT("the session record is malformed"));
+        return;
+    }
+    if (!slice_equal(id, session->id)) {
+        mqtt_client_refuse(session->client, MQTT_BAD_CLIENT_ID,
+                           "stored session does not match client ID");
+        return;
+    }
+    session->is_resumed = answer->seq && !session->record.is_clean && !session->client->is_clean;
+    if (!session->is_resumed)
+        clear(session, answer->seq != 0);
+    session_then(session, claim);
+}
+
+static void load_record(Session *session, OnAnswer *done) {
+    session_record_done(&session->record);
+    session->rival_seq = 0;
+    job_load(&session->job, done, session, SESSIONS_STREAM,
+             broker_session_subject(session->broker, hash_of(session)));
+}
+
+static void load(Session *session) {
+    if (session->client)
+        load_record(session, on_loaded);
+}
+
+static void open_for_successor(Session *session) {
+    session->client = session->successor;
+    session->successor = NULL;
+    session->attempts = 0;
+    session->has_failed = false;
+    inbound_done(&session->inbound);
+    broker_await_streams(session->broker, session);
+    session_then(session, load);
+}
+
+/* Ending. The record goes last: it names the consumers that are still to be deleted. */
+
+static void delete_record(Session *session) {
+    if (!session->has_failed)
+        job_delete(&session->job, NULL, NULL, SESSIONS_STREAM, session->seq);
+}
+
+static void end(Session *session) {
+    const bool may_hold_messages = session->has_failed || session->inbound.held.len > 0;
+    session->is_open = session->has_failed = false;
+    inbound_done(&session->inbound);
+    if (!session->record.is_clean)
+        return;
+    clear(session, may_hold_messages);
+    session_then(session, delete_record);
+}
+
+static void on_abandoned_loaded(void *cookie, const Answer *answer) {
+    Session *session = cookie;
+    Slice id, origin;
+    if (answer->seq != session->seq ||
+        session_record_parse(&session->record, answer->payload, session_worker(session)->turn, &id,
+                             &origin) != OK)
+        return;
+    clear(session, true);
+    session_then(session, delete_record);
+}
+
+void session_end_abandoned(Broker *broker, Slice id, uint64_t seq) {
+    if (map_get(&broker->sessions, id))
+        return;
+    Session *session = session_new(broker, id);
+    session->seq = seq;
+    load_record(session, on_abandoned_loaded);
+}
+
+static void advance(Task *task) {
+    Session *session = CONTAINER_OF(task, Session, job.task);
+
+    outbound_flush(session);
+    if (session->is_open && session->rival_seq > session->seq)
+        yield_to_rival(session);
+    while (session->job.pending == 0) {
+        SessionStep *step = session->step;
+        session->step = NULL;
+        if (step) {
+            step(session);
+        } else if (session->client) {
+            mqtt_client_resume(session->client);
+            return;
+        } else if (session->is_open) {
+            end(session);
+        } else if (session->successor) {
+            open_for_successor(session);
+        } else {
+            park(session);
+            return;
+        }
+    }
+}
+
+bool session_attach(Broker *broker, MqttClient *client) {
+    Session *session = map_get(&broker->sessions, client->dialect.id);
+    if (!session)
+        session = session_new(broker, client->dialect.id);
+    if (is_contested(session))
+        return false;
+    unpark(session);
+    displace(session, session->client ? session->client : session->successor,
+             "Replacing old client since both have the same client ID");
+    session->successor = client;
+    client->session = session;
+    job_wake(&session->job);
+    return true;
+}
+
+void session_detach(Session *session, MqttClient *client) {
+    client->session = NULL;
+    session->contested_until_ns = 0;
+    if (session->successor == client) {
+        session->successor = NULL;
+    } else {
+        session->client = NULL;
+        outbound_suspend(session);
+        subscribe_on_drained(session);
+    }
+    job_wake(&session->job);
+}

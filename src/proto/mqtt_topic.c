@@ -1,0 +1,59 @@
+#include "proto/mqtt_topic.h"
+
+Status mqtt_topic_to_subject(Slice topic, bool is_filter, Buf *out) {
+    char *const start = buf_reserve(out, 2 * topic.len + 1);
+    char *to = start, *token = start;
+
+    for (size_t i = 0; i < topic.len; i++) {
+        const char c = topic.ptr[i];
+        switch (c) {
+        case '/':
+            if (to == token)
+                *to++ = '/';
+            *to++ = '.';
+            token = to;
+            break;
+        case '.':
+            *to++ = '/';
+            *to++ = '/';
+            break;
+        case '+':
+        case '#':
+            if (!is_filter)
+                return ERR_SYNTAX;
+            *to++ = c == '+' ? '*' : '>';
+            break;
+        case ' ':
+        case '\t':
+        case '\n':
+        case '\r':
+        case '\f':
+        case 0x7f:
+            return ERR_UNSUPPORTED;
+        default:
+            *to++ = c;
+        }
+    }
+    if (to == token)
+        *to++ = '/';
+    out->len += (size_t)(to - start);
+    return OK;
+}
+
+void mqtt_subject_to_topic(Slice subject, Buf *out) {
+    char *const start = buf_reserve(out, subject.len);
+    char *to = start;
+
+    for (size_t i = 0; i < subject.len; i++) {
+        const char c = subject.ptr[i];
+        if (c == '.') {
+            *to++ = '/';
+        } else if (c != '/') {
+            *to++ = c;
+        } else if (i + 1 < subject.len && subject.ptr[i + 1] == '/') {
+            *to++ = '.';
+            i++;
+        }
+    }
+    out->len += (size_t)(to - start);
+}

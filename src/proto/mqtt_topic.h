@@ -1,0 +1,19 @@
+/* MQTT topics as subjects and back, as nats-server converts them.
+ *
+ *   a/b  a.b      /a  /.a      a/  a./      a//b  a./.b      a.b  a//b      a/+/#  a.*.>
+ *
+ * A level becomes a token, an empty level the token "/", a dot two slashes. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+#include "base/slice.h"
+#include "base/status.h"
+
+/* Appends. ERR_UNSUPPORTED: topic has white space or DEL, which
+ * no subject can hold. ERR_SYNTAX: it has a wildcard and is no filter. */
+MUST_CHECK Status mqtt_topic_to_subject(Slice topic, bool is_filter, Buf *out);
+
+/* Appends at most subject.len bytes. */
+void mqtt_subject_to_topic(Slice subject, Buf *out);
