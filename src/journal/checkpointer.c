@@ -25,8 +25,10 @@ struct Checkpointer {
     JournalStore *store;
     Phase phase;
     uint64_t generation;
-    LogPosition begun_last, begun;  /* where the log stood then: newest checkpoint, and the next */
-    LogPosition floor;              /* of the one being made: no state lacks an entry before it */
+    LogPosition begun_last, begun; /* where the log stood then: newest checkpoint, and the next */
+    LogPosition floor;             /* of the one being made: no state lacks an entry before it */
+    LogPosition retained; /* likewise: late followers need the log from here on; 0 = none */
+    LogPosition own_floor;
     uint64_t log_bytes;             /* of log between two checkpoints */
     uint64_t records_last, records; /* in the log before these; 0 before this life */
     LogPosition considered;         /* head of the log when it was last thought about */
@@ -49,6 +51,7 @@ typedef struct Saving {
     Task task;
     Buf states;   /* StateHead and state, one after the other */
     Buf replicas; /* their notes (replica_save) */
+    LogPosition retained;
     GroupFreeze freeze;
     uint32_t frozen; /* the group that is saved meanwhile; 0 = none */
     bool is_freezing, has_failed;
@@ -135,6 +138,11 @@ bool checkpointer_is_disabled(const Checkpointer *checkpointer) {
     return checkpointer->phase == PHASE_DISABLED;
 }
 
+LogPosition checkpointer_own_floor(const Checkpointer *checkpointer) {
+    LogPosition floor = log_floor(checkpointer->store->log);
+    return checkpointer->own_floor > floor ? checkpointer->own_floor : floor;
+}
+
 uint64_t checkpointer_generation(const Checkpointer *checkpointer) {
     return checkpointer->generation;
 }
@@ -152,6 +160,8 @@ void checkpointer_consider(Checkpointer *checkpointer) {
         return;
     Log *log = checkpointer->store->log;
     LogPosition head = log_head(log);
+    checkpointer->is_due |= atomic_count_get(&checkpointer->store->checkpoint_wanted) >
+                            atomic_count_get(&checkpointer->store->checkpoint_begun);
     /* Another segment is further away than any step. */
     if (head - checkpointer->considered < checkpointer_step(checkpointer) && !checkpointer->is_due)
         return;
@@ -213,6 +223,7 @@ static void ask(Saving *saving);
 static void begin(Checkpointer *checkpointer) {
     JournalStore *store = checkpointer->store;
     checkpointer->phase = PHASE_SAVING;
+    (void)atomic_count_add(&store->checkpoint_begun, 1);
     checkpointer->requested -= checkpointer->requested > 0;
     checkpointer->is_due = checkpointer->requested > 0;
     checkpointer->records = log_records(store->log);
@@ -233,6 +244,10 @@ static void write_out(Checkpointer *checkpointer);
 static void save_replica(Saving *saving, const JournalGroup *group, StateHead *head) {
     if (group->replica == NULL)
         return;
+    LogPosition retained = replica_retained_floor(group->replica);
+    group->replica->fills.is_retaining = retained != 0;
+    if (retained && (!saving->retained || retained < saving->retained))
+        saving->retained = retained;
     head->floor = replica_floor(group->replica, head->index);
     replica_save(group->replica, head->index, &saving->replicas);
 }
@@ -334,6 +349,7 @@ static void save_some(Task *task) {
 static void on_asked(Worker *here, Mail *mail) {
     Saving *saving = (Saving *)mail;
     Journal *journal = &saving->checkpointer->store->journals[saving->worker];
+    witness_check(journal);
     list_push_front(&journal->groups, &saving->marker);
     journal->marker = &saving->marker;
     task_init(&saving->task, save_some);
@@ -367,6 +383,8 @@ static void on_saved(Worker *here, Mail *mail) {
         ask(saving);
         return;
     }
+    checkpointer->retained = saving->retained;
+    witness_save(checkpointer->store, &saving->replicas);
     if (saving->replicas.len)
         checkpoint_add(checkpointer->writer, CHECKPOINT_REPLICAS, 0, buf_slice(&saving->replicas));
     buf_done(&saving->replicas);
@@ -438,6 +456,12 @@ static void write_free(WriteJob *write) {
     mem_free(write);
 }
 
+static void raise_floor(Checkpointer *checkpointer, LogPosition floor) {
+    LogPosition retained = checkpointer->retained;
+    checkpointer->own_floor = floor;
+    log_set_floor(checkpointer->store->log, retained && retained < floor ? retained : floor);
+}
+
 static void write_done(Worker *here, OffloadJob *job) {
     (void)here;
     WriteJob *write = (WriteJob *)job;
@@ -450,8 +474,10 @@ static void write_done(Worker *here, OffloadJob *job) {
         for (size_t i = 0; i < checkpointer->runs.len; i++)
             vec_push(&checkpointer->runs_last, checkpointer->runs.at[i]);
         atomic_count_set(&checkpointer->store->index_bytes, write->index_bytes);
+        atomic_count_publish(&checkpointer->store->checkpoint_durable,
+                             atomic_count_get(&checkpointer->store->checkpoint_begun));
         if (write->older_floor != 0)
-            log_set_floor(checkpointer->store->log, write->older_floor);
+            raise_floor(checkpointer, write->older_floor);
     } else {
         LOG_WARNING("checkpoint not written", "dir=%s why=%s", checkpointer->store->dir,
                     status_text(write->status));

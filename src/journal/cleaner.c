@@ -103,7 +103,9 @@ static uint64_t least(uint64_t a, uint64_t b) {
 static void look(const Cleaner *cleaner, Look *out) {
     const Log *log = cleaner->store->log;
     LogPosition head = log_head(log);
-    uint64_t floor = log_position_segment(log_floor(log));
+    /* Checkpoints free what is kept for late followers only when space is low. */
+    uint64_t floor = log_position_segment(
+        log_is_tight(log) ? log_floor(log) : checkpointer_own_floor(cleaner->store->checkpointer));
     LogSegment segment;
     *out = (Look){0};
     for (uint64_t n = 0; log_segment_at(log, n, &segment); n = segment.number + 1) {

@@ -24,6 +24,9 @@ static void recycle(JournalBatch *batch);
 
 void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t cache_bytes) {
     *journal = (Journal){.home = home, .store = store};
+    journal->batch_bytes_max = log_segment_bytes(store->log) / 2;
+    if (journal->batch_bytes_max > JOURNAL_BATCH_BYTES_MAX)
+        journal->batch_bytes_max = JOURNAL_BATCH_BYTES_MAX;
     list_init(&journal->groups);
     list_init(&journal->holds);
     list_init(&journal->backlogs);
@@ -35,6 +38,7 @@ void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t 
     list_init(&journal->due);
     list_init(&journal->ticks.awake);
     list_init(&journal->writing);
+    fills_init(journal);
     journal->reader = log_reader_new(store->log, home, cache_bytes);
     task_init(&journal->more, on_more);
     journal->hook.run = on_turn;
@@ -61,6 +65,7 @@ void journal_done(Journal *journal) {
     }
     journal_free_backlogs(journal);
     replicas_done(journal);
+    fills_done(journal);
     free_batches(&journal->in_flight);
     free_batches(&journal->ready);
     free_batches(&journal->unused);
@@ -138,7 +143,7 @@ static void grow(JournalBatch *batch, size_t more) {
 }
 
 static char *reserve(Journal *journal, ChunkKind kind, size_t bytes) {
-    size_t max = kind == BATCH_LOG ? JOURNAL_BATCH_BYTES_MAX : JOURNAL_MEMORY_BATCH_BYTES_MAX;
+    size_t max = kind == BATCH_LOG ? journal->batch_bytes_max : JOURNAL_MEMORY_BATCH_BYTES_MAX;
     JournalBatch *batch = journal->open[kind];
     if (batch && batch->log.len + bytes > max) {
         hand_over(journal, kind);
@@ -531,12 +536,24 @@ static void on_nudged(Worker *here, Mail *mail) {
 static void nudge_when_grown(Journal *journal) {
     LogPosition head = log_head(journal->store->log);
     if (journal->is_nudge_out ||
-        head - journal->nudged_at < checkpointer_step(journal->store->checkpointer))
+        (!journal->wants_checkpoint &&
+         head - journal->nudged_at < checkpointer_step(journal->store->checkpointer)))
         return;
+    journal->wants_checkpoint = false;
     journal->nudged_at = head;
     journal->is_nudge_out = true;
     journal->nudge.arrive = on_nudged;
     worker_post(journal->home, journal->store->all[0], &journal->nudge);
+}
+
+uint64_t journal_want_checkpoint(Journal *journal) {
+    uint64_t number = atomic_count_observe(&journal->store->checkpoint_begun) + 1;
+    journal->wants_checkpoint |= atomic_count_raise(&journal->store->checkpoint_wanted, number);
+    return number;
+}
+
+bool journal_has_checkpoint(const Journal *journal, uint64_t number) {
+    return atomic_count_observe(&journal->store->checkpoint_durable) >= number;
 }
 
 static void on_turn(TurnHook *hook) {

@@ -91,6 +91,8 @@ typedef struct GroupOps {
      * that the group had, in recovery too. ERR_CORRUPT, ERR_VERSION. */
     void (*give)(JournalGroup *group, Buf *out);
     Status (*take)(JournalGroup *group, Slice state);
+    /* NULL, or: the group has data beside that state, which goes in chunks (fill.h). */
+    const struct FillOps *fill;
     /* NULL, or another one is known to lead: journal_leader; members have changed. */
     void (*leader)(JournalGroup *group);
     void (*members)(JournalGroup *group);
@@ -146,10 +148,12 @@ struct JournalGroup {
     bool needs_log; /* set by ops->load: place wants the records up to index_loaded, from wherever
                        they lie in the log */
     struct Replica *replica; /* NULL: the only copy */
-    GroupPause *owner;       /* not NULL: held */
-    uint64_t held;           /* entries that wait for the release; in_flight counts them too */
-    GroupBacklog *backlog;   /* not NULL: an entry is being applied in steps, others wait for it */
-    Link link;               /* in the journal's list of groups */
+    uint64_t
+        fill_index; /* not 0: partly filled with the snapshot of that index; the group saves it */
+    GroupPause *owner;     /* not NULL: held */
+    uint64_t held;         /* entries that wait for the release; in_flight counts them too */
+    GroupBacklog *backlog; /* not NULL: an entry is being applied in steps, others wait for it */
+    Link link;             /* in the journal's list of groups */
 };
 
 typedef struct JournalOptions {

@@ -6,6 +6,7 @@
 #include "io/timer.h"
 #include "journal/journal.h"
 #include "journal/progress.h"
+#include "journal/replica_fill.h"
 #include "journal/replica_quiet.h"
 #include "store/format/checkpoint.h"
 
@@ -25,6 +26,10 @@ enum {
     JOURNAL_CHECKPOINT_RECORD_SHARE = 256,
     /* A group keeps a message in the checkpoint for so many bytes of log between two of them. */
     JOURNAL_INLINE_SHARE = 32 * 1024,
+    /* A leader keeps the log of so many checkpoints for a late follower, but at most this share of
+       the disk. A follower that is further behind is filled. */
+    JOURNAL_RETAINED_CHECKPOINTS = 8,
+    JOURNAL_RETAINED_DISK_SHARE = 10,
     /* A checkpoint saves groups until one of these is passed, then lets the turn end. */
     JOURNAL_SAVES_PER_TURN = 64,
     JOURNAL_SAVE_BYTES_PER_TURN = 256 * 1024,
@@ -73,6 +78,7 @@ struct Journal {
     JournalBatch *open[BATCH_KINDS]; /* NULL: nothing appended since the last one */
     Shared *scratch[BATCH_KINDS];    /* a buffer to encode into, kept from an earlier batch */
     size_t len_last[BATCH_KINDS];
+    size_t batch_bytes_max; /* the log refuses a batch that fits into no segment */
     LogSource source;
     uint64_t refusals_seen; /* of source */
     bool is_refusing;       /* groups are being told of a refusal */
@@ -83,13 +89,14 @@ struct Journal {
     List unused;
     Mail nudge; /* to all[0], which may sleep while others fill the log */
     LogPosition nudged_at;
-    bool is_nudge_out;
+    bool is_nudge_out, wants_checkpoint;
     CleanRound *round; /* that is at work here; NULL = none */
 
     /* replica_private.h */
     List replicas, due, writing;
     List replicas_gone; /* to be freed when nobody is at work with them */
     Map64 replicas_by_group;
+    JournalFills fills;
     const struct ReplicaWire *wire;
     struct Outbox *outbox; /* messages of this turn */
     bool has_damage;       /* the log, at the start */
@@ -109,6 +116,11 @@ struct JournalStore {
     Cleaner *cleaner;
     char *run_dir;
     uint64_t checkpoint_bytes;
+    uint64_t retained_bytes_max; /* of log that a leader keeps for a late follower */
+    Witness *witness;
+    /* Checkpoints of this run, counted from 1: see journal_want_checkpoint. */
+    AtomicCount checkpoint_wanted, checkpoint_begun, checkpoint_durable;
+    bool syncs_always;
     AtomicCount is_hurried;
     AtomicCount moved_records, moved_bytes, index_bytes;
     AtomicCount packed_bytes, frame_bytes; /* records that were compressed; what they take */
@@ -120,6 +132,11 @@ struct JournalStore {
 
 /* At each submit step of all[0]: see journal_store_is_at_rest. */
 void journal_note_rest(JournalStore *store);
+
+/* Asks for a checkpoint that begins after now. Returns its number, for journal_has_checkpoint. One
+ * that fails is not repeated. */
+uint64_t journal_want_checkpoint(Journal *journal);
+bool journal_has_checkpoint(const Journal *journal, uint64_t number);
 
 /* Journal part of a worker; set-up. */
 void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t cache_bytes);
@@ -152,6 +169,8 @@ void scrubber_free(Scrubber *scrubber);
 /* None is being made, and none is asked for. */
 bool checkpointer_is_idle(const Checkpointer *checkpointer);
 bool checkpointer_is_disabled(const Checkpointer *checkpointer);
+/* Where the log's floor would be if nothing were kept for late followers. */
+LogPosition checkpointer_own_floor(const Checkpointer *checkpointer);
 /* Of the newest one. */
 uint64_t checkpointer_generation(const Checkpointer *checkpointer);
 

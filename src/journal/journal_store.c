@@ -40,6 +40,15 @@ static uint64_t space_to_leave(const JournalOptions *options) {
     return want;
 }
 
+static uint64_t space_to_retain(const JournalStore *store) {
+    uint64_t free_bytes, total;
+    uint64_t want = JOURNAL_RETAINED_CHECKPOINTS * store->checkpoint_bytes;
+    if (disk_free_bytes(store->dir, &free_bytes, &total) == OK &&
+        total / JOURNAL_RETAINED_DISK_SHARE < want)
+        want = total / JOURNAL_RETAINED_DISK_SHARE;
+    return want;
+}
+
 static Status make_dirs(const char *dir) {
     Buf run_dir = {0};
     buf_printf(&run_dir, "%s/idx", dir);
@@ -79,6 +88,9 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
     buf_printf(&run_dir, "%s/idx", options->log.dir);
     (void)buf_text(&run_dir);
     store->run_dir = run_dir.ptr;
+    store->retained_bytes_max = space_to_retain(store);
+    store->syncs_always = options->log.sync_interval_ns == 0;
+    store->witness = witness_new();
     store->checkpointer = checkpointer_new(store, options->checkpoint_bytes);
     store->scrubber = scrubber_new(store, options);
     store->cleaner = options->is_cleaned ? cleaner_new(store, options->clean_ns) : NULL;
@@ -94,7 +106,7 @@ static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
         return;
     if (id == CHECKPOINT_REPLICAS) {
         replay->has_replicas = true;
-        replay->status = replicas_load(replay->recovery, state);
+        replay->status = replicas_load(replay->store, replay->recovery, state);
         return;
     }
     if (replay->store->progress)
@@ -234,7 +246,8 @@ static void on_record_of_replica(Replay *replay, JournalGroup *group, const Reco
     bool is_note = record->term == 0 && record->index == 0;
     if (!is_note)
         group->index_read = record->index;
-    if (!is_note || (group->needs_log && group->index_read < group->index_loaded)) {
+    bool is_covered = at < replay->floor || group->index_read < group->index_loaded;
+    if (!is_note || (group->needs_log && is_covered)) {
         if (group->needs_log && record->index <= group->index_loaded)
             group->ops->place(group, record, at);
         return;
@@ -344,6 +357,7 @@ Status journal_store_recover(JournalStore *store, const JournalRecovery *recover
         status = ERR_VERSION;
     for (unsigned i = 0; status == OK && i < store->all[0]->count; i++)
         replicas_check(&store->journals[i], replay.has_damage);
+    witness_start(store, replay.has_damage);
     shared_unref(replay.buffer);
     journal_progress_enter(store->progress, STAGE_STARTING);
     return status;
@@ -401,6 +415,7 @@ void journal_store_close(JournalStore *store) {
     scrubber_free(store->scrubber);
     cleaner_free(store->cleaner);
     checkpointer_free(store->checkpointer);
+    witness_free(store->witness);
     log_close(store->log);
     mem_free(store->journals);
     mem_free(store->run_dir);

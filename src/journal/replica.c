@@ -40,6 +40,10 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
     (void)map64_put(&journal->replicas_by_group, group->id, replica);
     group->replica = replica;
     group->index_last = group->index_applied = state->index;
+    if (state->index == 0 && group->ops->fill && !group->fill_index)
+        group->fill_index = 1; /* it joins: any snapshot will do */
+    if (group->fill_index)
+        fill_receiver_want(replica);
     return replica;
 }
 
@@ -61,7 +65,9 @@ void replica_free(Replica *replica) {
     vec_done(&replica->contact.heard);
     vec_done(&replica->given);
     vec_done(&replica->filling);
-    shared_unref(replica->fill);
+    replica_drop_fill(replica);
+    replica_fill_cancel(replica);
+    vec_done(&replica->fills.digests);
     vec_done(&replica->voids);
     vec_done(&replica->members);
     vec_done(&replica->changes);
@@ -85,6 +91,7 @@ void replica_leave(JournalGroup *group) {
     replica_end_late_notes(replica, ERR_CLOSED);
     replica_refuse_all(replica, ERR_CLOSED);
     task_cancel(&replica->step);
+    replica_fill_cancel(replica);
     for (Link *link; (link = list_pop_front(&replica->reads)) != NULL;)
         continue;
     (void)map64_remove(&journal->replicas_by_group, group->id);
@@ -174,6 +181,8 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaBir
         vec_push(&replica->members, birth->members.list[i]);
     if (birth->is_repeat && journal->has_damage)
         replica_forgot(replica, "the log has damage: what it had may be lost");
+    else if (birth->members.count != 1 && witness_is_catalog_damaged(journal->store->witness))
+        replica_forgot(replica, "the store has forgotten something: it may have had this copy");
     Status status = replica->is_damaged ? OK : replica_open(replica);
     if (status != OK) {
         replica_leave(group);
@@ -312,13 +321,14 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
                      Slice records) {
     ASSERT_HOME(journal);
     Replica *replica = map64_get(&journal->replicas_by_group, group);
-    if (!replica || message->to != replica->id || !ready_replica(replica->group))
+    if (!replica || message->to != replica->id ||
+        replica_fill_on_message(replica, message, records) || !ready_replica(replica->group))
         return;
     replica_note_contact(replica, message);
     if (!replica_quiet_on_receive(replica, message))
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {
-        if (replica_keep_fill(replica, records) &&
+        if ((records.len == 0 || replica_keep_fill(replica, records)) &&
             replica_called(replica, consensus_receive(replica->engine, message)))
             replica_pump(replica); /* while the state is here */
         replica_drop_fill(replica);

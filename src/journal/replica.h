@@ -5,8 +5,8 @@
  * a majority: on the leader with its context, on the others without. Who does not lead is refused
  * (ERR_LEAD_LOST), and so is what the leader had under way when it lost the lead.
  *
- * A copy that lacks more than the log of the others still has gets a whole state, if the group can
- * give one (GroupOps.give).
+ * A copy that lacks more than the log of the others still has gets a snapshot, and so does
+ * a damaged one (fill.h).
  *
  * All on the group's home. */
 #pragma once
@@ -78,8 +78,8 @@ typedef struct RecordSpan {
 typedef struct ReplicaWire {
     void *cookie;
     /* In the submit step. All is borrowed for the call; the spans have the records of the
-     * message->count entries, which go with it whole. CONSENSUS_SNAPSHOT has one record, though its
-     * count is 0, and members. */
+     * message->count entries, which go with it whole. Messages without entries may have one
+     * record, and members. */
     void (*send)(void *cookie, uint32_t group, const ConsensusMessage *message,
                  const RecordSpan *records, size_t count);
     /* Of the server whose number is the upper half of its replicas' ids. 0: it is away; else a

@@ -17,7 +17,8 @@ static bool is_durable(const Replica *replica) {
 void replica_consider_again(Replica *replica) {
     const JournalStore *store = replica->journal->store;
     uint64_t applied = replica->group->index_applied;
-    if (replica->again_next || replica->committed > applied || !is_durable(replica))
+    bool is_applying = replica->committed > applied && !replica_is_being_filled(replica);
+    if (replica->again_next || is_applying || !is_durable(replica))
         return;
     LogPosition floor = replica_floor(replica, applied);
     if (!floor ||

@@ -46,8 +46,13 @@ void replica_damage(Replica *replica, const char *why) {
         return;
     replica->is_damaged = true;
     replica_wake(replica);
-    LOG_ERR("a copy is damaged and takes part in nothing", "group=%u replica=%llx why=%s",
-            replica->group->id, (unsigned long long)replica->id, why);
+    replica_fill_cancel(replica);
+    fill_receiver_want(replica);
+    if (replica->group->id == 0)
+        witness_set_catalog_damaged(replica->journal->store->witness, true);
+    LOG_ERR("a copy is damaged and takes part in nothing until it is healed",
+            "group=%u replica=%llx why=%s", replica->group->id, (unsigned long long)replica->id,
+            why);
     replica_look(replica);
 }
 
@@ -213,9 +218,11 @@ Status replica_open(Replica *replica) {
 
 /* Before all else that the log has of it. */
 void replica_note_birth(Replica *replica) {
-    if (replica->is_filled)
-        replica->fill = replica_make_fill(replica);
-    replica_write_state(replica, replica->durable);
+    if (replica->is_filled) {
+        (void)buf_reserve(&replica->fill, 1); /* an empty state is one too */
+        replica->group->ops->give(replica->group, &replica->fill);
+    }
+    replica_write_state(replica, replica->durable, buf_slice(&replica->fill));
     replica_drop_fill(replica);
 }
 
@@ -223,7 +230,7 @@ void replica_note_birth(Replica *replica) {
 static bool is_open(Replica *replica) {
     if (replica->engine)
         return true;
-    if (log_is_failed(replica->journal->store->log))
+    if (log_is_failed(replica->journal->store->log) || replica_is_installing(replica))
         return false;
     if (!replica->is_noted && replica->written == replica->returned)
         replica_note_birth(replica);
@@ -391,7 +398,7 @@ static void run_engine(Replica *replica) {
 }
 
 static JournalRead *next_ready_read(const Replica *replica) {
-    if (replica->is_gone)
+    if (replica->is_gone || replica->group->fill_index)
         return NULL;
     LIST_FOR_EACH(link, &replica->reads) {
         JournalRead *read = CONTAINER_OF(link, JournalRead, link);
@@ -421,6 +428,7 @@ uint64_t replicas_run(Journal *journal) {
             applied += replica_apply(replica, JOURNAL_ENTRIES_PER_TURN - applied);
         if (!replica->is_gone)
             answer_reads(replica);
+        replica_fill_wake(replica);
     }
     journal_check_holds(journal); /* a paused replica drains here, not when the log answers */
     return applied;
@@ -428,5 +436,6 @@ uint64_t replicas_run(Journal *journal) {
 
 void replicas_end_turn(Journal *journal) {
     replicas_send(journal);
+    fills_end_turn(journal);
     replicas_start_ticks(journal);
 }

@@ -221,6 +221,7 @@ static void on_group_note(Replica *replica, const Record *record, LogPosition pl
     }
     group->in_flight--;
     group->ops->apply(group, record, place, owner, context);
+    replica_fill_wake(replica);
 }
 
 static void end_late_note(JournalGroup *group, LateNote *note, Status why) {
@@ -329,9 +330,9 @@ static void forget_applied(Replica *replica) {
     replica->entries_from += gone;
 }
 
-/* What a leader begins with: all before it is applied now. */
+/* What a leader begins with: all before it is applied now. Later ones are barriers. */
 static void apply_first(Replica *replica, const Record *record) {
-    if (!replica->is_leading || record->term != replica->term)
+    if (!replica->is_leading || replica->leads || record->term != replica->term)
         return;
     replica->leads = true;
     if (replica->group->ops->lead)
@@ -412,6 +413,8 @@ static bool apply_next(Replica *replica) {
     entry_done(&replica->entries.at[index - replica->entries_from]);
     forget_applied(replica);
     replica_end_late_notes(replica, OK);
+    if (index % DIGEST_ENTRIES == 0 && !replica->is_gone)
+        replica_send_digest(replica);
     return true;
 }
 
@@ -419,12 +422,18 @@ bool replica_is_in_steps(const Replica *replica) {
     return replica->is_in_steps;
 }
 
+/* An entry that is applied in part is always finished. */
+static bool may_apply(const Replica *replica) {
+    return replica->is_in_steps || (!replica->is_damaged && (!replica->fills.receiver ||
+                                                             !replica_is_being_filled(replica)));
+}
+
 uint64_t replica_apply(Replica *replica, uint64_t max) {
     const JournalGroup *group = replica->group;
     uint64_t count = 0, to = replica->committed;
     if (replica->notes_commits && to > replica->durable.commit)
         to = replica->durable.commit;
-    while (count < max && !replica->is_gone && !replica->is_damaged && !replica->fetch &&
+    while (count < max && !replica->is_gone && may_apply(replica) && !replica->fetch &&
            !task_is_listed(&replica->step) && group->index_applied < to && apply_next(replica))
         count++;
     if (count == max && !replica->is_gone)

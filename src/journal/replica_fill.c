@@ -1,116 +1,142 @@
-/* A copy that lacks more than the log of the others has: it gets the leader's state, whole, as one
- * record. That stands in its log before the note that entries go on from there. */
-#include <string.h>
+#include "journal/replica_fill.h"
 
-#include "base/mem.h"
 #include "io/clock.h"
 #include "journal/replica_private.h"
 
-/* So long a replica may take before it is asked what it has. */
-enum { FILL_TICKS = 10 };
+enum { PATROL_MS = 1000 };
 
-bool replica_can_give(const Replica *replica) {
-    return replica->group->ops->give && !replica->is_in_steps;
-}
+/* --- messages --- */
 
-Shared *replica_make_fill(Replica *replica) {
-    Buf state = {0};
-    Shared *fill = NULL;
-    replica->group->ops->give(replica->group, &state);
-    const Record record = {.type = RECORD_FILL,
-                           .flags = REPLICA_FILL_STATE,
-                           .group = replica->group->id,
-                           .time_ns = clock_wall_ns(),
-                           .payload = buf_slice(&state)};
-    if (RECORD_HEADER_BYTES + state.len <= RECORD_BYTES_MAX) {
-        fill = shared_new(record_bytes(&record));
-        record_write(&record, shared_bytes(fill));
-    }
-    buf_done(&state);
-    return fill;
-}
-
-void replica_note_filling(Replica *replica, uint64_t to) {
-    vec_push(&replica->filling, ((Filling){to, FILL_TICKS}));
-}
-
-uint64_t replica_next_filled(Replica *replica) {
-    for (size_t i = 0; i < replica->filling.len; i++) {
-        uint64_t to = replica->filling.at[i].to;
-        if (--replica->filling.at[i].ticks > 0)
-            continue;
-        vec_remove_ordered(&replica->filling, i);
-        return to;
-    }
-    return 0;
-}
-
-bool replica_keep_fill(Replica *replica, Slice raw) {
-    Record record;
+static bool parse_one(const Replica *replica, Slice bytes, Record *out_record) {
     size_t used;
-    if (!replica->group->ops->take || replica->is_in_steps || replica->fetch ||
-        record_parse(raw, &record, &used) != OK || used != raw.len || record.type != RECORD_FILL ||
-        record.group != replica->group->id || !replica_record_is_good(&record))
-        return false;
-    shared_unref(replica->fill);
-    replica->fill = shared_new(raw.len);
-    memcpy(shared_bytes(replica->fill), raw.ptr, raw.len);
-    return true;
+    return record_parse(bytes, out_record, &used) == OK && used == bytes.len &&
+           out_record->group == replica->group->id;
 }
 
-void replica_drop_fill(Replica *replica) {
-    shared_unref(replica->fill);
-    replica->fill = NULL;
-}
-
-bool replica_take_fill(Replica *replica, const ConsensusState *state) {
+static void dispatch(Replica *replica, const ConsensusMessage *message, const Record *record) {
     JournalGroup *group = replica->group;
-    Record record;
-    size_t used;
-    Slice raw = replica->fill ? slice_from(shared_bytes(replica->fill), shared_len(replica->fill))
-                              : (Slice){0};
-    if (record_parse_trusted(raw, &record, &used) != OK || group->ops->take(group, record.payload))
-        return false;
-    replica_tell_places(replica);
-    replica_drop_entries(replica, group->index_applied + 1);
-    vec_clear(&replica->places);
-    vec_clear(&replica->entries);
-    vec_clear(&replica->old);
-    vec_clear(&replica->changes);
-    vec_clear(&replica->members);
-    for (size_t i = 0; i < state->members.count; i++)
-        vec_push(&replica->members, state->members.list[i]);
-    replica->entries_from = state->index + 1;
-    replica->committed = replica->index_saved = state->index;
-    replica->applied_term = state->term;
-    group->index_applied = group->index_last = state->index;
-    return true;
-}
-
-void replica_write_state(Replica *replica, ReplicaFacts facts) {
-    if (replica->fill)
-        replica_write_copy(replica,
-                           slice_from(shared_bytes(replica->fill), shared_len(replica->fill)));
-    replica->state_index = replica->group->index_applied;
-    replica->states_owed += replica->voids_owed; /* it stands for what was cut before, too */
-    replica->voids_owed = 0;
-    replica_write_note(replica, &(ReplicaNote){.kind = REPLICA_NOTE_STATE,
-                                               .replica = replica->id,
-                                               .term = facts.term,
-                                               .vote = facts.vote,
-                                               .commit = replica->group->index_applied,
-                                               .index = replica->group->index_applied,
-                                               .index_term = replica->applied_term});
-}
-
-void replica_install(Replica *replica, const ConsensusState *state) {
-    if (!replica_take_fill(replica, state)) {
-        replica_forgot(replica, "the state of another server is not understood");
-        return;
+    switch ((int)message->type) {
+    case MESSAGE_FILL_ASK:
+        fill_sender_on_ask(replica, message);
+        break;
+    case MESSAGE_FILL_CHUNK:
+        fill_receiver_on_chunk(replica, message, record);
+        break;
+    case MESSAGE_FILL_ACK:
+        fill_sender_on_ack(replica, message);
+        break;
+    case MESSAGE_TELL:
+        if (record && group->ops->fill && !replica->fills.is_worthless)
+            group->ops->fill->told(group, message->from, record);
+        break;
+    case MESSAGE_DIGEST:
+        replica_on_digest(replica, message);
+        break;
+    case MESSAGE_WITNESS:
+        witness_on_message(replica->journal, message);
+        break;
+    default: /* of a later release */
+        break;
     }
-    replica_tail_replace(&replica->tail, state->index, state->term);
-    replica->states_owed++;
-    replica->is_noted = false;
-    replica->is_filled = true;
-    replica_write_state(replica, replica->noted);
+}
+
+bool replica_fill_on_message(Replica *replica, const ConsensusMessage *message, Slice records) {
+    ConsensusMessageType type = message->type;
+    Record record;
+    witness_check(replica->journal);
+    if ((int)type >= MESSAGE_FILL_ASK) {
+        if (records.len == 0 || parse_one(replica, records, &record))
+            dispatch(replica, message, records.len ? &record : NULL);
+        return true;
+    }
+    if (type == CONSENSUS_SNAPSHOT && records.len == 0 &&
+        !replica_has_entry(replica, message->index, message->index_term)) {
+        fill_receiver_on_offer(replica, message);
+        return true;
+    }
+    if (replica->fills.receiver == NULL)
+        return false;
+    if (type == CONSENSUS_HEARTBEAT)
+        fill_receiver_on_leader(replica, message->from);
+    /* Its log keeps lacking a committed entry, so it votes and can never win an election. */
+    return replica_is_being_filled(replica) &&
+           (type == CONSENSUS_APPEND || type == CONSENSUS_SNAPSHOT ||
+            type == CONSENSUS_TIMEOUT_NOW);
+}
+
+/* --- life --- */
+
+void replica_fill_wake(Replica *replica) {
+    if (replica->fills.receiver)
+        fill_receiver_wake(replica);
+    if (replica->fills.senders.len)
+        fill_senders_wake(replica);
+}
+
+void replica_fill_cancel(Replica *replica) {
+    fill_receiver_free(replica);
+    fill_senders_free(replica);
+}
+
+static void patrol(Replica *replica) {
+    ReplicaFills *fills = &replica->fills;
+    uint64_t applied = replica->group->index_applied;
+    if (replica->group->id == 0) /* its followers have nothing else to say to each other */
+        replica_send_aside(replica, MESSAGE_WITNESS, (ConsensusMessage){0}, NULL);
+    if (applied == fills->patrolled_index && applied != fills->digest.index)
+        replica_send_digest(replica);
+    fills->patrolled_index = applied;
+    if (fills->is_retaining && !replica_retained_floor(replica)) {
+        fills->is_retaining = false;
+        (void)journal_want_checkpoint(replica->journal); /* it frees the segments */
+    }
+}
+
+static void on_patrol(Timer *timer) {
+    Journal *journal = CONTAINER_OF(timer, Journal, fills.patrol);
+    witness_check(journal);
+    LIST_FOR_EACH(link, &journal->replicas)
+    patrol(CONTAINER_OF(link, Replica, link));
+}
+
+void fills_init(Journal *journal) {
+    list_init(&journal->fills.waiting);
+    task_init(&journal->fills.start, fill_receivers_start);
+    timer_init(&journal->fills.patrol, on_patrol);
+}
+
+void fills_done(Journal *journal) {
+    task_cancel(&journal->fills.start);
+    timer_cancel(journal->home, &journal->fills.patrol);
+    vec_done(&journal->fills.witnessed);
+}
+
+void fills_end_turn(Journal *journal) {
+    JournalFills *fills = &journal->fills;
+    vec_clear(&fills->witnessed);
+    if (!list_is_empty(&fills->waiting) && fills->running < FILLS_MAX)
+        worker_run_next_turn(journal->home, &fills->start);
+    if (!timer_is_set(&fills->patrol))
+        timer_set(journal->home, &fills->patrol, clock_mono_ns() + PATROL_MS * NS_PER_MS);
+}
+
+/* --- for groups --- */
+
+size_t journal_chunk_bytes(const Journal *journal) {
+    return journal->batch_bytes_max / 4;
+}
+
+void journal_tell(JournalGroup *group, uint64_t to, const Record *draft) {
+    Shared *record = replica_encode(group->replica, draft);
+    replica_send_aside(group->replica, MESSAGE_TELL, (ConsensusMessage){.to = to}, record);
+    shared_unref(record);
+}
+
+void journal_refill(JournalGroup *group, const char *why) {
+    group->replica->fills.is_worthless = true;
+    replica_damage(group->replica, why);
+}
+
+bool journal_is_damaged(const JournalGroup *group) {
+    return group->replica && group->replica->is_damaged;
 }

@@ -6,8 +6,9 @@
  * replica_again.c    entries that hold the log's floor back are appended again
  * replica_quiet.c    ticks, and the groups that need none
  * replica_send.c     messages to the others, with records
- * replica_fill.c     states for copies that lack more than the log has
  * replica_status.c   what monitoring sees of it
+ * replica_state.c    a state that replaces its entries
+ * replica_fill.h     large snapshots, and healing
  * replica_start.c    what checkpoints and the log say of it */
 #pragma once
 
@@ -27,6 +28,9 @@ enum {
     /* Records in one message, about. */
     REPLICA_SEND_BYTES = 1024 * 1024,
 };
+
+/* A note's commit: no tail is whole up to there, so each start finds the copy damaged. */
+#define NEVER_REACHED UINT64_MAX
 
 /* Where an entry lies, from the tail's first on. */
 typedef struct EntryPlace {
@@ -145,7 +149,8 @@ typedef struct Replica {
     VEC(OldEntry) old; /* a start: up to its state, from index old_from on, without gaps */
     uint64_t old_from;
 
-    Shared *fill;         /* a state that came, as one record; NULL: none */
+    ReplicaFills fills;
+    Buf fill;             /* a state that came; ptr NULL: none */
     bool is_filled;       /* the state that it stands on may not be durable yet */
     unsigned states_owed; /* so many replaced the tail, and are not durable */
     uint64_t state_index; /* of the last one that was written: older notes do not stand for it */
@@ -183,7 +188,7 @@ void replica_free(Replica *replica);
 void replicas_free(List *list);
 /* Something is to be done for it in this turn's submit step. */
 void replica_touch(Replica *replica);
-/* It contradicts itself: it takes part in nothing any more. why: static. */
+/* It contradicts itself: it takes part in nothing until a fill has healed it. why: static. */
 void replica_damage(Replica *replica, const char *why);
 /* The same when it may have forgotten what the others count on: checkpoints say so. */
 void replica_forgot(Replica *replica, const char *why);
@@ -274,28 +279,35 @@ uint64_t replica_at_hand(Replica *replica, uint64_t first, uint64_t last);
 /* What was to be sent was read: the engine may ask again. False: the replica is damaged. */
 bool replica_end_fetch(Replica *replica);
 void replica_send(Replica *replica, const ConsensusMessage *message);
+/* A message that is not the engine's (replica_fill.h); message.to 0: to all other members. Keeps a
+ * reference to record, which may be NULL. */
+void replica_send_aside(Replica *replica, int type, ConsensusMessage message, Shared *record);
+/* draft as a record of the group. The caller unrefs. */
+Shared *replica_encode(const Replica *replica, const Record *draft);
 /* After the open batch was handed over. */
 void replicas_send(Journal *journal);
 /* Those with entries when some were cut: others stand in their places. */
 void replica_forget_messages(Replica *replica, bool with_entries_only);
 void replica_outbox_free(Journal *journal);
 
-/* replica_fill.c */
+/* replica_state.c */
 bool replica_can_give(const Replica *replica);
-/* The group's state as one record; NULL: it is too large for that. */
+/* The group's state as one record; NULL: it needs a fill (replica_fill.h). */
 Shared *replica_make_fill(Replica *replica);
 /* One was sent; with each tick, until it is 0: this one should have it by now. */
 void replica_note_filling(Replica *replica, uint64_t to);
 uint64_t replica_next_filled(Replica *replica);
-/* A state came. False: it is not understood, or not now. */
+/* A state came, or a part of it. False: it is not understood, or not now. */
 bool replica_keep_fill(Replica *replica, Slice raw);
 void replica_drop_fill(Replica *replica);
-/* It takes the place of all that was there; the tail is the caller's. */
-bool replica_take_fill(Replica *replica, const ConsensusState *state);
-/* The same, and the log says so. */
+/* bytes take the place of all that was there; the tail is the caller's. As GroupOps.take. */
+Status replica_take_state(Replica *replica, const ConsensusState *state, Slice bytes);
+/* The same with the state that was kept, and the log says so. */
 void replica_install(Replica *replica, const ConsensusState *state);
-/* Where entries begin: the note, behind the state that came. */
-void replica_write_state(Replica *replica, ReplicaFacts facts);
+/* Where entries begin: the note, behind the state unless bytes.ptr is NULL. */
+void replica_write_state(Replica *replica, ReplicaFacts facts, Slice bytes);
+/* Whether it has that committed entry, in its state or in its log. */
+bool replica_has_entry(const Replica *replica, uint64_t index, uint64_t term);
 
 /* What replicas write for themselves; else it is the group's. */
 static inline bool replica_owns(const Record *record) {
@@ -314,7 +326,7 @@ bool replica_replay(Journal *journal, JournalGroup *group, const Record *record,
 /* What a checkpoint says of replicated groups: RECORD_REPLICA notes, one behind the other. */
 void replica_save(Replica *replica, uint64_t index, Buf *out);
 /* ERR_CORRUPT, ERR_VERSION. */
-Status replicas_load(const JournalRecovery *recovery, Slice notes);
+Status replicas_load(JournalStore *store, const JournalRecovery *recovery, Slice notes);
 /* The lowest place of an entry that the state as of index lacks; 0: none. */
 LogPosition replica_floor(Replica *replica, uint64_t index);
 /* All was read. has_damage: something that was acknowledged could not be. */

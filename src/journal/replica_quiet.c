@@ -83,7 +83,7 @@ static bool is_settled(const Replica *replica) {
            (!replica->is_leading || replica_takes(replica)) &&
            replica->group->index_applied == replica_tail_last(&replica->tail) &&
            replica->written == replica->returned && list_is_empty(&replica->reads) &&
-           replica->filling.len == 0 && has_epochs(replica->journal);
+           replica->filling.len == 0 && !replica->fills.receiver && has_epochs(replica->journal);
 }
 
 static void fall_quiet(Replica *replica) {

@@ -6,8 +6,8 @@
 typedef struct Outgoing {
     Replica *replica; /* NULL: it left */
     ConsensusMessage message;
-    Shared *fill;       /* CONSENSUS_SNAPSHOT: the state, */
-    MemberList members; /* and those of message */
+    Shared *fill;       /* a record that is no entry; may be NULL */
+    MemberList members; /* of message */
 } Outgoing;
 
 struct Outbox {
@@ -63,24 +63,52 @@ uint64_t replica_at_hand(Replica *replica, uint64_t first, uint64_t last) {
     return 0;
 }
 
-void replica_send(Replica *replica, const ConsensusMessage *message) {
-    Journal *journal = replica->journal;
-    if (journal->wire == NULL)
-        return;
+static void post(Outgoing out) {
+    Journal *journal = out.replica->journal;
     if (journal->outbox == NULL)
         journal->outbox = mem_zalloc(sizeof *journal->outbox);
+    for (size_t i = 0; i < out.message.members.count; i++)
+        vec_push(&out.members, out.message.members.list[i]);
+    vec_push(&journal->outbox->messages, out);
+}
+
+void replica_send(Replica *replica, const ConsensusMessage *message) {
+    if (replica->journal->wire == NULL)
+        return;
     Outgoing out = {.replica = replica, .message = *message};
     replica_quiet_on_send(replica, &out.message);
     if (message->type == CONSENSUS_SNAPSHOT) {
         replica_note_filling(replica, message->to);
-        out.fill =
-            message->index == replica->group->index_applied ? replica_make_fill(replica) : NULL;
-        if (out.fill == NULL)
+        if (message->index != replica->group->index_applied)
             return;
-        for (size_t i = 0; i < message->members.count; i++)
-            vec_push(&out.members, message->members.list[i]);
+        out.fill = replica_make_fill(replica); /* without one it is an offer */
     }
-    vec_push(&journal->outbox->messages, out);
+    post(out);
+}
+
+void replica_send_aside(Replica *replica, int type, ConsensusMessage message, Shared *record) {
+    ConsensusMember members[REPLICA_MEMBERS_MAX];
+    size_t count = 1;
+    members[0].replica = message.to;
+    if (!message.to)
+        count = journal_members(replica->group, members, REPLICA_MEMBERS_MAX);
+    message.type = (ConsensusMessageType)type;
+    message.from = replica->id;
+    for (size_t i = 0; replica->journal->wire && i < count && i < REPLICA_MEMBERS_MAX; i++) {
+        message.to = members[i].replica;
+        if (message.to != replica->id)
+            post((Outgoing){.replica = replica,
+                            .message = message,
+                            .fill = record ? shared_ref(record) : NULL});
+    }
+}
+
+Shared *replica_encode(const Replica *replica, const Record *draft) {
+    Record record = *draft;
+    record.group = replica->group->id;
+    Shared *raw = shared_new(record_bytes(&record));
+    record_write(&record, shared_bytes(raw));
+    return raw;
 }
 
 static void out_done(Outgoing *out) {
@@ -114,8 +142,8 @@ static bool gather(struct Outbox *outbox, Outgoing *out) {
     if (out->fill) {
         Slice raw = slice_from(shared_bytes(out->fill), shared_len(out->fill));
         add_span(outbox, raw, shared_ref(out->fill));
-        out->message.members = (ConsensusMembers){out->members.at, out->members.len};
     }
+    out->message.members = (ConsensusMembers){out->members.at, out->members.len};
     for (uint64_t i = 1; i <= message->count; i++) {
         Record record;
         Shared *owner;
@@ -129,11 +157,30 @@ static bool gather(struct Outbox *outbox, Outgoing *out) {
     return true;
 }
 
+/* Once a turn for each server, and before all that concerns a vote. */
+static void send_witness(Journal *journal, const Outgoing *out) {
+    uint32_t server = (uint32_t)(out->message.to >> 32);
+    bool is_told = false;
+    for (size_t i = 0; i < journal->fills.witnessed.len; i++)
+        is_told |= journal->fills.witnessed.at[i] == server;
+    if (!server || (is_told && (out->message.type < CONSENSUS_PREVOTE ||
+                                out->message.type > CONSENSUS_VOTE_REPLY)))
+        return;
+    if (!is_told)
+        vec_push(&journal->fills.witnessed, server);
+    const ConsensusMessage message = witness_message(out->replica, out->message.to);
+    journal->wire->send(journal->wire->cookie, out->replica->group->id, &message, NULL, 0);
+}
+
 void replicas_send(Journal *journal) {
     struct Outbox *outbox = journal->outbox;
     const ReplicaWire *wire = journal->wire;
     for (size_t i = 0; outbox && i < outbox->messages.len; i++) {
         Outgoing *out = &outbox->messages.at[i];
+        if (out->replica)
+            send_witness(journal, out);
+        if ((int)out->message.type == MESSAGE_WITNESS)
+            continue;
         if (out->replica && gather(outbox, out))
             wire->send(wire->cookie, out->replica->group->id, &out->message, outbox->spans.at,
                        outbox->spans.len);

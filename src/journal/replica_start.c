@@ -6,9 +6,6 @@
 #include "base/mem.h"
 #include "journal/replica_private.h"
 
-/* A checkpoint's commit: no tail is whole up to there, so each start finds the copy damaged. */
-#define NEVER_REACHED UINT64_MAX
-
 static void remember(ReplicaFacts *facts, const ReplicaNote *note) {
     if (note->term > facts->term)
         facts->vote = note->vote;
@@ -23,7 +20,7 @@ static void remember(ReplicaFacts *facts, const ReplicaNote *note) {
 static void replay_vote(Replica *replica, const ReplicaNote *note) {
     remember(&replica->durable, note);
     replica->noted = replica->durable;
-    if (!replica->notes_commits)
+    if (!replica->notes_commits || replica->tail.contradicted || note->kind != REPLICA_NOTE_VOTE)
         return;
     uint64_t last = replica_tail_last(&replica->tail);
     replica->committed = note->commit < last ? note->commit : last;
@@ -65,13 +62,22 @@ static void replay_fill(Replica *replica, const ReplicaNote *note) {
         vec_push(&members, ((ConsensusMember){member, is_learner}));
     }
     const ConsensusState state = {note->index, note->index_term, {members.at, members.len}};
-    if (replica_take_fill(replica, &state))
+    if (replica_take_state(replica, &state, buf_slice(&replica->fill)) == OK)
         replica_tail_begin(&replica->tail, state.index, state.term);
     else
         replica_forgot(replica, "the state of another server is not understood");
     remember(&replica->durable, note);
     replica->noted = replica->durable;
     vec_done(&members);
+}
+
+/* The checkpoint has that state, or a later one: no entry before the note counts. */
+static void replay_covered_state(Replica *replica, const ReplicaNote *note) {
+    replay_void(replica, 1);
+    vec_clear(&replica->old);
+    replica->old_from = note->index;
+    if (note->index) /* so that the entry after it can be sent */
+        vec_push(&replica->old, ((OldEntry){.term = (uint32_t)note->index_term}));
 }
 
 static void replay_note(Journal *journal, JournalGroup *group, const Record *record) {
@@ -83,9 +89,11 @@ static void replay_note(Journal *journal, JournalGroup *group, const Record *rec
         (void)replica_new(journal, group, &note, true);
     else if (replica && note.kind == REPLICA_NOTE_VOID)
         replay_void(replica, note.index);
-    else if (replica && note.kind == REPLICA_NOTE_STATE && replica->fill &&
+    else if (replica && note.kind == REPLICA_NOTE_STATE && replica->fill.ptr &&
              note.index > group->index_applied)
         replay_fill(replica, &note);
+    else if (replica && note.replica == replica->id && note.index <= group->index_loaded)
+        replay_covered_state(replica, &note);
     else if (replica && (note.kind == REPLICA_NOTE_VOTE || note.replica == replica->id))
         replay_vote(replica, &note);
     if (replica && note.kind == REPLICA_NOTE_STATE)
@@ -212,16 +220,21 @@ LogPosition replica_floor(Replica *replica, uint64_t index) {
     return replica_tail_floor(&replica->tail, index);
 }
 
-Status replicas_load(const JournalRecovery *recovery, Slice notes) {
+Status replicas_load(JournalStore *store, const JournalRecovery *recovery, Slice notes) {
     while (notes.len) {
         Record record;
         ReplicaNote note;
         size_t used;
         if (record_parse(notes, &record, &used) != OK)
             return ERR_CORRUPT;
+        notes = slice_from_at(notes, used);
+        if (record.flags == REPLICA_PEER_BLOCKS) {
+            if (witness_load(store->witness, record.payload) != OK)
+                return ERR_CORRUPT;
+            continue;
+        }
         if (!replica_note_read(&record, &note))
             return ERR_VERSION;
-        notes = slice_from_at(notes, used);
         JournalGroup *group = recovery->find(recovery->cookie, record.group);
         if (group == NULL)
             continue;

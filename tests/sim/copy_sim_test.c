@@ -449,7 +449,7 @@ static void a_start_keeps_no_state_that_the_checkpoint_has(void **state) {
     stop();
     start(7);
     assert_int_equal(group.index_loaded, 20);
-    assert_null(group.replica->fill);
+    assert_null(group.replica->fill.ptr);
     end();
 }
 

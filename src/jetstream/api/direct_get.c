@@ -118,7 +118,7 @@ static bool is_behind_its_origin(const Stream *stream) {
 static Stream *stream_here(const DirectGet *get) {
     Stream *stream = get->ref && get->ref->home == get->port->port.home ? get->ref->stream : NULL;
 
-    return stream && stream->config->allow_direct ? stream : NULL;
+    return stream && stream->config->allow_direct && !stream->group.fill_index ? stream : NULL;
 }
 
 /* Finds what can be answered at once. */

@@ -82,13 +82,11 @@ static void advise(const Snapshot *snapshot, bool is_complete, Slice error) {
 }
 
 static void free_snapshot(Snapshot *snapshot) {
-    snapshot->is_over = true;
-    list_remove(&snapshot->removals.link);
     timer_cancel(snapshot->port.home, &snapshot->timer);
     task_cancel(&snapshot->task);
     interest_watch_remove(snapshot->stream->account, &snapshot->watch);
     sub_remove(snapshot->ack_sub);
-    snapshot_read_done(snapshot);
+    stream_cursor_done(&snapshot->cursor);
     buf_done(&snapshot->client);
     buf_done(&snapshot->deliver);
     buf_done(&snapshot->ack_prefix);
@@ -125,9 +123,14 @@ static void end(Snapshot *snapshot, Slice status, Slice error) {
     free_snapshot(snapshot);
 }
 
+static void run(Task *task);
+
 void snapshot_end_all(Stream *stream, Slice status) {
     LIST_FOR_EACH(link, &stream->watches) {
-        Snapshot *snapshot = CONTAINER_OF(link, Snapshot, removals.link);
+        StreamCursor *cursor = CONTAINER_OF(link, StreamCursor, removals.link);
+        if (cursor->wake->run != run) /* of a fill */
+            continue;
+        Snapshot *snapshot = CONTAINER_OF(cursor, Snapshot, cursor);
         if (status.len)
             end(snapshot, status, slice_from_at(status, 4));
         else
@@ -278,12 +281,10 @@ static Snapshot *new_snapshot(Stream *stream, const SnapshotRequest *request) {
         clamp(request->chunk_size, CHUNK_BYTES, CHUNK_BYTES_MIN, CHUNK_BYTES_MAX);
     snapshot->window_bytes =
         clamp(request->window_size, WINDOW_BYTES, WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
-    snapshot->upto = stream->state.last_seq;
     snapshot->start_ns = clock_wall_ns();
     timer_init(&snapshot->timer, on_timer);
     task_init(&snapshot->task, run);
-    snapshot->removals.removed = snapshot_on_removed;
-    link_init(&snapshot->removals.link);
+    stream_cursor_init(&snapshot->cursor, stream, &snapshot->task, SIZE_MAX);
     buf_append(&snapshot->deliver, request->deliver_subject);
     nuid_write(&home->rand, nuid, sizeof nuid);
     buf_printf(&snapshot->ack_prefix, "$JS.SNAPSHOT.ACK.%.*s.%.*s.", SLICE_ARG(stream_name(stream)),
@@ -341,7 +342,6 @@ void api_on_stream_snapshot(ApiCall *call) {
     }
     Snapshot *snapshot = new_snapshot(stream, &request);
     api_write_client(call, &snapshot->client);
-    list_push_back(&stream->watches, &snapshot->removals.link);
     snapshot_write_start(snapshot, !request.no_consumers);
     advise(snapshot, false, (Slice){0});
     api_begin(call, &out);

@@ -275,6 +275,8 @@ void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool
         else if (consumer->num_pending > 0)
             consumer->num_pending--;
         consumer_note_lagging(consumer);
+        if (!is_damaged)
+            consumer_pump_soon(consumer);
     }
 }
 

@@ -5,6 +5,7 @@ jetstream_sources += files(
   'stream_apply.c',
   'stream_cluster.c',
   'stream_info.c',
+  'stream_replica.c',
   'stream_save.c',
 )
 world_tests += files(

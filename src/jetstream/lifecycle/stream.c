@@ -13,6 +13,7 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/piece_sweep.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_repair.h"
 #include "jetstream/stream/usage.h"
 
 static uint64_t *reserved_of(Stream *stream) {
@@ -37,6 +38,8 @@ StreamConfig *stream_take_config(Stream *stream, StreamConfig *config) {
 
 static void on_damaged(Stream *stream, uint64_t seq, Slice subject, bool is_damaged) {
     consumer_set_on_damaged(stream->serving, seq, subject, is_damaged);
+    if (is_damaged)
+        stream_repair_start(stream, seq);
 }
 
 Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig *config,

@@ -13,7 +13,9 @@
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_batch.h"
 #include "jetstream/stream/stream_fast.h"
+#include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_repair.h"
 #include "jetstream/stream/update_race.h"
 #include "journal/replica.h"
 
@@ -185,6 +187,16 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
     return true;
 }
 
+static void apply_note(Stream *stream, const Entry *entry) {
+    uint8_t kind = entry->context ? entry->context->kind : 0;
+    if (kind == PROPOSED_FILL)
+        stream_fill_apply(stream, entry->record, entry->place);
+    else if (kind == PROPOSED_REPAIR)
+        stream_repair_apply(stream, entry->record, entry->place);
+    else
+        (void)apply_by_type(stream, entry);
+}
+
 /* What was due before the entry came is gone; where that leaves markers, an entry of its own says
  * so. */
 static bool expire_before(Stream *stream, const Record *record, bool is_live) {
@@ -202,7 +214,7 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
     if (stream->unseen)
         stream_settle_places(stream);
     if (record_is_note(record)) {
-        (void)apply_by_type(stream, &entry);
+        apply_note(stream, &entry);
         return;
     }
     if (!context && record->time_ns > stream->clock_ns)
@@ -264,6 +276,16 @@ static void refuse_restored(Stream *stream, const Record *record, Status why) {
     stream_copy_completed(stream, record);
     if (is_told(why))
         restore_refused(stream, why);
+}
+
+static void refuse_note(Stream *stream, const Record *record, const ProposalContext *context,
+                        Status why) {
+    if (context->kind == PROPOSED_MOVED)
+        stream_move_completed(stream, why);
+    else if (context->kind == PROPOSED_FILL)
+        journal_fill_failed(&stream->group);
+    else if (context->kind == PROPOSED_REPAIR)
+        stream_repair_apply(stream, record, 0);
 }
 
 static void on_refused(JournalGroup *group, const Record *record, const ProposalContext *context,
@@ -334,9 +356,8 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
     case PROPOSED_BLOB: /* its message, the next entry, tells */
         stream_blob_completed(stream, record);
         break;
-    case PROPOSED_MOVED:
-        stream_move_completed(stream, why);
-        break;
+    default:
+        refuse_note(stream, record, context, why);
     }
     if (stream->has_waits)
         stream_wake(stream);
@@ -360,6 +381,9 @@ static void on_lead(JournalGroup *group, bool leads) {
 
 static void on_leader(JournalGroup *group) {
     Stream *stream = (Stream *)group;
+    if (stream->unseen)
+        stream_settle_places(stream);
+    stream_repair_start(stream, 0);
     if (journal_leader(group))
         stream->unled_ns = 0;
     else if (!stream->unled_ns)
@@ -379,4 +403,7 @@ const GroupOps stream_group_ops = {
     .freeze = stream_freeze,
     .move = stream_move,
     .load = stream_load,
+    .give = stream_give,
+    .take = stream_take,
+    .fill = &stream_fill_ops,
 };

@@ -12,3 +12,9 @@ MUST_CHECK StreamConfig *stream_take_config(Stream *stream, StreamConfig *config
 void stream_save(JournalGroup *group, Buf *out);
 bool stream_freeze(JournalGroup *group, GroupFreeze *freeze);
 MUST_CHECK Status stream_load(JournalGroup *group, Slice state);
+void stream_give(JournalGroup *group, Buf *out);
+MUST_CHECK Status stream_load_given(Stream *stream, Slice state);
+
+/* stream_replica.c */
+extern const struct FillOps stream_fill_ops;
+MUST_CHECK Status stream_take(JournalGroup *group, Slice state);

@@ -21,6 +21,15 @@ typedef struct Section {
     Status (*load)(Stream *stream, Slice bytes);
 } Section;
 
+static void save_fill(Stream *stream, Buf *out) {
+    if (stream->group.fill_index)
+        packed_write_u64(out, stream->group.fill_index);
+}
+
+static Status load_fill(Stream *stream, Slice bytes) {
+    return packed_read_u64(&bytes, &stream->group.fill_index) ? OK : ERR_CORRUPT;
+}
+
 enum { COPY_SECTION = 2 };
 static const Section sections[] = {
     {3, counters_save, counters_load},
@@ -32,14 +41,16 @@ static const Section sections[] = {
     {30, stream_txn_save, stream_txn_load},
     {4, schedules_save, schedules_load},
     {5, schedules_save_recurring, schedules_load_recurring},
+    /* Of this store alone: a fill leaves them out. */
     {40, stream_blobs_save, stream_blobs_load},
+    {41, save_fill, load_fill},
 };
-enum { SECTION_COUNT = sizeof sections / sizeof sections[0] };
+enum { SECTION_COUNT = sizeof sections / sizeof sections[0], LOCAL_SECTIONS = 2 };
 
-static void save_sections(Stream *stream, Buf *out) {
+static void save_sections(Stream *stream, size_t end, Buf *out) {
     Buf all = {0}, bytes = {0};
     uint64_t count = 0;
-    for (size_t i = 0; i < SECTION_COUNT; i++) {
+    for (size_t i = 0; i < end; i++) {
         buf_clear(&bytes);
         if (sections[i].save)
             sections[i].save(stream, &bytes);
@@ -74,20 +85,30 @@ static Status load_sections(Stream *stream, Slice *from) {
 }
 
 static void save_tail(Stream *stream, const MessagesForm *form, Buf *out) {
-    save_sections(stream, out);
+    save_sections(stream, SECTION_COUNT, out);
     stream_age_drops(stream);
     stream->group.run = form->generation;
+}
+
+static void save_head(Stream *stream, const MessagesForm *form, Buf *out) {
+    Buf consumers = {0};
+    stream_state_save(stream, form, out);
+    consumer_set_save(stream->consumers, &consumers);
+    packed_write_slice(out, buf_slice(&consumers));
+    buf_done(&consumers);
 }
 
 void stream_save(JournalGroup *group, Buf *out) {
     Stream *stream = (Stream *)group;
     MessagesForm form = stream_form_now(stream);
-    Buf consumers = {0};
-    stream_state_save(stream, &form, out);
-    consumer_set_save(stream->consumers, &consumers);
-    packed_write_slice(out, buf_slice(&consumers));
-    buf_done(&consumers);
+    save_head(stream, &form, out);
     save_tail(stream, &form, out);
+}
+
+void stream_give(JournalGroup *group, Buf *out) {
+    Stream *stream = (Stream *)group;
+    save_head(stream, NULL, out);
+    save_sections(stream, SECTION_COUNT - LOCAL_SECTIONS, out);
 }
 
 static void save_begin(Stream *stream, const MessagesForm *form, Buf *out, Buf *out_tail) {
@@ -109,9 +130,8 @@ bool stream_freeze(JournalGroup *group, GroupFreeze *freeze) {
     return stream_build_begin((Stream *)group, freeze, &saver);
 }
 
-Status stream_load(JournalGroup *group, Slice state) {
-    Stream *stream = (Stream *)group;
-    StateHead head;
+static Status load(Stream *stream, Slice state, bool is_of_fill) {
+    StateHead head = {.is_of_fill = is_of_fill};
     Slice consumers;
 
     Status status = stream_state_load_head(stream, &state, &head);
@@ -124,7 +144,15 @@ Status stream_load(JournalGroup *group, Slice state) {
     if (status)
         return status;
     retained_forget(stream); /* unless its section says it */
-    group->needs_log = stream->unseen > 0;
+    stream->group.needs_log = stream->unseen > 0;
     status = consumer_set_load(stream->consumers, consumers);
     return status || head.version == 1 ? status : load_sections(stream, &state);
+}
+
+Status stream_load(JournalGroup *group, Slice state) {
+    return load((Stream *)group, state, false);
+}
+
+Status stream_load_given(Stream *stream, Slice state) {
+    return load(stream, state, true);
 }

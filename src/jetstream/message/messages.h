@@ -15,6 +15,8 @@ enum {
     PROPOSED_FIRED, /* pointer: sequence of the schedule */
     PROPOSED_BLOB,
     PROPOSED_MOVED,
+    PROPOSED_FILL,
+    PROPOSED_REPAIR,
 };
 
 /* Told of messages that go; embedded, in Stream.watches. */
@@ -80,5 +82,9 @@ static inline uint64_t stream_last_of(Stream *stream, Slice subject) {
 }
 /* seq is live: the disk does not give it any more. False: that was known. */
 bool stream_mark_damaged(Stream *stream, uint64_t seq);
+/* seq was damaged, and is readable again. */
+void stream_mark_whole(Stream *stream, uint64_t seq);
+/* Readers that wait for a repair read again. */
+void stream_wake_for_repair(Stream *stream);
 /* stream_read, waiting for the disk: for what is rare. */
 MUST_CHECK Status stream_read_now(Stream *stream, uint64_t seq, StoredMsg *out_msg);

@@ -21,6 +21,7 @@ typedef enum WaitEvent {
     FOR_END_OF_INPUT,
     FOR_INDEX,
     FOR_SEQ,
+    FOR_REPAIR,
     WAIT_EVENTS,
 } WaitEvent;
 

@@ -11,6 +11,18 @@ void moved_writer_add(MovedWriter *writer, uint64_t seq, LogPosition from, Slice
     writer->count++;
 }
 
+void moved_writer_add_new(MovedWriter *writer, uint64_t seq, const Record *record) {
+    moved_writer_add(writer, seq, 0, (Slice){0});
+    record_write(record, buf_reserve(&writer->records, record_bytes(record)));
+    writer->records.len += record_bytes(record);
+}
+
+Record moved_writer_record(const MovedWriter *writer) {
+    return (Record){.type = RECORD_MOVED,
+                    .headers = buf_slice(&writer->heads),
+                    .payload = buf_slice(&writer->records)};
+}
+
 void moved_writer_clear(MovedWriter *writer) {
     buf_clear(&writer->heads);
     buf_clear(&writer->records);

@@ -15,6 +15,10 @@ typedef struct MovedWriter {
 
 /* raw: the record, padding included. */
 void moved_writer_add(MovedWriter *writer, uint64_t seq, LogPosition from, Slice raw);
+/* A record that lay nowhere in this log before. */
+void moved_writer_add_new(MovedWriter *writer, uint64_t seq, const Record *record);
+/* Borrows from writer. */
+Record moved_writer_record(const MovedWriter *writer);
 /* For the next entry; keeps memory. */
 void moved_writer_clear(MovedWriter *writer);
 void moved_writer_done(MovedWriter *writer);

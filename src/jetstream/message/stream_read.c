@@ -184,11 +184,23 @@ static Status read_record(Stream *stream, uint64_t seq, const MsgSlot *slot, Rec
     return ERR_CORRUPT;
 }
 
-/* Its blob may have come anew since it was found damaged. */
-static void mark_healed(Stream *stream, uint64_t seq) {
+void stream_mark_whole(Stream *stream, uint64_t seq) {
     msg_index_edit(stream->index, seq)->size &= ~(uint32_t)MSG_DAMAGED;
     stream->state.damaged--;
     tell_damaged(stream, seq, false);
+}
+
+void stream_wake_for_repair(Stream *stream) {
+    waits_end(&stream->messages->waits[FOR_REPAIR], WAIT_READY);
+}
+
+static Status unless_repairing(const Stream *stream, Status status) {
+    return status == ERR_CORRUPT && stream->is_repairing ? ERR_AGAIN : status;
+}
+
+/* Its blob may have come anew since it was found damaged. */
+static void mark_healed(Stream *stream, uint64_t seq) {
+    stream_mark_whole(stream, seq);
     LOG_INFO("message damaged on disk is whole again", "stream=%.*s seq=%llu",
              SLICE_ARG(stream_name(stream)), (unsigned long long)seq);
 }
@@ -225,9 +237,9 @@ Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     if (stream->messages->unreadable_count && is_unreadable(stream, seq))
         return ERR_IO;
     if (slot->place & MSG_REF)
-        return read_ref(stream, seq, slot, out_msg, &(BlobPart){0});
+        return unless_repairing(stream, read_ref(stream, seq, slot, out_msg, &(BlobPart){0}));
     if (slot->size & (MSG_DAMAGED | MSG_UNSEEN))
-        return ERR_CORRUPT;
+        return unless_repairing(stream, ERR_CORRUPT);
 
     Record record;
     Shared *owner;
@@ -235,7 +247,7 @@ Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
     if (status == ERR_CORRUPT)
         (void)stream_mark_damaged(stream, seq);
     if (status)
-        return status;
+        return unless_repairing(stream, status);
     *out_msg = (StoredMsg){.seq = seq,
                            .time_ns = slot->time_ns,
                            .subject = record.subject,
@@ -334,7 +346,10 @@ void stream_fetch(Stream *stream, uint64_t seq, Wait *wait) {
     BlobPart part;
     Blob *blob;
     if (!part_to_fetch(stream, seq, &part, &blob)) {
-        stream_wait_for_turn(stream, wait);
+        if (stream->is_repairing && stream_is_damaged(stream, seq))
+            wait_add(&messages->waits[FOR_REPAIR], wait);
+        else
+            stream_wait_for_turn(stream, wait);
         return;
     }
     fetch = mem_alloc(sizeof *fetch);

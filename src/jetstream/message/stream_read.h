@@ -44,6 +44,7 @@ struct Stream {
     bool is_started;    /* it has subscribed; not in recovery, nor when it goes */
     bool is_unserved;   /* its account has no JetStream now (stream_serve) */
     bool is_hidden;     /* being restored: not started, in no directory, nobody sees it */
+    bool is_repairing;  /* other replicas are asked for damaged messages: readers wait */
     int64_t led_ns;     /* wall: since then it leads; of replicated streams */
     bool is_replicated; /* other servers have copies of it: nothing changes without an entry */
     int64_t unled_ns;   /* of a replicated stream: since when nobody leads it, as far as is known

@@ -12,13 +12,17 @@ static void remember(Stream *stream, uint64_t seq, int64_t due_ns) {
 }
 
 void stream_set_due(Stream *stream, uint64_t seq, int64_t due_ns) {
+    remember(stream, seq, due_ns);
+    stream_queue_due(stream, seq, due_ns);
+}
+
+void stream_queue_due(Stream *stream, uint64_t seq, int64_t due_ns) {
     Expiry *expiry = &stream->parts->expiry;
     MsgSlot *slot = msg_index_edit(stream->index, seq);
     if (slot->size & MSG_HAS_TTL)
         expiry->ttl_live--;
     set_flags(&slot->size, due_ns);
     stream_await_ttl(stream, seq, due_ns);
-    remember(stream, seq, due_ns);
     if (seq < expiry->age_seq)
         expiry->age_seq = seq; /* it may have been passed as one that never goes */
 }

@@ -57,12 +57,14 @@ MessagesForm stream_form_now(const Stream *stream);
  * not understood. */
 bool stream_state_run(Slice state, uint64_t *out_generation);
 
-/* stream_state.c: all but the consumers and what features keep. */
+/* stream_state.c: all but the consumers and what features keep. Without a form only the number of
+ * messages is saved: a fill brings them. */
 void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out);
 typedef struct StateHead {
     uint64_t version;
     StreamConfig *config; /* owned */
     Slice last_msg_id;
+    bool is_of_fill;
 } StateHead;
 MUST_CHECK Status stream_state_load_head(Stream *stream, Slice *from, StateHead *out_head);
 /* With the config in place. */

@@ -10,6 +10,7 @@
 #include "jetstream/stream/stream_fast.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_keys.h"
+#include "jetstream/stream/stream_repair.h"
 #include "jetstream/stream/update_race.h"
 
 static const PortOps port_ops = {
@@ -154,6 +155,7 @@ void stream_parts_free(Stream *stream) {
     schedules_free(parts->schedules);
     free_heap_messages(stream);
     remains_free(stream);
+    stream_repair_free(stream);
     purge_walk_free(parts->purge);
     update_race_free(parts->race);
     dup_window_done(&parts->duplicates);

@@ -115,9 +115,10 @@ struct StreamParts {
     OwedConfig owed;
     KeyOrder keys;
     PieceSweep piece_sweep;
-    struct UpdateRace *race; /* NULL: nobody expects a last sequence */
-    List remains;            /* remains.h */
-    struct PurgeWalk *purge; /* that is being applied; NULL: none */
+    struct UpdateRace *race;     /* NULL: nobody expects a last sequence */
+    List remains;                /* remains.h */
+    struct StreamRepair *repair; /* NULL until the first */
+    struct PurgeWalk *purge;     /* that is being applied; NULL: none */
 
     /* Checkpoints. */
     uint64_t heap_count;     /* live messages that are kept in memory */
@@ -128,8 +129,6 @@ struct StreamParts {
 
 /* ---- stream_limits.c ---- */
 
-/* Everything, at once; the next message gets next_seq. */
-void stream_drop_all(Stream *stream, uint64_t next_seq);
 void stream_count_live(Stream *stream, Slice subject, uint32_t slot_size, int sign);
 /* A message that is in the index, under its subject; in the queue of those with a time to live
  * (INT64_MAX: it has none). */
@@ -140,6 +139,8 @@ void stream_set_totals(Stream *stream, uint64_t messages, uint64_t bytes);
 
 /* ---- stream_due.c ---- */
 
+/* Sets the flags of seq and queues it, for the due time that it was given. */
+void stream_queue_due(Stream *stream, uint64_t seq, int64_t due_ns);
 /* What seq was given, or due_ns; sets the flags in *size. */
 int64_t stream_given_due(const Stream *stream, uint64_t seq, int64_t due_ns, uint32_t *size);
 /* Whether seq is due then, or was given another time since. */

@@ -30,8 +30,12 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
     packed_write_u64(out, stream->state.last_seq);
     packed_write_i64(out, stream->state.last_time_ns);
     packed_write_slice(out, buf_slice(&parts->last_msg_id));
-    stream_save_run(stream, form, out);
-    stream_save_messages(stream, form, out);
+    if (form) {
+        stream_save_run(stream, form, out);
+        stream_save_messages(stream, form, out);
+    } else {
+        packed_write_u64(out, stream->state.messages);
+    }
     dup_window_save(&parts->duplicates, out);
     buf_done(&json);
 }
@@ -74,9 +78,20 @@ static Status load_messages(Stream *stream, uint64_t version, Slice *from) {
                         : stream_load_run(stream, version >= 5, from);
 }
 
+/* Whether the messages that a fill has left are those of the state. */
+static Status check_messages(const Stream *stream, Slice *from) {
+    const StreamState *state = &stream->state;
+    uint64_t count;
+    bool fits = packed_read_u64(from, &count) && count == state->messages &&
+                (!count || msg_index_next(stream->index, 0) == state->first_seq) &&
+                msg_index_prev(stream->index, UINT64_MAX) <= state->last_seq;
+    return fits ? OK : ERR_CORRUPT;
+}
+
 Status stream_state_load_messages(Stream *stream, const StateHead *head, Slice *from) {
     StreamParts *parts = stream->parts;
-    Status status = load_messages(stream, head->version, from);
+    Status status = head->is_of_fill ? check_messages(stream, from)
+                                     : load_messages(stream, head->version, from);
     if (status == OK)
         status = dup_window_load(&parts->duplicates, from);
     if (status)

@@ -142,6 +142,8 @@ void stream_apply_skip(Stream *stream, const Record *record);
 
 /* Removes a live message. has_advisory: see consumer_set_on_removed. */
 void stream_drop(Stream *stream, uint64_t seq, bool has_advisory);
+/* Everything, at once; the next message gets next_seq. */
+void stream_drop_all(Stream *stream, uint64_t next_seq);
 void stream_enforce_limits(Stream *stream, SubjectId just_stored);
 /* A config took effect: trims as nats-server does. */
 void stream_trim(Stream *stream);

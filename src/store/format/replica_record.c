@@ -100,7 +100,9 @@ bool replica_record_is_good(const Record *record) {
     case RECORD_MEMBERS:
         return record->term && is_good_change(record);
     case RECORD_FILL:
-        return !record->term && !record->index && record->flags == REPLICA_FILL_STATE;
+        return !record->term && !record->index &&
+               (record->flags == REPLICA_FILL_STATE ||
+                (record->flags == REPLICA_FILL_PART && record->subject.len == 8));
     default:
         return true;
     }

@@ -49,7 +49,14 @@ enum { REPLICA_ADD_VOTER = 2, REPLICA_ADD_LEARNER = 3, REPLICA_REMOVE = 4 };
 
 /* Record.flags of RECORD_FILL: the payload is the group's state, with every entry up to the index
  * of the REPLICA_NOTE_STATE that follows. */
-enum { REPLICA_FILL_STATE = 1 };
+enum {
+    REPLICA_FILL_STATE = 1,
+    REPLICA_FILL_PART = 2, /* of a large state; subject: u64 offset in it */
+};
+
+/* Record.flags of a RECORD_REPLICA that only checkpoints have. For each other server: u64 its
+ * number | u64 its run | u64 its last block (journal/replica_witness.c). */
+enum { REPLICA_PEER_BLOCKS = 16 };
 
 /* Whether a record of types RECORD_REPLICA to RECORD_FILL is as this version writes it; true for
  * others. */

@@ -166,6 +166,8 @@ MUST_CHECK Status log_sync_from(const Log *log, LogPosition from);
 
 /* Where the next block will go at the earliest. Any thread. */
 LogPosition log_head(const Log *log);
+/* Number of the last block that was written; never below one that was acknowledged. Any thread. */
+uint64_t log_last_block(const Log *log);
 /* Everything before floor that is not live is covered by two durable checkpoints. Any thread; only
  * rises. */
 void log_set_floor(Log *log, LogPosition floor);

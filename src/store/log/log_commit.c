@@ -251,7 +251,11 @@ static void advance(Log *log, const BlockHead *head) {
     (void)atomic_count_add(&log->records, head->record_count);
     log->offset += block_bytes(head->body_len);
     log->previous = head->head_checksum;
-    log->number_next++;
+    atomic_count_set(&log->last_block, log->number_next++);
+}
+
+uint64_t log_last_block(const Log *log) {
+    return atomic_count_get(&log->last_block);
 }
 
 /* After the chunks went home: whoever reads this position and then mails a worker finds them

@@ -113,6 +113,7 @@ struct Log {
     /* Any thread. */
     AtomicCount records; /* read by this life's recovery and written since */
     AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_tight, is_failed;
+    AtomicCount last_block;
     LogCounts counts;
     AtomicCount wakes;                     /* wake mails on their way: one is enough */
     AtomicCountTable *live, *dead, *sizes; /* by segment number - base */

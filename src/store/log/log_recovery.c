@@ -586,6 +586,7 @@ static Status continue_log(Recovery *r) {
     log->number_next = (last > r->durable ? last : r->durable) + 1;
     log->previous = r->has_last ? r->last.head_checksum : 0;
     log->durable = log->number_next - 1;
+    atomic_count_set(&log->last_block, log->durable);
 
     /* With damage at the end nothing is overwritten: the next block goes to a new segment. */
     size_t keep = r->is_end_rotten ? log->segments.len : 0;

@@ -1,0 +1,73 @@
+/* A stream as a replica that is filled (journal/fill.h). The state behind its messages is that of a
+ * checkpoint (stream_save.c), without the messages and without what only this store knows. */
+#include "base/hash.h"
+#include "jetstream/archive/snapshot.h"
+#include "jetstream/lifecycle/stream_group_ops.h"
+#include "jetstream/source/source.h"
+#include "jetstream/stream/stream_fill.h"
+#include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_repair.h"
+
+/* Leaves the messages and the config. */
+static Status reset(Stream *stream) {
+    Status status = stream->is_started ? ERR_BUSY : stream_fill_reset(stream);
+    if (status != OK)
+        return status;
+    consumer_set_free(stream->consumers);
+    stream->consumers = stream->serving = consumer_set_new(stream);
+    sources_free(stream->copies);
+    stream->copies = NULL;
+    sources_configure(stream);
+    return OK;
+}
+
+static Status begin(JournalGroup *group, uint64_t position) {
+    Stream *stream = (Stream *)group;
+    Status status = reset(stream);
+    if (status != OK)
+        return status;
+    stream_end_waits(stream, WAIT_ABANDONED); /* readers must not see it in between */
+    snapshot_end_all(stream, LIT("500 stream is being filled"));
+    if (position == 0)
+        stream_drop_all(stream, 1);
+    return OK;
+}
+
+Status stream_take(JournalGroup *group, Slice state) {
+    Stream *stream = (Stream *)group;
+    Status status = reset(stream);
+    if (status != OK)
+        return status;
+    status = stream_load_given(stream, state);
+    if (status != OK) {
+        (void)begin(group, 0);
+        return status;
+    }
+    stream_fill_settle(stream);
+    if (stream->config->compression_s2)
+        journal_ask_pack(stream->js->journal, true);
+    return OK;
+}
+
+static uint64_t position(const JournalGroup *group) {
+    return ((const Stream *)group)->state.last_seq;
+}
+
+static uint64_t digest(const JournalGroup *group) {
+    const Stream *stream = (const Stream *)group;
+    const StreamState *state = &stream->state;
+    const uint64_t facts[] = {state->first_seq, state->last_seq,     state->messages,
+                              state->bytes,     state->num_subjects, (uint64_t)state->last_time_ns};
+    return state->damaged || stream->unseen ? 0 : hash_checksum(facts, sizeof facts) | 1;
+}
+
+const FillOps stream_fill_ops = {
+    .open = stream_fill_open,
+    .read = stream_fill_read,
+    .close = stream_fill_close,
+    .position = position,
+    .begin = begin,
+    .write = stream_fill_write,
+    .digest = digest,
+    .told = stream_repair_on_told,
+};

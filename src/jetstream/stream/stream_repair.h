@@ -1,0 +1,19 @@
+/* Repair: a replica fetches the messages that its disk no longer gives from the other replicas, and
+ * appends them anew. Readers wait meanwhile (Stream.is_repairing), so consumers skip nothing that
+ * another replica has. The next checkpoint makes a repair durable; a crash before it repeats it.
+ *
+ * Replicas tell each other (journal_tell):
+ *   RECORD_SKIP   a request. payload: sequences (packed.h)
+ *   RECORD_MOVED  the reply: those that the replica can read, as in stream_fill.h */
+#pragma once
+
+#include "jetstream/message/stream_read.h"
+
+/* seq was found damaged; 0: any may be. Does nothing on a stream with one copy. */
+void stream_repair_start(Stream *stream, uint64_t seq);
+void stream_repair_free(Stream *stream);
+
+/* FillOps.told */
+void stream_repair_on_told(JournalGroup *group, uint64_t from, const Record *record);
+/* Its note is durable; with place 0 the log refused it. */
+void stream_repair_apply(Stream *stream, const Record *note, LogPosition place);

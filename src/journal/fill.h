@@ -1,0 +1,55 @@
+/* Fills, as a group sees them. A replica that lacks more than the leader's log holds, or that is
+ * damaged, fetches a snapshot from the leader: first the group's data, chunk by chunk, then the
+ * rest of its state (GroupOps.give and .take).
+ *
+ * The data replaces the old state in place. Meanwhile JournalGroup.fill_index is not 0, no entry is
+ * applied, and nobody may read the group. Recovery replays nothing of a fill: checkpoints save its
+ * progress, and a checkpoint makes its end durable. */
+#pragma once
+
+#include "journal/journal.h"
+
+/* A chunk ends with the message that takes it over this size: 256 KiB, or less with small
+ * log segments. */
+size_t journal_chunk_bytes(const Journal *journal);
+
+typedef struct FillReader FillReader;
+
+typedef struct FillOps {
+    /* On the leader. */
+
+    /* Opens the data as it is now, for a replica whose `position` returned that. */
+    FillReader *(*open)(JournalGroup *group, uint64_t position, Task *wake);
+    /* The next chunk, of any type but RECORD_FILL; borrowed until the next call. ERR_NOT_FOUND:
+     * that was all. ERR_AGAIN: wake runs when there is more. Any other error ends the fill. */
+    Status (*read)(FillReader *reader, Record *out_chunk);
+    void (*close)(FillReader *reader);
+
+    /* On the follower. ERR_BUSY from these and from GroupOps.take: nothing changed, ask later. */
+
+    /* How far its data goes; 0: it has none. */
+    uint64_t (*position)(const JournalGroup *group);
+    /* Chunks follow. With position 0 the group drops all of its data. */
+    Status (*begin)(JournalGroup *group, uint64_t position);
+    /* Stores a chunk, with one journal_note at most. ERR_AGAIN: call again in the next turn. */
+    Status (*write)(JournalGroup *group, const Record *chunk);
+
+    /* On any replica. */
+
+    /* A hash of the applied state, equal on all replicas at one index. O(1). 0: unknown. */
+    uint64_t (*digest)(const JournalGroup *group);
+    /* Another replica called journal_tell. */
+    void (*told)(JournalGroup *group, uint64_t from, const Record *record);
+} FillOps;
+
+/* The log refused a note of FillOps.write: the fill resumes from the group's position. */
+void journal_fill_failed(JournalGroup *group);
+
+/* Sends a record to another replica of the group, or with 0 to all. It may be lost or doubled. */
+void journal_tell(JournalGroup *group, uint64_t to, const Record *draft);
+
+/* The group's data is beyond repair here: the replica fetches all of it again. why: static. */
+void journal_refill(JournalGroup *group, const char *why);
+
+/* The replica neither votes nor leads, and waits for a snapshot. */
+bool journal_is_damaged(const JournalGroup *group);

@@ -1,0 +1,86 @@
+/* Replicas send each other a digest of their state at the same indexes. One that differs from a
+ * majority of the voters is filled from nothing. Without such a majority the log reports it.
+ *
+ * MESSAGE_DIGEST: index; hint is the hash, commit its version; is_forced asks for the receiver's.
+ */
+#include "base/log.h"
+#include "journal/replica_private.h"
+
+/* Raise it when a digest, or what an entry does to it, changes. */
+enum { DIGEST_VERSION = 1 };
+
+static Digest *find(const Replica *replica, uint64_t member) {
+    for (size_t i = 0; i < replica->fills.digests.len; i++)
+        if (replica->fills.digests.at[i].replica == member)
+            return &replica->fills.digests.at[i];
+    return NULL;
+}
+
+static bool is_of_majority(const Replica *replica, const Digest *digest) {
+    ConsensusMember members[REPLICA_MEMBERS_MAX];
+    size_t count = journal_members(replica->group, members, REPLICA_MEMBERS_MAX);
+    size_t voters = 0, votes = 0;
+    for (size_t i = 0; i < count && i < REPLICA_MEMBERS_MAX; i++) {
+        const Digest *other = find(replica, members[i].replica);
+        if (members[i].is_learner)
+            continue;
+        voters++;
+        votes += other && other->index == digest->index && other->hash == digest->hash;
+    }
+    return 2 * votes > voters;
+}
+
+static bool is_comparable(const Replica *replica) {
+    return !replica->is_damaged && !replica->fills.receiver;
+}
+
+static void compare(Replica *replica, const Digest *other) {
+    const Digest *own = &replica->fills.digest;
+    if (other->index != own->index || other->hash == own->hash || !is_comparable(replica))
+        return;
+    LOG_ERR("replicas differ", "group=%u index=%llu other=%llx", replica->group->id,
+            (unsigned long long)own->index, (unsigned long long)other->replica);
+    if (is_of_majority(replica, other))
+        journal_refill(replica->group, "its state differs from that of the majority");
+}
+
+static void send(Replica *replica, uint64_t to, bool wants_reply) {
+    const ConsensusMessage message = {.to = to,
+                                      .index = replica->fills.digest.index,
+                                      .hint = replica->fills.digest.hash,
+                                      .commit = DIGEST_VERSION,
+                                      .is_forced = wants_reply};
+    replica_send_aside(replica, MESSAGE_DIGEST, message, NULL);
+}
+
+void replica_send_digest(Replica *replica) {
+    const JournalGroup *group = replica->group;
+    ReplicaFills *fills = &replica->fills;
+    if (!group->ops->fill || !is_comparable(replica) || replica->is_in_steps || !replica->leader)
+        return;
+    uint64_t hash = group->ops->fill->digest(group);
+    if (hash == 0)
+        return;
+    bool is_first = fills->digest.index == 0;
+    fills->digest = (Digest){replica->id, group->index_applied, hash};
+    send(replica, 0, is_first);
+    for (size_t i = 0; i < fills->digests.len; i++)
+        compare(replica, &fills->digests.at[i]);
+}
+
+void replica_on_digest(Replica *replica, const ConsensusMessage *message) {
+    ReplicaFills *fills = &replica->fills;
+    const Digest digest = {message->from, message->index, message->hint};
+    Digest *known = find(replica, message->from);
+    if (message->commit != DIGEST_VERSION || message->index == 0)
+        return;
+    if (!known && fills->digests.len == REPLICA_MEMBERS_MAX) /* most have left the group */
+        vec_clear(&fills->digests);
+    if (known)
+        *known = digest;
+    else
+        vec_push(&fills->digests, digest);
+    if (message->is_forced && fills->digest.index && is_comparable(replica))
+        send(replica, message->from, false);
+    compare(replica, &digest);
+}

@@ -1,0 +1,142 @@
+"""What the disk of one server loses comes back from the others."""
+
+import os
+import shutil
+
+from copies import call, contents, create, fetch, lead, outrun_logs, publish, publish_many, store_of, three
+from run import test
+from server import until
+from stream_tests import leader_of
+
+
+def numbered(first, end):
+    return [(f"S.{n % 7}", b"<message %05d>" % n + bytes(200)) for n in range(first, end)]
+
+
+def places_of(member, n):
+    """(segment file, offset) wherever the log has that message."""
+    paths = sorted(store_of(member).glob("log/*.log"))
+    found = [(p, at) for p in paths if (at := p.read_bytes().find(b"<message %05d>" % n)) >= 0]
+    assert found
+    return found
+
+
+def rot(member, n):
+    for path, at in places_of(member, n):
+        with open(path, "r+b") as file:
+            file.seek(at)
+            file.write(b"rotten bytes")
+
+
+def check_healed(cluster, member, wanted):
+    """Also after a crash, and then the cluster needs it."""
+    assert contents(member, "S") == wanted
+    member.until_logged("replica is healed group=0")
+    member.kill()
+    told = member.log_text().count("a copy is damaged")
+    member.start()
+    cluster["n1"].kill()
+    assert contents(member, "S") == wanted
+    with member.wire() as wire:
+        assert publish(wire, "S.x")["seq"] == wanted[0]["last_seq"] + 1
+    assert member.log_text().count("a copy is damaged") == told
+
+
+@test(only_ours=True)
+def a_consumer_gets_every_message_though_each_disk_has_lost_some(context):
+    with three(context) as cluster:
+        create(cluster, "PAD", max_msgs=1)
+        create(cluster, "S")
+        with cluster["n1"].wire() as wire:
+            publish_many(wire, numbered(0, 3000))
+        wanted = [contents(member, "S") for member in cluster][0]
+        outrun_logs(cluster)
+        for at, member in enumerate(cluster):
+            member.stop()
+            for n in (at, 10 + at, 50 + at):
+                rot(member, n)
+        for member in cluster:
+            member.start()
+        lead(cluster["n1"], "S")
+        with cluster["n1"].wire() as wire:
+            call(wire, "CONSUMER.CREATE.S.c", {"stream_name": "S", "config": {"durable_name": "c"}})
+            for _, data in numbered(0, 60):
+                assert fetch(wire, "S", "c").data == data
+        for member in cluster:
+            assert contents(member, "S")[1] == wanted[1]
+            assert "damaged messages repaired" in member.log_text()
+
+
+@test(only_ours=True)
+def what_the_scrubber_finds_is_repaired_unasked(context):
+    system = 'accounts { "$SYS": { users: [{ user: admin, password: admin }] } }\n'
+    with three(context, "segment_bytes: 256KB", system) as cluster:
+        create(cluster, "S")
+        with cluster["n1"].wire() as wire:
+            publish_many(wire, numbered(0, 3000))
+        wanted = contents(cluster["n3"], "S")
+        lead(cluster["n1"], "S")
+        rot(cluster["n3"], 5)
+        with cluster["n3"].wire(user="admin", **{"pass": "admin"}) as admin:
+            admin.request("$SYS.REQ.SERVER.PING.SCRUB")
+        cluster["n3"].until_logged("damaged messages repaired")
+        assert contents(cluster["n3"], "S") == wanted
+
+
+def heals_after(context, harm):
+    with three(context, "") as cluster:
+        victim = cluster["n3"]
+        create(cluster, "S")
+        with cluster["n1"].wire() as wire:
+            for subject, data in numbered(0, 50):
+                publish(wire, subject, data)
+        wanted = contents(victim, "S")
+        victim.kill()
+        harm(victim)
+        victim.start()
+        check_healed(cluster, victim, wanted)
+
+
+@test(only_ours=True)
+def a_server_with_a_rotten_entry_heals(context):
+    heals_after(context, lambda member: rot(member, 20))
+
+
+@test(only_ours=True)
+def a_server_whose_log_was_cut_heals(context):
+    def cut(member):
+        path, at = places_of(member, 20)[0]
+        os.truncate(path, at // 4096 * 4096)
+
+    heals_after(context, cut)
+
+
+@test(only_ours=True)
+def a_server_from_a_backup_does_not_vote_on_what_it_forgot(context):
+    with three(context, "") as cluster:
+        keeper, behind, victim = cluster
+        store, backup = f"{victim.dir}/store", f"{victim.dir}/backup"
+        victim.stop()
+        shutil.copytree(store, backup)  # older than the stream
+        victim.start()
+        create(cluster, "S")
+        lead(victim, "S")
+        lead(behind, "S")
+        lead(keeper, "S")
+        behind.stop()
+        with keeper.wire() as wire:
+            publish_many(wire, numbered(0, 50))
+        wanted = contents(keeper, "S")
+        victim.kill()
+        keeper.kill()
+        shutil.rmtree(store)
+        os.rename(backup, store)
+
+        behind.start()
+        victim.start()
+        victim.until_logged("the store is older than another server remembers it")
+        with behind.wire() as wire:
+            assert not any(leader_of(wire, "S") for _ in range(3))
+        keeper.start()
+        until(lambda: victim.log_text().count("replica is healed") >= 2, "catalog and stream")
+        check_healed(cluster, victim, wanted)
