@@ -9,12 +9,14 @@ static uint64_t or_default(int64_t value, uint64_t fallback) {
     return value > 0 ? (uint64_t)value : fallback;
 }
 
-static MqttSettings settings_of(const MqttOptions *options) {
+static MqttSettings settings_of(const Server *server) {
+    const MqttOptions *options = &server->options->mqtt;
     return (MqttSettings){
         .ack_wait_ns = or_default(options->ack_wait_ns, (uint64_t)ACK_WAIT_S * NS_PER_S),
         .inactive_threshold_ns = or_default(options->inactive_threshold_ns, 0),
         .max_ack_pending = (unsigned)or_default(options->max_ack_pending, MAX_ACK_PENDING),
         .stream_replicas = (unsigned)or_default(options->stream_replicas, 0),
+        .route_count = server->options->cluster.route_count,
         .has_memory_consumers = options->has_memory_consumers,
         .rejects_qos2 = options->rejects_qos2,
         .downgrades_qos2 = options->downgrades_qos2,
@@ -62,7 +64,7 @@ Status server_open_mqtt(Server *server) {
         return status;
     }
     const MqttFacts facts = facts_of(server);
-    const MqttSettings settings = settings_of(options);
+    const MqttSettings settings = settings_of(server);
     server->mqtt = mqtt_door_new(server->main, &facts, &settings);
     server->facts.mqtt_port = listener_port(server->mqtt_listener);
     LOG_INFO("Listening for MQTT clients on", "%s://%s:%u", options->tls.is_set ? "tls" : "mqtt",
@@ -71,7 +73,7 @@ Status server_open_mqtt(Server *server) {
 }
 
 void server_configure_mqtt(Server *server) {
-    const MqttSettings settings = settings_of(&server->options->mqtt);
+    const MqttSettings settings = settings_of(server);
     if (server->mqtt)
         mqtt_door_reload(server->mqtt, &settings);
 }

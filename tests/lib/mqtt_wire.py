@@ -170,8 +170,9 @@ class MqttWire:
 
 
 def device(server, *args, present=False, **options):
-    """A client that the server has accepted."""
+    """A client that the server has accepted. present: whether its session was there; None: either."""
     wire = MqttWire(mqtt_port(server))
-    if (answer := wire.connect(*args, **options)) != (present, 0):
-        raise ValueError(f"CONNACK {answer}")
+    has_session, code = wire.connect(*args, **options)
+    if code or present not in (None, has_session):
+        raise ValueError(f"CONNACK with session present {has_session}, code {code}")
     return wire

@@ -28,6 +28,7 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/jetstream/stream/.*", {"oracle": "batch counter schedule", "blackbox": "schedule"}),
     (r"src/(bus|auth|proto|front/client)/.*", {"oracle": "event trace", "blackbox": "delivery"}),
     (r"src/monitor/.*", {"oracle": "endpoint system", "blackbox": "monitor"}),
+    (r"src/(front|proto)/mqtt.*", {"oracle": "mqtt", "blackbox": "mqtt"}),
     (r"src/front/websocket/.*", {"blackbox": "websocket"}),
     (r"src/leafnode/.*", {"interop": ""}),
     (r"src/(cluster|bus)/.*", {"cluster": ""}),

@@ -18,6 +18,7 @@ typedef struct MqttSettings {
     uint64_t inactive_threshold_ns; /* of consumers; 0 = none */
     unsigned max_ack_pending;
     unsigned stream_replicas; /* 0 = one for each server of the cluster, three at most */
+    size_t route_count;       /* of the cluster block */
     bool has_memory_consumers, rejects_qos2, downgrades_qos2;
 } MqttSettings;
 

@@ -30,9 +30,12 @@ static size_t replicas_of(const Broker *broker) {
     const JetStream *js = brokers->home->jetstream;
     if (brokers->settings.stream_replicas)
         return brokers->settings.stream_replicas;
-    if (!js || js->servers.len == 0 || !slice_equal(broker->domain, brokers->facts->own_domain))
+    if (!js || !slice_equal(broker->domain, brokers->facts->own_domain))
         return 1;
-    return js->servers.len < REPLICAS_DEFAULT_MAX ? js->servers.len : REPLICAS_DEFAULT_MAX;
+    /* A device may come before all servers have joined: the routes tell how many to expect. */
+    const size_t members = js->servers.len + 1, routes = brokers->settings.route_count;
+    const size_t servers = members > routes ? members : routes;
+    return servers < REPLICAS_DEFAULT_MAX ? servers : REPLICAS_DEFAULT_MAX;
 }
 
 static void fail(Broker *broker, const char *verb, Slice why) {

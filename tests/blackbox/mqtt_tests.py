@@ -1,0 +1,359 @@
+"""MQTT with a real client, across crashes, and where it promises more than the genuine server."""
+
+import contextlib
+import queue
+import socket
+import ssl
+import subprocess
+import tempfile
+import threading
+
+import mqtt_wire as mq
+import paho.mqtt.client as paho
+from backup_tests import genuine
+from certs import Certs
+from identity import Key, answer, body
+from mqtt_wire import MqttWire, Publish, connect_packet, device, mqtt_block, mqtt_port, publish_packet
+from reload_tests import reload
+from run import test
+from server import HANG_S, Server, until
+from wire import Wire
+
+PATIENT = 'ack_wait: "1h"\n'
+HASH_OF_P = "$2a$04$abcdefghijklmnopqrstuudMegMbPN37MbpdEfAtP66w1z0RBCtLG"
+
+
+def broker(context, more="", conf="", **options):
+    conf = "server_name: edge\nworkers: 3\n" + mqtt_block(PATIENT + more) + conf
+    return Server(context.binary, conf=conf, monitor=True, **options)
+
+
+def state(server, stream):
+    with Wire(server.port) as wire:
+        return wire.api(f"STREAM.INFO.$MQTT_{stream}")["state"]
+
+
+@contextlib.contextmanager
+def paho_client(port, name, tls=None, **options):
+    """Its events are what CONNACK and SUBACK say, and messages."""
+    client, events = paho.Client(paho.CallbackAPIVersion.VERSION2, name, reconnect_on_failure=False, **options), queue.Queue()
+    client.on_connect = lambda _, __, flags, code, ___: events.put(str(code))
+    client.on_subscribe = lambda _, __, ___, codes, ____: events.put([code.value for code in codes])
+    client.on_message = lambda _, __, message: events.put((message.topic, message.payload, message.qos, bool(message.retain)))
+    client.connect_timeout = HANG_S
+    if tls:
+        client.tls_set_context(tls)
+    client.connect("127.0.0.1", port, keepalive=int(HANG_S))
+    client.loop_start()
+    try:
+        yield client, lambda: events.get(timeout=HANG_S)
+    finally:
+        client.disconnect()
+        client.loop_stop()
+
+
+@test()
+def paho_speaks_mqtt_over_tcp_tls_and_websockets(context):
+    with tempfile.TemporaryDirectory() as folder:
+        certs = Certs(folder)
+        certs.make("server")
+        block, tls = "tls { %s }" % certs.block(more=f"timeout: {HANG_S}"), ssl.create_default_context(cafile=certs["ca.pem"])
+        conf = f'allow_non_tls: true\nwebsocket {{ listen: "127.0.0.1:-1", handshake_timeout: "{HANG_S:g}s", {block} }}\n'
+        with broker(context, block, conf) as server:
+            port, websocket = mqtt_port(server), int(server.ports["websocket"][0].rsplit(":", 1)[1])
+            ways = [(port, None, "tcp"), (port, tls, "tcp"), (websocket, tls, "websockets")]
+            for at, (port, tls, transport) in enumerate(ways * 3):  # most names belong to another worker
+                with paho_client(port, f"paho{at}", tls, transport=transport) as (client, event):
+                    assert event() == "Success"
+                    client.publish(f"{at}/kept", b"old", 1, retain=True)
+                    client.subscribe(f"{at}/#", 2)
+                    assert (event(), event()) == ([2], (f"{at}/kept", b"old", 1, True))
+                    for qos in range(3):
+                        client.publish(f"{at}/x", b"%d" % qos * 20000, qos)
+                        assert event() == (f"{at}/x", b"%d" % qos * 20000, qos, False)
+            until(lambda: server.get("/varz")["connections"] == 0)
+
+
+@test()
+def other_versions_of_mqtt_are_refused_by_name(context):
+    with broker(context) as server:
+        for protocol in (paho.MQTTv31, paho.MQTTv5):
+            with paho_client(mqtt_port(server), "other", protocol=protocol) as (_, event):
+                assert event() == "Unsupported protocol version"
+        until(lambda: server.log_text().count("use MQTT 3.1.1") == 2)
+
+
+@test()
+def mqtt_options_that_cannot_work_refuse_the_start(context):
+    for text, said in (
+        ("mqtt { port: -1 }", "mqtt requires JetStream to be enabled"),
+        ("mqtt { port: -1 }\ncluster { port: -1 }", "mqtt requires server name"),
+        ("mqtt: 1883", "Expected mqtt to be a map"),
+        ("mqtt { max_ack_pending: 65536 }", "should in [0..65535] range"),
+        ('mqtt { port: -1, ack_wait: "-1s" }', "ack wait must be a positive value"),
+        ('mqtt { port: -1, js_api_timeout: "-1s" }', "JS API timeout must be a positive value"),
+        ('mqtt { port: -1, js_domain: "a.b" }\nleafnodes { port: -1 }', 'invalid js_domain "a.b"'),
+        ("mqtt { port: -1, no_auth_user: x }", 'no_auth_user: "x"'),
+        ("mqtt { port: -1, authorization { token: t } }\nauthorization { users: [{user: a}] }", "token not compatible"),
+    ):
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(text, file=file, flush=True)
+            done = subprocess.run([context.binary, "-c", file.name], capture_output=True, text=True, timeout=HANG_S)
+        assert done.returncode == 1 and said in done.stderr, (text, done.stderr)
+
+
+def code_of(server, tls=None, **options):
+    return MqttWire(mqtt_port(server), tls).connect("login", **options)[1]
+
+
+@test()
+def mqtt_clients_log_in_by_certificate_hashed_token_and_bearer_jwt(context):
+    patient = f"authorization {{ timeout: {HANG_S} }}\n"
+    with tempfile.TemporaryDirectory() as folder:
+        certs = Certs(folder)
+        certs.make("server")
+        block = "tls { %s }" % certs.block(more=f"verify_and_map: true, timeout: {HANG_S}")
+        with broker(context, patient + block, 'authorization { users: [{user: "CN=ann"}] }') as server:
+            for name, code in (("eve", 5), ("ann", 0)):
+                certs.make(name, f"/CN={name}")
+                tls = ssl.create_default_context(cafile=certs["ca.pem"])
+                tls.load_cert_chain(certs[f"{name}.pem"], certs[f"{name}.key"])
+                assert code_of(server, tls) == code
+    with broker(context, patient, f'authorization {{ token: "{HASH_OF_P}" }}') as server:
+        assert [code_of(server, user="any", password=secret) for secret in "qp"] == [5, 0]
+    operator, system, account = Key("O"), Key("A"), Key("A")
+    limits = {"disk_storage": -1, "streams": -1, "consumer": -1}
+    conf = f"""operator: {operator.operator()}\nsystem_account: {system.public}\nresolver: MEMORY
+        resolver_preload {{ {system.public}: {operator.account(system)}, {account.public}: {operator.account(account, limits=limits)} }}"""
+    with broker(context, patient, conf) as server:
+        for is_bearer, way, code in ((False, "MQTT", 5), (True, "STANDARD", 5), (True, "MQTT", 0)):
+            token = account.user(Key("U"), bearer_token=is_bearer, allowed_connection_types=[way])
+            assert code_of(server, user="any", password=token) == code
+
+
+@test()
+def an_auth_callout_decides_about_mqtt_clients(context):
+    issuer = Key("A")
+    conf = f"authorization {{ timeout: {HANG_S}, users: [{{user: auth, password: p}}], auth_callout {{ issuer: {issuer.public}, auth_users: [auth] }} }}"
+    with broker(context, conf=conf) as server, Wire(server.port, {"user": "auth", "pass": "p"}) as service:
+        service.sub("$SYS.REQ.USER.AUTH")
+        service.flush()
+        for verdict, code in (({"error": "no"}, 5), ({"user": {"top": {"aud": "$G"}}}, 0)):
+            one = MqttWire(mqtt_port(server))
+            one.send(connect_packet("meter", user="ann", password="secret"))
+            message = service.take(lambda op: not isinstance(op, str))
+            request = body(message.data.decode())
+            assert request["nats"]["client_info"]["mqtt_id"] == "meter" and request["nats"]["connect_opts"]["pass"] == "secret"
+            service.pub(message.reply, answer(request, issuer, **verdict).encode())
+            assert one.answer(mq.CONNACK)[1] == code
+
+
+def leave_state(server):
+    """A session with a message that waits, a retained message, and both halves of QoS 2."""
+    away, sender = device(server, "away", clean=False), device(server, "sender", clean=False)
+    away.subscribe(("a/#", 2))
+    away.disconnect()
+    with Wire(server.port) as wire:
+        until(lambda: not any(one.get("push_bound") for one in wire.api("CONSUMER.LIST.$MQTT_msgs")["consumers"]))
+    sender.publish("kept", "retained", 1, retain=True)
+    sender.publish("a/x", "waits", 2)
+    sender.send(publish_packet("a", "held", 2, 9999))
+    sender.answer(mq.PUBREC)
+    return sender
+
+
+def find_state(server):
+    away = device(server, "away", clean=False, present=True)
+    assert away.receive()[:3] == ("a/x", b"waits", 2)
+    sender = device(server, "sender", clean=False, present=True)
+    sender.ack(mq.PUBREL, 9999)
+    sender.answer(mq.PUBCOMP)
+    assert away.receive()[:3] == ("a", b"held", 2)
+    sender.subscribe(("+", 0))
+    assert sender.flush() == [Publish("kept", b"retained", retain=True)]
+
+
+@test()
+def what_mqtt_has_acknowledged_survives_a_kill(context):
+    with broker(context) as server:
+        counter = device(server, "counter", clean=False)
+        counter.subscribe(("n", 1))
+        counter.disconnect()
+        sender = leave_state(server)
+        sender.send(b"".join(publish_packet("n", str(at), 1, at) for at in range(1, 3000)))
+        for at in range(1, 1500):
+            assert sender.answer(mq.PUBACK) == mq.number(at)
+        server.kill()
+        find_state(server.start())
+        counter = device(server, "counter", clean=False, present=True)
+        assert [int(counter.receive().payload) for _ in range(1, 1500)] == list(range(1, 1500))
+
+
+@test()
+def mqtt_goes_on_with_the_store_of_the_genuine_server(context):
+    with tempfile.TemporaryDirectory() as folder:
+        with Server(genuine(), conf=mqtt_block(), directory=folder) as server:
+            leave_state(server)
+        with broker(context, directory=folder) as server:
+            find_state(server)
+
+
+@test()
+def mqtt_uses_the_streams_of_a_hub(context):
+    for binary in (context.binary, genuine()):
+        with Server(binary, conf='leafnodes { listen: "127.0.0.1:-1" }\n' + mqtt_block(), jetstream="domain: hub\n", monitor=True) as hub:
+            remote = 'leafnodes { remotes: [{url: "nats://127.0.0.1:%d"}] }' % hub.get("/varz")["leaf"]["port"]
+            with broker(context, "js_domain: hub", remote, jetstream=False) as leaf:
+                sender = leave_state(hub)
+                find_state(leaf)
+                assert sender.until_closed() == []
+                first = device(leaf, "twin")
+                device(hub, "twin")
+                assert first.until_closed() == []
+
+
+@test()
+def clean_mqtt_sessions_leave_nothing_behind(context):
+    with broker(context) as server:
+        for end in (lambda: one.drop(), lambda: (server.kill(), device(server.start()).disconnect())):
+            one = device(server)
+            one.subscribe(("a", 2))
+            one.publish("a", "unread", 1)
+            one.send(publish_packet("a", "unreleased", 2))
+            one.answer(mq.PUBREC)
+            end()
+            until(lambda: all(state(server, name)[key] == 0 for name in ("sess", "msgs", "out", "qos2in") for key in ("messages", "consumer_count")))
+
+
+@test()
+def a_resumed_mqtt_session_gets_at_once_what_it_has_not_acknowledged(context):
+    with broker(context) as server:
+        one, sender = device(server, "one", clean=False), device(server)
+        one.subscribe(("a", 2))
+        for qos in (2, 1, 2):
+            sender.publish("a", f"with {qos}", qos)
+        first, *others = (one.next() for _ in range(3))
+        one.ack(mq.PUBREC, first.id)
+        one.answer(mq.PUBREL)
+        one.drop()
+        sender.publish("a", "later", 1)
+        again = device(server, "one", clean=False, present=True)
+        assert again.answer(mq.PUBREL) == mq.number(first.id)
+        assert [again.next() for _ in range(3)] == [*(m._replace(dup=True) for m in others), Publish("a", b"later", 1, 4)]
+
+
+@test()
+def the_window_of_an_mqtt_session_holds_over_its_filters(context):
+    with broker(context, "max_ack_pending: 2") as server:
+        one, sender = device(server), device(server)
+        one.subscribe(*((topic, 1) for topic in "abc"))
+        for at in range(30):
+            sender.publish("abc"[at % 3], str(at), 1)
+        got = [one.next(), one.next()]
+        assert one.flush() == []
+        for at in range(28):
+            one.ack(mq.PUBACK, got[at].id)
+            got.append(one.next())
+        for at, topic in enumerate("abc"):
+            assert [int(m.payload) for m in got if m.topic == topic] == list(range(at, 30, 3))
+
+
+@test()
+def retained_mqtt_messages_beyond_max_pending_reach_their_subscriber(context):
+    with broker(context, conf="max_pending: 2MB\nwrite_deadline: '1h'") as server:
+        one, sender = device(server), device(server)
+        one.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        sender.send(b"".join(publish_packet(f"r/{at:03}", bytes([at]) * 100_000, retain=True) for at in range(100)))
+        sender.publish("$hidden", "x", retain=True)
+        one.subscribe(("#", 0))
+        sender.publish("r/099", "live")
+        got = [one.next() for _ in range(101)]
+        assert sorted(got[:100]) == [Publish(f"r/{at:03}", bytes([at]) * 100_000, retain=True) for at in range(100)]
+        assert got[100] == Publish("r/099", b"live")
+
+
+@test()
+def mqtt_messages_of_qos_2_keep_their_order_beyond_the_cache(context):
+    with broker(context) as server:
+        one, sender = device(server), device(server)
+        one.subscribe(("a", 1))
+        payloads = [bytes([at]) * (300_000 if at % 2 else 1) for at in range(12)]
+        sender.send(b"".join(publish_packet("a", data, 2, at + 1) for at, data in enumerate(payloads)))
+        sender.send(b"".join(mq.packet(mq.PUBREL, mq.number(at + 1)) for at in range(12)))
+        assert [one.receive().payload for _ in payloads] == payloads
+        assert [sender.next() for _ in range(24)] == [(kind, mq.number(at + 1)) for kind in (mq.PUBREC, mq.PUBCOMP) for at in range(12)]
+
+
+@test()
+def mqtt_acknowledges_nothing_that_jetstream_refuses(context):
+    with broker(context) as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.$MQTT_msgs", {"name": "$MQTT_msgs", "subjects": ["$MQTT.msgs.>"], "max_msg_size": 100, "max_consumers": 1})
+        one = device(server, "one", clean=False)
+        assert one.subscribe(("a", 1)) == [1] and one.subscribe(("b/#", 2), ("c", 0)) == [128, 0]
+        one.send(publish_packet("a", "x" * 200, 1))
+        assert one.until_closed() == []
+        wire.api("STREAM.DELETE.$MQTT_msgs")
+        one = device(server, "one", clean=False, present=True)
+        for topic in "bca":
+            one.publish(topic, "x", 1)
+        assert [one.receive()[:3] for _ in range(2)] == [("c", b"x", 0), ("a", b"x", 1)]
+
+
+@test()
+def mqtt_bounds_what_a_connection_may_send(context):
+    with broker(context) as server:
+        stranger = MqttWire(mqtt_port(server))
+        stranger.send(mq.packet(mq.CONNECT, bytes(400_000))[:10])
+        assert stranger.until_closed() == []
+        longest = "t" * 60 * 1024
+        one = device(server, longest)
+        assert one.subscribe((longest, 2), ("." * 65535, 0)) == [2, 128]
+        one.publish(longest, "x", 2, retain=True)
+        assert one.receive().topic == longest
+        one.send(publish_packet(longest + "t"))
+        assert one.until_closed() == []
+    with broker(context, "authorization { token: t, timeout: 0.05 }") as server:
+        assert MqttWire(mqtt_port(server)).until_closed() == []
+
+
+@test()
+def mqtt_clients_may_leave_in_the_middle_of_anything(context):
+    def come_and_go(name):
+        script = connect_packet(name, will=("a/w", "x", 1, True)) + mq.packet(mq.SUBSCRIBE, mq.number(1) + mq.string("a/#") + b"\2")
+        script += publish_packet("a", "x", 2, retain=True) + mq.packet(mq.PUBREL, mq.number(1)) + mq.packet(mq.UNSUBSCRIBE, mq.number(2) + mq.string("a/#"))
+        for answers in range(6):
+            one = MqttWire(port)
+            one.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
+            one.send(script)
+            for _ in range(answers):
+                one.read()
+            one.close()
+
+    with broker(context) as server:
+        port = mqtt_port(server)
+        threads = [threading.Thread(target=come_and_go, args=(name,)) for name in ("", "", "a", "b", "b")]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        until(lambda: all(state(server, name)[key] == 0 for name in ("sess", "msgs", "out", "qos2in") for key in ("messages", "consumer_count")))
+
+
+@test()
+def a_reload_changes_mqtt_settings_and_rights(context):
+    def text(window, rights):
+        return mqtt_block(f"{PATIENT}max_ack_pending: {window}") + f"no_auth_user: all\nauthorization {{ timeout: {HANG_S}, users: [{{user: all, password: p}}, {{user: ann, password: p, permissions: {{publish: {rights}, subscribe: {rights}}}}}] }}"
+
+    with Server(context.binary, conf="# changes\n" + text(1, "[a, b]"), monitor=True) as server:
+        ann, other = device(server, user="ann", password="p"), device(server)
+        ann.subscribe(("a", 1))
+        for topic in "ab":
+            ann.publish(topic, "kept", retain=True)
+        ann.flush()
+        reload(server, text(3, "[b]"))
+        until(lambda: state(server, "rmsgs")["messages"] == 1)
+        assert ann.subscribe(("b", 1)) == [1]
+        for topic in "abbb":
+            other.publish(topic, "new", 1)
+        assert [ann.next()[:2] for _ in range(4)] == [("b", b"kept")] + [("b", b"new")] * 3
+        until(lambda: "Reloaded: max_ack_pending = 3" in server.log_text())

@@ -1,0 +1,48 @@
+"""MQTT sessions and messages belong to the cluster, not to one of its servers."""
+
+from mqtt_wire import Publish, device
+from rig import ask, healthy_cluster
+from run import test
+from server import until
+
+MQTT = 'mqtt { listen: "127.0.0.1:-1", ack_wait: "2s" }\n'
+
+
+def connected(member, *args, then=lambda one: True, **options):
+    """A server closes a client whose request was lost in an election, and the client comes again."""
+
+    def attempt():
+        try:
+            one = device(member, *args, **options)
+            return then(one) is not False and one
+        except ValueError:
+            return None
+
+    return until(attempt, member.log_text)
+
+
+@test()
+def an_mqtt_session_moves_to_the_server_that_its_client_connects_to(context):
+    with healthy_cluster(context.binary, conf=MQTT) as cluster:
+        first = connected(cluster["n1"], "one", clean=False, present=None, then=lambda one: one.subscribe(("a/#", 2)) == [2])
+        second = connected(cluster["n2"], "one", clean=False, present=True)
+        assert first.until_closed() == []
+        connected(cluster["n3"], then=lambda one: one.publish("a/b", "moved", 2))
+        assert second.receive()[:3] == ("a/b", b"moved", 2)
+        with cluster["n1"].wire() as wire:
+            assert [one["config"]["num_replicas"] for one in ask(wire, "STREAM.LIST")["streams"]] == [3] * 5
+
+
+@test(only_ours=True)
+def what_mqtt_has_acknowledged_survives_the_leader(context):
+    with healthy_cluster(context.binary, conf=MQTT) as cluster:
+        connected(cluster["n1"], "one", clean=False, present=None, then=lambda one: one.subscribe(("a", 1)) == [1]).disconnect()
+        with cluster["n1"].wire() as wire:
+            leader = cluster[ask(wire, "STREAM.INFO.$MQTT_msgs")["cluster"]["leader"]]
+        connected(leader, then=lambda one: [one.publish("a", str(at), 1, retain=True) for at in range(20)])
+        leader.kill()
+        one, missing = connected(cluster.running()[0], "one", clean=False, present=True), set(range(20))
+        while missing:
+            missing.discard(int(one.receive().payload))
+        other = connected(cluster.running()[1], then=lambda one: one.subscribe(("#", 0)))
+        assert other.next() == Publish("a", b"19", retain=True)
