@@ -26,6 +26,7 @@ static Status read_pieces(const uint8_t *bytes, size_t len, size_t step, Buf *ou
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len) {
+    static const S2Level levels[] = {S2_STORED, S2_FAST, S2_BETTER, S2_BEST};
     Buf whole = {0}, pieces = {0}, packed = {0};
     if (len == 0)
         return 0;
@@ -36,7 +37,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len) {
 
     s2_write_magic(&packed);
     for (size_t at = 0; at < len; at += S2_WRITE_BYTES_MAX)
-        s2_write_chunk(&packed, slice_first(slice_from(bytes + at, len - at), S2_WRITE_BYTES_MAX));
+        s2_write_chunk_at(&packed,
+                          slice_first(slice_from(bytes + at, len - at), S2_WRITE_BYTES_MAX),
+                          levels[bytes[0] % 4]);
     buf_clear(&whole);
     ASSERT(read_pieces((const uint8_t *)packed.ptr, packed.len, packed.len, &whole) == ERR_AGAIN);
     ASSERT(slice_equal(buf_slice(&whole), slice_from(bytes, len)));

@@ -161,7 +161,7 @@ def main():
     for name in sorted(os.listdir(os.path.join(ROOT, "src", "proto"))):
         plain = name[:-2]
         is_part = any(f"{plain[:i]}_fuzz.c" in fuzzed for i, c in enumerate(plain) if c == "_")  # json_scan.h is fuzzed as json
-        if name.endswith(".h") and not is_part and f"{plain}_fuzz.c" not in fuzzed and plain not in ("nkey",):
+        if name.endswith(".h") and not is_part and f"{plain}_fuzz.c" not in fuzzed:
             report(f"src/proto/{name}", 1, f"a codec has a fuzz target: fuzz/{plain}_fuzz.c")
     print("\n".join(findings) if findings else "tidy: nothing found")
     return 1 if findings else 0

@@ -24,6 +24,7 @@ typedef struct ClusterOptions {
     size_t route_count;
     bool no_advertise; /* clients hear of no servers, this one included */
     bool has_backoff;
+    bool retries_writes;     /* write_timeout: retry */
     int64_t connect_retries; /* of servers that only others know of */
     /* What others need to be let in, and what this one says to those whose URL has nothing else. */
     Slice user, password;           /* empty = none; password is plain or bcrypt */

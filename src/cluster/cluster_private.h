@@ -91,6 +91,7 @@ typedef struct LinkBirth {
     uint16_t port;
     bool is_dialled, is_configured;
     uint64_t ping_interval_ns, write_deadline_ns;
+    bool retries_writes;
     unsigned ping_max;
     Slice greeting; /* sent first */
     Slice early;    /* what came behind the last line of the handshake */

@@ -288,6 +288,7 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .is_configured = routes_lead_to(cluster, greeting->hello.server_id),
         .ping_interval_ns =
             options->ping_interval_ns > 0 ? (uint64_t)options->ping_interval_ns : LINK_PING_NS,
+        .retries_writes = options->retries_writes,
         .write_deadline_ns =
             options->write_deadline_ns > 0 ? (uint64_t)options->write_deadline_ns : 0,
         .ping_max = options->ping_max > 0 ? (unsigned)options->ping_max : LINK_PINGS_MAX,

@@ -257,6 +257,7 @@ void link_open(Cluster *cluster, LinkBirth *birth) {
         conn_set_codec(&link->conn, birth->codec);
     link->conn.pending_max = facts->max_pending;
     link->conn.congested_bytes = facts->max_pending / 4;
+    link->conn.retries_writes = birth->retries_writes;
     link->conn.write_deadline_ns =
         birth->write_deadline_ns ? birth->write_deadline_ns : facts->write_deadline_ns;
     link->cluster = cluster;

@@ -193,7 +193,7 @@ static void set_blocked(Conn *conn, size_t written) {
     if (conn->blocked_since_ns == 0) {
         conn->blocked_since_ns = conn->home->now_ns;
         set_deadline(conn);
-    } else if (written >= conn->deadline_bytes) {
+    } else if (written >= conn->deadline_bytes || (written > 0 && conn->retries_writes)) {
         set_deadline(conn);
     } else {
         conn->deadline_bytes -= written;

@@ -74,13 +74,14 @@ struct Conn {
     Link read_link;  /* private: in the worker's list to read again */
     uint8_t state;   /* private */
     bool is_reading_paused, is_congested;
-    bool is_readable;   /* private: the socket may hold more input */
-    bool is_hung_up;    /* private: the peer has shut down its side */
-    bool is_kept_due;   /* private: kept was not offered to on_data yet */
-    bool is_last_flush; /* private: what does not go at once is dropped */
-    bool is_lingering;  /* private: closed by us after its last words were written */
-    bool is_resetting;  /* private: by conn_reset_after_flush */
-    bool is_drain_due;  /* private: on_drained is to be called */
+    bool retries_writes; /* any progress renews the write deadline */
+    bool is_readable;    /* private: the socket may hold more input */
+    bool is_hung_up;     /* private: the peer has shut down its side */
+    bool is_kept_due;    /* private: kept was not offered to on_data yet */
+    bool is_last_flush;  /* private: what does not go at once is dropped */
+    bool is_lingering;   /* private: closed by us after its last words were written */
+    bool is_resetting;   /* private: by conn_reset_after_flush */
+    bool is_drain_due;   /* private: on_drained is to be called */
     ConnEnd end;
     int error; /* errno of CONN_END_READ_ERROR and CONN_END_WRITE_ERROR; 0 = it was none */
 };

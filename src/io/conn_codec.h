@@ -64,5 +64,8 @@ static inline ConnCodec *conn_codec_stack(ConnCodec *over, ConnCodec *under) {
  * counts it as used. */
 void conn_push_codec(Conn *conn, ConnCodec *codec, Slice early);
 
+/* The same beneath the top one of those that it has. codec has nothing to say yet. */
+void conn_insert_codec(Conn *conn, ConnCodec *codec);
+
 /* A codec that waited for something other than input can go on: decode is called, with nothing. */
 void conn_wake_codec(ConnCodec *codec);

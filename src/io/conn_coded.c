@@ -159,6 +159,26 @@ void conn_push_codec(Conn *conn, ConnCodec *codec, Slice early) {
     conn_set_codec(conn, codec);
 }
 
+void conn_insert_codec(Conn *conn, ConnCodec *codec) {
+    OutPool *pool = &conn->home->loop->out;
+    ConnCodec *top = conn->codec;
+    if (conn->state != CONN_OPEN) {
+        conn_codec_free(codec);
+        return;
+    }
+    while (conn->pending_bytes != 0) {
+        Slice part = next_part(conn, &pool->gathered);
+        top->ops->encode(top, part, &top->replies);
+        out_consume(pool, conn, part.len);
+    }
+    codec->replies = top->replies;
+    codec->sent = top->sent;
+    codec->conn = conn;
+    top->replies = (Buf){0};
+    top->sent = 0;
+    top->under = conn_codec_stack(codec, top->under);
+}
+
 /* From the highest down: each one's go through those below it. */
 static void end(ConnCodec *codec) {
     for (; codec; codec = codec->under) {

@@ -4,6 +4,7 @@
 #include "leafnode/leaf_private.h"
 
 static size_t on_data(Conn *conn, char *data, size_t len);
+static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause);
 static void on_drained(Conn *conn);
 static void on_closed(Conn *conn, ConnEnd end);
 static void on_timer(Timer *timer);
@@ -52,7 +53,8 @@ static LeafConn *leaf_new(Leafnodes *leafnodes, uint64_t id, size_t account) {
 }
 
 /* False: there is no connection, leaf is gone. */
-static bool open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_deadline_ns) {
+static bool open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_deadline_ns,
+                      bool retries_writes) {
     const LeafFacts *facts = leaf->leafnodes->facts;
     if (conn_open(&leaf->conn, leaf->leafnodes->home, fd, &CONN_OPS) != OK) {
         conn_codec_free(codec);
@@ -63,11 +65,14 @@ static bool open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_d
     }
     if (codec)
         conn_set_codec(&leaf->conn, codec);
+    for (; codec; codec = codec->under)
+        codec->message_max = LEAF_INFLATED_BYTES_MAX;
     leaf->conn.pending_max = facts->max_pending;
     leaf->conn.congested_bytes = facts->max_pending / 2;
     if (facts->max_pending == 0 || leaf->conn.congested_bytes > LEAF_CONGESTED_BYTES_MAX)
         leaf->conn.congested_bytes = LEAF_CONGESTED_BYTES_MAX;
     leaf->conn.write_deadline_ns = write_deadline_ns ? write_deadline_ns : facts->write_deadline_ns;
+    leaf->conn.retries_writes = retries_writes;
     if (leaf->target) { /* it is not connected yet */
         memcpy(leaf->ip, leaf->target->ip, sizeof leaf->ip);
         leaf->peer_port = leaf->target->options.urls[0].port;
@@ -82,7 +87,7 @@ static void take_early(LeafConn *leaf, Slice early) {
     if (early.len == 0)
         return;
     char *bytes = mem_copy(early.ptr, early.len);
-    size_t used = on_data(&leaf->conn, bytes, early.len);
+    size_t used = read_ops(leaf, bytes, early.len, false);
     if (used < early.len)
         buf_append_bytes(&leaf->conn.kept, bytes + used, early.len - used);
     mem_free(bytes);
@@ -118,13 +123,16 @@ void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission) {
     leaf->remote_account = admission->remote_account;
     leaf->user = admission->user;
     leaf->version = admission->version;
+    leaf->proxy = admission->proxy;
+    leaf->compression = admission->compression;
     leaf->start_ns = admission->start_ns;
     leaf_set_spoke(leaf, admission->is_spoke);
     leaf->is_isolated = admission->is_isolated;
     leaf->has_headers = admission->has_headers;
     leaf->has_traces = admission->has_traces;
     uint64_t id = leaf->id;
-    bool is_open = open_conn(leaf, admission->fd, admission->codec, admission->write_deadline_ns);
+    bool is_open = open_conn(leaf, admission->fd, admission->codec, admission->write_deadline_ns,
+                             admission->retries_writes);
     size_t account = admission->account;
     mem_free(admission);
     if (!is_open) {
@@ -143,6 +151,18 @@ void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission) {
     take_early(leaf, early);
 }
 
+/* What comes before the first INFO, from the socket up: tunnel, TLS, WebSocket. NULL: none. */
+static ConnCodec *first_codec(const LeafTarget *target) {
+    const TlsOptions *tls = &target->options.tls;
+    const LeafUrl *url = &target->options.urls[0], *hop = leaf_target_first_hop(target);
+    ConnCodec *codec = hop == url ? NULL : leaf_tunnel_new(hop, url);
+    bool is_first = url->is_websocket ? url->wants_tls || tls->is_set : tls->is_first;
+    if (is_first && tls->context)
+        codec = conn_codec_stack(tls_codec_connect(tls->context, target->tls_name, false), codec);
+    return url->is_websocket ? conn_codec_stack(leaf_websocket_new(&target->options), codec)
+                             : codec;
+}
+
 void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *target) {
     LeafConn *leaf = leaf_new(leafnodes, id, target->options.account);
     uint64_t remote = target->remote, dial_ns = target->dial_timeout_ns;
@@ -150,14 +170,8 @@ void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *
     leaf->arena = arena_new_small();
     leaf_set_spoke(leaf, !target->options.is_hub);
     leaf->is_isolated = target->options.is_isolated;
-    const TlsOptions *tls = &target->options.tls;
-    const LeafUrl *url = &target->options.urls[0];
-    bool is_first = url->is_websocket ? url->wants_tls || tls->is_set : tls->is_first;
-    ConnCodec *codec =
-        is_first && tls->context ? tls_codec_connect(tls->context, target->tls_name, false) : NULL;
-    if (url->is_websocket)
-        codec = conn_codec_stack(leaf_websocket_new(url), codec);
-    if (!open_conn(leaf, fd, codec, target->write_deadline_ns)) {
+    if (!open_conn(leaf, fd, first_codec(target), target->write_deadline_ns,
+                   target->retries_writes)) {
         leaf_target_free(target);
         leaf_remotes_tell_end(leafnodes, remote, 0);
         return;
@@ -168,9 +182,16 @@ void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *
     timer_set(leafnodes->home, &leaf->timer, leafnodes->home->now_ns + dial_ns + info_ns);
 }
 
+static void adapt_compression(LeafConn *leaf) {
+    if (leaf_compression_is_on(leaf->compression.mode) && conn_is_open(&leaf->conn))
+        leaf_s2_codec_set_level(leaf->conn.codec,
+                                leaf_compression_level(&leaf->compression, leaf->rtt_ns));
+}
+
 void leaf_begin(LeafConn *leaf) {
     Leafnodes *leafnodes = leaf->leafnodes;
     leaf->phase = LEAF_OPENED;
+    adapt_compression(leaf);
     LEAF_LOG(leaf, LOG_INFO_LEVEL, "Leafnode connection created for account: %.*s %.*s",
              SLICE_ARG(account_name(leaf->account->account)), SLICE_ARG(leaf->name));
     leaf_account_add(leaf->account, leaf);
@@ -194,6 +215,7 @@ static void end(LeafConn *leaf, const char *reason) {
     leaf->phase = LEAF_CLOSING;
     leaf->reason = reason;
     timer_cancel(leafnodes->home, &leaf->timer);
+    bus_cancel_wait(&leaf->stream_wait);
     leaf_remove_subs(leaf);
     leaf_account_remove(leaf->account, leaf);
     bus_port_drained(&leaf->port);
@@ -237,6 +259,7 @@ void leaf_discard(LeafConn *leaf) {
     Slice key;
     void *sub;
     timer_cancel(leaf->leafnodes->home, &leaf->timer);
+    bus_cancel_wait(&leaf->stream_wait);
     conn_done(&leaf->conn);
     for (size_t i = 0; map_next(&leaf->subs, &i, &key, &sub);)
         mem_free(sub); /* the bus frees its own */
@@ -362,16 +385,15 @@ static void act(LeafConn *leaf, const LeafOp *op) {
         if (leaf->pings_out) {
             uint64_t now_ns = leaf->leafnodes->home->now_ns;
             leaf->rtt_ns = now_ns > leaf->rtt_start_ns ? now_ns - leaf->rtt_start_ns : 1;
+            adapt_compression(leaf);
         }
         leaf->pings_out = 0;
-        break;
-    case LEAF_INFO:
-        leaf_on_info(leaf, op->args);
         break;
     case LEAF_ERROR:
         leaf_on_error_line(leaf, op->args);
         break;
     case LEAF_CONNECT: /* a second one says nothing new */
+    case LEAF_INFO:    /* on_data has taken it */
     case LEAF_OK:
         break;
     }
@@ -394,8 +416,8 @@ static void refuse_bytes(LeafConn *leaf, LeafParse parse, Slice bytes) {
     }
 }
 
-static size_t on_data(Conn *conn, char *data, size_t len) {
-    LeafConn *leaf = leaf_of(conn);
+static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause) {
+    Conn *conn = &leaf->conn;
     LeafParser parser = {leaf->searched,
                          leaf->leafnodes->facts->max_control_line * LEAF_CONTROL_LINE_FACTOR,
                          leaf->payload_max};
@@ -408,7 +430,12 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
             at += used;
             if (__builtin_expect(log_wants(LOG_TRACE_LEVEL), 0) && op.verb >= LEAF_SUB)
                 leaf_log(leaf, LOG_TRACE_LEVEL, "<<- [%.*s]", SLICE_ARG(op.args));
+            if (op.verb == LEAF_INFO &&
+                leaf_on_info(leaf, op.args, slice_from(data + at, len - at)))
+                at = len;
             act(leaf, &op);
+            if (conn->is_reading_paused && may_pause)
+                break;
             continue;
         }
         if (parse != LEAF_PARSE_MORE) {
@@ -421,6 +448,10 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
     }
     leaf->searched = parser.searched;
     return leaf->phase == LEAF_CLOSING ? len : at;
+}
+
+static size_t on_data(Conn *conn, char *data, size_t len) {
+    return read_ops(leaf_of(conn), data, len, true);
 }
 
 /* Time. */
@@ -442,6 +473,10 @@ static void on_timer(Timer *timer) {
                    leaf->phase == LEAF_AWAITS_INFO ? NULL : "Stale Leaf Node Connection - Closing");
         return;
     }
+    if (leaf->conn.is_reading_paused) { /* its PONG would not be read */
+        timer_set(home, timer, home->now_ns + facts->ping_interval_ns);
+        return;
+    }
     if (leaf->pings_out + 1 > facts->ping_max) {
         leaf->leafnodes->stale_connections++;
         leaf_close(leaf, "Stale Connection", "Stale Connection");
@@ -450,7 +485,9 @@ static void on_timer(Timer *timer) {
     /* A PONG is no sign of life of its own: or each second PING would be left out. */
     bool is_caught_up = home->now_ns - leaf->conn.last_input_ns >= facts->ping_interval_ns ||
                         leaf->conn.last_input_ns == leaf->rtt_start_ns + leaf->rtt_ns;
-    if (is_caught_up || leaf->rtt_ns == 0) {
+    bool needs_rtt =
+        leaf->rtt_ns == 0 || (leaf->compression.mode == LEAF_S2_AUTO && leaf->pings_out == 0);
+    if (is_caught_up || needs_rtt) {
         leaf->pings_out++;
         leaf->rtt_start_ns = home->now_ns;
         conn_append(&leaf->conn, LIT("PING\r\n"));

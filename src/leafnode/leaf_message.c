@@ -1,5 +1,6 @@
 /* Messages, both ways. */
 #include "auth/reads.h"
+#include "bus/exchange.h"
 #include "bus/trace_report.h"
 #include "leafnode/leaf_private.h"
 #include "proto/json.h"
@@ -241,6 +242,40 @@ static bool begin_trace(LeafConn *leaf, const LeafOp *op, Message *message) {
     return true;
 }
 
+/* What drained may be another receiver: the next message is checked again. */
+static void on_stream_drained(DrainWait *wait) {
+    LeafConn *leaf = CONTAINER_OF(wait, LeafConn, stream_wait);
+    leaf->unchecked_messages = LEAF_MESSAGES_PER_STALL_CHECK;
+    conn_resume_reading(&leaf->conn);
+}
+
+/* A stream on a worker that is behind with its mail has not noticed its congestion yet. */
+static bool is_any_worker_behind(Worker *home) {
+    for (unsigned i = 0; i < home->count; i++)
+        if (exchange_is_congested(home->bus, i))
+            return true;
+    return false;
+}
+
+/* A link that brings more than a stream can store waits for it, as a client does. */
+static void stall_if_congested(LeafConn *leaf, Slice subject, size_t size) {
+    leaf->unchecked_bytes += size;
+    if (++leaf->unchecked_messages < LEAF_MESSAGES_PER_STALL_CHECK &&
+        leaf->unchecked_bytes < LEAF_BYTES_PER_STALL_CHECK)
+        return;
+    if (leaf->phase != LEAF_OPENED)
+        return;
+    /* A link mixes publishers: a fixed stride could always hit those of other subjects. */
+    leaf->unchecked_messages = rand_below(&leaf->port.home->rand, LEAF_MESSAGES_PER_STALL_CHECK);
+    leaf->unchecked_bytes = 0;
+    if (!bus_is_stream_congested(leaf->account->account, subject) &&
+        !is_any_worker_behind(leaf->port.home))
+        return;
+    conn_pause_reading(&leaf->conn);
+    leaf->stream_wait.drained = on_stream_drained;
+    bus_wait_for_drain(leaf->port.home->bus, &leaf->stream_wait);
+}
+
 void leaf_on_message(LeafConn *leaf, const LeafOp *op) {
     const size_t size = op->header.len + op->payload.len;
     VEC(Slice) queues = {0};
@@ -278,4 +313,5 @@ void leaf_on_message(LeafConn *leaf, const LeafOp *op) {
         trace_release(message.trace);
     shared_unref(copy.owner);
     vec_done(&queues);
+    stall_if_congested(leaf, op->subject, size);
 }

@@ -13,6 +13,7 @@
 #include "io/conn_codec.h"
 #include "io/dial.h"
 #include "jetstream/start/jetstream.h"
+#include "leafnode/leaf_compression.h"
 #include "leafnode/leafnodes.h"
 #include "proto/leaf_parser.h"
 #include "tls/tls_codec.h"
@@ -30,6 +31,11 @@ enum {
     LEAF_PROTO_TRACES = 3,
     /* URLs that a remote is known to have, with those it tells of. */
     LEAF_URLS_MAX = 256,
+    /* What a compressed message of an authenticated server may become: all that it had pending. */
+    LEAF_INFLATED_BYTES_MAX = 2 * LIMIT_PAYLOAD_BYTES,
+    /* Messages, or bytes, between two looks at whether a stream is congested. */
+    LEAF_MESSAGES_PER_STALL_CHECK = 64,
+    LEAF_BYTES_PER_STALL_CHECK = 64 * 1024,
 };
 
 #define LEAF_LOOP_PREFIX     LIT("$LDS.")
@@ -69,11 +75,18 @@ typedef struct LeafTarget {
     LeafRemoteOptions options; /* with one url: the one that was dialled; has a TLS context */
     Slice tls_name;            /* whom the other side's certificate must name */
     uint64_t dial_timeout_ns, write_deadline_ns;
+    bool retries_writes;
     DialAddress address;
     char ip[46];
     Slice token; /* of the credentials' file; its seed is in options */
 } LeafTarget;
 void leaf_target_free(LeafTarget *target);
+/* What its socket connects to: the remote's URL or its proxy. */
+static inline const LeafUrl *leaf_target_first_hop(const LeafTarget *target) {
+    const LeafRemoteOptions *options = &target->options;
+    return options->proxy.host.len && options->urls[0].is_websocket ? &options->proxy
+                                                                    : &options->urls[0];
+}
 
 /* A connection that the main worker let in, on its way to its home. */
 typedef struct LeafAdmission {
@@ -84,10 +97,12 @@ typedef struct LeafAdmission {
     uint64_t id;
     size_t account;
     LeafRules rules;
-    Slice name, cluster, domain, remote_account, user, version;
+    Slice name, cluster, domain, remote_account, user, version, proxy;
+    LeafCompression compression; /* as agreed */
     int64_t start_ns;
     bool is_spoke, is_isolated, has_headers, has_traces;
     uint64_t write_deadline_ns;
+    bool retries_writes;
     Slice info;  /* the line that says so */
     Slice early; /* what came behind the CONNECT already */
 } LeafAdmission;
@@ -129,9 +144,12 @@ struct LeafConn {
     size_t searched;
     uint64_t payload_max;
     Map subs; /* key -> LeafSub */
-    Slice name, cluster, domain, remote_account, user, version;
-    Slice nonce;      /* to be signed after the handshake of TLS */
-    bool has_info;    /* it came before that */
+    Slice name, cluster, domain, remote_account, user, version, proxy;
+    LeafCompression compression; /* as agreed */
+    Slice first_info;            /* its JSON, if that came before the handshake of TLS */
+    bool has_agreed_compression;
+    DrainWait stream_wait; /* input is paused until a stream has stored what it has */
+    size_t unchecked_messages, unchecked_bytes;
     int64_t start_ns; /* wall */
     LeafPhase phase;
     bool is_spoke, is_isolated, has_headers;
@@ -168,6 +186,7 @@ struct Leafnodes {
     LeafAccount **accounts; /* [account_count]; used where this is the home */
     size_t account_count;
     Map64 by_id;
+    Map64 callouts; /* of leaf_callout.c, on worker 0 */
     uint64_t slow_consumers, stale_connections;
     uint64_t traces; /* events sent */
     bool is_ending;  /* the server stops: the main worker asks for no more news */
@@ -211,17 +230,22 @@ void leaf_start_pings(LeafConn *leaf);
 void leaf_on_error_line(LeafConn *leaf, Slice text);
 
 /* leaf_solicit.c: the spoke's part of getting to know each other. */
-void leaf_on_info(LeafConn *leaf, Slice json);
+/* rest: the input behind the INFO. True: a new codec has taken it. */
+bool leaf_on_info(LeafConn *leaf, Slice json, Slice rest);
 void leaf_on_handshake(Conn *conn, const char *why);
-/* leaf_websocket.c */
-ConnCodec *leaf_websocket_new(const LeafUrl *url);
+/* leaf_websocket.c: to the first URL of remote. */
+ConnCodec *leaf_websocket_new(const LeafRemoteOptions *remote);
+/* leaf_tunnel.c */
+ConnCodec *leaf_tunnel_new(const LeafUrl *proxy, const LeafUrl *url);
+/* leaf_callout.c: after workers_join. */
+void leaf_discard_callouts(Leafnodes *leafnodes);
 
 /* leaf_guests.c: the hub's, on the main worker. */
 typedef struct LeafGuests LeafGuests;
 LeafGuests *leaf_guests_new(Leafnodes *main);
 void leaf_guests_free(LeafGuests *guests);
 /* codec: that of a WebSocket, taken; else NULL. */
-void leaf_guests_accept(LeafGuests *guests, int fd, ConnCodec *codec);
+void leaf_guests_accept(LeafGuests *guests, int fd, ConnCodec *codec, bool is_deflated);
 /* The account that it waited for is known, or known to be unknown. */
 void leaf_guests_retry(LeafGuests *guests, uint64_t id);
 MUST_CHECK Status leaf_guests_configure(LeafGuests *guests, const LeafOptions *options,
@@ -283,9 +307,9 @@ typedef struct LeafHello { /* what of an INFO or a CONNECT matters here */
     int64_t proto, protocol; /* of an INFO; of a CONNECT */
     uint64_t client_id;
     Slice server_id, server_name, name, version, cluster, domain, remote_account, compression;
-    Slice compress_mode, user, pass, auth_token, nkey, sig, jwt, nonce, lang, gateway;
-    Slice *leafnode_urls, *deny_pub;
-    size_t leafnode_url_count, deny_pub_count;
+    Slice compress_mode, user, pass, auth_token, nkey, sig, jwt, nonce, lang, gateway, proxy_sig;
+    Slice *leafnode_urls, *ws_connect_urls, *deny_pub;
+    size_t leafnode_url_count, ws_connect_url_count, deny_pub_count;
     bool has_import, has_export;
     Slice *import_allow, *import_deny, *export_allow, *export_deny;
     size_t import_allow_count, import_deny_count, export_allow_count, export_deny_count;
@@ -300,10 +324,13 @@ typedef struct LeafInfoParts {
     Slice account;
     bool is_system;
     bool needs_tls, verifies_tls;
+    LeafCompressionMode compression;       /* of the first one */
     const PermissionsOptions *permissions; /* NULL: none */
     Slice advertised;                      /* "host:port"; empty = nothing */
 } LeafInfoParts;
 void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *parts);
 /* nonce: of the other side's INFO. ERR_UNSUPPORTED: it cannot be signed. */
 MUST_CHECK Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *target,
-                                     Slice account, Slice nonce);
+                                     Slice account, Slice nonce, LeafCompressionMode compression);
+/* "host:port", "[::1]:port". */
+void leaf_write_address(Buf *out, Slice host, uint16_t port);

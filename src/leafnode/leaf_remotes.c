@@ -30,7 +30,7 @@ struct LeafRemotes {
     uint64_t last_id;
     uint64_t reconnect_ns, dial_timeout_ns, write_deadline_ns;
     TlsContext *usual_tls; /* for those that the configuration says nothing of; NULL: none are */
-    bool is_started;
+    bool is_started, retries_writes;
 };
 
 static void on_timer(Timer *timer);
@@ -107,6 +107,7 @@ static LeafRemoteOptions copy_options(Arena *arena, const LeafRemoteOptions *fro
     to.credentials = arena_copy(arena, from->credentials);
     to.deny_imports = copy_list(arena, from->deny_imports, from->deny_import_count);
     to.deny_exports = copy_list(arena, from->deny_exports, from->deny_export_count);
+    to.proxy = copy_url(arena, &from->proxy);
     to.tls = copy_tls(&from->tls);
     return to;
 }
@@ -125,6 +126,13 @@ static void print_options(Buf *out, const LeafRemoteOptions *options) {
                    url->is_websocket, SLICE_ARG(url->path));
     }
     print_list(out, (const Slice[]){options->seed, options->credentials}, 2);
+    print_list(
+        out, (const Slice[]){options->proxy.host, options->proxy.user, options->proxy.password}, 3);
+    buf_printf(out, "%u,%lld,%d%d%d%d", options->proxy.port, (long long)options->proxy_timeout_ns,
+               options->asks_deflate, options->asks_no_masking, options->compression.mode,
+               options->compression.is_configured);
+    buf_append_bytes(out, options->compression.thresholds_ns,
+                     sizeof options->compression.thresholds_ns);
     print_list(out, options->deny_imports, options->deny_import_count);
     print_list(out, options->deny_exports, options->deny_export_count);
     buf_printf(out, "%zu,%d%d%d%d%d,%lld,%lld", options->account, options->is_hub,
@@ -230,6 +238,7 @@ static void make_usual_tls(LeafRemotes *remotes, const LeafOptions *options) {
 
 void leaf_remotes_configure(LeafRemotes *remotes, const LeafOptions *options) {
     make_usual_tls(remotes, options);
+    remotes->retries_writes = options->retries_writes;
     remotes->reconnect_ns =
         options->reconnect_ns > 0 ? (uint64_t)options->reconnect_ns : LEAF_RECONNECT_NS;
     remotes->dial_timeout_ns =
@@ -363,12 +372,12 @@ static void run_lookup(OffloadJob *job) {
     if (lookup->status != OK)
         return;
     lookup->is_looked_up = true;
-    lookup->status = dial_resolve(lookup->host, lookup->target->options.urls[0].port,
+    lookup->status = dial_resolve(lookup->host, leaf_target_first_hop(lookup->target)->port,
                                   lookup->addresses, &lookup->count, &lookup->why);
 }
 
 static void log_failure(const Lookup *lookup, unsigned attempts) {
-    const LeafUrl *url = &lookup->target->options.urls[0];
+    const LeafUrl *url = leaf_target_first_hop(lookup->target);
     const char *why = lookup->why ? lookup->why : "no such host";
     if (lookup->is_looked_up)
         LOG_ERR("Error trying to connect as leafnode to remote server",
@@ -428,6 +437,9 @@ static void on_timer(Timer *timer) {
     target->dial_timeout_ns = remote->options.dial_timeout_ns > 0
                                   ? (uint64_t)remote->options.dial_timeout_ns
                                   : remotes->dial_timeout_ns;
+    if (remote->options.proxy_timeout_ns > 0)
+        target->dial_timeout_ns = (uint64_t)remote->options.proxy_timeout_ns;
+    target->retries_writes = remotes->retries_writes;
     target->write_deadline_ns = remotes->write_deadline_ns;
     remote->is_under_way = true;
     remote->attempts++;
@@ -437,7 +449,7 @@ static void on_timer(Timer *timer) {
     lookup->remotes = remotes;
     lookup->remote = remote->id;
     lookup->target = target;
-    lookup->host = slice_to_text(url->host);
+    lookup->host = slice_to_text(leaf_target_first_hop(target)->host);
     LOG_DEBUG("Trying to connect as leafnode to remote server on", "\"%.*s:%u\"",
               SLICE_ARG(url->host), url->port);
     offload_submit(remotes->main->facts->offload, &lookup->job);

@@ -55,6 +55,8 @@ static void add_domain_denials(const LeafFacts *facts, size_t account, Slice rem
     bool is_system = account == facts->system_account;
     bool is_apart = !slice_equal(facts->domain, remote_domain) ||
                     (!facts->has_jetstream && facts->domain.len == 0);
+    if (facts->account_shares_jetstream[account])
+        return;
     if (!is_system)
         add_all(both, jetstream_denied, JETSTREAM_DENIED);
     else if (is_apart)

@@ -39,8 +39,9 @@ static bool take_rules(LeafConn *leaf, const LeafHello *hello) {
 static void send_connect(LeafConn *leaf, Slice nonce) {
     Worker *home = leaf->leafnodes->home;
     Buf line = {0};
-    Status status = leaf_write_connect(&line, leaf->leafnodes->facts, leaf->target,
-                                       account_name(leaf->account->account), nonce);
+    Status status =
+        leaf_write_connect(&line, leaf->leafnodes->facts, leaf->target,
+                           account_name(leaf->account->account), nonce, leaf->compression.mode);
     if (status == OK)
         conn_append(&leaf->conn, buf_slice(&line));
     explicit_bzero(line.ptr, line.len);
@@ -55,7 +56,7 @@ static void send_connect(LeafConn *leaf, Slice nonce) {
     LEAF_LOG(leaf, LOG_DEBUG_LEVEL, "Remote leafnode connect msg sent");
 }
 
-static void begin_tls(LeafConn *leaf, Slice nonce) {
+static void begin_tls(LeafConn *leaf, Slice info, Slice rest) {
     const LeafTarget *target = leaf->target;
     Worker *home = leaf->leafnodes->home;
     const double timeout_s = target->options.tls.timeout_s;
@@ -64,11 +65,10 @@ static void begin_tls(LeafConn *leaf, Slice nonce) {
         leaf_close(leaf, "TLS Handshake Failure", NULL);
         return;
     }
-    leaf->nonce = keep(leaf, nonce);
-    leaf->has_info = true;
+    leaf->first_info = keep(leaf, info);
     LEAF_LOG(leaf, LOG_DEBUG_LEVEL, "Starting TLS leafnode client handshake");
-    conn_set_codec(&leaf->conn,
-                   tls_codec_connect(target->options.tls.context, target->tls_name, false));
+    conn_push_codec(&leaf->conn,
+                    tls_codec_connect(target->options.tls.context, target->tls_name, false), rest);
     timer_set(home, &leaf->timer,
               home->now_ns + (timeout_s > 0 ? (uint64_t)(timeout_s * NS_PER_S) : TLS_TIMEOUT_NS));
 }
@@ -78,28 +78,61 @@ void leaf_on_handshake(Conn *conn, const char *why) {
     if (why) {
         LEAF_LOG(leaf, LOG_ERROR, "TLS leafnode handshake error: %s", why);
         leaf_close(leaf, "TLS Handshake Failure", NULL);
-    } else if (leaf->has_info) { /* else it comes now */
-        send_connect(leaf, leaf->nonce);
+    } else if (leaf->first_info.len) { /* else it comes now */
+        (void)leaf_on_info(leaf, leaf->first_info, (Slice){0});
     }
 }
 
-static void on_first_info(LeafConn *leaf, const LeafHello *hello) {
+/* True: the connection is closed, or compressed from here on: then the hub repeats its INFO. */
+static bool begin_compression(LeafConn *leaf, const LeafHello *hello, Slice rest) {
+    const bool is_websocket = leaf->target->options.urls[0].is_websocket;
+    LeafCompression *agreed = &leaf->compression;
+    Worker *home = leaf->leafnodes->home;
+    Buf line = {0};
+    leaf->has_agreed_compression = true;
+    *agreed = leaf_compression_offer(&leaf->target->options.compression, is_websocket);
+    if (leaf_compression_agree(agreed->mode, hello->compression, &agreed->mode) != OK) {
+        leaf_close(leaf, "Protocol Violation", "unsupported compression mode");
+        return true;
+    }
+    if (agreed->mode == LEAF_COMPRESSION_UNSUPPORTED && leaf->target->options.asks_deflate)
+        agreed->mode = LEAF_COMPRESSION_OFF; /* a hub offers no S2 on a WebSocket that compresses */
+    if (!leaf_compression_is_on(agreed->mode))
+        return false;
+    leaf_write_info(&line, leaf->leafnodes->facts,
+                    &(LeafInfoParts){.id = leaf->id, .compression = agreed->mode});
+    conn_append(&leaf->conn, buf_slice(&line));
+    buf_done(&line);
+    ConnCodec *codec = leaf_s2_codec_new();
+    codec->message_max = LEAF_INFLATED_BYTES_MAX;
+    leaf_s2_begin(&leaf->conn, codec, is_websocket, rest);
+    timer_set(home, &leaf->timer, home->now_ns + LEAF_FINISH_NS);
+    return true;
+}
+
+/* TLS, then compression, as the first INFO calls for. True: one has taken rest, or it is closed. */
+static bool begin_codec(LeafConn *leaf, const LeafHello *hello, Slice json, Slice rest) {
+    const LeafRemoteOptions *options = &leaf->target->options;
     if (hello->client_id == 0 || (hello->leafnode_url_count == 0 && !hello->info_on_connect)) {
         LEAF_LOG(leaf, LOG_ERROR, "attempted to connect to wrong port");
         leaf_close(leaf, "Incorrect Port", NULL);
-        return;
+        return true;
     }
+    if (leaf->conn.codec == NULL &&
+        (hello->tls_required || options->tls.is_set || options->urls[0].wants_tls)) {
+        begin_tls(leaf, json, rest);
+        return true;
+    }
+    return begin_compression(leaf, hello, rest);
+}
+
+static void on_first_info(LeafConn *leaf, const LeafHello *hello) {
     leaf->has_headers = !leaf->leafnodes->facts->no_header_support && hello->headers;
     leaf->has_traces = hello->proto >= LEAF_PROTO_TRACES;
     leaf->name = keep(leaf, hello->server_name.len ? hello->server_name : hello->server_id);
     leaf->cluster = keep(leaf, hello->cluster);
     leaf->domain = keep(leaf, hello->domain);
-    const LeafRemoteOptions *options = &leaf->target->options;
-    if (leaf->conn.codec == NULL &&
-        (hello->tls_required || options->tls.is_set || options->urls[0].wants_tls))
-        begin_tls(leaf, hello->nonce);
-    else
-        send_connect(leaf, hello->nonce);
+    send_connect(leaf, hello->nonce);
 }
 
 /* The cluster we are about to be a leafnode of is one of this one. */
@@ -113,37 +146,49 @@ static bool is_leaf_of_ours(const LeafConn *leaf) {
     return false;
 }
 
-void leaf_on_info(LeafConn *leaf, Slice json) {
-    LeafHello hello;
-    if (!leaf->target || leaf->phase == LEAF_CLOSING) /* who accepts trusts no INFO */
-        return;
-    if (leaf_read_hello(json, leaf->leafnodes->home->turn, &hello) != OK) {
-        LEAF_LOG(leaf, LOG_ERROR, "malformed INFO");
-        leaf_close(leaf, "Protocol Violation", NULL);
-        return;
-    }
+static void learn_urls(LeafConn *leaf, const LeafHello *hello) {
+    const bool is_websocket = leaf->target->options.urls[0].is_websocket;
+    const size_t count = is_websocket ? hello->ws_connect_url_count : hello->leafnode_url_count;
+    if (count && !leaf->target->options.ignores_discovered)
+        leaf_remotes_tell_urls(leaf->leafnodes, leaf->target->remote,
+                               is_websocket ? hello->ws_connect_urls : hello->leafnode_urls, count);
+}
+
+static void take_info(LeafConn *leaf, const LeafHello *hello) {
     bool is_first = leaf->phase == LEAF_AWAITS_INFO;
     if (is_first)
-        on_first_info(leaf, &hello);
+        on_first_info(leaf, hello);
     if (leaf->phase == LEAF_CLOSING)
         return;
-    if (hello.leafnode_url_count && !leaf->target->options.ignores_discovered &&
-        !leaf->target->options.urls[0].is_websocket) /* those are no WebSockets */
-        leaf_remotes_tell_urls(leaf->leafnodes, leaf->target->remote, hello.leafnode_urls,
-                               hello.leafnode_url_count);
-    bool has_rules = hello.has_import || hello.has_export;
-    if ((is_first || has_rules) && !take_rules(leaf, &hello)) {
+    learn_urls(leaf, hello);
+    bool has_rules = hello->has_import || hello->has_export;
+    if ((is_first || has_rules) && !take_rules(leaf, hello)) {
         leaf_close(leaf, "Protocol Violation", NULL);
         return;
     }
-    if (!is_first && hello.remote_account.len && leaf->remote_account.len == 0)
-        leaf->remote_account = keep(leaf, hello.remote_account);
+    if (!is_first && hello->remote_account.len && leaf->remote_account.len == 0)
+        leaf->remote_account = keep(leaf, hello->remote_account);
     if (leaf->phase == LEAF_AWAITS_ANSWER &&
-        (hello.connect_info || (is_first && !hello.info_on_connect))) {
+        (hello->connect_info || (is_first && !hello->info_on_connect))) {
         timer_cancel(leaf->leafnodes->home, &leaf->timer);
         if (is_leaf_of_ours(leaf))
             leaf_handle_loop(leaf, true);
         else
             leaf_begin(leaf);
     }
+}
+
+bool leaf_on_info(LeafConn *leaf, Slice json, Slice rest) {
+    LeafHello hello;
+    if (!leaf->target || leaf->phase == LEAF_CLOSING) /* who accepts trusts no INFO */
+        return false;
+    if (leaf_read_hello(json, leaf->leafnodes->home->turn, &hello) != OK) {
+        LEAF_LOG(leaf, LOG_ERROR, "malformed INFO");
+        leaf_close(leaf, "Protocol Violation", NULL);
+        return false;
+    }
+    if (!leaf->has_agreed_compression && begin_codec(leaf, &hello, json, rest))
+        return true;
+    take_info(leaf, &hello);
+    return false;
 }

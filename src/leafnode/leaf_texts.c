@@ -51,6 +51,8 @@ static const JsonField hello_fields[] = {
     TEXT(jwt),
     TEXT(lang),
     TEXT(gateway),
+    TEXT(proxy_sig),
+    LIST(ws_connect_urls, ws_connect_url_count, "ws_connect_urls"),
     LIST(leafnode_urls, leafnode_url_count, "leafnode_urls"),
     LIST(deny_pub, deny_pub_count, "deny_pub"),
     JSON_OBJECT_ROW("import", &import_schema, offsetof(LeafHello, has_import)),
@@ -96,8 +98,8 @@ void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *part
     json_add_text_unless_empty(out, "nonce", parts->nonce);
     json_add_text_unless_empty(out, "cluster", facts->cluster);
     json_add_text_unless_empty(out, "domain", facts->domain);
-    if (!parts->is_connected)
-        json_add_text(out, "compression", LIT("off"));
+    if (!parts->is_connected && parts->compression != LEAF_COMPRESSION_UNSUPPORTED)
+        json_add_text(out, "compression", leaf_compression_name(parts->compression));
     json_add_true_if(out, "connect_info", parts->is_connected);
     if (parts->is_connected) {
         json_add_text_unless_empty(out, "remote_account", parts->account);
@@ -109,8 +111,8 @@ void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *part
         add_rules(out, "export", &parts->permissions->publish);
     }
     json_add_bool(out, "info_on_connect", true);
-    if (parts->advertised.len)
-        json_add_list(out, "leafnode_urls", &parts->advertised, 1);
+    /* Also when it is empty: by this list nats-server knows a port for leafnodes. */
+    json_add_list(out, "leafnode_urls", &parts->advertised, parts->advertised.len ? 1 : 0);
     buf_append_lit(out, "} \r\n");
 }
 
@@ -149,7 +151,7 @@ static Status add_signature(Buf *out, Slice token, Slice seed_text, Slice nonce)
 }
 
 Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *target, Slice account,
-                          Slice nonce) {
+                          Slice nonce, LeafCompressionMode compression) {
     const LeafRemoteOptions *options = &target->options;
     buf_append_lit(out, "CONNECT {");
     json_add_text_unless_empty(out, "version", facts->version);
@@ -168,9 +170,14 @@ Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *ta
     if (options->deny_import_count)
         json_add_list(out, "deny_pub", options->deny_imports, options->deny_import_count);
     json_add_true_if(out, "isolate", options->asks_isolation);
-    json_add_text(out, "compress_mode", LIT("off"));
+    json_add_text(out, "compress_mode", leaf_compression_name(compression));
     json_add_text_unless_empty(out, "remote_account", account);
     json_add_u64(out, "protocol", LEAF_PROTO_TRACES);
     buf_append_lit(out, "}\r\n");
     return OK;
+}
+
+void leaf_write_address(Buf *out, Slice host, uint16_t port) {
+    buf_printf(out, slice_find(host, ':') < host.len ? "[%.*s]:%u" : "%.*s:%u", SLICE_ARG(host),
+               port);
 }

@@ -8,8 +8,9 @@
 enum { KEY_BYTES = 16, ANSWER_BYTES_MAX = 16 * 1024 };
 
 typedef struct LeafWebSocket {
-    ConnCodec codec; /* first */
-    WebSocket *socket;
+    ConnCodec codec;   /* first */
+    WebSocket *socket; /* NULL until the answer is there */
+    bool asks_deflate, asks_no_masking;
     Buf accept; /* what the answer must have */
     Buf answer; /* of HTTP, until it is whole */
     Buf why;
@@ -59,6 +60,19 @@ static Status read_answer(LeafWebSocket *web, Slice coded, Buf *plain) {
     if (!slice_starts_with(head, LIT("HTTP/1.1 101")) ||
         !slice_equal(find_header(head, LIT("Sec-WebSocket-Accept")), buf_slice(&web->accept)))
         return refuse(web, head);
+    const Slice extensions = find_header(head, LIT("Sec-WebSocket-Extensions"));
+    const bool is_unmasked =
+        web->asks_no_masking && slice_equal(find_header(head, LIT("Nats-No-Masking")), LIT("true"));
+    const WebSocketOptions agreed = {.is_compressed =
+                                         web->asks_deflate &&
+                                         slice_starts_with(extensions, LIT("permessage-deflate")),
+                                     .takes_unmasked = true,
+                                     .is_client = !is_unmasked,
+                                     .inflated_max = LEAF_INFLATED_BYTES_MAX};
+    if (agreed.is_compressed &&
+        slice_find_slice(extensions, LIT("server_no_context_takeover")) == extensions.len)
+        return refuse(web, LIT("compression negotiation error"));
+    web->socket = websocket_new(&agreed);
     web->codec.is_opening = false;
     Status status = read_frames(web, slice_from_at(all, end + 4), plain);
     buf_done(&web->answer);
@@ -88,23 +102,28 @@ static void codec_free(ConnCodec *codec) {
     mem_free(web);
 }
 
-ConnCodec *leaf_websocket_new(const LeafUrl *url) {
+ConnCodec *leaf_websocket_new(const LeafRemoteOptions *remote) {
     static const ConnCodecOps ops = {decode, encode, end, codec_free};
     LeafWebSocket *web = mem_zalloc(sizeof *web);
-    const WebSocketOptions options = {.is_client = true, .takes_unmasked = true};
+    const LeafUrl *url = &remote->urls[0];
     unsigned char bytes[KEY_BYTES];
     Buf key = {0};
     (void)RAND_bytes(bytes, sizeof bytes);
     base64_write(&key, slice_from(bytes, sizeof bytes));
     web->codec.ops = &ops;
     web->codec.is_opening = true;
-    web->socket = websocket_new(&options);
+    web->asks_deflate = remote->asks_deflate;
+    web->asks_no_masking = remote->asks_no_masking;
     Status status = websocket_accept(buf_slice(&key), &web->accept);
     ASSERT(status == OK);
-    bool is_v6 = slice_find(url->host, ':') < url->host.len;
     buf_printf(&web->codec.replies, "GET %.*s/leafnode HTTP/1.1\r\nHost: ", SLICE_ARG(url->path));
-    buf_printf(&web->codec.replies, is_v6 ? "[%.*s]:%u" : "%.*s:%u", SLICE_ARG(url->host),
-               url->port);
+    leaf_write_address(&web->codec.replies, url->host, url->port);
+    if (web->asks_deflate)
+        buf_append_lit(&web->codec.replies,
+                       "\r\nSec-WebSocket-Extensions: permessage-deflate; "
+                       "server_no_context_takeover; client_no_context_takeover");
+    if (web->asks_no_masking)
+        buf_append_lit(&web->codec.replies, "\r\nNats-No-Masking: true");
     buf_printf(&web->codec.replies,
                "\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: %s\r\n"
                "Sec-WebSocket-Version: 13\r\n\r\n",

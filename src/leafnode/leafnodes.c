@@ -40,6 +40,7 @@ void leafnodes_free(Leafnodes *leafnodes) {
     for (size_t i = 0; map64_next(&leafnodes->by_id, &i, &id, &leaf);)
         leaf_discard(leaf);
     map64_done(&leafnodes->by_id);
+    leaf_discard_callouts(leafnodes);
     if (leafnodes->main) {
         leaf_guests_free(leafnodes->main->guests);
         leaf_remotes_free(leafnodes->main->remotes);
@@ -102,9 +103,9 @@ void leafnodes_start(Leafnodes *main) {
     leaf_remotes_start(main->main->remotes);
 }
 
-void leafnodes_accept(Leafnodes *main, int fd, ConnCodec *codec) {
+void leafnodes_accept(Leafnodes *main, int fd, ConnCodec *codec, bool is_deflated) {
     ASSERT_HOME(main);
-    leaf_guests_accept(main->main->guests, fd, codec);
+    leaf_guests_accept(main->main->guests, fd, codec, is_deflated);
 }
 
 void leafnodes_retry(Leafnodes *main, uint64_t id) {
@@ -146,6 +147,9 @@ void leaf_info(const LeafConn *leaf, LeafInfo *out) {
         .ip = slice_of_text(leaf->ip),
         .user = leaf->user,
         .version = leaf->version,
+        .compression =
+            leaf_compression_name(leaf_compression_level(&leaf->compression, leaf->rtt_ns)),
+        .proxy = leaf->proxy,
         .account_index = account_index(leaf->account->account),
         .port = leaf->peer_port,
         .is_spoke = leaf->is_spoke,

@@ -30,7 +30,8 @@ typedef struct LeafFacts {
     Slice cluster; /* empty = none: it connects to nobody */
     Slice domain;  /* of JetStream; empty = none */
     bool has_jetstream, no_header_support;
-    const bool *account_has_jetstream; /* by index; NULL: none has */
+    const bool *account_has_jetstream;    /* by index; NULL: none has */
+    const bool *account_shares_jetstream; /* by index: its default_js_domain is empty */
     size_t account_count, system_account;
     unsigned api_level;
     uint64_t max_payload;
@@ -48,6 +49,11 @@ typedef struct LeafFacts {
     void *cookie;
     Offload *offload;        /* looks up names */
     HashChecks *hash_checks; /* of passwords */
+    /* For the auth callout. */
+    const struct ServerKeys *keys;
+    const Slice *tags;
+    size_t tag_count;
+    uint64_t callout_timeout_ns;
 } LeafFacts;
 
 /* Set-up, for every worker incl. the main one. facts must live on. */
@@ -69,8 +75,8 @@ MUST_CHECK Status leafnodes_configure(Leafnodes *main, const LeafOptions *option
                                       const AuthOptions *users, Buf *out_error);
 /* Workers run: begins to dial. */
 void leafnodes_start(Leafnodes *main);
-/* Takes fd, and codec: that of a WebSocket, or NULL. */
-void leafnodes_accept(Leafnodes *main, int fd, ConnCodec *codec);
+/* Takes fd, and codec: that of a WebSocket, or NULL. is_deflated: that one compresses. */
+void leafnodes_accept(Leafnodes *main, int fd, ConnCodec *codec, bool is_deflated);
 /* What find_account was asked for is known, or known to be unknown. */
 void leafnodes_retry(Leafnodes *main, uint64_t id);
 /* Ends that connection, which lives on home; a remote is dialled again. */
@@ -88,6 +94,8 @@ typedef struct LeafInfo {
     uint64_t id;
     Slice name, account, ip;
     Slice user, version; /* as it said when it came; empty when it was dialled */
+    Slice compression;
+    Slice proxy; /* key of the trusted proxy that it came through; empty = none */
     size_t account_index;
     uint16_t port;
     bool is_spoke, is_isolated, is_dialled;

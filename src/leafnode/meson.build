@@ -1,15 +1,22 @@
 leafnode_sources = files(
   'leaf.c',
+  'leaf_callout.c',
+  'leaf_compression.c',
+  'leaf_guest.c',
   'leaf_guests.c',
   'leaf_interest.c',
+  'leaf_login.c',
   'leaf_message.c',
   'leaf_remotes.c',
   'leaf_rules.c',
   'leaf_solicit.c',
   'leaf_subs.c',
   'leaf_texts.c',
+  'leaf_tunnel.c',
   'leaf_websocket.c',
   'leafnodes.c',
 )
 leafnode_lib = static_library('leafnode', leafnode_sources, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep])
 leafnode_dep = declare_dependency(link_with: leafnode_lib, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep])
+
+test('leaf_compression_test', executable('leaf_compression_test', 'leaf_compression_test.c', dependencies: [leafnode_dep, cmocka]), suite: 'unit')

@@ -52,7 +52,10 @@ static void write_leaf(void *cookie, const LeafInfo *info, const LeafConn *leaf)
         leaf_each_sub(leaf, write_sub, out);
         buf_append_char(out, ']');
     }
-    buf_append_lit(out, ",\"compression\":\"off\"}");
+    json_add_text(out, "compression", info->compression);
+    if (info->proxy.len)
+        json_add_map(out, "proxy", (Slice[]){LIT("key"), info->proxy}, 2);
+    buf_append_char(out, '}');
 }
 
 static void visit(Gather *gather, Worker *here) {

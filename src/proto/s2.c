@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/mem.h"
 
 enum {
     CHUNK_COMPRESSED = 0x00,
@@ -11,8 +12,6 @@ enum {
     CHUNK_HEAD_BYTES = 4,
     CRC_BYTES = 4,
     MAGIC_BYTES = 6,
-    /* A compressed block is never larger than this beside its plain bytes. */
-    CHUNK_BYTES_MAX = S2_BLOCK_BYTES_MAX + S2_BLOCK_BYTES_MAX / 6 + 1024,
 
     TAG_LITERAL = 0,
     TAG_COPY1 = 1,
@@ -167,17 +166,17 @@ void s2_reader_done(S2Reader *reader) {
     *reader = (S2Reader){0};
 }
 
-static Status read_data(uint8_t type, Slice body, Buf *out) {
+static Status read_data(uint8_t type, Slice body, size_t max, Buf *out) {
     if (body.len < CRC_BYTES)
         return ERR_CORRUPT;
     uint32_t crc = bytes_get_u32((const uint8_t *)body.ptr);
     Slice block = slice_from_at(body, CRC_BYTES);
     size_t before = out->len;
     if (type == CHUNK_PLAIN) {
-        if (block.len > S2_BLOCK_BYTES_MAX)
+        if (block.len > max)
             return ERR_CORRUPT;
         buf_append(out, block);
-    } else if (s2_decode_block(block, S2_BLOCK_BYTES_MAX, out) != OK) {
+    } else if (s2_decode_block(block, max, out) != OK) {
         return ERR_CORRUPT;
     }
     if (masked_crc(slice_from(out->ptr + before, out->len - before)) == crc)
@@ -205,14 +204,16 @@ static Status read_chunk(S2Reader *reader, Buf *out) {
         reader->to_skip = len;
         return OK;
     }
-    if (len > CHUNK_BYTES_MAX || (type > CHUNK_PLAIN && type != CHUNK_MAGIC))
+    const size_t max = reader->block_max ? reader->block_max : S2_BLOCK_BYTES_MAX;
+    /* Compressed, a block is never larger than this. */
+    if (len > max + max / 6 + 1024 || (type > CHUNK_PLAIN && type != CHUNK_MAGIC))
         return ERR_CORRUPT;
     if (rest.len - CHUNK_HEAD_BYTES < len)
         return ERR_AGAIN;
     Slice body = slice_first(slice_from_at(rest, CHUNK_HEAD_BYTES), len);
     reader->at += CHUNK_HEAD_BYTES + len;
     if (type != CHUNK_MAGIC)
-        return read_data(type, body, out);
+        return read_data(type, body, max, out);
     reader->has_magic = is_magic(body);
     return reader->has_magic ? OK : ERR_CORRUPT;
 }
@@ -326,6 +327,37 @@ static uint8_t *compress(const uint8_t *from, size_t len, uint8_t *to) {
     return put_literal(to, from + literal, len - literal);
 }
 
+/* Every place of a block, chained to the last one before it with the same hash. */
+typedef struct Chains {
+    uint16_t last[1 << HASH_BITS];
+    uint16_t before[];
+} Chains;
+
+/* The longest match of several earlier places. */
+static uint8_t *compress_more(const uint8_t *from, size_t len, unsigned tries, uint8_t *to) {
+    Chains *chains = mem_zalloc(sizeof *chains + len * sizeof chains->before[0]);
+    size_t literal = 0;
+    for (size_t at = 1; at + TAIL_BYTES < len; at++) {
+        uint16_t *last = &chains->last[hash_of(load_u32(from + at))];
+        size_t candidate = chains->before[at] = *last, longest = 0, offset = 0;
+        *last = (uint16_t)at;
+        for (unsigned i = 0; at >= literal && i < tries && candidate != 0; i++) {
+            size_t match = match_length(from + candidate, from + at, from + len);
+            if (match > longest) {
+                longest = match;
+                offset = at - candidate;
+            }
+            candidate = chains->before[candidate];
+        }
+        if (longest < MATCH_BYTES_MIN)
+            continue;
+        to = put_copy(put_literal(to, from + literal, at - literal), offset, longest);
+        literal = at + longest;
+    }
+    mem_free(chains);
+    return put_literal(to, from + literal, len - literal);
+}
+
 static uint8_t *put_length(uint8_t *to, size_t len) {
     for (; len >= 0x80; len >>= 7)
         *to++ = (uint8_t)(len | 0x80);
@@ -334,13 +366,22 @@ static uint8_t *put_length(uint8_t *to, size_t len) {
 }
 
 void s2_write_chunk(Buf *out, Slice plain) {
+    s2_write_chunk_at(out, plain, S2_FAST);
+}
+
+void s2_write_chunk_at(Buf *out, Slice plain, S2Level level) {
+    const uint8_t *from = (const uint8_t *)plain.ptr;
     if (plain.len == 0)
         return;
     /* Room for the worst: literals only, with a head each; copies never grow what they replace. */
     uint8_t *head =
         (uint8_t *)buf_reserve(out, CHUNK_HEAD_BYTES + CRC_BYTES + plain.len + plain.len / 6 + 64);
     uint8_t *body = head + CHUNK_HEAD_BYTES + CRC_BYTES;
-    uint8_t *end = compress((const uint8_t *)plain.ptr, plain.len, put_length(body, plain.len));
+    uint8_t *end = body + plain.len;
+    if (level == S2_FAST)
+        end = compress(from, plain.len, put_length(body, plain.len));
+    else if (level != S2_STORED)
+        end = compress_more(from, plain.len, level, put_length(body, plain.len));
     head[0] = CHUNK_COMPRESSED;
     if ((size_t)(end - body) >= plain.len - plain.len / 16) {
         memcpy(body, plain.ptr, plain.len);

@@ -22,6 +22,11 @@ void s2_write_magic(Buf *out);
 /* One chunk; at most S2_WRITE_BYTES_MAX. What does not shrink is stored plain. O(length). */
 void s2_write_chunk(Buf *out, Slice plain);
 
+/* How hard the writer looks for matches: how many earlier places it tries for each. */
+typedef enum S2Level { S2_STORED = 0, S2_FAST = 1, S2_BETTER = 4, S2_BEST = 32 } S2Level;
+/* As s2_write_chunk, which is S2_FAST. */
+void s2_write_chunk_at(Buf *out, Slice plain, S2Level level);
+
 /* Appends the plain bytes of a block to out. ERR_CORRUPT, also when it says that it is longer than
  * max; out is unchanged then. */
 MUST_CHECK Status s2_decode_block(Slice block, size_t max, Buf *out);
@@ -32,6 +37,8 @@ typedef struct S2Reader {
     Buf input;      /* of the chunk that is not whole yet */
     size_t at;      /* in input */
     size_t to_skip; /* of a chunk that is skipped */
+    size_t
+        block_max; /* the owner's to set: a larger chunk is ERR_CORRUPT; 0 = S2_BLOCK_BYTES_MAX */
     bool has_magic;
     bool is_corrupt;
 } S2Reader;

@@ -12,7 +12,7 @@ static uint64_t next_id(void *cookie) {
 
 static void on_accept(Listener *listener, int fd) {
     const Server *server = listener_cookie(listener);
-    leafnodes_accept(server->main->leafnodes, fd, NULL);
+    leafnodes_accept(server->main->leafnodes, fd, NULL, false);
 }
 
 static Status open_listener(Server *server) {
@@ -39,9 +39,14 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
     const size_t count = options->accounts.len;
     bool *has_jetstream = arena_zalloc(arena, (count + 1) * sizeof *has_jetstream);
     uint64_t *max_leafs = arena_zalloc(arena, (count + 1) * sizeof *max_leafs);
+    bool *shares_jetstream = arena_zalloc(arena, (count + 1) * sizeof *shares_jetstream);
+    Slice *tags = arena_alloc(arena, (options->tags.count + 1) * sizeof *tags);
+    for (size_t i = 0; i < options->tags.count; i++)
+        tags[i] = arena_copy(arena, options->tags.at[i]);
     for (size_t i = 0; i < count; i++) {
         const AccountOptions *account = &options->accounts.at[i];
         has_jetstream[i] = options->jetstream.is_enabled && account->has_jetstream;
+        shares_jetstream[i] = options_has_empty_domain(options, account->name);
         max_leafs[i] = account->max_leafs > 0 ? (uint64_t)account->max_leafs : 0;
     }
     server->leaf_facts = (LeafFacts){
@@ -55,6 +60,7 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
         .has_jetstream = options->jetstream.is_enabled,
         .no_header_support = options->no_header_support,
         .account_has_jetstream = has_jetstream,
+        .account_shares_jetstream = shares_jetstream,
         .account_count = count,
         .system_account = ACCOUNT_SYSTEM,
         .api_level = VERSION_API_LEVEL,
@@ -73,6 +79,10 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
         .cookie = server,
         .offload = server->offload,
         .hash_checks = server->hash_checks,
+        .keys = server->facts.keys,
+        .tags = tags,
+        .tag_count = options->tags.count,
+        .callout_timeout_ns = (uint64_t)(options->authorization.timeout_s * NS_PER_S),
     };
 }
 

@@ -11,7 +11,7 @@
 static void take(void *cookie, int fd, ConnCodec *codec, const WebSocketRequest *request) {
     Server *server = cookie;
     if (request->is_leafnode)
-        leafnodes_accept(server->main->leafnodes, fd, codec);
+        leafnodes_accept(server->main->leafnodes, fd, codec, request->is_compressed);
     else if (request->is_mqtt)
         server_accept_mqtt(server, fd, codec);
     else

@@ -59,6 +59,7 @@ void wiring_client_options(const Options *options, const ServerFacts *facts, Are
     out->write_deadline_ns = (uint64_t)options->write_deadline_ns;
     out->auth_timeout_ns = (uint64_t)(options->authorization.timeout_s * NS_PER_S);
     out->websocket_auth_timeout_ns = (uint64_t)(options->websocket.login.timeout_s * NS_PER_S);
+    out->retries_writes = options->retries_writes;
     out->has_proxy_protocol = options->proxy_protocol;
     out->max_closed_clients = (size_t)options->max_closed_clients;
     out->max_traced_bytes = (size_t)limit_of(options->max_traced_bytes);

@@ -2,6 +2,7 @@
 import select, socket
 from run import test
 from server import HANG_S, Server
+from wire import Wire
 
 
 class Leaf:
@@ -53,3 +54,28 @@ def a_hub_that_asks_before_its_info_gets_no_tls_and_ends_nobody(context):
                     leaf.sendall(b'PING\r\nINFO {"client_id":1,"info_on_connect":true,"tls_required":true}\r\n')
                     while leaf.recv(1 << 16):
                         pass
+
+
+@test()
+def what_a_hub_says_before_tls_is_not_believed(context):
+    with socket.create_server(("127.0.0.1", 0)) as hub:
+        hub.settimeout(HANG_S)
+        conf = f'leafnodes {{ remotes: [{{ url: "tls://127.0.0.1:{hub.getsockname()[1]}" }}] }}\n'
+        with Server(context.binary, conf=conf, jetstream=False) as server, hub.accept()[0] as leaf:
+            leaf.sendall(b'INFO {"client_id":1,"info_on_connect":true,"connect_info":true}\r\n' * 3 + b"LMSG a 0\r\n\r\n")
+            while leaf.recv(1 << 16):
+                pass
+            assert "Leafnode connection created" not in server.log_text()
+
+
+@test(heavy=True, workers=(4,))
+def a_leafnode_that_outruns_a_stream_is_slowed_and_loses_nothing(context, conf):
+    count = 600_000
+    with Server(context.binary, conf=conf + 'leafnodes { listen: "127.0.0.1:-1" }\n') as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
+        leaf = Leaf(server)
+        with leaf.socket:
+            leaf.socket.sendall(b"LS+ done\r\n" + b"LMSG s 1\r\nx\r\n" * (count - 1) + b"LMSG s done 0\r\n\r\n")
+            while not leaf.bytes.partition(b"MSG done")[2].count(b"}"):
+                leaf.read()
+        assert wire.api("STREAM.INFO.S")["state"]["messages"] == count

@@ -2,10 +2,12 @@
 """Leafnodes between pairs of servers: ours and the genuine one in both roles, and ours with itself.
 
   leafnodes.py --ours PATH [--genuine PATH] [--pairs ours:genuine,...] [WORD ...]     a pair is HUB:LEAF"""
-import argparse, asyncio, itertools, json, multiprocessing, os, signal, sys, time, traceback, urllib.request
+import argparse, asyncio, contextlib, itertools, json, multiprocessing, os, signal, sys, time, traceback, urllib.request
 from concurrent.futures import ProcessPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+from certs import Certs
+from identity import Key, answer, body
 from patient import nats
 from nats.errors import NoRespondersError
 from nats.js.api import ExternalStream, StreamSource
@@ -33,7 +35,7 @@ async def until(ask, what):
             value = await value
         if value:
             return value
-        assert time.monotonic() < end, f"not in time: {what}"
+        assert time.monotonic() < end, f"not in time: {what() if callable(what) else what}"
         await asyncio.sleep(0.02)
 
 
@@ -432,6 +434,119 @@ async def a_reload_of_the_leaf_changes_its_remotes(pair):
     await until(lambda: pair.hub.linked() == 0, "disabled")
     pair.leaf.reload("disabled: true, url:", "url:")
     await until(lambda: pair.hub.linked() == 1, "back")
+
+
+class Relay:
+    """Stands between a leaf and its hub and counts bytes; as an HTTP proxy if is_proxy."""
+
+    def __init__(self, port, is_proxy=False):
+        self.port, self.is_proxy, self.bytes, self.request = port, is_proxy, 0, b""
+
+    async def start(self):
+        self.server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
+        return self.server.sockets[0].getsockname()[1]
+
+    async def copy(self, reader, writer):
+        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
+            while data := await reader.read(1 << 16):
+                self.bytes += len(data)
+                writer.write(data)
+
+    async def serve(self, reader, writer):
+        if self.is_proxy:
+            self.request = await reader.readuntil(b"\r\n\r\n")
+            writer.write(b"HTTP/1.1 200 Connection established\r\n\r\n")
+        from_hub, to_hub = await asyncio.open_connection("127.0.0.1", self.port)
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.gather(self.copy(reader, to_hub), self.copy(from_hub, writer))
+
+
+def start_node(pair, name, block, conf=""):
+    pair.more.append(Node(pair.binaries[name == "leaf"], name, block, conf, False).start())
+    return pair.more[-1]
+
+
+TEXT = b"".join(b"order %d of customer %d, " % (i % 100, i % 7) for i in range(30_000))
+
+
+async def exchange_text(pair, hub, leaf):
+    await until(lambda: hub.linked() and leaf.linked(), lambda: hub.log_text()[-900:] + leaf.log_text()[-900:])
+    clients = await pair.client(hub), await pair.client(leaf)
+    ears = [await client.subscribe(f"text.{i}") for i, client in enumerate(clients)]
+    await pair.settle(clients)
+    for i in (0, 1):
+        await clients[1 - i].publish(f"text.{i}", TEXT)
+        assert (await ears[i].next_msg()).data == TEXT
+    return [node.page("/leafz")["leafs"][0]["compression"] for node in (hub, leaf)]
+
+
+@test()
+async def both_sides_agree_on_compression(pair):
+    far = '{ mode: s2_auto, rtt_thresholds: ["0s", "0s", "1h"] }'
+    for of_hub, of_leaf, agreed in (("s2_fast", "s2_best", ["s2_fast", "s2_best"]), ("s2_better", "accept", ["s2_better"] * 2), ("accept", far, ["s2_fast", "s2_better"]),
+                                    ("accept", "accept", ["off"] * 2), ("s2_best", "off", ["off"] * 2), ("not_supported", "s2_fast", ["not supported"] * 2)):
+        relay = Relay(free_port())
+        hub = start_node(pair, "hub", f'listen: "127.0.0.1:{relay.port}", no_advertise: true, compression: {of_hub}')
+        leaf = start_node(pair, "leaf", f'remotes: [ {{ url: "nats://127.0.0.1:{await relay.start()}", ignore_discovered_servers: true, compression: {of_leaf} }} ]')
+        assert await exchange_text(pair, hub, leaf) == agreed, (of_hub, of_leaf)
+        assert (relay.bytes < len(TEXT)) == agreed[0].startswith("s2_"), (of_hub, of_leaf, relay.bytes)
+
+
+@test()
+async def websockets_carry_leafnodes_through_an_http_proxy(pair):
+    certs = Certs(pair.hub.dir + "/certs").make("server")
+    for scheme, door, more, agreed in (("ws", "no_tls: true", "ws_compression: true, ws_no_masking: true", "off"),
+                                       ("wss", f"tls {{ {certs.block()} }}", f'tls {{ ca_file: "{certs["ca.pem"]}" }}', "s2_fast")):
+        relay = Relay(free_port(), is_proxy=True)
+        hub = start_node(pair, "hub", 'listen: "127.0.0.1:-1", compression: s2_fast', f'websocket {{ listen: "127.0.0.1:{relay.port}", compression: true, {door} }}')
+        proxy = f'proxy {{ url: "http://127.0.0.1:{await relay.start()}", username: u, password: p }}'
+        leaf = start_node(pair, "leaf", f'remotes: [ {{ url: "{scheme}://127.0.0.1:{relay.port}", compression: s2_fast, {proxy}, {more} }} ]')
+        assert await exchange_text(pair, hub, leaf) == [agreed] * 2
+        assert 0 < relay.bytes < len(TEXT)
+        assert relay.request.startswith(b"CONNECT 127.0.0.1:%d HTTP/1.1\r\n" % relay.port) and b"Proxy-Authorization: Basic dTpw\r\n" in relay.request
+
+
+@test()
+async def a_key_opens_a_compressed_link_with_tls(pair):
+    certs, key = Certs(pair.hub.dir + "/certs").make("server"), Key("U")
+    for first in ("false", "true"):
+        port, both = free_port(), f"compression: s2_fast, tls {{ {certs.block(more='verify: true, handshake_first: ' + first)} }}"
+        hub = start_node(pair, "hub", f'listen: "127.0.0.1:{port}", authorization {{ nkey: {key.public} }}, {both}')
+        leaf = start_node(pair, "leaf", f'remotes: [ {{ url: "tls://127.0.0.1:{port}", nkey: {key.seed}, {both} }} ]')
+        assert await exchange_text(pair, hub, leaf) == ["s2_fast"] * 2
+
+
+@test()
+async def an_auth_callout_decides_about_leafnodes(pair):
+    issuer, port = Key("A"), free_port()
+    hub = start_node(pair, "hub", f'listen: "127.0.0.1:{port}"', "accounts { AUTH { users: [ {user: auth, password: p} ] }, APP {} }\n"
+                     f"authorization {{ timeout: 30, auth_callout {{ issuer: {issuer.public}, account: AUTH, auth_users: [ auth ] }} }}")
+    service, kinds = await pair.client(hub, user="auth", password="p"), set()
+
+    async def decide(message):
+        request = body(message.data.decode())
+        kinds.add(request["nats"]["client_info"]["kind"])
+        verdict = {"user": {"top": {"aud": "APP"}}} if request["nats"]["connect_opts"]["pass"] == "right" else {"error": "no"}
+        await message.respond(answer(request, issuer, **verdict).encode())
+    await service.subscribe("$SYS.REQ.USER.AUTH", cb=decide)
+    await service.flush()
+    wrong = start_node(pair, "leaf", f'remotes: [ {{ url: "nats://edge:wrong@127.0.0.1:{port}" }} ]')
+    await until(lambda: "Authorization Violation" in wrong.log_text(), "refused")
+    assert not hub.linked()
+    start_node(pair, "leaf", f'remotes: [ {{ url: "nats://edge:right@127.0.0.1:{port}" }} ]')
+    assert (await until(lambda: hub.page("/leafz")["leafs"], "linked"))[0]["account"] == "APP" and kinds == {"Leafnode"}
+
+
+@test()
+async def an_empty_default_domain_lets_jetstream_cross(pair):
+    port, both = free_port(), 'accounts { A { users: [ {user: a, password: p} ], jetstream: %s } }\nno_auth_user: a\ndefault_js_domain { A: "" }\n'
+    start_node(pair, "hub", f'listen: "127.0.0.1:{port}"', both % "true" + f'jetstream {{ store_dir: "{pair.hub.dir}/more" }}')
+    client = await pair.client(start_node(pair, "leaf", f'remotes: [ {{ url: "nats://127.0.0.1:{port}", account: A }} ]', both % "false"))
+
+    async def is_answered():
+        with contextlib.suppress(NoRespondersError):
+            return "error" not in json.loads((await client.request("$JS.API.STREAM.CREATE.S", b'{"name":"S"}')).data)
+    await until(is_answered, "the hub's JetStream answers")
 
 
 def name_of(kinds, at):

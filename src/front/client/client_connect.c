@@ -308,6 +308,7 @@ void client_apply_limits(Client *client) {
     if (options->max_pending == 0 || client->conn.congested_bytes > CLIENT_CONGESTED_BYTES_MAX)
         client->conn.congested_bytes = CLIENT_CONGESTED_BYTES_MAX;
     client->conn.write_deadline_ns = options->write_deadline_ns;
+    client->conn.retries_writes = options->retries_writes;
     limit_messages(client);
 }
 

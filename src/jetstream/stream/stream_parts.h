@@ -27,6 +27,7 @@ enum {
     STREAM_IN_FLIGHT_BYTES_MAX = 128 * 1024 * 1024,
     /* From a quarter of them on publishers are read no further, until half of that is stored. */
     STREAM_CONGESTED_SHARE = 4,
+    STREAM_UNDER_WAY_FACTOR = 4, /* see stream_is_crowded */
 
     /* What one timer tick removes; the rest goes in the next turn. */
     STREAM_EXPIRE_PER_TICK = 4096,

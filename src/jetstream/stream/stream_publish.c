@@ -96,8 +96,13 @@ void stream_end_congestion(Stream *stream) {
     bus_port_drained(&intake->port);
 }
 
+/* Without a configured limit there is room for the mail that was under way when publishers paused.
+ */
 bool stream_is_crowded(const Stream *stream) {
-    return stream->group.in_flight >= stream->parts->intake.max ||
+    const uint64_t max = stream->parts->intake.max;
+    return (stream->group.in_flight >= max &&
+            (stream->js->options->max_in_flight ||
+             stream->group.in_flight >= max * STREAM_UNDER_WAY_FACTOR)) ||
            stream->parts->intake.bytes >= stream->parts->intake.bytes_max;
 }
 

@@ -710,7 +710,7 @@ static void the_server_counts_what_all_workers_hold(void **state) {
 static void too_many_in_flight_are_refused(void **state) {
     (void)state;
     Stream *stream = world_stream(PLAIN);
-    stream->group.in_flight = STREAM_IN_FLIGHT_MAX;
+    stream->group.in_flight = STREAM_IN_FLIGHT_MAX * STREAM_UNDER_WAY_FACTOR;
     world_publish(stream, "s.a", NULL, LIT("x"), "reply");
     assert_string_equal(script.sent[0].headers, "NATS/1.0 429 Too Many Requests\r\n\r\n");
     assert_string_equal(script.sent[0].payload, ERR(429, 10167, "too many requests"));

@@ -394,8 +394,8 @@ void directives_read(OptionsReader *reader, DirectiveTable table, const ConfValu
 void reader_write_timeout(OptionsReader *reader, const ConfValue *value, void *target) {
     if (!reader_want(reader, value, CONF_STRING))
         return;
-    if (slice_equal(value->text, LIT("retry")))
-        reader_fail(reader, value, "option \"write_timeout: retry\" is not supported yet");
-    else if (!slice_equal(value->text, LIT("default")) && !slice_equal(value->text, LIT("close")))
+    if (slice_equal(value->text, LIT("retry")) || slice_equal(value->text, LIT("close")))
+        *(bool *)target = slice_equal(value->text, LIT("retry"));
+    else if (!slice_equal(value->text, LIT("default")))
         reader_fail(reader, value, "write_timeout must be 'default', 'close' or 'retry'");
 }

@@ -164,5 +164,5 @@ size_t reader_account(OptionsReader *reader, Slice name);
 /* Checks of the authorization block that need to know everything. */
 void check_authorization(OptionsReader *reader);
 
-/* "write_timeout", which several blocks have: of its values one is not supported. */
+/* "write_timeout", which several blocks have: a bool, true for "retry". */
 DirectiveHandler reader_write_timeout;

@@ -135,6 +135,7 @@ static Options *options_new(void) {
     Options *options = mem_zalloc(sizeof *options);
     options->arena = arena_new();
     options->logtime = true;
+    options->leafnodes.retries_writes = true;
     options->jetstream.max_memory = options->jetstream.max_file = -1;
     options->jetstream.scrub_interval_ns = 7 * 24 * INT64_C(3600000000000);
     options->jetstream.cipher = CIPHER_NAME_CHACHA;

@@ -227,7 +227,8 @@ typedef struct Options {
     OcspOptions ocsp;
     bool allow_non_tls;
     bool proxy_protocol;
-    TextList proxies; /* public keys of the trusted ones */
+    bool retries_writes; /* write_timeout: retry */
+    TextList proxies;    /* public keys of the trusted ones */
 
     AuthorizationOptions authorization;
     OperatorOptions operator;
@@ -287,6 +288,8 @@ void options_resolve_callout(Options *options);
 
 /* Part of building, and of options_check_start: default_js_domain. */
 void options_map_domains(Options *options);
+/* Then the account's JetStream requests cross leafnode connections as they are. */
+bool options_has_empty_domain(const Options *options, Slice account);
 MUST_CHECK Status options_check_domains(const Options *options, Buf *out_error);
 
 /* Part of building: what the command line says of TLS. ERR_NOT_FOUND, ERR_SYNTAX. */

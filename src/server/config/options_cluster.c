@@ -33,7 +33,7 @@ static const Directive rows[] = {
     READ("ping_interval", read_ping_interval, ping_interval_ns),
     ROW("ping_max", INT, ping_max, NULL),
     ROW("write_deadline", DURATION, write_deadline_ns, NULL),
-    READ("write_timeout", reader_write_timeout, write_deadline_ns),
+    READ("write_timeout", reader_write_timeout, retries_writes),
     READ("compression", read_cluster_compression, port),
     /* Accounts are spread over a number of connections that is the same everywhere. */
     OTHER("pool_size", HARMLESS),

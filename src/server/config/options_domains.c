@@ -40,6 +40,14 @@ void options_map_domains(Options *options) {
     }
 }
 
+bool options_has_empty_domain(const Options *options, Slice account) {
+    const TextPairs *pairs = &options->default_domain;
+    for (size_t i = 0; i < pairs->count; i += 2)
+        if (slice_equal(pairs->at[i], account))
+            return pairs->at[i + 1].len == 0;
+    return false;
+}
+
 Status options_check_domains(const Options *options, Buf *out_error) {
     const TextPairs *pairs = &options->default_domain;
     for (size_t i = 0; i < pairs->count; i += 2) {
@@ -53,10 +61,7 @@ Status options_check_domains(const Options *options, Buf *out_error) {
         else if (index == ACCOUNT_SYSTEM)
             buf_printf(out_error, "system account \"%.*s\" can not be in default_js_domain",
                        SLICE_ARG(account));
-        else if (domain.len == 0)
-            buf_append_lit(out_error,
-                           "option \"default_js_domain\" without a domain is not supported yet");
-        else if (has_jetstream)
+        else if (has_jetstream && domain.len)
             buf_printf(out_error,
                        "default_js_domain contains account name \"%.*s\" with enabled JetStream",
                        SLICE_ARG(account));

@@ -13,7 +13,7 @@ enum { LEAF_PORT_DEFAULT = 7422 };
     { name, DIRECTIVE_##kind, 0, 0, 0, NULL, NULL, 0 }
 
 static DirectiveHandler read_listen, read_leaf_authorization, read_leaf_users, read_remotes,
-    read_urls, read_denied, read_min_version;
+    read_urls, read_denied, read_min_version, read_proxy;
 
 static const Directive rows[] = {
     {"listen", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(LeafOptions, host), 0, 0, read_listen,
@@ -27,10 +27,10 @@ static const Directive rows[] = {
     ROW(LeafOptions, "advertise|leafnode_advertise", TEXT, advertise, NULL),
     ROW(LeafOptions, "no_advertise", BOOL, no_advertise, NULL),
     READ(LeafOptions, "min_version|minimum_version", read_min_version, min_version),
-    READ(LeafOptions, "compression", read_leaf_compression, port),
+    READ(LeafOptions, "compression", read_leaf_compression, compression),
     ROW(LeafOptions, "isolate_leafnode_interest|isolate", BOOL, is_isolated, NULL),
     ROW(LeafOptions, "write_deadline", DURATION, write_deadline_ns, NULL),
-    READ(LeafOptions, "write_timeout", reader_write_timeout, write_deadline_ns),
+    READ(LeafOptions, "write_timeout", reader_write_timeout, retries_writes),
     READ(LeafOptions, "tls", read_tls, tls),
 };
 
@@ -44,7 +44,7 @@ static const Directive user_rows[] = {
     ROW(LeafUser, "password|pass", PASSWORD, user.password, NULL),
     ROW(LeafUser, "account", TEXT, account, NULL),
     READ(LeafUser, "nkey", read_user_key, user.name),
-    OTHER("proxy_required", REFUSED),
+    ROW(LeafUser, "proxy_required", BOOL, user.needs_proxy, NULL),
 };
 
 static const Directive authorization_rows[] = {
@@ -54,7 +54,7 @@ static const Directive authorization_rows[] = {
     READ(LeafOptions, "timeout", read_auth_timeout, auth_timeout_s),
     READ(LeafOptions, "users", read_leaf_users, users),
     READ(LeafOptions, "nkey", read_leaf_key, key),
-    OTHER("proxy_required", REFUSED),
+    ROW(LeafOptions, "proxy_required", BOOL, needs_proxy, NULL),
 };
 
 static const Directive remote_rows[] = {
@@ -63,7 +63,7 @@ static const Directive remote_rows[] = {
     ROW(LeafRemoteOptions, "credentials|creds", TEXT, credentials, NULL),
     READ(LeafRemoteOptions, "nkey|seed", read_remote_seed, seed),
     READ(LeafRemoteOptions, "tls", read_remote_tls, tls),
-    OTHER("proxy", REFUSED),
+    READ(LeafRemoteOptions, "proxy", read_proxy, proxy),
     ROW(LeafRemoteOptions, "hub", BOOL, is_hub, NULL),
     READ(LeafRemoteOptions, "deny_imports|deny_import", read_denied, deny_imports),
     READ(LeafRemoteOptions, "deny_exports|deny_export", read_denied, deny_exports),
@@ -74,10 +74,10 @@ static const Directive remote_rows[] = {
     ROW(LeafRemoteOptions, "request_isolation", BOOL, asks_isolation, NULL),
     ROW(LeafRemoteOptions, "dial_timeout", DURATION, dial_timeout_ns, NULL),
     ROW(LeafRemoteOptions, "first_info_timeout", DURATION, first_info_timeout_ns, NULL),
-    READ(LeafRemoteOptions, "compression", read_leaf_compression, account),
-    /* Of connections over WebSockets: what both sides can do without. */
-    OTHER("ws_compression|ws_compress|websocket_compress|websocket_compression", HARMLESS),
-    OTHER("ws_no_masking|websocket_no_masking", HARMLESS),
+    READ(LeafRemoteOptions, "compression", read_leaf_compression, compression),
+    ROW(LeafRemoteOptions, "ws_compression|ws_compress|websocket_compress|websocket_compression",
+        BOOL, asks_deflate, NULL),
+    ROW(LeafRemoteOptions, "ws_no_masking|websocket_no_masking", BOOL, asks_no_masking, NULL),
     /* Of clusters. */
     OTHER("jetstream_cluster_migrate|js_cluster_migrate", HARMLESS),
 };
@@ -136,6 +136,8 @@ static void read_leaf_authorization(OptionsReader *reader, const ConfValue *valu
         return;
     directives_read(reader, DIRECTIVE_TABLE(authorization_rows), value, leafnodes);
     leafnodes->account = account_of(reader, leafnodes->account_name);
+    for (size_t i = 0; i < leafnodes->user_count; i++)
+        leafnodes->users[i].needs_proxy |= leafnodes->needs_proxy;
     if (leafnodes->user.len && leafnodes->user_count)
         reader_fail(reader, value, "can not have a single user/pass and a users array");
 }
@@ -193,6 +195,47 @@ static void read_urls(OptionsReader *reader, const ConfValue *value, void *targe
     remote->url_count = texts.count;
 }
 
+typedef struct ProxyBlock {
+    Slice url, user, password;
+    int64_t timeout_ns;
+} ProxyBlock;
+
+static const Directive proxy_rows[] = {
+    ROW(ProxyBlock, "url", TEXT, url, NULL),
+    ROW(ProxyBlock, "username", TEXT, user, NULL),
+    ROW(ProxyBlock, "password", TEXT, password, NULL),
+    ROW(ProxyBlock, "timeout", DURATION, timeout_ns, NULL),
+};
+
+static void read_proxy(OptionsReader *reader, const ConfValue *value, void *target) {
+    enum { HTTP_PORT = 80 };
+    ProxyBlock block = {0};
+    ServerUrl url;
+    Slice shown;
+    directives_read(reader, DIRECTIVE_TABLE(proxy_rows), value, &block);
+    if (block.url.len == 0)
+        return;
+    bool has_host = reader_url(reader, block.url, HTTP_PORT, &url, &shown);
+    if (slice_equal_ignoring_case(url.scheme, LIT("https")))
+        buf_printf(&reader->options->oddities,
+                   "the proxy %.*s is asked for its tunnel without TLS\n", SLICE_ARG(shown));
+    else if (!slice_equal_ignoring_case(url.scheme, LIT("http")))
+        reader_fail(reader, value, "proxy URL scheme must be http or https, got: %.*s",
+                    SLICE_ARG(url.scheme));
+    if (!has_host)
+        reader_fail(reader, value, "proxy URL must specify a host");
+    if (block.timeout_ns < 0)
+        reader_fail(reader, value, "proxy timeout must be >= 0");
+    if ((block.user.len == 0) != (block.password.len == 0))
+        reader_fail(reader, value,
+                    "proxy username and password must both be specified or both be empty");
+    reader->remote->proxy = (LeafUrl){.host = url.host,
+                                      .port = url.port,
+                                      .user = block.user.len ? block.user : url.user,
+                                      .password = block.user.len ? block.password : url.password};
+    reader->remote->proxy_timeout_ns = block.timeout_ns;
+}
+
 /* target tells which of the two lists. */
 static void read_denied(OptionsReader *reader, const ConfValue *value, void *target) {
     TextList texts = {0};
@@ -238,6 +281,10 @@ static void read_remotes(OptionsReader *reader, const ConfValue *value, void *ta
             reader_fail(reader, one, "Remote leafnode can not have both creds and nkey defined");
         if (remote->url_count == 0)
             reader_fail(reader, one, "remote leafnode entry has no url");
+        else if (remote->proxy.host.len && !remote->urls[0].is_websocket)
+            reader_warn(reader, one,
+                        "proxy configuration will be ignored: proxy settings only apply to "
+                        "WebSocket connections (ws:// or wss://)");
     }
     leafnodes->remotes = remotes;
     leafnodes->remote_count = count;

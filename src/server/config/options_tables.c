@@ -66,7 +66,7 @@ static const Directive top_rows[] = {
     ROW("ping_interval", DURATION, ping_interval_ns, 0, 0, NULL, NULL),
     ROW("ping_max", INT, ping_max, 0, INT_MAX_32, NULL, NULL),
     ROW("write_deadline", DURATION, write_deadline_ns, 0, 0, NULL, NULL),
-    READ("write_timeout", reader_write_timeout, write_deadline_ns),
+    READ("write_timeout", reader_write_timeout, retries_writes),
     READ("lame_duck_duration", read_lame_duck, lame_duck_duration_ns),
     READ("lame_duck_grace_period", read_grace, lame_duck_grace_ns),
     ROW("no_header_support", BOOL, no_header_support, 0, 0, NULL, NULL),

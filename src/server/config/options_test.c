@@ -501,16 +501,16 @@ static void the_block_of_leafnodes_is_read_whole(void **state) {
 static void compression_of_leafnodes_is_taken_in_each_form(void **state) {
     static const struct {
         const char *text;
-        size_t ignored;
+        LeafCompressionMode mode;
     } cases[] = {
-        {"{ rtt_thresholds: [\"10ms\", \"50ms\"] }", 1},
-        {"{ mode: s2_auto, rtts: [\"10ms\"] }", 1},
-        {"{ mode: off, thresholds: [] }", 0},
-        {"{}", 1},
-        {"s2_fast", 1},
-        {"\"\"", 1},
-        {"true", 1},
-        {"accept", 0},
+        {"{ rtt_thresholds: [\"10ms\", \"50ms\"] }", LEAF_S2_AUTO},
+        {"{ mode: s2_auto, rtts: [\"10ms\"] }", LEAF_S2_AUTO},
+        {"{ mode: off, thresholds: [] }", LEAF_COMPRESSION_OFF},
+        {"{}", LEAF_S2_AUTO},
+        {"s2_fast", LEAF_S2_FAST},
+        {"\"\"", LEAF_S2_AUTO},
+        {"true", LEAF_S2_AUTO},
+        {"accept", LEAF_COMPRESSION_ACCEPT},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         Buf text = {0}, errors = {0}, warnings = {0};
@@ -522,7 +522,8 @@ static void compression_of_leafnodes_is_taken_in_each_form(void **state) {
             cases[i].text, cases[i].text);
         if (load(buf_text(&text), NULL, NULL, &errors, &warnings, &options) != OK || warnings.len)
             fail_msg("%s\n%s%s", buf_text(&text), buf_text(&errors), buf_text(&warnings));
-        assert_int_equal(options->ignored.len, cases[i].ignored);
+        assert_int_equal(options->leafnodes.compression.mode, cases[i].mode);
+        assert_int_equal(options->leafnodes.remotes[0].compression.mode, cases[i].mode);
         options_free(options);
         buf_done(&text);
         buf_done(&errors);
@@ -537,6 +538,8 @@ static void leafnodes_that_make_no_sense_are_refused(void **state) {
         {"leafnodes { min_version: \"2.7.0\" }", "the minimum version should be at least 2.8.0"},
         {"leafnodes { compression { bogus: 1 } }", "unknown field \"bogus\""},
         {"leafnodes { compression { rtts: [\"x\"] } }", "wants durations"},
+        {"leafnodes { compression { rtts: ['2s', '1s'] } }", "ascending order"},
+        {"leaf { remotes: [ {url: 'ws://h', proxy: {url: 'ftp://p'}} ] }", "must be http or https"},
         {"leafnodes { compression: fastest }", "unknown compression mode \"fastest\""},
         {"leafnodes { remotes: [ {url: \"nats://h:x\"} ] }", "error parsing leafnode url"},
         {"leafnodes { remotes: [ {url: \"nats://u:p/w@h:x\"} ] }", "leafnode url [\"h:x\"]"},
@@ -560,7 +563,6 @@ static void leafnodes_that_make_no_sense_are_refused(void **state) {
 static void options_of_later_releases_are_refused_by_name(void **state) {
     static const char *const cases[][2] = {
         {"gateway { name: g }", "gateway"},
-        {"leaf { remotes: [ {url: 'nats://h', proxy: {url: 'http://p'}} ] }", "proxy"},
         {"tls { ocsp_peer: true }", "ocsp_peer"},
         {"accounts { A { exports: [ {stream: a} ] } }", "exports"},
         {"accounts { A { imports: [ {stream: {account: B, subject: a}} ] } }", "imports"},
