@@ -31,15 +31,17 @@ enum {
 };
 
 typedef struct KeysBody {
-    Slice filter, prefix, after, from, to;
+    Slice filter, prefix, contains, after, from, to;
     uint64_t limit, as_of_seq;
     int64_t as_of_ns;
-    bool has_as_of_time, count_only, values, revisions, deleted;
+    bool has_as_of_time, count_only, values, revisions, deleted, folders;
 } KeysBody;
 
 static const JsonField keys_rows[] = {
     JSON_ROW(KeysBody, filter, "filter", JSON_STRING),
     JSON_ROW(KeysBody, prefix, "prefix", JSON_STRING),
+    JSON_ROW(KeysBody, contains, "contains", JSON_STRING),
+    JSON_ROW(KeysBody, folders, "folders", JSON_BOOL),
     JSON_ROW(KeysBody, after, "after", JSON_STRING),
     JSON_ROW(KeysBody, from, "from", JSON_STRING),
     JSON_ROW(KeysBody, to, "to", JSON_STRING),
@@ -69,7 +71,7 @@ typedef struct KeysWalk {
     bool has_more, is_point, is_exact;
 } KeysWalk;
 
-typedef enum Step { STEP_NEXT, STEP_END, STEP_WAITS } Step;
+typedef enum Step { STEP_NEXT, STEP_PAST_FOLDER, STEP_END, STEP_WAITS } Step;
 
 static void walk_free(KeysWalk *walk) {
     buf_done(&walk->after);
@@ -166,10 +168,6 @@ static Step list_one(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot 
     StoredMsg msg;
     Status status = ERR_NOT_FOUND;
 
-    if (walk->count == walk->body.limit || walk->list.len >= PAGE_BYTES) {
-        walk->has_more = true;
-        return STEP_END;
-    }
     if (walk->body.values) {
         status = stream_read(walk->stream, seq, &msg);
         if (status == ERR_AGAIN && walk->tries++ < FETCH_TRIES_MAX) {
@@ -185,26 +183,54 @@ static Step list_one(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot 
     return STEP_NEXT;
 }
 
+/* The folder stands for all its keys: the walk goes on behind them. */
+static Step list_folder(KeysWalk *walk, Slice folder) {
+    bool is_object = walk->body.values || walk->body.revisions;
+    Buf *out = &walk->list;
+
+    if (!walk->body.count_only) {
+        buf_printf(out, "%s%s", out->len ? "," : "", is_object ? "{\"key\":" : "");
+        json_write_string(out, folder);
+        buf_append(out, is_object ? LIT("}") : LIT(""));
+    }
+    walk->count++;
+    buf_clear(&walk->after);
+    buf_append(&walk->after, folder);
+    return STEP_PAST_FOLDER;
+}
+
+static bool is_match(const KeysBody *body, Slice subject) {
+    Slice rest = slice_from_at(subject, body->prefix.len);
+    return slice_starts_with(subject, body->prefix) &&
+           (!body->filter.len || subject_matches(body->filter, subject)) &&
+           (!body->contains.len || slice_find_slice(rest, body->contains) < rest.len);
+}
+
 static Step take_one(KeysWalk *walk, SubjectId id) {
     const KeysBody *body = &walk->body;
     const SubjectEntry *entry = subject_index_entry(&walk->stream->subjects, id);
     Slice subject = subject_entry_text(entry);
-    Step step = STEP_NEXT;
 
     if (!slice_starts_with(subject, walk->literal) ||
         (body->to.len && subject_order_compare(subject, body->to) >= 0))
         return STEP_END;
-    if (slice_starts_with(subject, body->prefix) &&
-        (!body->filter.len || subject_matches(body->filter, subject))) {
-        uint64_t seq = seq_of(walk, id, entry);
-        const MsgSlot *slot = seq ? msg_index_get(walk->stream->index, seq) : NULL;
-        bool is_wanted = slot && (body->deleted || !(slot->is_tombstone));
-        if (is_wanted && body->count_only)
-            walk->count++;
-        else if (is_wanted)
-            step = list_one(walk, subject, seq, slot);
+    uint64_t seq = is_match(body, subject) ? seq_of(walk, id, entry) : 0;
+    const MsgSlot *slot = seq ? msg_index_get(walk->stream->index, seq) : NULL;
+    if (slot == NULL || (slot->is_tombstone && !body->deleted))
+        return STEP_NEXT;
+    if (!body->count_only && (walk->count == body->limit || walk->list.len >= PAGE_BYTES)) {
+        walk->has_more = true;
+        return STEP_END;
     }
-    return step;
+    if (body->folders) {
+        size_t dot = body->prefix.len + slice_find(slice_from_at(subject, body->prefix.len), '.');
+        if (dot < subject.len)
+            return list_folder(walk, slice_first(subject, dot + 1));
+    }
+    if (!body->count_only)
+        return list_one(walk, subject, seq, slot);
+    walk->count++;
+    return STEP_NEXT;
 }
 
 static void remember(KeysWalk *walk, SubjectId id) {
@@ -213,11 +239,24 @@ static void remember(KeysWalk *walk, SubjectId id) {
     buf_append(&walk->after, subject_entry_text(entry));
 }
 
+/* A dot sorts before all other bytes, so "a\0" is the first text behind every "a.x". */
+static OrderCursor seek_past_folder(const SubjectOrder *order, Slice folder) {
+    Buf next = {0};
+    buf_append(&next, slice_first(folder, folder.len - 1));
+    buf_append_char(&next, '\0');
+    OrderCursor cursor = subject_order_seek(order, buf_slice(&next), false);
+    buf_done(&next);
+    return cursor;
+}
+
 static OrderCursor start(const KeysWalk *walk, const SubjectOrder *order) {
     Slice after = buf_slice(&walk->after), least = walk->literal;
 
     if (subject_order_compare(walk->body.from, least) > 0)
         least = walk->body.from;
+    if (walk->body.folders && slice_ends_with(after, LIT(".")) &&
+        (slice_starts_with(least, after) || subject_order_compare(after, least) >= 0))
+        return seek_past_folder(order, after);
     if (after.len && subject_order_compare(after, least) >= 0)
         return subject_order_seek(order, after, true);
     return subject_order_seek(order, least, false);
@@ -236,6 +275,11 @@ static void walk_on(KeysWalk *walk) {
         id = subject_order_next(order, &cursor);
         step = id ? take_one(walk, id) : STEP_END;
         last = step == STEP_NEXT ? id : last;
+        if (step == STEP_PAST_FOLDER) {
+            cursor = seek_past_folder(order, buf_slice(&walk->after));
+            last = 0;
+            step = STEP_NEXT;
+        }
     }
     if (last)
         remember(walk, last);

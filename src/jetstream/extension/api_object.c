@@ -1,5 +1,6 @@
 /* Answers HW.OBJECT.GET: a range of an object. */
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "jetstream/call/call.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/extension/hw_api.h"
@@ -275,9 +276,27 @@ static uint64_t find_meta(Stream *stream, Slice bucket, Slice name) {
     return entry && entry->count ? entry->last : 0;
 }
 
+/* The JavaScript client puts names into subjects in Latin-1, the other clients in UTF-8. */
+static uint64_t find_latin1_meta(Stream *stream, Slice bucket, Slice name) {
+    Buf latin1 = {0};
+    while (name.len) {
+        uint32_t rune;
+        size_t len = utf8_cut_rune(name, &rune);
+        if (len == 0 || rune > UINT8_MAX)
+            break;
+        buf_append_char(&latin1, (char)rune);
+        name = slice_from_at(name, len);
+    }
+    uint64_t seq = name.len ? 0 : find_meta(stream, bucket, buf_slice(&latin1));
+    buf_done(&latin1);
+    return seq;
+}
+
 static void settled(ApiCall *call, Stream *stream, const ObjectBody *body) {
     ObjectRead *read = new_read(call, stream, body);
     read->meta_seq = find_meta(stream, call->stream, body->name);
+    if (read->meta_seq == 0)
+        read->meta_seq = find_latin1_meta(stream, call->stream, body->name);
     if (read->meta_seq)
         go_on(read);
     else

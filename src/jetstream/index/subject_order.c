@@ -19,7 +19,7 @@ struct OrderBlock {
 };
 
 static unsigned rank(char c) {
-    return c == '.' ? 0 : (unsigned char)c;
+    return c == '.' ? 0 : (unsigned char)c + 1u;
 }
 
 int subject_order_compare(Slice a, Slice b) {
