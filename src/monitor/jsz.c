@@ -25,7 +25,7 @@ typedef struct Jsz {
     Gather gather;
     Page *page;
     const MonitorFacts *facts;
-    bool accounts, streams, consumers, config, direct_consumers, raft, leader_only,
+    bool accounts, streams, consumers, config, direct_consumers, raft, servers, leader_only,
         stream_leader_only;
     MetaView meta;
     int64_t offset, limit;
@@ -258,6 +258,8 @@ static void finish(Gather *gather) {
     buf_printf(out, ",\"messages\":%llu,\"bytes\":%llu", (unsigned long long)all->sum.messages,
                (unsigned long long)all->sum.bytes);
     meta_view_write(out, "meta_cluster", &all->meta);
+    if (all->servers)
+        meta_view_write_servers(out, "hw_servers", &all->meta);
     write_chunks(all, out);
     write_store(all, out);
     if (all->texts.len)
@@ -284,6 +286,7 @@ static bool read_parameters(Page *page, Jsz *all) {
            page_bool(page, LIT("direct-consumers"), &all->direct_consumers) &&
            page_bool(page, LIT("leader-only"), &all->leader_only) &&
            page_bool(page, LIT("stream-leader-only"), &all->stream_leader_only) &&
+           page_bool(page, LIT("hw-servers"), &all->servers) &&
            page_bool(page, LIT("raft"), &all->raft) &&
            page_int(page, LIT("offset"), &all->offset) && page_int(page, LIT("limit"), &all->limit);
 }

@@ -215,6 +215,7 @@ static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
         return;
     report.tags = tags;
     report.tag_count = head.tag_count;
+    report.index_last = head.index_last;
     report.free_file = head.free_file;
     report.free_memory = head.free_memory;
     members_report(catalog->members, &report, neighbour->heard_ns);

@@ -15,7 +15,7 @@ typedef struct Member {
     char **tags;
     Slice *tag_slices;
     size_t tag_count;
-    uint64_t free_file, free_memory;
+    uint64_t free_file, free_memory, index_last;
 } Member;
 
 struct Members {
@@ -180,10 +180,16 @@ void members_report(Members *members, const MemberReport *report, uint64_t now_n
         member->tag_slices[i] = slice_of_text(member->tags[i]);
     }
     member->tag_count = report->tag_count;
+    member->index_last = report->index_last;
     member->free_file = report->free_file;
     member->free_memory = report->free_memory;
     atomic_count_set(&member->server->reported_ns, now_ns);
     atomic_count_set(&member->server->is_lost, false);
+}
+
+uint64_t members_index_last(const Members *members, uint32_t number) {
+    const Member *member = find(members, number);
+    return member ? member->index_last : 0;
 }
 
 void members_note_lost(Members *members, Slice name) {

@@ -61,8 +61,11 @@ typedef struct MemberReport {
     const Slice *tags;
     size_t tag_count;
     uint64_t free_file, free_memory; /* bytes that no stream has reserved */
+    uint64_t index_last;             /* of its replica of the meta group */
 } MemberReport;
 void members_report(Members *members, const MemberReport *report, uint64_t now_ns);
+/* Of its last report; 0: there was none. */
+uint64_t members_index_last(const Members *members, uint32_t number);
 /* The link to it is down: it is offline until its next report. */
 void members_note_lost(Members *members, Slice name);
 bool members_has_tag(const Members *members, uint32_t number, Slice tag);

@@ -13,6 +13,9 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     for (const Link *link = catalog->held.next; link != &catalog->held; link = link->next)
         out_view->pending++;
     (void)group_view_take(catalog->js, &catalog->group, &out_view->group);
+    for (size_t i = 0; i < out_view->group.count; i++)
+        out_view->reported[i] =
+            members_index_last(catalog->members, far_server_of(out_view->group.peers[i].replica));
 }
 
 const char *meta_view_trouble(const MetaView *view) {
@@ -44,4 +47,25 @@ void meta_view_write(Buf *out, const char *member, const MetaView *view) {
     json_add_u64(out, "pending_entries", status->last ? status->last + 1 - status->first : 0);
     json_add_u64(out, "pending_size", view->log_bytes);
     buf_append_lit(out, "}}");
+}
+
+void meta_view_write_servers(Buf *out, const char *member, const MetaView *view) {
+    GroupView group = view->group;
+    uint64_t committed = group.status.committed;
+
+    if (!view->is_clustered)
+        return;
+    for (size_t i = 0; i < group.count && !group_view_leads(&group); i++) {
+        PeerView *peer = &group.peers[i];
+        if (peer->is_self || peer->replica == group.status.leader)
+            continue;
+        peer->lag = committed > view->reported[i] ? committed - view->reported[i] : 0;
+        peer->is_current = !peer->is_offline && peer->lag == 0;
+    }
+    json_add_name(out, member);
+    buf_append_char(out, '{');
+    json_add_text(out, "name", view->cluster);
+    json_add_text_unless_empty(out, "leader", group.leader);
+    group_view_write_peers(out, &group, true);
+    buf_append_char(out, '}');
 }

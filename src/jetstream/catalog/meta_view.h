@@ -6,10 +6,11 @@
 typedef struct MetaView {
     bool is_clustered; /* else the rest is zero: the server decides alone */
     Slice cluster;
-    int64_t led_ns;     /* wall: since when this server leads, if it does */
-    size_t pending;     /* API requests that wait for a leader */
-    uint64_t log_bytes; /* of the entries that followers can still be sent */
-    GroupView group;    /* zero while the cluster is being founded */
+    int64_t led_ns;                       /* wall: since when this server leads, if it does */
+    size_t pending;                       /* API requests that wait for a leader */
+    uint64_t log_bytes;                   /* of the entries that followers can still be sent */
+    GroupView group;                      /* zero while the cluster is being founded */
+    uint64_t reported[REPLICA_PEERS_MAX]; /* the last index that each of group.peers reported */
 } MetaView;
 
 void meta_view_take(const Catalog *catalog, MetaView *out_view);
@@ -24,3 +25,6 @@ const char *meta_view_trouble(const MetaView *view);
 
 /* A member of that name; nothing outside of clusters. */
 void meta_view_write(Buf *out, const char *member, const MetaView *view);
+/* Likewise, the leader and all servers with their lag. A follower goes by their reports, which are
+ * up to a second old. */
+void meta_view_write_servers(Buf *out, const char *member, const MetaView *view);
