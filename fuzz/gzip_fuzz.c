@@ -1,6 +1,4 @@
-/* What is written of any bytes, zlib reads back. */
-#include <zlib.h>
-
+/* What is written of any bytes, is read back. Reading any bytes keeps its limit. */
 #include "base/assert.h"
 #include "proto/gzip.h"
 
@@ -9,15 +7,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len) {
     Buf packed = {0}, again = {0};
     gzip_write(&packed, slice_from(bytes, len));
-    z_stream z = {.next_in = (Bytef *)packed.ptr,
-                  .avail_in = (uInt)packed.len,
-                  .next_out = (Bytef *)buf_reserve(&again, len + 1),
-                  .avail_out = (uInt)len + 1};
-    ASSERT(inflateInit2(&z, 15 + 16) == Z_OK);
-    ASSERT(inflate(&z, Z_FINISH) == Z_STREAM_END);
-    again.len = z.total_out;
+    ASSERT(gzip_read(buf_slice(&packed), len, &again) == OK);
     ASSERT(slice_equal(buf_slice(&again), slice_from(bytes, len)));
-    (void)inflateEnd(&z);
+    buf_clear(&again);
+    if (gzip_read(slice_from(bytes, len), 4096, &again) == OK)
+        ASSERT(again.len <= 4096);
     buf_done(&packed);
     buf_done(&again);
     return 0;

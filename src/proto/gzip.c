@@ -23,3 +23,20 @@ void gzip_write(Buf *out, Slice plain) {
     out->len += z.total_out;
     (void)deflateEnd(&z);
 }
+
+Status gzip_read(Slice packed, size_t bytes_max, Buf *out) {
+    z_stream z = {0};
+    ASSERT(packed.len <= UINT32_MAX);
+    ASSERT(bytes_max <= UINT32_MAX);
+    int result = inflateInit2(&z, WINDOW_BITS);
+    ASSERT(result == Z_OK);
+    z.next_in = (Bytef *)packed.ptr;
+    z.avail_in = (uInt)packed.len;
+    z.next_out = (Bytef *)buf_reserve(out, bytes_max + 1); /* zlib refuses NULL */
+    z.avail_out = (uInt)bytes_max;
+    bool is_whole = inflate(&z, Z_FINISH) == Z_STREAM_END;
+    if (is_whole)
+        out->len += z.total_out;
+    (void)inflateEnd(&z);
+    return is_whole ? OK : ERR_SYNTAX;
+}

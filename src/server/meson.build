@@ -29,6 +29,7 @@ server_sources = files(
   'server.c',
   'server_accounts.c',
   'server_cluster.c',
+  'server_console.c',
   'server_files.c',
   'server_leafnodes.c',
   'server_log.c',

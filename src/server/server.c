@@ -13,7 +13,6 @@
 #include "io/disk.h"
 #include "io/process.h"
 #include "io/service_manager.h"
-#include "server/config/version.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
 
@@ -349,7 +348,7 @@ static Status open_monitoring(Server *server) {
 
     Slice host = arena_copy(server->arena, options->http_host);
     Status status = http_server_open(server->main, host.ptr, (int)port, base_path_of(server),
-                                     LIT(VERSION_PROTOCOL), server->pages, &server->http);
+                                     server_console(server), server->pages, &server->http);
     if (status != OK) {
         FATAL("Can't start monitoring:", "can't listen to the monitor port: listen tcp %s:%lld: %s",
               host.ptr, (long long)port, server_os_error(reason));

@@ -144,6 +144,9 @@ void server_end_store(Server *server);
 /* server_tls.c: the doors of the main worker take the certificates of options. */
 MUST_CHECK Status server_renew_certificates(Server *server, const Options *options);
 
+/* server_console.c: for the monitoring port. */
+HttpConsole server_console(Server *server);
+
 /* Listens for WebSockets where the options say so, before any client is accepted. */
 MUST_CHECK Status server_open_websocket(Server *server);
 

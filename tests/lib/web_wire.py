@@ -11,7 +11,7 @@ from wire import Closed, Wire
 class WebWire(Wire):
     """A Wire whose bytes travel in frames, as a browser sends them."""
 
-    def __init__(self, port, connect={}, headers="", masks=True, deflates=False, step=1 << 16, tls=None):
+    def __init__(self, port, connect={}, headers="", masks=True, deflates=False, step=1 << 16, tls=None, path="/"):
         self.masks, self.deflates, self.step = masks, deflates, step
         self.raw, self.plain, self.handshake, self.pongs, self.close_code = b"", b"", b"", [], None
         self.inflated = 0
@@ -20,7 +20,7 @@ class WebWire(Wire):
             real = tls.wrap_socket(real, server_hostname="127.0.0.1")
         key = base64.b64encode(os.urandom(16)).decode()
         more = headers + ("Sec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\r\n" if deflates else "") + ("" if masks else "Nats-No-Masking: true\r\n")
-        real.sendall(f"GET / HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nUpgrade: websocket\r\nConnection: keep-alive, Upgrade\r\nSec-WebSocket-Key: {key}\r\nSec-WebSocket-Version: 13\r\n{more}\r\n".encode())
+        real.sendall(f"GET {path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nUpgrade: websocket\r\nConnection: keep-alive, Upgrade\r\nSec-WebSocket-Key: {key}\r\nSec-WebSocket-Version: 13\r\n{more}\r\n".encode())
         while b"\r\n\r\n" not in self.raw:
             data = real.recv(1 << 16)
             if not data:

@@ -30,6 +30,8 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/monitor/.*", {"oracle": "endpoint system", "blackbox": "monitor"}),
     (r"src/(front|proto)/mqtt.*", {"oracle": "mqtt", "blackbox": "mqtt"}),
     (r"src/front/websocket/.*", {"blackbox": "websocket"}),
+    (r"console/.*", {"lint": ""}),
+    (r"(console|src/front/http)/.*|src/.*console.*", {"console": "", "blackbox": "console http"}),
     (r"src/leafnode/.*", {"interop": ""}),
     (r"src/(cluster|bus)/.*", {"cluster": ""}),
     (r"src/server/.*", {"oracle": "config flag"}),

@@ -145,16 +145,18 @@ def _ours(pattern: str) -> list[str]:
     """Files that are neither built nor installed."""
     tops = [top for top in ROOT.iterdir() if not top.name.startswith((".", "build"))]
     found = [path for top in tops if top.is_dir() for path in top.rglob(pattern)]
-    return sorted(str(path.relative_to(ROOT)) for path in found if "target" not in path.parts)
+    foreign = {"target", "node_modules"}
+    return sorted(str(path.relative_to(ROOT)) for path in found if foreign.isdisjoint(path.parts))
 
 
 def lint(context: Context) -> None:
-    """Python that is not in tools/untyped.txt, and Rust."""
+    """Python that is not in tools/untyped.txt, TypeScript and Rust."""
     old = set((ROOT / "tools/untyped.txt").read_text().split())
     new = [file for file in _ours("*.py") if file not in old]
     command(context, "lint", "ruff", ["ruff", "check", "--quiet", *new])
     typed = [file for file in new if not file.startswith("tests/")]
     command(context, "lint", "mypy", ["mypy", "--no-error-summary", *typed])
+    command(context, "lint", "tsc and prettier", ["npm", "--prefix", "console", "run", "lint"])
     for manifest in _ours("Cargo.toml"):
         where = ["--manifest-path", manifest]
         form = ["cargo", "fmt", "--check", *where]
@@ -241,6 +243,12 @@ def _as_genuine(path: str) -> str:
 
 def blackbox(context: Context) -> None:
     _server_step(context, "blackbox", "tests/blackbox/run.py", "--binary")
+
+
+def console(context: Context) -> None:
+    binary = context.builds.release.server()
+    if binary:
+        runner(context, "console", ["node", "console/tests/run.js", "--binary", binary])
 
 
 def oracle(context: Context) -> None:
@@ -386,6 +394,7 @@ WAITING: dict[str, Step] = {
     "examples": examples,
     "upgrade": upgrade,
     "blackbox": blackbox,
+    "console": console,
 }
 COMPUTING: dict[str, Step] = {
     "tidy": tidy,

@@ -11,9 +11,11 @@
 #include "tls/tls_codec.h"
 
 enum {
-    HTTP_URL_BYTES = 8192,          /* longer: 414 and close */
-    HTTP_CONNECTIONS = 1024,        /* one more: the one that is idle longest is closed */
-    HTTP_PENDING_BYTES = 256 << 20, /* of one connection */
+    HTTP_URL_BYTES = 8192,            /* longer: 414 and close */
+    HTTP_HEADER_BYTES = 1024,         /* of a name or value; the rest is dropped */
+    HTTP_CONNECTIONS = 1024,          /* one more: the one that is idle longest is closed */
+    HTTP_CONGESTED_BYTES = 256 << 10, /* unsent: the next request waits */
+    HTTP_PENDING_BYTES = 256 << 20,   /* of one connection */
 };
 
 /* Later: closed. A request has this long from its first byte to its last, the first one of a
@@ -22,12 +24,23 @@ enum {
 #define HTTP_IDLE_NS    (60 * (uint64_t)NS_PER_S) /* between two requests */
 #define HTTP_WRITE_NS   (30 * (uint64_t)NS_PER_S) /* the client takes nothing */
 
+static const char *const HEADER_NAMES[HTTP_HEADER_COUNT] = {
+    [HTTP_HEADER_HOST] = "Host",
+    [HTTP_HEADER_ORIGIN] = "Origin",
+    [HTTP_HEADER_ACCEPT] = "Accept",
+    [HTTP_HEADER_ACCEPT_ENCODING] = "Accept-Encoding",
+    [HTTP_HEADER_UPGRADE] = "Upgrade",
+    [HTTP_HEADER_WEBSOCKET_KEY] = "Sec-WebSocket-Key",
+    [HTTP_HEADER_WEBSOCKET_VERSION] = "Sec-WebSocket-Version",
+};
+
 struct HttpServer {
     Worker *home;
     Listener *listener;
     TlsContext *tls; /* a reference, or NULL */
     Pages *pages;
-    Slice base_path, version;
+    HttpConsole console;
+    Slice base_path;
     List conns; /* the one that was used last at the end */
     size_t conn_count;
     bool is_closing; /* freed with the last connection */
@@ -39,30 +52,36 @@ typedef struct HttpConn {
     Link link;
     llhttp_t parser;
     Timer deadline; /* of the request that comes */
-    Buf url;
-    Slice location; /* of a redirect; in the turn's arena */
-    Page *page;     /* being made */
+    Buf url, header_name, headers[HTTP_HEADER_COUNT];
+    Buf *header; /* takes the value that is being read; NULL: nobody wants it */
+    Page *page;  /* being made */
     bool is_head, keep_alive, is_closed, is_url_too_long;
     bool has_begun; /* a request is awaited by its deadline */
 } HttpConn;
 
 static void on_accept(Listener *listener, int fd);
 static int on_url(llhttp_t *parser, const char *at, size_t len);
+static int on_header_field(llhttp_t *parser, const char *at, size_t len);
+static int on_header_field_complete(llhttp_t *parser);
+static int on_header_value(llhttp_t *parser, const char *at, size_t len);
 static int on_message_begin(llhttp_t *parser);
 static int on_headers_complete(llhttp_t *parser);
 static int on_message_complete(llhttp_t *parser);
 static const ConnOps conn_ops;
 static llhttp_settings_t settings;
 
-Status http_server_open(Worker *main, const char *host, int port, Slice base_path, Slice version,
-                        Pages *pages, HttpServer **out_server) {
+Status http_server_open(Worker *main, const char *host, int port, Slice base_path,
+                        HttpConsole console, Pages *pages, HttpServer **out_server) {
     HttpServer *server = mem_zalloc(sizeof *server);
     *server =
-        (HttpServer){.home = main, .pages = pages, .base_path = base_path, .version = version};
+        (HttpServer){.home = main, .pages = pages, .base_path = base_path, .console = console};
     list_init(&server->conns);
     llhttp_settings_init(&settings);
     settings.on_message_begin = on_message_begin;
     settings.on_url = on_url;
+    settings.on_header_field = on_header_field;
+    settings.on_header_field_complete = on_header_field_complete;
+    settings.on_header_value = on_header_value;
     settings.on_headers_complete = on_headers_complete;
     settings.on_message_complete = on_message_complete;
     Status status = listener_open(main, host, port, on_accept, server, &server->listener);
@@ -144,6 +163,7 @@ static void on_accept(Listener *listener, int fd) {
     if (server->tls)
         conn_set_codec(&http->conn, tls_codec_accept(server->tls, false));
     http->conn.pending_max = HTTP_PENDING_BYTES;
+    http->conn.congested_bytes = HTTP_CONGESTED_BYTES;
     http->conn.write_deadline_ns = HTTP_WRITE_NS;
     http->has_begun = true;
     await_request(http, HTTP_REQUEST_NS);
@@ -154,6 +174,9 @@ static void on_accept(Listener *listener, int fd) {
 
 static void http_free(HttpConn *http) {
     buf_done(&http->url);
+    buf_done(&http->header_name);
+    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
+        buf_done(&http->headers[i]);
     mem_free(http);
 }
 
@@ -177,6 +200,8 @@ static const char *reason_of(unsigned status) {
         return "Temporary Redirect";
     case 400:
         return "Bad Request";
+    case 403:
+        return "Forbidden";
     case 404:
         return "Not Found";
     case 405:
@@ -192,7 +217,7 @@ static const char *reason_of(unsigned status) {
     }
 }
 
-static void send_response(HttpConn *http, unsigned status, const char *type, bool is_shared,
+static void send_response(HttpConn *http, unsigned status, const char *type, Slice headers,
                           Slice body) {
     Buf head = {0};
     char date[64];
@@ -200,13 +225,10 @@ static void send_response(HttpConn *http, unsigned status, const char *type, boo
     struct tm tm;
     (void)gmtime_r(&now, &tm);
     (void)strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &tm);
-    buf_printf(&head,
-               "HTTP/1.1 %u %s\r\n%sContent-Type: %s\r\nDate: %s\r\nContent-Length: %zu\r\n%s",
-               status, reason_of(status), is_shared ? "Access-Control-Allow-Origin: *\r\n" : "",
-               type, date, body.len, http->keep_alive ? "" : "Connection: close\r\n");
-    if (http->location.len)
-        buf_printf(&head, "Location: %.*s\r\n", SLICE_ARG(http->location));
-    buf_append_lit(&head, "\r\n");
+    buf_printf(&head, "HTTP/1.1 %u %s\r\n", status, reason_of(status));
+    buf_append(&head, headers);
+    buf_printf(&head, "Content-Type: %s\r\nDate: %s\r\nContent-Length: %zu\r\n%s\r\n", type, date,
+               body.len, http->keep_alive ? "" : "Connection: close\r\n");
     conn_append(&http->conn, buf_slice(&head));
     if (!http->is_head)
         conn_append(&http->conn, body);
@@ -220,16 +242,16 @@ static void send_page(HttpConn *http, Page *page) {
     Slice body = buf_slice(&page->body);
     const char *type = page->is_text      ? "text/plain; charset=utf-8"
                        : page->is_metrics ? "text/plain; version=0.0.4; charset=utf-8"
-                       : page->is_html    ? "text/html; charset=utf-8"
                                           : "application/json";
-    if (!page->is_text && !page->is_html && !page->is_compact && !page->is_metrics) {
+    if (!page->is_text && !page->is_compact && !page->is_metrics) {
         json_indent(&indented, body);
         body = buf_slice(&indented);
     } else if (page->is_text) {
         buf_append_char(&page->body, '\n');
         body = buf_slice(&page->body);
     }
-    send_response(http, page->status, type, !page->is_text && !page->is_html, body);
+    send_response(http, page->status, type,
+                  page->is_text ? LIT("") : LIT("Access-Control-Allow-Origin: *\r\n"), body);
     buf_done(&indented);
 }
 
@@ -238,7 +260,6 @@ static void page_done(Page *page) {
     http->page = NULL;
     if (!http->is_closed && conn_is_open(&http->conn)) {
         send_page(http, page);
-        http->location = (Slice){0};
         await_request(http, HTTP_IDLE_NS);
         if (http->keep_alive)
             conn_resume_reading(&http->conn);
@@ -249,45 +270,75 @@ static void page_done(Page *page) {
         http_free(http);
 }
 
-static void index_page(HttpConn *http, Page *page) {
-    static const char *const links[] = {"varz",  "jsz",     "connz",   "accountz",
-                                        "subsz", "streamz", "healthz", "metrics"};
-    page->status = 200;
-    page->is_html = true;
-    buf_printf(
-        &page->body,
-        "<html "
-        "lang=\"en\"><head><title>Holdwater</title></head><body><h1>Holdwater</h1><p>%.*s</p>",
-        SLICE_ARG(http->server->version));
-    for (size_t i = 0; i < sizeof links / sizeof links[0]; i++)
-        buf_printf(&page->body, "<a href=./%s>%s</a><br/>", links[i], links[i]);
-    buf_append_lit(&page->body, "</body></html>");
-    page_finish(page);
+static void refuse(HttpConn *http, unsigned status) {
+    http->keep_alive = false;
+    send_response(http, status, "text/plain; charset=utf-8", LIT(""),
+                  slice_of_text(reason_of(status)));
 }
 
-static void serve(HttpConn *http) {
+static void serve_page(HttpConn *http, Slice path, Slice query) {
     HttpServer *server = http->server;
-    UrlTarget target = url_target_parse(buf_slice(&http->url), server->home->turn);
-    Slice path = target.path;
-    if (server->base_path.len && slice_starts_with(path, server->base_path))
-        path = slice_from_at(path, server->base_path.len);
     Page *page = mem_zalloc(sizeof *page);
-    *page = (Page){.home = server->home, .query = target.query, .done = page_done, .door = http};
+    *page = (Page){.home = server->home, .query = query, .done = page_done, .door = http};
     http->page = page;
-    http->location = target.location;
     timer_cancel(server->home, &http->deadline);
     conn_pause_reading(&http->conn);
-    if (target.location.len)
-        page_fail(page, 307, "Temporary Redirect");
-    else if (path.len == 0 || slice_equal(path, LIT("/")))
-        index_page(http, page);
-    else if (!pages_serve(server->pages, path, page))
+    if (!pages_serve(server->pages, path, page))
         page_fail(page, 404, "404 page not found");
+}
+
+/* Only the socket changes hands, so no bytes may wait in either direction. */
+static void switch_protocols(HttpConn *http, Slice headers, bool has_more_input) {
+    const HttpConsole *console = &http->server->console;
+    if (has_more_input || http->conn.pending_bytes || http->is_head)
+        return refuse(http, 400);
+    Buf response = {0};
+    ConnCodec *tls;
+    buf_printf(&response, "HTTP/1.1 101 Switching Protocols\r\n%.*s\r\n", SLICE_ARG(headers));
+    int fd = conn_detach(&http->conn, &tls);
+    console->take_socket(console->cookie, fd, tls, buf_slice(&response));
+    buf_done(&response);
+}
+
+static HttpRequest request_of(const HttpConn *http, Slice path) {
+    HttpRequest request = {.path = path, .is_secure = http->server->tls != NULL};
+    if (slice_starts_with(path, http->server->base_path)) {
+        request.base_path = http->server->base_path;
+        request.path = slice_from_at(path, request.base_path.len);
+    }
+    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
+        request.headers[i] = buf_slice(&http->headers[i]);
+    return request;
+}
+
+static void serve(HttpConn *http, bool has_more_input) {
+    HttpServer *server = http->server;
+    UrlTarget target = url_target_parse(buf_slice(&http->url), server->home->turn);
+    HttpRequest request = request_of(http, target.path);
+    ConsoleOptions console = server->console.options(server->console.cookie);
+    HttpResponse response = {0};
+    if (target.location.len) {
+        response = (HttpResponse){.status = 307, .type = "text/plain; charset=utf-8"};
+        buf_printf(&response.headers, "Location: %.*s\r\n", SLICE_ARG(target.location));
+        buf_append_lit(&response.body, "Temporary Redirect\n");
+    } else if (!console_answer(&console, &request, &response)) {
+        return serve_page(http, request.path, target.query);
+    }
+    await_request(http, HTTP_IDLE_NS);
+    if (response.status == 101)
+        switch_protocols(http, buf_slice(&response.headers), has_more_input);
+    else
+        send_response(http, response.status, response.type, buf_slice(&response.headers),
+                      buf_slice(&response.body));
+    buf_done(&response.headers);
+    buf_done(&response.body);
 }
 
 static int on_message_begin(llhttp_t *parser) {
     HttpConn *http = parser->data;
     buf_clear(&http->url);
+    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
+        buf_clear(&http->headers[i]);
     http->is_url_too_long = false;
     return 0;
 }
@@ -298,6 +349,36 @@ static int on_url(llhttp_t *parser, const char *at, size_t len) {
         http->is_url_too_long = true;
     else
         buf_append_bytes(&http->url, at, len);
+    return 0;
+}
+
+static void append_bounded(Buf *buf, Slice bytes) {
+    buf_append(buf, slice_first(bytes, HTTP_HEADER_BYTES - buf->len));
+}
+
+static int on_header_field(llhttp_t *parser, const char *at, size_t len) {
+    HttpConn *http = parser->data;
+    append_bounded(&http->header_name, slice_from(at, len));
+    return 0;
+}
+
+static int on_header_field_complete(llhttp_t *parser) {
+    HttpConn *http = parser->data;
+    http->header = NULL;
+    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
+        if (slice_equal_ignoring_case(buf_slice(&http->header_name),
+                                      slice_of_text(HEADER_NAMES[i])))
+            http->header = &http->headers[i];
+    if (http->header && http->header->len)
+        append_bounded(http->header, LIT(","));
+    buf_clear(&http->header_name);
+    return 0;
+}
+
+static int on_header_value(llhttp_t *parser, const char *at, size_t len) {
+    HttpConn *http = parser->data;
+    if (http->header)
+        append_bounded(http->header, slice_from(at, len));
     return 0;
 }
 
@@ -312,12 +393,6 @@ static int on_headers_complete(llhttp_t *parser) {
 static int on_message_complete(llhttp_t *parser) {
     (void)parser;
     return HPE_PAUSED;
-}
-
-static void refuse(HttpConn *http, unsigned status) {
-    http->keep_alive = false;
-    send_response(http, status, "text/plain; charset=utf-8", false,
-                  slice_of_text(reason_of(status)));
 }
 
 static void begin_request(HttpConn *http) {
@@ -349,21 +424,28 @@ static size_t take_request(HttpConn *http, const char *data, size_t len) {
     else if (http->parser.method != HTTP_GET && http->parser.method != HTTP_HEAD)
         refuse(http, 405);
     else
-        serve(http);
+        serve(http, used < len);
     return used < len ? used : len;
 }
 
-/* One request after the other; a page that takes longer pauses reading. */
+/* One request after the other. Reading pauses while a page is made, and while the client is behind
+ * with the responses. */
 static size_t on_data(Conn *conn, char *data, size_t len) {
     HttpConn *http = CONTAINER_OF(conn, HttpConn, conn);
     size_t used = 0;
-    while (used < len && http->page == NULL && conn_is_open(conn))
+    while (used < len && http->page == NULL && conn_is_open(conn)) {
+        if (conn_is_congested(conn)) {
+            conn_pause_reading(conn);
+            break;
+        }
         used += take_request(http, data + used, len - used);
+    }
     return used;
 }
 
 static void on_drained(Conn *conn) {
-    (void)conn;
+    if (CONTAINER_OF(conn, HttpConn, conn)->page == NULL)
+        conn_resume_reading(conn);
 }
 
 static const ConnOps conn_ops = {

@@ -14,6 +14,7 @@ typedef enum FlagKind {
     FLAG_PASSWORD,
     FLAG_LEVELS,  /* boolean; sets debug and trace together */
     FLAG_TLS,     /* boolean; false switches the file's off */
+    FLAG_CONSOLE, /* boolean; either value differs from the default */
     FLAG_REFUSED, /* an error unless it is false, 0 or empty */
     FLAG_REFUSED_BOOL,
     FLAG_HARMLESS,
@@ -52,6 +53,7 @@ static const Flag flags[] = {
     IN_OPTIONS("P|pid", TEXT, pid_file),
     IN_OPTIONS("ports_file_dir", TEXT, ports_file_dir),
     IN_OPTIONS("m|http_port", INT, http_port),
+    IN_OPTIONS("console", CONSOLE, console),
     IN_OPTIONS("l|log", TEXT, log_file),
     IN_OPTIONS("s|syslog", BOOL, syslog),
     IN_OPTIONS("r|remote_syslog", TEXT, remote_syslog),
@@ -108,7 +110,7 @@ static void fail_unknown(Slice name, Buf *error) {
 
 static bool takes_no_value(const Flag *flag) {
     return flag->kind == FLAG_BOOL || flag->kind == FLAG_LEVELS || flag->kind == FLAG_TLS ||
-           flag->kind == FLAG_REFUSED_BOOL;
+           flag->kind == FLAG_CONSOLE || flag->kind == FLAG_REFUSED_BOOL;
 }
 
 static bool parse_bool(Slice text, bool *out) {
@@ -282,6 +284,9 @@ static void apply_setting(const FlagSetting *setting, Options *options) {
         options->trace = flag->levels & LEVEL_TRACE ? on : options->trace;
         options->trace_verbose = flag->levels & LEVEL_VERBOSE ? on : options->trace_verbose;
         break;
+    case FLAG_CONSOLE:
+        options->console = on ? CONSOLE_ON : CONSOLE_OFF;
+        break;
     case FLAG_TLS:
         options->tls_flags.is_on = on;
         options->tls_flags.is_off = !on;
@@ -317,6 +322,7 @@ static const char USAGE[] =
     "    -P, --pid <file>                 File to store PID\n"
     "    -m, --http_port <port>           Use port for http monitoring\n"
     "    -ms,--https_port <port>          Use port for https monitoring\n"
+    "        --console                    Let the console on that port read and write data\n"
     "    -c, --config <file>              Configuration file\n"
     "    -t                               Test configuration and exit\n"
     "    -sl,--signal <signal>[=<pid>]    Send signal to a running server (ldm, stop, quit, "

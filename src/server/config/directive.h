@@ -133,6 +133,8 @@ MUST_CHECK Status options_apply_cluster_flags(OptionsReader *reader);
 
 /* Handlers of options_nkeys.c. read_user_key: at a user's name. */
 DirectiveHandler read_user_key, read_leaf_key, read_account_key, read_remote_seed;
+/* Of options_console.c. */
+DirectiveHandler read_console, read_console_hosts;
 /* Of options_callout.c. */
 DirectiveHandler read_callout;
 /* Of options_logins.c. read_door_login: a door's authorization block, into a DoorLogin. */

@@ -12,6 +12,7 @@ options_sources = files(
   'options_cluster.c',
   'options_compare.c',
   'options_compression.c',
+  'options_console.c',
   'options_domains.c',
   'options_keys.c',
   'options_leafnodes.c',

@@ -196,6 +196,12 @@ static inline bool operator_is_set(const OperatorOptions *operator) {
     return operator->keys.count> 0;
 }
 
+typedef enum ConsoleMode {
+    CONSOLE_DEFAULT, /* the monitoring port serves the page */
+    CONSOLE_ON,      /* and takes its WebSocket */
+    CONSOLE_OFF,
+} ConsoleMode;
+
 typedef struct Options {
     Arena *arena;
     Conf *conf;        /* NULL without a file */
@@ -208,6 +214,8 @@ typedef struct Options {
 
     Slice http_host, http_base_path;
     int64_t http_port, https_port; /* 0 = none, -1 = any; one of them at most */
+    ConsoleMode console;
+    TextList console_hosts;
 
     bool debug, trace, trace_verbose, trace_headers, logtime, logtime_utc;
     Slice log_file;

@@ -38,6 +38,8 @@ static const Directive top_rows[] = {
     ROW("http_base_path", TEXT, http_base_path, 0, 0, NULL, "HTTPBasePath"),
     READ_FIXED("https", read_https, http_host, "HTTPHost", TEXT),
     ROW("https_port", INT, https_port, -1, 65535, NULL, "HTTPSPort"),
+    READ("console", read_console, console),
+    READ("console_hosts", read_console_hosts, console_hosts),
     IGNORED("prof_port"),
     HARMLESS("prof_block_rate"),
 

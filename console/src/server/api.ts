@@ -1,0 +1,101 @@
+// Requests to JetStream, and their failures in words for people.
+import type { PubAck } from "@nats-io/jetstream";
+import {
+  headers,
+  type Payload,
+  PermissionViolationError,
+  RequestError,
+  TimeoutError,
+} from "@nats-io/nats-core";
+import { size } from "../lib/format";
+import { LastingError } from "../lib/load";
+import { isLiteral } from "../lib/subject";
+import { connection } from "./session";
+
+export const TIMEOUT_MS = 30_000;
+export const NO_MESSAGE = 10037;
+export const WRONG_LAST_SEQUENCE = 10071;
+
+export type Header = [name: string, value: string];
+
+export class ApiError extends Error {
+  constructor(
+    readonly code: number,
+    description: string,
+  ) {
+    super(`The server says: ${description}.`);
+  }
+}
+
+export function hasCode(error: unknown, code: number): boolean {
+  return error instanceof ApiError && error.code === code;
+}
+
+export function explain(error: unknown, subject: string): unknown {
+  const cause = error instanceof RequestError ? error.cause : error;
+  if (cause instanceof PermissionViolationError) {
+    const verb = cause.operation === "publish" ? "publish" : "subscribe";
+    return new LastingError(`Your login may not ${verb} to ${cause.subject}.`);
+  }
+  if (error instanceof RequestError && error.isNoResponders())
+    return new Error(`Nothing answers at ${subject}. Is JetStream on for this account?`);
+  if (error instanceof TimeoutError || error instanceof RequestError)
+    return new Error("No answer came from the server. A write may or may not have been stored.");
+  return error;
+}
+
+function headersOption(list: Header[]) {
+  const all = headers();
+  for (const [name, value] of list) all.append(name, value);
+  return list.length ? { headers: all } : {};
+}
+
+/** Names come from the URL, so they are checked before they go into the protocol. */
+function check(subject: string, payload: Payload): void {
+  const max = connection().info?.max_payload ?? Infinity;
+  if (!isLiteral(subject))
+    throw new LastingError(
+      `"${subject}" is no valid subject: it has a blank, a wildcard or an empty part.`,
+    );
+  if (payload.length > max)
+    throw new LastingError(`The server takes at most ${size(max)} in a message.`);
+}
+
+async function request<T>(subject: string, payload: Payload, list: Header[]): Promise<T> {
+  check(subject, payload);
+  const reply = await connection()
+    .request(subject, payload, { timeout: TIMEOUT_MS, ...headersOption(list) })
+    .catch((error: unknown) => Promise.reject(explain(error, subject)));
+  if (!reply.string().startsWith("{"))
+    throw new Error(`A subscriber of ${subject} answered before JetStream did.`);
+  const answer = reply.json<T & { error?: { err_code: number; description: string } }>();
+  if (answer.error) throw new ApiError(answer.error.err_code, answer.error.description);
+  return answer;
+}
+
+export function api<T>(call: string, body?: object): Promise<T> {
+  return request(`$JS.API.${call}`, body ? JSON.stringify(body) : "", []);
+}
+
+/** All pages of a list. */
+export async function apiList<T>(call: string, field: "streams" | "consumers"): Promise<T[]> {
+  const all: T[] = [];
+  for (;;) {
+    const answer = await api<Record<typeof field, T[] | null> & { total: number }>(call, {
+      offset: all.length,
+    });
+    all.push(...(answer[field] ?? []));
+    if (!answer[field]?.length || all.length >= answer.total) return all;
+  }
+}
+
+export function publish(subject: string, payload: Payload, list: Header[] = []): Promise<PubAck> {
+  return request(subject, payload, list);
+}
+
+/** For a stream that sends no acknowledgements. */
+export function send(subject: string, payload: Payload, list: Header[]): Promise<void> {
+  check(subject, payload);
+  connection().publish(subject, payload, headersOption(list));
+  return connection().flush();
+}

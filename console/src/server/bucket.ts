@@ -1,0 +1,65 @@
+// A key-value bucket: a stream with a subject for each key.
+import { hasCode, type Header, publish, WRONG_LAST_SEQUENCE } from "./api";
+import { getMessage, type Message, newestOf } from "./messages";
+import type { Stream } from "./streams";
+
+export const HISTORY_MAX = 64;
+
+export interface Bucket {
+  stream: string;
+  /** Of the keys' subjects. */
+  prefix: string;
+  isWritable: boolean;
+  /** Changes with the bucket's contents. */
+  version: string;
+}
+
+/** A mirror has the subjects of its origin, unless it transforms them. */
+export function bucketOf({ config, state }: Stream): Bucket {
+  const { name } = config.mirror && !config.mirror.subject_transforms ? config.mirror : config;
+  return {
+    stream: config.name,
+    prefix: `$KV.${name.slice("KV_".length)}.`,
+    isWritable: !config.mirror && !config.sealed,
+    version: `${state.last_seq} ${state.messages}`,
+  };
+}
+
+/** How a marker ended its key; undefined for a value. */
+export function removalOf({ headers }: Message): "deleted" | "purged" | "expired" | undefined {
+  const { "KV-Operation": operation, "Nats-Marker-Reason": reason } = Object.fromEntries(headers);
+  if (reason) return reason === "MaxAge" ? "expired" : "purged";
+  return operation === "DEL" ? "deleted" : operation === "PURGE" ? "purged" : undefined;
+}
+
+export function latest(bucket: Bucket, key: string): Promise<Message | null> {
+  return getMessage(bucket.stream, { last_by_subj: bucket.prefix + key });
+}
+
+/** Newest first. */
+export async function historyUpTo({ stream }: Bucket, newest: Message): Promise<Message[]> {
+  const range = { stream, filter: newest.subject, first: 1, last: newest.seq - 1 };
+  return [newest, ...(await newestOf(range, HISTORY_MAX - 1))];
+}
+
+export type Swap = { revision: number } | { lostTo: Message | null };
+
+/** Compare-and-swap. `value` null deletes; `expected` 0 wants a key that is absent or deleted. */
+export async function swap(
+  bucket: Bucket,
+  key: string,
+  value: Uint8Array | null,
+  expected: number,
+): Promise<Swap> {
+  const headers: Header[] = [["Nats-Expected-Last-Subject-Sequence", String(expected)]];
+  if (!value) headers.push(["KV-Operation", "DEL"]);
+  try {
+    return { revision: (await publish(bucket.prefix + key, value ?? "", headers)).seq };
+  } catch (error) {
+    if (!hasCode(error, WRONG_LAST_SEQUENCE)) throw error;
+    const current = await latest(bucket, key);
+    return expected === 0 && current && removalOf(current)
+      ? swap(bucket, key, value, current.seq)
+      : { lostTo: current };
+  }
+}

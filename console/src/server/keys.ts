@@ -1,0 +1,40 @@
+// The subjects of a stream, page by page (HW.KEYS in docs/EXTENSIONS.md).
+import { hasWildcard } from "../lib/subject";
+import { api } from "./api";
+
+export interface KeyQuery {
+  prefix?: string;
+  filter?: string;
+  contains?: string;
+  after?: string;
+  limit: number;
+  folders?: boolean;
+  deleted?: boolean;
+  values?: boolean;
+  as_of_time?: string;
+}
+
+/** A folder has only `key`, which ends with a dot. */
+export interface KeyRow {
+  key: string;
+  seq?: number;
+  time?: string;
+  deleted?: boolean;
+  value?: string;
+}
+
+export interface KeyPage {
+  keys: KeyRow[];
+  /** For `after`; absent on the last page. */
+  last?: string;
+  exact?: boolean;
+}
+
+export function listKeys(stream: string, query: KeyQuery): Promise<KeyPage> {
+  return api(`HW.KEYS.${stream}`, { revisions: true, ...query });
+}
+
+/** What a user typed is a pattern when it has wildcards, and else a part of the name. */
+export function searchFor(text: string, prefix = ""): Partial<KeyQuery> {
+  return hasWildcard(text) ? { prefix, filter: prefix + text } : { prefix, contains: text };
+}

@@ -1,0 +1,66 @@
+// The JSON pages of the monitoring port. They need no login.
+import type { ClusterInfo, ConsumerInfo, StreamInfo } from "@nats-io/jetstream";
+
+const TIMEOUT_MS = 15_000;
+
+export interface Pages {
+  varz: {
+    server_id: string;
+    server_name: string;
+    now: string;
+    uptime: string;
+    mem: number;
+    cpu: number;
+    connections: number;
+    subscriptions: number;
+    slow_consumers: number;
+    in_msgs: number;
+    out_msgs: number;
+    in_bytes: number;
+    out_bytes: number;
+    cluster: { name?: string };
+  };
+  healthz: {
+    status: string;
+    warning?: string;
+    error?: string;
+    errors?: { stream?: string; error: string }[];
+  };
+  /** Without figures while no store is open. */
+  diskz: {
+    store?: {
+      used_bytes: number;
+      live_bytes: number;
+      free_bytes?: number;
+      syncs: number;
+      sync_ns: number;
+    };
+  };
+  routez: { routes?: { remote_name: string; rtt?: string }[] };
+  jsz: {
+    disabled?: boolean;
+    streams: number;
+    consumers: number;
+    messages: number;
+    bytes: number;
+    hw_servers?: ClusterInfo;
+    account_details?: {
+      name: string;
+      stream_detail?: (StreamInfo & { consumer_detail?: ConsumerInfo[] })[];
+    }[];
+  };
+  "console/access": { socket?: string; refusal?: string };
+}
+
+/** The server answered, but not with the page. */
+export class PageError extends Error {}
+
+export async function page<Name extends keyof Pages>(name: Name, query = ""): Promise<Pages[Name]> {
+  const response = await fetch(name + query, {
+    cache: "no-store",
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  }).catch(() => undefined);
+  if (response?.headers.get("Content-Type")?.startsWith("application/json")) return response.json();
+  if (response && response.status < 500) throw new PageError(`/${name}: ${await response.text()}`);
+  throw new Error("The server does not answer.");
+}

@@ -1,0 +1,211 @@
+// An object store: a stream with a description and chunks for each object, as all clients write it.
+import { nuid } from "@nats-io/nats-core";
+import { sha256 } from "js-sha256";
+import { fromBase64, lossyText, toBase64Url, utf8 } from "../lib/bytes";
+import { LastingError } from "../lib/load";
+import { ApiError, explain, hasCode, publish, TIMEOUT_MS, WRONG_LAST_SEQUENCE } from "./api";
+import { listKeys } from "./keys";
+import { getMessage, type Message } from "./messages";
+import { connection } from "./session";
+import { purge } from "./streams";
+
+const CHUNK_BYTES = 128 * 1024;
+const CHUNKS_IN_FLIGHT = 8;
+const RANGE_BYTES = 1024 * 1024;
+
+interface Description {
+  name: string;
+  bucket: string;
+  nuid: string;
+  size: number;
+  chunks: number;
+  mtime: string;
+  digest?: string;
+  description?: string;
+  deleted?: boolean;
+  metadata?: Record<string, string> | null;
+  headers?: Record<string, string[]> | null;
+  options?: { max_chunk_size?: number; link?: { bucket: string; name?: string } };
+}
+
+/** Where a description is stored. */
+interface Place {
+  subject: string;
+  seq: number;
+}
+
+export type StoredObject = Description & Place;
+
+export interface Transfer {
+  signal: AbortSignal;
+  onProgress: (bytes: number) => void;
+}
+
+const metaSubject = (store: string, name: Iterable<number>) => `$O.${store}.M.${toBase64Url(name)}`;
+const chunkSubject = (store: string, id: string) => `$O.${store}.C.${id}`;
+
+/** Whoever may publish can store any bytes as a description: null for those that are none. */
+function parse(
+  store: string,
+  { subject, seq, time, data }: Omit<Message, "headers">,
+): StoredObject | null {
+  try {
+    const object: Description = JSON.parse(lossyText(data));
+    return typeof object.name === "string"
+      ? { ...object, size: Number(object.size) || 0, bucket: store, subject, seq, mtime: time }
+      : null;
+  } catch {
+    return null;
+  }
+}
+
+/** By name. Stops reading at about `limit` objects. */
+export async function listObjects(store: string, limit: number) {
+  const objects: StoredObject[] = [];
+  let unreadable = 0;
+  let after: string | undefined;
+  do {
+    const page = await listKeys(`OBJ_${store}`, {
+      prefix: `$O.${store}.M.`,
+      values: true,
+      limit: 1000,
+      after,
+    });
+    for (const { key, value, seq = 0, time = "" } of page.keys) {
+      const object = parse(store, { subject: key, seq, time, data: fromBase64(value) });
+      if (!object) unreadable++;
+      else if (!object.deleted) objects.push(object);
+    }
+    after = page.last;
+  } while (after && objects.length < limit);
+  const { compare } = new Intl.Collator("en", { numeric: true });
+  return { objects: objects.sort((a, b) => compare(a.name, b.name)), unreadable, hasMore: !!after };
+}
+
+/** Also a deleted one. The JavaScript client encodes names in Latin-1, the others in UTF-8. */
+export async function getObject(store: string, name: string): Promise<StoredObject | null> {
+  const get = (bytes: Iterable<number>) =>
+    getMessage(`OBJ_${store}`, { last_by_subj: metaSubject(store, bytes) });
+  const codes = [...name].map((letter) => letter.charCodeAt(0));
+  const hasLatin1 = codes.some((code) => code > 0x7f) && codes.every((code) => code <= 0xff);
+  const message = (await get(utf8(name))) ?? (hasLatin1 ? await get(codes) : null);
+  return message && parse(store, message);
+}
+
+export async function readRange(
+  { bucket, name }: StoredObject,
+  offset: number,
+  length: number,
+): Promise<Blob> {
+  const subject = `$JS.API.HW.OBJECT.GET.${bucket}`;
+  const parts: BlobPart[] = [];
+  try {
+    const body = JSON.stringify({ name, offset, length });
+    for await (const { headers, data } of await connection().requestMany(subject, body, {
+      strategy: "sentinel",
+      maxWait: TIMEOUT_MS,
+    })) {
+      if (headers?.code === 204) return new Blob(parts);
+      if (headers?.code) throw new ApiError(headers.code, headers.description);
+      parts.push(data.slice());
+    }
+  } catch (error) {
+    throw explain(error, subject);
+  }
+  throw new Error("The transfer broke off.");
+}
+
+/** Checks the digest. */
+export async function readObject(object: StoredObject, transfer?: Transfer): Promise<Blob> {
+  const hash = sha256.create();
+  const parts: Blob[] = [];
+  for (let offset = 0; offset < object.size; offset += RANGE_BYTES) {
+    transfer?.signal.throwIfAborted();
+    const part = await readRange(object, offset, Math.min(RANGE_BYTES, object.size - offset));
+    hash.update(await part.arrayBuffer());
+    parts.push(part);
+    transfer?.onProgress(offset + part.size);
+  }
+  const digest = toBase64Url(hash.digest()).replace("=", ""); // some clients leave out the padding
+  if (object.digest && !object.digest.includes(digest))
+    throw new LastingError("The bytes do not match the object's digest.");
+  return new Blob(parts, { type: "application/octet-stream" });
+}
+
+async function describe(object: Description, { subject, seq }: Place): Promise<void> {
+  try {
+    await publish(subject, JSON.stringify(object), [
+      ["Nats-Rollup", "sub"],
+      ["Nats-Expected-Last-Subject-Sequence", String(seq)],
+    ]);
+  } catch (error) {
+    throw hasCode(error, WRONG_LAST_SEQUENCE)
+      ? new LastingError("Somebody changed the object meanwhile.")
+      : error;
+  }
+}
+
+/** An id with a wildcard would purge the chunks of other objects. */
+async function dropChunks(store: string, id = ""): Promise<void> {
+  if (/^[\w-]+$/.test(id)) await purge(`OBJ_${store}`, { filter: chunkSubject(store, id) });
+}
+
+async function writeChunks(subject: string, file: File, { signal, onProgress }: Transfer) {
+  const chunkBytes = Math.min(CHUNK_BYTES, connection().info?.max_payload ?? CHUNK_BYTES);
+  const windowBytes = chunkBytes * CHUNKS_IN_FLIGHT;
+  const hash = sha256.create();
+  for (let offset = 0; offset < file.size; offset += windowBytes) {
+    const bytes = new Uint8Array(await file.slice(offset, offset + windowBytes).arrayBuffer());
+    const acks = [];
+    for (let at = 0; at < bytes.length; at += chunkBytes)
+      acks.push(publish(subject, bytes.subarray(at, at + chunkBytes)));
+    hash.update(bytes);
+    await Promise.allSettled(acks); // after a failure, none may arrive behind the cleanup
+    await Promise.all(acks);
+    signal.throwIfAborted();
+    onProgress(offset + bytes.length);
+  }
+  return {
+    size: file.size,
+    chunks: Math.ceil(file.size / chunkBytes),
+    digest: `SHA-256=${toBase64Url(hash.digest())}`,
+    options: { max_chunk_size: chunkBytes },
+  };
+}
+
+/** Replaces `old`, which stays whole until the new object is. */
+export async function writeObject(
+  store: string,
+  file: File,
+  old: StoredObject | null,
+  transfer: Transfer,
+): Promise<void> {
+  const id = nuid.next();
+  let content;
+  try {
+    content = await writeChunks(chunkSubject(store, id), file, transfer);
+    const headers = file.type ? { "Content-Type": [file.type] } : undefined;
+    await describe(
+      {
+        name: file.name,
+        bucket: store,
+        nuid: id,
+        mtime: new Date().toISOString(),
+        headers,
+        ...content,
+      },
+      old ?? { subject: metaSubject(store, utf8(file.name)), seq: 0 },
+    );
+  } catch (error) {
+    // A description that got no answer may be stored, and needs its chunks then.
+    const isRefused = error instanceof ApiError || error instanceof LastingError;
+    if (!content || isRefused) await dropChunks(store, id).catch(() => {});
+    throw error;
+  }
+  if (old) await dropChunks(store, old.nuid);
+}
+
+export async function deleteObject({ subject, seq, ...object }: StoredObject): Promise<void> {
+  await describe({ ...object, deleted: true, size: 0, chunks: 0, digest: "" }, { subject, seq });
+  await dropChunks(object.bucket, object.nuid);
+}

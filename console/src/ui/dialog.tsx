@@ -1,0 +1,78 @@
+// One modal form at a time. It lives outside the views, so that a refresh leaves it as it is.
+import type { ComponentChildren, VNode } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Cell, useCell } from "../lib/cell";
+import { reloadAll } from "../lib/load";
+import { Failure } from "./states";
+import { toast } from "./toast";
+
+const shown = new Cell<VNode | null>(null);
+
+export function show(dialog: VNode): void {
+  shown.set(<div key={Symbol()}>{dialog}</div>);
+}
+
+export function DialogHost() {
+  return useCell(shown);
+}
+
+export type Fields = Partial<Record<string, string>>;
+
+interface Props {
+  title: string;
+  action: string;
+  isDangerous?: boolean;
+  /** Returns what the user is told, or null when the dialog stays. */
+  onSubmit: (fields: Fields) => Promise<string | null>;
+  children: ComponentChildren;
+}
+
+export function Dialog({ title, action, isDangerous, onSubmit, children }: Props) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [{ isBusy, error }, setState] = useState<{ isBusy?: boolean; error?: unknown }>({});
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+
+  async function submit(event: SubmitEvent) {
+    event.preventDefault();
+    if (isBusy) return;
+    const fields = Object.fromEntries(new FormData(event.target as HTMLFormElement)) as Fields;
+    setState({ isBusy: true });
+    try {
+      const done = await onSubmit(fields);
+      setState({});
+      if (done !== null) dialog.current?.close();
+      if (done) toast(done);
+    } catch (error) {
+      setState({ error });
+    }
+    reloadAll();
+  }
+
+  return (
+    <dialog ref={dialog} aria-label={title} onClose={() => dialog.current && shown.set(null)}>
+      <form
+        class="stack"
+        spellcheck={false}
+        autocapitalize="off"
+        onSubmit={submit}
+        onKeyDown={(event) =>
+          event.key === "Enter" &&
+          (event.ctrlKey || event.metaKey) &&
+          event.currentTarget.requestSubmit()
+        }
+      >
+        <h2>{title}</h2>
+        {children}
+        <Failure error={error} />
+        <div class="row end">
+          <button type="button" onClick={() => dialog.current?.close()}>
+            Cancel
+          </button>
+          <button class={isDangerous ? "primary danger" : "primary"} aria-disabled={isBusy}>
+            {action}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}

@@ -1,0 +1,102 @@
+// The frame around all views.
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
+import { useCell } from "../lib/cell";
+import { href, type Route, route } from "../lib/route";
+import { isReachable } from "../server/samples";
+import { session } from "../server/session";
+import { DialogHost } from "../ui/dialog";
+import { Icon } from "../ui/icon";
+import { Empty, Failure, Loading } from "../ui/states";
+import { ThemeButton } from "../ui/theme";
+import { Toast } from "../ui/toast";
+import { SessionStatus } from "./access";
+import { buckets } from "./buckets/buckets";
+import { Consumers } from "./consumers/consumers";
+import { KindList } from "./kind-list";
+import { KindPage } from "./kind-page";
+import { objects } from "./objects/objects";
+import { Transfers } from "./objects/transfers";
+import { Overview } from "./overview/overview";
+import { streams } from "./streams/streams";
+
+const VIEWS = [
+  ["overview", "Overview"],
+  ["buckets", "Buckets"],
+  ["objects", "Objects"],
+  ["streams", "Streams"],
+  ["consumers", "Consumers"],
+] as const;
+
+function View({ at }: { at: Route }) {
+  const [error, reset] = useErrorBoundary();
+  useEffect(reset, [at]);
+  const kind = [buckets, objects, streams].find(({ view }) => view === at.view);
+  if (error) return <Failure error={error} />;
+  if (at.view === "overview") return <Overview />;
+  if (session.value.state === "starting") return <Loading />;
+  if (at.view === "consumers") return <Consumers at={at} />;
+  if (!kind) return <Empty title="There is no such page" />;
+  return at.name ? (
+    <KindPage kind={kind} name={at.name} at={at} />
+  ) : (
+    <KindList kind={kind} at={at} />
+  );
+}
+
+function focusFilter(event: KeyboardEvent): void {
+  if (event.key !== "/" || (event.target as Element).closest("input, textarea, dialog")) return;
+  event.preventDefault();
+  document.querySelector<HTMLElement>("input[type=search]")?.focus();
+}
+
+export function App() {
+  const at = useCell(route);
+  const now = useCell(session);
+  const isOffline = !useCell(isReachable) || (now.state === "open" && !now.connection);
+  const main = useRef<HTMLElement>(null);
+  const viewer = now.state === "open" && `as ${now.login?.name}`;
+
+  useLayoutEffect(() => addEventListener("keydown", focusFilter), []);
+  useLayoutEffect(() => {
+    document.title = `${at.name ?? VIEWS.find(([view]) => view === at.view)?.[1] ?? "Console"} · Holdwater`;
+    main.current?.focus();
+    scrollTo(0, 0);
+  }, [at.view, at.name]);
+
+  return (
+    <>
+      <header class="side">
+        <a class="brand" href="#/">
+          <img src="console/icon.svg" alt="" />
+          Holdwater
+        </a>
+        <nav aria-label="Views">
+          {VIEWS.map(([view, title]) => (
+            <a href={href({ view })} aria-current={view === at.view ? "page" : undefined}>
+              <Icon name={view} />
+              {title}
+            </a>
+          ))}
+        </nav>
+        <div class="row spread">
+          <SessionStatus />
+          <ThemeButton />
+        </div>
+      </header>
+      <main ref={main} tabIndex={-1} class={isOffline ? "stack offline" : "stack"}>
+        {isOffline && (
+          <p class="notice warn" role="alert">
+            The connection to the server is lost. The console shows what it last saw and keeps
+            trying.
+          </p>
+        )}
+        <View key={JSON.stringify([at.view, at.name, viewer])} at={at} />
+      </main>
+      <div class="corner stack tight">
+        <Transfers />
+        <Toast />
+      </div>
+      <DialogHost />
+    </>
+  );
+}

@@ -1,0 +1,150 @@
+// One key: a revision's value, its difference to another, and the history.
+import { useRef, useState } from "preact/hooks";
+import { excerpt } from "../../lib/bytes";
+import { useLoad } from "../../lib/load";
+import { type Bucket, historyUpTo, latest, removalOf } from "../../server/bucket";
+import type { Message } from "../../server/messages";
+import { show } from "../../ui/dialog";
+import { Diff } from "../../ui/diff";
+import { Badge, Detail, Time } from "../../ui/parts";
+import { Await, Empty } from "../../ui/states";
+import { Table } from "../../ui/table";
+import { Value } from "../../ui/value";
+import { DeleteKey, PutKey, RollBack } from "./write";
+
+export function revisionExcerpt(revision: Message) {
+  return removalOf(revision) ? <Badge>{removalOf(revision)}</Badge> : excerpt(revision.data);
+}
+
+/** A change of another key costs one request. */
+function useHistory(bucket: Bucket, name: string) {
+  const known = useRef<Message[]>([]);
+  return useLoad(
+    async () => {
+      const newest = await latest(bucket, name);
+      if (newest?.seq !== known.current[0]?.seq)
+        known.current = newest ? await historyUpTo(bucket, newest) : [];
+      return known.current;
+    },
+    [],
+    { version: bucket.version },
+  );
+}
+
+function Revision({ shown, history }: { shown: Message; history: Message[] }) {
+  const [otherSeq, setOtherSeq] = useState(0);
+  const others = history.filter(({ seq }) => seq !== shown.seq);
+  const other = others.find(({ seq }) => seq === otherSeq);
+  const [before, after] = other && other.seq > shown.seq ? [shown, other] : [other, shown];
+  return (
+    <>
+      <div class="row spread">
+        <p class="muted">
+          Revision {shown.seq} · <Time of={shown.time} />{" "}
+          {shown !== history[0] && <Badge tone="warn">not current</Badge>}
+        </p>
+        {others.length > 0 && (
+          <select
+            aria-label="Compare with"
+            value={other?.seq ?? 0}
+            onChange={(event) => setOtherSeq(Number(event.currentTarget.value))}
+          >
+            <option value={0}>{other ? "Stop comparing" : "Compare with…"}</option>
+            {others.map(({ seq }) => (
+              <option key={seq} value={seq}>
+                Compare with {seq}
+              </option>
+            ))}
+          </select>
+        )}
+      </div>
+      {before ? (
+        <>
+          <h3>
+            From revision {before.seq} to {after.seq}
+          </h3>
+          <Diff before={before.data} after={after.data} />
+        </>
+      ) : removalOf(shown) ? (
+        <p class="notice">The key is {removalOf(shown)}.</p>
+      ) : (
+        <Value data={shown.data} />
+      )}
+    </>
+  );
+}
+
+export function Key({ bucket, name, asOf }: { bucket: Bucket; name: string; asOf?: string }) {
+  const loaded = useHistory(bucket, name);
+  const [chosen, setChosen] = useState<Message>();
+  const history = loaded.data ?? [];
+  const [current] = history;
+  const usual = asOf ? history.find(({ time }) => Date.parse(time) <= Date.parse(asOf)) : current;
+  const shown = history.find(({ seq }) => seq === chosen?.seq) ?? chosen ?? usual;
+
+  function actions() {
+    if (!bucket.isWritable || !current || !shown) return null;
+    const target = { bucket, name, current, onWritten: () => setChosen(undefined) };
+    if (shown !== current)
+      return (
+        !removalOf(shown) && (
+          <button onClick={() => show(<RollBack {...target} to={shown} />)}>
+            Roll back to {shown.seq}
+          </button>
+        )
+      );
+    return (
+      <>
+        <button onClick={() => show(<PutKey {...target} />)}>Edit</button>
+        {!removalOf(current) && (
+          <button class="danger" onClick={() => show(<DeleteKey {...target} />)}>
+            Delete
+          </button>
+        )}
+      </>
+    );
+  }
+
+  return (
+    <Detail title={name} actions={actions()}>
+      <Await of={loaded}>
+        {() =>
+          shown ? (
+            <Revision shown={shown} history={history} />
+          ) : (
+            <Empty
+              title={current ? "The history has no value for that time" : "There is no such key"}
+            />
+          )
+        }
+      </Await>
+      {current && (
+        <>
+          <h3>History</h3>
+          <Table
+            label="History"
+            rows={history}
+            id={({ seq }) => seq}
+            isChosen={(row) => row === shown}
+            columns={[
+              [
+                "Revision",
+                (row) => (
+                  <button
+                    class="cover"
+                    aria-label={`Revision ${row.seq}`}
+                    onClick={() => setChosen(row === usual ? undefined : row)}
+                  >
+                    {row.seq}
+                  </button>
+                ),
+              ],
+              ["Value", revisionExcerpt, "grow mono"],
+              ["Written", ({ time }) => <Time of={time} />, "wide muted"],
+            ]}
+          />
+        </>
+      )}
+    </Detail>
+  );
+}

@@ -1,0 +1,78 @@
+// One consumer: its lag over time, its position, pause and resume.
+import { count, duration, errorText } from "../../lib/format";
+import { reloadAll } from "../../lib/load";
+import { href } from "../../lib/route";
+import { type Consumer, isOpen, pauseConsumer } from "../../server/streams";
+import { Chart } from "../../ui/chart";
+import { Dialog, type Fields, show } from "../../ui/dialog";
+import { Field } from "../../ui/inputs";
+import { Detail, Facts, Time } from "../../ui/parts";
+import { toast } from "../../ui/toast";
+import { lagOver } from "./lag";
+
+function Pause({ consumer }: { consumer: Consumer }) {
+  async function submit({ minutes }: Fields) {
+    await pauseConsumer(consumer, new Date(Date.now() + Number(minutes) * 60e3));
+    return `Paused ${consumer.name}.`;
+  }
+  return (
+    <Dialog title={`Pause ${consumer.name}?`} action="Pause" onSubmit={submit}>
+      <p>The consumer delivers nothing until the time is over or you resume it.</p>
+      <Field label="Minutes">
+        <input name="minutes" type="number" min={1} max={1e7} defaultValue="60" required />
+      </Field>
+    </Dialog>
+  );
+}
+
+export function ConsumerDetail({ consumer }: { consumer: Consumer }) {
+  const { name, stream_name, account, config, paused } = consumer;
+  const resume = () =>
+    pauseConsumer(consumer)
+      .then(() => `Resumed ${name}.`, errorText)
+      .then(toast)
+      .then(reloadAll);
+  const pause = () => show(<Pause consumer={consumer} />);
+  return (
+    <Detail
+      title={name}
+      actions={
+        isOpen() && <button onClick={paused ? resume : pause}>{paused ? "Resume" : "Pause"}</button>
+      }
+    >
+      {paused && config.pause_until && (
+        <p class="notice warn">
+          <span>
+            Paused until <Time of={config.pause_until} />
+          </span>
+        </p>
+      )}
+      <Chart
+        label="Lag over time"
+        series={{ "messages behind": lagOver(consumer) }}
+        format={count}
+      />
+      <Facts
+        of={[
+          [
+            "Stream",
+            <a href={href({ view: "streams", name: stream_name, account })}>{stream_name}</a>,
+          ],
+          ["Description", config.description],
+          [
+            "Kind",
+            `${config.durable_name ? "durable" : "ephemeral"} ${config.deliver_subject ? "push" : "pull"}`,
+          ],
+          ["Filter", config.filter_subjects?.join(", ") ?? config.filter_subject],
+          ["Pending", count(consumer.num_pending)],
+          ["Unacknowledged", count(consumer.num_ack_pending)],
+          ["Redelivered", count(consumer.num_redelivered)],
+          ["Waiting pulls", count(consumer.num_waiting)],
+          ["Delivered up to", consumer.delivered.stream_seq],
+          ["Ack floor", consumer.ack_floor.stream_seq],
+          ["Ack wait", config.ack_wait && duration(config.ack_wait)],
+        ]}
+      />
+    </Detail>
+  );
+}

@@ -1,0 +1,87 @@
+// The consumers of all streams, or of one.
+import { useState } from "preact/hooks";
+import { count } from "../../lib/format";
+import { useLoad } from "../../lib/load";
+import { hrefWith, type Route } from "../../lib/route";
+import { listConsumers } from "../../server/streams";
+import { Sparkline } from "../../ui/chart";
+import { Input } from "../../ui/inputs";
+import { Badge, Heading } from "../../ui/parts";
+import { Await, Empty } from "../../ui/states";
+import { PagedTable } from "../../ui/table";
+import { ReadOnlyNotice } from "../access";
+import { ConsumerDetail } from "./consumer";
+import { idOf, lagOver, recordLag } from "./lag";
+
+export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
+  const [filter, setFilter] = useState("");
+  const loaded = useLoad(() => listConsumers(stream).then(recordLag), [stream], { everyMs: 2000 });
+  const rows =
+    loaded.data?.filter((row) => idOf(row).toLowerCase().includes(filter.toLowerCase())) ?? [];
+  const chosen = loaded.data?.find((row) => idOf(row) === item);
+  return (
+    <div class="split">
+      <div class="card">
+        <header class="row">
+          <Input label="Filter by name or stream" value={filter} onChange={setFilter} />
+        </header>
+        <Await of={loaded}>
+          {(all) =>
+            rows.length ? (
+              <PagedTable
+                key={filter}
+                label="Consumers"
+                rows={rows}
+                id={idOf}
+                link={(row) => hrefWith({ item: idOf(row) })}
+                isChosen={(row) => row === chosen}
+                columns={[
+                  [
+                    "Name",
+                    ({ name, paused }) => (
+                      <>
+                        {name} {paused && <Badge tone="warn">paused</Badge>}
+                      </>
+                    ),
+                    "grow",
+                  ],
+                  [
+                    "Stream",
+                    ({ stream_name, account }) => (
+                      <>
+                        {stream_name} {account && <Badge>{account}</Badge>}
+                      </>
+                    ),
+                    "grow wide muted",
+                  ],
+                  ["Pending", (row) => count(row.num_pending), "number"],
+                  ["Unacknowledged", (row) => count(row.num_ack_pending), "number wider"],
+                  ["Redelivered", (row) => count(row.num_redelivered), "number wider"],
+                  ["Waiting", (row) => count(row.num_waiting), "number wider"],
+                  ["Lag", (row) => <Sparkline label="Lag over time" lines={[lagOver(row)]} />],
+                ]}
+              />
+            ) : all.length ? (
+              <Empty title="No consumer matches" />
+            ) : (
+              <Empty icon="consumers" title="No consumers yet">
+                <code>nats consumer add STREAM worker --pull --defaults</code>
+              </Empty>
+            )
+          }
+        </Await>
+      </div>
+      {chosen && <ConsumerDetail key={item} consumer={chosen} />}
+    </div>
+  );
+}
+
+export function Consumers({ at }: { at: Route }) {
+  return (
+    <>
+      <Heading title="Consumers">Who reads the streams, and how far behind they are</Heading>
+      <ReadOnlyNotice />
+      <ConsumerList at={at} />
+    </>
+  );
+}

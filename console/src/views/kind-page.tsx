@@ -1,0 +1,71 @@
+// One bucket, object store or stream: its heading and its tabs.
+import { useLoad } from "../lib/load";
+import { go, href, type Route } from "../lib/route";
+import { deleteStream, getStream, isOpen } from "../server/streams";
+import { Dialog, type Fields, show } from "../ui/dialog";
+import { Field } from "../ui/inputs";
+import { Heading } from "../ui/parts";
+import { Await } from "../ui/states";
+import { ReadOnlyNotice } from "./access";
+import type { Kind } from "./kind";
+import { Details } from "./streams/details";
+
+function Delete({ kind, name }: { kind: Kind; name: string }) {
+  async function submit({ typed }: Fields) {
+    if (typed !== name) throw new Error(`Type ${name} to confirm.`);
+    await deleteStream(kind.prefix + name);
+    go(href({ view: kind.view }));
+    return `Deleted ${name}.`;
+  }
+  return (
+    <Dialog title={`Delete ${name}?`} action="Delete" isDangerous onSubmit={submit}>
+      <p>This removes the {kind.noun} with all its data and consumers. It cannot be undone.</p>
+      <Field label="Type its name">
+        <input name="typed" autocomplete="off" />
+      </Field>
+    </Dialog>
+  );
+}
+
+export function KindPage({ kind, name, at }: { kind: Kind; name: string; at: Route }) {
+  const loaded = useLoad(() => getStream(kind.prefix + name, at.account), [at.account], {
+    everyMs: 1000,
+  });
+  const stream = loaded.data;
+  const tabs = Object.entries({ ...(isOpen() && kind.tabs), Details });
+  const [tab, Tab] = tabs.find(([title]) => title === at.tab) ?? tabs[0]!;
+  return (
+    <>
+      <Heading
+        title={name}
+        parent={<a href={href({ view: kind.view })}>{kind.title}</a>}
+        actions={stream && isOpen() && <kind.Actions stream={stream} name={name} at={at} />}
+      >
+        {stream && kind.summary(stream)}
+      </Heading>
+      <ReadOnlyNotice />
+      {isOpen() && (
+        <nav class="tabs" aria-label="Tabs">
+          {tabs.map(([title]) => (
+            <a
+              href={href({ view: kind.view, name, tab: title })}
+              aria-current={title === tab ? "page" : undefined}
+            >
+              {title}
+            </a>
+          ))}
+        </nav>
+      )}
+      <Await of={loaded}>
+        {(stream) => <Tab key={stream.created} stream={stream} name={name} at={at} />}
+      </Await>
+      {stream && isOpen() && Tab === Details && (
+        <p>
+          <button class="danger" onClick={() => show(<Delete kind={kind} name={name} />)}>
+            Delete {kind.noun}
+          </button>
+        </p>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,144 @@
+// The server at a glance, all from the monitoring pages.
+import { useCell } from "../../lib/cell";
+import { count, plural, size } from "../../lib/format";
+import { useLoad } from "../../lib/load";
+import { page } from "../../server/monitoring";
+import { isReachable, type Sample, samples } from "../../server/samples";
+import { Card, Facts, Heading, Meter } from "../../ui/parts";
+import { Await, Loading } from "../../ui/states";
+import { Servers } from "../servers";
+import { Charts } from "./charts";
+
+const PAGES = [
+  "varz",
+  "jsz",
+  "connz",
+  "accountz",
+  "subsz",
+  "streamz",
+  "diskz",
+  "healthz",
+  "metrics",
+];
+
+function Health({ sample: { healthz, store, varz } }: { sample: Sample }) {
+  const reasons = [
+    healthz.error,
+    ...(healthz.errors ?? []).map(({ stream, error }) => (stream ? `${stream}: ${error}` : error)),
+    healthz.warning,
+  ].filter(Boolean);
+  const [tone, title] =
+    healthz.status !== "ok"
+      ? ["bad", "Unhealthy"]
+      : reasons.length
+        ? ["warn", "Needs attention"]
+        : ["good", "Healthy"];
+  if (!reasons.length)
+    reasons.push(
+      `The server answers${store ? ", and its store takes writes and has no known damage" : ""}.`,
+    );
+  if (varz.slow_consumers)
+    reasons.push(`It has cut off ${plural(varz.slow_consumers, "slow consumer")} since its start.`);
+  return (
+    <section class={`notice ${tone}`} aria-label="Health">
+      <b>{title}</b>
+      <div>
+        {reasons.map((reason) => (
+          <p>{reason}</p>
+        ))}
+      </div>
+    </section>
+  );
+}
+
+function Disk({
+  store: { used_bytes, live_bytes, free_bytes },
+}: {
+  store: NonNullable<Sample["store"]>;
+}) {
+  return (
+    <Card title="Disk">
+      <p class="figures">
+        <span>
+          <b>{size(used_bytes)}</b> <span class="muted">used</span>
+        </span>
+      </p>
+      {free_bytes !== undefined && (
+        <Meter
+          label="Used of what the store can have"
+          share={used_bytes / (used_bytes + free_bytes)}
+        />
+      )}
+      <Facts
+        of={[
+          ["Live data", size(live_bytes)],
+          ["Free", free_bytes === undefined ? "unknown" : size(free_bytes)],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function Overview() {
+  const all = useCell(samples);
+  const isCurrent = useCell(isReachable);
+  const loaded = useLoad(() => Promise.all([page("jsz", "?hw-servers=1"), page("routez")]), [], {
+    everyMs: 2000,
+  });
+  const sample = all.at(-1);
+  if (!sample) return <Loading />;
+  const { varz, store } = sample;
+  const name = varz.server_name === varz.server_id ? location.host : varz.server_name;
+  return (
+    <>
+      <Heading title="Overview">
+        {name} · up {varz.uptime} · CPU {count(varz.cpu)}%
+      </Heading>
+      {isCurrent && <Health sample={sample} />}
+      <div class="grid">
+        <Charts samples={all} />
+        {store && <Disk store={store} />}
+      </div>
+      <Await of={loaded}>
+        {([jsz, { routes }]) => (
+          <>
+            {varz.cluster.name && (
+              <Card title={`Cluster ${varz.cluster.name}`}>
+                <Servers
+                  group={jsz.hw_servers}
+                  linked={[varz.server_name, ...(routes ?? []).map((route) => route.remote_name)]}
+                />
+              </Card>
+            )}
+            <Card title="Stored on this server">
+              {jsz.disabled ? (
+                <p>
+                  JetStream is off. Start the server with <code>--jetstream</code> to keep state.
+                </p>
+              ) : (
+                <p class="figures spread">
+                  {[
+                    [count(jsz.streams), "streams, buckets and stores"],
+                    [count(jsz.consumers), "consumers"],
+                    [count(jsz.messages), "messages"],
+                    [size(jsz.bytes), "of data"],
+                  ].map(([figure, what]) => (
+                    <span>
+                      <b>{figure}</b> <span class="muted">{what}</span>
+                    </span>
+                  ))}
+                </p>
+              )}
+            </Card>
+          </>
+        )}
+      </Await>
+      <small class="row links">
+        {PAGES.map((path) => (
+          <a href={path}>/{path}</a>
+        ))}
+        <a href="console/licences.txt">Licences</a>
+      </small>
+    </>
+  );
+}

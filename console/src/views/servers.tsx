@@ -1,0 +1,45 @@
+// The servers of a replicated group, with role and lag.
+import type { ClusterInfo, PeerInfo } from "@nats-io/jetstream";
+import { count, duration } from "../lib/format";
+import { Badge } from "../ui/parts";
+import { Table } from "../ui/table";
+
+function stateOf(peer?: PeerInfo) {
+  if (!peer) return <Badge tone="good">online</Badge>;
+  if (peer.offline) return <Badge tone="bad">offline</Badge>;
+  return peer.current ? <Badge tone="good">current</Badge> : <Badge tone="warn">behind</Badge>;
+}
+
+/** `linked`: servers that are online, whether the group names them or not. */
+export function Servers({
+  group: { leader, replicas = [] } = {},
+  linked = [],
+}: {
+  group?: ClusterInfo;
+  linked?: string[];
+}) {
+  const peers = new Map(replicas.map((peer) => [peer.name, peer]));
+  const names = new Set([...(leader ? [leader] : []), ...peers.keys(), ...linked]);
+  const rows = [...names].sort().map((name) => ({ name, peer: peers.get(name) }));
+  return (
+    <Table
+      label="Servers"
+      rows={rows}
+      id={({ name }) => name}
+      columns={[
+        ["Server", ({ name }) => name, "grow"],
+        [
+          "Role",
+          ({ name, peer }) => (name === leader ? <b>leader</b> : peer ? "follower" : "member"),
+        ],
+        ["State", ({ peer }) => stateOf(peer)],
+        ["Lag", ({ peer }) => (peer ? count(peer.lag ?? 0) : "–"), "number"],
+        [
+          "Last heard",
+          ({ peer }) => (peer?.active ? `${duration(peer.active)} ago` : "–"),
+          "number wide muted",
+        ],
+      ]}
+    />
+  );
+}

@@ -1,0 +1,62 @@
+import { freePort, until } from "./server.js";
+
+export default {
+  async "the overview charts traffic, syncs and the disk"({ start }) {
+    const { server, user } = await start();
+    const kv = await server.kvm.create("b");
+    await user.visit("overview");
+    await user.sees("Healthy");
+    await until(async () => {
+      await Promise.all(Array.from({ length: 200 }, () => kv.put("k", "value")));
+      return /peak [\d.]+ [µm]?s/.test(await user.the("region", "Mean sync latency").innerText());
+    });
+    await user.reads(user.the("region", "Messages a second"), /peak [1-9]/);
+    await user.reads(user.the("region", "Bytes a second"), /peak [1-9]/);
+    await user.reads(user.the("region", "Connections"), /Connections2 open/);
+    await user.reads(user.the("region", "Memory"), /MiB resident/);
+    await user.reads(user.the("region", "Disk"), /iB usedLive data.*BFree[\d.,]+ [MGTP]iB/);
+  },
+
+  async "a server without JetStream says so"({ start }) {
+    const { user } = await start({ hasStore: false });
+    await user.visit("overview");
+    await user.sees("JetStream is off");
+    await user.follow("Buckets");
+    await user.reads(user.page.getByRole("alert"), /JetStream/);
+  },
+
+  async "a follower shows each server of its cluster with role and lag"({ serve, browse }) {
+    const ports = [await freePort(), await freePort(), await freePort()];
+    const routes = JSON.stringify(ports.map((port) => `nats://127.0.0.1:${port}`));
+    const servers = await Promise.all(
+      ports.map((port, i) =>
+        serve({
+          conf: `console: on, server_name: n${i}\ncluster { name: C, listen: "127.0.0.1:${port}", routes: ${routes} }`,
+        }),
+      ),
+    );
+    const leader = await until(
+      async () => (await (await fetch(`${servers[0].url}/jsz`)).json()).meta_cluster?.leader,
+    );
+    const [follower, other] = servers.filter((_, i) => `n${i}` !== leader);
+    const user = await browse(follower.url);
+    const cells = user.the("table", "Servers").locator("td");
+    await user.visit("overview");
+    await user.seesColumn("Servers", ["n0", "n1", "n2"]);
+    await user.reads(cells, /\|leader\|/);
+    await user.reads(cells, /(follower\|current\|0\|.*){2}/);
+    const kv = await until(() => follower.kvm.create("b", { replicas: 3 }).catch(() => null));
+    await kv.put("a.k", "replicated");
+    await user.visit("buckets", { name: "b" });
+    await user.follow("a.");
+    await user.follow("k");
+    await user.seesValue("replicated");
+    await user.follow("Details");
+    await user.seesColumn("Servers", ["n0", "n1", "n2"]);
+    await other.kill();
+    await user.follow("Overview");
+    await user.sees("offline");
+    await until(() => follower.kvm.create("missed").catch(() => null));
+    await user.reads(cells, new RegExp(`n${servers.indexOf(other)}\\|follower\\|offline\\|[1-9]`));
+  },
+};

@@ -1,0 +1,95 @@
+// A real server for one test, with the official clients to fill and check its store.
+import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { jetstream, jetstreamManager } from "@nats-io/jetstream";
+import { Kvm } from "@nats-io/kv";
+import { Objm } from "@nats-io/obj";
+import { connect } from "@nats-io/transport-node";
+
+/** What takes longer never comes: no slow machine reaches it. */
+export const HANG_MS = 1000 * Number(process.env.HANG_S ?? 600);
+
+/** Waits for what nobody announces, and returns it. */
+export async function until(condition, describe = () => condition) {
+  for (const end = Date.now() + HANG_MS; Date.now() < end;) {
+    const result = await condition();
+    if (result) return result;
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  }
+  throw new Error(`waited in vain: ${describe()}`);
+}
+
+/** Below the ports that the system gives to outgoing connections, so that a restart finds it free. */
+export function freePort() {
+  return until(
+    () =>
+      new Promise((resolve) => {
+        const port = randomInt(10_000, 32_000);
+        const probe = createServer().on("error", () => resolve(0));
+        probe.listen(port, "127.0.0.1", () => probe.close(() => resolve(port)));
+      }),
+  );
+}
+
+export class Server {
+  dir = mkdtempSync(`${tmpdir()}/hw-console-`);
+
+  constructor(binary, { conf = "console: on", scheme = "http", hasStore = true, login } = {}) {
+    Object.assign(this, { binary, conf, scheme, hasStore, login });
+  }
+
+  #writeConfiguration() {
+    const store = this.hasStore ? `jetstream { store_dir: "${this.dir}/store" }` : "";
+    const ports = `listen: "127.0.0.1:${this.port}"\n${this.scheme}: "127.0.0.1:${this.httpPort}"`;
+    writeFileSync(`${this.dir}/server.conf`, `${ports}\n${store}\n${this.conf}\n`);
+  }
+
+  /** A second start keeps the ports and the store. */
+  async start() {
+    this.port ??= await freePort();
+    this.httpPort ??= await freePort();
+    this.url = `${this.scheme}://127.0.0.1:${this.httpPort}`;
+    this.#writeConfiguration();
+    this.log = "";
+    this.process = spawn(this.binary, ["-c", `${this.dir}/server.conf`]);
+    this.ended = once(this.process, "close");
+    this.process.stderr.on("data", (text) => (this.log += text));
+    await until(
+      () => this.log.includes("Server is ready") || this.process.exitCode !== null,
+      () => this.log,
+    );
+    if (this.process.exitCode !== null) throw new Error(this.log);
+    this.nc = await connect({
+      servers: `127.0.0.1:${this.port}`,
+      reconnect: false,
+      timeout: HANG_MS,
+      ...this.login,
+    });
+    this.js = jetstream(this.nc, { timeout: HANG_MS, checkAPI: false });
+    this.jsm = await jetstreamManager(this.nc, { timeout: HANG_MS, checkAPI: false });
+    this.kvm = new Kvm(this.js);
+    this.objm = new Objm(this.js);
+    return this;
+  }
+
+  reload(conf) {
+    this.conf = conf;
+    this.#writeConfiguration();
+    this.process.kill("SIGHUP");
+  }
+
+  async kill() {
+    await this.nc?.close();
+    this.process?.kill("SIGKILL");
+    await this.ended;
+  }
+
+  async remove() {
+    await this.kill();
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+}
