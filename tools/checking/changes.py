@@ -36,7 +36,7 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/(cluster|bus)/.*", {"cluster": ""}),
     (r"src/server/.*", {"oracle": "config flag"}),
     (r"tests/(blackbox|oracle)/(\w+)_(tests|scenarios)\.py", {r"\1": r"\2"}),
-    (r"tests/(interop|cluster|upgrade|faults|crash)/.*", {r"\1": ""}),
+    (r"tests/(interop|cluster|chaos|upgrade|faults|crash)/.*", {r"\1": ""}),
     (r"tests/(lib|blackbox|oracle)/.*", {"blackbox": "process", "oracle": "core"}),
     (r"fuzz/.*", {"fuzz": ""}),
 ]

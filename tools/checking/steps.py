@@ -309,6 +309,17 @@ def faults(context: Context) -> None:
         _server_step(context, "faults", *words, count, "--binary")
 
 
+def chaos(context: Context) -> None:
+    """A few faults once; with CHAOS_ROUNDS all of them, so many times."""
+    build = context.builds.release
+    if build.make("tests/faults/libfaults.so"):
+        layer = str(build.folder / "tests/faults/libfaults.so")
+        count = os.environ.get("CHAOS_ROUNDS")
+        few = ["kill", "power cut and pause", "failing disk", "rolling restart"]
+        words = ["tests/chaos/chaos.py", *(["--rounds", count] if count else few)]
+        _server_step(context, "chaos", *words, "--layer", layer, "--binary")
+
+
 def _shared(context: Context, step: str, folder: str) -> Path | None:
     path = SHARED / folder
     if path.is_dir():
@@ -391,6 +402,7 @@ WAITING: dict[str, Step] = {
     "oracle": oracle,
     "interop": interop,
     "cluster": cluster,
+    "chaos": chaos,
     "examples": examples,
     "upgrade": upgrade,
     "blackbox": blackbox,

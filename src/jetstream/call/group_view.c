@@ -20,7 +20,8 @@ static PeerView view_self(const JetStream *js, const ReplicaStatus *status) {
 static PeerView view_other(const FarServer *server, const ReplicaStatus *status,
                            const ReplicaPeer *peer, uint64_t now_ns) {
     PeerView view = {.name = far_server_name(server),
-                     .is_offline = !far_server_is_online(server, now_ns)};
+                     .is_offline = !far_server_is_online(server, now_ns),
+                     .is_unfit = now_ns < atomic_count_get(&server->unfit_until_ns)};
     bool leads = status->role == CONSENSUS_LEADER;
     uint64_t heard_ns = peer->heard_ns, reported_ns = atomic_count_get(&server->reported_ns);
 

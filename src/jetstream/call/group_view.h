@@ -10,6 +10,7 @@ typedef struct PeerView {
     uint64_t replica, durable, lag;
     uint64_t active_ns; /* since the last contact; 0: never heard, or this server itself */
     bool is_self, is_learner, is_current, is_offline;
+    bool is_unfit; /* to lead: its disk is full or has failed */
 } PeerView;
 
 typedef struct GroupView {

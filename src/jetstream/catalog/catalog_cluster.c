@@ -9,6 +9,7 @@
 #include "jetstream/catalog/founding.h"
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/survey.h"
+#include "jetstream/catalog/unfit.h"
 #include "journal/replica.h"
 
 /* Between two reports to the others. */
@@ -326,6 +327,7 @@ static void on_timer(Timer *timer) {
 
     tell_report(cluster);
     advise_lost_quorums(cluster->catalog);
+    unfit_tick(cluster->catalog);
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
     if (!cluster->catalog->members && !cluster->is_promising)
         consider_founding(cluster);
@@ -442,6 +444,8 @@ void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body) {
         on_report(catalog->cluster, server, body);
     else if (kind == CATALOG_INVITE)
         on_invite(catalog->cluster, body);
+    else if (kind == CATALOG_UNFIT && catalog->members)
+        members_note_unfit(catalog->members, server, catalog->js->home->now_ns);
     else if (kind == CATALOG_LEADS)
         catalog_on_leads(catalog, body);
     else if (kind == CATALOG_ASK)

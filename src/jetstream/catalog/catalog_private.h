@@ -21,7 +21,8 @@ typedef enum CatalogWord {
     CATALOG_INVITE = 2, /* to promise itself to a cluster */
     CATALOG_ASK = 3,    /* far_ask.h, survey.h */
     CATALOG_ANSWER = 4,
-    CATALOG_LEADS = 5, /* which streams a server leads */
+    CATALOG_LEADS = 5,  /* which streams a server leads */
+    CATALOG_UNFIT = 10, /* unfit.h */
 } CatalogWord;
 
 /* Bytes reserved by max_bytes, by storage. */

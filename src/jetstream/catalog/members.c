@@ -198,6 +198,12 @@ void members_note_lost(Members *members, Slice name) {
         atomic_count_set(&member->server->is_lost, true);
 }
 
+void members_note_unfit(Members *members, Slice name, uint64_t now_ns) {
+    Member *member = find_name(members, name);
+    if (member)
+        atomic_count_set(&member->server->unfit_until_ns, now_ns + FAR_SILENCE_NS / 2);
+}
+
 bool members_has_tag(const Members *members, uint32_t number, Slice tag) {
     const Member *member = find(members, number);
     for (size_t i = 0; member && i < member->tag_count; i++)

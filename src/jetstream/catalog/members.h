@@ -68,6 +68,8 @@ void members_report(Members *members, const MemberReport *report, uint64_t now_n
 uint64_t members_index_last(const Members *members, uint32_t number);
 /* The link to it is down: it is offline until its next report. */
 void members_note_lost(Members *members, Slice name);
+/* It asks to be given no lead (unfit.h). */
+void members_note_unfit(Members *members, Slice name, uint64_t now_ns);
 bool members_has_tag(const Members *members, uint32_t number, Slice tag);
 /* Those heard of within the last seconds are online. copies are left to the caller. *out is in
  * arena and borrows from members; out_numbers: of each. */

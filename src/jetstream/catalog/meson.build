@@ -19,6 +19,7 @@ jetstream_sources += files(
   'founding.c',
   'step_down.c',
   'survey.c',
+  'unfit.c',
   'leader_advisory.c',
   'leads.c',
   'meta_view.c',

@@ -8,8 +8,9 @@
  * something else holds the group: ask again. */
 MUST_CHECK Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred);
 
-/* The server leaves: steps down from the next groups that this worker leads and another server can
- * take. Returns how many step-downs are under way; call it again until that is 0. */
+/* The server leaves, or is unfit: steps down from the next groups that this worker leads and
+ * another server can take. Returns how many step-downs are under way; call it again until that is
+ * 0. */
 size_t step_down_all(JetStream *js);
 
 /* JetStream ends on this worker. */

@@ -1,0 +1,8 @@
+/* A server whose disk is full or has failed is unfit to lead: it would refuse writes that the other
+ * replicas can take. It says so to the other servers, and steps down in favour of fit ones. */
+#pragma once
+
+#include "jetstream/call/jetstream_root.h"
+
+/* Each second, on the catalog's worker. */
+void unfit_tick(Catalog *catalog);

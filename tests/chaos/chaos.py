@@ -1,0 +1,136 @@
+#!/usr/bin/env python3
+"""Real servers in network namespaces suffer one fault after the other while clients work. In the
+end all replicas must be equal, and hold what the clients were told.
+
+  chaos.py --binary PATH --layer libfaults.so [--rounds N] [--servers 5] [--seed N] [FAULT ...]"""
+
+import argparse
+import itertools
+import json
+import sys
+import time
+import traceback
+from pathlib import Path
+
+sys.path[1:1] = [str(Path(__file__).resolve().parent.with_name(name)) for name in ("lib", "faults", "cluster")]
+from nemesis import FAULTS
+from network import INSIDE, enter_namespaces
+from nodes import Nodes
+from results import Results, add_options
+from server import until
+from workloads import Bucket, Clients, Ledger, Queue, header
+
+NAME = "nothing acknowledged is lost"
+
+
+def read_stream(wire, stream):
+    messages = {}
+    while True:
+        inbox = wire.new_inbox()
+        request = {"seq": max(messages, default=0) + 1, "batch": 500, "next_by_subj": ">"}
+        wire.pub(f"$JS.API.DIRECT.GET.{stream}", json.dumps(request), inbox)
+        while (message := wire.take(lambda op, inbox=inbox: getattr(op, "subject", "") == inbox)).data:
+            messages[int(header(message, "Nats-Sequence"))] = header(message, "Nats-Subject"), message.data.decode()
+        if message.headers.startswith("NATS/1.0 404"):
+            return messages
+        assert message.headers.startswith("NATS/1.0 204"), message
+
+
+def read_replica(nodes, node, stream):
+    """A server that leads answers from its own replica."""
+    with node.wire() as wire:
+
+        def leads():
+            wire.api(f"STREAM.LEADER.STEPDOWN.{stream}", {"placement": {"preferred": node.name}}, timeout=2)
+            return nodes.group(stream)[0] is node
+
+        until(leads, f"{node.name} leads {stream}")
+        return read_stream(wire, stream)
+
+
+def verify(nodes, workload):
+    stream = workload.config["name"]
+    nodes.ask(f"STREAM.UPDATE.{stream}", config_of(workload, subjects=[f"closed.{stream}"]))  # to late writes
+    first, *others = (read_replica(nodes, node, stream) for node in nodes.group(stream))
+    for other in others:
+        assert other == first, f"replicas of {stream} differ at {sorted(dict(first.items() ^ other.items()))}"
+    workload.check(first)
+    print(f"{stream}: {len(workload.acknowledged)} writes acknowledged, replicas equal", flush=True)
+
+
+def config_of(workload, **changes):
+    return {**workload.config, "num_replicas": 3, "allow_direct": True, **changes}
+
+
+def suffer(nodes, options):
+    ledger, *_ = workloads = Ledger(), Queue(), Bucket()
+    nodes.heal()
+    for workload in workloads:
+        nodes.ask("STREAM.CREATE." + workload.config["name"], config_of(workload))
+    nodes.ask("CONSUMER.CREATE.QUEUE.worker", {"stream_name": "QUEUE", "config": Queue.consumer})
+    clients = Clients(nodes, workloads, 1 / options.rate)
+
+    def work(writes=options.writes):
+        goals = {workload: len(workload.acknowledged) + writes for workload in workloads}
+
+        def stalled():
+            assert not clients.errors, clients.errors[0]
+            for node in nodes:
+                node.check_alive()
+            return [each.config["name"] for each, goal in goals.items() if len(each.acknowledged) < goal]
+
+        until(lambda: not stalled(), lambda: f"acknowledgements of {stalled()}")
+
+    work()
+    plan = (options.faults or list(FAULTS)) * options.rounds
+    nodes.chance.shuffle(plan)
+    for name in plan:
+        groups = [nodes.group(workload.config["name"]) for workload in workloads]
+        victim = nodes.chance.choice([groups[0][0], nodes.chance.choice(groups)[0], nodes.chance.choice(nodes)])
+        print(f"{time.strftime('%T')} {name}, {victim.name}: ", end="", flush=True)
+        before = len(ledger.times) - 1
+        FAULTS[name](nodes, victim, work)
+        nodes.heal()
+        work(3)
+        longest = max(b - a for a, b in itertools.pairwise(ledger.times[before:]))
+        print(f"longest wait for an acknowledgement {longest:.2f} s", flush=True)
+    clients.stop()
+    for workload in workloads:
+        verify(nodes, workload)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--binary", required=True, type=lambda path: str(Path(path).absolute()))
+    parser.add_argument("--layer", required=True, type=lambda path: str(Path(path).absolute()))
+    parser.add_argument("--rounds", type=int, default=1, help="of each fault")
+    parser.add_argument("--servers", type=int, default=3, choices=(3, 4, 5))
+    parser.add_argument("--seed", type=int, default=1, help="of the order of faults and their victims")
+    parser.add_argument("--rate", type=float, default=20, help="operations a second of each client")
+    parser.add_argument("--writes", type=int, default=10, help="of each workload while a fault lasts")
+    parser.add_argument(INSIDE, action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("faults", nargs="*", metavar="FAULT", help="all of: " + ", ".join(FAULTS))
+    add_options(parser)
+    options = parser.parse_args()
+    if unknown := set(options.faults) - set(FAULTS):
+        parser.error(f"no such fault: {unknown.pop()}")
+    obstacle = enter_namespaces()
+    results = Results(options.results)
+    if obstacle:
+        results.skipped(NAME, obstacle)
+        return results.end()
+    nodes = Nodes(options.binary, options.layer, options.servers, options.seed)
+    try:
+        suffer(nodes, options)
+    except Exception:
+        logs = "".join(f"--- {node.name}, kept in {node.dir}\n{node.log_text()[-1500:]}" for node in nodes)
+        results.failed(NAME, traceback.format_exc() + logs)
+    else:
+        results.passed(NAME)
+        for node in nodes:
+            node.close()
+    return results.end()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
