@@ -148,8 +148,8 @@ struct JournalGroup {
     bool needs_log; /* set by ops->load: place wants the records up to index_loaded, from wherever
                        they lie in the log */
     struct Replica *replica; /* NULL: the only copy */
-    uint64_t
-        fill_index; /* not 0: partly filled with the snapshot of that index; the group saves it */
+    /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
+    uint64_t fill_index, fill_term;
     GroupPause *owner;     /* not NULL: held */
     uint64_t held;         /* entries that wait for the release; in_flight counts them too */
     GroupBacklog *backlog; /* not NULL: an entry is being applied in steps, others wait for it */

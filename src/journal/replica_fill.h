@@ -16,8 +16,8 @@ typedef struct Replica Replica;
 /* Types of ConsensusMessage that the engine never sees. On the wire: the values stay. Releases that
  * do not know them ignore them. In those of a fill, `request` names the attempt. */
 enum {
-    /* index: the snapshot must not be older. hint: the follower's position. is_forced: it is
-     * damaged. */
+    /* index, index_term: a committed entry that the snapshot must have. hint: the follower's
+     * position. is_forced: it is damaged. */
     MESSAGE_FILL_ASK = 32,
     /* hint: the chunk's number. asker: names the snapshot, of which index, index_term and members
      * tell. term: the leader's. is_forced: the last chunk. Without a record: the leader is at work.

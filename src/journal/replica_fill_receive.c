@@ -168,12 +168,13 @@ static void ask(FillReceiver *receiver) {
         receiver->position = has_data ? group->ops->fill->position(group) : 0;
         receiver->is_healing = replica->is_damaged;
     }
-    uint64_t index = group->fill_index;
+    bool is_offered = receiver->offer_index > group->fill_index;
     replica_send_aside(
         replica, MESSAGE_FILL_ASK,
         (ConsensusMessage){.to = receiver->source,
                            .request = receiver->request,
-                           .index = index > receiver->offer_index ? index : receiver->offer_index,
+                           .index = is_offered ? receiver->offer_index : group->fill_index,
+                           .index_term = is_offered ? receiver->offer_term : group->fill_term,
                            .hint = receiver->position,
                            .is_forced = receiver->is_healing},
         NULL);
@@ -272,6 +273,7 @@ static Status begin(FillReceiver *receiver) {
         if (status != OK)
             return status;
         group->fill_index = receiver->index;
+        group->fill_term = receiver->index_term;
     }
     replica->fills.is_worthless &= receiver->position != 0;
     receiver->is_begun = true;

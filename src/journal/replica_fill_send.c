@@ -4,6 +4,9 @@
 #include "io/clock.h"
 #include "journal/replica_private.h"
 
+/* A follower that has asked so often tells a leader without a quorum what is committed. */
+enum { ASKS_BEFORE_COMMIT = 10 };
+
 typedef struct FillSender {
     Replica *replica;
     Task task;
@@ -18,6 +21,7 @@ typedef struct FillSender {
     Shared *chunks[FILL_WINDOW_CHUNKS]; /* numbers [acked, made) */
     uint64_t acked, sent, made, granted;
     bool has_last;
+    unsigned asks;
 } FillSender;
 
 static FillSender *find(const Replica *replica, uint64_t to) {
@@ -94,7 +98,7 @@ static void send(const FillSender *sender, Shared *chunk) {
 static Status take_snapshot(FillSender *sender) {
     Replica *replica = sender->replica;
     JournalGroup *group = replica->group;
-    if (!replica->leads || replica->term != sender->term)
+    if (!replica->is_leading || replica->term != sender->term)
         return ERR_LEAD_LOST;
     if (group->index_applied < sender->index_min || replica->is_in_steps)
         return ERR_AGAIN;
@@ -190,17 +194,38 @@ static FillSender *sender_new(Replica *replica, const ConsensusMessage *ask) {
     return sender;
 }
 
+/* A leader that has restarted does not know what is committed, and cannot find out if it needs this
+ * follower for its quorum. Its engine opens anew with the commit that the follower knows of. */
+static void take_commit(Replica *replica, const ConsensusMessage *ask) {
+    if (replica->leads || ask->index <= replica->committed ||
+        !replica_has_entry(replica, ask->index, ask->index_term))
+        return;
+    replica_write_note(replica, &(ReplicaNote){.kind = REPLICA_NOTE_VOTE,
+                                               .term = replica->noted.term,
+                                               .vote = replica->noted.vote,
+                                               .commit = ask->index});
+    replica->has_failed = true;
+}
+
+/* Only a barrier needs a quorum. */
+static bool can_serve(const Replica *replica, const ConsensusMessage *ask) {
+    return (ask->is_forced ? replica_takes(replica) : replica->is_leading) &&
+           replica->group->ops->give && is_member(replica, ask->from) &&
+           ask->index <= replica->group->index_last;
+}
+
 void fill_sender_on_ask(Replica *replica, const ConsensusMessage *ask) {
     FillSender *sender = find(replica, ask->from);
     if (sender && sender->request == ask->request) {
+        if (++sender->asks == ASKS_BEFORE_COMMIT && !replica->has_failed)
+            take_commit(replica, ask);
         send(sender, NULL);
         on_heard(sender);
         return;
     }
     if (sender)
         sender_free(sender);
-    if (!replica_takes(replica) || !replica->group->ops->give || !is_member(replica, ask->from) ||
-        ask->index > replica->group->index_last)
+    if (!can_serve(replica, ask))
         reject(replica, ask->from, ask->request);
     else
         on_heard(sender_new(replica, ask));

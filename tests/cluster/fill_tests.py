@@ -119,6 +119,28 @@ def a_fill_goes_on_after_crashes_while_clients_write(context):
 
 
 @test(only_ours=True)
+def a_leader_fills_the_copy_that_it_needs_for_its_quorum(context):
+    with three(context) as cluster:
+        leader, other, late = cluster
+        create(cluster, "PAD", max_msgs=1)
+        create(cluster, "S")
+        late.kill()
+        with leader.wire() as wire:
+            publish_many(wire, [("S.x", bytes(20_000))] * 800)
+            outrun_logs(cluster)
+            publish(wire, "S.last")  # in no checkpoint: a start does not know it to be committed
+        wanted = contents(leader, "S")
+        before = generation(late)
+        late.start()
+        until(lambda: generation(late) > before + 1, "a checkpoint has a part of the fill")
+        for member in (late, leader, other):
+            member.kill()
+        leader.start()
+        late.start()
+        assert contents(late, "S") == wanted
+
+
+@test(only_ours=True)
 def a_catalog_larger_than_a_record_is_filled(context):
     with three(context) as cluster, cluster["n1"].wire() as wire:
         late = cluster["n3"]

@@ -22,12 +22,16 @@ typedef struct Section {
 } Section;
 
 static void save_fill(Stream *stream, Buf *out) {
-    if (stream->group.fill_index)
-        packed_write_u64(out, stream->group.fill_index);
+    if (!stream->group.fill_index)
+        return;
+    packed_write_u64(out, stream->group.fill_index);
+    packed_write_u64(out, stream->group.fill_term);
 }
 
 static Status load_fill(Stream *stream, Slice bytes) {
-    return packed_read_u64(&bytes, &stream->group.fill_index) ? OK : ERR_CORRUPT;
+    bool is_whole = packed_read_u64(&bytes, &stream->group.fill_index) &&
+                    (!bytes.len || packed_read_u64(&bytes, &stream->group.fill_term));
+    return is_whole ? OK : ERR_CORRUPT;
 }
 
 enum { COPY_SECTION = 2 };
