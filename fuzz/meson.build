@@ -2,6 +2,7 @@
 fuzz_names = []
 foreach name : [
   'archive_fuzz',
+  'asset_facts_fuzz',
   'base64_fuzz',
   'bus_frame_fuzz',
   'conf_fuzz',

@@ -244,12 +244,12 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
 
 void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
                   const ProposalContext *context, bool is_small) {
-    if (group->replica == NULL) {
-        journal_append(journal, group, draft, context, is_small);
+    if (group->owner != NULL) { /* it may be a replica when it is released */
+        journal_keep_held(group, draft, context, is_small, true);
         return;
     }
-    if (group->owner != NULL) {
-        journal_keep_held(group, draft, context, is_small, true);
+    if (group->replica == NULL) {
+        journal_append(journal, group, draft, context, is_small);
         return;
     }
     Status why = refusal(journal, group, draft, is_small);

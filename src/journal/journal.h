@@ -96,6 +96,8 @@ typedef struct GroupOps {
     /* NULL, or another one is known to lead: journal_leader; members have changed. */
     void (*leader)(JournalGroup *group);
     void (*members)(JournalGroup *group);
+    /* NULL, or false: messages of that replica are dropped, as the group went on without it. */
+    bool (*accepts)(const JournalGroup *group, uint64_t from);
 
     /* NULL, or recovery: an entry that will be applied soon, and what that needs can be brought
      * near: step 0, then 1, with about 8 entries between, and before it (LogPreview). */
@@ -154,6 +156,8 @@ struct JournalGroup {
     uint64_t held;         /* entries that wait for the release; in_flight counts them too */
     GroupBacklog *backlog; /* not NULL: an entry is being applied in steps, others wait for it */
     Link link;             /* in the journal's list of groups */
+    /* Recovery, set by the group: not 0: its records count from the birth of that replica on. */
+    uint64_t awaited_replica;
 };
 
 typedef struct JournalOptions {
@@ -203,6 +207,12 @@ typedef struct CheckpointAsk {
 } CheckpointAsk;
 /* On ask->home, a started worker. One at a time; kept until done. */
 void journal_store_checkpoint(CheckpointAsk *ask);
+/* Asks for a checkpoint that begins after now. Returns its number, for journal_has_checkpoint. One
+ * that fails is not repeated. */
+uint64_t journal_want_checkpoint(Journal *journal);
+bool journal_has_checkpoint(const Journal *journal, uint64_t number);
+/* A checkpoint is saving the groups of this worker. */
+bool journal_is_saving(const Journal *journal);
 /* Any thread. What is being written for a checkpoint is given up as soon as possible: the process
  * ends. */
 void journal_store_hurry(JournalStore *store);

@@ -133,11 +133,6 @@ struct JournalStore {
 /* At each submit step of all[0]: see journal_store_is_at_rest. */
 void journal_note_rest(JournalStore *store);
 
-/* Asks for a checkpoint that begins after now. Returns its number, for journal_has_checkpoint. One
- * that fails is not repeated. */
-uint64_t journal_want_checkpoint(Journal *journal);
-bool journal_has_checkpoint(const Journal *journal, uint64_t number);
-
 /* Journal part of a worker; set-up. */
 void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t cache_bytes);
 void journal_done(Journal *journal);

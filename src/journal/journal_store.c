@@ -170,7 +170,7 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
     if (recovery->damaged)
         recovery->damaged(recovery->cookie, at, bytes);
     JournalGroup *group = record ? recovery->find(recovery->cookie, record->group) : NULL;
-    if (group && group->replica && record->index > group->index_loaded)
+    if (group && (group->replica || group->awaited_replica) && record->index > group->index_loaded)
         return; /* not passed over: the copy is damaged (replicas_check) */
     if (group && !group->is_memory && record->index > group->index_loaded &&
         record->index == group->index_last + 1) {
@@ -274,8 +274,9 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
         note_unknown(replay, record, at);
         return;
     }
-    if (record->type == RECORD_REPLICA || group->replica) {
-        on_record_of_replica(replay, group, record, at);
+    if (record->type == RECORD_REPLICA || group->replica || group->awaited_replica) {
+        if (!replica_skips(group, record, at))
+            on_record_of_replica(replay, group, record, at);
         return;
     }
     group->index_read = record->index;
@@ -383,6 +384,10 @@ void journal_store_checkpoint(CheckpointAsk *ask) {
     ASSERT_HOME(ask);
     ask->mail.arrive = on_checkpoint_asked;
     worker_post(ask->home, ask->store->all[0], &ask->mail);
+}
+
+bool journal_is_saving(const Journal *journal) {
+    return journal->marker != NULL;
 }
 
 void journal_store_hurry(JournalStore *store) {

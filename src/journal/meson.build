@@ -17,6 +17,7 @@ journal_sources = files(
   'replica_fill_receive.c',
   'replica_fill_send.c',
   'replica_quiet.c',
+  'replica_renew.c',
   'replica_send.c',
   'replica_start.c',
   'replica_status.c',

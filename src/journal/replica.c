@@ -174,14 +174,15 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaBir
         if (state.index < CONSENSUS_FOUNDING_INDEX)
             state.index = CONSENSUS_FOUNDING_INDEX;
         state.commit = state.index;
-        state.term = state.index_term = CONSENSUS_FOUNDING_TERM;
+        state.term = state.index_term = birth->term ? birth->term : CONSENSUS_FOUNDING_TERM;
     }
     Replica *replica = replica_new(journal, group, &state, false);
+    replica->born_at = birth->is_later ? BIRTH_NOT_DURABLE : 0;
     for (size_t i = 0; i < birth->members.count; i++)
         vec_push(&replica->members, birth->members.list[i]);
     if (birth->is_repeat && journal->has_damage)
         replica_forgot(replica, "the log has damage: what it had may be lost");
-    else if (birth->members.count != 1 && witness_is_catalog_damaged(journal->store->witness))
+    else if (birth->has_forgotten || witness_is_catalog_damaged(journal->store->witness))
         replica_forgot(replica, "the store has forgotten something: it may have had this copy");
     Status status = replica->is_damaged ? OK : replica_open(replica);
     if (status != OK) {
@@ -317,11 +318,16 @@ static bool read_entries(Replica *replica, const ConsensusMessage *message, Slic
     return records.len == 0;
 }
 
+static bool replica_accepts(const Replica *replica, uint64_t from) {
+    const GroupOps *ops = replica->group->ops;
+    return !replica->is_stopped && (!ops->accepts || ops->accepts(replica->group, from));
+}
+
 void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *message,
                      Slice records) {
     ASSERT_HOME(journal);
     Replica *replica = map64_get(&journal->replicas_by_group, group);
-    if (!replica || message->to != replica->id ||
+    if (!replica || message->to != replica->id || !replica_accepts(replica, message->from) ||
         replica_fill_on_message(replica, message, records) || !ready_replica(replica->group))
         return;
     replica_note_contact(replica, message);

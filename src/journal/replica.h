@@ -25,6 +25,9 @@ typedef struct ReplicaBirth {
     /* At a start that found none. Of a log with damage it may have lost all that it said: then it
      * is damaged. */
     bool is_repeat;
+    bool has_forgotten; /* the store is known to have had this replica */
+    bool is_later;      /* this store may hold records of an earlier replica of the group */
+    uint64_t term;      /* of a group that is founded anew; else 0 */
 } ReplicaBirth;
 
 /* From now on the group has copies: entries follow its state as it is. Nothing of it is in flight

@@ -162,8 +162,11 @@ static void on_commit(void *cookie, uint64_t index) {
     Replica *replica = cookie;
     if (index <= replica->committed)
         return;
+    /* A start must know of a removal: the replica that it would ask for a vote is deleted. */
+    bool changes_members =
+        replica_last_change(replica) > replica->committed && replica_last_change(replica) <= index;
     replica->committed = index;
-    if (replica->notes_commits)
+    if (replica->notes_commits || changes_members)
         note_facts(replica, replica->noted.term, replica->noted.vote, index);
 }
 
@@ -232,6 +235,9 @@ static bool is_open(Replica *replica) {
         return true;
     if (log_is_failed(replica->journal->store->log) || replica_is_installing(replica))
         return false;
+    if (replica->is_forced && replica->written != replica->returned)
+        return false;
+    replica->is_forced = false;
     if (!replica->is_noted && replica->written == replica->returned)
         replica_note_birth(replica);
     if (replica->is_filled) /* the engine answers at once for all that it is opened with */

@@ -73,7 +73,7 @@ bool replica_is_installing(const Replica *replica) {
 /* --- life --- */
 
 void fill_receiver_want(Replica *replica) {
-    if (replica->fills.receiver || !replica->group->ops->take)
+    if (replica->fills.receiver || replica->is_stopped || !replica->group->ops->take)
         return;
     FillReceiver *receiver = replica->fills.receiver = mem_zalloc(sizeof *receiver);
     receiver->replica = replica;

@@ -9,6 +9,7 @@
  * replica_status.c   what monitoring sees of it
  * replica_state.c    a state that replaces its entries
  * replica_fill.h     large snapshots, and healing
+ * replica_renew.c    one that is stopped, replaced, or goes on without a quorum
  * replica_start.c    what checkpoints and the log say of it */
 #pragma once
 
@@ -104,6 +105,9 @@ typedef struct Replica {
     Link due;     /* in Journal.due: something is to be done for it */
     Link writing; /* in Journal.writing: it has entries in the open batch */
     uint64_t id;
+    LogPosition born_at; /* records of the group before it are an earlier replica's */
+    bool is_stopped;     /* is_damaged too, and does not heal: journal_stop_replica */
+    bool is_forced;      /* the engine opens when what journal_force_members wrote is durable */
     ReplicaQuiet quiet;
 
     Consensus *engine;  /* NULL: not open; see is_damaged */
@@ -204,6 +208,11 @@ void replica_leave(JournalGroup *group);
 /* The journal ends. */
 void replicas_done(Journal *journal);
 
+/* The index of the last change of members in its tail; 0: none. */
+static inline uint64_t replica_last_change(const Replica *replica) {
+    size_t count = replica->tail.changes.len;
+    return count ? replica->tail.changes.at[count - 1].index : 0;
+}
 /* What an entry is to the engine. */
 ConsensusEntry replica_entry_said(const Record *record);
 /* As of index, from index_saved on; out is cleared first. */
@@ -317,6 +326,11 @@ static inline bool replica_owns(const Record *record) {
 /* replica_status.c */
 /* Before the engine gets the message. */
 void replica_note_contact(Replica *replica, const ConsensusMessage *message);
+
+/* replica_renew.c */
+#define BIRTH_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.born_at */
+/* Recovery. True: the record is of an earlier replica, or the birth of a later one. */
+bool replica_skips(JournalGroup *group, const Record *record, LogPosition place);
 
 /* replica_start.c */
 /* A record of the group, in recovery: true when it was the replica's. is_covered: it lies before

@@ -209,6 +209,7 @@ void replica_save(Replica *replica, uint64_t index, Buf *out) {
     const Record record = {.type = RECORD_REPLICA,
                            .flags = REPLICA_NOTE_STATE,
                            .group = replica->group->id,
+                           .time_ns = (int64_t)replica->born_at,
                            .payload = buf_slice(&payload)};
     record_write(&record, buf_reserve(out, record_bytes(&record)));
     out->len += record_bytes(&record);
@@ -240,7 +241,9 @@ Status replicas_load(JournalStore *store, const JournalRecovery *recovery, Slice
             continue;
         if (group->replica || note.index != group->index_loaded)
             return ERR_CORRUPT;
-        (void)replica_new(group->home->journal, group, &note, true);
+        LogPosition born_at = (LogPosition)record.time_ns;
+        replica_new(group->home->journal, group, &note, born_at != BIRTH_NOT_DURABLE)->born_at =
+            born_at;
     }
     return OK;
 }

@@ -11,6 +11,7 @@
 #include "jetstream/api/hub_request.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/call_route.h"
+#include "jetstream/catalog/create_barrier.h"
 
 /* Sub.cookie: which of the four prefixes. */
 enum { ON_API, ON_ACK, ON_FLOW, ON_DOMAIN, PREFIX_COUNT };
@@ -218,8 +219,7 @@ static ApiError refuse_early(const ApiPort *port, const ApiCall *call) {
         return API_OK;
     if (endpoint->flags & API_CLUSTER && port->api->js->servers.len == 0)
         return api_error(JSClusterRequiredErr);
-    if (!endpoint->run)
-        return api_error(JSClusterUnSupportFeatureErr);
+
     if (!api_level_is_met(call->headers))
         return api_error(JSRequiredApiLevelErr);
     if (!port->is_enabled && !looks_first && !(endpoint->flags & API_SYSTEM))
@@ -252,9 +252,13 @@ static Worker *place_of_call(const ApiCall *call) {
 
 /* Nobody answers: endpoints of the system account elsewhere, and those of them that need a cluster.
  */
-static bool is_for_others(const ApiPort *port, const ApiEndpoint *endpoint) {
+static bool is_for_others(const ApiPort *port, const ApiCall *call) {
+    const ApiEndpoint *endpoint = call->endpoint;
+    bool may_ask = port->index == 1 || (endpoint->flags & API_NAMES_ACCOUNT &&
+                                        slice_equal(call->stream, account_name(port->account)));
+
     return endpoint->flags & API_SYSTEM &&
-           (port->index != 1 || (endpoint->flags & API_CLUSTER && port->api->js->servers.len == 0));
+           (!may_ask || (endpoint->flags & API_CLUSTER && port->api->js->servers.len == 0));
 }
 
 /* The names are slices of the call's own copy. */
@@ -282,7 +286,7 @@ static void run_call(ApiPort *port, const Message *message) {
         api_reply_error(call, api_error(JSNotEnabledForAccountErr));
         return;
     }
-    if (!call->endpoint || is_for_others(port, call->endpoint)) {
+    if (!call->endpoint || is_for_others(port, call)) {
         api_drop(call);
         return;
     }
@@ -350,4 +354,6 @@ void api_on_far_request(JetStream *js, Account *account, const FarRequest *reque
         consumer_route_flow(port, &message);
     else if (slice_starts_with(request->subject, API_PREFIX))
         on_api(port, &message, request);
+    else if (slice_equal(request->subject, CREATE_BARRIER_SUBJECT))
+        create_barrier_on_request(js, request);
 }

@@ -58,3 +58,4 @@ void api_on_consumer_unpin(ApiCall *call);
 void api_on_consumer_reset(ApiCall *call);
 void api_on_stream_step_down(ApiCall *call); /* of a consumer too: it is led with its stream */
 void api_on_catalog_step_down(ApiCall *call);
+void api_on_consumer_peer_remove(ApiCall *call);

@@ -155,3 +155,35 @@ void api_on_stream_step_down(ApiCall *call) {
 void api_on_catalog_step_down(ApiCall *call) {
     answer(call);
 }
+
+static bool has_peer(const GroupView *view, Slice peer) {
+    for (size_t i = 0; i < view->count; i++)
+        if (far_server_is_called(view->peers[i].name, peer))
+            return true;
+    return false;
+}
+
+/* Consumers live in their stream's group, so one with replicas has no server to spare. One without
+ * is shown on the leader alone, and leaves that server with the lead. */
+void api_on_consumer_peer_remove(ApiCall *call) {
+    Stream *stream = api_call_stream(call);
+    const Consumer *consumer = stream ? consumer_set_find(stream->serving, call->consumer) : NULL;
+    GroupView view;
+    Slice peer;
+
+    if (!catalog_read_peer(call, &peer))
+        return;
+    if (!consumer) {
+        api_reply_error(call, api_error(stream ? JSConsumerNotFoundErr : JSStreamNotFoundErr));
+        return;
+    }
+    bool has_replicas =
+        consumer_shows_replicas(consumer) && group_view_take(call->js, &stream->group, &view);
+    if (has_replicas ? !has_peer(&view, peer)
+                     : !far_server_is_called(call->js->options->server_name, peer))
+        api_reply_error(call, api_error(JSClusterPeerNotMemberErr));
+    else if (has_replicas || step_down(call->js, &stream->group, 0) != OK)
+        api_reply_error(call, api_error(JSPeerRemapErr));
+    else
+        api_reply_success(call);
+}

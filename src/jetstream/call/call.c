@@ -59,6 +59,10 @@ void api_finish_with(ApiCall *call, Slice headers, Buf *out) {
 }
 
 void api_reply_error(ApiCall *call, ApiError error) {
+    api_reply_error_with(call, error, call->endpoint->error_fields);
+}
+
+void api_reply_error_with(ApiCall *call, ApiError error, Slice fields) {
     Buf out;
 
     api_begin(call, &out);
@@ -66,7 +70,7 @@ void api_reply_error(ApiCall *call, ApiError error) {
                error.code);
     json_write_string(&out, error.text);
     buf_append_char(&out, '}');
-    buf_append(&out, call->endpoint->error_fields);
+    buf_append(&out, fields);
     call->is_unsure = error.is_unsure;
     send_and_free(call, (Slice){0}, &out, true);
 }

@@ -103,6 +103,8 @@ void api_finish_with(ApiCall *call, Slice headers, Buf *out);
 /* The error reply, with the endpoint's always-present fields. error.text may be in the turn's
  * arena. Frees call. */
 void api_reply_error(ApiCall *call, ApiError error);
+/* With other fields, which begin with a comma. */
+void api_reply_error_with(ApiCall *call, ApiError error, Slice fields);
 /* {"type":...,"success":true} */
 void api_reply_success(ApiCall *call);
 /* No answer at all (or an answer that is no JSON was sent). Frees call. */

@@ -31,6 +31,7 @@ enum {
     API_INITIATED = 128,  /* success is called "initiated" */
     API_OF_ACCOUNT = 256, /* asked in the system account, its own stats */
     API_WRITES = 512, /* its body names subjects that are written: who asks must be allowed to */
+    API_NAMES_ACCOUNT = 4096, /* of API_SYSTEM; the account that its subject names may ask too */
 };
 
 typedef struct ApiEndpoint {

@@ -38,6 +38,8 @@ static inline uint32_t far_server_of(uint64_t replica) {
 /* How tools know a server: eight characters of its name's SHA-256, and a zero. */
 enum { FAR_SERVER_ID_LEN = 8 };
 void far_server_id(Slice name, char out[FAR_SERVER_ID_LEN + 1]);
+/* peer is that name, or its id. */
+bool far_server_is_called(Slice name, Slice peer);
 
 typedef struct FarRequest {
     Slice subject, reply, headers, payload;
@@ -58,7 +60,7 @@ struct FarOps {
     /* On account's home. False: there is no way to it now. Copies. */
     bool (*send)(void *cookie, Account *account, const FarServer *server,
                  const FarRequest *request);
-    /* On the catalog's worker: what catalogs say to each other (catalog_cluster.c). server empty:
+    /* What catalogs say to each other (catalog_cluster.c). server empty:
      * to all. Copies; may be lost. */
     void (*tell)(void *cookie, Slice server, uint8_t kind, Slice body);
     /* Servers that the configuration names, with this one. */

@@ -65,6 +65,23 @@ bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *
     return true;
 }
 
+void group_view_add_pending(const JetStream *js, GroupView *view, uint64_t replica) {
+    const FarServer *server = jetstream_server(js, far_server_of(replica));
+
+    if (!server || view->count == REPLICA_PEERS_MAX)
+        return;
+    for (size_t i = 0; i < view->count; i++)
+        if (slice_equal(view->peers[i].name, far_server_name(server)))
+            return;
+    view->peers[view->count++] =
+        (PeerView){.name = far_server_name(server),
+                   .replica = replica,
+                   .is_learner = true,
+                   .is_pending = true,
+                   .is_offline = !far_server_is_online(server, js->home->now_ns)};
+    qsort(view->peers, view->count, sizeof view->peers[0], by_name);
+}
+
 const char *group_view_trouble(const GroupView *view) {
     bool is_voter = false;
 
@@ -103,6 +120,7 @@ void group_view_write_peers(Buf *out, const GroupView *view, bool with_self) {
         if (peer->lag)
             json_add_u64(out, "lag", peer->lag);
         json_add_peer_id(out, "peer", peer->name);
+        json_add_true_if(out, "pending", peer->is_pending);
         buf_append_char(out, '}');
     }
     if (written)

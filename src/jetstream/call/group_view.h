@@ -10,7 +10,8 @@ typedef struct PeerView {
     uint64_t replica, durable, lag;
     uint64_t active_ns; /* since the last contact; 0: never heard, or this server itself */
     bool is_self, is_learner, is_current, is_offline;
-    bool is_unfit; /* to lead: its disk is full or has failed */
+    bool is_unfit;   /* to lead: its disk is full or has failed */
+    bool is_pending; /* assigned, and no member yet */
 } PeerView;
 
 typedef struct GroupView {
@@ -22,6 +23,9 @@ typedef struct GroupView {
 
 /* False: the group has one copy; *out_view is untouched. */
 bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *out_view);
+
+/* Adds a replica that is assigned to the group, unless its server is shown already. */
+void group_view_add_pending(const JetStream *js, GroupView *view, uint64_t replica);
 
 static inline size_t group_view_quorum(const GroupView *view) {
     return view->voters / 2 + 1;

@@ -11,3 +11,10 @@ void far_server_id(Slice name, char out[FAR_SERVER_ID_LEN + 1]) {
         out[i] = digits[hash[i] % 62];
     out[FAR_SERVER_ID_LEN] = '\0';
 }
+
+bool far_server_is_called(Slice name, Slice peer) {
+    char id[FAR_SERVER_ID_LEN + 1];
+
+    far_server_id(name, id);
+    return slice_equal(peer, name) || slice_equal(peer, slice_of_text(id));
+}

@@ -8,7 +8,10 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/far_ask.h"
+#include "jetstream/catalog/meta_members.h"
+#include "jetstream/catalog/reassign.h"
 #include "jetstream/extension/txn.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/replica.h"
 #include "proto/subject.h"
 
@@ -18,8 +21,11 @@
 
 /* Saved state, little endian: u32 version | u32 group_last | u32 count | count x (u32 key_len | u32
  * facts_len | key | facts). */
-/* Version 1 has no hidden streams. Version 3: of a cluster; members_save stands behind it. */
-enum { SAVED_VERSION = 3, SAVED_HEAD_BYTES = 12, SAVED_ASSET_BYTES = 8, DELETE_BYTES = 4 };
+/* Version 1 has no hidden streams. Version 3: of a cluster; members_save stands behind it. Version
+ * 4: replicas or members have changed. */
+enum { SAVED_VERSION = 4, DELETE_BYTES = 4 };
+/* A server that founds a cluster brings its streams along, and gets this number. */
+enum { FOUNDER = 1 };
 
 static void apply(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
                   const ProposalContext *context);
@@ -34,8 +40,10 @@ static Status take(JournalGroup *group, Slice state);
 
 static void on_lead(JournalGroup *group, bool leads) {
     Catalog *catalog = CONTAINER_OF(group, Catalog, group);
-    if (leads)
+    if (leads) {
         catalog_end_restores(catalog);
+        reconciler_wake(catalog, NULL);
+    }
     catalog_on_leader(catalog, leads ? members_own_number(catalog->members) : 0);
 }
 
@@ -57,39 +65,8 @@ static const GroupOps group_ops = {
     .take = take,
     .lead = on_lead,
     .leader = on_leader,
+    .accepts = meta_seat_accepts,
 };
-
-static const JsonField facts_rows[] = {
-    JSON_ROW(AssetFacts, group, "group", JSON_UINT),
-    JSON_ROW(AssetFacts, created_ns, "created", JSON_INT),
-    JSON_ROW(AssetFacts, is_update, "update", JSON_BOOL, .flags = JSON_OMIT_EMPTY),
-    JSON_ROW(AssetFacts, is_hidden, "hidden", JSON_BOOL, .flags = JSON_OMIT_EMPTY),
-    JSON_ROW(AssetFacts, is_reveal, "reveal", JSON_BOOL, .flags = JSON_OMIT_EMPTY),
-    JSON_LIST_ROW(AssetFacts, copies, copy_count, "copies", JSON_DURATIONS,
-                  .flags = JSON_OMIT_EMPTY),
-    JSON_ROW(AssetFacts, config, "config", JSON_RAW),
-};
-static const JsonSchema facts_schema = JSON_SCHEMA("Asset", facts_rows);
-
-void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *config) {
-    Buf json = {0};
-    AssetFacts whole = *facts;
-
-    stream_config_write(&json, config, false);
-    whole.config = buf_slice(&json);
-    json_write(out, &facts_schema, &whole);
-    buf_done(&json);
-}
-
-Status asset_facts_read(Slice json, Arena *arena, AssetFacts *out_facts) {
-    AssetFacts facts = {0};
-
-    if (json_read(json, &facts_schema, JSON_LOOSE, arena, &facts, NULL) != OK || facts.group == 0 ||
-        facts.group > UINT32_MAX || facts.config.len == 0 || facts.copy_count > STREAM_COPIES_MAX)
-        return ERR_CORRUPT;
-    *out_facts = facts;
-    return OK;
-}
 
 Catalog *catalog_new(JetStream *js) {
     Catalog *catalog = mem_zalloc(sizeof *catalog);
@@ -101,6 +78,7 @@ Catalog *catalog_new(JetStream *js) {
     list_init(&catalog->deferred);
     list_init(&catalog->held);
     list_init(&catalog->asks);
+    list_init(&catalog->unsettled);
     timer_init(&catalog->held_timer, catalog_on_held_timer);
     journal_add_group(js->journal, &catalog->group);
     return catalog;
@@ -108,6 +86,8 @@ Catalog *catalog_new(JetStream *js) {
 
 void asset_free(Asset *asset) {
     stream_config_free(asset->config);
+    stream_config_free(asset->origin);
+    mem_free(asset->reports);
     mem_free(asset->links);
     mem_free(asset);
 }
@@ -125,6 +105,7 @@ void catalog_free(Catalog *catalog) {
     catalog_leave_cluster(catalog);
     txns_free(catalog);
     catalog_free_shelves(catalog);
+    catalog_free_loads(catalog);
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);)
         asset_free(value);
     map_done(&catalog->assets);
@@ -150,27 +131,37 @@ Asset *catalog_find(const Catalog *catalog, Slice account, Slice stream) {
     return asset;
 }
 
+static Account *enabled_account(const Catalog *catalog, Slice name) {
+    Account *account = bus_account_by_name(catalog->js->home->bus, name);
+    return account && catalog->js->options->account_is_enabled[account_index(account)] ? account
+                                                                                       : NULL;
+}
+
+void asset_read_origin(Asset *asset, const AssetFacts *facts) {
+    stream_config_free(asset->origin);
+    if (facts->origin.len == 0 || stream_config_parse_stored(facts->origin, &asset->origin) != OK)
+        asset->origin = NULL;
+}
+
 Asset *asset_new(Catalog *catalog, Slice key, const AssetFacts *facts, StreamConfig *config) {
     uint32_t group = (uint32_t)facts->group;
     Asset *asset = mem_alloc(sizeof *asset + key.len);
     size_t account_len = key.len - config->name.len - 1;
-    Account *account = bus_account_by_name(catalog->js->home->bus, slice_first(key, account_len));
-
-    if (account && !catalog->js->options->account_is_enabled[account_index(account)])
-        account = NULL;
 
     *asset = (Asset){
-        .account = account,
+        .account = enabled_account(catalog, slice_first(key, account_len)),
         .group = group,
-        .copy_count = (uint8_t)facts->copy_count,
+        .assignment = facts->assignment,
         .created_ns = facts->created_ns,
         .config = config,
         .account_len = account_len,
         .key_len = key.len,
     };
     memcpy(asset->key, key.ptr, key.len);
-    for (size_t i = 0; i < facts->copy_count; i++)
-        asset->copies[i] = (uint64_t)facts->copies[i];
+    link_init(&asset->unsettled);
+    if (asset->assignment.count == 0)
+        asset->assignment.replicas[asset->assignment.count++] = replica_of(FOUNDER, 1);
+    asset_read_origin(asset, facts);
     if (group > catalog->group_last)
         catalog->group_last = group;
     return asset;
@@ -202,9 +193,16 @@ static Stream *make_empty(const Catalog *catalog, const Asset *asset) {
 }
 
 Stream *catalog_make_stream(Catalog *catalog, const Asset *asset) {
-    bool is_logged = asset->config->storage != STORAGE_MEMORY || asset->copy_count > 1;
-    bool is_kept = is_logged && catalog_is_here(catalog, asset);
-    return is_kept ? make_empty(catalog, asset) : NULL;
+    uint64_t own = catalog_own_copy(catalog, asset);
+
+    if (!catalog_is_here(catalog, asset) || (asset->config->storage == STORAGE_MEMORY && !own))
+        return NULL;
+    Stream *stream = make_empty(catalog, asset);
+    if (own)
+        stream_replicate(stream);
+    if (replica_life(own) > 1)
+        stream->group.awaited_replica = own;
+    return stream;
 }
 
 Stream *catalog_stream_of(const Catalog *catalog, uint32_t group) {
@@ -312,7 +310,9 @@ static void apply_put(const Applied *applied) {
         if (facts.group > applied->catalog->group_last)
             applied->catalog->group_last =
                 (uint32_t)facts.group; /* refused ones are not used again either */
-        if (facts.is_hidden || facts.is_reveal)
+        if (applied->record->type == RECORD_ASSIGNMENT)
+            reassign_apply(applied->catalog, &facts, config, applied->call);
+        else if (facts.is_hidden || facts.is_reveal)
             apply_restore(applied, &facts, config);
         else if (facts.is_update)
             apply_update(applied, asset, &facts, config);
@@ -371,12 +371,15 @@ static void apply(JournalGroup *group, const Record *record, LogPosition place, 
 
     (void)place;
     (void)owner;
-    if (record->type == RECORD_STREAM_PUT)
+    if (record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT)
         apply_put(&applied);
     else if (record->type == RECORD_STREAM_DELETE)
         apply_delete(&applied);
     else if (record->type == RECORD_CLUSTER)
         catalog_apply_promise(applied.catalog, record);
+    else if (record->type == RECORD_SERVER ||
+             (record->type == RECORD_MEMBER && record->subject.len == 0))
+        server_change_apply(applied.catalog, record, applied.call);
     else if (record->type == RECORD_MEMBER)
         catalog_apply_member(applied.catalog, record);
     else
@@ -427,25 +430,29 @@ static bool cut_u32(Slice *from, uint32_t *out_value) {
     return true;
 }
 
-static void save_asset(const Asset *asset, bool is_hidden, Buf *facts, Buf *out) {
-    int64_t copies[STREAM_COPIES_MAX];
+static void save_asset(const Catalog *catalog, const Asset *asset, Buf *facts, Buf *out) {
     AssetFacts is = {
-        .group = asset->group,
-        .created_ns = asset->created_ns,
-        .is_hidden = is_hidden,
-        .copies = copies,
-        .copy_count = asset->copy_count,
-    };
+        .group = asset->group, .created_ns = asset->created_ns, .is_hidden = !asset->shelf};
+    Buf origin = {0};
 
-    for (size_t i = 0; i < asset->copy_count; i++)
-        copies[i] = (int64_t)asset->copies[i];
-
+    if (catalog->members)
+        is.assignment = asset->assignment;
+    if (asset->origin)
+        stream_config_write(&origin, asset->origin, false);
+    is.origin = buf_slice(&origin);
     buf_clear(facts);
     asset_facts_write(facts, &is, asset->config);
+    buf_done(&origin);
     append_u32(out, (uint32_t)asset->key_len);
     append_u32(out, (uint32_t)facts->len);
     buf_append(out, asset_key(asset));
     buf_append(out, buf_slice(facts));
+}
+
+static uint32_t lowest_version(const Catalog *catalog) {
+    if (catalog->members)
+        return catalog->has_changed_members ? 4 : 3;
+    return catalog->hidden.len ? 2 : 1;
 }
 
 /* What is the same on all servers, too. */
@@ -456,13 +463,13 @@ static void give(JournalGroup *group, Buf *out) {
     void *value;
     Buf facts = {0};
 
-    append_u32(out, catalog->members ? SAVED_VERSION : catalog->hidden.len ? 2 : 1);
+    append_u32(out, lowest_version(catalog));
     append_u32(out, catalog->group_last);
     append_u32(out, (uint32_t)(catalog->assets.len + catalog->hidden.len));
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);)
-        save_asset(value, false, &facts, out);
+        save_asset(catalog, value, &facts, out);
     for (size_t at = 0; map64_next(&catalog->hidden, &at, &hidden, &value);)
-        save_asset(value, true, &facts, out);
+        save_asset(catalog, value, &facts, out);
     if (catalog->members)
         catalog_save_promise(catalog, out);
     buf_done(&facts);
@@ -498,8 +505,21 @@ static Status load_asset(Catalog *catalog, Slice key, Slice json, Arena *arena, 
     return OK;
 }
 
+static bool cut_asset(Slice *from, Slice *out_key, Slice *out_json) {
+    uint32_t key_len, json_len;
+
+    if (!cut_u32(from, &key_len) || !cut_u32(from, &json_len) ||
+        (uint64_t)key_len + json_len > from->len)
+        return false;
+    *out_key = slice_first(*from, key_len);
+    *out_json = slice_first(slice_from_at(*from, key_len), json_len);
+    *from = slice_from_at(*from, (size_t)key_len + json_len);
+    return true;
+}
+
 static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     uint32_t version, count, group_last;
+    Slice key, json;
 
     if (!cut_u32(&state, &version))
         return ERR_CORRUPT;
@@ -507,25 +527,20 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
         return ERR_VERSION;
     if (!cut_u32(&state, &group_last) || !cut_u32(&state, &count))
         return ERR_CORRUPT;
+    Slice members = state; /* they are read first: they say which streams are on this server */
+    for (uint32_t i = 0; i < count; i++)
+        if (!cut_asset(&members, &key, &json))
+            return ERR_CORRUPT;
+    Status status = version >= 3 ? catalog_load_promise(catalog, members) : OK;
     Arena *arena = arena_new();
-    Status status = OK;
-    for (uint32_t i = 0; status == OK && i < count; i++) {
-        uint32_t key_len, json_len;
-        if (!cut_u32(&state, &key_len) || !cut_u32(&state, &json_len) ||
-            (uint64_t)key_len + json_len > state.len) {
-            status = ERR_CORRUPT;
-            break;
-        }
-        status = load_asset(catalog, slice_first(state, key_len),
-                            slice_first(slice_from_at(state, key_len), json_len), arena, kept);
-        state = slice_from_at(state, (size_t)key_len + json_len);
+    for (uint32_t i = 0; status == OK && i < count && cut_asset(&state, &key, &json); i++) {
+        status = load_asset(catalog, key, json, arena, kept);
         arena_reset(arena);
     }
     arena_free(arena);
+    catalog->has_changed_members |= version >= 4;
     if (group_last > catalog->group_last)
         catalog->group_last = group_last;
-    if (status == OK && version >= 3)
-        status = catalog_load_promise(catalog, state);
     return status;
 }
 
@@ -590,9 +605,9 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
     if (!stream) /* in memory: it begins anew */
         stream = make_empty(catalog, asset);
     jetstream_find(stream->js, stream->account, asset->config->name)->stream = stream;
-    uint64_t own = catalog->members ? catalog_own_copy(catalog, asset) : 0;
-    if (own && !stream->group.replica) /* the server ended while it was made: nobody heard of it */
-        catalog_replicate(stream, own, asset->copies, asset->copy_count, true);
+    uint64_t own = catalog_own_copy(catalog, asset);
+    if (own)
+        stream_assign(stream, &asset->assignment, own, asset->origin, true);
     if (catalog->js->options->archives || stream->group.replica) /* it starts when it leads */
         return;
     stream_start(stream);
@@ -616,10 +631,25 @@ bool catalog_has_parked(const Catalog *catalog, Slice account) {
 
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
         const Asset *asset = value;
-        if (!asset->account && slice_equal(asset_account(asset), account))
+        if (!asset->account && slice_equal(asset_account(asset), account) &&
+            catalog_stream_of(catalog, asset->group))
             return true;
     }
     return false;
+}
+
+void catalog_on_accounts(Catalog *catalog) {
+    Slice key;
+    void *value;
+
+    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
+        Asset *asset = value;
+        if (asset->account)
+            continue;
+        asset->account = enabled_account(catalog, asset_account(asset));
+        if (asset->account)
+            start_stream(catalog, asset);
+    }
 }
 
 void catalog_start(Catalog *catalog) {

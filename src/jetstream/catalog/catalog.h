@@ -25,6 +25,8 @@ void catalog_start(Catalog *catalog);
 /* Whether streams of the account were found at the start, when it had no JetStream: they are not
  * open. */
 bool catalog_has_parked(const Catalog *catalog, Slice account);
+/* While the workers stand still: accounts that have come get the streams that the cluster has. */
+void catalog_on_accounts(Catalog *catalog);
 
 /* In a cluster. True: took call, which another server has to see first, or which waits for what
  * that has seen. */
@@ -57,3 +59,14 @@ void catalog_on_stream_list(ApiCall *call);
 void catalog_on_account_info(ApiCall *call);
 /* Deletes all streams of the account that the subject names; of one that is not configured none. */
 void catalog_on_account_purge(ApiCall *call);
+/* The same, in a cluster. */
+void catalog_on_stream_move(ApiCall *call);
+void catalog_on_cancel_move(ApiCall *call);
+void catalog_on_peer_remove(ApiCall *call);
+void catalog_on_peer_evacuate(ApiCall *call);
+void catalog_on_server_remove(ApiCall *call);
+void catalog_on_server_evacuate(ApiCall *call);
+/* On any worker. */
+void catalog_on_meta_rescue(ApiCall *call);
+/* The body of a request to remove a peer. False: the call is answered. */
+bool catalog_read_peer(ApiCall *call, Slice *out_peer);

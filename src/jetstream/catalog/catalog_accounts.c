@@ -3,6 +3,7 @@
 
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/reassign.h"
 #include "journal/progress.h"
 #include "proto/subject.h"
 
@@ -93,7 +94,7 @@ static Shelf *need_shelf(Catalog *catalog, Slice account) {
 }
 
 static void reserve(Reserves *reserves, const StreamConfig *config, int64_t sign) {
-    int64_t bytes = sign * (int64_t)stream_config_reserves(config);
+    int64_t bytes = sign * reserved_by_replicas(config);
     *(config->storage == STORAGE_MEMORY ? &reserves->memory : &reserves->file) += bytes;
 }
 
@@ -105,6 +106,7 @@ static void index_config(Catalog *catalog, Asset *asset) {
         filter_index_add(&asset->shelf->subjects, config->subjects[i], asset, &asset->links[i]);
     reserve(&asset->shelf->reserves, config, 1);
     reserve(&catalog->reserves, config, 1);
+    catalog_count_copies(catalog, asset, 1);
     alternates_note(catalog, asset_account(asset), config, true);
 }
 
@@ -115,6 +117,7 @@ static void unindex_config(Catalog *catalog, Asset *asset) {
     asset->links = NULL;
     reserve(&asset->shelf->reserves, asset->config, -1);
     reserve(&catalog->reserves, asset->config, -1);
+    catalog_count_copies(catalog, asset, -1);
     alternates_note(catalog, asset_account(asset), asset->config, false);
 }
 
@@ -124,13 +127,15 @@ void catalog_shelve(Catalog *catalog, Asset *asset) {
     asset->shelf = need_shelf(catalog, asset_account(asset));
     name_order_add(&asset->shelf->order, asset);
     index_config(catalog, asset);
-    catalog_count_copies(catalog, asset, 1);
+    if (catalog->members &&
+        (asset->assignment.change != CHANGE_NONE || repair_is_due(catalog, asset)))
+        reconciler_wake(catalog, asset);
     if (!catalog->is_started && asset->account && asset->config->storage == STORAGE_FILE)
         journal_progress_expect(catalog->js->options->journal.progress, asset_key(asset));
 }
 
 void catalog_unshelve(Catalog *catalog, Asset *asset) {
-    catalog_count_copies(catalog, asset, -1);
+    list_remove(&asset->unsettled);
     unindex_config(catalog, asset);
     name_order_remove(&asset->shelf->order, asset);
     asset->shelf = NULL;

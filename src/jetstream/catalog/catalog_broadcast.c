@@ -7,7 +7,9 @@
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/create_barrier.h"
 #include "jetstream/consumer/consumer_limits.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 
 /* What the catalog decided, on its way to the workers. All others are told before the home, which
  * answers the client: posted at once and in that order, the news is known everywhere before the
@@ -36,8 +38,7 @@ typedef struct News {
     const FarServer *far; /* added, led: the server that leads it; NULL: this one, or nobody */
     bool is_led;
     uint64_t replica; /* added, for the home: its copy, when there are others */
-    uint64_t copies[STREAM_COPIES_MAX];
-    size_t copy_count;
+    Assignment assignment;
     size_t name_len;
     char name[];
 } News;
@@ -140,8 +141,7 @@ static void tell_all(Catalog *catalog, NewsKind kind, const Asset *asset, ApiCal
         news->far = catalog_far_of(catalog, asset);
         news->is_led = catalog_is_led(catalog, asset);
         news->replica = catalog_own_copy(catalog, asset);
-        news->copy_count = asset->copy_count;
-        memcpy(news->copies, asset->copies, sizeof news->copies);
+        news->assignment = asset->assignment;
         tell_home(catalog, news, is_answered ? call : NULL);
     }
     if (call && !is_answered)
@@ -233,7 +233,7 @@ static void answer_info(ApiCall *call, Stream *stream, bool is_create) {
     stream_info_write(&out, stream, &options);
     if (is_create)
         buf_append_lit(&out, ",\"did_create\":true");
-    api_finish(call, &out);
+    create_barrier_finish(call, &out);
 }
 
 static void on_added(JetStream *js, Account *account, News *news) {
@@ -246,9 +246,10 @@ static void on_added(JetStream *js, Account *account, News *news) {
         return;
     Stream *stream = stream_new(js, account, news->group, news->config, news->created_ns);
     ref->stream = stream;
-    if (stream->is_replicated && news->replica) { /* else as if, in a simulation */
-        catalog_replicate(stream, news->replica, news->copies, news->copy_count, false);
-        if (news->replica == news->copies[0]) /* one replica tells for all */
+    if (news->replica) {
+        stream_assign(stream, &news->assignment, news->replica, NULL, false);
+        if (news->assignment.epoch == 0 &&
+            news->replica == news->assignment.replicas[0]) /* one replica tells for all */
             api_advise_stream(js, account, name, LIT("create"));
         return;
     }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/reassign.h"
 
 /* STREAM.CREATE, UPDATE and DELETE: checked against the applied state, proposed, decided in apply.
  */
@@ -28,7 +29,7 @@ static void add_taken(Taken *taken, const Asset *asset, const Account *account, 
         return;
     taken->streams++;
     if (asset->config->storage == storage)
-        taken->reserved += (int64_t)stream_config_reserves(asset->config);
+        taken->reserved += reserved_by_replicas(asset->config);
 }
 
 static Taken sum_taken(const Catalog *catalog, const Account *account, Storage storage) {
@@ -58,13 +59,20 @@ static bool is_over(int64_t taken, int64_t more, int64_t max) {
     return max >= 0 && more > 0 && (taken > max || more > max - taken);
 }
 
+/* For the replicas that the stream has; placement sees to new ones. */
+static bool servers_have_room(const ApiCall *call, const StreamConfig *config,
+                              const StreamConfig *old) {
+    return catalog_has_room(call->js->catalog, find_asset(call),
+                            (int64_t)stream_config_reserves(config) -
+                                (int64_t)stream_config_reserves(old));
+}
+
 ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
                               const StreamConfig *old) {
     const JetStreamOptions *options = call->js->options;
     const JetStreamAccountLimits *mine = jetstream_limits(options, account_index(call->account));
     bool is_memory = config->storage == STORAGE_MEMORY;
-    int64_t more =
-        (int64_t)stream_config_reserves(config) - (old ? (int64_t)stream_config_reserves(old) : 0);
+    int64_t more = reserved_by_replicas(config) - (old ? reserved_by_replicas(old) : 0);
     const Reserves *reserves = &call->js->catalog->reserves;
     int64_t max = is_memory ? mine->max_memory : mine->max_file;
     /* A new stream without max_bytes needs a byte that nobody has reserved. */
@@ -82,57 +90,76 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
         return API_OK;
     Taken all = sum_taken(call->js->catalog, NULL, config->storage);
     if (is_over(account.reserved, more, max) ||
-        is_over(all.reserved, more, is_memory ? options->max_memory : options->max_file))
+        (call->js->catalog->members
+             ? old && !servers_have_room(call, config, old)
+             : is_over(all.reserved, more, is_memory ? options->max_memory : options->max_file)))
         return api_error(is_memory ? JSMemoryResourcesExceededErr : JSStorageResourcesExceededErr);
     return API_OK;
 }
 
-static Proposal *proposal_new(ApiCall *call) {
+Proposal *catalog_new_proposal(Catalog *catalog, ApiCall *call) {
     Proposal *proposal = mem_zalloc(sizeof *proposal);
+
     proposal->call = call;
-    proposal->account = account_index(call->account);
+    proposal->account = call ? account_index(call->account) : SIZE_MAX;
+    list_push_back(&catalog->proposals, &proposal->link);
     return proposal;
 }
 
-/* Takes proposal. */
-static void propose(Proposal *proposal, RecordType type, Slice payload, const StreamConfig *config,
-                    const StreamConfig *old) {
+void proposal_reserve(Proposal *proposal, const StreamConfig *config, const StreamConfig *old) {
+    proposal->is_new = !old;
+    proposal->storage = config->storage;
+    proposal->reserve = reserved_by_replicas(config) - (old ? reserved_by_replicas(old) : 0);
+    proposal->replica_reserve = (int64_t)stream_config_reserves(config);
+}
+
+void proposal_place(Proposal *proposal, const Assignment *next, const Assignment *before) {
+    for (size_t i = 0; i < next->count; i++) {
+        uint32_t server = replica_server(next->replicas[i]);
+        if (!before || assignment_find(before, server) < 0)
+            proposal->servers[proposal->server_count++] = server;
+    }
+}
+
+void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
+                    Slice payload) {
+    const Record draft = {
+        .type = type, .time_ns = clock_wall_ns(), .subject = subject, .payload = payload};
+    const ProposalContext context = {.pointer = proposal};
+
+    journal_append(catalog->js->journal, &catalog->group, &draft, &context,
+                   type != RECORD_STREAM_PUT);
+}
+
+/* About the stream that its call names. */
+static void propose(Proposal *proposal, RecordType type, Slice payload) {
     const ApiCall *call = proposal->call;
-    Catalog *catalog = catalog_of(call);
     Buf key = {0};
 
-    if (config) {
-        proposal->is_new = !old;
-        proposal->storage = config->storage;
-        proposal->reserve = (int64_t)stream_config_reserves(config) -
-                            (old ? (int64_t)stream_config_reserves(old) : 0);
-    }
-    list_push_back(&catalog->proposals, &proposal->link);
     buf_append(&key, account_name(call->account));
     buf_append_char(&key, ' ');
     buf_append(&key, call->stream);
-    Record draft = {
-        .type = type, .time_ns = clock_wall_ns(), .subject = buf_slice(&key), .payload = payload};
-    ProposalContext context = {.pointer = proposal};
-    journal_append(catalog->js->journal, &catalog->group, &draft, &context,
-                   type == RECORD_STREAM_DELETE);
+    catalog_append(catalog_of(call), proposal, type, buf_slice(&key), payload);
     buf_done(&key);
 }
 
 void catalog_propose(ApiCall *call, RecordType type, Slice payload, const StreamConfig *config,
                      const StreamConfig *old) {
-    propose(proposal_new(call), type, payload, config, old);
+    Proposal *proposal = catalog_new_proposal(catalog_of(call), call);
+
+    if (config)
+        proposal_reserve(proposal, config, old);
+    propose(proposal, type, payload);
 }
 
 void catalog_propose_create(ApiCall *call, const AssetFacts *facts, const StreamConfig *config) {
-    Proposal *proposal = proposal_new(call);
+    Proposal *proposal = catalog_new_proposal(catalog_of(call), call);
     Buf payload = {0};
 
     asset_facts_write(&payload, facts, config);
-    proposal->copy_count = facts->copy_count;
-    if (facts->copy_count)
-        memcpy(proposal->copies, facts->copies, facts->copy_count * sizeof *facts->copies);
-    propose(proposal, RECORD_STREAM_PUT, buf_slice(&payload), config, NULL);
+    proposal_reserve(proposal, config, NULL);
+    proposal_place(proposal, &facts->assignment, NULL);
+    propose(proposal, RECORD_STREAM_PUT, buf_slice(&payload));
     buf_done(&payload);
 }
 
@@ -244,8 +271,11 @@ void catalog_on_stream_update(ApiCall *call) {
         api_reply_error(call, error);
         return;
     }
-    const Asset *asset = find_asset(call);
+    Asset *asset = find_asset(call);
+    Assignment next = {0};
     error = check_update(call, config, is_pedantic, asset);
+    if (!api_failed(error))
+        error = replicas_for_update(call->js->catalog, asset, config, &next);
     bool has_limits = config->limit_max_ack_pending > 0 || config->limit_inactive_threshold_ns > 0;
     if (api_failed(error)) {
         refuse(call, error);
@@ -254,6 +284,8 @@ void catalog_on_stream_update(ApiCall *call) {
         return;
     } else if (catalog_overlaps(call->js->catalog, account_name(call->account), config)) {
         refuse(call, api_error(JSStreamSubjectOverlapErr));
+    } else if (next.epoch != asset->assignment.epoch) {
+        reassign_propose(call->js->catalog, asset, &next, config, call);
     } else {
         Buf facts = {0};
         AssetFacts is = {.group = asset->group, .created_ns = asset->created_ns, .is_update = true};
@@ -281,17 +313,11 @@ enum {
 
 /* Takes call, which may be NULL. */
 static void propose_delete(Catalog *catalog, const Asset *asset, ApiCall *call) {
-    Proposal *proposal = mem_zalloc(sizeof *proposal);
+    Proposal *proposal = catalog_new_proposal(catalog, call);
 
-    proposal->call = call;
     proposal->account = account_index(asset->account);
-    list_push_back(&catalog->proposals, &proposal->link);
-    Record draft = {.type = RECORD_STREAM_DELETE,
-                    .time_ns = clock_wall_ns(),
-                    .subject = asset_key(asset),
-                    .payload = slice_from(&asset->group, sizeof asset->group)};
-    ProposalContext context = {.pointer = proposal};
-    journal_append(catalog->js->journal, &catalog->group, &draft, &context, true);
+    catalog_append(catalog, proposal, RECORD_STREAM_DELETE, asset_key(asset),
+                   slice_from(&asset->group, sizeof asset->group));
 }
 
 bool catalog_purge_goes_on(const Asset *asset, const ApiCall *call) {

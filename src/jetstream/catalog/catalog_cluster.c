@@ -8,6 +8,8 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/founding.h"
 #include "jetstream/catalog/leader_advisory.h"
+#include "jetstream/catalog/meta_members.h"
+#include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/unfit.h"
 #include "journal/replica.h"
@@ -23,11 +25,12 @@
 /* Servers that are configured, and not there, are waited for so long. */
 #define FOUNDING_WAIT_NS ((uint64_t)5 * NS_PER_S)
 
-enum { NEIGHBOURS_MAX = 64, META_VOTERS = 5 };
+enum { NEIGHBOURS_MAX = META_SEATS_MAX };
 
-/* Little-endian. Behind it: the cluster's name, then count tags, each behind its length. */
+/* Little-endian. Behind it: the cluster's name, then count tags, each behind its length; from level
+ * 2 on a MemberStatus. */
 typedef struct __attribute__((packed)) ReportHead {
-    uint64_t store, cluster, index_last, free_file, free_memory;
+    uint64_t store, cluster, index_last, max_file, max_memory;
     uint32_t named;
     uint16_t tag_count;
     uint8_t has_streams;
@@ -43,6 +46,7 @@ typedef struct __attribute__((packed)) InviteHead {
 typedef struct Neighbour {
     FoundingServer facts; /* its name is owned */
     uint64_t heard_ns;
+    bool is_refused; /* the log has said so */
 } Neighbour;
 
 struct CatalogCluster {
@@ -69,8 +73,8 @@ static FoundingServer own_facts(const CatalogCluster *cluster) {
     };
 }
 
-static uint64_t free_bytes(int64_t max, int64_t reserved) {
-    return max < 0 ? INT64_MAX : max > reserved ? (uint64_t)(max - reserved) : 0;
+static uint64_t limit_bytes(int64_t max) {
+    return max < 0 ? INT64_MAX : (uint64_t)max;
 }
 
 static void append_text(Buf *out, Slice text) {
@@ -88,8 +92,8 @@ static void tell_report(const CatalogCluster *cluster) {
         .store = own.store,
         .cluster = own.cluster,
         .index_last = own.index_last,
-        .free_file = free_bytes(options->max_file, catalog->reserves_here.file),
-        .free_memory = free_bytes(options->max_memory, catalog->reserves_here.memory),
+        .max_file = limit_bytes(options->max_file),
+        .max_memory = limit_bytes(options->max_memory),
         .named = own.named,
         .tag_count = (uint16_t)options->tag_count,
         .has_streams = own.has_streams,
@@ -98,6 +102,8 @@ static void tell_report(const CatalogCluster *cluster) {
     append_text(&body, options->cluster_name);
     for (size_t i = 0; i < options->tag_count; i++)
         append_text(&body, options->tags[i]);
+    const MemberStatus status = meta_seat_status(catalog);
+    buf_append_bytes(&body, &status, sizeof status);
     catalog->js->far_ops->tell(catalog->js->far_ops->cookie, (Slice){0}, CATALOG_REPORT,
                                buf_slice(&body));
     if (catalog->members) {
@@ -105,8 +111,10 @@ static void tell_report(const CatalogCluster *cluster) {
                                .cluster = options->cluster_name,
                                .tags = options->tags,
                                .tag_count = options->tag_count,
-                               .free_file = head.free_file,
-                               .free_memory = head.free_memory};
+                               .store = own.store,
+                               .status = status,
+                               .max_file = head.max_file,
+                               .max_memory = head.max_memory};
         members_report(catalog->members, &report, catalog->js->home->now_ns);
     }
     buf_done(&body);
@@ -160,36 +168,39 @@ void catalog_apply_member(Catalog *catalog, const Record *record) {
     if (record->payload.len != sizeof said || !catalog->members)
         return;
     memcpy(&said, record->payload.ptr, sizeof said);
-    if (members_number_of(catalog->members, record->subject, said.store))
+    if (members_number_of(catalog->members, record->subject, said.store) ||
+        members_find(catalog->members, said.number))
         return;
     members_add(catalog->members, said.number, said.store, record->subject);
     catalog_tell_servers(catalog);
+    reconciler_wake(catalog, NULL);
     LOG_INFO("JetStream has a new server", "name=%.*s", SLICE_ARG(record->subject));
 }
 
-/* The meta group gets a replica on each member, one after the other. */
-static void add_replicas(Catalog *catalog) {
-    ConsensusMember list[NEIGHBOURS_MAX];
-    size_t count = journal_members(&catalog->group, list, NEIGHBOURS_MAX), voters = 0;
-    uint32_t missing = members_find_missing(catalog->members, list, count);
+bool catalog_hears(const Catalog *catalog, Slice name) {
+    const CatalogCluster *cluster = catalog->cluster;
 
-    for (size_t i = 0; i < count; i++)
-        voters += !list[i].is_learner;
-    if (missing == 0)
-        return;
-    Status status = journal_change_member(
-        catalog->js->journal, &catalog->group,
-        voters < META_VOTERS ? ENTRY_ADD_VOTER : ENTRY_ADD_LEARNER, replica_of(missing, 1));
-    if (status != OK && status != ERR_BUSY) /* else the next report tries again */
-        LOG_WARNING("server not taken into the meta group", "number=%u why=%s", missing,
-                    status_text(status));
+    for (size_t i = 0; i < cluster->count; i++)
+        if (slice_equal(cluster->all[i].facts.name, name))
+            return catalog->js->home->now_ns - cluster->all[i].heard_ns < NEIGHBOUR_SILENCE_NS;
+    return false;
+}
+
+static void admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
+    if (level >= CATALOG_LEVEL || !catalog->has_changed_members) {
+        propose_member(catalog, neighbour->facts.name, neighbour->facts.store);
+    } else if (!neighbour->is_refused) {
+        neighbour->is_refused = true;
+        LOG_ERR("server cannot join JetStream until it is upgraded", "name=%.*s",
+                SLICE_ARG(neighbour->facts.name));
+    }
 }
 
 static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
     Catalog *catalog = cluster->catalog;
     Arena *arena = catalog->js->home->turn;
     ReportHead head;
-    MemberReport report = {.name = name};
+    MemberReport report = {.name = name, .status.level = 1};
 
     if (body.len < sizeof head)
         return;
@@ -217,17 +228,22 @@ static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
     report.tags = tags;
     report.tag_count = head.tag_count;
     report.index_last = head.index_last;
-    report.free_file = head.free_file;
-    report.free_memory = head.free_memory;
-    members_report(catalog->members, &report, neighbour->heard_ns);
+    report.max_file = head.max_file;
+    report.max_memory = head.max_memory;
+    report.store = head.store;
+    if (body.len >= sizeof report.status)
+        memcpy(&report.status, body.ptr, sizeof report.status);
+    const Member *member = members_report(catalog->members, &report, neighbour->heard_ns);
+    if (member)
+        meta_seat_check(catalog, member);
     if (is_back)
         catalog_tell_own_leads(catalog, name);
     if (head.cluster != 0)
         return;
-    if (members_number_of(catalog->members, name, head.store))
+    if (member)
         invite(cluster, name); /* its promise is all that is missing */
     else if (!head.has_streams && catalog_is_leading(catalog))
-        propose_member(catalog, name, head.store);
+        admit(catalog, neighbour, report.status.level);
 }
 
 /* ---- the promise ---- */
@@ -326,13 +342,14 @@ static void on_timer(Timer *timer) {
     Worker *home = cluster->catalog->js->home;
 
     tell_report(cluster);
+    if (cluster->catalog->members)
+        catalog_share_usage(cluster->catalog);
     advise_lost_quorums(cluster->catalog);
     unfit_tick(cluster->catalog);
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
     if (!cluster->catalog->members && !cluster->is_promising)
         consider_founding(cluster);
-    else if (cluster->catalog->members && catalog_is_leading(cluster->catalog))
-        add_replicas(cluster->catalog);
+
     timer_set(home, timer,
               home->now_ns +
                   (catalog_is_founding(cluster->catalog) ? FOUNDING_REPORT_NS : REPORT_NS));
@@ -354,14 +371,16 @@ static void on_drained(JournalGroup *group, void *cookie) {
     size_t count = members_founders(catalog->members, catalog->founders, list, NEIGHBOURS_MAX);
     ReplicaBirth birth = {
         .replica = replica_of(own, 1),
-        .members = {list, count},
+        .members = {list, own <= catalog->founders ? count : 0}, /* else it gets a snapshot */
+        .is_later = own > catalog->founders,
         .index = catalog->founding_index,
         .stands_first = own == 1,
         .is_repeat = catalog->cluster->is_repeating,
     };
-    Status status = group->index_last > birth.index /* it had a replica, which is lost */
-                        ? ERR_CORRUPT
-                        : journal_replicate(catalog->js->journal, group, &birth);
+    Status status =
+        !birth.is_later && group->index_last > birth.index /* it had a replica, which is lost */
+            ? ERR_CORRUPT
+            : journal_replicate(catalog->js->journal, group, &birth);
 
     (void)cookie;
     if (status != OK)
@@ -448,6 +467,12 @@ void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body) {
         members_note_unfit(catalog->members, server, catalog->js->home->now_ns);
     else if (kind == CATALOG_LEADS)
         catalog_on_leads(catalog, body);
+    else if (kind == CATALOG_REPLICA)
+        repair_on_report(catalog, body);
+    else if (kind == CATALOG_SEAT)
+        meta_seat_on_told(catalog, body);
+    else if (kind == CATALOG_USAGE && catalog->members)
+        catalog_on_usage(catalog, server, body);
     else if (kind == CATALOG_ASK)
         survey_on_question(catalog, server, body);
     else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {
@@ -467,6 +492,7 @@ void catalog_join_cluster(Catalog *catalog) {
     timer_init(&cluster->timer, on_timer);
     timer_set(home, &cluster->timer, home->now_ns);
     catalog->cluster = cluster;
+    reconciler_start(catalog);
     cluster->is_repeating = catalog->members && !catalog->group.replica;
     if (cluster->is_repeating)
         replicate(catalog);
@@ -477,6 +503,7 @@ void catalog_leave_cluster(Catalog *catalog) {
     if (!cluster)
         return;
     timer_cancel(catalog->js->home, &cluster->timer);
+    reconciler_stop(catalog);
     for (size_t i = 0; i < cluster->count; i++)
         mem_free((char *)(uintptr_t)cluster->all[i].facts.name.ptr);
     mem_free(cluster);

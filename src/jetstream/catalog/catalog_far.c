@@ -5,39 +5,30 @@
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/leader_advisory.h"
+#include "jetstream/catalog/reassign.h"
 
 /* So long a call waits for a leader of the catalog. */
 #define LEADER_WAIT_NS ((uint64_t)4 * NS_PER_S)
 /* The same when no server with a replica of its stream is online. */
 #define OFFLINE_WAIT_NS ((uint64_t)500 * NS_PER_MS)
 
-/* The founder of a cluster brings its streams along; they have no list of copies. */
-enum { FOUNDER = 1 };
-
 bool catalog_is_here(const Catalog *catalog, const Asset *asset) {
-    if (!catalog->members)
-        return true;
-    uint32_t own = members_own_number(catalog->members);
-    for (size_t i = 0; i < asset->copy_count; i++)
-        if (replica_server(asset->copies[i]) == own)
-            return true;
-    return asset->copy_count == 0 && own == FOUNDER;
+    return !catalog->members ||
+           assignment_find(&asset->assignment, members_own_number(catalog->members)) >= 0;
 }
 
 uint64_t catalog_own_copy(const Catalog *catalog, const Asset *asset) {
-    for (size_t i = 0; i < asset->copy_count && asset->copy_count > 1; i++)
-        if (replica_server(asset->copies[i]) == members_own_number(catalog->members))
-            return asset->copies[i];
-    return 0;
+    if (!catalog->members || !assignment_is_replicated(&asset->assignment))
+        return 0;
+    return assignment_replica_on(&asset->assignment, members_own_number(catalog->members));
 }
 
 const FarServer *catalog_far_of(const Catalog *catalog, const Asset *asset) {
-    if (asset->copy_count > 1)
-        return members_far(catalog->members, leads_server(&catalog->leads, asset->group));
-    if (catalog_is_here(catalog, asset))
+    if (!catalog->members || !catalog_is_led(catalog, asset))
         return NULL;
-    return members_far(catalog->members,
-                       asset->copy_count ? replica_server(asset->copies[0]) : FOUNDER);
+    return members_far(catalog->members, assignment_is_replicated(&asset->assignment)
+                                             ? leads_server(&catalog->leads, asset->group)
+                                             : replica_server(asset->assignment.replicas[0]));
 }
 
 bool catalog_is_leading(const Catalog *catalog) {
@@ -61,22 +52,21 @@ static void set_timer(Catalog *catalog) {
         timer_set(catalog->js->home, &catalog->held_timer, first_ns);
 }
 
-static bool is_online(const Catalog *catalog, uint32_t number) {
-    const FarServer *far = members_far(catalog->members, number);
+bool catalog_is_online(const Catalog *catalog, uint32_t server) {
+    const FarServer *far = members_far(catalog->members, server);
     return !far || far_server_is_online(far, catalog->js->home->now_ns);
 }
 
 /* The call is for a stream whose servers are all offline. */
 static bool is_for_offline(const Catalog *catalog, const ApiCall *call) {
-    const Asset *asset = catalog->members && call->endpoint->place == API_STREAM
-                             ? catalog_find(catalog, account_name(call->account), call->stream)
-                             : NULL;
+    const Asset *asset =
+        catalog->members && call->endpoint->place == API_STREAM ? asset_of_call(call) : NULL;
     if (!asset)
         return false;
-    for (size_t i = 0; i < asset->copy_count; i++)
-        if (is_online(catalog, replica_server(asset->copies[i])))
+    for (size_t i = 0; i < asset->assignment.count; i++)
+        if (catalog_is_online(catalog, replica_server(asset->assignment.replicas[i])))
             return false;
-    return asset->copy_count > 0 || !is_online(catalog, FOUNDER);
+    return true;
 }
 
 static void refuse_held(const Catalog *catalog, ApiCall *call) {
@@ -104,7 +94,7 @@ static void run_here(ApiCall *call) {
 
 /* Nobody leads the stream, and its copy here can say how it was last. */
 static bool answer_by_own_copy(Catalog *catalog, ApiCall *call) {
-    const Asset *asset = catalog_find(catalog, account_name(call->account), call->stream);
+    const Asset *asset = asset_of_call(call);
     /* Reads of messages promise the newest state, which only a leader has. */
     bool is_read = call->endpoint->place == API_STREAM &&
                    (call->endpoint->flags & (API_SETTLED | API_QUIET)) == API_SETTLED;
@@ -112,7 +102,7 @@ static bool answer_by_own_copy(Catalog *catalog, ApiCall *call) {
     if (!asset || !is_read || !catalog_is_here(catalog, asset))
         return false;
     const FarServer *leader = catalog_far_of(catalog, asset);
-    if (leader && is_online(catalog, leader->number))
+    if (leader && catalog_is_online(catalog, leader->number))
         return false;
     api_continue(call, jetstream_home_of(call->home, asset->group), run_here);
     return true;
@@ -140,8 +130,7 @@ static void release(Catalog *catalog, const Asset *asset) {
     list_init(&due);
     LIST_FOR_EACH(link, &catalog->held) {
         const ApiCall *call = CONTAINER_OF(link, Held, link)->call;
-        if (asset &&
-            !(call->account == asset->account && slice_equal(call->stream, asset->config->name)))
+        if (asset && !call_names(call, asset))
             continue;
         list_remove(link);
         list_push_back(&due, link);
@@ -155,7 +144,7 @@ static void release(Catalog *catalog, const Asset *asset) {
 }
 
 void catalog_wait_for_leader(Catalog *catalog, ApiCall *call) {
-    const Asset *asset = catalog_find(catalog, account_name(call->account), call->stream);
+    const Asset *asset = asset_of_call(call);
     if (asset && !catalog_is_led(catalog, asset))
         catalog_hold(catalog, call);
     else
@@ -186,7 +175,7 @@ void catalog_drop_held(Catalog *catalog) {
 
 /* The entry is applied here: whoever leads the stream answers. */
 static void answer_decided(Catalog *catalog, ApiCall *call) {
-    const Asset *asset = catalog_find(catalog, account_name(call->account), call->stream);
+    const Asset *asset = asset_of_call(call);
     const FarServer *far = asset ? catalog_far_of(catalog, asset) : NULL;
 
     if (call->endpoint->run == catalog_on_stream_delete ||
@@ -198,7 +187,7 @@ static void answer_decided(Catalog *catalog, ApiCall *call) {
         api_pass_on(call, far);
     else if (!catalog_is_led(catalog, asset))
         catalog_hold(catalog, call);
-    else if (call->endpoint->run == catalog_on_stream_update)
+    else if (call_is_update(call))
         catalog_tell_config(catalog, asset, call);
     else
         catalog_tell_shown(catalog, asset, call);

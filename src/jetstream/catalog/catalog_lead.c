@@ -24,22 +24,12 @@ typedef struct LeadMail {
 } LeadMail;
 
 bool catalog_is_led(const Catalog *catalog, const Asset *asset) {
-    return asset->copy_count <= 1 || leads_server(&catalog->leads, asset->group) != 0;
-}
+    const Assignment *assignment = &asset->assignment;
 
-void catalog_replicate(Stream *stream, uint64_t own, const uint64_t *copies, size_t count,
-                       bool is_repeat) {
-    ConsensusMember members[STREAM_COPIES_MAX];
-    for (size_t i = 0; i < count; i++)
-        members[i] = (ConsensusMember){.replica = copies[i]};
-    ReplicaBirth birth = {.replica = own,
-                          .members = {members, count},
-                          .stands_first = own == copies[0],
-                          .is_repeat = is_repeat};
-    Status status = journal_replicate(stream->js->journal, &stream->group, &birth);
-    if (status != OK)
-        LOG_ERR("stream cannot be replicated", "name=%.*s why=%s", SLICE_ARG(stream->config->name),
-                status_text(status));
+    if (!assignment_is_replicated(assignment))
+        return true;
+    int at = assignment_find(assignment, leads_server(&catalog->leads, asset->group));
+    return at >= 0 && !(assignment->marks[at] & MARK_LOST);
 }
 
 static void tell(const Catalog *catalog, Slice server, const LeadSaid *said, size_t count) {

@@ -1,57 +1,136 @@
-/* Chooses the servers of a new stream's copies. */
+/* Chooses the servers of a stream's replicas, and counts what each server has. */
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
 
-/* Those that the catalog has given each server; numbers: of servers. */
-static void count_copies(const Catalog *catalog, PlacementServer *servers, const uint32_t *numbers,
-                         size_t count) {
-    for (size_t i = 0; i < count; i++)
-        servers[i].copies = members_copies(catalog->members, numbers[i]);
-    /* What is on its way counts, or streams that come together would all go to one server. */
-    LIST_FOR_EACH(link, &catalog->proposals) {
-        const Proposal *proposal = CONTAINER_OF(link, Proposal, link);
-        for (size_t k = 0; k < proposal->copy_count; k++)
-            for (size_t i = 0; i < count; i++)
-                servers[i].copies += numbers[i] == replica_server((uint64_t)proposal->copies[k]);
+static int64_t *reserve_of(ServerLoad *load, Storage storage) {
+    return storage == STORAGE_MEMORY ? &load->reserves.memory : &load->reserves.file;
+}
+
+void catalog_count_copies(Catalog *catalog, const Asset *asset, int change) {
+    for (size_t i = 0; i < asset->assignment.count; i++) {
+        uint32_t server = replica_server(asset->assignment.replicas[i]);
+        ServerLoad *load = map64_get(&catalog->loads, server);
+        if (!load) {
+            load = mem_zalloc(sizeof *load);
+            map64_put(&catalog->loads, server, load);
+        }
+        load->copies += (uint32_t)change;
+        *reserve_of(load, asset->config->storage) +=
+            change * (int64_t)stream_config_reserves(asset->config);
     }
 }
 
-ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
-    const Catalog *catalog = call->js->catalog;
-    Arena *arena = api_arena(call);
-    PlacementServer *servers;
-    uint32_t *numbers;
-    Buf why = {0};
+void catalog_free_loads(Catalog *catalog) {
+    uint64_t server;
+    void *load;
 
-    if (!catalog->members)
-        return API_OK;
-    size_t count = members_list(catalog->members, config->storage == STORAGE_MEMORY,
-                                call->home->now_ns, arena, &servers, &numbers);
-    PlacementAsk ask = {
+    for (size_t at = 0; map64_next(&catalog->loads, &at, &server, &load);)
+        mem_free(load);
+    map64_done(&catalog->loads);
+}
+
+/* What is on its way counts, or streams that come together would all go to one server. */
+ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server) {
+    const ServerLoad *placed = map64_get(&catalog->loads, server);
+    ServerLoad load = placed ? *placed : (ServerLoad){0};
+
+    LIST_FOR_EACH(link, &catalog->proposals) {
+        const Proposal *proposal = CONTAINER_OF(link, Proposal, link);
+        for (size_t i = 0; i < proposal->server_count; i++) {
+            if (proposal->servers[i] != server)
+                continue;
+            load.copies++;
+            *reserve_of(&load, proposal->storage) += proposal->replica_reserve;
+        }
+    }
+    return load;
+}
+
+/* In the turn's arena. */
+typedef struct Servers {
+    PlacementServer *at;
+    uint32_t *numbers;
+    size_t count;
+} Servers;
+
+static Servers list_servers(const Catalog *catalog, Storage storage) {
+    const Worker *home = catalog->js->home;
+    Servers servers;
+
+    servers.count = members_list(catalog->members, storage == STORAGE_MEMORY, home->now_ns,
+                                 home->turn, &servers.at, &servers.numbers);
+    for (size_t i = 0; i < servers.count; i++) {
+        PlacementServer *server = &servers.at[i];
+        ServerLoad load = catalog_load_of(catalog, servers.numbers[i]);
+        uint64_t reserved = (uint64_t)*reserve_of(&load, storage);
+        server->copies = load.copies;
+        server->free_bytes = server->free_bytes > reserved ? server->free_bytes - reserved : 0;
+    }
+    return servers;
+}
+
+/* Where those of numbers stand that are listed; returns how many are. */
+static size_t find_servers(const Servers *servers, const uint32_t *numbers, size_t count,
+                           size_t *out_positions) {
+    size_t found = 0;
+    for (size_t k = 0; k < count; k++)
+        for (size_t i = 0; i < servers->count; i++)
+            if (servers->numbers[i] == numbers[k])
+                out_positions[found++] = i;
+    return found;
+}
+
+bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes) {
+    Servers servers = list_servers(catalog, asset->config->storage);
+
+    for (size_t i = 0; bytes > 0 && i < servers.count; i++)
+        if (servers.at[i].is_online && servers.at[i].free_bytes < (uint64_t)bytes &&
+            assignment_find(&asset->assignment, servers.numbers[i]) >= 0)
+            return false;
+    return true;
+}
+
+ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, const PlaceWish *wish,
+                        uint32_t *out_servers) {
+    Servers servers = list_servers(catalog, config->storage);
+    size_t kept[ASSIGNED_MAX], avoided, chosen[STREAM_COPIES_MAX];
+    Buf why = {0};
+    const PlacementAsk ask = {
         .cluster = config->placement_cluster,
         .tags = config->placement_tags,
         .tag_count = config->placement_tag_count,
         .unique_tag = catalog->js->options->unique_tag,
-        .copies = config->num_replicas > 1 ? (size_t)config->num_replicas : 1,
+        .copies = wish->count,
         .bytes = stream_config_reserves(config),
+        .kept = kept,
+        .kept_count = find_servers(&servers, wish->kept, wish->kept_count, kept),
+        .keeps_all = wish->keeps_all,
+        .avoided = &avoided,
+        .avoided_count = find_servers(&servers, &wish->avoided, 1, &avoided),
     };
-    size_t *chosen = arena_alloc(arena, ask.copies * sizeof *chosen);
-    count_copies(catalog, servers, numbers, count);
-    if (placement_choose(servers, count, &ask, chosen, &why) != OK) {
-        ApiError error = api_error_with(arena, JSClusterNoPeersErrF, buf_slice(&why));
+
+    if (wish->count > STREAM_COPIES_MAX ||
+        placement_choose(servers.at, servers.count, &ask, chosen, &why) != OK) {
+        ApiError error =
+            api_error_with(catalog->js->home->turn, JSClusterNoPeersErrF, buf_slice(&why));
         buf_done(&why);
         return error;
     }
-    facts->copies = arena_alloc(arena, ask.copies * sizeof *facts->copies);
-    facts->copy_count = ask.copies;
-    for (size_t i = 0; i < ask.copies; i++)
-        facts->copies[i] = (int64_t)replica_of(numbers[chosen[i]], 1);
+    for (size_t i = 0; i < wish->count; i++)
+        out_servers[i] = servers.numbers[chosen[i]];
     return API_OK;
 }
 
-void catalog_count_copies(Catalog *catalog, const Asset *asset, int change) {
-    for (size_t i = 0; catalog->members && i < asset->copy_count; i++)
-        members_count_copy(catalog->members, replica_server(asset->copies[i]), change);
+ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
+    const PlaceWish wish = {.count = (size_t)config->num_replicas};
+    uint32_t servers[STREAM_COPIES_MAX];
+
+    if (!call->js->catalog->members)
+        return API_OK;
+    ApiError error = catalog_choose(call->js->catalog, config, &wish, servers);
+    if (!api_failed(error))
+        (void)assignment_want(&facts->assignment, servers, wish.count);
+    return error;
 }
 
 bool catalog_server_has_tags(const Catalog *catalog, uint32_t server, const Slice *tags,

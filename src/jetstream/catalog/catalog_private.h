@@ -6,13 +6,12 @@
 #include "base/map.h"
 #include "base/name_order.h"
 #include "jetstream/call/call.h"
+#include "jetstream/catalog/asset_facts.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/leads.h"
 #include "jetstream/catalog/members.h"
 #include "jetstream/index/filter_index.h"
 #include "jetstream/lifecycle/stream.h"
-
-enum { STREAM_COPIES_MAX = 5 };
 
 typedef struct CatalogCluster CatalogCluster;
 /* What catalogs say to each other; on the wire. */
@@ -21,14 +20,25 @@ typedef enum CatalogWord {
     CATALOG_INVITE = 2, /* to promise itself to a cluster */
     CATALOG_ASK = 3,    /* far_ask.h, survey.h */
     CATALOG_ANSWER = 4,
-    CATALOG_LEADS = 5,  /* which streams a server leads */
-    CATALOG_UNFIT = 10, /* unfit.h */
+    CATALOG_LEADS = 5,    /* which streams a server leads */
+    CATALOG_UNFIT = 10,   /* unfit.h */
+    CATALOG_REPLICA = 20, /* ReplicaReport, to the meta leader */
+    CATALOG_SEAT = 21,    /* meta_seat.c */
+    CATALOG_USAGE = 22,   /* cluster_usage.c */
 } CatalogWord;
 
 /* Bytes reserved by max_bytes, by storage. */
 typedef struct Reserves {
     int64_t memory, file;
 } Reserves;
+
+/* Of its account: each replica counts. */
+static inline int64_t reserved_by_replicas(const StreamConfig *config) {
+    int64_t bytes = (int64_t)stream_config_reserves(config);
+    if (config->num_replicas > 1 && __builtin_mul_overflow(bytes, config->num_replicas, &bytes))
+        return INT64_MAX;
+    return bytes;
+}
 
 /* The assets of one account. Made with its first, kept until the end. */
 typedef struct Shelf {
@@ -46,10 +56,14 @@ typedef struct Asset {
     Shelf *shelf;      /* NULL while it is hidden */
     FilterLink *links; /* in shelf->subjects, one for each of config's */
     uint32_t group;
-    uint8_t copy_count;
     int64_t created_ns;
-    uint64_t copies[STREAM_COPIES_MAX]; /* replicas; none: the one on the founder of the cluster */
-    StreamConfig *config;               /* the catalog's own copy */
+    StreamConfig *config; /* the catalog's own copy */
+    Assignment assignment;
+    /* While that changes (reassign.h). */
+    StreamConfig *origin;           /* the config that a cancel goes back to; may be NULL */
+    Link unsettled;                 /* in catalog->unsettled */
+    uint64_t proposed_ns;           /* its next assignment is on its way since then; 0: none */
+    struct ReplicaReports *reports; /* repair.c; may be NULL */
     size_t account_len, key_len;
     char key[]; /* "<account> <stream>": stream names hold no blank */
 } Asset;
@@ -60,6 +74,16 @@ static inline Slice asset_key(const Asset *asset) {
 static inline Slice asset_account(const Asset *asset) {
     return slice_from(asset->key, asset->account_len);
 }
+
+/* Of this server's replica of the meta group (meta_members.h). */
+typedef struct MetaSeat {
+    uint64_t request; /* not 0: it asks for a new one */
+    bool is_removed;
+    uint64_t caught_up;       /* the leader's: what it had applied at the last tick */
+    size_t rescue_quorum;     /* that an operator has asked for, */
+    uint64_t rescue_until_ns; /* and until when that holds */
+    uint64_t rescue_due_ns;   /* 0: no rescue is needed */
+} MetaSeat;
 
 struct Catalog {
     JournalGroup group; /* first */
@@ -72,17 +96,21 @@ struct Catalog {
     List proposals;      /* Proposal: appended, not applied yet */
     List deferred;       /* calls that wait for those (catalog_settle.c) */
     bool is_started;
-    struct Txns *txns;       /* txn.c; NULL until the first */
-    Members *members;        /* members.h; NULL: this server is alone */
-    CatalogCluster *cluster; /* catalog_cluster.c; NULL: it stays alone */
-    uint64_t founding_index; /* at which the entries of the cluster began, */
-    uint32_t founders;       /* with so many servers */
-    Reserves reserves_here;  /* of the copies on this server */
-    Map64 by_group;          /* group -> Asset, of those in assets */
-    Leads leads;             /* of streams with several copies */
-    List asks;               /* FarAsk */
-    uint64_t last_ask;       /* its number */
-    List held;               /* calls that came while nobody led the catalog (catalog_far.c) */
+    struct Txns *txns;             /* txn.c; NULL until the first */
+    Members *members;              /* members.h; NULL: this server is alone */
+    CatalogCluster *cluster;       /* catalog_cluster.c; NULL: it stays alone */
+    uint64_t founding_index;       /* at which the entries of the cluster began, */
+    uint32_t founders;             /* with so many servers */
+    Map64 loads;                   /* server -> ServerLoad */
+    List unsettled;                /* Asset: its replicas change, or should */
+    struct Reconciler *reconciler; /* with cluster */
+    MetaSeat seat;
+    bool has_changed_members; /* its state needs a release of level 2 */
+    Map64 by_group;           /* group -> Asset, of those in assets */
+    Leads leads;              /* of streams with several copies */
+    List asks;                /* FarAsk */
+    uint64_t last_ask;        /* its number */
+    List held;                /* calls that came while nobody led the catalog (catalog_far.c) */
     Timer held_timer;
     int64_t led_ns;          /* wall: when this server last became the leader */
     uint64_t quorum_look_ns; /* leader_advisory.c */
@@ -95,28 +123,15 @@ typedef struct Proposal {
     size_t account;
     bool is_new;
     Storage storage;
-    int64_t reserve; /* bytes more */
-    int64_t copies[STREAM_COPIES_MAX];
-    size_t copy_count;
+    int64_t reserve;                /* bytes more, of all its replicas */
+    int64_t replica_reserve;        /* of each new replica, */
+    uint32_t servers[ASSIGNED_MAX]; /* on these servers */
+    size_t server_count;
 } Proposal;
-
-/* The payload of RECORD_STREAM_PUT. */
-typedef struct AssetFacts {
-    uint64_t group;
-    int64_t created_ns;
-    bool is_update;
-    bool is_hidden; /* a stream that is going to be restored */
-    bool is_reveal; /* the hidden stream of that group is whole: it gets its name, or goes */
-    int64_t *copies;
-    size_t copy_count;
-    Slice config;
-} AssetFacts;
-/* config of facts is ignored. */
-void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *config);
-MUST_CHECK Status asset_facts_read(Slice json, Arena *arena, AssetFacts *out_facts);
 
 /* An asset that is in no map yet. Takes config. */
 Asset *asset_new(Catalog *catalog, Slice key, const AssetFacts *facts, StreamConfig *config);
+void asset_read_origin(Asset *asset, const AssetFacts *facts);
 void asset_free(Asset *asset);
 /* Recovery: the stream of an asset; NULL when it is in memory. */
 Stream *catalog_make_stream(Catalog *catalog, const Asset *asset);
@@ -124,6 +139,13 @@ Stream *catalog_make_stream(Catalog *catalog, const Asset *asset);
 Stream *catalog_stream_of(const Catalog *catalog, uint32_t group);
 
 /* catalog_change.c */
+/* Takes call, which may be NULL. It is for catalog_append. */
+Proposal *catalog_new_proposal(Catalog *catalog, ApiCall *call);
+/* old, before: NULL for a new stream. */
+void proposal_reserve(Proposal *proposal, const StreamConfig *config, const StreamConfig *old);
+void proposal_place(Proposal *proposal, const Assignment *next, const Assignment *before);
+void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
+                    Slice payload);
 /* Whether the account's limits and the server's allow config (old: what it replaces, or NULL). */
 ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
                               const StreamConfig *old);
@@ -156,6 +178,8 @@ void catalog_leave_cluster(Catalog *catalog);
 /* It is about to have a meta group with others: what was decided alone now would keep it from that.
  */
 bool catalog_is_founding(const Catalog *catalog);
+/* A server of that name reports, whatever its store. */
+bool catalog_hears(const Catalog *catalog, Slice name);
 /* Members have come: all workers know them before anything that is told them from now on. */
 void catalog_tell_servers(Catalog *catalog);
 /* Part of the saved state. */
@@ -168,22 +192,42 @@ void catalog_refuse_promise(Catalog *catalog);
 /* RECORD_CLUSTER is durable. */
 void catalog_apply_promise(Catalog *catalog, const Record *record);
 
+/* cluster_usage.c; for members. Once a second. */
+void catalog_share_usage(Catalog *catalog);
+void catalog_on_usage(Catalog *catalog, Slice server, Slice body);
+
 /* catalog_take.c. Of another server's state, which takes the place of this one's. Takes config. */
 MUST_CHECK Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
                                      StreamConfig *config);
 /* Those whose group is not in kept were deleted. */
 void catalog_remove_others(Catalog *catalog, const Map64 *kept);
 
-/* catalog_place.c. In a cluster: where the copies of a new stream go, in the turn's arena. */
+/* catalog_place.c. In a cluster: where the copies of a new stream go. */
 ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts);
+typedef struct PlaceWish {
+    size_t count;
+    uint32_t kept[ASSIGNED_MAX]; /* servers that are chosen first, if they suit */
+    size_t kept_count;
+    bool keeps_all;   /* or not */
+    uint32_t avoided; /* 0: none */
+} PlaceWish;
+/* wish->count servers for replicas of a stream. The error's text is in the turn's arena. */
+ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, const PlaceWish *wish,
+                        uint32_t *out_servers);
+/* What the catalog has placed on a server, and is about to. */
+typedef struct ServerLoad {
+    uint32_t copies;
+    Reserves reserves;
+} ServerLoad;
+ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server);
+/* Each server of the asset can reserve so many bytes more. */
+bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes);
+void catalog_free_loads(Catalog *catalog);
 /* After it came (1) or before it goes (-1). */
 void catalog_count_copies(Catalog *catalog, const Asset *asset, int change);
 
 /* catalog_lead.c. Somebody is known to lead it. */
 bool catalog_is_led(const Catalog *catalog, const Asset *asset);
-/* On the stream's home: a new copy, as are the others. It starts when it is to lead. */
-void catalog_replicate(Stream *stream, uint64_t own, const uint64_t *copies, size_t count,
-                       bool is_repeat);
 /* Set-up: the homes of streams tell of them. */
 void catalog_watch_leads(const Catalog *catalog);
 /* Another server says which streams it leads. */
@@ -197,6 +241,7 @@ bool catalog_is_here(const Catalog *catalog, const Asset *asset);
 uint64_t catalog_own_copy(const Catalog *catalog, const Asset *asset);
 /* The server that leads it; NULL: this one. */
 const FarServer *catalog_far_of(const Catalog *catalog, const Asset *asset);
+bool catalog_is_online(const Catalog *catalog, uint32_t server);
 /* Whether changes are decided here. */
 bool catalog_is_leading(const Catalog *catalog);
 /* The server of that number leads the catalog now; 0 = nobody is known to. */

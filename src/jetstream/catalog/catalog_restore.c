@@ -74,7 +74,8 @@ static size_t count_coming(const Catalog *catalog) {
 
 /* Of a cluster's stream there is one copy where there is one server. */
 static void fit_replicas(const ApiCall *call, StreamConfig *config) {
-    if (call->js->options->are_streams_replicated || config->num_replicas <= 1)
+    if (call->js->catalog->members || call->js->options->are_streams_replicated ||
+        config->num_replicas <= 1)
         return;
     LOG_WARNING("stream is restored with one copy, as there is one server",
                 "account=%.*s stream=%.*s replicas=%d", SLICE_ARG(account_name(call->account)),
@@ -92,6 +93,7 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
     if (!slice_equal(config->name, call->stream))
         return api_error(JSStreamMismatchErr);
     fit_replicas(call, config);
+    limits.is_clustered = catalog->members != NULL;
     bool has_level = find_level(config) < config->metadata_count, is_sealed = config->sealed;
     config->sealed = false; /* a new stream must not be */
     ApiError error = stream_config_check_create(config, &limits, false, api_arena(call));
@@ -104,7 +106,8 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
         return api_error(JSStreamNameExistRestoreFailedErr);
     if (catalog->hidden.len + count_coming(catalog) >= RESTORES_MAX)
         return api_error(JSInsufficientResourcesErr);
-    return catalog_check_limits(call, config, NULL);
+    error = catalog_check_limits(call, config, NULL);
+    return api_failed(error) ? error : catalog_place(call, config, &(AssetFacts){0});
 }
 
 void catalog_on_stream_restore(ApiCall *call) {
@@ -128,14 +131,11 @@ void catalog_on_stream_restore(ApiCall *call) {
             api_reply_error(call, error);
     } else {
         Buf payload = {0};
-        int64_t here;
         AssetFacts facts = {
             .group = ++catalog->group_last, .created_ns = clock_wall_ns(), .is_hidden = true};
-        if (catalog->members) { /* the archive is read where the catalog is led */
-            here = (int64_t)replica_of(members_own_number(catalog->members), 1);
-            facts.copies = &here;
-            facts.copy_count = 1;
-            config->num_replicas = 1;
+        if (catalog->members) { /* the archive is read here; repair.c adds the other replicas */
+            uint32_t here = members_own_number(catalog->members);
+            (void)assignment_want(&facts.assignment, &here, 1);
         }
         asset_facts_write(&payload, &facts, config);
         catalog_propose(call, RECORD_STREAM_PUT, buf_slice(&payload), config, NULL);

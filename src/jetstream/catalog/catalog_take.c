@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/reassign.h"
 
 static void remove_asset(Catalog *catalog, Asset *asset) {
     if (catalog->is_started && asset->account) {
@@ -34,6 +35,11 @@ Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
 
     if (named && named != known) /* deleted, and made anew */
         remove_asset(catalog, named);
+    if (known && facts->assignment.epoch > 0 &&
+        !assignment_equal(&known->assignment, &facts->assignment)) {
+        asset_read_origin(known, facts);
+        reassign(catalog, known, &facts->assignment);
+    }
     if (facts->is_hidden) {
         if (map64_get(&catalog->hidden, facts->group))
             stream_config_free(config);

@@ -15,27 +15,34 @@ static void on_timer(Timer *timer) {
     finish(CONTAINER_OF(timer, FarAsk, timer));
 }
 
-void far_ask_start(FarAsk *ask, Catalog *catalog, const FarServer *const *servers,
-                   const Slice *questions, size_t count) {
-    const FarOps *far = catalog->js->far_ops;
+uint64_t far_ask_await(FarAsk *ask, Catalog *catalog, size_t count, uint64_t wait_ns) {
     Worker *home = catalog->js->home;
+    uint64_t id = ++catalog->last_ask;
 
     ask->catalog = catalog;
-    ask->id = ++catalog->last_ask;
+    ask->id = id;
     ask->waiting = count;
     timer_init(&ask->timer, on_timer);
     list_push_back(&catalog->asks, &ask->link);
+    if (count == 0)
+        finish(ask);
+    else
+        timer_set(home, &ask->timer, home->now_ns + wait_ns);
+    return id;
+}
+
+void far_ask_start(FarAsk *ask, Catalog *catalog, const FarServer *const *servers,
+                   const Slice *questions, size_t count) {
+    const FarOps *far = catalog->js->far_ops;
+    uint64_t id = far_ask_await(ask, catalog, count, ANSWER_WAIT_NS);
+
     for (size_t i = 0; i < count; i++) {
         Buf body = {0};
-        buf_append_bytes(&body, &ask->id, sizeof ask->id);
+        buf_append_bytes(&body, &id, sizeof id);
         buf_append(&body, questions[i]);
         far->tell(far->cookie, far_server_name(servers[i]), CATALOG_ASK, buf_slice(&body));
         buf_done(&body);
     }
-    if (count == 0)
-        finish(ask);
-    else
-        timer_set(home, &ask->timer, home->now_ns + ANSWER_WAIT_NS);
 }
 
 void far_ask_on_answer(Catalog *catalog, uint64_t id, Slice answer) {
@@ -43,7 +50,8 @@ void far_ask_on_answer(Catalog *catalog, uint64_t id, Slice answer) {
         FarAsk *ask = CONTAINER_OF(link, FarAsk, link);
         if (ask->id != id)
             continue;
-        ask->answer(ask, answer);
+        if (ask->answer)
+            ask->answer(ask, answer);
         if (--ask->waiting == 0)
             finish(ask);
         return;

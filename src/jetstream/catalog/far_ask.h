@@ -13,7 +13,7 @@ struct FarAsk {
     Timer timer;
     Catalog *catalog;
     size_t waiting;                            /* servers that have not answered */
-    void (*answer)(FarAsk *ask, Slice answer); /* borrowed for the call */
+    void (*answer)(FarAsk *ask, Slice answer); /* may be NULL; borrowed for the call */
     void (*end)(FarAsk *ask);                  /* once; it is in no list any more */
 };
 
@@ -21,6 +21,8 @@ struct FarAsk {
  * of them end is called at once. */
 void far_ask_start(FarAsk *ask, Catalog *catalog, const FarServer *const *servers,
                    const Slice *questions, size_t count);
+/* The same when the caller sends the questions, under the number that this returns. */
+uint64_t far_ask_await(FarAsk *ask, Catalog *catalog, size_t count, uint64_t wait_ns);
 /* Another server has answered. */
 void far_ask_on_answer(Catalog *catalog, uint64_t id, Slice answer);
 /* Nobody is answered any more: ends all. */

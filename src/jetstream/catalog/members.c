@@ -6,18 +6,6 @@
 #include "base/vec.h"
 #include "io/clock.h"
 
-typedef struct Member {
-    FarServer *server; /* owned */
-    uint64_t store;
-    bool is_gone;
-    uint32_t copies;
-    char *cluster; /* of the last report, owned like the tags */
-    char **tags;
-    Slice *tag_slices;
-    size_t tag_count;
-    uint64_t free_file, free_memory, index_last;
-} Member;
-
 struct Members {
     uint64_t cluster, own_store;
     char *own_name;
@@ -54,6 +42,7 @@ void members_free(Members *members) {
         return;
     for (size_t i = 0; i < members->all.len; i++) {
         forget_report(&members->all.at[i]);
+        buf_done(&members->all.at[i].usage);
         mem_free(members->all.at[i].server);
     }
     vec_done(&members->all);
@@ -61,40 +50,59 @@ void members_free(Members *members) {
     mem_free(members);
 }
 
-static Member *find(const Members *members, uint32_t number) {
+Member *members_find(const Members *members, uint32_t number) {
     for (size_t i = 0; i < members->all.len; i++)
         if (members->all.at[i].server->number == number)
             return &members->all.at[i];
     return NULL;
 }
 
-static Member *find_name(const Members *members, Slice name) {
+Member *members_at(const Members *members, size_t position) {
+    return position < members->all.len ? &members->all.at[position] : NULL;
+}
+
+static Member *find_store(const Members *members, Slice name, uint64_t store) {
     for (size_t i = members->all.len; i-- > 0;)
-        if (!members->all.at[i].is_gone &&
-            slice_equal(far_server_name(members->all.at[i].server), name))
+        if (members->all.at[i].store == store &&
+            slice_equal(member_name(&members->all.at[i]), name))
             return &members->all.at[i];
     return NULL;
 }
 
+Member *members_find_peer(const Members *members, Slice peer) {
+    for (size_t i = members->all.len; i-- > 0;) {
+        Member *member = &members->all.at[i];
+        if (!member_is_gone(member) && far_server_is_called(member_name(member), peer))
+            return member;
+    }
+    return NULL;
+}
+
+/* One that is unseated gets no entries, and only a release of level 2 asks for a seat again. */
+const Member *members_find_outdated(const Members *members, uint32_t but) {
+    for (size_t i = 0; i < members->all.len; i++) {
+        const Member *member = &members->all.at[i];
+        uint8_t level = member->status.level ? member->status.level : member->level;
+        if (level < CATALOG_LEVEL && member->state == MEMBER_ACTIVE &&
+            member->server->number != but)
+            return member;
+    }
+    return NULL;
+}
+
 void members_add(Members *members, uint32_t number, uint64_t store, Slice name) {
-    if (number == 0 || find(members, number))
+    if (number == 0 || members_find(members, number))
         return;
-    Member member = {.server = mem_zalloc(sizeof *member.server + name.len), .store = store};
+    Member member = {
+        .server = mem_zalloc(sizeof *member.server + name.len), .store = store, .seat = 1};
     member.server->number = number;
     member.server->name_len = (uint16_t)name.len;
     memcpy(member.server->name, name.ptr, name.len);
     vec_push(&members->all, member);
-    if (store == members->own_store && slice_equal(name, slice_of_text(members->own_name)))
+    /* A server that was renamed must not take its streams for those of another one. */
+    if (store == members->own_store &&
+        (!members->own_number || slice_equal(name, slice_of_text(members->own_name))))
         members->own_number = number;
-}
-
-void members_remove(Members *members, uint32_t number) {
-    Member *member = find(members, number);
-    if (!member)
-        return;
-    member->is_gone = true;
-    if (members->own_number == number)
-        members->own_number = 0;
 }
 
 uint32_t members_own_number(const Members *members) {
@@ -110,12 +118,12 @@ uint32_t members_last_number(const Members *members) {
 }
 
 uint32_t members_number_of(const Members *members, Slice name, uint64_t store) {
-    const Member *member = find_name(members, name);
-    return member && member->store == store ? member->server->number : 0;
+    const Member *member = find_store(members, name, store);
+    return member ? member->server->number : 0;
 }
 
 const FarServer *members_far(const Members *members, uint32_t number) {
-    const Member *member = number == members->own_number ? NULL : find(members, number);
+    const Member *member = number == members->own_number ? NULL : members_find(members, number);
     return member ? member->server : NULL;
 }
 
@@ -144,33 +152,19 @@ size_t members_founders(const Members *members, uint32_t last, ConsensusMember *
     return count;
 }
 
-uint32_t members_find_missing(const Members *members, const ConsensusMember *list, size_t count) {
-    for (size_t i = 0; i < members->all.len; i++) {
-        const Member *member = &members->all.at[i];
-        bool is_there = member->is_gone;
-        for (size_t k = 0; k < count; k++)
-            is_there = is_there || replica_server(list[k].replica) == member->server->number;
-        if (!is_there)
-            return member->server->number;
-    }
-    return 0;
+static void note_lost(Members *members, Slice name, const Member *but) {
+    for (size_t i = 0; i < members->all.len; i++)
+        if (&members->all.at[i] != but && slice_equal(member_name(&members->all.at[i]), name))
+            atomic_count_set(&members->all.at[i].server->is_lost, true);
 }
 
-void members_count_copy(Members *members, uint32_t number, int change) {
-    Member *member = find(members, number);
-    if (member)
-        member->copies += (uint32_t)change;
-}
+const Member *members_report(Members *members, const MemberReport *report, uint64_t now_ns) {
+    Member *member = find_store(members, report->name, report->store);
 
-uint32_t members_copies(const Members *members, uint32_t number) {
-    const Member *member = find(members, number);
-    return member ? member->copies : 0;
-}
-
-void members_report(Members *members, const MemberReport *report, uint64_t now_ns) {
-    Member *member = find_name(members, report->name);
+    note_lost(members, report->name, member);
     if (!member)
-        return;
+        return NULL;
+    member->status = report->status;
     forget_report(member);
     member->cluster = slice_to_text(report->cluster);
     member->tags = mem_alloc((report->tag_count + 1) * sizeof *member->tags);
@@ -181,31 +175,30 @@ void members_report(Members *members, const MemberReport *report, uint64_t now_n
     }
     member->tag_count = report->tag_count;
     member->index_last = report->index_last;
-    member->free_file = report->free_file;
-    member->free_memory = report->free_memory;
+    member->max_file = report->max_file;
+    member->max_memory = report->max_memory;
     atomic_count_set(&member->server->reported_ns, now_ns);
     atomic_count_set(&member->server->is_lost, false);
+    return member;
 }
 
 uint64_t members_index_last(const Members *members, uint32_t number) {
-    const Member *member = find(members, number);
+    const Member *member = members_find(members, number);
     return member ? member->index_last : 0;
 }
 
 void members_note_lost(Members *members, Slice name) {
-    Member *member = find_name(members, name);
-    if (member)
-        atomic_count_set(&member->server->is_lost, true);
+    note_lost(members, name, NULL);
 }
 
 void members_note_unfit(Members *members, Slice name, uint64_t now_ns) {
-    Member *member = find_name(members, name);
+    Member *member = members_find_peer(members, name);
     if (member)
         atomic_count_set(&member->server->unfit_until_ns, now_ns + FAR_SILENCE_NS / 2);
 }
 
 bool members_has_tag(const Members *members, uint32_t number, Slice tag) {
-    const Member *member = find(members, number);
+    const Member *member = members_find(members, number);
     for (size_t i = 0; member && i < member->tag_count; i++)
         if (slice_equal_ignoring_case(member->tag_slices[i], tag))
             return true;
@@ -219,34 +212,48 @@ size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Are
     *out_numbers = arena_alloc(arena, (members->all.len + 1) * sizeof **out_numbers);
     for (size_t i = 0; i < members->all.len; i++) {
         const Member *member = &members->all.at[i];
-        if (member->is_gone)
+        if (!member_is_staying(member))
             continue;
-        bool is_heard = far_server_is_online(member->server, now_ns);
+        bool is_heard =
+            member->state == MEMBER_ACTIVE && far_server_is_online(member->server, now_ns);
         (*out)[count] = (PlacementServer){
             .name = far_server_name(member->server),
             .cluster = member->cluster ? slice_of_text(member->cluster) : (Slice){0},
             .tags = member->tag_slices,
             .tag_count = member->tag_count,
             .is_online = is_heard,
-            .free_bytes = is_memory ? member->free_memory : member->free_file,
+            .free_bytes = is_memory ? member->max_memory : member->max_file,
         };
         (*out_numbers)[count++] = member->server->number;
     }
     return count;
 }
 
-/* u32 count | count x (u32 number | u64 store | u8 is_gone | u16 name_len | name) */
+typedef struct __attribute__((packed)) SavedSeat {
+    uint8_t level, is_given_up;
+    uint32_t seat;
+    uint64_t request;
+} SavedSeat;
+
+/* u32 count | count x (u32 number | u64 store | u8 state | u16 name_len | name) | count x
+ * SavedSeat, which level 1 neither writes nor reads. */
 void members_save(const Members *members, Buf *out) {
     uint32_t count = (uint32_t)members->all.len;
     buf_append_bytes(out, &count, sizeof count);
     for (size_t i = 0; i < members->all.len; i++) {
         const FarServer *server = members->all.at[i].server;
-        uint8_t is_gone = members->all.at[i].is_gone;
+        uint8_t state = (uint8_t)members->all.at[i].state;
         buf_append_bytes(out, &server->number, sizeof server->number);
         buf_append_bytes(out, &members->all.at[i].store, sizeof members->all.at[i].store);
-        buf_append_bytes(out, &is_gone, sizeof is_gone);
+        buf_append_bytes(out, &state, sizeof state);
         buf_append_bytes(out, &server->name_len, sizeof server->name_len);
         buf_append(out, far_server_name(server));
+    }
+    for (size_t i = 0; i < members->all.len; i++) {
+        const Member *member = &members->all.at[i];
+        const SavedSeat saved = {member->level, member->is_given_up, member->seat,
+                                 member->seat_request};
+        buf_append_bytes(out, &saved, sizeof saved);
     }
 }
 
@@ -258,23 +265,38 @@ static bool cut(Slice *from, void *to, size_t size) {
     return true;
 }
 
-Status members_load(Members *members, Slice *from) {
-    uint32_t count, number;
+static bool load_member(Members *members, Slice *from, uint32_t *out_number) {
     uint64_t store;
-    uint8_t is_gone;
+    uint8_t state;
     uint16_t name_len;
+
+    if (!cut(from, out_number, sizeof *out_number) || !cut(from, &store, sizeof store) ||
+        !cut(from, &state, sizeof state) || !cut(from, &name_len, sizeof name_len) ||
+        name_len > from->len || *out_number == 0 || state > MEMBER_UNSEATED)
+        return false;
+    members_add(members, *out_number, store, slice_first(*from, name_len));
+    members_find(members, *out_number)->state = (MemberState)state;
+    *from = slice_from_at(*from, name_len);
+    return true;
+}
+
+Status members_load(Members *members, Slice *from) {
+    VEC(uint32_t) numbers = {0};
+    uint32_t count, number;
+    SavedSeat saved;
 
     if (!cut(from, &count, sizeof count))
         return ERR_CORRUPT;
-    for (uint32_t i = 0; i < count; i++) {
-        if (!cut(from, &number, sizeof number) || !cut(from, &store, sizeof store) ||
-            !cut(from, &is_gone, sizeof is_gone) || !cut(from, &name_len, sizeof name_len) ||
-            name_len > from->len || number == 0)
-            return ERR_CORRUPT;
-        members_add(members, number, store, slice_first(*from, name_len));
-        *from = slice_from_at(*from, name_len);
-        if (is_gone)
-            members_remove(members, number);
+    while (numbers.len < count && load_member(members, from, &number))
+        vec_push(&numbers, number);
+    bool is_whole = numbers.len == count;
+    for (size_t i = 0; is_whole && i < count && cut(from, &saved, sizeof saved); i++) {
+        Member *member = members_find(members, numbers.at[i]);
+        member->level = saved.level;
+        member->is_given_up = saved.is_given_up;
+        member->seat = saved.seat;
+        member->seat_request = saved.request;
     }
-    return OK;
+    vec_done(&numbers);
+    return is_whole ? OK : ERR_CORRUPT;
 }

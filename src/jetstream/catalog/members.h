@@ -8,16 +8,65 @@
 #include "base/status.h"
 #include "jetstream/call/far_request.h"
 #include "jetstream/catalog/placement.h"
+#include "jetstream/config/assignment.h"
 #include "journal/consensus.h"
 
 typedef struct Members Members;
 
-static inline uint32_t replica_server(uint64_t replica) {
-    return far_server_of(replica);
+/* What a release understands of the catalog. No entry is written that a member would not.
+ * 1: streams, and servers that join. 2: RECORD_ASSIGNMENT and RECORD_SERVER. */
+enum { CATALOG_LEVEL = 2 };
+
+/* The values are stored. */
+typedef enum MemberState {
+    MEMBER_ACTIVE,
+    MEMBER_REMOVED,  /* for good */
+    MEMBER_REPLACED, /* by another store under its name; this one may come back */
+    MEMBER_LEAVING,  /* it is removed when its replicas have moved */
+    MEMBER_UNSEATED, /* a rescue of the meta group went on without it */
+} MemberState;
+
+/* What a server says of its replica of the meta group; on the wire, little-endian. */
+typedef struct __attribute__((packed)) MemberStatus {
+    uint8_t level; /* 0: it has not reported since this server started */
+    uint8_t has_leader, is_damaged;
+    uint32_t seat;
+    uint64_t seat_request; /* not 0: it asks for a new seat */
+    uint64_t term, last_term, last_index;
+} MemberStatus;
+
+/* Valid until the next one is added. */
+typedef struct Member {
+    FarServer *server; /* owned; stays when it is gone, as pointers to it may be about */
+    uint64_t store;
+    MemberState state;
+    uint8_t level;
+    bool is_given_up; /* by META.RESCUE: if it is replaced, streams do not wait for its store */
+    uint32_t seat;    /* the life of its replica of the meta group */
+    uint64_t seat_request; /* for which it got that */
+
+    /* Of its last report. */
+    MemberStatus status;
+    char *cluster; /* owned like the tags */
+    char **tags;
+    Slice *tag_slices;
+    size_t tag_count;
+    uint64_t max_file, max_memory, index_last;
+    Buf usage; /* cluster_usage.c */
+} Member;
+
+static inline Slice member_name(const Member *member) {
+    return far_server_name(member->server);
 }
-/* life: which of the copies that this server has had of the group. */
-static inline uint64_t replica_of(uint32_t server, uint32_t life) {
-    return (uint64_t)server << 32 | life;
+static inline uint64_t member_replica(const Member *member) {
+    return replica_of(member->server->number, member->seat);
+}
+static inline bool member_is_gone(const Member *member) {
+    return member->state == MEMBER_REMOVED || member->state == MEMBER_REPLACED;
+}
+/* It may have replicas of streams. */
+static inline bool member_is_staying(const Member *member) {
+    return member->state == MEMBER_ACTIVE || member->state == MEMBER_UNSEATED;
 }
 
 /* cluster: its id; name, store: of this server. */
@@ -28,8 +77,13 @@ void members_free(Members *members); /* NULL-safe */
 /* As an entry says; what is known already changes nothing. The number of this server follows from
  * its name and store. */
 void members_add(Members *members, uint32_t number, uint64_t store, Slice name);
-/* Its number and FarServer stay known: pointers to it may be about. */
-void members_remove(Members *members, uint32_t number);
+/* Gone ones too. NULL: unknown; past the last. */
+Member *members_find(const Members *members, uint32_t number);
+Member *members_at(const Members *members, size_t position);
+/* By name or peer id, of those that are not gone; NULL: none. */
+Member *members_find_peer(const Members *members, Slice peer);
+/* One other than `but` that is not known to have CATALOG_LEVEL; NULL: all have. */
+const Member *members_find_outdated(const Members *members, uint32_t but);
 /* 0: not known, as this server is no member yet. */
 uint32_t members_own_number(const Members *members);
 /* The highest that was ever given. */
@@ -48,22 +102,18 @@ uint32_t members_leader(const Members *members);
 
 /* Replicas of the meta group as it was founded: of the servers up to that number. */
 size_t members_founders(const Members *members, uint32_t last, ConsensusMember *list, size_t max);
-/* A server that is a member, and whose replica is not among the count of list; 0: none. */
-uint32_t members_find_missing(const Members *members, const ConsensusMember *list, size_t count);
-
-/* Copies of streams that the catalog has placed there. */
-void members_count_copy(Members *members, uint32_t number, int change);
-uint32_t members_copies(const Members *members, uint32_t number);
 
 /* What a member says of itself each second; copies. */
 typedef struct MemberReport {
     Slice name, cluster;
     const Slice *tags;
     size_t tag_count;
-    uint64_t free_file, free_memory; /* bytes that no stream has reserved */
-    uint64_t index_last;             /* of its replica of the meta group */
+    uint64_t index_last; /* of its replica of the meta group */
+    uint64_t store, max_file, max_memory;
+    MemberStatus status;
 } MemberReport;
-void members_report(Members *members, const MemberReport *report, uint64_t now_ns);
+/* NULL: that store is no member. */
+const Member *members_report(Members *members, const MemberReport *report, uint64_t now_ns);
 /* Of its last report; 0: there was none. */
 uint64_t members_index_last(const Members *members, uint32_t number);
 /* The link to it is down: it is offline until its next report. */
@@ -71,8 +121,8 @@ void members_note_lost(Members *members, Slice name);
 /* It asks to be given no lead (unfit.h). */
 void members_note_unfit(Members *members, Slice name, uint64_t now_ns);
 bool members_has_tag(const Members *members, uint32_t number, Slice tag);
-/* Those heard of within the last seconds are online. copies are left to the caller. *out is in
- * arena and borrows from members; out_numbers: of each. */
+/* Those heard of within the last seconds are online. The caller counts copies and takes
+ * reservations off free_bytes. *out is in arena and borrows from members; out_numbers: of each. */
 size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Arena *arena,
                     PlacementServer **out, uint32_t **out_numbers);
 

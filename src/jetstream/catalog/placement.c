@@ -46,6 +46,8 @@ static bool suits(const PlacementServer *servers, size_t at, const PlacementAsk 
     const PlacementServer *server = &servers[at];
     bool is_kept = is_among(ask->kept, ask->kept_count, at);
 
+    if (is_kept && ask->keeps_all)
+        return true;
     if (ask->cluster.len > 0 && !slice_equal(server->cluster, ask->cluster))
         return false;
     if (is_among(ask->avoided, ask->avoided_count, at))

@@ -29,6 +29,7 @@ typedef struct PlacementAsk {
     uint64_t bytes;     /* that each copy reserves */
     const size_t *kept; /* servers that have one and keep it while they suit */
     size_t kept_count;
+    bool keeps_all;        /* also those that do not */
     const size_t *avoided; /* servers that shall have none */
     size_t avoided_count;
 } PlacementAsk;

@@ -1,6 +1,7 @@
 # What a stream, a consumer, a source or a schedule was asked to be: plain data, read from JSON
 # and checked. No state, no clock. May include index/.
 jetstream_sources += files(
+  'assignment.c',
   'consumer_config.c',
   'consumer_config_check.c',
   'jetstream_options.c',

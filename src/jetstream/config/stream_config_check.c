@@ -420,8 +420,7 @@ ApiError stream_config_check_update(StreamConfig *config, const StreamConfig *ol
         return api_error(JSStreamMismatchErr);
     if (api_failed(error = check_single_server(check)))
         return error;
-    if (config->num_replicas != old->num_replicas)
-        return api_error(JSStreamReplicasNotUpdatableErr);
+
     if (config->storage != old->storage)
         return INVALID("stream configuration update can not change storage type");
     if (config->retention != old->retention &&

@@ -22,6 +22,9 @@ size_t consumer_set_page(ConsumerSet *set, size_t from, size_t max, Consumer ***
 
 /* The logged consumers of a set that has not started, once more. */
 ConsumerSet *consumer_set_copy(ConsumerSet *set);
+/* The stream has become replicated, so more of its consumers have entries. True: there were some.
+ */
+bool consumer_set_log_more(ConsumerSet *set);
 
 /* After recovery or for a new stream: timers, interest, first pump. */
 void consumer_set_start(ConsumerSet *set);

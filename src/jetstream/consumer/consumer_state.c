@@ -159,6 +159,21 @@ ConsumerSet *consumer_set_copy(ConsumerSet *set) {
     return copy;
 }
 
+bool consumer_set_log_more(ConsumerSet *set) {
+    bool has_more = false;
+    for (size_t i = 0; i < set->all.len; i++) {
+        Consumer *consumer = set->all.at[i];
+        const ConsumerConfig config = consumer_whole_config(consumer);
+        if (consumer->is_logged || !consumer_set_logs(set, &config))
+            continue;
+        consumer_log_flush(consumer);
+        consumer->is_logged = has_more = true;
+        if (consumer->ack_policy == ACK_NONE)
+            consumer_need_delta(consumer);
+    }
+    return has_more;
+}
+
 typedef struct ConsumerSaving {
     Buf bytes;
     uint64_t count;

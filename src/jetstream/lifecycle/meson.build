@@ -3,6 +3,7 @@
 jetstream_sources += files(
   'stream.c',
   'stream_apply.c',
+  'stream_assignment.c',
   'stream_cluster.c',
   'stream_info.c',
   'stream_replica.c',

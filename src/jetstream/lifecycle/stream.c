@@ -6,6 +6,7 @@
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/call/call.h"
 #include "jetstream/compact/stream_move.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/message/retained.h"
 #include "jetstream/source/mirror_direct.h"
@@ -18,7 +19,8 @@
 
 static uint64_t *reserved_of(Stream *stream) {
     JetStreamUsage *usage = stream->usage;
-    return stream_is_file(stream) ? &usage->reserved_storage : &usage->reserved_memory;
+    return stream->config->storage == STORAGE_FILE ? &usage->reserved_storage
+                                                   : &usage->reserved_memory;
 }
 
 StreamConfig *stream_take_config(Stream *stream, StreamConfig *config) {
@@ -45,14 +47,12 @@ static void on_damaged(Stream *stream, uint64_t seq, Slice subject, bool is_dama
 Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig *config,
                    int64_t created_ns) {
     Stream *stream = mem_zalloc(sizeof *stream);
-    bool is_replicated =
-        js->options->are_streams_replicated || (js->far_ops && config->num_replicas > 1);
+    bool is_replicated = js->options->are_streams_replicated;
 
-    stream->group =
-        (JournalGroup){.home = js->home,
-                       .ops = &stream_group_ops,
-                       .id = group,
-                       .is_memory = config->storage == STORAGE_MEMORY && !is_replicated};
+    stream->group = (JournalGroup){.home = js->home,
+                                   .ops = &stream_group_ops,
+                                   .id = group,
+                                   .is_memory = config->storage == STORAGE_MEMORY};
     link_init(&stream->group.link);
     stream->js = js;
     stream->usage = &js->usage[account_index(account)];
@@ -89,6 +89,7 @@ void stream_replicate(Stream *stream) {
     ASSERT(!stream->is_started);
 
     stream->is_replicated = true;
+    stream->group.is_memory = false;
     stream_blobs_configure(stream);
 }
 
@@ -197,6 +198,7 @@ void stream_free(Stream *stream) {
         stream_move_leave(stream);
     journal_remove_group(stream->js->journal, &stream->group);
     map64_remove(&stream->js->streams, stream->group.id);
+    stream_assignment_free(stream);
     if (stream->serving != stream->consumers)
         consumer_set_free(stream->serving);
     consumer_set_free(stream->consumers);

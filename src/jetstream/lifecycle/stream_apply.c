@@ -4,6 +4,7 @@
 #include "jetstream/archive/restore.h"
 #include "jetstream/call/call.h"
 #include "jetstream/compact/stream_move.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/clock_step.h"
@@ -367,7 +368,7 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
 static void on_lead(JournalGroup *group, bool leads) {
     Stream *stream = (Stream *)group;
     const bool *is_enabled = stream->js->options->account_is_enabled;
-    if (stream->is_started == leads || stream->is_hidden)
+    if (stream_end_founding(stream, leads) || stream->is_started == leads || stream->is_hidden)
         return;
     if (leads) {
         stream_start(stream);
@@ -395,6 +396,7 @@ const GroupOps stream_group_ops = {
     .refused = on_refused,
     .lead = on_lead,
     .leader = on_leader,
+    .accepts = stream_accepts,
     .soon = on_soon,
     .place = stream_place,
     .place_damaged = stream_place_damaged,

@@ -1,6 +1,7 @@
 /* Where the replicas of a stream and its consumers are, as the API shows it. */
 #include "jetstream/call/group_view.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/message/stream_read.h"
 #include "proto/json_members.h"
 
@@ -23,15 +24,70 @@ void stream_add_group_name(Buf *out, const char *member, const Stream *stream) {
     buf_append_char(out, '"');
 }
 
+/* NULL: no change is under way. */
+static const Assignment *change_of(const Stream *stream) {
+    const StreamAssignment *assigned = stream->assigned;
+    return assigned && assigned->assignment.change != CHANGE_NONE ? &assigned->assignment : NULL;
+}
+
+static void write_origin(Buf *out, const StreamConfig *origin) {
+    buf_printf(out, ",\"origin\":{\"replicas\":%lld", (long long)origin->num_replicas);
+    if (origin->has_placement) {
+        buf_append_lit(out, ",\"placement\":{");
+        json_add_text_unless_empty(out, "cluster", origin->placement_cluster);
+        if (origin->placement_tag_count)
+            json_add_list(out, "tags", origin->placement_tags, origin->placement_tag_count);
+        buf_append_char(out, '}');
+    }
+    buf_append_char(out, '}');
+}
+
+static void write_status(Buf *out, const Stream *stream) {
+    const char *type = "catchup", *text = "waiting for replicas to catch up";
+
+    if (!stream->is_started || stream->assigned->lacks_quorum) {
+        type = "quorum";
+        text = "waiting for a quorum";
+    } else if (stream->assigned->needs_checkpoint) {
+        type = "snapshot";
+        text = "waiting for a checkpoint";
+    } else if (!stream->assigned->confirmed_term) {
+        type = "meta";
+        text = "confirming the assignment with the meta leader";
+    }
+    buf_printf(out, ",\"status\":{\"description\":\"%s\",\"type\":\"%s\"}", text, type);
+}
+
+static void write_desired(Buf *out, const Stream *stream, const Assignment *change) {
+    uint32_t servers[ASSIGNED_MAX];
+    size_t count = assignment_wanted(change, servers);
+
+    buf_append_lit(out, ",\"desired\":{");
+    json_add_time(out, "created", change->since_ns);
+    json_add_text(out, "name", stream->js->options->cluster_name);
+    for (size_t i = 0; i < count; i++) {
+        Slice name = replica_server_name(stream->js, replica_of(servers[i], 1));
+        buf_append(out, i ? LIT(",{") : LIT(",\"replicas\":[{"));
+        json_add_text(out, "name", name);
+        json_add_peer_id(out, "peer", name);
+        buf_append(out, i + 1 < count ? LIT("}") : LIT("}]"));
+    }
+    if (stream->assigned->origin)
+        write_origin(out, stream->assigned->origin);
+    write_status(out, stream);
+    buf_append_char(out, '}');
+}
+
 /* is_replicated false: of what lives on the stream's leader alone. */
 static void write_members(Buf *out, const Stream *stream, bool is_replicated) {
     const JetStream *js = stream->js;
+    const Assignment *change = change_of(stream);
     GroupView view;
 
     if (jetstream_is_clustered(js))
         json_add_text(out, "name", js->options->cluster_name);
     if (!is_replicated || !group_view_take(js, &stream->group, &view) ||
-        view.status.peer_count == 1) {
+        (view.status.peer_count == 1 && !change)) {
         json_add_text(out, "leader", js->options->server_name);
         return;
     }
@@ -41,12 +97,17 @@ static void write_members(Buf *out, const Stream *stream, bool is_replicated) {
         json_add_time(out, "leader_since", stream->led_ns);
     json_add_bool(out, "system_account", true);
     json_add_text(out, "traffic_account", account_name(js->system));
+    for (size_t i = 0; change && i < change->count; i++)
+        if (!(change->marks[i] & MARK_LEAVING))
+            group_view_add_pending(js, &view, change->replicas[i]);
     group_view_write_peers(out, &view, view.leader.len == 0);
 }
 
 void stream_cluster_write(Buf *out, const Stream *stream) {
     buf_append_char(out, '{');
     write_members(out, stream, true);
+    if (change_of(stream))
+        write_desired(out, stream, change_of(stream));
     buf_append_char(out, '}');
 }
 

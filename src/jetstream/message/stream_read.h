@@ -73,6 +73,7 @@ struct Stream {
     struct MirrorDirect *mirror_direct;   /* likewise; NULL: answers for no other stream */
     struct DirectMirrors *direct_mirrors; /* likewise; NULL: no mirror shares its gets */
     struct Restore *restore;              /* archive/; NULL: it is not being filled by one */
+    struct StreamAssignment *assigned;    /* lifecycle/; NULL: its replicas have never changed */
     struct Leases *leases;                /* extension/; NULL: there was none yet */
 };
 

@@ -209,6 +209,7 @@ void jetstream_on_accounts(Worker **all) {
         }
         api_on_accounts(js->api);
     }
+    catalog_on_accounts(first->catalog);
 }
 
 void jetstream_end_pulls(Worker *here) {

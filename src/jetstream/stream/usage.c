@@ -9,6 +9,7 @@ enum { OF_SERVER, OF_ACCOUNTS };
 
 typedef struct UsageSum {
     AtomicCount bytes;          /* held by the streams at home here */
+    AtomicCount elsewhere;      /* held by other servers; worker 0 writes it */
     uint64_t in_flight;         /* proposed here and not applied */
     uint64_t others, others_ns; /* what the other workers held in the turn that began then */
 } UsageSum;
@@ -36,7 +37,7 @@ void usage_table_free(UsageTable *table) {
 }
 
 static unsigned kind_of(const Stream *stream) {
-    return stream->group.is_memory ? STORAGE_MEMORY : STORAGE_FILE;
+    return stream->config->storage;
 }
 
 static size_t row_of(const Stream *stream) {
@@ -50,14 +51,14 @@ static void add(UsageSum *sum, int64_t bytes) {
 uint64_t usage_of_record(const Stream *stream, const Record *record) {
     uint64_t bytes = record->subject.len + record->headers.len + record->payload.len;
 
-    if (stream->group.is_memory)
+    if (kind_of(stream) == STORAGE_MEMORY)
         return bytes + MEMORY_OVERHEAD;
     return bytes + FILE_OVERHEAD + (record->headers.len ? FILE_HEADERS_OVERHEAD : 0);
 }
 
 void usage_count(Stream *stream, int64_t bytes) {
     JetStreamUsage *usage = &stream->js->usage[account_index(stream->account)];
-    uint64_t *total = stream->group.is_memory ? &usage->memory : &usage->storage;
+    uint64_t *total = kind_of(stream) == STORAGE_MEMORY ? &usage->memory : &usage->storage;
 
     *total += (uint64_t)bytes;
     usage->bytes += (uint64_t)bytes;
@@ -96,6 +97,21 @@ static uint64_t held(const JetStream *js, size_t row, unsigned kind) {
     return atomic_count_get(&mine->bytes) + mine->in_flight + mine->others;
 }
 
+static uint64_t held_in_cluster(const JetStream *js, size_t row, unsigned kind) {
+    return held(js, row, kind) + atomic_count_get(&js->held->rows[row][kind].elsewhere);
+}
+
+uint64_t usage_of_account(const JetStream *js, size_t account, Storage storage) {
+    return held(js, OF_ACCOUNTS + account, storage);
+}
+
+void usage_set_elsewhere(JetStream *js, size_t account, Storage storage, uint64_t bytes) {
+    for (unsigned i = 0; i < js->home->count; i++) {
+        UsageTable *table = js->home->all[i]->jetstream->held;
+        atomic_count_set(&table->rows[OF_ACCOUNTS + account][storage].elsewhere, bytes);
+    }
+}
+
 ApiError usage_check(Stream *stream, const Record *record) {
     JetStream *js = stream->js;
     const JetStreamOptions *options = js->options;
@@ -111,7 +127,8 @@ ApiError usage_check(Stream *stream, const Record *record) {
         return API_OK;
     bool is_kept = stream->config->retention != RETENTION_INTEREST ||
                    consumer_set_visible_count(stream->consumers) > 0;
-    if (is_kept && held(js, row_of(stream), kind) + usage_of_record(stream, record) > (uint64_t)max)
+    if (is_kept &&
+        held_in_cluster(js, row_of(stream), kind) + usage_of_record(stream, record) > (uint64_t)max)
         return api_error(JSAccountResourcesExceededErr);
     return API_OK;
 }
@@ -121,7 +138,7 @@ ApiError usage_check_bytes(const JetStream *js, size_t account, bool is_memory, 
     int64_t max = is_memory ? limits->max_memory : limits->max_file;
     unsigned kind = is_memory ? STORAGE_MEMORY : STORAGE_FILE;
 
-    if (max < 0 || held(js, OF_ACCOUNTS + account, kind) + bytes <= (uint64_t)max)
+    if (max < 0 || held_in_cluster(js, OF_ACCOUNTS + account, kind) + bytes <= (uint64_t)max)
         return API_OK;
     return api_error(JSAccountResourcesExceededErr);
 }

@@ -24,6 +24,11 @@ void usage_count(Stream *stream, int64_t bytes);
 void usage_propose(Stream *stream, const Record *record);
 void usage_land(Stream *stream, const Record *record);
 
+/* What an account holds on this server. */
+uint64_t usage_of_account(const JetStream *js, size_t account, Storage storage);
+/* On worker 0: what it holds on the other servers of the cluster. */
+void usage_set_elsewhere(JetStream *js, size_t account, Storage storage, uint64_t bytes);
+
 /* Whether an account may have so many bytes more of that storage. */
 ApiError usage_check_bytes(const JetStream *js, size_t account, bool is_memory, uint64_t bytes);
 

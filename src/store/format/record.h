@@ -57,14 +57,16 @@ typedef enum RecordType {
     RECORD_SCHEDULE_FIRE = 22, /* group: stream. payload: seq of a schedule, i64 when it is due
                                   next; the next entry is its message (RECORD_FIRED) */
     /* Of replicated groups (store/format/replica_record.h). */
-    RECORD_REPLICA = 40, /* a note: what this store knows of its replica */
-    RECORD_FIRST = 41,   /* the entry that a leader begins with; it does nothing */
-    RECORD_MEMBERS = 42, /* one replica comes, goes, or gets a vote */
-    RECORD_FILL = 43,    /* a note: a state that another replica has sent */
-    RECORD_MEMBER = 45,  /* group 0: a server joins the cluster. subject: its name; payload: u32
-                            number, u64 store */
-    RECORD_CLUSTER = 44, /* group 0: this server has promised itself to a cluster
-                            (jetstream/catalog/catalog_cluster.c) */
+    RECORD_REPLICA = 40,    /* a note: what this store knows of its replica */
+    RECORD_FIRST = 41,      /* the entry that a leader begins with; it does nothing */
+    RECORD_MEMBERS = 42,    /* one replica comes, goes, or gets a vote */
+    RECORD_FILL = 43,       /* a note: a state that another replica has sent */
+    RECORD_MEMBER = 45,     /* group 0: a server joins the cluster. subject: its name; payload: u32
+                               number, u64 store */
+    RECORD_CLUSTER = 44,    /* group 0: this server has promised itself to a cluster
+                               (jetstream/catalog/catalog_cluster.c) */
+    RECORD_ASSIGNMENT = 50, /* group 0: the replicas of a stream change. As RECORD_STREAM_PUT */
+    RECORD_SERVER = 51,     /* group 0: a member changes (jetstream/catalog/meta_members.h) */
 } RecordType;
 
 /* A type that this version knows. */

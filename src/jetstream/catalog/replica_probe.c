@@ -1,0 +1,205 @@
+/* A probe goes from the catalog to a stream's home, where the replica takes the next step of a
+ * change, and comes back with a report for the meta leader. */
+#include "base/mem.h"
+#include "jetstream/catalog/membership_step.h"
+#include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/step_down.h"
+#include "jetstream/lifecycle/stream_assignment.h"
+#include "journal/replica_renew.h"
+
+enum { MEMBERS_MAX = 2 * ASSIGNED_MAX };
+
+typedef struct Probe {
+    Mail mail;
+    Assignment assignment;
+    uint64_t term;
+    bool has_report; /* on its way back */
+    ReplicaReport report;
+} Probe;
+
+/* ---- on the stream's home ---- */
+
+static void on_confirmed(JournalRead *read) {
+    StreamAssignment *assigned = CONTAINER_OF(read, StreamAssignment, read);
+    assigned->confirmed_term = assigned->asked_term;
+}
+
+/* A quorum has confirmed the lead since this assignment came. Without that, a deposed leader could
+ * report members that its successor has changed for an earlier assignment. */
+static bool is_confirmed(Stream *stream, uint64_t term) {
+    StreamAssignment *assigned = stream->assigned;
+
+    if (assigned->asked_term != term) {
+        assigned->asked_term = term;
+        assigned->caught_up = stream->group.index_applied;
+        assigned->read.ready = on_confirmed;
+        list_remove(&assigned->read.link);
+        journal_confirm(stream->js->journal, &stream->group, &assigned->read);
+    }
+    return assigned->confirmed_term == term;
+}
+
+static MembershipStep next_step(const StreamAssignment *assigned, const ConsensusProgress *members,
+                                size_t count) {
+    const Assignment *assignment = &assigned->assignment;
+    ConsensusMember wanted[ASSIGNED_MAX], spared[ASSIGNED_MAX];
+    MembershipGoal goal = {{wanted, 0}, {spared, 0}, assigned->own, assigned->caught_up};
+
+    for (size_t i = 0; i < assignment->count; i++) {
+        const ConsensusMember member = {.replica = assignment->replicas[i]};
+        if (!(assignment->marks[i] & MARK_LEAVING))
+            wanted[goal.wanted.count++] = member;
+        else if (!(assignment->marks[i] & MARK_LOST))
+            spared[goal.spared.count++] = member;
+    }
+    if (goal.wanted.count == 0) /* the meta leader has yet to choose */
+        return (MembershipStep){.action = MEMBERSHIP_CATCH_UP};
+    return membership_step(&goal, members, count);
+}
+
+/* What fails here is tried again with the next probe. */
+static void lead_change(Stream *stream, Probe *probe) {
+    StreamAssignment *assigned = stream->assigned;
+    const Assignment *assignment = &assigned->assignment;
+    JournalGroup *group = &stream->group;
+    ConsensusProgress members[MEMBERS_MAX];
+    size_t count = journal_progress(group, members, MEMBERS_MAX);
+
+    if (count > MEMBERS_MAX)
+        return;
+    MembershipStep step = next_step(assigned, members, count);
+    assigned->caught_up = group->index_applied;
+    assigned->lacks_quorum = step.action == MEMBERSHIP_QUORUM;
+    for (size_t i = 0; i < assignment->count; i++)
+        if (assignment->marks[i] & MARK_LEAVING &&
+            !membership_find(members, count, assignment->replicas[i]))
+            probe->report.removed |= (uint16_t)(1u << i);
+    probe->report.leads = true;
+    probe->report.is_done = step.action == MEMBERSHIP_DONE;
+    probe->has_report = probe->report.removed || probe->report.is_done || assignment->rescue;
+    if (assignment->rescue) /* a restart would make the seed the only member again */
+        return;
+    if (step.action == MEMBERSHIP_CHANGE)
+        (void)(journal_change_member(stream->js->journal, group, step.kind, step.replica) == OK);
+    else if (step.action == MEMBERSHIP_HAND_OVER)
+        (void)(step_down(stream->js, group, replica_server(step.replica)) == OK);
+}
+
+static void describe_log(const JournalGroup *group, Probe *probe) {
+    ReplicaReport *report = &probe->report;
+    ConsensusMember members[MEMBERS_MAX];
+    size_t count = journal_members(group, members, MEMBERS_MAX);
+    LastEntry last = journal_last_entry(group);
+
+    for (size_t k = 0; k < count && k < MEMBERS_MAX; k++) {
+        report->voter_count += !members[k].is_learner;
+        for (size_t i = 0; !members[k].is_learner && i < probe->assignment.count; i++)
+            if (probe->assignment.replicas[i] == members[k].replica)
+                report->voters |= (uint16_t)(1u << i);
+    }
+    report->term = journal_term(group);
+    report->last_term = last.term;
+    report->last_index = last.index;
+    report->is_damaged = journal_has_damage(group);
+    probe->has_report = true;
+}
+
+static void examine(Stream *stream, Probe *probe) {
+    JournalGroup *group = &stream->group;
+    StreamAssignment *assigned = stream->assigned;
+
+    stream_assignment_tick(stream);
+    if (!group->replica)
+        return;
+    probe->report.replica = journal_replica(group);
+    if (!journal_leader(group) || journal_is_damaged(group)) {
+        describe_log(group, probe);
+        return;
+    }
+    if (assigned && !assigned->needs_checkpoint && journal_term(group) == probe->term &&
+        journal_can_change_members(stream->js->journal, group) && is_confirmed(stream, probe->term))
+        lead_change(stream, probe);
+}
+
+static void probe_returned(Worker *here, Mail *mail);
+
+static void probe_arrived(Worker *here, Mail *mail) {
+    Probe *probe = CONTAINER_OF(mail, Probe, mail);
+    Stream *stream = map64_get(&here->jetstream->streams, probe->report.group);
+
+    if (stream)
+        examine(stream, probe);
+    mail->arrive = probe_returned;
+    worker_post(here, here->all[0], mail);
+}
+
+/* ---- on the catalog's worker ---- */
+
+static void probe_returned(Worker *here, Mail *mail) {
+    Probe *probe = CONTAINER_OF(mail, Probe, mail);
+    Catalog *catalog = here->jetstream->catalog;
+    const FarServer *leader = members_far(catalog->members, members_leader(catalog->members));
+    const FarOps *far = catalog->js->far_ops;
+    Slice report = slice_from(&probe->report, sizeof probe->report);
+
+    if (probe->has_report && leader)
+        far->tell(far->cookie, far_server_name(leader), CATALOG_REPLICA, report);
+    else if (probe->has_report)
+        repair_on_report(catalog, report);
+    mem_free(probe);
+}
+
+void replica_probe(Catalog *catalog, Asset *asset, uint64_t term) {
+    Worker *here = catalog->js->home;
+    Probe *probe = mem_alloc(sizeof *probe);
+
+    *probe = (Probe){
+        .mail = {.arrive = probe_arrived},
+        .assignment = asset->assignment,
+        .term = term,
+        .report = {.group = asset->group, .epoch = asset->assignment.epoch},
+    };
+    worker_post(here, jetstream_home_of(here, asset->group), &probe->mail);
+}
+
+/* ---- damaged replicas: without a leader they cannot heal ---- */
+
+typedef struct Sweep {
+    Mail mail;
+    VEC(uint32_t) groups;
+} Sweep;
+
+static void sweep_returned(Worker *here, Mail *mail) {
+    Sweep *sweep = CONTAINER_OF(mail, Sweep, mail);
+    Catalog *catalog = here->jetstream->catalog;
+
+    for (size_t i = 0; i < sweep->groups.len; i++) {
+        Asset *asset = map64_get(&catalog->by_group, sweep->groups.at[i]);
+        if (asset)
+            replica_probe(catalog, asset, 0);
+    }
+    vec_done(&sweep->groups);
+    mem_free(sweep);
+}
+
+static void sweep_arrived(Worker *here, Mail *mail) {
+    Sweep *sweep = CONTAINER_OF(mail, Sweep, mail);
+    uint64_t group;
+    void *stream;
+
+    for (size_t at = 0; map64_next(&here->jetstream->streams, &at, &group, &stream);)
+        if (journal_is_damaged(&((Stream *)stream)->group))
+            vec_push(&sweep->groups, (uint32_t)group);
+    mail->arrive = sweep_returned;
+    worker_post(here, here->all[0], mail);
+}
+
+void replica_probe_damaged(Catalog *catalog) {
+    Worker *here = catalog->js->home;
+
+    for (unsigned i = 0; i < here->count; i++) {
+        Sweep *sweep = mem_zalloc(sizeof *sweep);
+        sweep->mail.arrive = sweep_arrived;
+        worker_post(here, here->all[i], &sweep->mail);
+    }
+}

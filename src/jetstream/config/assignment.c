@@ -1,0 +1,110 @@
+#include "jetstream/config/assignment.h"
+
+#include <string.h>
+
+bool assignment_equal(const Assignment *a, const Assignment *b) {
+    return a->epoch == b->epoch && a->count == b->count &&
+           memcmp(a->replicas, b->replicas, a->count * sizeof *a->replicas) == 0 &&
+           memcmp(a->marks, b->marks, a->count) == 0;
+}
+
+int assignment_find(const Assignment *assignment, uint32_t server) {
+    for (int i = 0; i < assignment->count; i++)
+        if (replica_server(assignment->replicas[i]) == server)
+            return i;
+    return -1;
+}
+
+uint64_t assignment_replica_on(const Assignment *assignment, uint32_t server) {
+    int at = assignment_find(assignment, server);
+    return at < 0 ? 0 : assignment->replicas[at];
+}
+
+unsigned assignment_marks(const Assignment *assignment, uint64_t replica) {
+    for (size_t i = 0; i < assignment->count; i++)
+        if (assignment->replicas[i] == replica)
+            return assignment->marks[i];
+    return MARK_LEAVING | MARK_LOST;
+}
+
+size_t assignment_wanted(const Assignment *assignment, uint32_t out_servers[ASSIGNED_MAX]) {
+    size_t count = 0;
+    for (size_t i = 0; i < assignment->count; i++)
+        if (!(assignment->marks[i] & MARK_LEAVING))
+            out_servers[count++] = replica_server(assignment->replicas[i]);
+    return count;
+}
+
+Assignment assignment_next(const Assignment *assignment, AssignmentChange change, int64_t now_ns) {
+    Assignment next = *assignment;
+    uint32_t servers[ASSIGNED_MAX];
+
+    next.epoch++;
+    if (!assignment_is_replicated(assignment))
+        next.marks[0] |= MARK_SEED;
+    if (next.change == CHANGE_SCALE || next.change == CHANGE_MOVE || next.change == change)
+        return next;
+    next.change = change;
+    next.since_ns = now_ns;
+    if (change == CHANGE_REPLACE)
+        return next;
+    size_t count = assignment_wanted(assignment, servers);
+    next.origin_count = (uint8_t)(count < STREAM_COPIES_MAX ? count : STREAM_COPIES_MAX);
+    memcpy(next.origin, servers, next.origin_count * sizeof *servers);
+    next.evacuated = 0;
+    return next;
+}
+
+bool assignment_want(Assignment *assignment, const uint32_t *servers, size_t count) {
+    for (size_t i = 0; i < assignment->count; i++)
+        assignment->marks[i] |= MARK_LEAVING;
+    for (size_t k = 0; k < count; k++) {
+        size_t at = 0;
+        while (at < assignment->count && (replica_server(assignment->replicas[at]) != servers[k] ||
+                                          assignment->marks[at] & MARK_LOST))
+            at++;
+        if (at == ASSIGNED_MAX)
+            return false;
+        if (at == assignment->count) {
+            assignment->replicas[at] = replica_of(servers[k], assignment->epoch + 1);
+            assignment->marks[assignment->count++] = 0;
+        }
+        assignment->marks[at] &= (uint8_t)~MARK_LEAVING;
+    }
+    return true;
+}
+
+void assignment_mark(Assignment *assignment, uint32_t server, unsigned marks) {
+    for (size_t i = 0; i < assignment->count; i++)
+        if (replica_server(assignment->replicas[i]) == server)
+            assignment->marks[i] |= (uint8_t)marks;
+}
+
+void assignment_advance(Assignment *assignment, unsigned removed, bool is_done) {
+    uint8_t kept = 0;
+
+    for (size_t i = 0; i < assignment->count; i++) {
+        if (removed >> i & 1 && assignment->marks[i] & MARK_LEAVING)
+            continue;
+        assignment->replicas[kept] = assignment->replicas[i];
+        assignment->marks[kept++] = assignment->marks[i] & (uint8_t)~MARK_SEED;
+    }
+    assignment->count = kept;
+    assignment->rescue = RESCUE_NONE;
+    if (!is_done)
+        return;
+    assignment->change = CHANGE_NONE;
+    assignment->origin_count = 0;
+    assignment->since_ns = 0;
+}
+
+void assignment_seed(Assignment *assignment, uint64_t seed, uint32_t term) {
+    for (size_t i = 0; i < assignment->count; i++)
+        assignment->marks[i] =
+            assignment->replicas[i] == seed
+                ? MARK_SEED
+                : (assignment->marks[i] & MARK_ABANDONED) | MARK_LEAVING | MARK_LOST;
+    assignment->rescue = RESCUE_SEEDED;
+    assignment->rescue_epoch = assignment->epoch;
+    assignment->rescue_term = term;
+}

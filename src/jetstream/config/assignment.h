@@ -1,0 +1,92 @@
+/* Assignment: the replicas of a stream, and the change of them that is under way. The catalog
+ * decides it, servers create and delete their replicas by it, and the stream's leader brings the
+ * members of its group into line with it. A plain value.
+ *
+ * A replica leaves the assignment only after its group has committed its removal, or by a rescue.
+ * So a server may be listed twice: with a lost replica, and with the one that follows it. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum {
+    STREAM_COPIES_MAX = 5,
+    /* Old and new replicas together; a change that needs more is refused. */
+    ASSIGNED_MAX = 16,
+};
+
+/* A replica's id is the number of its server and its life: 1 for the replicas that a stream was
+ * created with, else one more than the epoch that added it. */
+static inline uint64_t replica_of(uint32_t server, uint32_t life) {
+    return (uint64_t)server << 32 | life;
+}
+static inline uint32_t replica_server(uint64_t replica) {
+    return (uint32_t)(replica >> 32);
+}
+static inline uint32_t replica_life(uint64_t replica) {
+    return (uint32_t)replica;
+}
+
+/* The values of these three enums are stored. */
+typedef enum ReplicaMark {
+    MARK_LEAVING = 1,   /* not wanted any more */
+    MARK_LOST = 2,      /* and takes part in nothing: damaged, or its store is gone */
+    MARK_ABANDONED = 4, /* and a rescue does not wait for it */
+    MARK_SEED = 8,      /* founds the group as its only member */
+    MARKS_ALL = 15,
+} ReplicaMark;
+
+typedef enum AssignmentChange {
+    CHANGE_NONE, /* the group's voters are the assigned replicas */
+    CHANGE_SCALE,
+    CHANGE_MOVE,
+    CHANGE_REPLACE, /* of single replicas */
+} AssignmentChange;
+
+typedef enum RescuePhase {
+    RESCUE_NONE,
+    RESCUE_FROZEN, /* all replicas stand still, so that their logs can be compared */
+    RESCUE_SEEDED, /* the seed makes itself the only member */
+} RescuePhase;
+
+typedef struct Assignment {
+    uint64_t replicas[ASSIGNED_MAX];
+    uint8_t marks[ASSIGNED_MAX];
+    uint8_t count, origin_count;
+    AssignmentChange change;
+    RescuePhase rescue;
+    uint32_t epoch;                     /* counts the changes */
+    uint32_t rescue_epoch, rescue_term; /* of the last rescue; 0: there was none */
+    uint32_t evacuated;                 /* a server that repairs do not choose; 0: none */
+    uint32_t origin[STREAM_COPIES_MAX]; /* the servers that a cancel goes back to */
+    int64_t since_ns;                   /* when the change began */
+} Assignment;
+
+/* The stream has a consensus group. One that goes back to one replica keeps it. */
+static inline bool assignment_is_replicated(const Assignment *assignment) {
+    return assignment->count > 1 || assignment->epoch > 0;
+}
+
+bool assignment_equal(const Assignment *a, const Assignment *b);
+/* Where the replica is listed that server keeps now; -1: it has none. */
+int assignment_find(const Assignment *assignment, uint32_t server);
+/* That replica; 0: none. */
+uint64_t assignment_replica_on(const Assignment *assignment, uint32_t server);
+/* The marks of a replica; one that is not listed is leaving and lost. */
+unsigned assignment_marks(const Assignment *assignment, uint64_t replica);
+/* The servers of the replicas that are not leaving; returns how many. */
+size_t assignment_wanted(const Assignment *assignment, uint32_t out_servers[ASSIGNED_MAX]);
+
+/* A copy with the next epoch, for the functions below to change. A change that is under way keeps
+ * its kind and its origin. */
+Assignment assignment_next(const Assignment *assignment, AssignmentChange change, int64_t now_ns);
+/* Exactly these servers shall have a replica. False: the list has no room for them. */
+bool assignment_want(Assignment *assignment, const uint32_t *servers, size_t count);
+/* Adds marks to all replicas of server. */
+void assignment_mark(Assignment *assignment, uint32_t server, unsigned marks);
+/* The group has removed the replicas whose positions are the bits of removed. is_done: its voters
+ * are the wanted replicas, which ends the change. */
+void assignment_advance(Assignment *assignment, unsigned removed, bool is_done);
+/* The group begins anew in term with seed as its only member; all other replicas are lost. */
+void assignment_seed(Assignment *assignment, uint64_t seed, uint32_t term);

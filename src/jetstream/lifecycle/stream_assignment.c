@@ -1,0 +1,178 @@
+#include "jetstream/lifecycle/stream_assignment.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "jetstream/blob/stream_blob.h"
+#include "jetstream/consumer/consumer_set.h"
+#include "jetstream/message/messages.h"
+#include "jetstream/stream/usage.h"
+#include "journal/replica_renew.h"
+
+/* What a failing disk may have refused is tried again after so long. */
+#define RETRY_NS ((uint64_t)10 * NS_PER_S)
+
+static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t own,
+                          bool is_start) {
+    ConsensusMember members[ASSIGNED_MAX] = {{.replica = own}};
+    ReplicaBirth birth = {.replica = own,
+                          .members = {members, 0},
+                          .is_repeat = is_start,
+                          .is_later = replica_life(own) > 1};
+    bool is_seed = assignment_marks(assignment, own) & MARK_SEED;
+    /* A backup from the time when the stream had one copy. */
+    bool is_outdated = assignment->epoch > 0 && !is_seed && stream->group.index_last > 0;
+
+    if (assignment->epoch == 0) {
+        for (size_t i = 0; i < assignment->count; i++)
+            members[birth.members.count++].replica = assignment->replicas[i];
+        birth.stands_first = own == assignment->replicas[0];
+    } else if (is_seed || is_outdated) {
+        birth.members.count = 1;
+        birth.stands_first = is_seed;
+        birth.has_forgotten = is_outdated;
+        birth.term = is_seed ? assignment->rescue_term : 0;
+    }
+    Status status = journal_replicate(stream->js->journal, &stream->group, &birth);
+    if (status != OK)
+        LOG_ERR("stream cannot be replicated", "name=%.*s why=%s", SLICE_ARG(stream_name(stream)),
+                status_text(status));
+}
+
+/* ---- an only copy becomes the first replica, while it serves ---- */
+
+/* Replicas of a memory stream go through the log, and count their messages like file streams. */
+static void leave_memory(Stream *stream) {
+    MsgScan scan;
+    uint64_t seq, bytes = 0;
+
+    stream->group.is_memory = false;
+    msg_scan_up(&scan, stream->index, stream->state.first_seq);
+    for (const MsgSlot *slot; (slot = msg_scan_next_up(&scan, &seq)) != NULL;)
+        bytes += stream_accounted_bytes(stream, stream_slot_subject(stream, slot).len, slot->size);
+    usage_count(stream, (int64_t)(bytes - stream->state.bytes));
+    stream->state.bytes = bytes;
+    stream->assigned->needs_checkpoint = true;
+}
+
+static void on_drained(JournalGroup *group, void *cookie) {
+    Stream *stream = cookie;
+    StreamAssignment *assigned = stream->assigned;
+
+    if (journal_is_saving(stream->js->journal)) {
+        journal_release(stream->js->journal, group);
+        return;
+    }
+    if (group->is_memory)
+        leave_memory(stream);
+    assigned->is_founding = true;
+    begin_replica(stream, &assigned->assignment, assigned->own, false);
+    if (group->replica)
+        stream_assignment_tick(stream);
+}
+
+static void found(Stream *stream) {
+    if (journal_is_held(&stream->group) || journal_is_saving(stream->js->journal))
+        return;
+    if (!stream->is_replicated) { /* before the pause: no entry that waits may refer to a blob */
+        stream->is_replicated = true;
+        stream_blobs_configure(stream);
+        stream->assigned->needs_checkpoint = consumer_set_log_more(stream->serving);
+        stream->consumers = consumer_set_copy(stream->serving);
+    }
+    journal_pause(stream->js->journal, &stream->group, on_drained, stream);
+}
+
+bool stream_end_founding(Stream *stream, bool leads) {
+    if (!stream->assigned || !stream->assigned->is_founding)
+        return false;
+    stream->assigned->is_founding = false;
+    if (!leads)
+        stream_stop(stream);
+    journal_release(stream->js->journal, &stream->group);
+    stream->js->on_lead(stream, leads);
+    return true;
+}
+
+/* ---- following the assignment ---- */
+
+static void force(Stream *stream) {
+    StreamAssignment *assigned = stream->assigned;
+    uint64_t now_ns = stream->js->home->now_ns;
+    const ForcedMembers alone = {.term = assigned->assignment.rescue_term};
+
+    if (stream->is_started || (assigned->forced_ns && now_ns - assigned->forced_ns < RETRY_NS))
+        return;
+    if (journal_force_members(&stream->group, &alone) == OK)
+        assigned->forced_ns = now_ns;
+}
+
+static void await_checkpoint(Stream *stream) {
+    StreamAssignment *assigned = stream->assigned;
+    uint64_t now_ns = stream->js->home->now_ns;
+
+    if (assigned->checkpoint && journal_has_checkpoint(stream->js->journal, assigned->checkpoint)) {
+        assigned->needs_checkpoint = false;
+    } else if (!assigned->checkpoint || now_ns - assigned->checkpoint_ns >= RETRY_NS) {
+        uint64_t number = journal_want_checkpoint(stream->js->journal);
+        assigned->checkpoint = assigned->checkpoint ? assigned->checkpoint : number;
+        assigned->checkpoint_ns = now_ns;
+    }
+}
+
+void stream_assignment_tick(Stream *stream) {
+    const StreamAssignment *assigned = stream->assigned;
+
+    if (!assigned)
+        return;
+    unsigned marks = assignment_marks(&assigned->assignment, assigned->own);
+    if (!stream->group.replica) {
+        if (stream->is_started)
+            found(stream);
+    } else if (marks & MARK_LOST) {
+        journal_stop_replica(&stream->group, "the cluster replaces it");
+    } else if (assigned->assignment.rescue == RESCUE_FROZEN) {
+        journal_stop_replica(&stream->group, "the stream has lost its quorum and is being rescued");
+    } else if (assigned->assignment.rescue == RESCUE_SEEDED && marks & MARK_SEED) {
+        force(stream);
+    }
+    if (assigned->needs_checkpoint && journal_leader(&stream->group))
+        await_checkpoint(stream);
+    if (journal_is_damaged(&stream->group))
+        (void)stream_end_founding(stream, false);
+}
+
+void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
+                   const StreamConfig *origin, bool is_start) {
+    if (assignment->epoch > 0 && !stream->assigned) {
+        stream->assigned = mem_zalloc(sizeof *stream->assigned);
+        link_init(&stream->assigned->read.link);
+    }
+    StreamAssignment *assigned = stream->assigned;
+    if (assigned) {
+        assigned->assignment = *assignment;
+        assigned->own = own;
+        stream_config_free(assigned->origin);
+        assigned->origin = origin ? stream_config_copy(origin) : NULL;
+        assigned->asked_term = assigned->confirmed_term = assigned->forced_ns = 0;
+        list_remove(&assigned->read.link);
+    }
+    if (!stream->group.replica && !stream->is_started) {
+        stream_replicate(stream);
+        begin_replica(stream, assignment, own, is_start);
+    }
+    stream_assignment_tick(stream);
+}
+
+/* Replicas from before a rescue know only its seed, and the seed needs only later ones. */
+bool stream_accepts(const JournalGroup *group, uint64_t from) {
+    const StreamAssignment *assigned = ((const Stream *)group)->assigned;
+    return !assigned || replica_life(from) > assigned->assignment.rescue_epoch ||
+           replica_life(assigned->own) > assigned->assignment.rescue_epoch;
+}
+
+void stream_assignment_free(Stream *stream) {
+    if (stream->assigned)
+        stream_config_free(stream->assigned->origin);
+    mem_free(stream->assigned);
+}

@@ -1,0 +1,39 @@
+/* What a stream's assignment means for its copy on this server: how the copy becomes a replica,
+ * when it stops, and whose messages it takes. On the stream's home. */
+#pragma once
+
+#include "jetstream/config/assignment.h"
+#include "jetstream/lifecycle/stream.h"
+#include "journal/replica.h"
+
+/* Of a stream whose replicas have changed since it was created. */
+typedef struct StreamAssignment {
+    Assignment assignment;
+    uint64_t own;
+    StreamConfig *origin; /* before the change; NULL: it cannot be cancelled */
+    /* An only copy becomes the first replica: it serves, and its entries wait until it leads. */
+    bool is_founding;
+    /* The log lacks a part of that replica's state: a restart would change it. */
+    bool needs_checkpoint;
+    uint64_t checkpoint, checkpoint_ns; /* the one that it waits for; when it asked last */
+    uint64_t forced_ns;                 /* when a rescue last made it the only member */
+
+    /* The leader's, while it changes the members (catalog/replica_probe.c). */
+    JournalRead read;
+    uint64_t asked_term, confirmed_term;
+    uint64_t caught_up;
+    bool lacks_quorum;
+} StreamAssignment;
+
+/* own: the replica of this server. Copies origin, which may be NULL. is_start: the store was just
+ * read. */
+void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
+                   const StreamConfig *origin, bool is_start);
+/* Tries again what had to wait. */
+void stream_assignment_tick(Stream *stream);
+/* The first replica leads, or never will. False: the stream was not waiting for that. */
+bool stream_end_founding(Stream *stream, bool leads);
+/* GroupOps.accepts */
+bool stream_accepts(const JournalGroup *group, uint64_t from);
+/* After the stream's group has left the journal. */
+void stream_assignment_free(Stream *stream);

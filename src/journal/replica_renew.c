@@ -1,0 +1,166 @@
+#include "journal/replica_renew.h"
+
+#include "base/bytes.h"
+#include "base/log.h"
+#include "io/clock.h"
+#include "journal/replica_private.h"
+
+bool journal_has_damage(const JournalGroup *group) {
+    const Replica *replica = group->replica;
+    return replica && (replica->is_stopped ? replica->has_forgotten || replica->fills.is_worthless
+                                           : replica->is_damaged);
+}
+
+void journal_stop_replica(JournalGroup *group, const char *why) {
+    Replica *replica = group->replica;
+    if (!replica || replica->is_stopped)
+        return;
+    LOG_WARNING("replica stopped", "group=%u replica=%llx why=%s", group->id,
+                (unsigned long long)replica->id, why);
+    replica->is_stopped = replica->is_damaged = true;
+    replica_fill_cancel(replica);
+    replica_look(replica);
+}
+
+bool journal_is_stopped(const JournalGroup *group) {
+    return group->replica && group->replica->is_stopped;
+}
+
+LastEntry journal_last_entry(const JournalGroup *group) {
+    if (!group->replica || group->fill_index)
+        return (LastEntry){0};
+    uint64_t index = replica_tail_last(&group->replica->tail);
+    return (LastEntry){replica_tail_term(&group->replica->tail, index), index};
+}
+
+/* The engine answers "it is so already" only when nothing else stands against a change. */
+bool journal_can_change_members(Journal *journal, JournalGroup *group) {
+    return group->replica && replica_takes(group->replica) &&
+           group->replica->durable.commit >= replica_last_change(group->replica) &&
+           journal_change_member(journal, group, ENTRY_ADD_VOTER, group->replica->id) == ERR_EXISTS;
+}
+
+/* --- a new replica in the same store --- */
+
+Status journal_renew(Journal *journal, JournalGroup *group, uint64_t replica) {
+    ASSERT(group->id == 0 && journal_is_stopped(group));
+    Link *before = group->link.prev; /* checkpoints save groups in the order of this list */
+
+    journal_remove_group(journal, group);
+    list_push_front(before, &group->link);
+    return journal_replicate(journal, group, &(ReplicaBirth){.replica = replica, .is_later = true});
+}
+
+static bool is_birth(const Record *record, ReplicaNote *out_note) {
+    return replica_note_read(record, out_note) && out_note->kind == REPLICA_NOTE_STATE;
+}
+
+static void replay_birth(JournalGroup *group, const ReplicaNote *note, LogPosition place) {
+    if (group->replica)
+        replica_leave(group);
+    replica_new(group->home->journal, group, note, true)->born_at = place;
+    group->index_loaded = group->index_read = 0;
+}
+
+bool replica_skips(JournalGroup *group, const Record *record, LogPosition place) {
+    Replica *replica = group->replica;
+    ReplicaNote note;
+
+    if (!replica && group->awaited_replica) {
+        if (is_birth(record, &note) && note.replica == group->awaited_replica)
+            replay_birth(group, &note, place);
+        return true;
+    }
+    if (group->id == 0 && is_birth(record, &note) && note.index == 0 &&
+        note.replica > journal_replica(group)) {
+        replay_birth(group, &note, place);
+        return true;
+    }
+    if (!replica)
+        return false;
+    if (replica->born_at == BIRTH_NOT_DURABLE && is_birth(record, &note) &&
+        note.replica == replica->id) {
+        replica->born_at = place;
+        replica->is_noted = true;
+    }
+    return place < replica->born_at;
+}
+
+/* --- without a quorum --- */
+
+static void write_vote(Replica *replica, uint64_t term, uint64_t commit) {
+    replica->noted = (ReplicaFacts){term, replica->id, commit};
+    const ReplicaNote note = {
+        .kind = REPLICA_NOTE_VOTE, .term = term, .vote = replica->id, .commit = commit};
+    replica_write_note(replica, &note);
+}
+
+static void write_change(Replica *replica, EntryKind kind, uint64_t member) {
+    char id[8];
+    bytes_put_u64(id, member);
+    const Record record = {.type = RECORD_MEMBERS,
+                           .flags = (uint8_t)kind,
+                           .time_ns = clock_wall_ns(),
+                           .payload = slice_from(id, sizeof id)};
+    const ConsensusEntry entry = {.term = replica->noted.term, .replica = member, .kind = kind};
+    replica_write_entry(replica, &entry, &record, (Slice){0}, NULL);
+}
+
+static bool is_among(ConsensusMembers members, uint64_t replica) {
+    for (size_t i = 0; i < members.count; i++)
+        if (members.list[i].replica == replica)
+            return true;
+    return false;
+}
+
+/* Entries that are not applied yet may add members too. */
+static void remove_others(Replica *replica, ConsensusMembers kept) {
+    MemberList known = {0};
+
+    replica_members_at(replica, replica->group->index_applied, &known);
+    for (size_t i = 0; i < replica->tail.changes.len; i++) {
+        const ConsensusChange *change = &replica->tail.changes.at[i];
+        if (change->index > replica->group->index_applied)
+            vec_push(&known, ((ConsensusMember){.replica = change->entry.replica}));
+    }
+    for (size_t i = 0; i < known.len; i++)
+        if (known.at[i].replica != replica->id && !is_among(kept, known.at[i].replica))
+            write_change(replica, ENTRY_REMOVE, known.at[i].replica);
+    vec_done(&known);
+}
+
+Status journal_force_members(JournalGroup *group, const ForcedMembers *forced) {
+    Replica *replica = group->replica;
+    LastEntry last = journal_last_entry(group);
+
+    if (last.index == 0)
+        return ERR_NOT_FOUND;
+    if (replica->written != replica->returned || replica->has_failed)
+        return ERR_BUSY;
+    replica_fill_cancel(replica);
+    consensus_close(replica->engine);
+    replica->engine = NULL;
+    replica_look(replica);
+    replica_forget_messages(replica, false);
+    vec_clear(&replica->tickets);
+    replica->proposed = 0;
+    replica->is_stopped = replica->is_damaged = replica->has_forgotten = false;
+    replica->fills.is_worthless = false;
+    replica->is_forced = true;
+    if (group->id == 0)
+        witness_set_catalog_damaged(replica->journal->store->witness, false);
+
+    uint64_t used = replica->noted.term > last.term ? replica->noted.term : last.term;
+    uint64_t term = forced->term > used ? forced->term : used + 1;
+    write_vote(replica, term, group->index_applied);
+    write_change(replica, ENTRY_ADD_VOTER, replica->id);
+    remove_others(replica, forced->kept);
+    for (size_t i = 0; i < forced->draft_count; i++)
+        replica_write_entry(replica, &(ConsensusEntry){.term = term}, &forced->drafts[i],
+                            (Slice){0}, NULL);
+    write_vote(replica, term, replica_tail_last(&replica->tail));
+    (void)journal_want_checkpoint(replica->journal); /* so that no start finds old damage again */
+    replica_wake(replica);
+    replica_touch(replica);
+    return OK;
+}

@@ -1,0 +1,70 @@
+"""What the catalog sees to in a whole cluster: new streams, restores, accounts and their limits."""
+
+import json
+
+from replicas import configure, create_filled, error_of, lead_from, messages_of, until_on
+from rig import ACCOUNTS, ask, healthy_cluster
+from run import test
+from server import until
+
+B = {"user": "b", "pass": "b"}
+
+
+def add_account(member, jetstream="enabled"):
+    account = f"B {{ jetstream: {jetstream}, users: [{{user: b, password: b}}] }}\n  SYS {{"
+    member.reload(more=member.more.replace(ACCOUNTS, ACCOUNTS.replace("SYS {", account)))
+    member.until_logged("Reloaded")
+
+
+@test(only_ours=True)
+def a_new_stream_takes_messages_through_every_server_at_once(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as here, cluster["n3"].wire() as there:
+            for i in range(60):
+                configure(here, "CREATE", f"S{i}", 1, ["!on:n3"])
+                assert b'"seq":1' in there.request(f"S{i}", "x").data.replace(b" ", b"")
+
+
+@test(only_ours=True)
+def a_restored_stream_gets_all_its_replicas(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        messages = create_filled(wire, "S", 3)
+        wire.sub("archive")
+        backup = ask(wire, "STREAM.SNAPSHOT.S", {"deliver_subject": "archive"})
+        chunks = []
+        while (chunk := wire.take(lambda op: getattr(op, "subject", "") == "archive")).data:
+            chunks.append(chunk.data)
+            if chunk.reply:
+                wire.pub(chunk.reply)
+        ask(wire, "STREAM.DELETE.S")
+        request = {"config": backup["config"], "state": backup["state"]}
+        subject = ask(wire, "STREAM.RESTORE.S", request)["deliver_subject"]
+        for data in chunks:
+            wire.request(subject, data)
+        assert json.loads(wire.request(subject).data)["config"]["num_replicas"] == 3
+        for name in until_on(wire, "S", "n1 n2 n3")[:2]:
+            lead_from(wire, "S", name)
+            assert messages_of(wire, "S") == messages
+
+
+@test(only_ours=True)
+def an_account_that_comes_late_gets_its_replicas_and_shares_its_limits(context):
+    limits = "{max_file: 100000}"
+    with healthy_cluster(context.binary) as cluster:
+        *early, late = sorted(cluster, key=lambda m: m.get("/jsz")["meta_cluster"]["leader"] != m.name)
+        for member in early:
+            add_account(member, limits)
+        with early[0].wire(**B) as wire:
+            messages = create_filled(wire, "S", 3)
+            add_account(late, limits)
+            lead_from(wire, "S", late.name)
+            assert messages_of(wire, "S") == messages
+
+            too_large = {"name": "T", "num_replicas": 3, "max_bytes": 40000}
+            assert error_of(wire, "STREAM.CREATE.T", too_large) == 10047
+            configure(wire, "CREATE", "ONE", 1, ["on:n1"])
+            configure(wire, "CREATE", "TWO", 1, ["on:n2"], max_msgs=1)
+            assert b"error" not in wire.request("ONE", "x" * 90000).data
+            until(lambda: b"10002" in wire.request("TWO", "x" * 20000).data, "the limit holds on n2")
+            ask(wire, "STREAM.PURGE.ONE")
+            until(lambda: b"error" not in wire.request("TWO", "x" * 20000).data, "there is room again")

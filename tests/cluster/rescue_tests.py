@@ -1,0 +1,121 @@
+"""Servers lose their stores, or die for good: one of three, and most of them."""
+
+import os
+
+from replicas import (
+    administer,
+    configure,
+    create_filled,
+    error_of,
+    lead_from,
+    messages_of,
+    until_meta,
+    until_on,
+    wipe,
+)
+from rig import ask, healthy_cluster, store
+from run import test
+from server import until
+
+
+def until_stored(member, count):
+    until(lambda: member.get("/jsz")["messages"] == count, lambda: member.get("/jsz"))
+
+
+@test(only_ours=True)
+def an_empty_store_is_filled_and_an_only_copy_waits_for_its_own(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        n1 = cluster["n1"]
+        messages = create_filled(wire, "ALL", 3)
+        create_filled(wire, "ONE", 1, ["on:n1"])
+        n1.kill()
+        os.rename(f"{n1.dir}/store", f"{n1.dir}/unmounted")
+        n1.start()
+        until_stored(n1, len(messages))
+        until_on(wire, "ALL", "n1 n2 n3")
+        until_meta(n1, 3, 2)
+        assert error_of(wire, "STREAM.INFO.ONE") == 10118
+        store(wire, "ALL", "meanwhile")
+
+        wipe(n1)
+        os.rename(f"{n1.dir}/unmounted", f"{n1.dir}/store")
+        n1.start()
+        until_stored(n1, 2 * len(messages) + 1)
+        n1.kill()
+        n1.start()
+        until_on(wire, "ALL", "n1 n2 n3")
+        cluster.until_healthy()
+        lead_from(wire, "ALL", "n1")
+        assert messages_of(wire, "ALL") == [*messages, "meanwhile"]
+        assert messages_of(wire, "ONE") == messages
+
+
+@test(only_ours=True)
+def the_last_server_is_rescued_and_those_that_were_removed_stay_out(context):
+    with healthy_cluster(context.binary) as cluster:
+        n1, n2, n3 = cluster
+        with n3.wire() as wire:
+            messages = create_filled(wire, "S", 3)
+            until_stored(n3, len(messages))
+            n1.kill()
+            n2.kill()
+            answer = administer(n3, "META.RESCUE", {"quorum_needed": 1})
+            assert (answer["server"], answer["prev_quorum"], answer["new_quorum"]) == ("n3", 2, 1)
+            until_meta(n3, 1, 1)
+            wire.sub("$JS.EVENT.ADVISORY.STREAM.RESCUED.S")
+            for name in ("n1", "n2"):
+                administer(n3, "SERVER.REMOVE", {"peer": name})
+            assert wire.take(lambda op: "RESCUED" in getattr(op, "subject", ""))
+            store(wire, "S", "after")
+        n3.kill()
+        for member in (n3, n1, n2):
+            member.start()
+        for member in (n1, n2):
+            member.until_logged("this server was removed")
+            wipe(member)
+            member.start()
+        with n3.wire() as wire:
+            until_on(wire, "S", "n1 n2 n3")
+            lead_from(wire, "S", "n1")
+            assert messages_of(wire, "S") == [*messages, "after"]
+
+
+@test(only_ours=True)
+def two_empty_stores_wait_for_the_operator(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n3"].wire() as wire:
+        n1, n2, n3 = cluster
+        messages = create_filled(wire, "S", 3)
+        until_stored(n3, len(messages))
+        for step in (wipe, type(n1).start):
+            step(n1)
+            step(n2)
+        ask(wire, "STREAM.NAMES", wanted=lambda answer: "error" in answer)
+        administer(n3, "META.RESCUE", {"quorum_needed": 1})
+        until_stored(n1, len(messages))
+        until_on(wire, "S", "n1 n2 n3")
+        assert messages_of(wire, "S") == messages
+
+
+@test(only_ours=True)
+def a_stream_of_two_replicas_goes_on_from_the_one_that_is_left(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n3"].wire() as wire:
+        messages = create_filled(wire, "S", 2, ["!on:n3"])
+        create_filled(wire, "ONE", 1, ["on:n1"])
+        wipe(cluster["n1"])
+        cluster["n1"].start()
+        until_stored(cluster["n1"], len(messages))
+        until_on(wire, "S", "n1 n2")
+        assert messages_of(wire, "S") == messages
+        ask(wire, "STREAM.PEER.REMOVE.ONE", {"peer": "n1"})  # its store is given up
+        assert store(wire, "ONE", "anew")["seq"] == 1
+
+
+@test(only_ours=True)
+def five_servers_vote_in_the_meta_group(context):
+    with healthy_cluster(context.binary, 6) as cluster, cluster["n6"].wire() as wire:
+        until_meta(cluster["n6"], 6, 3)
+        for left, name in ((5, "n1"), (4, "n2"), (3, "n3")):
+            cluster[name].kill()
+            administer(cluster["n6"], "SERVER.REMOVE", {"peer": name})
+            until_meta(cluster["n6"], left, left // 2 + 1)
+        configure(wire, "CREATE", "S", 3)
