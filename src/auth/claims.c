@@ -3,6 +3,7 @@
 #include <stddef.h>
 
 #include "auth/auth.h"
+#include "auth/claims_exports.h"
 #include "proto/json.h"
 #include "proto/subject.h"
 
@@ -68,8 +69,7 @@ static const JsonSchema grant_schema = JSON_SCHEMA("User", grant_fields);
 static const JsonField permission_fields[] = {PERMISSION_ROWS};
 static const JsonSchema permission_schema = JSON_SCHEMA("Permissions", permission_fields);
 
-static Status fail(Buf *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static Status fail(Buf *error, const char *format, ...) {
+Status claims_fail(Buf *error, const char *format, ...) {
     va_list args;
     va_start(args, format);
     if (error)
@@ -98,7 +98,7 @@ static Status read_hours(UserGrant *grant, Buf *error) {
     for (size_t i = 0; i < grant->hour_count; i++) {
         ClaimHours *hours = &grant->hours[i];
         if (!read_time(hours->start, &hours->start_s) || !read_time(hours->end, &hours->end_s))
-            return fail(error, "times want a start and an end such as \"08:00:00\"");
+            return claims_fail(error, "times want a start and an end such as \"08:00:00\"");
     }
     return OK;
 }
@@ -110,13 +110,13 @@ static Status read_sources(Slice raw, Arena *arena, ClaimList *out, Buf *error) 
         return OK;
     bool is_list = raw.ptr[0] == '[';
     if (!is_list && raw.ptr[0] != '"')
-        return fail(error, "src is no list of networks");
+        return claims_fail(error, "src is no list of networks");
     rest = is_list ? (Slice){0} : json_unescape(slice_from(raw.ptr + 1, raw.len - 2), arena);
     out->at = arena_alloc(arena, (raw.len / 2 + 1) * sizeof *out->at);
     while (is_list ? json_next_element(raw, &at, &value) : slice_cut(&rest, ',', &one)) {
         if (is_list) {
             if (value.ptr[0] != '"')
-                return fail(error, "src is no list of networks");
+                return claims_fail(error, "src is no list of networks");
             one = json_unescape(slice_from(value.ptr + 1, value.len - 2), arena);
         }
         if (slice_trim(one).len)
@@ -130,7 +130,8 @@ static Status check_subjects(const Slice *list, size_t count, Buf *error) {
     for (size_t i = 0; i < count; i++) {
         Slice subject = slice_first(list[i], slice_find(list[i], ' '));
         if (!subject_is_valid(subject))
-            return fail(error, "\"%.*s\" is no subject", SLICE_ARG(slice_first(list[i], 256)));
+            return claims_fail(error, "\"%.*s\" is no subject",
+                               SLICE_ARG(slice_first(list[i], 256)));
     }
     return OK;
 }
@@ -173,7 +174,7 @@ static Status read_grant(Slice json, int64_t limit, bool has_templates, Arena *a
 static Status read_token(Slice token, const char *type, Arena *arena, Buf *error, Jwt *out) {
     Status status = jwt_read(token, arena, error, out);
     if (status == OK && !slice_equal(out->type, slice_of_text(type)))
-        return fail(error, "not %s claim", type);
+        return claims_fail(error, "not %s claim", type);
     return status;
 }
 
@@ -198,7 +199,7 @@ Status claims_read_user(Slice token, Arena *arena, Buf *out_error, UserClaims *o
     UserRest rest = {0};
     Status status = read_token(token, "user", arena, out_error, &claims.jwt);
     if (status == OK && !nkey_is_public(claims.jwt.subject, NKEY_USER))
-        status = fail(out_error, "its subject is no user");
+        status = claims_fail(out_error, "its subject is no user");
     if (status == OK)
         status = json_read(place_of_rest(&claims.jwt), &user_schema, JSON_LOOSE, arena, &rest,
                            out_error);
@@ -217,7 +218,7 @@ Status claims_read_user(Slice token, Arena *arena, Buf *out_error, UserClaims *o
 
 typedef struct AccountParts {
     AccountClaims claims;
-    Slice keys, revocations, defaults, mappings, imports, exports, tiers;
+    Slice keys, revocations, defaults, mappings, tiers;
 } AccountParts;
 
 #define LIMIT(field, name) JSON_ROW(AccountParts, claims.field, name, JSON_INT)
@@ -268,8 +269,6 @@ static const JsonField account_fields[] = {
     JSON_ROW(AccountParts, revocations, "revocations", JSON_RAW),
     JSON_ROW(AccountParts, defaults, "default_permissions", JSON_RAW),
     JSON_ROW(AccountParts, mappings, "mappings", JSON_RAW),
-    JSON_ROW(AccountParts, imports, "imports", JSON_RAW),
-    JSON_ROW(AccountParts, exports, "exports", JSON_RAW),
     JSON_OBJECT_ROW("trace", &trace_schema, JSON_NONE),
     JSON_OBJECT_ROW("authorization", &authorization_schema, JSON_NONE),
     JSON_LIST_ROW(AccountParts, claims.tags.at, claims.tags.count, "tags", JSON_STRINGS),
@@ -318,7 +317,7 @@ static Status read_signing_key(Slice json, Arena *arena, Buf *error, SigningKey 
         if (status != OK)
             return status;
         if (!slice_equal(parts.kind, LIT("user_scope")))
-            return fail(error, "a signing key has a scope of an unknown kind");
+            return claims_fail(error, "a signing key has a scope of an unknown kind");
         out->key = parts.key;
         out->role = parts.role;
         out->has_scope = true;
@@ -327,8 +326,9 @@ static Status read_signing_key(Slice json, Arena *arena, Buf *error, SigningKey 
         if (status != OK)
             return status;
     }
-    return nkey_is_public(out->key, NKEY_ACCOUNT) ? OK
-                                                  : fail(error, "a signing key is no account key");
+    return nkey_is_public(out->key, NKEY_ACCOUNT)
+               ? OK
+               : claims_fail(error, "a signing key is no account key");
 }
 
 static Status read_signing_keys(Slice json, Arena *arena, Buf *error, AccountClaims *out) {
@@ -347,15 +347,20 @@ static Status read_signing_keys(Slice json, Arena *arena, Buf *error, AccountCla
     return OK;
 }
 
-static Status read_revocations(Slice json, Arena *arena, Buf *error, AccountClaims *out) {
+Status claims_read_revocations(Slice json, Arena *arena, Buf *out_error, Revocation **out_list,
+                               size_t *out_count) {
     Slice key, value;
-    out->revocations = arena_zalloc(arena, (count_members(json) + 1) * sizeof *out->revocations);
-    for (size_t at = 0; json.len && json_next_member(json, &at, &key, &value);) {
-        Revocation *one = &out->revocations[out->revocation_count++];
-        one->key = json_unescape(key, arena);
-        if (slice_parse_i64(value, &one->until_s) != OK)
-            return fail(error, "a revocation has no time");
+    size_t count = 0;
+    if (!is_a(json, '{'))
+        return claims_fail(out_error, "a list of it is none");
+    Revocation *list = arena_zalloc(arena, (count_members(json) + 1) * sizeof *list);
+    for (size_t at = 0; json.len && json_next_member(json, &at, &key, &value); count++) {
+        list[count].key = json_unescape(key, arena);
+        if (slice_parse_i64(value, &list[count].until_s) != OK)
+            return claims_fail(out_error, "a revocation has no time");
     }
+    *out_list = list;
+    *out_count = count;
     return OK;
 }
 
@@ -376,7 +381,7 @@ static Status read_mappings(Slice json, Arena *arena, Buf *error, AccountClaims 
     for (size_t at = 0; json.len && json_next_member(json, &at, &key, &value);) {
         ClaimMapping *mapping = &out->mappings[out->mapping_count++];
         if (value.ptr[0] != '[')
-            return fail(error, "a mapping has no list of destinations");
+            return claims_fail(error, "a mapping has no list of destinations");
         mapping->from = json_unescape(key, arena);
         mapping->dests = arena_zalloc(arena, (count_elements(value) + 1) * sizeof *mapping->dests);
         for (size_t i = 0; json_next_element(value, &i, &one);) {
@@ -385,7 +390,7 @@ static Status read_mappings(Slice json, Arena *arena, Buf *error, AccountClaims 
             if (status != OK)
                 return status;
             if (dest.weight > 100)
-                return fail(error, "a mapping has a weight above 100");
+                return claims_fail(error, "a mapping has a weight above 100");
             mapping->dests[mapping->count++] = (MappingDest){
                 dest.subject, dest.weight ? (unsigned)dest.weight : 100, dest.cluster};
         }
@@ -421,28 +426,28 @@ Status claims_read_account(Slice token, Arena *arena, Buf *out_error, AccountCla
     AccountClaims *claims = &parts.claims;
     Status status = read_token(token, "account", arena, out_error, &claims->jwt);
     if (status == OK && !nkey_is_public(claims->jwt.subject, NKEY_ACCOUNT))
-        status = fail(out_error, "its subject is no account");
+        status = claims_fail(out_error, "its subject is no account");
     if (status == OK)
         status = json_read(claims->jwt.nats, &account_schema, JSON_LOOSE, arena, &parts, out_error);
-    if (status == OK && (!is_a(parts.keys, '[') || !is_a(parts.revocations, '{') ||
-                         !is_a(parts.mappings, '{') || !is_a(parts.tiers, '{')))
-        status = fail(out_error, "a list of it is none");
+    if (status == OK &&
+        (!is_a(parts.keys, '[') || !is_a(parts.mappings, '{') || !is_a(parts.tiers, '{')))
+        status = claims_fail(out_error, "a list of it is none");
     if (status == OK)
         status = read_signing_keys(parts.keys, arena, out_error, claims);
     if (status == OK)
-        status = read_revocations(parts.revocations, arena, out_error, claims);
+        status = claims_read_revocations(parts.revocations, arena, out_error, &claims->revocations,
+                                         &claims->revocation_count);
     if (status == OK)
         status = read_mappings(parts.mappings, arena, out_error, claims);
     if (status == OK)
         status = read_tiers(parts.tiers, arena, out_error, &claims->jetstream);
     if (status == OK)
         status = read_defaults(parts.defaults, arena, out_error, &claims->default_permissions);
-    if (status != OK)
-        return status;
-    claims->has_imports = parts.imports.len > 2;
-    claims->has_exports = parts.exports.len > 2;
-    *out = *claims;
-    return OK;
+    if (status == OK)
+        status = claims_read_exports(claims, arena, out_error);
+    if (status == OK)
+        *out = *claims;
+    return status;
 }
 
 /* ---- operators ---- */
@@ -460,13 +465,13 @@ Status claims_read_operator(Slice token, Arena *arena, Buf *out_error, OperatorC
     OperatorClaims claims = {0};
     Status status = read_token(token, "operator", arena, out_error, &claims.jwt);
     if (status == OK && !nkey_is_public(claims.jwt.subject, NKEY_OPERATOR))
-        status = fail(out_error, "its subject is no operator");
+        status = claims_fail(out_error, "its subject is no operator");
     if (status == OK)
         status =
             json_read(claims.jwt.nats, &operator_schema, JSON_LOOSE, arena, &claims, out_error);
     for (size_t i = 0; status == OK && i < claims.signing_keys.count; i++)
         if (!nkey_is_public(claims.signing_keys.at[i], NKEY_OPERATOR))
-            status = fail(out_error, "a signing key is no operator key");
+            status = claims_fail(out_error, "a signing key is no operator key");
     if (status == OK)
         *out = claims;
     return status;

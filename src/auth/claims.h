@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "auth/export.h"
 #include "auth/permissions.h"
 #include "base/arena.h"
 #include "base/buf.h"
@@ -55,11 +56,6 @@ typedef struct SigningKey {
     UserGrant scope; /* texts may have {{functions}}: template.h */
 } SigningKey;
 
-typedef struct Revocation {
-    Slice key;       /* of a user; "*": everybody */
-    int64_t until_s; /* tokens issued until then */
-} Revocation;
-
 typedef struct ClaimMapping {
     Slice from;
     MappingDest *dests;
@@ -91,7 +87,8 @@ typedef struct AccountClaims {
     /* Others decide who its users are: auth callout. */
     ClaimList auth_users, allowed_accounts;
     Slice xkey;
-    bool has_imports, has_exports;
+    ExportList exports;
+    ImportList imports;
 } AccountClaims;
 
 typedef struct OperatorClaims {

@@ -41,12 +41,12 @@ static void an_account_is_read(void **state) {
     Buf nats = {0};
     AccountClaims claims;
     buf_printf(&nats,
-               "\"limits\":{\"conn\":5,\"leaf\":-1,\"disk_storage\":7,"
+               "\"limits\":{\"conn\":5,\"leaf\":-1,\"exports\":1,\"disk_storage\":7,"
                "\"tiered_limits\":{\"R3\":{\"disk_storage\":9},\"R1\":{\"disk_storage\":8}}},"
                "\"signing_keys\":[\"%s\",{\"kind\":\"user_scope\",\"key\":\"%s\",\"role\":\"r\","
                "\"template\":{\"pub\":{\"allow\":[\"{{name()}}.>\"]},\"subs\":-1}}],"
                "\"revocations\":{\"*\":5},\"mappings\":{\"a\":[{\"subject\":\"b\",\"weight\":40}]},"
-               "\"imports\":[],\"exports\":[{\"name\":\"x\"}]",
+               "\"imports\":[],\"exports\":[{\"subject\":\"x\",\"type\":\"stream\"}]",
                plain.text, scoped.text);
     Slice token = rig_token(arena, &operator, account.text, "account", "", buf_text(&nats));
     assert_int_equal(claims_read_account(token, arena, NULL, &claims), OK);
@@ -57,8 +57,8 @@ static void an_account_is_read(void **state) {
     assert_true(claims.keys[1].has_scope);
     assert_int_equal(claims.revocations[0].until_s, 5);
     assert_int_equal(claims.mappings[0].dests[0].weight_percent, 40);
-    assert_false(claims.has_imports);
-    assert_true(claims.has_exports);
+    assert_int_equal(claims.imports.count, 0);
+    assert_int_equal(claims.exports.count, 1);
     buf_done(&nats);
     arena_free(arena);
 }

@@ -3,6 +3,8 @@ auth_sources = files(
   'callout.c',
   'callout_call.c',
   'claims.c',
+  'claims_exports.c',
+  'export.c',
   'hash_checks.c',
   'hours.c',
   'networks.c',

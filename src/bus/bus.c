@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "bus/bus_private.h"
 #include "bus/denials.h"
+#include "bus/shadow.h"
 
 void bus_add_account(Bus *bus, Slice name) {
     ASSERT_HOME(bus);
@@ -18,6 +19,8 @@ void bus_add_account(Bus *bus, Slice name) {
     account->name = slice_to_text(name);
     account->lane = account_lane(name);
     interest_init(&account->interest, &bus->busy);
+    list_init(&account->imports.waiting);
+    list_init(&account->imports.answered);
     bus->accounts = mem_realloc(bus->accounts, (account->index + 1) * sizeof *bus->accounts);
     bus->accounts[bus->account_count++] = account;
     (void)map_put(&bus->names, account_name(account), account);
@@ -32,6 +35,7 @@ Bus *bus_new(Worker *home, const Slice *account_names, size_t account_count) {
     exchange_init(bus);
     congestion_init(bus);
     watches_init(bus);
+    imports_init(bus);
     home->bus = bus;
     return bus;
 }
@@ -43,6 +47,7 @@ void bus_free(Bus *bus) {
     bus->home->bus = NULL;
     exchange_done(bus);
     congestion_done(bus);
+    imports_done(bus);
     task_cancel(&bus->watch_task);
     for (size_t i = 0; i < bus->account_count; i++) {
         Account *account = bus->accounts[i];
@@ -98,37 +103,73 @@ Worker *account_home(const Account *account) {
     return here->all[account->lane % here->count];
 }
 
-static Sub *add(Account *account, Port *port, Slice subject, Slice queue, Slice sid, bool is_local,
-                uint32_t members) {
-    Bus *bus = account->bus;
-    ASSERT_HOME(bus);
-    ASSERT(port->home == bus->home);
-    ASSERT(port->ops->forward == NULL || bus->busy.depth == 0); /* others would change places */
+/* size: of the whole, with its texts. */
+static inline Sub *sub_new(Account *account, Port *port, Slice subject, Slice queue, Slice sid,
+                           size_t size) {
+    ASSERT_HOME(account->bus);
+    ASSERT(port->home == account->bus->home);
     ASSERT(subject.len <= UINT16_MAX && queue.len <= UINT16_MAX && sid.len <= UINT16_MAX);
 
-    Sub *sub = mem_alloc(offsetof(Sub, text) + subject.len + queue.len + sid.len);
+    Sub *sub = mem_alloc(size);
     memset(sub, 0, offsetof(Sub, text));
     sub->port = port;
     sub->account_index = (uint32_t)account->index;
     sub->subject_len = (uint16_t)subject.len;
     sub->queue_len = (uint16_t)queue.len;
     sub->sid_len = (uint16_t)sid.len;
-    sub->flags = (uint8_t)((is_local ? SUB_LOCAL : 0) | (sub_is_of_server(sub) ? SUB_SERVER : 0));
-    if (port->denials && denials_touch(port->denials, subject, queue_name(queue)))
-        sub->flags |= SUB_FILTERED;
-    sub->max = queue_is_marked(queue) ? members : 0;
     memcpy(sub->text, subject.ptr, subject.len);
     if (queue.len)
         memcpy(sub->text + subject.len, queue.ptr, queue.len);
     if (sid.len)
         memcpy(sub->text + subject.len + queue.len, sid.ptr, sid.len);
+    return sub;
+}
 
+/* See account_unrouted. */
+static bool is_unrouted(const Sub *sub) {
+    return (sub->flags & SUB_LINKED) &&
+           ((sub->flags & SUB_LOCAL) || sub->port->ops->kind == PORT_HUB);
+}
+
+/* Tells other workers, watches and taps that its members change. */
+static inline void announce(Account *account, const Sub *sub, uint32_t before, uint32_t after) {
+    int64_t delta = (int64_t)after - before;
+    if (is_unrouted(sub))
+        account_count_unrouted(account, sub_subject(sub), sub_queue(sub), delta);
+    if (!(sub->flags & SUB_LOCAL))
+        exchange_send_interest(account, sub_subject(sub), sub_queue(sub), sub_denials(sub), delta,
+                               is_unrouted(sub));
+    watches_tell_of(sub, before, after);
+}
+
+static Sub *add(Account *account, Port *port, Slice subject, Slice queue, Slice sid, bool is_local,
+                uint32_t members) {
+    Bus *bus = account->bus;
+    ASSERT(port->ops->forward == NULL || bus->busy.depth == 0); /* others would change places */
+
+    Sub *sub = sub_new(account, port, subject, queue, sid,
+                       offsetof(Sub, text) + subject.len + queue.len + sid.len);
+    sub->flags = (uint8_t)((is_local ? SUB_LOCAL : 0) | (sub_is_of_server(sub) ? SUB_SERVER : 0));
+    if (port->denials && denials_touch(port->denials, subject, queue_name(queue)))
+        sub->flags |= SUB_FILTERED;
+    sub->max = queue_is_marked(queue) ? members : 0;
     interest_add(&account->interest, sub);
     bus->stats.subscriptions++;
     bus->stats.inserts++;
-    if (!is_local)
-        exchange_send_interest(account, subject, queue, sub_denials(sub), members);
-    watches_tell_of(sub, 0, members);
+    announce(account, sub, 0, members);
+    if (account->imports.streams.len > 0)
+        shadows_renew(sub);
+    return sub;
+}
+
+Sub *sub_add_linked(Account *account, Port *port, Slice subject, Slice queue, unsigned flags,
+                    const SubLink *link) {
+    size_t link_at = sub_link_offset(subject.len + queue.len);
+    Sub *sub = sub_new(account, port, subject, queue, (Slice){0}, link_at + sizeof *link);
+    sub->flags = (uint8_t)flags;
+    memcpy((char *)sub + link_at, link, sizeof *link);
+    interest_add(&account->interest, sub);
+    announce(account, sub, 0, 1);
     return sub;
 }
 
@@ -162,9 +203,7 @@ void sub_set_members(Sub *sub, uint32_t members) {
         return;
     ASSERT_HOME(account->bus);
     sub->max = members;
-    exchange_send_interest(account, sub_subject(sub), sub_queue(sub), sub_denials(sub),
-                           (int64_t)members - before);
-    watches_tell_of(sub, before, members);
+    announce(account, sub, before, members);
 }
 
 Account *sub_account(const Sub *sub) {
@@ -178,12 +217,13 @@ void sub_remove(Sub *sub) {
     ASSERT(!(sub->flags & SUB_GONE));
 
     congestion_forget_sub(sub);
-    bus->stats.subscriptions--;
-    bus->stats.removes++;
-    if (!(sub->flags & SUB_LOCAL))
-        exchange_send_interest(account, sub_subject(sub), sub_queue(sub), sub_denials(sub),
-                               -(int64_t)sub_members(sub));
-    watches_tell_of(sub, sub_members(sub), 0);
+    if (sub->flags & SUB_SHADOWED)
+        shadows_remove(sub);
+    if (!(sub->flags & SUB_LINKED)) {
+        bus->stats.subscriptions--;
+        bus->stats.removes++;
+    }
+    announce(account, sub, sub_members(sub), 0);
     interest_remove(&account->interest, sub);
 }
 
@@ -197,13 +237,16 @@ void port_set_denials(Port *port, Shared *denials, Sub *const *subs, size_t sub_
         bool is_filtered = denials && denials_touch(denials, subject, queue_name(queue));
         if (!(sub->flags & SUB_LOCAL) && (is_filtered || sub_denials(sub))) {
             Account *account = sub_account(sub);
-            exchange_send_interest(account, subject, queue, is_filtered ? denials : NULL, 1);
-            exchange_send_interest(account, subject, queue, sub_denials(sub), -1);
+            exchange_send_interest(account, subject, queue, is_filtered ? denials : NULL, 1, false);
+            exchange_send_interest(account, subject, queue, sub_denials(sub), -1, false);
         }
         sub->flags = (uint8_t)((sub->flags & ~SUB_FILTERED) | (is_filtered ? SUB_FILTERED : 0));
     }
     shared_unref(port->denials);
     port->denials = denials;
+    for (size_t i = 0; i < sub_count; i++)
+        if (subs[i]->flags & SUB_SHADOWED)
+            shadows_renew(subs[i]);
 }
 
 void bus_stats(const Bus *bus, BusStats *out) {
@@ -215,11 +258,6 @@ void bus_stats(const Bus *bus, BusStats *out) {
         stats.cache_hits += interest->cache_hits;
     }
     *out = stats;
-}
-
-void account_each_sub(Account *account, void (*each)(void *cookie, Sub *sub), void *cookie) {
-    ASSERT_HOME(account->bus);
-    interest_each(&account->interest, each, cookie);
 }
 
 void account_add_tap(Account *account, InterestTap *tap) {

@@ -32,6 +32,8 @@ typedef struct MessageCopy {
     const char *headers, *payload; /* what it is a copy of */
 } MessageCopy;
 
+enum { VIA_PEER = 1, VIA_HUB = 2, VIA_SERVICE = 4 /* it crossed a service import */ };
+
 /* What is handed over. All bytes are borrowed for the call. */
 typedef struct Message {
     Slice subject; /* as the receiver shall see it */
@@ -45,6 +47,9 @@ typedef struct Message {
     Port *from;        /* the client of this worker that sent it, or NULL */
     uint64_t many;     /* set by the bus. Not 0: many here get this message one after the other, and
                           no other has the number: what one made of it may do for the next */
+    /* Set by the bus, for imports, which may act on a worker where from is not known. */
+    uint32_t origin; /* hash of PortOps.origin; 0 = none */
+    uint32_t via;    /* VIA_* */
 } Message;
 
 /* The message, or *room made from it, so that it has a hold. NULL: there is none to be had. */
@@ -57,6 +62,7 @@ typedef enum PortKind {
     PORT_CONSUMER,
     PORT_SYSTEM,
     PORT_WORKER,
+    PORT_IMPORT, /* another account, behind a service import */
     /* Other servers: */
     PORT_PEER, /* of this cluster */
     PORT_LEAF, /* a leafnode of this one */
@@ -88,6 +94,10 @@ typedef struct PortOps {
     void (*describe)(Port *port, Buf *out);
     /* May be NULL. A JSON object: who that is, in advisories. */
     void (*identify)(Port *port, Buf *out);
+    /* May be NULL. For services of other accounts: its round trip time (0 = not known), and the
+     * token of its user (empty = none that may be shown). */
+    uint64_t (*rtt_ns)(Port *port);
+    Slice (*jwt)(Port *port);
     /* May be NULL. Appends a subject that has a subscriber, from the end of this turn on, exactly
      * as long as the one behind the port is connected. */
     void (*presence)(Port *port, Buf *out);
@@ -262,8 +272,6 @@ void account_remove_tap(Account *account, InterestTap *tap);
 void account_each_interest(Account *account,
                            void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
                            void *cookie);
-/* 1 when a mapping begins at that very subject, which is then wanted. */
-uint64_t account_mapping_at(const Account *account, Slice subject);
 /* The count of one of them. */
 uint64_t account_interest(Account *account, Slice subject, Slice queue);
 /* Those that other servers have at this worker to exactly this subject: the plain ones, or to the
@@ -324,7 +332,7 @@ typedef struct BusStats {
     uint64_t fanout_max, fanout_sum, fanout_count; /* receivers per publish, publishes */
 } BusStats;
 void bus_stats(const Bus *bus, BusStats *out);
-/* Own subscriptions; each must not add or remove any. */
+/* Own subscriptions, without those that imports make; each must not add or remove any. */
 void account_each_sub(Account *account, void (*each)(void *cookie, Sub *sub), void *cookie);
 /* Those that cover literal; returns how many. */
 size_t bus_test_subject(Account *account, Slice literal, void (*each)(void *cookie, Sub *sub),

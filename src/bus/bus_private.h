@@ -5,14 +5,19 @@
 #include "base/vec.h"
 #include "bus/bus.h"
 #include "bus/congestion.h"
+#include "bus/denials.h"
 #include "bus/exchange.h"
+#include "bus/import_private.h"
 #include "bus/interest.h"
+
+enum { BUS_SYSTEM_ACCOUNT = 1 };
 
 struct Account {
     Bus *bus;
     char *name;
     size_t index;
     unsigned lane;
+    unsigned tracked_imports; /* of its services, with latency tracking */
     Interest interest;
     Map watches; /* subject -> first InterestWatch */
     InterestTap *taps;
@@ -23,6 +28,7 @@ struct Account {
     char *trace_dest;
     size_t trace_dest_len;
     unsigned trace_percent;
+    AccountImports imports;
 };
 
 struct Bus {
@@ -38,8 +44,22 @@ struct Bus {
     Task watch_task;
     Buf mapped;         /* what account_map_subject returned last */
     uint64_t last_many; /* Message.many */
+    Imports imports;
 };
 
+/* A subscription that an import makes. flags: with SUB_SHADOW or SUB_IMPORT. */
+Sub *sub_add_linked(Account *account, Port *port, Slice subject, Slice queue, unsigned flags,
+                    const SubLink *link);
+
+/* What held the old headers does not hold the new ones. */
+static inline void message_set_headers(Message *message, Slice headers) {
+    message->headers = headers;
+    message->owner = NULL;
+    message->copy = NULL;
+}
+
+/* 1 when a mapping begins at that very subject, which is then wanted. */
+uint64_t account_mapping_at(const Account *account, Slice subject);
 /* Mappings whose subject nobody has subscribed to but other servers. */
 void account_each_bare_mapping(Account *account,
                                void (*each)(void *cookie, Slice subject, Slice queue,
@@ -54,6 +74,12 @@ void watches_tell_of_worker(Account *account, Slice subject, Slice queue, int64_
 Slice queue_with_mark(char mark, Slice name, Buf *room);
 void watches_init(Bus *bus);
 
+/* subject: the one that the message is judged by. */
+static inline bool message_is_denied(const Message *message, Shared *denials, Slice subject,
+                                     Slice queue) {
+    return ((message->via & VIA_SERVICE) && denials_are_of_shadow(denials)) ||
+           denials_cover(denials, subject, queue);
+}
 /* Whether denials of its port keep the message from it. */
 bool sub_is_denied(const Sub *sub, Slice to, const Message *message);
 /* Whether it may have the message; a trace hears of a client that may not. */

@@ -12,7 +12,7 @@ typedef struct Lengths {
 } Lengths;
 
 typedef struct Packed {
-    uint64_t count;
+    uint32_t count, is_of_shadow;
     Lengths lengths[];
 } Packed;
 
@@ -38,7 +38,8 @@ Shared *denials_new(const Denial *at, size_t count) {
         size += at[i].subject.len + at[i].queue.len;
     Shared *denials = shared_new(size);
     Packed *packed = (void *)shared_bytes(denials);
-    packed->count = count;
+    packed->count = (uint32_t)count;
+    packed->is_of_shadow = false;
     char *to = (char *)&packed->lengths[count];
     for (size_t i = 0; i < count; i++) {
         packed->lengths[i] = (Lengths){(uint32_t)at[i].subject.len, (uint32_t)at[i].queue.len,
@@ -48,11 +49,28 @@ Shared *denials_new(const Denial *at, size_t count) {
     return denials;
 }
 
+Shared *denials_new_for_shadow(const Denial *at, size_t count) {
+    Shared *denials = denials_new(at, count);
+    ((Packed *)(void *)shared_bytes(denials))->is_of_shadow = true;
+    return denials;
+}
+
+bool denials_are_of_shadow(Shared *denials) {
+    return ((const Packed *)(const void *)shared_bytes(denials))->is_of_shadow;
+}
+
 static inline Denial cut(const char **text, Lengths lengths) {
     Denial denial = {slice_from(*text, lengths.subject),
                      slice_from(*text + lengths.subject, lengths.queue)};
     *text += lengths.subject + lengths.queue;
     return denial;
+}
+
+void denials_each(Shared *denials, void (*each)(void *cookie, Denial denial), void *cookie) {
+    const Packed *packed = (const void *)shared_bytes(denials);
+    const char *text = (const char *)&packed->lengths[packed->count];
+    for (size_t i = 0; i < packed->count; i++)
+        each(cookie, cut(&text, packed->lengths[i]));
 }
 
 static inline bool speaks_of(const Denial *denial, Slice queue) {

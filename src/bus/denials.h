@@ -18,6 +18,12 @@ typedef struct Denial {
 /* Copies. Count 1. */
 Shared *denials_new(const Denial *at, size_t count);
 
+/* The same for a shadow (shadow.h), which is also denied all that came through a service import. */
+Shared *denials_new_for_shadow(const Denial *at, size_t count);
+bool denials_are_of_shadow(Shared *denials);
+
+void denials_each(Shared *denials, void (*each)(void *cookie, Denial denial), void *cookie);
+
 /* Whether a message to that subject is denied to a subscription with that queue; empty = plain. */
 bool denials_cover(Shared *denials, Slice subject, Slice queue);
 

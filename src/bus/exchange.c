@@ -13,7 +13,7 @@ typedef struct Item {
     uint32_t size;
     uint16_t account;
     uint8_t kind;
-    bool flag; /* is_congested */
+    bool flag; /* is_congested, is_unrouted */
 } Item;
 
 typedef struct InterestItem {
@@ -29,6 +29,8 @@ typedef struct MessageItem {
     Shared *owner; /* owned; NULL = headers and payload follow in text */
     Trace *trace;  /* of the sender, held for us; NULL = none */
     bool is_trace_only;
+    uint8_t via;
+    uint32_t origin;
     const char *headers, *payload;
     uint32_t to_len, subject_len, reply_len, headers_len, payload_len, picks_size;
     char text[]; /* to, subject, reply, picks (length of 2 bytes and name each), headers, payload */
@@ -180,7 +182,7 @@ static bool takes_part(const Bus *bus, unsigned worker) {
 }
 
 void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared *denials,
-                            int64_t delta) {
+                            int64_t delta, bool is_unrouted) {
     Bus *bus = account->bus;
     for (unsigned i = 0; i < bus->exchange.peer_count; i++) {
         if (!takes_part(bus, i))
@@ -188,6 +190,7 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         InterestItem *item = add_item(
             bus, i, offsetof(InterestItem, text) + subject.len + queue.len, ITEM_INTEREST, account);
         item->delta = delta;
+        item->item.flag = is_unrouted;
         item->denials = denials ? shared_ref(denials) : NULL;
         item->subject_len = (uint16_t)subject.len;
         item->queue_len = (uint16_t)queue.len;
@@ -222,6 +225,8 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
 
     MessageItem *item = add_item(bus, to_worker, size, ITEM_MESSAGE, account);
     item->owner = is_shared ? shared_ref(message->owner) : NULL;
+    item->via = (uint8_t)message->via;
+    item->origin = message->origin;
     item->trace = message->trace;
     if (message->trace) {
         trace_owner(message->trace);
@@ -284,6 +289,8 @@ static void on_interest(Account *account, unsigned from, const InterestItem *ite
     Slice queue = slice_from(item->text + item->subject_len, item->queue_len);
     interest_change_remote(&account->interest, subject, queue, from, item->denials, item->delta);
     shared_unref(item->denials);
+    if (item->item.flag)
+        account_count_unrouted(account, subject, queue, item->delta);
     watches_tell_of_worker(account, subject, queue, item->delta);
 }
 
@@ -296,6 +303,8 @@ static void on_message(Account *account, unsigned from, const MessageItem *item)
         .headers = slice_from(item->headers, item->headers_len),
         .payload = slice_from(item->payload, item->payload_len),
         .owner = item->owner,
+        .origin = item->origin,
+        .via = item->via,
     };
     if (item->trace)
         message.trace = trace_part_new(bus->home, item->trace, from, item->is_trace_only);

@@ -52,9 +52,9 @@ typedef struct Exchange {
 void exchange_init(Bus *bus);
 void exchange_done(Bus *bus);
 
-/* denials: of those subscriptions, NULL = none. */
+/* denials: of those subscriptions, NULL = none. is_unrouted: see account_unrouted. */
 void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared *denials,
-                            int64_t delta);
+                            int64_t delta, bool is_unrouted);
 
 /* picks: those of other workers are skipped. */
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "bus/bus_private.h"
+#include "bus/shadow.h"
 #include "bus/trace.h"
 
 void forwards_add(Forwards *forwards, Sub *sub) {
@@ -24,19 +25,39 @@ static bool is_of_origin(const Sub *sub, const Port *from) {
            slice_equal(sub_sid(sub), from->ops->origin(from));
 }
 
+uint32_t port_origin_hash(const Port *port) {
+    Slice origin = port->ops->origin ? port->ops->origin(port) : (Slice){0};
+    return origin.len ? queue_hash(origin) | 1 : 0;
+}
+
+/* The same of a message that has changed its account; and a hub sends to each of our servers. */
+static bool is_known_there(const Sub *sub, const Message *message) {
+    if (sub->port->ops->kind != PORT_PEER)
+        return message->origin && message->origin == port_origin_hash(sub->port);
+    return (message->via & VIA_HUB) ||
+           (sub->sid_len > 0 && message->origin == (queue_hash(sub_sid(sub)) | 1));
+}
+
 const char *forward_objection(const Sub *sub, Slice to, const Message *message, const Port *from) {
-    if (is_of_origin(sub, from))
+    if (sub->flags & SUB_SHADOW)
+        return sub_is_denied(sub, to, message) ? "" : shadow_objection(sub, to, message);
+    if (is_of_origin(sub, from) || is_known_there(sub, message))
         return "";
     if (sub_is_denied(sub, to, message))
         return "Not delivered because subscription denies this subject";
     return sub->port->ops->objection(sub->port, to, message, from);
 }
 
+/* A leafnode gets a message once for each name that its imports give it. */
+static uintptr_t import_of(const Sub *sub) {
+    return sub->flags & SUB_SHADOW ? (uintptr_t)sub_link(sub)->import : 0;
+}
+
 static int compare_ports(const void *a, const void *b) {
     const Sub *x = *(Sub *const *)a, *y = *(Sub *const *)b;
     if (x->port != y->port)
         return (uintptr_t)x->port < (uintptr_t)y->port ? -1 : 1;
-    return 0;
+    return (import_of(x) > import_of(y)) - (import_of(x) < import_of(y));
 }
 
 void forwards_send(Forwards *forwards, Slice to, const Message *message, const Port *from) {
@@ -50,7 +71,9 @@ void forwards_send(Forwards *forwards, Slice to, const Message *message, const P
         size_t count = 0;
         const char *objection = "";
         bool is_wanted = false;
-        for (next = i; next < forwards->len && forwards->at[next]->port == port; next++) {
+        for (next = i;
+             next < forwards->len && compare_ports(&forwards->at[i], &forwards->at[next]) == 0;
+             next++) {
             const Sub *sub = forwards->at[next];
             const char *why = message->trace ? forward_objection(sub, to, message, from) : NULL;
             objection = why && *why ? why : objection;
@@ -58,8 +81,11 @@ void forwards_send(Forwards *forwards, Slice to, const Message *message, const P
             if (why == NULL && sub->queue_len)
                 queues[count++] = queue_name(sub_queue(sub));
         }
-        if (is_wanted)
-            port->ops->forward(port, &(Forwarding){to, message, from, queues, count});
+        const Forwarding forwarding = {to, message, from, queues, count};
+        if (is_wanted && import_of(forwards->at[i]))
+            shadow_forward(forwards->at[i], &forwarding);
+        else if (is_wanted)
+            port->ops->forward(port, &forwarding);
         else if (*objection)
             trace_hop(message->trace, port, message->headers, objection, NULL);
     }

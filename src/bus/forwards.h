@@ -23,6 +23,9 @@ void forwards_add(Forwards *forwards, Sub *sub);
 /* Hands it over, and frees what forwards holds. */
 void forwards_send(Forwards *forwards, Slice to, const Message *message, const Port *from);
 
+/* For Message.origin. */
+uint32_t port_origin_hash(const Port *port);
+
 /* Why the message may not go to another server for that subscription, as traces tell it; NULL: it
  * may. "": it is no loss. */
 const char *forward_objection(const Sub *sub, Slice to, const Message *message, const Port *from);

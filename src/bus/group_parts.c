@@ -83,35 +83,36 @@ static Sub *part_member(const Part *part, uint64_t i) {
     return ref_ptr(part->ref);
 }
 
-/* Of them, those that may have what is published to `to`. */
-static uint32_t count_allowed(const WorkerCount *members, Slice to, Slice queue) {
-    bool is_denied = members->denials && denials_cover(members->denials, to, queue);
+/* Of them, those that may have the message. */
+static uint32_t count_allowed(const WorkerCount *members, const GroupChoice *choice, Slice queue) {
+    bool is_denied =
+        members->denials && message_is_denied(choice->message, members->denials, choice->to, queue);
     return is_denied ? 0 : members->count;
 }
 
-static __attribute__((noinline)) uint32_t count_all_allowed(const RemoteSet *remote, Slice to,
-                                                            Slice queue) {
+static __attribute__((noinline)) uint32_t
+count_all_allowed(const RemoteSet *remote, const GroupChoice *choice, Slice queue) {
     uint32_t total = 0;
     for (uint32_t i = 0; i < remote->len; i++)
-        total += count_allowed(&remote->at[i], to, queue);
+        total += count_allowed(&remote->at[i], choice, queue);
     return total;
 }
 
-uint32_t part_remote_total(const Part *part, Slice to) {
+uint32_t part_remote_total(const Part *part, const GroupChoice *choice) {
     if (ref_kind(part->ref) == REF_QUEUE_GROUP) {
         const RemoteSet *remote = &((const QueueGroup *)ref_ptr(part->ref))->remote;
         return __builtin_expect(remote->filtered == 0, 1)
                    ? remote->total
-                   : count_all_allowed(remote, to, part->name);
+                   : count_all_allowed(remote, choice, part->name);
     }
     return ref_kind(part->ref) == REF_REMOTE ? ((const Remote *)ref_ptr(part->ref))->count : 0;
 }
 
-unsigned part_worker(const Part *part, uint64_t i, Slice to) {
+unsigned part_worker(const Part *part, uint64_t i, const GroupChoice *choice) {
     if (ref_kind(part->ref) == REF_REMOTE)
         return ((const Remote *)ref_ptr(part->ref))->worker;
     const WorkerCount *at = ((const QueueGroup *)ref_ptr(part->ref))->remote.at;
-    for (uint32_t count; i >= (count = count_allowed(at, to, part->name)); at++)
+    for (uint32_t count; i >= (count = count_allowed(at, choice, part->name)); at++)
         i -= count;
     return at->worker;
 }

@@ -38,10 +38,6 @@ static inline bool part_is_same_group(const Part *a, const Part *b) {
 uint64_t parts_len(const Part *parts, size_t count);
 /* How many of the parts, the first ones, have members of this server. */
 size_t parts_count_here(const Part *parts, size_t count);
-/* Members on other workers that may have what is published to `to`, and where the i-th of them is.
- */
-uint32_t part_remote_total(const Part *part, Slice to);
-unsigned part_worker(const Part *part, uint64_t i, Slice to);
 
 /* What is said of a message to members of groups. */
 typedef struct GroupChoice {
@@ -50,6 +46,10 @@ typedef struct GroupChoice {
     const Port *from, *no_echo;
     unsigned flags_not;
 } GroupChoice;
+
+/* Members on other workers that may have it, and where the i-th of them is. */
+uint32_t part_remote_total(const Part *part, const GroupChoice *choice);
+unsigned part_worker(const Part *part, uint64_t i, const GroupChoice *choice);
 
 /* Of total own subscriptions the first from start on, around, that may have it; or NULL. */
 Sub *parts_choose_member(const Part *parts, size_t count, uint64_t total, uint64_t start,

@@ -112,7 +112,7 @@ void interest_add(Interest *interest, Sub *sub) {
     put(interest, &place, subject, ref_make(entry, REF_SUBJECT));
 }
 
-static void free_later(Busy *busy, void *ptr) {
+void busy_free(Busy *busy, void *ptr) {
     if (busy->depth)
         vec_push(&busy->dead, ptr);
     else
@@ -138,7 +138,7 @@ void interest_remove(Interest *interest, Sub *sub) {
             vec_push(&busy->dirty_in, interest);
         }
     }
-    free_later(busy, sub);
+    busy_free(busy, sub);
 }
 
 static void drop_if_empty(Interest *interest, SubjectInterest *entry) {

@@ -108,6 +108,8 @@ void interest_each_count(Interest *interest,
                          void *cookie);
 void ref_each_sub(Ref ref, void (*each)(void *cookie, Sub *sub), void *cookie);
 
+/* Frees it now, or when depth is back at 0. */
+void busy_free(Busy *busy, void *ptr);
 /* When depth is back at 0. */
 void busy_settle(Busy *busy);
 static inline bool busy_has_work(const Busy *busy) {

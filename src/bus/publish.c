@@ -5,6 +5,9 @@
 #include "bus/denials.h"
 #include "bus/forwards.h"
 #include "bus/group_parts.h"
+#include "bus/latency.h"
+#include "bus/service.h"
+#include "bus/shadow.h"
 #include "bus/trace.h"
 
 enum { PICKS_AT_HAND = 8, RECEIVERS_MANY = 6 };
@@ -39,6 +42,8 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
 
 size_t bus_publish(Account *account, Slice to, const Message *message, Port *from) {
     ASSERT_HOME(account->bus);
+    if (__builtin_expect(account->tracked_imports > 0, 0))
+        latency_note_responder(account, to, from);
     return fan_out(account, to, message, from, NULL);
 }
 
@@ -46,14 +51,20 @@ size_t bus_publish_directed(Account *account, Slice to, const Message *message, 
                             const Slice *queues, size_t queue_count) {
     Directions directions = {queues, queue_count};
     ASSERT_HOME(account->bus);
-    Slice mapped = from->ops->kind == PORT_PEER ? to : account_map_subject(account, to);
+    PortKind kind = from->ops->kind;
+    Message arrived = *message;
+    arrived.via = kind == PORT_PEER ? VIA_PEER : kind == PORT_HUB ? VIA_HUB : 0;
+    if (account->bus->imports.count > 0)
+        arrived.origin = port_origin_hash(from);
+    if (account->tracked_imports > 0 && kind != PORT_PEER)
+        latency_note_responder(account, to, from);
+    Slice mapped = kind == PORT_PEER ? to : account_map_subject(account, to);
     if (mapped.ptr == to.ptr)
-        return fan_out(account, to, message, from, &directions);
-    Message changed = *message;
-    changed.subject = mapped;
+        return fan_out(account, to, &arrived, from, &directions);
+    arrived.subject = mapped;
     if (message->trace)
         trace_mapping(message->trace, mapped);
-    return fan_out(account, mapped, &changed, from, queue_count ? &directions : NULL);
+    return fan_out(account, mapped, &arrived, from, queue_count ? &directions : NULL);
 }
 
 const Message *message_with_hold(const Message *message, Message *room) {
@@ -82,19 +93,31 @@ const Message *message_with_hold(const Message *message, Message *room) {
     return room;
 }
 
-/* Delivery. The port may remove its subscriptions in it, this one too. */
-static inline void hand_over(Forwards *forwards, Sub *sub, const Message *message) {
-    Port *port = sub->port;
-    if (__builtin_expect(port->ops->forward != NULL, 0)) {
-        sub->delivered++;
+/* To another server or another account. */
+static __attribute__((noinline)) bool pass_on(Forwards *forwards, Sub *sub, Slice to,
+                                              const Message *message) {
+    sub->delivered++;
+    if (sub->flags & SUB_IMPORT)
+        return service_deliver(sub, to, message);
+    if (sub_is_of_server(sub))
         forwards_add(forwards, sub);
-        return;
-    }
+    else
+        shadow_deliver(sub, to, message);
+    return true;
+}
+
+/* Delivery. The port may remove its subscriptions in it, this one too. False: sub is an import
+ * with nobody behind it. */
+static inline bool hand_over(Forwards *forwards, Sub *sub, Slice to, const Message *message) {
+    Port *port = sub->port;
+    if (__builtin_expect(sub->flags & (SUB_SERVER | SUB_LINKED), 0))
+        return pass_on(forwards, sub, to, message);
     if (__builtin_expect(message->trace != NULL, 0) &&
         !trace_port(message->trace, sub, message, NULL))
-        return;
+        return true;
     sub->delivered++;
     port->ops->deliver(port, sub, message);
+    return true;
 }
 
 /* The message, or *room made from it when it goes to many. */
@@ -112,15 +135,15 @@ static inline const Message *message_for(uint32_t receivers, const Message *mess
 bool sub_is_denied(const Sub *sub, Slice to, const Message *message) {
     Slice queue = queue_name(sub_queue(sub));
     return (sub->flags & SUB_FILTERED) &&
-           denials_cover(sub->port->denials, queue.len ? to : message->subject, queue);
+           message_is_denied(message, sub_denials(sub), queue.len ? to : message->subject, queue);
 }
 
 bool sub_may_have_filtered(const Sub *sub, Slice to, const Message *message, const Port *from) {
-    if (sub->flags & SUB_SERVER)
+    if (sub_is_of_server(sub))
         return forward_objection(sub, to, message, from) == NULL;
     if (!sub_is_denied(sub, to, message))
         return true;
-    if (message->trace)
+    if (message->trace && !(sub->flags & SUB_SHADOW))
         trace_port(message->trace, sub, message,
                    "Not delivered because subscription denies this subject");
     return false;
@@ -143,8 +166,7 @@ static inline void deliver_here(Fanout *fanout, Sub *sub) {
         note_refusal(&fanout->forwards, sub, fanout->message);
         return;
     }
-    fanout->receivers++;
-    hand_over(&fanout->forwards, sub, fanout->message);
+    fanout->receivers += hand_over(&fanout->forwards, sub, fanout->to, fanout->message);
 }
 
 static inline void add_worker(Fanout *fanout, unsigned worker) {
@@ -160,7 +182,7 @@ static void want_plain_of(Fanout *fanout, unsigned worker) {
 
 /* Those with these denials. A worker where none may have it hears of it when it is traced. */
 static void want_filtered_of(Fanout *fanout, unsigned worker, Shared *denials) {
-    if (!denials_cover(denials, fanout->message->subject, (Slice){0}))
+    if (!message_is_denied(fanout->message, denials, fanout->message->subject, (Slice){0}))
         want_plain_of(fanout, worker);
     else if (fanout->message->trace)
         add_worker(fanout, worker);
@@ -215,20 +237,20 @@ static void add_pick(Fanout *fanout, unsigned worker, Slice queue) {
 }
 
 static bool hand_to_member(Fanout *fanout, Sub *sub) {
-    fanout->receivers++;
-    hand_over(&fanout->forwards, sub, fanout->message);
+    fanout->receivers += hand_over(&fanout->forwards, sub, fanout->to, fanout->message);
     return true;
 }
 
-static void pick_worker(Fanout *fanout, const Part *parts, uint64_t die) {
+static void pick_worker(Fanout *fanout, const Part *parts, uint64_t die,
+                        const GroupChoice *choice) {
     size_t k = 0;
-    for (uint32_t there; die >= (there = part_remote_total(&parts[k], fanout->to)); k++)
+    for (uint32_t there; die >= (there = part_remote_total(&parts[k], choice)); k++)
         die -= there;
     fanout->receivers++;
     Slice name = parts[k].name;
     if (parts[k].side != SIDE_HERE) /* with its mark, which lies in front of it */
         name = slice_from(name.ptr - 1, name.len + 1);
-    add_pick(fanout, part_worker(&parts[k], die, fanout->to), name);
+    add_pick(fanout, part_worker(&parts[k], die, choice), name);
 }
 
 static uint64_t draw(Rand *rand, uint64_t total) {
@@ -245,7 +267,7 @@ static bool deliver_side(Fanout *fanout, const Part *parts, size_t count) {
     uint64_t own = parts_len(parts, here), servers = 0, remote = 0;
     Sub *sub = here < count ? parts_choose_server(parts, count, &choice, rand, &servers) : NULL;
     for (size_t i = 0; i < count; i++)
-        remote += part_remote_total(&parts[i], fanout->to);
+        remote += part_remote_total(&parts[i], &choice);
 
     uint64_t die = draw(rand, own + servers + remote);
     if (die < own) {
@@ -258,7 +280,7 @@ static bool deliver_side(Fanout *fanout, const Part *parts, size_t count) {
         return hand_to_member(fanout, sub);
     if (remote == 0)
         return false;
-    pick_worker(fanout, parts, die - own - servers);
+    pick_worker(fanout, parts, die - own - servers, &choice);
     return true;
 }
 
@@ -274,7 +296,9 @@ static void deliver_group(Fanout *fanout, const Part *parts, size_t count) {
     size_t near = 0;
     while (near < count && parts[near].side != SIDE_FAR)
         near++;
-    if (near > 0 && deliver_side(fanout, parts, near))
+    /* A hub does not send by way of our cluster. */
+    size_t reached = fanout->message->via & VIA_HUB ? parts_count_here(parts, near) : near;
+    if (reached > 0 && deliver_side(fanout, parts, reached))
         return;
     if (near < count)
         (void)deliver_side(fanout, parts + near, count - near);
@@ -371,12 +395,17 @@ static void deliver_arrived(Arrival *arrival, Sub *sub) {
         note_refusal(&arrival->forwards, sub, arrival->message);
         return;
     }
-    hand_over(&arrival->forwards, sub, arrival->message);
+    (void)hand_over(&arrival->forwards, sub, arrival->to, arrival->message);
     if (sub->flags & SUB_GONE)
         return;
     Port *port = sub->port;
-    if (port->ops->is_congested && port->ops->is_congested(port))
+    if (port->ops->is_congested && port->ops->is_congested(port)) {
         congestion_report(arrival->account, arrival->from, arrival->to, sub);
+    } else if ((sub->flags & SUB_IMPORT) && service_is_congested(sub, arrival->to, false)) {
+        Bus *bus = arrival->account->bus;
+        congestion_report(arrival->account, arrival->from, arrival->to, sub);
+        bus_wait_for_drain(bus, &bus->imports.drain);
+    }
 }
 
 static void deliver_arrived_plain(Arrival *arrival, Ref ref) {

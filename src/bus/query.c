@@ -1,6 +1,7 @@
 /* Questions about who would receive a subject. */
 #include "base/assert.h"
 #include "bus/bus_private.h"
+#include "bus/service.h"
 
 /* Asked for each message of a consumer, mostly of a subject with one subscription: that is looked
  * at at once, here and where congestion is. */
@@ -46,35 +47,37 @@ bool bus_has_other_interest(Account *account, Slice literal, const Port *port) {
     return has_any;
 }
 
-static bool is_sub_congested(const Sub *sub) {
-    return sub->port->ops->is_congested && sub->port->ops->is_congested(sub->port);
+static bool is_sub_congested(const Sub *sub, Slice literal) {
+    if (sub->port->ops->is_congested)
+        return sub->port->ops->is_congested(sub->port);
+    return (sub->flags & SUB_IMPORT) && service_is_congested(sub, literal, false);
 }
 
 /* A group is congested when none of its members can take more, of plain subscriptions one that
  * cannot is enough. Members of a group on other workers are thought to take more. */
-static bool are_congested(const Receivers *receivers) {
+static bool are_congested(const Receivers *receivers, Slice literal) {
     bool is_group = receivers->queue.len > 0;
     if (is_group && receivers->remote_len)
         return false;
     for (uint32_t i = 0; i < receivers->own_len; i++) {
         const Sub *sub = receivers->own[i];
-        if (sub && is_sub_congested(sub) != is_group)
+        if (sub && is_sub_congested(sub, literal) != is_group)
             return !is_group;
     }
     return is_group;
 }
 
 /* Own receivers; adds the workers of the others. */
-static bool is_ref_congested(Ref ref, WorkerSet *workers) {
+static bool is_ref_congested(Ref ref, Slice literal, WorkerSet *workers) {
     if (ref_kind(ref) == REF_SUB) {
         const Sub *sub = ref_ptr(ref);
-        return !(sub->flags & SUB_GONE) && is_sub_congested(sub);
+        return !(sub->flags & SUB_GONE) && is_sub_congested(sub, literal);
     }
     Receivers receivers;
     for (uint32_t i = 0; ref_next_receivers(ref, &i, &receivers);) {
         for (uint32_t k = 0; k < receivers.remote_len; k++)
             worker_set_add(workers, receivers.remote[k].worker);
-        if (are_congested(&receivers))
+        if (are_congested(&receivers, literal))
             return true;
     }
     return false;
@@ -88,7 +91,7 @@ bool bus_is_congested(Account *account, Slice literal) {
     bool is_congested = false;
     interest_match(&account->interest, literal, &matched);
     for (size_t i = 0; i < matched.len && !is_congested; i++)
-        is_congested = is_ref_congested(matched.at[i], &workers);
+        is_congested = is_ref_congested(matched.at[i], literal, &workers);
     matched_done(&matched);
     if (is_congested || worker_set_is_empty(&workers))
         return is_congested;
@@ -100,14 +103,16 @@ bool bus_is_congested(Account *account, Slice literal) {
 }
 
 /* Streams are plain subscribers. */
-static bool has_congested_stream(Ref ref, WorkerSet *workers) {
+static bool has_congested_stream(Ref ref, Slice literal, WorkerSet *workers) {
     Receivers receivers;
     for (uint32_t i = 0; ref_next_receivers(ref, &i, &receivers);) {
         for (uint32_t k = 0; k < receivers.remote_len; k++)
             worker_set_add(workers, receivers.remote[k].worker);
         for (uint32_t k = 0; k < receivers.own_len; k++) {
             const Sub *sub = receivers.own[k];
-            if (sub && sub->port->ops->kind == PORT_STREAM && is_sub_congested(sub))
+            if (sub && (sub->flags & SUB_IMPORT) && service_is_congested(sub, literal, true))
+                return true;
+            if (sub && sub->port->ops->kind == PORT_STREAM && is_sub_congested(sub, literal))
                 return true;
         }
     }
@@ -121,7 +126,7 @@ bool bus_is_stream_congested(Account *account, Slice literal) {
     bool is_congested = false;
     interest_match(&account->interest, literal, &matched);
     for (size_t i = 0; i < matched.len && !is_congested; i++)
-        is_congested = has_congested_stream(matched.at[i], &workers);
+        is_congested = has_congested_stream(matched.at[i], literal, &workers);
     matched_done(&matched);
     return is_congested || congestion_is_known(account, literal, true, &workers);
 }
@@ -132,7 +137,8 @@ static Sub *plain_of_port(Ref ref, const Port *port) {
     if (!ref_next_receivers(ref, &first, &receivers) || receivers.queue.len)
         return NULL;
     for (uint32_t i = 0; i < receivers.own_len; i++)
-        if (receivers.own[i] && receivers.own[i]->port == port)
+        if (receivers.own[i] && receivers.own[i]->port == port &&
+            !(receivers.own[i]->flags & SUB_SHADOW))
             return receivers.own[i];
     return NULL;
 }
@@ -156,8 +162,15 @@ typedef struct Counted {
 
 static void count_one(void *cookie, Sub *sub) {
     Counted *counted = cookie;
+    if (sub->flags & SUB_LINKED)
+        return;
     counted->count++;
     counted->each(counted->cookie, sub);
+}
+
+void account_each_sub(Account *account, void (*each)(void *cookie, Sub *sub), void *cookie) {
+    ASSERT_HOME(account->bus);
+    interest_each(&account->interest, count_one, &(Counted){each, cookie, 0});
 }
 
 size_t bus_test_subject(Account *account, Slice literal, void (*each)(void *cookie, Sub *sub),

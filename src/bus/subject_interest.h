@@ -10,12 +10,31 @@
 
 /* Private flags of a Sub. */
 enum {
-    SUB_LOCAL = 1,    /* other workers do not know it */
-    SUB_GONE = 2,     /* removed, freed when the fan-out that may still see it is over */
-    SUB_REPORTED = 4, /* its congestion was reported to another worker */
-    SUB_FILTERED = 8, /* its port's denials apply to some of its messages */
-    SUB_SERVER = 16,  /* of another server */
+    SUB_LOCAL = 1,     /* other workers do not know it */
+    SUB_GONE = 2,      /* removed, freed when the fan-out that may still see it is over */
+    SUB_REPORTED = 4,  /* its congestion was reported to another worker */
+    SUB_FILTERED = 8,  /* its port's denials apply to some of its messages */
+    SUB_SERVER = 16,   /* of another server */
+    SUB_SHADOW = 32,   /* stands for a subscription of an importer: shadow.h */
+    SUB_SHADOWED = 64, /* has shadows */
+    SUB_IMPORT = 128,  /* takes requests or responses to another account: service.h */
+    SUB_LINKED = SUB_SHADOW | SUB_IMPORT,
 };
+
+/* Lies behind the texts of a subscription that an import has made. */
+typedef struct SubLink {
+    struct Import *import; /* NULL: it takes responses */
+    Sub *original, *next;  /* of a shadow; next has the same original */
+    Shared *denials;       /* of a shadow; owned */
+} SubLink;
+
+static inline size_t sub_link_offset(size_t text_len) {
+    return (offsetof(Sub, text) + text_len + 7) & ~(size_t)7;
+}
+static inline const SubLink *sub_link(const Sub *sub) {
+    return (const void *)((const char *)sub +
+                          sub_link_offset((size_t)sub->subject_len + sub->queue_len));
+}
 
 /* Own subscriptions; while a fan-out runs, removed ones leave NULL behind. Those of other servers
  * are the first ones. */
@@ -116,7 +135,9 @@ static inline Slice ref_subject(Ref ref) {
 }
 /* NULL: it may have all that its subject covers. */
 static inline Shared *sub_denials(const Sub *sub) {
-    return sub->flags & SUB_FILTERED ? sub->port->denials : NULL;
+    if (!(sub->flags & SUB_FILTERED))
+        return NULL;
+    return sub->flags & SUB_SHADOW ? sub_link(sub)->denials : sub->port->denials;
 }
 /* The plain subscriptions to a subject, or one queue group of it, whatever kind of Ref they lie
  * behind. */

@@ -1,6 +1,7 @@
 #include "bus/trace.h"
 
 #include "base/mem.h"
+#include "bus/subject_interest.h"
 #include "io/clock.h"
 #include "proto/headers.h"
 #include "proto/json_members.h"
@@ -57,6 +58,9 @@ bool trace_port(Trace *trace, const Sub *sub, const Message *message, const char
         out = trace_event(trace, "eg");
         if (ops->describe)
             ops->describe(sub->port, out);
+        const Sub *own = sub->flags & SUB_SHADOW ? sub_link(sub)->original : sub;
+        if (own->account_index != trace->account)
+            json_add_text(out, "acc", account_name(sub_account(own)));
         json_add_text(out, "sub", sub_subject(sub));
         if (sub->queue_len)
             json_add_text(out, "queue", sub_queue(sub));
@@ -72,6 +76,21 @@ bool trace_port(Trace *trace, const Sub *sub, const Message *message, const char
 
 void trace_mapping(Trace *trace, Slice to) {
     Buf *out = trace_event(trace, "sm");
+    json_add_text(out, "to", to);
+    buf_append_char(out, '}');
+}
+
+void trace_stream_export(Trace *trace, const Account *importer, Slice to) {
+    Buf *out = trace_event(trace, "se");
+    json_add_text(out, "acc", account_name(importer));
+    json_add_text(out, "to", to);
+    buf_append_char(out, '}');
+}
+
+void trace_service_import(Trace *trace, const Account *target, Slice from, Slice to) {
+    Buf *out = trace_event(trace, "si");
+    json_add_text(out, "acc", account_name(target));
+    json_add_text(out, "from", from);
     json_add_text(out, "to", to);
     buf_append_char(out, '}');
 }
@@ -123,6 +142,7 @@ Trace *trace_part_new(Worker *here, Trace *whole, unsigned whole_worker, bool is
     Part *part = mem_zalloc(sizeof *part);
     trace_init(&part->trace, here, is_only, send_back);
     part->trace.hop = whole->hop;
+    part->trace.account = whole->account;
     part->whole = whole;
     part->whole_worker = whole_worker;
     return &part->trace;

@@ -9,6 +9,7 @@ struct Trace {
     Worker *home;
     bool is_only;   /* Nats-Trace-Only: told where it would go, not delivered */
     bool is_silent; /* in the end nothing is told: a part of a batch that came to nothing yet */
+    size_t account; /* index of the one that the message was published in */
     uint32_t holds;
     uint32_t hops; /* other servers that it was meant for */
     Slice hop;     /* of the server before; empty: none. Lives as long as the whole trace */
@@ -31,6 +32,10 @@ bool trace_port(Trace *trace, const Sub *sub, const Message *message, const char
 
 /* The account's mappings give it another subject; empty: it is dropped. */
 void trace_mapping(Trace *trace, Slice to);
+
+/* It enters another account, where its subject is `to`. */
+void trace_stream_export(Trace *trace, const Account *importer, Slice to);
+void trace_service_import(Trace *trace, const Account *target, Slice from, Slice to);
 
 /* It is another server's turn. out_headers: gets the headers to send there, which name the hop for
  * that server's own event; NULL when the message does not go. error: what is to be said; or NULL.

@@ -11,6 +11,7 @@
 #include "proto/json_members.h"
 #include "proto/s2.h"
 #include "proto/subject.h"
+#include "proto/trace_context.h"
 
 static const Slice dest_name = LIT("Nats-Trace-Dest"), hop_name = LIT("Nats-Trace-Hop");
 
@@ -142,35 +143,11 @@ static bool is_yes(Slice value) {
            slice_equal_ignoring_case(value, LIT("on"));
 }
 
-/* "<version>-<trace>-<parent>-<flags>", of which the last bit says that it is sampled. Only the
- * form is looked at, as nats-server does: flags are a signed byte in two characters. */
-static bool is_sampled(Slice value) {
-    Slice field;
-    int64_t flags = 0;
-    unsigned fields = 0;
-    while (slice_cut(&value, '-', &field))
-        fields++;
-    if (fields != 4 || field.len != 2)
-        return false;
-    for (size_t i = 0; i < 2; i++) {
-        char c = field.ptr[i];
-        if (i == 0 && c == '+')
-            continue;
-        if (c >= '0' && c <= '9')
-            flags = flags * 16 + (c - '0');
-        else if ((c | 0x20) >= 'a' && (c | 0x20) <= 'f')
-            flags = flags * 16 + ((c | 0x20) - 'a' + 10);
-        else
-            return false;
-    }
-    return flags <= INT8_MAX && (flags & 1);
-}
-
 static bool has_sampled_parent(Slice headers) {
     Slice name, value;
     for (size_t at = 0; header_next(headers, &at, &name, &value);)
         if (name.len == 11 && slice_equal_ignoring_case(name, LIT("traceparent")) &&
-            is_sampled(value))
+            trace_context_is_parent_sampled(value))
             return true;
     return false;
 }
@@ -203,9 +180,13 @@ static bool is_dest(Slice name, void *cookie) {
 }
 
 Slice trace_switch_off(Slice headers, Arena *arena) {
+    return trace_redirect(headers, LIT("trace disabled"), arena);
+}
+
+Slice trace_redirect(Slice headers, Slice dest, Arena *arena) {
     Buf text = {0};
     header_copy_open(&text, headers, is_dest, NULL);
-    header_append(&text, dest_name, LIT("trace disabled"));
+    header_append(&text, dest_name, dest);
     header_end(&text);
     Slice copy = arena_copy(arena, buf_slice(&text));
     buf_done(&text);
@@ -227,6 +208,7 @@ Trace *trace_report_new(const TracedMessage *message, const TraceRequest *wish) 
     TraceReport *report = mem_zalloc(sizeof *report + dest.len + hop.len);
     trace_init(&report->trace, message->from->home, is_yes(only), finish);
     report->account = message->account;
+    report->trace.account = account_index(message->account);
     report->write_server = message->write_server;
     report->cookie = message->cookie;
     report->encoding = encoding_of(message->headers);

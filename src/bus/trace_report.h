@@ -18,6 +18,8 @@ TraceRequest trace_wish(Account *account, Slice headers, bool is_first);
 
 /* Of a message whose trace is off: its headers say so to other servers. In arena. */
 Slice trace_switch_off(Slice headers, Arena *arena);
+/* The same, so that they report to dest. */
+Slice trace_redirect(Slice headers, Slice dest, Arena *arena);
 
 typedef struct TracedMessage {
     Port *from; /* describes itself */

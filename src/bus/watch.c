@@ -59,7 +59,7 @@ static void tell_taps_of_server(const Account *account, const Sub *sub, uint32_t
 void watches_tell_of(const Sub *sub, uint32_t before, uint32_t after) {
     Account *account = sub_account(sub);
     int64_t delta = (int64_t)after - before;
-    if (account->taps && sub_is_of_server(sub))
+    if (account->taps && (sub->flags & SUB_SERVER))
         tell_taps_of_server(account, sub, before, after);
     else if (account->taps)
         tell_taps(account, sub_subject(sub), sub_queue(sub), delta, true);

@@ -1,5 +1,6 @@
 /* Interest, both ways. What other servers are told follows from the counts of the bus; numbers are
  * absolute, so what is told twice does no harm. */
+#include "bus/import.h"
 #include "cluster/peer_private.h"
 #include "proto/subject.h"
 
@@ -45,18 +46,18 @@ static void tell_change(const PeerAccount *account, Slice subject, Slice queue, 
 
 /* ---- what clients here want ---- */
 
-/* Mappings were applied where a message came in: to them nobody else sends anything. */
-static uint64_t without_mapping(Account *account, Slice subject, Slice queue, uint64_t count) {
-    uint64_t mapped = queue.len ? 0 : account_mapping_at(account, subject);
-    return count > mapped ? count - mapped : 0;
+/* Mappings and service imports act where a message comes in: no other server sends to them. */
+static uint64_t routed(Account *account, Slice subject, Slice queue, uint64_t count) {
+    uint64_t unrouted = account_unrouted(account, subject, queue);
+    return count > unrouted ? count - unrouted : 0;
 }
 
 static void on_changed(InterestTap *tap, Slice subject, Slice queue, uint64_t before,
                        uint64_t after) {
     const PeerAccount *account = CONTAINER_OF(tap, PeerAccount, tap);
     tell_change(account, subject, queue, (Slice){0},
-                without_mapping(account->account, subject, queue, before),
-                without_mapping(account->account, subject, queue, after));
+                routed(account->account, subject, queue, before),
+                routed(account->account, subject, queue, after));
 }
 
 /* ---- what leafnodes of this server want ---- */
@@ -135,8 +136,8 @@ static void tell_noted(PeerPort *peer, Slice noted) {
     uint64_t members =
         frame.origin.len
             ? wanted_by_leafnodes(account, frame.subject, frame.queue, frame.origin, NULL)
-            : without_mapping(account, frame.subject, frame.queue,
-                              account_interest(account, frame.subject, frame.queue));
+            : routed(account, frame.subject, frame.queue,
+                     account_interest(account, frame.subject, frame.queue));
     if (members)
         tell(peer, frame.subject, frame.queue, frame.origin, frame.queue.len ? members : 1);
 }

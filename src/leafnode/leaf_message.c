@@ -16,12 +16,13 @@ static bool may_publish(Port *port, Slice subject, bool is_told);
 static void describe(Port *port, Buf *out);
 static void identify(Port *port, Buf *out);
 static Slice origin_of(const Port *port);
+static uint64_t rtt_ns(Port *port);
 
 #define OPS_OF(side)                                                                               \
     {                                                                                              \
         .kind = (side), .is_congested = is_congested, .describe = describe, .identify = identify,  \
         .is_restricted = is_restricted, .may_publish = may_publish, .forward = forward,            \
-        .objection = objection, .origin = origin_of                                                \
+        .objection = objection, .origin = origin_of, .rtt_ns = rtt_ns                              \
     }
 
 const PortOps LEAF_PORT_OPS = OPS_OF(PORT_LEAF), LEAF_HUB_PORT_OPS = OPS_OF(PORT_HUB);
@@ -32,6 +33,10 @@ static LeafConn *leaf_of(Port *port) {
 
 static bool is_congested(Port *port) {
     return conn_is_congested(&leaf_of(port)->conn);
+}
+
+static uint64_t rtt_ns(Port *port) {
+    return leaf_of(port)->rtt_ns;
 }
 
 static void describe(Port *port, Buf *out) {

@@ -93,11 +93,11 @@ void header_end(Buf *out) {
     buf_append_lit(out, "\r\n");
 }
 
-void header_copy_open(Buf *out, Slice block, bool (*drop)(Slice name, void *cookie), void *cookie) {
+static void copy_lines(Buf *out, Slice block, bool (*drop)(Slice name, void *cookie),
+                       void *cookie) {
     size_t at = 0;
     Slice line, name, value;
 
-    header_begin(out, (Slice){NULL, 0});
     if (!next_line(block, &at, &line))
         return;
     while (next_line(block, &at, &line)) {
@@ -106,4 +106,18 @@ void header_copy_open(Buf *out, Slice block, bool (*drop)(Slice name, void *cook
         buf_append(out, line);
         buf_append_lit(out, "\r\n");
     }
+}
+
+void header_copy_open(Buf *out, Slice block, bool (*drop)(Slice name, void *cookie), void *cookie) {
+    header_begin(out, (Slice){NULL, 0});
+    copy_lines(out, block, drop, cookie);
+}
+
+void header_copy_with_status(Buf *out, Slice block, bool (*drop)(Slice name, void *cookie),
+                             void *cookie) {
+    static const Slice version = LIT("NATS/1.0 ");
+    Slice line;
+    bool has_status = slice_starts_with(block, version) && next_line(block, &(size_t){0}, &line);
+    header_begin(out, has_status ? slice_from_at(line, version.len) : (Slice){NULL, 0});
+    copy_lines(out, block, drop, cookie);
 }

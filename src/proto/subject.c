@@ -130,6 +130,18 @@ bool subject_overlaps(Slice a, Slice b) {
     }
 }
 
+void subject_write_overlap(Buf *out, Slice a, Slice b) {
+    Slice x, y;
+    while (!slice_equal(a, LIT(">")) && !slice_equal(b, LIT(">"))) {
+        if (!slice_cut(&a, '.', &x) || !slice_cut(&b, '.', &y))
+            return;
+        buf_append(out, slice_equal(x, LIT("*")) ? y : x);
+        if (a.ptr)
+            buf_append_char(out, '.');
+    }
+    buf_append(out, slice_equal(a, LIT(">")) ? b : a);
+}
+
 size_t subject_token_count(Slice subject) {
     if (subject.len == 0)
         return 0;

@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 
+#include "base/buf.h"
 #include "base/slice.h"
 
 /* No empty token, no blank, tab, CR, LF, FF. Wildcards are allowed as whole tokens ('>' only last);
@@ -26,6 +27,8 @@ bool subject_is_subset(Slice inner, Slice outer);
 
 /* True when some literal subject is covered by both. */
 bool subject_overlaps(Slice a, Slice b);
+/* Of two that overlap: appends the pattern that covers just what both do. */
+void subject_write_overlap(Buf *out, Slice a, Slice b);
 
 size_t subject_token_count(Slice subject);
 

@@ -2,17 +2,22 @@
 
 #include <openssl/evp.h>
 
+#include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "io/clock.h"
+#include "server/config/import_grants.h"
 
 typedef struct Entry {
     char key[NKEY_TEXT_LEN + 1];
-    AccountToken *token; /* NULL: it was removed */
-    size_t index;        /* in the accounts of the options; SIZE_MAX until it is there */
+    AccountToken *token;            /* NULL: it was removed */
+    size_t index;                   /* in the accounts of the options; SIZE_MAX until it is there */
+    size_t refused, refused_before; /* of its imports: the log tells when they become more */
 } Entry;
 
 struct AccountBook {
     Map by_key; /* -> Entry, owned */
+    int64_t due_s;
 };
 
 AccountBook *account_book_new(void) {
@@ -64,8 +69,6 @@ static Status check(const OperatorOptions *operator, const AccountClaims * claim
         why = "not signed by a trusted operator";
     else if (operator->pinned.count && !is_listed(&operator->pinned, claims->jwt.subject))
         why = "not listed as operator pinned account";
-    else if (claims->has_imports)
-        why = "imports of other accounts are not supported yet";
     if (why) {
         buf_printf(error, "%s", why);
         return ERR_DENIED;
@@ -104,6 +107,7 @@ bool account_book_put(AccountBook *book, AccountToken *token) {
     }
     account_token_unref(entry->token);
     entry->token = token;
+    entry->refused = 0;
     return true;
 }
 
@@ -190,7 +194,37 @@ static bool fill_account(AccountOptions *account, const AccountToken *token, siz
         index != ACCOUNT_SYSTEM && (claims->jetstream.memory != 0 || claims->jetstream.disk != 0);
     account->jetstream = jetstream_of(&claims->jetstream, before.jetstream.dedup);
     fill_mappings(&account->mappings, claims);
+    account->exports = claims->exports;
+    account->imports = claims->imports;
     return !options_keep_account_jetstream(&before, account);
+}
+
+/* Of an account that was removed: these lay in its token. */
+static void empty_account(AccountOptions *account) {
+    vec_clear(&account->mappings);
+    account->trace_dest = (Slice){0};
+    account->exports = (ExportList){0};
+    account->imports = (ImportList){0};
+}
+
+typedef struct Refusals {
+    const AccountBook *book;
+    const Options *options;
+} Refusals;
+
+static void log_refusal(void *cookie, const ImportRefusal *refusal) {
+    const Refusals *all = cookie;
+    Slice importer = all->options->accounts.at[refusal->account].name;
+    Slice reason = refusal->reason.len ? refusal->reason : LIT("the exporter is not known");
+    Entry *entry = map_get(&all->book->by_key, importer);
+    if (entry && ++entry->refused > entry->refused_before)
+        LOG_WARNING("Import is not in effect:", "account=%.*s exporter=%.*s subject=%.*s: %.*s",
+                    SLICE_ARG(importer), SLICE_ARG(refusal->import->account),
+                    SLICE_ARG(refusal->import->remote), SLICE_ARG(reason));
+}
+
+int64_t account_book_due_s(const AccountBook *book) {
+    return book->due_s;
 }
 
 /* Where its name already stands: the system account, those of an earlier configuration. */
@@ -223,6 +257,10 @@ bool account_book_apply(AccountBook *book, Options *options) {
         if (entry->token)
             is_rearranged |=
                 fill_account(&options->accounts.at[entry->index], entry->token, entry->index);
+        else
+            empty_account(&options->accounts.at[entry->index]);
+        entry->refused_before = entry->refused;
+        entry->refused = 0;
     }
     AccountToken **tokens = mem_zalloc((options->accounts.len + 1) * sizeof *tokens);
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
@@ -238,5 +276,7 @@ bool account_book_apply(AccountBook *book, Options *options) {
     options->trust = trust_new(&trust);
     trust_unref(before);
     mem_free(tokens);
+    book->due_s = options_grant_imports(options, clock_wall_ns() / NS_PER_S, log_refusal,
+                                        &(Refusals){book, options});
     return is_rearranged;
 }

@@ -27,9 +27,11 @@ const AccountToken *account_book_find(const AccountBook *book, Slice key);
 void account_book_each(const AccountBook *book,
                        void (*each)(void *cookie, const AccountToken *token), void *cookie);
 
-/* Enters all of them into options: accounts and trust. True when accounts came or their JetStream
- * changed: the workers have to be rearranged. */
+/* Enters all of them into options: accounts, grants and trust. True when accounts came or their
+ * JetStream changed: the workers have to be rearranged. */
 bool account_book_apply(AccountBook *book, Options *options);
+/* Unix time when they are to be entered again, as an activation begins or expires; 0 = never. */
+int64_t account_book_due_s(const AccountBook *book);
 
 /* Of all tokens, whatever their order: servers with the same sum have the same. */
 enum { ACCOUNT_BOOK_SUM_BYTES = 32 };

@@ -22,6 +22,7 @@ typedef enum ErrandKind { ERRAND_FIND, ERRAND_UPDATE, ERRAND_REMOVE } ErrandKind
 typedef struct Errand {
     OffloadJob job; /* first */
     ErrandKind kind;
+    bool is_lookup; /* it began as ERRAND_FIND */
     AccountDirectory *directory;
     AccountDone *done;
     void *cookie;
@@ -36,6 +37,8 @@ typedef struct Errand {
     bool is_hard;
     Status status;
     Buf text, error;
+    struct Errand *importer; /* that waits for this one, or NULL */
+    size_t exporters;        /* errands that this one waits for */
 } Errand;
 
 struct AccountDirectory {
@@ -45,11 +48,19 @@ struct AccountDirectory {
     size_t under_way;
     bool is_changed;
     Timer settling;
-    Timer sync; /* with other servers */
+    Timer sync;   /* with other servers */
+    Timer expiry; /* of the next activation */
+    Timer search; /* for exporters that are not known */
+    Map sought;   /* key of an exporter -> its Errand */
 };
 
 static void settle(Timer *timer);
 static void synchronise(Timer *timer);
+static void on_expiry(Timer *timer);
+static void on_search(Timer *timer);
+static void watch_imports(AccountDirectory *directory);
+static void seek_exporters(AccountDirectory *directory, const AccountToken *token,
+                           Errand *importer);
 
 AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     AccountDirectory *directory = mem_zalloc(sizeof *directory);
@@ -57,6 +68,8 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     directory->book = account_book_new();
     timer_init(&directory->settling, settle);
     timer_init(&directory->sync, synchronise);
+    timer_init(&directory->expiry, on_expiry);
+    timer_init(&directory->search, on_search);
     return directory;
 }
 
@@ -76,6 +89,7 @@ void account_directory_free(AccountDirectory *directory) {
     for (size_t i = 0; i < directory->finished.len; i++)
         free_errand(directory->finished.at[i]);
     vec_done(&directory->finished);
+    map_done(&directory->sought);
     account_book_free(directory->book);
     mem_free(directory);
 }
@@ -249,6 +263,8 @@ Status account_directory_fill(AccountDirectory *directory, Options *now, bool is
     }
     if (status == OK)
         (void)account_book_apply(directory->book, now);
+    if (status == OK && !is_start)
+        watch_imports(directory);
     return status;
 }
 
@@ -258,10 +274,21 @@ static Slice key_of(const Errand *errand) {
     return slice_of_text(errand->key);
 }
 
+/* A client that waits for its account finds the imports in effect: it waits for the exporters too.
+ */
 static void finish(Errand *errand) {
     AccountDirectory *directory = errand->directory;
-    vec_push(&directory->finished, errand);
-    if (!timer_is_set(&directory->settling))
+    const AccountToken *token = account_book_find(directory->book, key_of(errand));
+    if (map_get(&directory->sought, key_of(errand)) == errand)
+        (void)map_remove(&directory->sought, key_of(errand));
+    if (token && !directory->facts->is_stopping(directory->facts->cookie))
+        seek_exporters(directory, token, errand->is_lookup ? errand : NULL);
+    for (; errand && errand->exporters == 0; errand = errand->importer) {
+        vec_push(&directory->finished, errand);
+        if (errand->importer)
+            errand->importer->exporters--;
+    }
+    if (directory->finished.len > 0 && !timer_is_set(&directory->settling))
         timer_set(directory->facts->main, &directory->settling, 0);
 }
 
@@ -277,6 +304,7 @@ static void settle(Timer *timer) {
         directory->is_changed = false;
         bool is_rearranged = account_book_apply(directory->book, *facts->options);
         facts->changed(facts->cookie, is_rearranged);
+        watch_imports(directory);
     }
     size_t count = directory->finished.len;
     for (size_t i = 0; i < count; i++) {
@@ -379,6 +407,7 @@ static Errand *new_errand(AccountDirectory *directory, ErrandKind kind, Slice ke
     const ResolverOptions *resolver = &operator->resolver;
     Errand *errand = mem_zalloc(sizeof *errand);
     errand->kind = kind;
+    errand->is_lookup = kind == ERRAND_FIND;
     errand->directory = directory;
     errand->done = done;
     errand->cookie = cookie;
@@ -461,6 +490,68 @@ void account_directory_remove(AccountDirectory *directory, Slice key, AccountDon
         send_errand(errand);
 }
 
+/* ---- imports ---- */
+
+/* The book logs the imports that are not in effect. */
+static void on_exporter(void *cookie, Slice account, Slice error) {
+    (void)cookie, (void)account, (void)error;
+}
+
+/* importer: the errand that waits for them, or NULL. */
+static void seek_exporters(AccountDirectory *directory, const AccountToken *token,
+                           Errand *importer) {
+    const ImportList *imports = &token->claims.imports;
+    if ((*directory->facts->options)->operator.resolver.kind == RESOLVER_MEMORY)
+        return;
+    for (size_t i = 0; i < imports->count && directory->sought.len < ERRANDS_MAX / 2; i++) {
+        Slice key = imports->at[i].account;
+        if (account_book_find(directory->book, key) || map_get(&directory->sought, key) ||
+            !nkey_is_public(key, NKEY_ACCOUNT))
+            continue;
+        Errand *errand = new_errand(directory, ERRAND_FIND, key, on_exporter, NULL);
+        errand->importer = importer;
+        if (importer)
+            importer->exporters++;
+        (void)map_put(&directory->sought, key_of(errand), errand);
+        send_errand(errand);
+    }
+}
+
+static void seek_for(void *cookie, const AccountToken *token) {
+    seek_exporters(cookie, token, NULL);
+}
+
+static void on_search(Timer *timer) {
+    AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, search);
+    Worker *main = directory->facts->main;
+    account_book_each(directory->book, seek_for, directory);
+    if (directory->sought.len > 0)
+        timer_set(main, timer, main->now_ns + SYNC_NS);
+}
+
+/* The wall clock may be set meanwhile: it is read again each minute. */
+static void on_expiry(Timer *timer) {
+    AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, expiry);
+    Worker *main = directory->facts->main;
+    int64_t due_s = account_book_due_s(directory->book), now_ns = clock_wall_ns();
+    if (due_s > now_ns / NS_PER_S + (int64_t)(SYNC_NS / NS_PER_S)) {
+        timer_set(main, timer, main->now_ns + SYNC_NS);
+    } else if (due_s * NS_PER_S > now_ns) {
+        timer_set(main, timer, main->now_ns + (uint64_t)(due_s * NS_PER_S - now_ns));
+    } else if (due_s != 0) {
+        directory->is_changed = true;
+        timer_set(main, &directory->settling, 0);
+    }
+}
+
+/* After the book was applied. */
+static void watch_imports(AccountDirectory *directory) {
+    Worker *main = directory->facts->main;
+    timer_set(main, &directory->expiry, 0);
+    if (!timer_is_set(&directory->search))
+        timer_set(main, &directory->search, 0);
+}
+
 /* ---- what other servers have ---- */
 
 static void on_synced(void *cookie, Slice account, Slice error) {
@@ -533,6 +624,7 @@ static void synchronise(Timer *timer) {
 
 void account_directory_start(AccountDirectory *directory) {
     const AccountDirectoryFacts *facts = directory->facts;
+    watch_imports(directory);
     if (facts->ask)
         timer_set(facts->main, &directory->sync, facts->main->now_ns + FIRST_SYNC_NS);
 }

@@ -20,6 +20,8 @@ typedef struct AccountDirectoryFacts {
     void *cookie;
     /* The workers run, and may be changed now. */
     bool (*may_change)(void *cookie);
+    /* Nothing more is to be looked for. */
+    bool (*is_stopping)(void *cookie);
     /* Options have other accounts, or other claims of them. */
     void (*changed)(void *cookie, bool is_rearranged);
 } AccountDirectoryFacts;

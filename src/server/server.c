@@ -1,4 +1,5 @@
 #include "server/server.h"
+#include "server/accountz.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -6,7 +7,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "front/client/accountz.h"
 #include "front/client/accstatz.h"
 #include "front/client/connz.h"
 #include "io/clock.h"
@@ -285,6 +285,9 @@ static Status make_workers(Server *server) {
                                  options->accounts.at[a].mappings.len);
             mem_free(mappings);
             wiring_trace(bus_account(bus, a), &options->accounts.at[a]);
+            Import **imports = wiring_imports(&options->accounts.at[a]);
+            account_set_imports(bus_account(bus, a), imports, options->accounts.at[a].grants.len);
+            mem_free(imports);
         }
     }
     return OK;
@@ -334,7 +337,7 @@ static Status open_monitoring(Server *server) {
                                .start_ns = clock_wall_ns()};
     monitor_add_pages(server->pages, &server->monitor);
     connz_add_page(server->pages, &server->monitor);
-    accountz_add_page(server->pages, &server->monitor);
+    accountz_add_page(server->pages, &server->varz);
     accstatz_add_page(server->pages, &server->monitor);
     varz_add_page(server->pages, &server->varz);
     server->metrics = (MetricsFacts){&server->monitor, varz_metrics(&server->varz)};

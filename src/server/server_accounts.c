@@ -66,6 +66,11 @@ static bool may_change(void *cookie) {
     return server->is_ready || server->is_stopping;
 }
 
+static bool is_stopping(void *cookie) {
+    const Server *server = cookie;
+    return server->is_stopping;
+}
+
 static void on_changed(void *cookie, bool is_rearranged) {
     Server *server = cookie;
     Buf error = {0};
@@ -97,6 +102,7 @@ Status server_find_accounts(Server *server) {
                                                       .options = &server->options,
                                                       .cookie = server,
                                                       .may_change = may_change,
+                                                      .is_stopping = is_stopping,
                                                       .changed = on_changed};
     server->directory = account_directory_new(&server->directory_facts);
     Status status = account_directory_fill(server->directory, server->options, true, &error);

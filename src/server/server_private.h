@@ -118,7 +118,7 @@ void server_on_late_store(Server *server);
 /* While the workers do not run: new limits, accounts that were added. */
 void server_refresh_jetstream(Server *server, const Options *now);
 void server_refresh_leafnodes(Server *server, const Options *now);
-/* What workers know of accounts besides their limits: mappings, traces. */
+/* What workers know of accounts besides their limits: mappings, imports, traces. */
 void server_send_accounts(Server *server);
 /* server_accounts.c: before the accounts are made; has logged why it fails. */
 MUST_CHECK Status server_find_accounts(Server *server);
@@ -185,8 +185,6 @@ void server_own_urls(const Server *server, Arena *arena, UrlLists *out);
 bool server_gather_urls(Server *server);
 /* Nobody is let in any more. */
 void server_close_cluster_door(Server *server);
-/* Mappings and traces of all accounts go to the workers. */
-void server_send_accounts(Server *server);
 
 /* Writes pid and ports files as the options say, removes those that are no longer wanted. */
 void server_write_files(Server *server);

@@ -14,6 +14,8 @@ typedef struct AccountMail {
     struct {
         Mapping **mappings; /* owned */
         size_t count;
+        Import **imports; /* owned */
+        size_t import_count;
         char *trace_dest;     /* owned */
         AccountOptions trace; /* only what wiring_trace looks at */
     } accounts[];
@@ -26,6 +28,9 @@ static void accounts_arrive(Worker *here, Mail *mail) {
         account_set_mappings(bus_account(here->bus, i), news->accounts[i].mappings,
                              news->accounts[i].count);
         mem_free(news->accounts[i].mappings);
+        account_set_imports(bus_account(here->bus, i), news->accounts[i].imports,
+                            news->accounts[i].import_count);
+        mem_free(news->accounts[i].imports);
         wiring_trace(bus_account(here->bus, i), &news->accounts[i].trace);
         mem_free(news->accounts[i].trace_dest);
     }
@@ -44,6 +49,8 @@ void server_send_accounts(Server *server) {
             news->accounts[a].mappings =
                 wiring_mappings(&options->accounts.at[a], server->facts.cluster);
             news->accounts[a].count = options->accounts.at[a].mappings.len;
+            news->accounts[a].imports = wiring_imports(&options->accounts.at[a]);
+            news->accounts[a].import_count = options->accounts.at[a].grants.len;
             Slice dest = options->accounts.at[a].trace_dest;
             news->accounts[a].trace_dest = dest.len ? mem_alloc(dest.len) : NULL;
             if (dest.len)

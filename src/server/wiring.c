@@ -227,3 +227,11 @@ Mapping **wiring_mappings(const AccountOptions *account, Slice cluster) {
     }
     return all;
 }
+
+Import **wiring_imports(const AccountOptions *account) {
+    size_t count = account->grants.len;
+    Import **all = count ? mem_alloc(count * sizeof(Import *)) : NULL;
+    for (size_t i = 0; i < count; i++)
+        all[i] = import_new(&account->grants.at[i].spec);
+    return all;
+}

@@ -32,3 +32,5 @@ void wiring_trace(Account *account, const AccountOptions *options);
 /* Of one account, for a server of that cluster (empty: none); owned by the caller, as
  * account_set_mappings takes them. NULL without any. */
 Mapping **wiring_mappings(const AccountOptions *account, Slice cluster);
+/* The same of its grants, for account_set_imports. */
+Import **wiring_imports(const AccountOptions *account);

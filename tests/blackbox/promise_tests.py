@@ -36,7 +36,7 @@ def every_promised_option_is_taken(context):
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "all.conf")
         Certs(folder).make("server")
-        for text in blocks(page("CONFIGURATION.md"), "conf"):
+        for text in blocks(page("CONFIGURATION.md") + page("ACCOUNTS.md"), "conf"):
             with open(path, "w", encoding="utf-8") as file:
                 file.write(text.replace("/etc/holdwater", folder))
             done = ended(context, "-t", "-c", path)

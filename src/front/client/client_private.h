@@ -362,6 +362,8 @@ Trace *client_trace_message(Client *client, const NatsOp *op, Slice to, const Tr
 void client_trace_too_big(Client *client, const NatsOp *op);
 void client_describe(Port *port, Buf *out);
 void client_identify(Port *port, Buf *out);
+uint64_t client_rtt_ns(Port *port);
+Slice client_jwt(Port *port);
 
 /* client_publish.c */
 bool client_is_restricted(Port *port);

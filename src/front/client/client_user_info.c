@@ -70,8 +70,26 @@ void client_identify(Port *port, Buf *out) {
     json_add_text_unless_empty(out, "ver", client_version(client));
     if (client->rtt_ns)
         json_add_u64(out, "rtt", client->rtt_ns);
-    json_add_text(out, "server", client->clients->options->server_id);
+    json_add_text(out, "server", client->clients->options->server_name);
+    json_add_text_unless_empty(out, "cluster", client->clients->options->cluster);
+    if (client->user && client->user->token) {
+        const UserClaims *claims = &client->user->token->claims;
+        json_add_text(out, "issuer_key", claims->jwt.issuer);
+        json_add_text_unless_empty(out, "name_tag", claims->jwt.name);
+        if (claims->tags.count)
+            json_add_list(out, "tags", claims->tags.at, claims->tags.count);
+    }
     buf_printf(out, ",\"kind\":\"Client\",\"client_type\":\"%s\"}", client_type(client));
+}
+
+uint64_t client_rtt_ns(Port *port) {
+    return CONTAINER_OF(port, Client, port)->rtt_ns;
+}
+
+/* Whoever reads a bearer token can log in with it. */
+Slice client_jwt(Port *port) {
+    const TokenUser *user = CONTAINER_OF(port, Client, port)->user->token;
+    return user && !user->is_vouched && !user->claims.grant.is_bearer ? user->text : (Slice){0};
 }
 
 static uint64_t left_ns(const TokenUser *user) {

@@ -1,5 +1,4 @@
 client_sources = files(
-  'accountz.c',
   'accstatz.c',
   'client.c',
   'client_callout.c',

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "bus/import.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/consumer_route.h"
 #include "jetstream/api/direct_get.h"
@@ -125,7 +126,8 @@ static void on_message(Port *base, Sub *sub, const Message *message) {
         consumer_route_flow(port, message);
         break;
     case ON_API:
-        on_api(port, message, NULL);
+        if (port->is_enabled || !account_imports_service(port->account, message->subject))
+            on_api(port, message, NULL);
         break;
     default:
         if (is_from_hub(message) &&

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "bus/import.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/late_answer.h"
 #include "proto/headers.h"
@@ -199,7 +200,7 @@ void api_send_status(Api *api, Account *account, Slice reply, Slice status) {
 void api_send_no_responders(Api *api, Account *account, const Message *message) {
     Buf *headers = &api->headers;
 
-    if (message->reply.len == 0)
+    if (message->reply.len == 0 || account_imports_service(account, message->subject))
         return;
     buf_clear(headers);
     header_begin(headers, LIT("503"));

@@ -47,6 +47,8 @@ static Slice stored_headers(const Stream *stream, Slice block, const PubHeaders 
         return block;
     Buf text = {0};
     pub_headers_rewrite(&text, block, seconds);
+    if (ask->has_request_info && slice_equal(buf_slice(&text), LIT("NATS/1.0\r\n\r\n")))
+        buf_clear(&text); /* it had none before it crossed an import */
     Slice stored = arena_copy(turn_of(stream), buf_slice(&text));
     buf_done(&text);
     return stored;

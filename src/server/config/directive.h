@@ -18,6 +18,7 @@ typedef struct OptionsReader {
     Map accounts;              /* name -> index + 1 */
     Map users;                 /* name -> ConfValue where it was first */
     Map keys;                  /* the same of users with a key */
+    Map64 places;              /* address of an export or import -> its ConfValue */
     size_t account;            /* whose block is being read */
     LeafRemoteOptions *remote; /* that is being read, or NULL */
     const ConfValue *authorization_at;
@@ -135,6 +136,9 @@ MUST_CHECK Status options_apply_cluster_flags(OptionsReader *reader);
 DirectiveHandler read_user_key, read_leaf_key, read_account_key, read_remote_seed;
 /* Of options_console.c. */
 DirectiveHandler read_console, read_console_hosts;
+/* Of options_exports.c. check_exports: when all is read without errors; grants the imports. */
+DirectiveHandler read_exports, read_imports;
+void check_exports(OptionsReader *reader);
 /* Of options_callout.c. */
 DirectiveHandler read_callout;
 /* Of options_logins.c. read_door_login: a door's authorization block, into a DoorLogin. */

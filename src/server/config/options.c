@@ -16,6 +16,7 @@
 #include "server/config/advertise.h"
 #include "server/config/command_line.h"
 #include "server/config/directive.h"
+#include "server/config/import_grants.h"
 
 enum { CONFIG_FILE_BYTES_MAX = 64 * 1024 * 1024 };
 
@@ -92,8 +93,10 @@ void options_free(Options *options) {
         return;
     options_forget_keys(options);
     options_free_tls(options);
-    for (size_t i = 0; i < options->accounts.len; i++)
+    for (size_t i = 0; i < options->accounts.len; i++) {
         vec_done(&options->accounts.at[i].mappings);
+        account_options_forget_grants(&options->accounts.at[i]);
+    }
     trust_unref(options->trust);
     vec_done(&options->accounts);
     vec_done(&options->authorization.users);
@@ -304,6 +307,8 @@ static Status build(const CommandLine *line, const Options *previous, Slice file
             directives_read(&reader, options_top_table(), conf_root(options->conf), options);
         }
         check_authorization(&reader);
+        if (errors->len == errors_before)
+            check_exports(&reader);
         if (errors->len > errors_before)
             status = ERR_SYNTAX;
     }
@@ -316,6 +321,7 @@ static Status build(const CommandLine *line, const Options *previous, Slice file
     map_done(&reader.accounts);
     map_done(&reader.users);
     map_done(&reader.keys);
+    map64_done(&reader.places);
     if (status != OK) {
         options_free(options);
         return status;

@@ -21,6 +21,7 @@
 #include "front/client/client_cookies.h"
 #include "leafnode/leaf_options.h"
 #include "proto/conf.h"
+#include "proto/renaming.h"
 #include "tls/tls_options.h"
 
 typedef struct CommandLine CommandLine;
@@ -57,6 +58,13 @@ typedef struct AccountJetStreamOptions {
     bool dedup; /* large payloads that are equal are stored once */
 } AccountJetStreamOptions;
 
+/* An import that holds: import_grants.h. */
+typedef struct ImportGrant {
+    const ImportOptions *import;
+    ImportSpec spec;
+    Renaming *renaming; /* owned */
+} ImportGrant;
+
 typedef struct AccountOptions {
     Slice name;
     bool is_configured; /* the file names it */
@@ -65,6 +73,9 @@ typedef struct AccountOptions {
     int64_t max_connections, max_subs, max_payload, max_leafs; /* 0 or -1 = none of its own */
     PermissionsOptions default_permissions;
     MappingList mappings;
+    ExportList exports;
+    ImportList imports;
+    VEC(ImportGrant) grants;
     Slice trace_dest;      /* empty: none */
     int64_t trace_percent; /* 0: not said */
 } AccountOptions;

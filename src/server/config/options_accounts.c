@@ -48,8 +48,8 @@ static const Directive account_rows[] = {
     READ(AccountOptions, "limits", read_account_limits, name),
     READ(AccountOptions, "default_permissions", read_permissions, default_permissions),
     READ(AccountOptions, "mappings|maps", read_mappings, mappings),
-    OTHER("imports", REFUSED),
-    OTHER("exports", REFUSED),
+    READ(AccountOptions, "imports", read_imports, imports),
+    READ(AccountOptions, "exports", read_exports, exports),
     READ(AccountOptions, "nkey", read_account_key, name),
     READ(AccountOptions, "msg_trace|trace_dest", read_trace, name),
 };

@@ -565,7 +565,6 @@ static void options_of_later_releases_are_refused_by_name(void **state) {
         {"gateway { name: g }", "gateway"},
         {"tls { ocsp_peer: true }", "ocsp_peer"},
         {"accounts { A { exports: [ {stream: a} ] } }", "exports"},
-        {"accounts { A { imports: [ {stream: {account: B, subject: a}} ] } }", "imports"},
         {"jetstream { tpm { keys_file: a } }", "tpm"},
     };
 

@@ -1,0 +1,14 @@
+/* The exports and imports in an account's token: a part of claims_read_account. */
+#pragma once
+
+#include "auth/claims.h"
+
+/* Reads them from claims->jwt, with their activation tokens, and holds them to the operator's
+ * limits. ERR_SYNTAX: out_error (may be NULL) says why. */
+MUST_CHECK Status claims_read_exports(AccountClaims *claims, Arena *arena, Buf *out_error);
+
+/* Of claims.c. Returns ERR_SYNTAX; error may be NULL. */
+Status claims_fail(Buf *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* json: an object of keys and times, or empty. */
+MUST_CHECK Status claims_read_revocations(Slice json, Arena *arena, Buf *out_error,
+                                          Revocation **out_list, size_t *out_count);

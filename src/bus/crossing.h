@@ -1,0 +1,28 @@
+/* Crossing: a request or response while it passes a service import. To the account that it enters,
+ * the crossing is the port that sent it. It lives on the stack, as long as the publish. */
+#pragma once
+
+#include "bus/import_private.h"
+
+typedef struct Crossing Crossing;
+struct Crossing {
+    Port port; /* first */
+    Import *import;
+    Account *source, *target;
+    Port *from;               /* in source; NULL: the server, or a port of another worker */
+    const Crossing *previous; /* from, if that is a crossing too */
+    const Crossing *first;    /* of the chain */
+    unsigned depth;
+};
+
+/* False: the message has passed that export before, and goes no further. */
+bool crossing_init(Crossing *crossing, Import *import, Account *source, Account *target,
+                   Port *from);
+
+/* Appends the JSON object that tells who sent the message, as far as the import shares it. */
+void crossing_write_info(const Crossing *crossing, Buf *out);
+
+/* The same, with all details, of a port in an account; port NULL: the server. */
+void port_write_info(Port *port, const Account *account, Buf *out);
+/* 0 = not known. */
+uint64_t port_rtt_ns(Port *port);

@@ -1,0 +1,171 @@
+#include "bus/import.h"
+
+#include "base/mem.h"
+#include "bus/bus_private.h"
+#include "bus/response.h"
+#include "bus/service.h"
+#include "bus/shadow.h"
+
+Import *import_new(const ImportSpec *spec) {
+    Import *import = mem_zalloc(sizeof *import);
+    import->spec = *spec;
+    import->refs = 1;
+    Slice *const texts[] = {&import->spec.remote, &import->spec.local, &import->spec.export,
+                            &import->spec.terms.latency_subject};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        buf_append(&import->key, *texts[i]);
+        buf_append_char(&import->key, '\n');
+    }
+    buf_printf(&import->key, "%zu %d %d %d %d %lld %u", spec->exporter, spec->is_service,
+               spec->is_shared, spec->allows_trace, (int)spec->terms.response_type,
+               (long long)spec->terms.threshold_ns, spec->terms.latency_percent);
+    for (size_t i = 0, at = 0; i < sizeof texts / sizeof texts[0]; at += texts[i++]->len + 1)
+        texts[i]->ptr = import->key.ptr + at;
+    Status status = renaming_new(spec->remote, spec->local, NULL, &import->renaming);
+    ASSERT(status == OK);
+    return import;
+}
+
+void import_unref(Import *import) {
+    if (--import->refs > 0)
+        return;
+    renaming_free(import->renaming);
+    buf_done(&import->key);
+    mem_free(import);
+}
+
+static void start(Account *account, Import *import) {
+    import->importer = account;
+    import->exporter = bus_account(account->bus, import->spec.exporter);
+    import->is_active = true;
+    account->bus->imports.count++;
+    if (import->spec.is_service)
+        service_start(import);
+}
+
+static void stop(Import *import) {
+    import->is_active = false;
+    import->importer->bus->imports.count--;
+    if (import->spec.is_service)
+        service_stop(import);
+    import_unref(import);
+}
+
+static void put_all(Map *map, Import *const *imports, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        (void)map_put(map, buf_slice(&imports[i]->key), imports[i]);
+}
+
+/* New ones start before old ones stop, so that interest which both have is never gone. */
+void account_set_imports(Account *account, Import *const *imports, size_t count) {
+    AccountImports *own = &account->imports;
+    size_t streams_before = own->streams.len, streams_kept = 0;
+    Map old = {0};
+    ASSERT_HOME(account->bus);
+    ASSERT(account->bus->busy.depth == 0);
+
+    put_all(&old, own->streams.at, own->streams.len);
+    put_all(&old, own->services.at, own->services.len);
+    vec_clear(&own->streams);
+    vec_clear(&own->services);
+    for (size_t i = 0; i < count; i++) {
+        Import *import = map_remove(&old, buf_slice(&imports[i]->key));
+        if (import) {
+            streams_kept += !import->spec.is_service;
+            import_unref(imports[i]);
+        } else {
+            import = imports[i];
+            start(account, import);
+        }
+        if (import->spec.is_service)
+            vec_push(&own->services, import);
+        else
+            vec_push(&own->streams, import);
+    }
+    if (streams_kept != streams_before || streams_kept != own->streams.len)
+        shadows_renew_all(account);
+    Slice key;
+    void *gone;
+    for (size_t i = 0; map_next(&old, &i, &key, &gone);)
+        stop(gone);
+    map_done(&old);
+}
+
+/* ---- interest that the cluster is not told ---- */
+
+typedef struct Unrouted {
+    int64_t count;
+    Buf key;
+} Unrouted;
+
+static Slice write_key(Buf *out, Slice subject, Slice queue) {
+    buf_append(out, subject);
+    buf_append_char(out, ' ');
+    buf_append(out, queue);
+    return buf_slice(out);
+}
+
+static Unrouted *find_unrouted(const Account *account, Slice subject, Slice queue) {
+    if (account->imports.unrouted.len == 0)
+        return NULL;
+    Buf key = scratch_take(&account->bus->imports);
+    Unrouted *found = map_get(&account->imports.unrouted, write_key(&key, subject, queue));
+    scratch_return(&account->bus->imports, key);
+    return found;
+}
+
+static void unrouted_free(Unrouted *unrouted) {
+    buf_done(&unrouted->key);
+    mem_free(unrouted);
+}
+
+void account_count_unrouted(Account *account, Slice subject, Slice queue, int64_t delta) {
+    Map *all = &account->imports.unrouted;
+    if (account_home(account) != account->bus->home) /* only the home talks to other servers */
+        return;
+    Unrouted *unrouted = find_unrouted(account, subject, queue);
+    if (unrouted == NULL) {
+        unrouted = mem_zalloc(sizeof *unrouted);
+        (void)map_put(all, write_key(&unrouted->key, subject, queue), unrouted);
+    }
+    unrouted->count += delta;
+    if (unrouted->count <= 0)
+        unrouted_free(map_remove(all, buf_slice(&unrouted->key)));
+}
+
+uint64_t account_unrouted(const Account *account, Slice subject, Slice queue) {
+    const Unrouted *unrouted = find_unrouted(account, subject, queue);
+    return (unrouted ? (uint64_t)unrouted->count : 0) +
+           (queue.len ? 0 : account_mapping_at(account, subject));
+}
+
+/* ---- with the bus ---- */
+
+void imports_init(Bus *bus) {
+    service_port_init(bus);
+    shadows_init(bus);
+}
+
+static void account_imports_done(AccountImports *own) {
+    Slice key;
+    void *unrouted;
+    while (own->streams.len)
+        import_unref(vec_pop(&own->streams));
+    while (own->services.len)
+        import_unref(vec_pop(&own->services));
+    for (size_t i = 0; map_next(&own->unrouted, &i, &key, &unrouted);)
+        unrouted_free(unrouted);
+    vec_done(&own->streams);
+    vec_done(&own->services);
+    map_done(&own->unrouted);
+}
+
+void imports_done(Bus *bus) {
+    responses_done(bus);
+    shadows_done(bus);
+    for (size_t i = 0; i < bus->account_count; i++)
+        account_imports_done(&bus->accounts[i]->imports);
+    while (bus->imports.scratch.len)
+        buf_done(&vec_pop(&bus->imports.scratch));
+    vec_done(&bus->imports.scratch);
+}

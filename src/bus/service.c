@@ -1,0 +1,239 @@
+#include "bus/service.h"
+
+#include "bus/bus_private.h"
+#include "bus/crossing.h"
+#include "bus/latency.h"
+#include "bus/response.h"
+#include "bus/trace_report.h"
+#include "proto/headers.h"
+
+static const Slice request_info = LIT("Nats-Request-Info"), want_current = LIT("HW-Want-Current");
+
+/* What drained may be another receiver: then the next message reports the congestion again. */
+static void on_drained(DrainWait *wait) {
+    bus_port_drained(&CONTAINER_OF(wait, Imports, drain)->port);
+}
+
+void service_port_init(Bus *bus) {
+    static const PortOps ops = {.kind = PORT_IMPORT};
+    bus->imports.port = (Port){.ops = &ops, .home = bus->home};
+    bus->imports.drain.drained = on_drained;
+}
+
+void service_start(Import *import) {
+    Bus *bus = import->importer->bus;
+    import->sub = sub_add_linked(import->importer, &bus->imports.port,
+                                 renaming_local_pattern(import->renaming), (Slice){0},
+                                 SUB_IMPORT | SUB_LOCAL, &(SubLink){.import = import});
+    if (import->spec.terms.latency_subject.len) {
+        import->exporter->tracked_imports++;
+        latency_listen(bus);
+    }
+}
+
+void service_stop(Import *import) {
+    sub_remove(import->sub);
+    import->sub = NULL;
+    import->exporter->tracked_imports -= import->spec.terms.latency_subject.len > 0;
+}
+
+/* ---- what requests and responses have in common ---- */
+
+/* The publish around this one may still use what account_map_subject gave it. */
+static Slice map_subject(Account *account, Slice subject) {
+    Bus *bus = account->bus;
+    if (account->mapping_count == 0)
+        return subject;
+    Buf outer = bus->mapped;
+    bus->mapped = scratch_take(&bus->imports);
+    Slice mapped = account_map_subject(account, subject);
+    if (mapped.ptr != subject.ptr)
+        mapped = arena_copy(bus->home->turn, mapped);
+    scratch_return(&bus->imports, bus->mapped);
+    bus->mapped = outer;
+    return mapped;
+}
+
+/* An acknowledgement keeps its subject, from which clients read where the message is. */
+static bool needs_response(const Message *message) {
+    return message->reply.len && !slice_starts_with(message->reply, LIT("$JS.ACK."));
+}
+
+/* The message as the target sees it. A consumer's message keeps its stored subject, but not on the
+ * way to the server's own services and buckets, which act on the subject that they see. */
+static Message crossed(Crossing *crossing, const Message *message, Slice to, Slice target) {
+    Message next = *message;
+    if (slice_equal(to, message->subject) || slice_starts_with(target, LIT("$")))
+        next.subject = target;
+    next.from = &crossing->port;
+    next.via |= VIA_SERVICE;
+    return next;
+}
+
+/* False: the message is only traced, and the trace ends here. */
+static bool cross_with_trace(Crossing *crossing, bool is_allowed, Slice to, Slice target,
+                             Message *next) {
+    Arena *turn = crossing->port.home->turn;
+    Trace *trace = next->trace;
+    trace_service_import(trace, crossing->target, to, target);
+    if (!is_allowed) {
+        message_set_headers(next, trace_switch_off(next->headers, turn));
+        next->trace = NULL;
+        return !trace->is_only;
+    }
+    /* Other servers report in the exporter's account: their events come back as responses. */
+    Slice dest = trace_wish(crossing->source, next->headers, false).dest;
+    if (dest.len) {
+        Response *events = response_new(crossing, dest, RESPONSE_IS_MANY);
+        message_set_headers(next, trace_redirect(next->headers, events->subject, turn));
+    }
+    return true;
+}
+
+/* The response may come, and end, during the publish. */
+static bool publish(Crossing *crossing, Slice target, Message *next, Response *response) {
+    Bus *bus = crossing->target->bus;
+    uint64_t id = response ? response->id : 0;
+    MessageCopy copy = {0};
+    if (response)
+        next->reply = response->subject;
+    if (!next->owner && !next->copy && next->payload.len >= EXCHANGE_SHARE_BYTES)
+        next->copy = &copy;
+    bool is_delivered = target.len && bus_publish(crossing->target, target, next, next->from) > 0;
+    next->copy = NULL;
+    shared_unref(copy.owner);
+    bool is_only_traced = next->trace && next->trace->is_only;
+    if (response && (!is_delivered || is_only_traced) && map64_get(&bus->imports.responses, id))
+        response_end(response, LATENCY_UNAVAILABLE);
+    return is_delivered;
+}
+
+/* ---- requests ---- */
+
+typedef struct HeaderFilter {
+    Port *sender;
+    bool is_current_withheld;
+} HeaderFilter;
+
+/* A refused publish shows the current message only to those who may read it (auth/reads.h). */
+static bool is_replaced(Slice name, void *cookie) {
+    HeaderFilter *filter = cookie;
+    if (!slice_equal(name, want_current))
+        return slice_equal_ignoring_case(name, request_info);
+    filter->is_current_withheld =
+        !filter->sender->ops->may_publish(filter->sender, LIT("$JS.API.STREAM.MSG.GET.*"), false);
+    return filter->is_current_withheld;
+}
+
+/* Whatever the sender claims about itself, the exporter reads what this server knows. */
+static Slice write_headers(Crossing *crossing, Slice headers, Buf *out) {
+    HeaderFilter filter = {.sender = &crossing->port};
+    header_copy_with_status(out, headers, is_replaced, &filter);
+    if (filter.is_current_withheld)
+        header_append(out, want_current, LIT("1"));
+    buf_append(out, request_info);
+    buf_append_lit(out, ": ");
+    crossing_write_info(crossing, out);
+    buf_append_lit(out, "\r\n\r\n");
+    return buf_slice(out);
+}
+
+static unsigned flags_of(const Import *import) {
+    return import->spec.terms.response_type == RESPONSE_SINGLETON ? 0 : RESPONSE_IS_MANY;
+}
+
+/* NULL: the request wants none. */
+static Response *expect_response(Crossing *crossing, Slice target, const Message *request) {
+    static const Slice pull = LIT("CONSUMER.MSG.NEXT.");
+    Latency *latency = latency_sample(crossing, request->headers);
+    if (!needs_response(request)) {
+        if (latency && request->reply.len == 0)
+            latency_report(latency, LATENCY_BAD_REQUEST);
+        latency_free(latency);
+        return NULL;
+    }
+    bool is_pull = target.len > pull.len && slice_find_slice(target, pull) < target.len;
+    Response *response =
+        response_new(crossing, request->reply,
+                     flags_of(crossing->import) | (is_pull ? RESPONSE_IS_PULL : 0) |
+                         (latency ? RESPONSE_IS_TRACKED : 0));
+    if (latency)
+        response_track(response, latency);
+    return response;
+}
+
+static bool pass_request(Import *import, Slice to, const Message *request) {
+    Imports *imports = &import->importer->bus->imports;
+    Crossing crossing;
+    if ((request->via & VIA_PEER) || /* that server has passed it on */
+        !crossing_init(&crossing, import, import->importer, import->exporter, request->from))
+        return false;
+    Buf name = scratch_take(imports), headers = scratch_take(imports);
+    Slice target = map_subject(import->exporter, renaming_to_remote(import->renaming, to, &name));
+    Message next = crossed(&crossing, request, to, target);
+    message_set_headers(&next, write_headers(&crossing, request->headers, &headers));
+    bool is_delivered =
+        (!next.trace ||
+         cross_with_trace(&crossing, import->spec.allows_trace, to, target, &next)) &&
+        publish(&crossing, target, &next, expect_response(&crossing, target, request));
+    scratch_return(imports, headers);
+    scratch_return(imports, name);
+    return is_delivered;
+}
+
+/* ---- responses ---- */
+
+static bool pass_response(Response *response, Slice to, const Message *message) {
+    Import *import = response->import;
+    Crossing crossing;
+    if (!crossing_init(&crossing, import, response->responder, response->requester, message->from))
+        return false;
+    Slice target = map_subject(response->requester, response->reply);
+    Message next = crossed(&crossing, message, to, target);
+    next.via = VIA_SERVICE; /* only this server has it, whichever way it came */
+    next.origin = 0;
+    if (next.trace && !cross_with_trace(&crossing, false, to, target, &next))
+        return false;
+    import->refs++;
+    response_on_message(response, message);
+    Response *back = needs_response(message) && import->is_active
+                         ? response_new(&crossing, message->reply, flags_of(import))
+                         : NULL;
+    bool is_delivered = publish(&crossing, target, &next, back);
+    import_unref(import);
+    return is_delivered;
+}
+
+bool service_deliver(Sub *sub, Slice to, const Message *message) {
+    Import *import = sub_link(sub)->import;
+    if (import)
+        return pass_request(import, to, message);
+    Response *response = response_find(sub_account(sub), to);
+    return response && pass_response(response, to, message);
+}
+
+/* ---- questions ---- */
+
+bool service_is_congested(const Sub *sub, Slice to, bool of_stream) {
+    Imports *imports = &sub->port->home->bus->imports;
+    Import *import = sub_link(sub)->import;
+    const Response *response = import ? NULL : response_find(sub_account(sub), to);
+    if (response)
+        import = response->import;
+    if (import == NULL || import->is_visited)
+        return false;
+    Buf name = scratch_take(imports);
+    Account *account = response ? response->requester : import->exporter;
+    Slice target = response ? response->reply : renaming_to_remote(import->renaming, to, &name);
+    import->is_visited = true;
+    bool is_congested =
+        of_stream ? bus_is_stream_congested(account, target) : bus_is_congested(account, target);
+    import->is_visited = false;
+    scratch_return(imports, name);
+    return is_congested;
+}
+
+bool account_imports_service(Account *account, Slice literal) {
+    return account->imports.services.len > 0 &&
+           bus_find_sub(account, &account->bus->imports.port, literal) != NULL;
+}
