@@ -1,0 +1,121 @@
+#!/usr/bin/env python3
+"""The first hour on a fresh Debian 12 (debootstrap), as an ordinary user with sudo: every code
+block of the README as printed, then the package on a second fresh system: installed, used,
+upgraded, removed.
+
+Needs root, debootstrap, the package registries, and ports 4222 and 8222 free. It tests the last
+commit, and takes a quarter of an hour on two cores."""
+
+import argparse
+import shlex
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from page import ROOT, blocks
+
+BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
+INTERPRETERS = {"python": "python3 -c", "js": "node --input-type=module -e"}
+
+# What a person does with a command that does not return: leaves it in another terminal.
+PRELUDE = f"""
+export PIP_CERT={BUNDLE} NODE_EXTRA_CA_CERTS={BUNDLE}
+page() {{ (exec 3<>/dev/tcp/127.0.0.1/8222 && printf 'GET %s HTTP/1.0\\r\\nHost: 127.0.0.1:8222\\r\\n\\r\\n' "$1" >&3 && cat <&3); }}
+serve() {{
+    "$@" & server=$!
+    until page /healthz | grep -q '"ok"'; do [ -d /proc/$server ]; sleep 1; done 2>/dev/null
+}}
+"""
+
+# No systemd runs in a chroot: the unit's command is started by hand, as the unit's user.
+PACKAGE = """
+unit() { sed -n "s/^$1=//p" /usr/lib/systemd/system/holdwater.service; }
+start() { serve sudo -u "$(unit User)" $(unit ExecStart) -P /tmp/holdwater.pid; }
+stop() { sudo sh -c 'kill $(cat /tmp/holdwater.pid)'; wait $server; }
+has_its_data() { start; [ "$(nats kv get config color --raw)" = blue ]; stop; }
+
+sudo apt-get update -qq
+sudo apt-get install -y -qq /holdwater.deb
+holdwater --version
+start
+page / | grep -aqi '^content-security-policy'
+nats kv add config
+nats kv put config color blue
+stop
+
+dpkg-deb -R /holdwater.deb newer
+sed -i 's/^Version: .*/&+1/' newer/DEBIAN/control
+dpkg-deb --root-owner-group -b newer /tmp/newer.deb
+sudo apt-get install -y -qq /tmp/newer.deb
+has_its_data
+
+sudo apt-get purge -y -qq holdwater
+[ ! -e /usr/bin/holdwater ]
+sudo apt-get install -y -qq /holdwater.deb
+has_its_data
+"""
+
+
+def run(*words):
+    subprocess.run([str(word) for word in words], check=True, stdin=subprocess.DEVNULL)
+
+
+def inside(root, script, user="newcomer"):
+    """Mounts and processes end with the script."""
+    (root / "script").write_text(PRELUDE + script)
+    enter = f"""mount --bind "$0" "$0" && mount --rbind /dev "$0/dev" && mount -t proc proc "$0/proc" &&
+        chroot "$0" runuser -l {user} -c 'bash -ex /script'"""
+    run("unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", enter, root)
+
+
+def fresh_system(base, root):
+    """It finds and trusts the registries as this system does."""
+    run("cp", "-a", base, root)
+    for name in ("etc/resolv.conf", "etc/hosts"):
+        shutil.copyfile(f"/{name}", root / name)
+    trusted = "usr/local/share/ca-certificates"
+    shutil.copytree(f"/{trusted}", root / trusted, dirs_exist_ok=True)
+    (root / "etc/sudoers.d/newcomer").write_text("newcomer ALL=(ALL) NOPASSWD: ALL\n")
+    inside(root, "update-ca-certificates; useradd -m -s /bin/bash newcomer", "root")
+    return root
+
+
+def readme_script(has_check):
+    lines = ["git clone /holdwater.bundle holdwater", "cd holdwater"]
+    for language, code in blocks(ROOT / "README.md"):
+        if language != "sh":
+            lines.append(f"{INTERPRETERS[language]} {shlex.quote(code)}")
+            continue
+        for line in code.splitlines():
+            if line.startswith("./run"):
+                lines += ['[ -z "$server" ] || { kill $server; wait $server; }', f"serve {line}"]
+            elif has_check or not line.startswith("./check"):
+                lines.append(line)
+    return "\n".join([*lines, 'cp "$(command -v nats)" build-package/*.deb /tmp\n'])
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--base", type=Path, help="keep what debootstrap makes here, or reuse it")
+    parser.add_argument("--check", action="store_true", help="run the README's ./check too")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        base = options.base or folder / "base"
+        if not base.exists():
+            tools = "--include=sudo,ca-certificates,git"
+            run("debootstrap", "--variant=minbase", tools, "bookworm", base)
+        first = fresh_system(base, folder / "first")
+        run("git", "-C", ROOT, "bundle", "create", first / "holdwater.bundle", "HEAD")
+        inside(first, readme_script(options.check))
+
+        second = fresh_system(base, folder / "second")
+        shutil.copy(next(first.glob("tmp/*.deb")), second / "holdwater.deb")
+        shutil.copy(first / "tmp/nats", second / "usr/local/bin")
+        inside(second, PACKAGE)
+    print("2 passed, 0 failed")
+
+
+if __name__ == "__main__":
+    main()
