@@ -5,6 +5,7 @@ import hashlib
 import json
 import os
 import shutil
+import socket
 import subprocess
 import tarfile
 import tempfile
@@ -14,7 +15,7 @@ from backup_tests import command, fill, genuine, same, until, view
 from run import Skip, test
 from wire import Wire
 
-from server import Server
+from server import Server, until as until_now
 
 
 def files_of(folder):
@@ -615,3 +616,28 @@ def accounts_that_are_not_configured_are_taken_over_too(context):
             assert not look(wire)
         with Server(context.binary, conf=ACCOUNTS, directory=one.dir) as two, Wire(two.port, {"user": "b", "pass": "b"}) as wire:
             compare(before, look(wire))
+
+
+@test()
+def store_of_a_member_of_a_cluster_is_taken_over(context):
+    def member(name, route):
+        return Server(genuine(), conf=ACCOUNTS + f'server_name: {name}\ncluster {{ name: C, listen: "127.0.0.1:-1", routes: ["{route}"] }}\n')
+
+    with socket.socket() as nobody:  # nats-server wants a route on the first one too
+        nobody.bind(("127.0.0.1", 0))
+        with member("a", "nats://127.0.0.1:%d" % nobody.getsockname()[1]) as a:
+            with open(glob.glob(f"{a.dir}/*.ports")[0]) as file:
+                route = json.load(file)["cluster"][0]
+            with member("b", route) as b, Wire(a.port) as wire:
+                until_now(lambda: "metadata leader" in open(f"{a.dir}/log").read(), "the cluster has a leader")
+                until_now(lambda: "error" not in wire.api("STREAM.CREATE.R", {"name": "R", "subjects": ["r"], "num_replicas": 2}), "both take streams")
+                for n in range(5):
+                    wire.request("r", str(n))
+                leader = {"a": a, "b": b}[wire.api("STREAM.INFO.R")["cluster"]["leader"]]
+                consumer(wire, "R", "c")
+                before = look(wire)["R"]
+                a.stop(), b.stop()
+                with Server(context.binary, conf=ACCOUNTS, directory=leader.dir) as ours, Wire(ours.port) as wire:
+                    after = look(wire)["R"]
+    assert len(after["messages"]) == 5 and after["messages"] == before["messages"]
+    assert after["config"]["num_replicas"] == 1 and after["consumers"]["c"]["num_pending"] == 5

@@ -32,6 +32,17 @@ struct Sweep {
 typedef struct Naming {
     Slice nuid;
 } Naming;
+static int64_t upload_timeout_ns(const Stream *stream) {
+    int64_t timeout_ns = stream->js->options->upload_timeout_ns;
+    return timeout_ns > 0 ? timeout_ns : (int64_t)12 * 3600 * NS_PER_S;
+}
+
+/* From one sweep to the next, if the stream changed; longer, where one takes more than a hundredth
+ * of that. */
+static uint64_t interval_ns(const Stream *stream) {
+    return (uint64_t)upload_timeout_ns(stream) / 12;
+}
+
 static const JsonField naming_rows[] = {JSON_ROW(Naming, nuid, "nuid", JSON_STRING)};
 static const JsonSchema naming_schema = JSON_SCHEMA("ObjectInfo", naming_rows);
 
@@ -61,8 +72,8 @@ static void end(Stream *stream) {
     uint64_t now_ns = clock_mono_ns(), took_ns = now_ns - state->sweep->began_ns;
     sweep_free(stream);
     timer_set(stream->group.home, &state->timer,
-              now_ns +
-                  (took_ns * TIME_SHARE > PIECE_SWEEP_NS ? took_ns * TIME_SHARE : PIECE_SWEEP_NS));
+              now_ns + (took_ns * TIME_SHARE > interval_ns(stream) ? took_ns * TIME_SHARE
+                                                                   : interval_ns(stream)));
 }
 
 /* ---- what is named ---- */
@@ -130,8 +141,8 @@ static void remove_unnamed(struct Sweep *sweep) {
         if (!slot || stream_subject_of(stream, seqs[i], &subject) != OK ||
             map64_get(&sweep->named, hash_slice(slice_from_at(subject, pattern.len - 1))))
             continue;
-        bool is_old =
-            clock_step_stored_ns(stream, seqs[i], slot->time_ns) <= now_ns - PIECES_KEPT_NS;
+        bool is_old = clock_step_stored_ns(stream, seqs[i], slot->time_ns) <=
+                      now_ns - upload_timeout_ns(stream);
         subject = arena_copy(stream->group.home->turn, subject);
         count_pieces(stream, subject, is_old ? &old : &young);
         if (is_old)
@@ -212,7 +223,7 @@ static void on_timer(Timer *timer) {
     if (has_news && is_swept(stream))
         begin(stream);
     else
-        timer_set(stream->group.home, timer, clock_mono_ns() + PIECE_SWEEP_NS);
+        timer_set(stream->group.home, timer, clock_mono_ns() + interval_ns(stream));
 }
 
 void piece_sweep_init(Stream *stream) {
@@ -222,7 +233,7 @@ void piece_sweep_init(Stream *stream) {
 void piece_sweep_start(Stream *stream) {
     if (slice_starts_with(stream->config->name, LIT("OBJ_")))
         timer_set(stream->group.home, &stream->parts->piece_sweep.timer,
-                  clock_mono_ns() + PIECE_SWEEP_NS);
+                  clock_mono_ns() + interval_ns(stream));
 }
 
 void piece_sweep_done(Stream *stream) {

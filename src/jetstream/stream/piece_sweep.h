@@ -1,6 +1,6 @@
 /* PieceSweep: gives back what uploads left that broke off. Clients of object stores publish the
  * pieces of an object first ($O.<bucket>.C.<nuid>) and then the message that names them
- * ($O.<bucket>.M.<name>). Pieces that none names go when the newest of them is PIECES_KEPT_NS old:
+ * ($O.<bucket>.M.<name>). Pieces that none names go when the newest of them is upload_timeout old:
  * nobody is at work on them any more.
  *
  * A sweep reads what names pieces, from the disk too, a little at a time. It removes nothing when
@@ -9,11 +9,6 @@
 
 #include "io/timer.h"
 #include "jetstream/message/stream_read.h"
-
-#define PIECES_KEPT_NS ((int64_t)12 * 3600 * 1000000000)
-/* From one sweep to the next, if the stream changed; longer, where one takes more than a hundredth
- * of that. */
-#define PIECE_SWEEP_NS ((uint64_t)3600 * 1000000000)
 
 /* What the last sweep found that nobody names, young or old. */
 typedef struct UnnamedPieces {

@@ -22,8 +22,8 @@
 
 static DirectiveHandler read_listen, read_http, read_https, read_server_name, read_jetstream,
     read_lame_duck, read_grace, read_metadata, read_feature_flags, read_max_connections,
-    read_store_dir, read_sync, read_js_limits, read_js_batch, read_default_domain, read_strict,
-    read_scrub, read_days, read_cipher, read_key, read_takeover;
+    read_store_dir, read_sync, read_upload_timeout, read_js_limits, read_js_batch,
+    read_default_domain, read_strict, read_scrub, read_days, read_cipher, read_key, read_takeover;
 
 static const Directive top_rows[] = {
     READ_FIXED("server_name", read_server_name, server_name, "ServerName", TEXT),
@@ -133,6 +133,7 @@ static const Directive jetstream_rows[] = {
     ROW("checkpoint_bytes", SIZE, checkpoint_bytes, 0, 0, NULL, "CheckpointBytes"),
     READ_FIXED("scrub", read_scrub, scrub_interval_ns, "ScrubInterval", DURATION),
     ROW("dedup", BOOL, dedup, 0, 0, NULL, NULL),
+    READ_FIXED("upload_timeout", read_upload_timeout, upload_timeout_ns, "UploadTimeout", DURATION),
     ROW("scrub_rate", SIZE, scrub_rate, 0, 0, NULL, "ScrubRate"),
     ROW("segment_bytes", SIZE, segment_bytes, 0, 0, NULL, "SegmentBytes"),
     ROW("clean", BOOL, clean, 0, 0, NULL, "Clean"),
@@ -359,6 +360,12 @@ static void read_sync(OptionsReader *reader, const ConfValue *value, void *targe
         *place = 0;
     else if (reader_duration(reader, value, true, place) && *place < 0)
         reader_fail(reader, value, "sync_interval can not be negative");
+}
+
+static void read_upload_timeout(OptionsReader *reader, const ConfValue *value, void *target) {
+    int64_t *place = target;
+    if (reader_duration(reader, value, true, place) && *place < INT64_C(1000000000))
+        reader_fail(reader, value, "upload_timeout must be at least a second");
 }
 
 /* A duration that may be given in days. */
