@@ -5,6 +5,7 @@ foreach name : [
   'asset_facts_fuzz',
   'base64_fuzz',
   'bus_frame_fuzz',
+  'cert_names_fuzz',
   'conf_fuzz',
   'consumer_delta_fuzz',
   'creds_fuzz',

@@ -83,6 +83,8 @@ static ClusterOptions copy_options(Arena *arena, const ClusterOptions *from) {
     copy_rules(arena, &to.permissions.publish);
     copy_rules(arena, &to.permissions.subscribe);
     to.tls = (TlsOptions){.is_set = from->tls.is_set,
+                          .map = from->tls.map,
+                          .checks_urls = from->tls.checks_urls,
                           .timeout_s = from->tls.timeout_s,
                           .context = tls_context_ref(from->tls.context)};
     return to;

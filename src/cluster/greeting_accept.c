@@ -1,5 +1,6 @@
 /* Who dialled us: what it says is checked, and answered. */
 #include "cluster/greeting.h"
+#include "tls/tls_names.h"
 
 static void check_secret(Greeting *greeting, const Hello *hello, bool *out_fits) {
     const ClusterOptions *options = &greeting->cluster->main->options;
@@ -7,6 +8,23 @@ static void check_secret(Greeting *greeting, const Hello *hello, bool *out_fits)
         !greeting_has_secret(options) ||
         (slice_equal(hello->user, options->user) &&
          hello_is_proof(hello->proof, options->password, greeting->nonce, hello->server_id));
+}
+
+/* verify_cert_and_check_known_urls, verify_and_map: not every certificate of the authority joins.
+ */
+static bool is_certificate_known(Greeting *greeting) {
+    const ClusterOptions *options = &greeting->cluster->main->options;
+    TlsNames names = {0};
+    bool is_known = !options->tls.checks_urls && !options->tls.map;
+    for (size_t i = 0; options->tls.checks_urls && i < options->route_count; i++)
+        is_known = is_known || tls_peer_has_host(greeting->conn.codec, options->routes[i].host);
+    if (options->tls.map && options->user.len)
+        (void)tls_peer_names(greeting->conn.codec, greeting->arena, &names);
+    for (size_t i = 0; i < names.name_count; i++)
+        is_known = is_known || slice_equal(names.names[i], options->user);
+    for (size_t i = 0; i < names.subject_text_count; i++)
+        is_known = is_known || slice_equal(names.subject_texts[i], options->user);
+    return is_known;
 }
 
 /* NULL: it may join. Of texts for people, those that nats-server has are the same. */
@@ -25,6 +43,11 @@ static const char *reason_to_refuse(Greeting *greeting, const Hello *hello, Buf 
     }
     if (hello->server_id.len == 0 || hello->server_name.len == 0 || hello->cluster.len == 0)
         return "malformed CONNECT";
+    if (!is_certificate_known(greeting)) {
+        GREETING_LOG(greeting, LOG_ERROR,
+                     "authentication error - the certificate names neither a route nor the user");
+        return "Authorization Violation";
+    }
     check_secret(greeting, hello, &fits);
     if (!fits) {
         GREETING_LOG(greeting, LOG_ERROR, "authentication error - User \"%.*s\"",

@@ -6,29 +6,22 @@
 
 #define DAY_NS (24 * 3600 * (int64_t)NS_PER_S)
 
-enum { DOORS = 5 };
-
 /* Before the end; the soonest last. */
 static const int64_t STEPS_NS[] = {30 * DAY_NS, 7 * DAY_NS, 0};
 enum { STEPS = sizeof STEPS_NS / sizeof STEPS_NS[0] };
 
-static const TlsContext *context_at(const Options *options, size_t i) {
-    const TlsContext *const doors[DOORS] = {
-        options->tls.context, options->websocket.tls.context, options->mqtt.tls.context,
-        options->leafnodes.tls.context, options->cluster.tls.context};
-    return i < DOORS ? doors[i] : options->leafnodes.remotes[i - DOORS].tls.context;
+static TlsTerm term_of(const TlsPlace *place) {
+    return place->tls->context ? tls_context_term(place->tls->context) : (TlsTerm){0};
 }
 
 void certificates_each(const Options *options, void (*each)(void *cookie, const TlsTerm *term),
                        void *cookie) {
-    size_t count = DOORS + options->leafnodes.remote_count;
-    for (size_t i = 0; i < count; i++) {
-        const TlsContext *context = context_at(options, i);
-        TlsTerm term = context ? tls_context_term(context) : (TlsTerm){0};
+    TlsPlace place, earlier;
+    for (size_t i = 0; options_tls_at(options, i, &place); i++) {
+        TlsTerm term = term_of(&place);
         bool is_known = term.ends_ns == 0;
-        for (size_t k = 0; k < i && !is_known; k++)
-            is_known = context_at(options, k) &&
-                       slice_equal(tls_context_term(context_at(options, k)).file, term.file);
+        for (size_t k = 0; k < i && !is_known && options_tls_at(options, k, &earlier); k++)
+            is_known = slice_equal(term_of(&earlier).file, term.file);
         if (!is_known)
             each(cookie, &term);
     }

@@ -103,6 +103,16 @@ static void event_arrives(Worker *main, Mail *mail) {
     worker_post(main, main->all[0], &event->mail);
 }
 
+void events_advise(Events *events, Slice subject, const char *type, Slice members) {
+    if (events->system == GLOBAL_ACCOUNT) /* there is no system account */
+        return;
+    Event *event = event_new(events, events->system, (Slice){0}, type);
+    buf_printf(&event->subject, "$SYS.SERVER.%.*s.%.*s", SLICE_ARG(events->facts->server_id),
+               SLICE_ARG(subject));
+    buf_append(&event->fields, members);
+    event_arrives(events->main, &event->mail);
+}
+
 /* ---- connections, on their worker ---- */
 
 static bool is_wanted(Worker *here, size_t account, Slice subject) {

@@ -25,6 +25,8 @@ server_sources = files(
   'hand_over.c',
   'heartbeat.c',
   'http_get.c',
+  'ocsp_cache.c',
+  'ocsp_peers.c',
   'import_command.c',
   'log_sink.c',
   'main.c',

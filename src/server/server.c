@@ -385,7 +385,9 @@ static Status open_door(Server *server) {
         return status;
     }
     server->facts.port = server->varz.port = listener_port(server->listener);
-    status = server_open_websocket(server);
+    status = server_check_peers(server, options);
+    if (status == OK)
+        status = server_open_websocket(server);
     if (status == OK)
         status = server_open_mqtt(server);
     if (status != OK)
@@ -445,6 +447,9 @@ void server_on_store(Server *server) {
     for (unsigned i = 0; status == OK && i < server->main->count; i++)
         if (server->all[i]->leafnodes != NULL)
             leafnodes_attach(server->all[i]->leafnodes);
+    server->staples = staples_new(server->main, server->offload, on_revoked, server);
+    if (status == OK && !server->is_stopping)
+        status = staples_start(server->staples, server->options);
     if (status == OK && !server->is_stopping)
         status = workers_start(server->all);
     if (status != OK || server->is_stopping) {
@@ -463,8 +468,6 @@ void server_on_store(Server *server) {
              server->facts.port);
     server_log_tls(server);
     certificates_watch(&server->certificates, server->main, server->options);
-    server->staples = staples_new(server->main, server->offload, on_revoked, server);
-    staples_configure(server->staples, server->options);
     LOG_INFO("Server is ready", "%s", "");
     service_manager_tell("READY=1\nSTATUS=Serving clients");
     server_start_cluster(server);
@@ -509,6 +512,7 @@ static void stop(Server *server) {
             bus_free(server->all[i]->bus);
     hash_checks_free(server->hash_checks);
     staples_free(server->staples);
+    ocsp_peers_free(server->ocsp_peers);
     if (server->all != NULL)
         workers_free(server->all);
     if (server->pages != NULL)

@@ -89,6 +89,7 @@ struct Server {
     Heartbeat *heartbeat;
     Certificates certificates;
     Staples *staples;
+    OcspPeers *ocsp_peers;
 
     char *pid_file, *ports_file; /* owned; as written */
     HandOver hand_over;
@@ -143,6 +144,8 @@ void server_end_store(Server *server);
 
 /* server_tls.c: the doors of the main worker take the certificates of options. */
 MUST_CHECK Status server_renew_certificates(Server *server, const Options *options);
+/* Before a connection uses the TLS contexts of options. */
+MUST_CHECK Status server_check_peers(Server *server, const Options *options);
 
 /* server_console.c: for the monitoring port. */
 HttpConsole server_console(Server *server);

@@ -110,6 +110,8 @@ static Status apply(Server *server, Options *now, Buf *error) {
     wiring_auth_options(now, &auth);
     bool is_rearranged = !options_keep_jetstream(server->options, now);
     Status status = log_sink_apply(now, error);
+    if (status == OK)
+        status = server_check_peers(server, now);
     if (status == OK && is_rearranged)
         status = server_rearrange(server, now);
     if (status == OK)

@@ -20,3 +20,18 @@ Status server_renew_certificates(Server *server, const Options *options) {
     buf_done(&why);
     return status;
 }
+
+static void advise(void *cookie, Slice subject, const char *type, Slice members) {
+    const Server *server = cookie;
+    if (server->events)
+        events_advise(server->events, subject, type, members);
+}
+
+Status server_check_peers(Server *server, const Options *options) {
+    if (!server->ocsp_peers)
+        server->varz.ocsp_peers = server->ocsp_peers = ocsp_peers_new(server->main, advise, server);
+    Status status = ocsp_peers_configure(server->ocsp_peers, options);
+    if (status != OK)
+        LOG_ERR("Could not make threads for", "%s", "ocsp_peer");
+    return status;
+}

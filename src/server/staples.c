@@ -1,33 +1,43 @@
 #include "server/staples.h"
 
+#include <math.h>
+#include <openssl/x509.h>
+
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "io/disk.h"
 #include "proto/timefmt.h"
+#include "tls/tls_names.h"
 #include "tls/tls_staple.h"
 
-/* Asked again when half of the time has passed that an answer holds. */
-#define USUAL_NS ((uint64_t)24 * 3600 * NS_PER_S)
-#define LEAST_NS ((uint64_t)120 * NS_PER_S)
+enum {
+    RESPONDER_WAIT_S = 5, /* a server that ends waits for it */
+    CLOCK_SKEW_S = 300,
+    RETRY_S = 30,              /* after a failure */
+    RENEWAL_S_MAX = 24 * 3600, /* else when half of a response's time is left */
+};
 
-enum { DOORS = 5 };
-
-/* Of one door. */
+/* Of one certificate of one door. */
 typedef struct Staple {
     OffloadJob job; /* first */
     Staples *staples;
     TlsContext *context; /* a reference */
     const char *door;
-    Arena *arena; /* urls */
+    size_t index; /* in context */
+    TlsOwnCert own;
+    Buf dir, path; /* where it is stored; empty = nowhere */
+    Buf shown;     /* the response in use */
+    Arena *arena;  /* urls */
     Slice *urls;
     size_t url_count;
     bool ends_server; /* when the certificate is not good */
     bool is_asking, is_gone;
     Timer timer;
-    Buf why;
+    /* The job's while it is asking. */
+    Buf why, fetched;
     Status status;
-    TlsStapleState state;
-    int64_t next_ns;
+    TlsOcspResponse response;
 } Staple;
 
 struct Staples {
@@ -53,6 +63,10 @@ static void staple_free(Staple *staple) {
     tls_context_unref(staple->context);
     arena_free(staple->arena);
     buf_done(&staple->why);
+    buf_done(&staple->fetched);
+    buf_done(&staple->shown);
+    buf_done(&staple->dir);
+    buf_done(&staple->path);
     mem_free(staple);
 }
 
@@ -67,36 +81,86 @@ void staples_free(Staples *staples) {
 
 /* ---- asking ---- */
 
+/* NULL: it can be shown, whatever status it tells. */
+static const char *find_fault(const Staple *staple, Slice der, TlsOcspResponse *out) {
+    Status status = tls_ocsp_verify(staple->own.link, der, out);
+    if (status != OK)
+        return status == ERR_DENIED ? "the response is not signed by the certificate's authority"
+                                    : "the response says nothing about this certificate";
+    return tls_ocsp_is_current(out, CLOCK_SKEW_S, INFINITY) ? NULL : "the response is out of date";
+}
+
+static Status fetch(Staple *staple) {
+    const char *fault = "the certificate of its authority is neither behind it nor in ca_file";
+    if (staple->own.link.issuer) {
+        if (tls_ocsp_fetch(staple->own.link, staple->urls, staple->url_count, RESPONDER_WAIT_S,
+                           &staple->why, &staple->fetched) != OK)
+            return ERR_IO;
+        fault = find_fault(staple, buf_slice(&staple->fetched), &staple->response);
+    }
+    buf_append(&staple->why, slice_of_text(fault));
+    return fault ? ERR_SYNTAX : OK;
+}
+
 static void run(OffloadJob *job) {
     Staple *staple = CONTAINER_OF(job, Staple, job);
     buf_clear(&staple->why);
-    staple->next_ns = 0;
-    staple->status = tls_renew_staple(staple->context, staple->urls, staple->url_count,
-                                      &staple->why, &staple->state, &staple->next_ns);
+    buf_clear(&staple->fetched);
+    staple->status = fetch(staple);
+    if (staple->status == OK && staple->path.len &&
+        (disk_make_dirs(buf_text(&staple->dir)) != OK ||
+         disk_write_file(buf_text(&staple->path), buf_slice(&staple->fetched), 0600) != OK))
+        LOG_WARNING("Could not store the OCSP status in", "%s", buf_text(&staple->path));
 }
 
-static uint64_t until_next(const Staple *staple) {
-    int64_t left_ns = (staple->next_ns - clock_wall_ns()) / 2;
-    if (staple->status == OK && staple->next_ns == 0)
-        return USUAL_NS;
-    return left_ns > (int64_t)LEAST_NS ? (uint64_t)left_ns : LEAST_NS;
+static void show(Staple *staple, Slice der) {
+    buf_clear(&staple->shown);
+    buf_append(&staple->shown, der);
+    tls_show_staple(staple->context, staple->index, der);
 }
 
-static void tell(const Staple *staple, uint64_t again_ns) {
-    static const char *const states[] = {"good", "revoked", "unknown"};
-    const Slice file = tls_context_term(staple->context).file;
-    Buf text = {0};
-    duration_write(&text, (int64_t)(again_ns / NS_PER_S * NS_PER_S));
+static bool show_stored(Staple *staple) {
+    TlsOcspResponse response;
+    char *der = NULL;
+    size_t len = 0;
+    bool is_good =
+        staple->path.len && staple->own.link.issuer &&
+        disk_read_file(buf_text(&staple->path), TLS_OCSP_RESPONSE_BYTES_MAX, &der, &len) == OK &&
+        find_fault(staple, slice_from(der, len), &response) == NULL &&
+        response.status == TLS_OCSP_GOOD && tls_ocsp_is_current(&response, 0, RENEWAL_S_MAX);
+    if (is_good)
+        show(staple, slice_from(der, len));
+    mem_free(der);
+    return is_good;
+}
+
+static int64_t seconds_until_next(const Staple *staple) {
+    const int64_t left_s = staple->response.next_update_s - clock_wall_ns() / NS_PER_S;
+    if (staple->status == OK && (staple->response.next_update_s == 0 || left_s / 2 > RENEWAL_S_MAX))
+        return RENEWAL_S_MAX;
+    return staple->status == OK && left_s > 0 ? (left_s + 1) / 2 : RETRY_S;
+}
+
+/* Shows and logs what run has got, and plans the next. False: the server is to end. */
+static bool take_result(Staple *staple) {
+    const int64_t again_ns = seconds_until_next(staple) * NS_PER_S;
+    const TlsOcspStatus status = staple->response.status;
+    Buf again = {0};
+    duration_write(&again, again_ns);
+    if (staple->status == OK) /* also a bad one: clients decide what it means to them */
+        show(staple, buf_slice(&staple->fetched));
     if (staple->status != OK)
-        LOG_ERR("Bad OCSP status update for certificate", "'%.*s': %.*s, trying again in %s",
-                SLICE_ARG(file), SLICE_ARG(buf_slice(&staple->why)), buf_text(&text));
-    else if (staple->state != TLS_STAPLE_GOOD)
-        LOG_ERR("Received OCSP status for", "%s certificate '%.*s': %s", staple->door,
-                SLICE_ARG(file), states[staple->state]);
+        LOG_ERR("Bad OCSP status update for certificate", "'%s': %s, trying again in %s",
+                staple->own.file, buf_text(&staple->why), buf_text(&again));
+    else if (status != TLS_OCSP_GOOD)
+        LOG_ERR("Received OCSP status for", "%s certificate '%s': %s", staple->door,
+                staple->own.file, tls_ocsp_status_text(status));
     else
-        LOG_INFO("Received OCSP status for", "%s certificate '%.*s': good, checking again in %s",
-                 staple->door, SLICE_ARG(file), buf_text(&text));
-    buf_done(&text);
+        LOG_INFO("Received OCSP status for", "%s certificate '%s': good, checking again in %s",
+                 staple->door, staple->own.file, buf_text(&again));
+    buf_done(&again);
+    timer_set(staple->staples->home, &staple->timer, clock_mono_ns() + (uint64_t)again_ns);
+    return staple->status != OK || status == TLS_OCSP_GOOD || !staple->ends_server;
 }
 
 static void forget(Staples *staples, const Staple *staple) {
@@ -116,10 +180,7 @@ static void done(Worker *here, OffloadJob *job) {
         staple_free(staple);
         return;
     }
-    uint64_t again_ns = until_next(staple);
-    tell(staple, again_ns);
-    timer_set(here, &staple->timer, clock_mono_ns() + again_ns);
-    if (staple->status == OK && staple->state != TLS_STAPLE_GOOD && staple->ends_server)
+    if (!take_result(staple))
         staples->on_revoked(staples->cookie);
 }
 
@@ -131,13 +192,22 @@ static void on_timer(Timer *timer) {
 
 /* ---- configuration ---- */
 
-static void begin(Staples *staples, TlsContext *context, const char *door,
-                  const OcspOptions *options) {
+static void add(Staples *staples, const Options *all, const TlsPlace *place, size_t index,
+                const TlsOwnCert *own) {
+    const OcspOptions *options = &all->ocsp;
     Staple *staple = mem_zalloc(sizeof *staple);
     staple->job = (OffloadJob){.run = run, .done = done, .home = staples->home};
     staple->staples = staples;
-    staple->context = tls_context_ref(context);
-    staple->door = door;
+    staple->context = tls_context_ref(place->tls->context);
+    staple->door = place->kind;
+    staple->index = index;
+    staple->own = *own;
+    if (all->jetstream.store_dir.len) {
+        char hash[65];
+        tls_hash_cert(own->link.cert, hash);
+        buf_printf(&staple->dir, "%.*s/ocsp", SLICE_ARG(all->jetstream.store_dir));
+        buf_printf(&staple->path, "%s/%s", buf_text(&staple->dir), hash);
+    }
     staple->ends_server = options->mode == OCSP_ALWAYS || options->mode == OCSP_MUST;
     staple->arena = arena_new_small();
     staple->url_count = options->urls.count;
@@ -146,13 +216,44 @@ static void begin(Staples *staples, TlsContext *context, const char *door,
         staple->urls[i] = arena_copy(staple->arena, options->urls.at[i]);
     timer_init(&staple->timer, on_timer);
     vec_push(&staples->all, staple);
-    on_timer(&staple->timer);
 }
 
-/* What was known of the same certificate is shown until there is an answer. */
-static void inherit(const Staples *staples, TlsContext *context) {
-    for (size_t i = 0; i < staples->all.len; i++)
-        tls_inherit_staple(context, staples->all.at[i]->context);
+static bool is_wanted(const OcspOptions *options, const TlsOwnCert *own) {
+    return options->mode == OCSP_ALWAYS || (own->must_staple && options->mode != OCSP_NEVER);
+}
+
+bool staples_are_wanted(const OcspOptions *options, const TlsContext *context) {
+    TlsOwnCert own;
+    for (size_t i = 0; context && tls_own_cert(context, i, &own); i++)
+        if (is_wanted(options, &own))
+            return true;
+    return false;
+}
+
+static void add_all(Staples *staples, const Options *options) {
+    TlsPlace place;
+    TlsOwnCert own;
+    for (size_t i = 0; options_tls_at(options, i, &place); i++) {
+        const TlsContext *context = place.accepts ? place.tls->context : NULL;
+        for (size_t k = 0; context && tls_own_cert(context, k, &own); k++)
+            if (is_wanted(&options->ocsp, &own))
+                add(staples, options, &place, k, &own);
+            else if (own.must_staple)
+                LOG_WARNING("Certificate has MustStaple but OCSP is disabled:", "%s", own.file);
+    }
+}
+
+/* Shows what another one shows of the same certificate. */
+static bool inherit(const Staples *staples, Staple *staple) {
+    for (size_t i = 0; i < staples->all.len; i++) {
+        const Staple *other = staples->all.at[i];
+        if (other->shown.len && !other->is_gone &&
+            X509_cmp(other->own.link.cert, staple->own.link.cert) == 0) {
+            show(staple, buf_slice(&other->shown));
+            return true;
+        }
+    }
+    return false;
 }
 
 static void leave_all(Staples *staples, size_t count) {
@@ -166,27 +267,27 @@ static void leave_all(Staples *staples, size_t count) {
     }
 }
 
-void staples_configure(Staples *staples, const Options *options) {
-    const struct {
-        TlsContext *context;
-        const char *door;
-    } doors[DOORS] = {{options->tls.context, "Client"},
-                      {options->websocket.tls.context, "Websocket"},
-                      {options->mqtt.tls.context, "MQTT"},
-                      {options->leafnodes.tls.context, "Leafnode"},
-                      {options->cluster.tls.context, "Router"}};
-    size_t before = staples->all.len;
-    for (size_t i = 0; i < DOORS; i++) {
-        TlsContext *context = doors[i].context;
-        bool must = context && tls_must_staple(context);
-        if (must && options->ocsp.mode == OCSP_NEVER)
-            LOG_WARNING("Certificate has MustStaple but OCSP is disabled:", "%.*s",
-                        SLICE_ARG(tls_context_term(context).file));
-        if (!context || options->ocsp.mode == OCSP_NEVER ||
-            (!must && options->ocsp.mode != OCSP_ALWAYS))
+Status staples_start(Staples *staples, const Options *options) {
+    add_all(staples, options);
+    for (size_t i = 0; i < staples->all.len; i++) {
+        Staple *staple = staples->all.at[i];
+        if (inherit(staples, staple) || show_stored(staple)) {
+            on_timer(&staple->timer);
             continue;
-        inherit(staples, context);
-        begin(staples, context, doors[i].door, &options->ocsp);
+        }
+        run(&staple->job);
+        if (!take_result(staple))
+            return ERR_DENIED;
+    }
+    return OK;
+}
+
+void staples_configure(Staples *staples, const Options *options) {
+    const size_t before = staples->all.len;
+    add_all(staples, options);
+    for (size_t i = before; i < staples->all.len; i++) {
+        (void)inherit(staples, staples->all.at[i]);
+        on_timer(&staples->all.at[i]->timer);
     }
     leave_all(staples, before);
 }

@@ -13,7 +13,12 @@ typedef struct Staples Staples;
  * on with it. */
 Staples *staples_new(Worker *main, Offload *offload, void (*on_revoked)(void *cookie),
                      void *cookie);
-/* At the start, and by each reload: begins to ask for what is new. */
+/* Before anybody is served; blocks for the responders unless store_dir has current staples.
+ * ERR_DENIED in place of on_revoked. */
+MUST_CHECK Status staples_start(Staples *staples, const Options *options);
+/* After a reload. A certificate that stays keeps its staple. */
 void staples_configure(Staples *staples, const Options *options);
-/* After offload_stop and workers_drain. NULL-safe. */
+/* Whether any certificate of that context, which may be NULL, gets one. */
+bool staples_are_wanted(const OcspOptions *options, const TlsContext *context);
+/* After offload_stop. NULL-safe. */
 void staples_free(Staples *staples);

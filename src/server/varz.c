@@ -75,7 +75,8 @@ static void write_rules(Buf *out, const TlsOptions *tls) {
     json_add_true_if(out, "tls_verify", tls->is_set && tls->verify);
 }
 
-static void write_term(Buf *out, const TlsOptions *tls) {
+static void write_certificate(Buf *out, const TlsOptions *tls) {
+    json_add_true_if(out, "tls_ocsp_peer_verify", tls->ocsp_peer.verify);
     TlsTerm term = tls->context ? tls_context_term(tls->context) : (TlsTerm){0};
     if (term.ends_ns)
         json_add_time(out, "tls_cert_not_after", term.ends_ns);
@@ -98,7 +99,7 @@ static void write_mqtt(Buf *out, const MqttOptions *options, unsigned port) {
         json_add_u64(out, "ack_wait", (uint64_t)options->ack_wait_ns);
     if (options->max_ack_pending)
         json_add_u64(out, "max_ack_pending", (uint64_t)options->max_ack_pending);
-    write_term(out, &options->tls);
+    write_certificate(out, &options->tls);
 }
 
 static void write_websocket(Buf *out, const WebSocketServerOptions *options, unsigned port) {
@@ -122,7 +123,7 @@ static void write_websocket(Buf *out, const WebSocketServerOptions *options, uns
         json_add_list(out, "allowed_origins", options->allowed_origins.at,
                       options->allowed_origins.count);
     json_add_true_if(out, "compression", options->is_compressed);
-    write_term(out, &options->tls);
+    write_certificate(out, &options->tls);
 }
 
 static void write_leaf_remote(Buf *out, const LeafRemoteOptions *remote) {
@@ -140,6 +141,7 @@ static void write_leaf_remote(Buf *out, const LeafRemoteOptions *remote) {
                    remote->urls[i].port);
     }
     buf_append_char(out, ']');
+    json_add_true_if(out, "tls_ocsp_peer_verify", remote->tls.ocsp_peer.verify);
     if (remote->deny_import_count || remote->deny_export_count) {
         buf_append_lit(out, ",\"deny\":{");
         if (remote->deny_export_count)
@@ -159,7 +161,7 @@ static void write_leafnodes(Buf *out, const LeafOptions *options, unsigned port)
         write_rules(out, &options->tls);
     }
     if (options->remote_count == 0) {
-        write_term(out, &options->tls);
+        write_certificate(out, &options->tls);
         return;
     }
     buf_append(out, port ? LIT(",\"remotes\":[") : LIT("\"remotes\":["));
@@ -169,7 +171,7 @@ static void write_leafnodes(Buf *out, const LeafOptions *options, unsigned port)
         write_leaf_remote(out, &options->remotes[i]);
     }
     buf_append_char(out, ']');
-    write_term(out, &options->tls);
+    write_certificate(out, &options->tls);
 }
 
 static void write_cluster(Buf *out, const ClusterOptions *options, Slice name, unsigned port) {
@@ -196,7 +198,7 @@ static void write_cluster(Buf *out, const ClusterOptions *options, Slice name, u
     json_add_u64(out, "pool_size", CLUSTER_LANES);
     if (options->write_deadline_ns)
         json_add_u64(out, "write_deadline", (uint64_t)options->write_deadline_ns);
-    write_term(out, &options->tls);
+    write_certificate(out, &options->tls);
 }
 
 static void write_settings(Buf *out, const VarzFacts *facts) {
@@ -388,12 +390,13 @@ static void finish(Gather *gather) {
     varz_write_labels(out, facts->options);
     write_operators(out, &facts->options->operator);
     json_add_text_unless_empty(out, "system_account", facts->monitor->system_account);
+    ocsp_peers_write_varz(facts->ocsp_peers, out);
     write_slow(out, &varz->sum);
     write_stale(out, &varz->sum);
     buf_append_lit(out, ",\"disk_io_wait_stats\":{\"waiters\":0,\"waits\":0,\"wait_time\":0,"
                         "\"max_wait_time\":0}");
     write_proxies(out, &facts->options->proxies);
-    write_term(out, &facts->options->tls);
+    write_certificate(out, &facts->options->tls);
     buf_append_char(out, '}');
     page_finish(varz->page);
     mem_free(varz);

@@ -10,6 +10,7 @@
 #include "leafnode/leafnodes.h"
 #include "monitor/metrics.h"
 #include "server/config/options.h"
+#include "server/ocsp_peers.h"
 
 typedef struct VarzFacts { /* owned by the server; immutable but for what a reload replaces on the
                               main worker */
@@ -17,6 +18,7 @@ typedef struct VarzFacts { /* owned by the server; immutable but for what a relo
     const Options *options;       /* the newest */
     const ClientOptions *clients; /* as in use: what INFO says */
     const Pages *pages;
+    const OcspPeers *ocsp_peers;
     int64_t start_ns;                                  /* wall */
     uint16_t port, http_port, leaf_port, cluster_port; /* as bound */
 } VarzFacts;

@@ -7,10 +7,12 @@
 #include <openssl/x509v3.h>
 
 #include "base/mem.h"
+#include "io/conn.h"
 #include "tls/tls_context_private.h"
 #include "tls/tls_names.h"
 
 enum { RECORD_BYTES = 16 * 1024, RECORD_MORE_BYTES = 64, HANDSHAKE = 0x16 };
+enum { HELD_BYTES_MAX = 1024 * 1024 }; /* while a peer waits for its verdict; more ends it */
 
 typedef struct TlsCodec {
     ConnCodec codec; /* first */
@@ -21,6 +23,9 @@ typedef struct TlsCodec {
     Buf *out; /* where it writes to */
     Buf why;
     bool takes_plain, is_plain, is_touched;
+    TlsPeerCheck *check; /* while it waits for the verdict */
+    bool is_judged;
+    const char *refusal; /* the verdict; NULL = accepted */
 } TlsCodec;
 
 static TlsCodec *of(ConnCodec *codec) {
@@ -129,6 +134,61 @@ static Status fail(TlsCodec *tls) {
     return ERR_SYNTAX;
 }
 
+static Status refuse(TlsCodec *tls, const char *why) {
+    (void)SSL_shutdown(tls->ssl);
+    ERR_clear_error();
+    tls->codec.is_ended = true;
+    tls->codec.why = why;
+    return ERR_SYNTAX;
+}
+
+/* ---- the verdict on the peer ---- */
+
+void tls_peer_check_free(TlsPeerCheck *check) {
+    if (check->codec)
+        of(check->codec)->check = NULL;
+    sk_X509_pop_free(check->chain, X509_free);
+    mem_free(check);
+}
+
+static void verdict_arrives(Worker *here, Mail *mail) {
+    TlsPeerCheck *check = CONTAINER_OF(mail, TlsPeerCheck, mail);
+    if (check->codec) {
+        of(check->codec)->is_judged = true;
+        of(check->codec)->refusal = check->is_accepted ? NULL : check->refusal;
+        conn_wake_codec(check->codec);
+    }
+    tls_peer_check_free(check);
+}
+
+void tls_peer_check_answer(TlsPeerCheck *check, bool is_accepted) {
+    check->is_accepted = is_accepted;
+    check->mail.arrive = verdict_arrives;
+    worker_post(check->judge.home, check->asker, &check->mail);
+}
+
+static void check_arrives(Worker *here, Mail *mail) {
+    TlsPeerCheck *check = CONTAINER_OF(mail, TlsPeerCheck, mail);
+    check->judge.judge(check);
+}
+
+static Status ask_judge(TlsCodec *tls) {
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(tls->ssl);
+    const char *refusal =
+        SSL_is_server(tls->ssl) ? "client not OCSP valid" : "server not OCSP valid";
+    if (chain == NULL || SSL_get_verify_result(tls->ssl) != X509_V_OK)
+        return refuse(tls, refusal);
+    tls->check = mem_alloc(sizeof *tls->check);
+    *tls->check = (TlsPeerCheck){.mail.arrive = check_arrives,
+                                 .judge = tls->context->judge,
+                                 .chain = X509_chain_up_ref(chain),
+                                 .refusal = refusal,
+                                 .asker = tls->codec.conn->home,
+                                 .codec = &tls->codec};
+    worker_post(tls->check->asker, tls->context->judge.home, &tls->check->mail);
+    return OK;
+}
+
 /* ---- the handshake ---- */
 
 static Status shake_hands(TlsCodec *tls) {
@@ -139,12 +199,12 @@ static Status shake_hands(TlsCodec *tls) {
         return OK;
     if (result != 1)
         return fail(tls);
-    if (!tls_context_accepts_key(tls->context, tls->ssl)) {
-        (void)SSL_shutdown(tls->ssl);
-        tls->codec.is_ended = true;
-        tls->codec.why = "certificate not pinned";
-        return ERR_SYNTAX;
-    }
+    if (!tls_context_accepts_key(tls->context, tls->ssl))
+        return refuse(tls, "certificate not pinned");
+    if (tls->context->judge.home && !tls->is_judged)
+        return ask_judge(tls);
+    if (tls->refusal)
+        return refuse(tls, tls->refusal);
     tls->codec.is_opening = false;
     return OK;
 }
@@ -198,6 +258,11 @@ static Status decode(ConnCodec *codec, Slice coded, Buf *plain) {
         tls->in = coded;
         return read_records(tls, plain);
     }
+    if (tls->check) {
+        buf_append(&tls->held, coded);
+        return tls->held.len > HELD_BYTES_MAX ? refuse(tls, "too much input before the verdict")
+                                              : OK;
+    }
     if (coded.len != 0) { /* computing has to wait for its turn */
         buf_append(&tls->held, coded);
         codec->is_behind = true;
@@ -207,7 +272,10 @@ static Status decode(ConnCodec *codec, Slice coded, Buf *plain) {
     Status status = shake_hands(tls);
     if (status == OK && !codec->is_opening && tls->in.len != 0)
         status = read_records(tls, plain);
-    buf_done(&tls->held);
+    if (tls->check)
+        buf_consume(&tls->held, tls->held.len - tls->in.len);
+    else
+        buf_done(&tls->held);
     tls->in = (Slice){0};
     return status;
 }
@@ -237,6 +305,8 @@ static void end(ConnCodec *codec, Buf *coded) {
 
 static void codec_free(ConnCodec *codec) {
     TlsCodec *tls = of(codec);
+    if (tls->check)
+        tls->check->codec = NULL;
     SSL_free(tls->ssl);
     tls_context_unref(tls->context);
     buf_done(&tls->held);

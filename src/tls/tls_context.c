@@ -103,6 +103,18 @@ static Status set_authorities(SSL_CTX *ssl, const TlsOptions *options, Buf *erro
     return OK;
 }
 
+static X509 *find_issuer(SSL_CTX *ssl, const TlsIdentity *own) {
+    X509 *issuer = NULL;
+    for (int i = 0; i < sk_X509_num(own->chain); i++)
+        if (X509_check_issued(sk_X509_value(own->chain, i), own->cert) == X509_V_OK)
+            return X509_dup(sk_X509_value(own->chain, i));
+    X509_STORE_CTX *search = X509_STORE_CTX_new();
+    if (X509_STORE_CTX_init(search, SSL_CTX_get_cert_store(ssl), own->cert, NULL) == 1)
+        (void)X509_STORE_CTX_get1_issuer(&issuer, search, own->cert);
+    X509_STORE_CTX_free(search);
+    return issuer;
+}
+
 static Status add_identities(TlsContext *context, const TlsOptions *options, Buf *error) {
     context->identities = mem_zalloc((options->pair_count + 1) * sizeof *context->identities);
     for (size_t i = 0; i < options->pair_count; i++) {
@@ -110,6 +122,7 @@ static Status add_identities(TlsContext *context, const TlsOptions *options, Buf
         Status status = tls_read_identity(&options->pairs[i], error, one);
         if (status != OK)
             return status;
+        one->issuer = find_issuer(context->ssl, one);
         /* The first of its kind is the one that stands when nobody chooses. */
         if (SSL_CTX_use_cert_and_key(context->ssl, one->cert, one->key, one->chain, 0) != 1 &&
             i == 0)
@@ -156,7 +169,16 @@ Status tls_context_without_verify(const TlsOptions *options, Buf *out_error,
     TlsOptions open = *options;
     open.verify = false;
     open.pinned_count = 0;
-    return tls_context_new(&open, out_error, out_context);
+    Status status = tls_context_new(&open, out_error, out_context);
+    if (status == OK)
+        (*out_context)->stapled_like = tls_context_ref(options->context);
+    return status;
+}
+
+void tls_context_set_judge(TlsContext *context, const TlsPeerJudge *judge) {
+    context->judge = *judge;
+    (void)SSL_CTX_set_options(context->ssl, SSL_OP_NO_TICKET);
+    (void)SSL_CTX_set_num_tickets(context->ssl, 0);
 }
 
 TlsContext *tls_context_ref(TlsContext *context) {
@@ -172,19 +194,25 @@ void tls_context_unref(TlsContext *context) {
     for (size_t i = 0; i < context->identity_count; i++)
         tls_identity_done(&context->identities[i]);
     mem_free(context->identities);
-    shared_unref(context->staple);
+    tls_context_unref(context->stapled_like);
     lock_done(&context->staple_lock);
     mem_free(context->pinned);
     mem_free(context);
 }
 
+int64_t tls_unix_time(const ASN1_TIME *time) {
+    const int64_t last_s = INT64_MAX / NS_PER_S; /* "no expiry" is written as the year 9999 */
+    struct tm tm;
+    if (time == NULL || ASN1_TIME_to_tm(time, &tm) != 1)
+        return 0;
+    int64_t unix_s = timegm(&tm);
+    return unix_s < 1 ? 1 : unix_s < last_s ? unix_s : last_s;
+}
+
 TlsTerm tls_context_term(const TlsContext *context) {
     TlsTerm first = {0};
     for (size_t i = 0; i < context->identity_count; i++) {
-        struct tm tm;
-        if (ASN1_TIME_to_tm(X509_get0_notAfter(context->identities[i].cert), &tm) != 1)
-            continue;
-        int64_t ends_ns = (int64_t)timegm(&tm) * NS_PER_S;
+        int64_t ends_ns = tls_unix_time(X509_get0_notAfter(context->identities[i].cert)) * NS_PER_S;
         if (first.ends_ns == 0 || ends_ns < first.ends_ns)
             first = (TlsTerm){ends_ns, slice_of_text(context->identities[i].file)};
     }

@@ -3,17 +3,19 @@
 
 #include <openssl/ssl.h>
 
-#include "base/shared.h"
 #include "io/atomic_count.h"
 #include "io/lock.h"
 #include "tls/tls_context.h"
+#include "tls/tls_peer_check.h"
 
 /* A certificate with its key and what stands between it and its authority. */
 typedef struct TlsIdentity {
     X509 *cert;
     EVP_PKEY *key;
     STACK_OF(X509) * chain;
-    char *file; /* owned */
+    char *file;   /* owned */
+    X509 *issuer; /* NULL = not known */
+    Buf staple;   /* under staple_lock */
 } TlsIdentity;
 
 struct TlsContext {
@@ -25,8 +27,12 @@ struct TlsContext {
     char (*pinned)[65]; /* hex */
     size_t pinned_count;
     Lock staple_lock;
-    Shared *staple; /* what the authority answered last; NULL: nothing yet */
+    TlsContext *stapled_like; /* a reference: its staples are shown; NULL = own ones */
+    TlsPeerJudge judge;       /* no home = none */
 };
+
+/* tls_context.c. 0: there is none. Cut to what nanoseconds can hold. */
+int64_t tls_unix_time(const ASN1_TIME *time);
 
 /* tls_codec.c: what all codecs share. */
 void tls_codec_prepare(void);

@@ -137,6 +137,8 @@ Status tls_read_identity(const TlsPair *pair, Buf *out_error, TlsIdentity *out) 
 }
 
 void tls_identity_done(TlsIdentity *identity) {
+    X509_free(identity->issuer);
+    buf_done(&identity->staple);
     X509_free(identity->cert);
     EVP_PKEY_free(identity->key);
     sk_X509_pop_free(identity->chain, X509_free);

@@ -89,6 +89,10 @@ static void append_kept(Buf *out, X509_NAME *name) {
         append_kind(out, name, kind, begin);
 }
 
+void tls_write_issuer(X509 *cert, Buf *out) {
+    append_kept(out, X509_get_issuer_name(cert));
+}
+
 void tls_write_subject(X509 *cert, Buf *out) {
     X509_NAME *name = X509_get_subject_name(cert);
     size_t begin = out->len;
@@ -284,10 +288,23 @@ static void append_domain(Buf *out, X509_NAME *name) {
     }
 }
 
+bool tls_peer_has_host(const ConnCodec *codec, Slice host) {
+    X509 *cert = tls_peer(codec);
+    return cert && host.len &&
+           X509_check_host(cert, host.ptr, host.len,
+                           X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
+                               X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS,
+                           NULL) == 1;
+}
+
 bool tls_peer_names(const ConnCodec *codec, Arena *arena, TlsNames *out) {
     X509 *cert = tls_peer(codec);
-    if (cert == NULL)
-        return false;
+    if (cert)
+        tls_cert_names(cert, arena, out);
+    return cert != NULL;
+}
+
+void tls_cert_names(X509 *cert, Arena *arena, TlsNames *out) {
     *out = (TlsNames){0};
     GENERAL_NAMES *all = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
     if (all) {
@@ -308,5 +325,4 @@ bool tls_peer_names(const ConnCodec *codec, Arena *arena, TlsNames *out) {
     out->subject_texts[out->subject_text_count++] =
         arena_copy(arena, slice_from(text.ptr, short_len));
     buf_done(&text);
-    return true;
 }

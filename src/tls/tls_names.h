@@ -12,6 +12,7 @@ typedef struct x509_st X509;
 
 /* "CN=a,O=b": what Go shows of the subject. */
 void tls_write_subject(X509 *cert, Buf *out);
+void tls_write_issuer(X509 *cert, Buf *out);
 /* SHA-256 in hex, of the public key with its kind, and of the certificate. */
 void tls_hash_key(X509 *cert, char out[65]);
 void tls_hash_cert(X509 *cert, char out[65]);
@@ -41,6 +42,9 @@ typedef struct TlsNames {
 
 /* All of it in arena. False when the other side of codec has shown no certificate. */
 bool tls_peer_names(const ConnCodec *codec, Arena *arena, TlsNames *out);
+void tls_cert_names(X509 *cert, Arena *arena, TlsNames *out);
+/* Whether a DNS name in the certificate of the other side covers host. */
+bool tls_peer_has_host(const ConnCodec *codec, Slice host);
 
 /* "CN=a, O=b" with the escapes of RFC 4514. False: it is no such name. Borrows or takes from
  * arena. */

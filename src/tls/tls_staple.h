@@ -9,21 +9,16 @@
 #include "base/buf.h"
 #include "base/slice.h"
 #include "tls/tls_context.h"
+#include "tls/tls_ocsp.h"
 
-typedef enum TlsStapleState {
-    TLS_STAPLE_GOOD,
-    TLS_STAPLE_REVOKED,
-    TLS_STAPLE_UNKNOWN
-} TlsStapleState;
+/* One of the certificates of a context; borrowed from that. */
+typedef struct TlsOwnCert {
+    TlsLink link; /* no issuer: that is neither in its file nor among the authorities */
+    const char *file;
+    bool must_staple; /* it says that it comes with one */
+} TlsOwnCert;
+/* False: there are not so many. */
+bool tls_own_cert(const TlsContext *context, size_t index, TlsOwnCert *out);
 
-/* The certificate says that it must come with one. */
-bool tls_must_staple(const TlsContext *context);
-
-/* Blocks: for offload threads. Asks at urls, or where the certificate says when there are none, and
- * shows the answer from now on. ERR_IO, ERR_SYNTAX: out_why says what went wrong, and
- * what was shown before still is. out_next_ns: wall, when the answer ends; 0 = it does not say. */
-MUST_CHECK Status tls_renew_staple(TlsContext *context, const Slice *urls, size_t url_count,
-                                   Buf *out_why, TlsStapleState *out_state, int64_t *out_next_ns);
-
-/* After a reload: the same certificate has the same staple. */
-void tls_inherit_staple(TlsContext *context, const TlsContext *from);
+/* Any thread. Copies; handshakes show it with that certificate from now on. */
+void tls_show_staple(TlsContext *context, size_t index, Slice der);

@@ -2,7 +2,6 @@
 import asyncio
 import contextlib
 import datetime
-import http.server
 import json
 import os
 import shutil
@@ -10,10 +9,10 @@ import socket
 import ssl
 import subprocess
 import tempfile
-import threading
 import urllib.request
 
 from certs import Certs
+from responder import Responder
 from run import test
 from server import HANG_S, Server, until
 from web_wire import WebWire, web_port
@@ -375,36 +374,6 @@ def certificates_that_end_are_told_of_in_time(context):
                 assert certs[f"{name}.pem"] in line and abs(float(line.split()[-1]) - (now + left).timestamp()) < 2
 
 
-@contextlib.contextmanager
-def authority(certs):
-    """Answers on loopback whether certificates are still good, as openssl's index has them."""
-
-    class Responder(http.server.BaseHTTPRequestHandler):
-        def do_POST(self):
-            certs.write("ask.der", self.rfile.read(int(self.headers["Content-Length"])))
-            certs.run("ocsp", "-index", certs["ca.index"], "-CA", certs["ca.pem"], "-rsigner", certs["ca.pem"], "-rkey", certs["ca.key"],
-                      "-reqin", certs["ask.der"], "-respout", certs["answer.der"], "-ndays", "1")  # fmt: skip
-            with open(certs["answer.der"], "rb") as file:
-                answer = file.read()
-            self.send_response(200)
-            self.send_header("Content-Type", "application/ocsp-response")
-            self.send_header("Content-Length", str(len(answer)))
-            self.end_headers()
-            self.wfile.write(answer)
-
-        def log_message(self, *_):
-            pass
-
-    with http.server.HTTPServer(("127.0.0.1", 0), Responder) as responder:
-        thread = threading.Thread(target=responder.serve_forever)
-        thread.start()
-        try:
-            yield f"http://127.0.0.1:{responder.server_port}/"
-        finally:
-            responder.shutdown()
-            thread.join()
-
-
 def staple(server, certs, name="localhost"):
     """What a client that asks for it is shown."""
     return subprocess.run(["openssl", "s_client", "-status", "-servername", name, "-CAfile", certs["ca.pem"], "-connect", f"127.0.0.1:{server.port}"], check=False, stdin=subprocess.DEVNULL, capture_output=True, text=True).stdout
@@ -412,33 +381,64 @@ def staple(server, certs, name="localhost"):
 
 @test()
 def a_certificate_comes_with_the_word_of_its_authority(context):
-    with made() as certs, authority(certs) as url:
+    with made() as certs, Responder(certs) as responder:
+        url = responder.url
         certs.make("must", more=f"tlsfeature = status_request\nauthorityInfoAccess = OCSP;URI:{url}")
         certs.make("plain")
         for name, ocsp in (("must", ""), ("plain", f'ocsp {{ mode: always, url: "{url}" }}')):
             with Server(context.binary, f"{ocsp}\ntls {{ {certs.block(name, 'handshake_first: true')} }}\n") as server:
-                until(lambda server=server: "good, checking again in" in server.log_text(), server.log_text)
                 assert "Cert Status: good" in staple(server, certs)
         with Server(context.binary, f"ocsp: false\ntls {{ {certs.block('must', 'handshake_first: true')} }}\n") as server:
             assert "OCSP response: no response sent" in staple(server, certs)
             until(lambda: "has MustStaple but OCSP is disabled" in server.log_text())
-        certs.run("ca", "-config", certs["plain.cnf"], "-cert", certs["ca.pem"], "-keyfile", certs["ca.key"], "-revoke", certs["plain.pem"])
-        with Server(context.binary, f'ocsp {{ mode: always, url: "{url}" }}\ntls {{ {certs.block("plain")} }}\n') as server:
-            server.process.wait(HANG_S)
-            assert "plain.pem': revoked" in server.log_text()
+        responder.revoke("plain")
+        with contextlib.closing(Server(context.binary, f'ocsp {{ mode: always, url: "{url}" }}\ntls {{ {certs.block("plain")} }}\n')) as server:
+            with contextlib.suppress(RuntimeError):
+                server.start()
+            assert server.process.poll() == 1 and "plain.pem': revoked" in server.log_text()
+        with Server(context.binary, f"tls {{ {certs.block('must', 'handshake_first: true')} }}\n") as server:
+            server.stop()
+            responder.methods = ()  # the stored staple bridges an outage
+            assert "Cert Status: good" in staple(server.start(), certs)
 
 
 @test()
 def the_word_of_an_authority_comes_with_the_certificate_that_it_is_about(context):
-    with made() as certs, authority(certs) as url:
+    with made() as certs, Responder(certs) as responder:
+        url = responder.url
         for name in ("one", "two"):
             certs.make(name, names=f"DNS:{name}.example")
         pairs = ", ".join(f'{{cert_file: "{certs[name + ".pem"]}", key_file: "{certs[name + ".key"]}"}}' for name in ("one", "two"))
         conf = f'ocsp {{ mode: always, url: "{url}" }}\ntls {{ certs: [{pairs}], ca_file: "{certs["ca.pem"]}", handshake_first: true }}\n'
         with Server(context.binary, conf) as server:
-            until(lambda: "good, checking again in" in server.log_text(), server.log_text)
-            assert "Cert Status: good" in staple(server, certs, "one.example")
-            assert "OCSP response: no response sent" in staple(server, certs, "two.example")
+            for name in ("one", "two"):
+                serial = certs.run("x509", "-noout", "-serial", "-in", certs[name + ".pem"]).split("=")[1]
+                assert f"Serial Number: {serial}    Cert Status: good" in staple(server, certs, name + ".example")
+
+
+@test()
+def a_certificate_without_an_end_is_not_said_to_have_ended(context):
+    with made() as certs, Server(context.binary, f"tls {{ {certs.make('server', ends='99991231235959Z').block()} }}", monitor=True) as server:
+        assert server.get("/varz")["tls_cert_not_after"] > "2200" and "has ended" not in server.log_text()
+
+
+@test()
+def revoked_peers_are_refused_at_websockets_and_by_remotes(context):
+    with made() as certs, Responder(certs) as responder:
+        for name in ("good", "bad"):
+            certs.make(name, more=responder.extension)
+        responder.revoke("bad")
+        doors = (f'ocsp_cache: false\nwebsocket {{ listen: "127.0.0.1:-1", handshake_timeout: "60s", tls {{ {certs.block(more="verify: true, ocsp_peer { verify: true, ca_timeout: 30 }")} }} }}\n'
+                 f'leafnodes {{ listen: "127.0.0.1:-1", tls {{ {certs.block("bad")} }} }}')
+        with Server(context.binary, doors, jetstream=False) as hub:
+            with WebWire(web_port(hub), tls=trusting(certs, "good")) as wire:
+                wire.flush()
+            with contextlib.suppress(ValueError, OSError):
+                WebWire(web_port(hub), tls=trusting(certs, "bad"))
+                raise AssertionError("a revoked certificate came in")
+            remote = f'url: "{hub.ports["leafnodes"][0]}", tls {{ ca_file: "{certs["ca.pem"]}", ocsp_peer: true }}'
+            with Server(context.binary, f"ocsp_cache: false\nleafnodes {{ remotes: [ {{ {remote} }} ] }}", jetstream=False) as leaf:
+                until(lambda: "server not OCSP valid" in leaf.log_text(), leaf.log_text)
 
 
 @test()

@@ -7,7 +7,7 @@ import tempfile
 from certs import Certs
 from rig import Cluster
 from run import test
-from server import until
+from server import Server, free_port, until
 from wire import Msg
 
 
@@ -47,3 +47,21 @@ def links_are_encrypted_and_both_sides_show_who_they_are(context):
             assert plain.remotes() == other.remotes() == 0
     finally:
         shutil.rmtree(folder)
+
+
+@test()
+def only_certificates_that_name_a_route_or_the_user_join(context):
+    with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder:
+        certs = Certs(folder).make("server").make("other", names="DNS:other.example,IP:127.0.0.1")
+        for check, login in (("verify_cert_and_check_known_urls: true", ""), ("verify_and_map: true", "authorization { user: localhost }")):
+            port = free_port()
+
+            def member(name, listen, check=check, login=login, port=port):
+                block = f'name: C, listen: "127.0.0.1:{listen}", routes: ["nats://localhost:{port}"], tls {{ {certs.block(name, check)} }}, {login}'
+                return Server(context.binary, f"cluster {{ {block} }}", jetstream=False, monitor=True)
+
+            with member("server", port) as seed, member("other", -1):
+                until(lambda: "authentication error" in seed.log_text(), seed.log_text)
+                assert seed.get("/varz")["remotes"] == 0
+                with member("server", -1):
+                    until(lambda: seed.get("/varz")["remotes"] == 1, seed.log_text)

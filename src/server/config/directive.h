@@ -163,7 +163,9 @@ typedef enum TlsUse {
 /* Reads the block and the files that it names. An empty block says nothing. */
 void options_read_tls(OptionsReader *reader, const ConfValue *value, TlsUse use, TlsOptions *out);
 /* The same as handlers, in the order of TlsUse. */
-DirectiveHandler read_tls, read_remote_tls, read_link_tls, read_ocsp;
+DirectiveHandler read_tls, read_remote_tls, read_link_tls;
+/* Of options_ocsp.c. */
+DirectiveHandler read_ocsp, read_ocsp_peer, read_ocsp_cache;
 
 /* Adds it when it is new. */
 size_t reader_account(OptionsReader *reader, Slice name);

@@ -21,6 +21,7 @@ options_sources = files(
   'options_logins.c',
   'options_mqtt.c',
   'options_nkeys.c',
+  'options_ocsp.c',
   'options_operator.c',
   'options_permissions.c',
   'options_tables.c',

@@ -141,6 +141,13 @@ typedef struct OcspOptions {
     TextList urls; /* instead of those in the certificates */
 } OcspOptions;
 
+/* ocsp_cache: of the responses that ocsp_peer gets. */
+typedef struct OcspCacheOptions {
+    bool is_off, preserve_revoked;
+    Slice dir;              /* empty = "_rc_" */
+    double save_interval_s; /* 0 = 5 minutes */
+} OcspCacheOptions;
+
 /* Those of the command line take the place of the file's block. */
 typedef struct TlsFlags {
     bool is_on, is_off, verify;
@@ -245,6 +252,7 @@ typedef struct Options {
     TlsOptions tls;
     TlsFlags tls_flags;
     OcspOptions ocsp;
+    OcspCacheOptions ocsp_cache;
     bool allow_non_tls;
     bool proxy_protocol;
     bool retries_writes; /* write_timeout: retry */
@@ -315,6 +323,14 @@ MUST_CHECK Status options_check_domains(const Options *options, Buf *out_error);
 /* Part of building: what the command line says of TLS. ERR_NOT_FOUND, ERR_SYNTAX. */
 MUST_CHECK Status options_apply_tls_flags(Options *options, Buf *errors);
 void options_free_tls(Options *options);
+/* All tls blocks, also those that are not set: for (i = 0; options_tls_at(options, i, &one); i++)
+ */
+typedef struct TlsPlace {
+    const TlsOptions *tls;
+    const char *kind; /* of its connections, as logs and advisories say it: "Client" */
+    bool accepts;
+} TlsPlace;
+bool options_tls_at(const Options *options, size_t index, TlsPlace *out);
 /* For --help_tls. */
 void options_write_tls_names(Buf *out);
 

@@ -105,7 +105,7 @@ static const Directive top_rows[] = {
 
     READ("tls", read_tls, tls),
     READ("ocsp", read_ocsp, ocsp),
-    REFUSED("ocsp_cache"),
+    READ("ocsp_cache", read_ocsp_cache, ocsp_cache),
     READ("proxies", read_proxies, proxies),
     ROW("proxy_protocol", BOOL, proxy_protocol, 0, 0, NULL, NULL),
     READ("cluster", read_cluster, cluster),

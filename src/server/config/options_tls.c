@@ -7,6 +7,7 @@
 
 #define FALLBACK_DEFAULT_NS INT64_C(50000000)
 enum { HASH_LEN = 64 };
+enum { OCSP_HANDSHAKE_S = 3 }; /* for a handshake, beside the wait for an OCSP responder */
 
 #define ROW(name, kind, member)                                                                    \
     { name, DIRECTIVE_##kind, offsetof(TlsBlock, member), 0, 0, NULL, NULL, 0 }
@@ -19,7 +20,7 @@ enum { HASH_LEN = 64 };
 typedef struct TlsBlock {
     TlsOptions options;
     TlsPair pair;
-    bool checks_urls, allows_insecure;
+    bool allows_insecure;
     Slice first_insecure;
 } TlsBlock;
 
@@ -33,7 +34,7 @@ static const Directive rows[] = {
     READ("certs|certificates", read_certs, options.pairs),
     ROW("verify", BOOL, options.verify),
     READ("verify_and_map", read_map, options.map),
-    ROW("verify_cert_and_check_known_urls", BOOL, checks_urls),
+    ROW("verify_cert_and_check_known_urls", BOOL, options.checks_urls),
     ROW("insecure", BOOL, options.is_insecure),
     READ("cipher_suites", read_suites, options.ciphers),
     ROW("allow_insecure_cipher_suites", BOOL, allows_insecure),
@@ -43,7 +44,7 @@ static const Directive rows[] = {
     ROW("connection_rate_limit", INT, options.rate_limit),
     READ("pinned_certs", read_pinned_certs, options.pinned),
     READ("handshake_first|first|immediate", read_first, options.is_first),
-    OTHER("ocsp_peer", REFUSED),
+    READ("ocsp_peer", read_ocsp_peer, options.ocsp_peer),
     /* Of another operating system. */
     OTHER("cert_store", REFUSED),
     OTHER("cert_match_by", REFUSED),
@@ -296,8 +297,11 @@ static const char *find_mistake(const TlsBlock *block, TlsUse use) {
         return "missing 'cert_file' in TLS configuration";
     if (use != TLS_CONNECTS && block->options.pair_count == 0 && pair->cert_file.len == 0)
         return "a server needs a certificate: 'cert_file' and 'key_file' in TLS configuration";
-    if (use != TLS_LINKS && block->checks_urls)
+    if (use != TLS_LINKS && block->options.checks_urls)
         return "verify_cert_and_check_known_urls not supported in this context";
+    if (use == TLS_ACCEPTS && block->options.ocsp_peer.verify && !block->options.verify)
+        return "OCSP peer verification for client connections requires TLS verify (mTLS) to be "
+               "enabled";
     return NULL;
 }
 
@@ -328,6 +332,8 @@ void options_read_tls(OptionsReader *reader, const ConfValue *value, TlsUse use,
     }
     if (use == TLS_LINKS) /* each shows the other its certificate */
         block.options.verify = true;
+    if (block.options.ocsp_peer.verify && block.options.timeout_s == 0)
+        block.options.timeout_s = block.options.ocsp_peer.timeout_s + OCSP_HANDSHAKE_S;
     block.options.is_set = true;
     tls_context_unref(out->context);
     *out = block.options;
@@ -346,40 +352,6 @@ void read_remote_tls(OptionsReader *reader, const ConfValue *value, void *target
 
 void read_link_tls(OptionsReader *reader, const ConfValue *value, void *target) {
     options_read_tls(reader, value, TLS_LINKS, target);
-}
-
-/* ---- ocsp ---- */
-
-static void read_ocsp_mode(OptionsReader *reader, const ConfValue *value, void *target) {
-    static const char *const modes[] = {[OCSP_AUTO] = "auto",
-                                        [OCSP_ALWAYS] = "always",
-                                        [OCSP_MUST] = "must",
-                                        [OCSP_NEVER] = "never"};
-    OcspOptions *options = (void *)((char *)target - offsetof(OcspOptions, mode));
-    Slice text;
-    if (!reader_text(reader, value, &text))
-        return;
-    for (size_t i = 0; i < COUNT(modes); i++)
-        if (slice_equal_ignoring_case(text, slice_of_text(modes[i]))) {
-            options->mode = (unsigned)i;
-            return;
-        }
-    reader_fail(reader, value, "unsupported ocsp mode \"%.*s\": auto, always, must or never",
-                SLICE_ARG(text));
-}
-
-static const Directive ocsp_rows[] = {
-    {"mode", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(OcspOptions, mode), 0, 0, read_ocsp_mode, NULL,
-     0},
-    {"urls|url", DIRECTIVE_TEXTS, offsetof(OcspOptions, urls), 0, 0, NULL, NULL, 0},
-};
-
-void read_ocsp(OptionsReader *reader, const ConfValue *value, void *target) {
-    OcspOptions *options = target;
-    if (value->type == CONF_BOOL)
-        options->mode = value->flag ? OCSP_AUTO : OCSP_NEVER;
-    else
-        directives_read(reader, DIRECTIVE_TABLE(ocsp_rows), value, options);
 }
 
 /* ---- flags ---- */
@@ -413,13 +385,22 @@ Status options_apply_tls_flags(Options *options, Buf *errors) {
     return status;
 }
 
+bool options_tls_at(const Options *options, size_t index, TlsPlace *out) {
+    const TlsPlace fixed[] = {
+        {&options->tls, "Client", true},         {&options->websocket.tls, "Client", true},
+        {&options->mqtt.tls, "Client", true},    {&options->leafnodes.tls, "Leafnode", true},
+        {&options->cluster.tls, "Router", true}, {&options->operator.tls, "Resolver", false},
+    };
+    if (index >= COUNT(fixed) + options->leafnodes.remote_count)
+        return false;
+    *out = index < COUNT(fixed) ? fixed[index]
+                                : (TlsPlace){&options->leafnodes.remotes[index - COUNT(fixed)].tls,
+                                             "Leafnode", false};
+    return true;
+}
+
 void options_free_tls(Options *options) {
-    tls_context_unref(options->tls.context);
-    tls_context_unref(options->websocket.tls.context);
-    tls_context_unref(options->mqtt.tls.context);
-    tls_context_unref(options->leafnodes.tls.context);
-    tls_context_unref(options->cluster.tls.context);
-    tls_context_unref(options->operator.tls.context);
-    for (size_t i = 0; i < options->leafnodes.remote_count; i++)
-        tls_context_unref(options->leafnodes.remotes[i].tls.context);
+    TlsPlace place;
+    for (size_t i = 0; options_tls_at(options, i, &place); i++)
+        tls_context_unref(place.tls->context);
 }

@@ -1,0 +1,58 @@
+"""ocsp_peer: who is refused, what the system account hears, and what the cache keeps."""
+import json
+import ssl
+
+from certs import Certs
+from oracle import table
+from responder import Responder
+from server import Server
+from wire import Closed, Msg, Wire
+
+USERS = "accounts { SYS { users: [ {user: sys, password: p} ] } }\nsystem_account: SYS\n"
+
+
+def connect(server, certs, name):
+    tls = ssl.create_default_context(cafile=certs["ca.pem"])
+    tls.load_cert_chain(certs[name + ".pem"], certs[name + ".key"])
+    wire = Wire(server.port, {"user": "sys", "pass": "p"}, tls=tls)
+    wire.sub("$SYS.SERVER.*.OCSP.>"), wire.flush()
+    return wire
+
+
+def try_names(trial, server, certs, *names):
+    with connect(server, certs, "server") as ear:
+        for name in names:
+            try:
+                connect(server, certs, name).close()
+                trial.note(name, "in")
+            except (OSError, Closed):
+                for _ in range(2):
+                    message = ear.take(lambda op: isinstance(op, Msg))
+                    event = json.loads(message.data)
+                    trial.note(name, message.subject, sorted(event), event["type"], event.get("kind"), event["reason"], sorted(event["peer"]), event["peer"]["issuer"])
+    varz = server.get("/varz")
+    trial.note(varz["tls_ocsp_peer_verify"], varz.get("ocsp_peer_cache"))
+
+
+def judge_peers(trial, _, peer, cache):
+    certs = Certs(trial.server.dir + "/certs")
+    with Responder(certs) as responder:
+        certs.make("unknown", more=responder.extension).write("ca.index", "")
+        for name in ("good", "revoked", "delegated", "forged", "late"):
+            certs.make(name, more=responder.extension)
+        certs.make("server").make("deputy", more="extendedKeyUsage = OCSPSigning")
+        responder.revoke("revoked")
+        block = certs.block(more=f"verify: true, timeout: 30, ocsp_peer {{ verify: true, ca_timeout: 20, {peer} }}")
+        conf = USERS + f'tls {{ {block} }}\nocsp_cache {{ local_store: "{certs["cache"]}", {cache} }}'
+        with Server(trial.server.binary, conf, jetstream=False, monitor=True) as server:
+            try_names(trial, server, certs, "good", "good", "revoked", "unknown")
+            responder.methods = ("GET",)
+            for responder.signer, name in (("deputy", "delegated"), ("forged", "forged")):
+                try_names(trial, server, certs, name)
+            responder.methods = ()
+            server.stop(), server.start()
+            try_names(trial, server, certs, "good", "revoked", "late")
+
+
+table("ocsp peers", [("defaults", "", ""), ("no cache", "unknown_is_good: true", "type: none"), ("warn only", "warn_only: true", ""),
+                     ("an outage is forgiven", "allow_when_ca_unreachable: true", "preserve_revoked: true")], judge_peers, jetstream=False, fresh=True)
