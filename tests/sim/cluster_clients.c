@@ -201,11 +201,17 @@ static void on_read(const Request *request, const Answer *answer) {
     }
 }
 
-Request *client_read(unsigned via, Book *book) {
-    unsigned key = pick(KEYS);
+static Request *get(unsigned via, Book *book, unsigned key, const char *header) {
     return ask(via, (Request){book, on_read, .key = key, .number = book->last_of_key[key]},
-               text("$JS.API.DIRECT.GET.%s.s%u.%u", book->name, book->number, key),
-               "HW-Linearizable: 1", "");
+               text("$JS.API.DIRECT.GET.%s.s%u.%u", book->name, book->number, key), header, "");
+}
+
+Request *client_read(unsigned via, Book *book) {
+    return get(via, book, pick(KEYS), "HW-Linearizable: 1");
+}
+
+Request *client_get(unsigned via, Book *book, unsigned key) {
+    return get(via, book, key, "");
 }
 
 static void on_purged(const Request *request, const Answer *answer) {
@@ -220,11 +226,9 @@ Request *client_purge(unsigned via, Book *book) {
                 text("{\"seq\":%" PRIu64 "}", below));
 }
 
-static void remove_message(unsigned via, Book *book) {
-    Value *value = book->at[pick_wide(book->last_seq + 1)];
-    if (value)
-        (void)call(via, (Request){book, .confirms = &value->removed}, "STREAM.MSG.DELETE",
-                   text("{\"seq\":%" PRIu64 ",\"no_erase\":true}", value->seq));
+Request *client_remove_message(unsigned via, Value *value) {
+    return call(via, (Request){value->book, .confirms = &value->removed}, "STREAM.MSG.DELETE",
+                text("{\"seq\":%" PRIu64 ",\"no_erase\":true}", value->seq));
 }
 
 /* ---- the consumer ---- */
@@ -282,6 +286,7 @@ void clients_begin_drain(void) {
 
 void client_do_anything(unsigned via, Book *book) {
     unsigned what = pick(20);
+    Value *stored = book->at[pick_wide(book->last_seq + 1)];
     if (what < 4)
         (void)client_read(via, book);
     else if (what < 6 && book->has_consumer != YES)
@@ -294,8 +299,8 @@ void client_do_anything(unsigned via, Book *book) {
         compare_and_swap(via, book);
     else if (what < 9 && book->kind == BOOK_LOG && book->last_seq > 4)
         (void)client_purge(via, book);
-    else if (what < 10 && book->kind == BOOK_LOG)
-        remove_message(via, book);
+    else if (what < 10 && book->kind == BOOK_LOG && stored)
+        (void)client_remove_message(via, stored);
     else if (what < 12 && book->kind == BOOK_LOG)
         retry(via, book);
     else

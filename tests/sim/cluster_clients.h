@@ -18,6 +18,9 @@ Request *client_remove_peer(unsigned via, Book *book, unsigned server);
 Request *client_publish(unsigned via, Book *book);
 /* The last message of a key, linearizable. */
 Request *client_read(unsigned via, Book *book);
+/* A plain direct get, which must be as new: for where that is promised. */
+Request *client_get(unsigned via, Book *book, unsigned key);
+Request *client_remove_message(unsigned via, Value *value);
 Request *client_purge(unsigned via, Book *book);
 Request *client_add_consumer(unsigned via, Book *book);
 Request *client_pull(unsigned via, Book *book, unsigned batch);

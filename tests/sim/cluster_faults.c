@@ -157,6 +157,7 @@ void fault_heal(unsigned n) {
     machine_enter(n);
     seed_tell("n%u is healed\n", n);
     disk_sim_stop_after(0);
+    disk_sim_set_capacity(0);
     disk_sim_fail_for(0, 0);
     server->is_paused = server->is_disk_stalled = false;
     for (unsigned i = 0; i < world.count; i++) {

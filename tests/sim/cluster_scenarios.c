@@ -1,2 +1,415 @@
+/* Runs in which a careless cluster loses data or stands still. The seed still decides the order of
+ * turns, and all invariants are watched. */
+#include <inttypes.h>
+
+#include "cluster_clients.h"
+#include "cluster_faults.h"
 #include "cluster_sim.h"
-const ClusterScenario cluster_scenarios[] = {{0}};
+#include "cluster_watch.h"
+#include "disk_sim.h"
+#include "journal/replica.h"
+#include "link_sim.h"
+#include "machine_sim.h"
+
+enum { SETTLE_MS = 20 * 1000, FAILOVER_MS = 2000, ELECTIONS_MS = 6000, RETRY_MS = 50 };
+
+/* A stream with three replicas: A leads it at first. */
+static Book *book;
+static unsigned a, b, c;
+
+static void must(const Request *request, const char *what) {
+    if (!client_wait(request))
+        seed_fail("%s fails", what);
+}
+
+static void publish(unsigned via, Book *to, unsigned count) {
+    while (count--)
+        must(client_publish(via, to), "a publish");
+}
+
+static void publish_within(unsigned via, Book *to, uint64_t ms) {
+    uint64_t before = to->last_seq, until_ms = world.now_ms + ms;
+    while (to->last_seq == before) {
+        if (world.now_ms > until_ms)
+            seed_fail("%s takes no publish for %" PRIu64 " ms", to->name, ms);
+        (void)client_publish(via, to);
+        world_run(RETRY_MS);
+    }
+}
+
+static unsigned next_replica(unsigned n) {
+    do
+        n = (n + 1) % world.count;
+    while (!server_stream(n, book->name));
+    return n;
+}
+
+static void make_book(BookKind kind) {
+    book = cluster_make_book(kind, 3);
+    a = watch_leader_of(book);
+    publish(a, book, 6);
+    watch_until_settled(SETTLE_MS);
+    b = next_replica(a);
+    c = next_replica(b);
+}
+
+static void begin(unsigned servers) {
+    world_begin(servers);
+    watch_until_settled(SETTLE_MS);
+    make_book(BOOK_LOG);
+}
+
+static void restart(unsigned n, ServerEnd how) {
+    server_end(n, how);
+    server_start(n);
+}
+
+static void cut_all_power(void) {
+    for (unsigned n = 0; n < world.count; n++)
+        server_end(n, END_POWER_CUT);
+    fault_heal_all();
+}
+
+static void checkpoint(unsigned n) {
+    server_checkpoint(n);
+    world_run(200);
+}
+
+/* ---- quiet groups ---- */
+
+static void quiet_leader_restarts(void) {
+    begin(3);
+    restart(a, END_KILL);
+    publish_within(b, book, FAILOVER_MS);
+    cluster_finish();
+}
+
+static void quiet_leader_dies(void) {
+    begin(3);
+    server_end(a, END_KILL);
+    publish_within(b, book, FAILOVER_MS / 2);
+    world_run(FAILOVER_MS);
+    if (!watch_is_quiet(b, book) || !watch_is_quiet(c, book))
+        seed_fail("a server that is away keeps the group awake");
+    cluster_finish();
+}
+
+static void quiet_leader_is_cut_off(void) {
+    begin(3);
+    fault_isolate(a);
+    publish_within(b, book, FAILOVER_MS);
+    for (unsigned i = 0; i < 2 * KEYS; i++)
+        (void)client_read(a, book);
+    cluster_finish();
+}
+
+static void quiet_leader_loses_its_disk(void) {
+    begin(3);
+    machine_enter(a);
+    disk_sim_fail_for(1, UINT32_MAX);
+    publish_within(b, book, ELECTIONS_MS);
+    cluster_finish();
+}
+
+static void minority_answers_gets(void) {
+    begin(3);
+    publish(a, book, 30);
+    world_run(FAILOVER_MS);
+    unsigned alone = pick(3);
+    fault_isolate(alone);
+    world_run(ELECTIONS_MS);
+    must(client_get(alone, book, book->at[1]->key), "a get in a minority");
+    cluster_finish();
+}
+
+/* ---- leaders ---- */
+
+static void power_cut_and_pause(void) {
+    begin(3);
+    fault_isolate(c);
+    world.servers[b].is_disk_stalled = true;
+    (void)client_publish(a, book);
+    world_run(100);
+    world.servers[a].is_paused = true;
+    link_sim_break(a, c);
+    restart(b, END_POWER_CUT);
+    fault_heal(c);
+    publish_within(c, book, ELECTIONS_MS);
+    cluster_finish();
+}
+
+static void publish_during_step_down(void) {
+    begin(3);
+    for (unsigned i = 0; i < 30; i++) {
+        (void)client_publish(pick(3), book);
+        if (i == 10)
+            (void)client_step_down(a, book);
+        world_run(1);
+    }
+    world_run(FAILOVER_MS);
+    publish(a, book, 1);
+    cut_all_power();
+    cluster_finish();
+}
+
+static void put_then_get(void) {
+    begin(3);
+    for (unsigned i = 0; i < 20; i++) {
+        publish(c, book, 1);
+        must(client_get(c, book, book->at[book->last_seq]->key), "a get");
+    }
+    cluster_finish();
+}
+
+static void old_replica_looks_new(void) {
+    begin(3);
+    fault_isolate(c);
+    publish(a, book, 3);
+    server_end(a, END_KILL);
+    fault_heal(c);
+    while (journal_term(&server_stream(c, book->name)->group) == CONSENSUS_FOUNDING_TERM + 1)
+        world_step(RETRY_MS);
+    server_end(b, END_KILL);
+    checkpoint(c);
+    restart(c, END_STOP);
+    server_start(a);
+    publish_within(c, book, ELECTIONS_MS);
+    cluster_finish();
+}
+
+/* ---- checkpoints and snapshots ---- */
+
+static void checkpoint_during_create(void) {
+    begin(3);
+    Book *second = client_new_book(BOOK_LOG, 3);
+    const Request *create = client_create(a, second);
+    for (unsigned n = 0; n < world.count; n++) {
+        world_run(pick(5));
+        server_checkpoint(n);
+    }
+    must(create, "a create");
+    publish(a, second, 3);
+    cut_all_power();
+    cluster_finish();
+}
+
+static void one_group_without_quorum(void) {
+    enum { LOG_BYTES_MAX = 2 * 1024 * 1024 }; /* half of what is written */
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    Book *single = cluster_make_book(BOOK_BUCKET, 1);
+    unsigned home = watch_leader_of(single);
+    while (watch_leader_of(book) != home) {
+        restart(watch_leader_of(book), END_STOP);
+        watch_until_settled(SETTLE_MS);
+    }
+    fault_isolate(home);
+    (void)client_publish(home, book);
+    for (unsigned i = 0; i < 500; i++) {
+        publish(home, single, 1);
+        world_run(RETRY_MS);
+    }
+    machine_enter(home);
+    if (disk_sim_used() > LOG_BYTES_MAX)
+        seed_fail("one entry holds %" PRIu64 " bytes of log", disk_sim_used());
+    restart(home, END_POWER_CUT);
+    cluster_finish();
+}
+
+/* C comes back when the logs of the others begin after what it has. */
+static void leave_behind(void) {
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    must(client_add_consumer(a, book), "a new consumer");
+    server_end(c, END_KILL);
+    must(client_purge(a, book), "a purge");
+    must(client_remove_message(a, book->at[5]), "a delete");
+    (void)client_pull(a, book, 5);
+    publish(a, book, 200);
+    world_run(FAILOVER_MS);
+    server_start(c);
+}
+
+static void snapshot_meets_entries(void) {
+    leave_behind();
+    publish(a, book, 60);
+    cluster_finish();
+}
+
+static void snapshot_is_interrupted(void) {
+    leave_behind();
+    for (unsigned i = 0; i < 6; i++) {
+        world_run(pick(250));
+        client_do_anything(b, book);
+        server_checkpoint(c);
+        world_run(pick(20));
+        restart(pick(4) ? c : a, END_POWER_CUT);
+    }
+    cluster_finish();
+}
+
+static void rolling_restart(void) {
+    begin(3);
+    for (unsigned n = 0; n < world.count; n++) {
+        checkpoint(n);
+        server_end(n, END_STOP);
+        for (unsigned i = 0; i < 20; i++)
+            publish_within((n + 1) % world.count, book, FAILOVER_MS);
+        server_start(n);
+        watch_until_settled(SETTLE_MS);
+    }
+    cluster_finish();
+}
+
+static void majority_is_full(void) {
+    begin(3);
+    for (unsigned n = 0; n < world.count; n++) {
+        machine_enter(n);
+        disk_sim_set_capacity(n == a ? 0 : disk_sim_used() + 8 * CHECKPOINT_BYTES_MIN);
+    }
+    for (unsigned i = 0; i < 300 && client_wait(client_publish(a, book)); i++)
+        continue;
+    (void)client_wait(client_purge(a, book));
+    cluster_finish();
+}
+
+/* ---- members ---- */
+
+static void one_three_one_three(void) {
+    begin(3);
+    for (unsigned i = 0; i < 4; i++) {
+        must(client_scale(pick(3), book, i % 2 ? 3 : 1), "scaling");
+        watch_until_settled(SETTLE_MS);
+        publish(pick(3), book, 3);
+        if (pick(2))
+            checkpoint(watch_leader_of(book));
+    }
+    cut_all_power();
+    cluster_finish();
+}
+
+static void members_change_in_a_partition(void) {
+    begin(4);
+    fault_isolate(b);
+    world_run(ELECTIONS_MS);
+    must(client_remove_peer(a, book, b), "removing a peer");
+    world_run(pick(1500));
+    restart(a, END_POWER_CUT);
+    fault_isolate(a);
+    link_sim_cut(a, b, false);
+    link_sim_cut(b, a, false);
+    for (unsigned i = 0; i < 40; i++) {
+        (void)client_publish(pick(4), book);
+        world_run(100);
+    }
+    cluster_finish();
+}
+
+/* ---- stores that forget ---- */
+
+/* Only A and B have the last messages; B loses them, and then has a majority with C. */
+static void forget_with_a_late_witness(void (*forget)(unsigned n)) {
+    link_sim_cut(a, c, true);
+    publish(a, book, 3);
+    world_run(FAILOVER_MS);
+    server_end(a, END_KILL);
+    server_end(b, END_KILL);
+    forget(b);
+    server_start(b);
+    for (unsigned i = 0; i < 20; i++) {
+        (void)client_publish(c, book);
+        world_run(300);
+    }
+    cluster_finish();
+}
+
+static void back_up(unsigned n) {
+    server_end(n, END_STOP);
+    fault_back_up(n);
+    server_start(n);
+    watch_until_settled(SETTLE_MS);
+}
+
+static void wiped_store_votes(void) {
+    begin(3);
+    forget_with_a_late_witness(fault_wipe);
+}
+
+static void restored_store_votes(void) {
+    begin(3);
+    back_up(b);
+    forget_with_a_late_witness(fault_restore);
+}
+
+static void rotten_store_votes(void) {
+    begin(3);
+    forget_with_a_late_witness(fault_rot);
+}
+
+static void backup_is_older_than_the_stream(void) {
+    begin(3);
+    unsigned old = a;
+    back_up(old);
+    do
+        make_book(BOOK_LOG);
+    while (a == old);
+    b = old;
+    c = 3 - a - b;
+    forget_with_a_late_witness(fault_restore);
+}
+
+static void store_loses_its_last_write(void) {
+    begin(3);
+    fault_back_up(b);
+    link_sim_cut(a, c, true);
+    publish(a, book, 1);
+    server_end(b, END_KILL);
+    fault_restore(b);
+    server_start(b);
+    cluster_finish();
+}
+
+static void disk_is_not_mounted(void) {
+    begin(3);
+    unsigned home = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    publish(home, book, 3);
+    server_end(home, END_STOP);
+    fault_back_up(home);
+    fault_wipe(home);
+    server_start(home);
+    world_run(SETTLE_MS);
+    (void)client_wait(client_publish(home, book));
+    server_end(home, END_STOP);
+    fault_restore(home);
+    cluster_finish();
+}
+
+#define SCENARIO(run)                                                                              \
+    { #run, run }
+
+const ClusterScenario cluster_scenarios[] = {
+    SCENARIO(quiet_leader_restarts),
+    SCENARIO(quiet_leader_dies),
+    SCENARIO(quiet_leader_is_cut_off),
+    SCENARIO(quiet_leader_loses_its_disk),
+    SCENARIO(minority_answers_gets),
+    SCENARIO(power_cut_and_pause),
+    SCENARIO(publish_during_step_down),
+    SCENARIO(put_then_get),
+    SCENARIO(old_replica_looks_new),
+    SCENARIO(checkpoint_during_create),
+    SCENARIO(one_group_without_quorum),
+    SCENARIO(snapshot_meets_entries),
+    SCENARIO(snapshot_is_interrupted),
+    SCENARIO(rolling_restart),
+    SCENARIO(majority_is_full),
+    SCENARIO(one_three_one_three),
+    SCENARIO(members_change_in_a_partition),
+    SCENARIO(wiped_store_votes),
+    SCENARIO(restored_store_votes),
+    SCENARIO(rotten_store_votes),
+    SCENARIO(backup_is_older_than_the_stream),
+    SCENARIO(store_loses_its_last_write),
+    SCENARIO(disk_is_not_mounted),
+    {0},
+};

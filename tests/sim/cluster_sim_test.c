@@ -1,6 +1,6 @@
 /* Whole clusters under one seed: see README.md.
  *
- *     cluster_sim_test                                 some seeds, the scenarios, the mutations
+ *     cluster_sim_test scenarios | mutations
  *     cluster_sim_test [scenario] first [count [step]]  one seed alone tells what it does */
 #include <ctype.h>
 #include <inttypes.h>
@@ -8,9 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster_mutants.h"
 #include "cluster_sim.h"
 
-enum { SEEDS = 40, SCENARIO_SEEDS = 5, PROBLEM_BYTES = 512 };
+enum { MUTANT_SEEDS = 500, SCENARIO_SEEDS = 5, PROBLEM_BYTES = 512 };
 
 static const ClusterScenario random_run = {"", cluster_run_random};
 
@@ -37,16 +38,43 @@ static const ClusterScenario *find_scenario(const char *name) {
     exit(EXIT_FAILURE);
 }
 
-static unsigned run_all(void) {
-    unsigned failed = run_seeds(&random_run, 1, SEEDS, 1);
+static bool do_scenarios_hold(void) {
+    unsigned failed = 0;
     for (const ClusterScenario *one = cluster_scenarios; one->name; one++)
         failed += run_seeds(one, 1, SCENARIO_SEEDS, 1);
-    return failed;
+    return failed == 0;
+}
+
+/* By a seed that passes without it. */
+static bool is_caught(ClusterMutation mutation) {
+    const ClusterMutant *mutant = &cluster_mutants[mutation];
+    ClusterRun *run = mutant->scenario ? find_scenario(mutant->scenario)->run : cluster_run_random;
+    char problem[PROBLEM_BYTES], other[PROBLEM_BYTES];
+    for (uint64_t seed = 1; seed <= MUTANT_SEEDS; seed++) {
+        cluster_mutation = mutation;
+        bool has_passed = cluster_seed(run, seed, false, problem, sizeof problem);
+        cluster_mutation = CLUSTER_UNCHANGED;
+        if (!has_passed && cluster_seed(run, seed, false, other, sizeof other)) {
+            (void)printf("%-48s seed %" PRIu64 ": %s\n", mutant->name, seed, problem);
+            return true;
+        }
+    }
+    (void)printf("missed: %s\n", mutant->name);
+    return false;
+}
+
+static bool are_mutations_caught(void) {
+    unsigned missed = 0;
+    for (ClusterMutation one = CLUSTER_UNCHANGED + 1; one < CLUSTER_MUTATIONS; one++)
+        missed += !is_caught(one);
+    return missed == 0;
 }
 
 int main(int argc, char **argv) {
-    if (argc == 1)
-        return run_all() != 0;
+    if (argc == 1 || strcmp(argv[1], "scenarios") == 0)
+        return !do_scenarios_hold();
+    if (strcmp(argv[1], "mutations") == 0)
+        return !are_mutations_caught();
     const ClusterScenario *scenario = isdigit(argv[1][0]) ? &random_run : find_scenario(*++argv);
     uint64_t numbers[] = {1, 1, 1};
     for (unsigned i = 0; i < 3 && argv[i + 1]; i++)

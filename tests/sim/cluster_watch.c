@@ -138,6 +138,11 @@ unsigned watch_leader_of(const Book *book) {
     return leader;
 }
 
+bool watch_is_quiet(unsigned n, const Book *book) {
+    const Replica *replica = replica_on(n, book)->group.replica;
+    return !replica || replica->quiet.is_quiet;
+}
+
 /* NULL: it is settled. */
 static const char *trouble_of(const Book *book) {
     unsigned leader = watch_leader_of(book), count = 0;
@@ -153,7 +158,7 @@ static const char *trouble_of(const Book *book) {
             return "has no leader";
         if (stream != led && stream->group.index_applied != led->group.index_last)
             return "has a replica that is behind";
-        if (stream->group.replica && !stream->group.replica->quiet.is_quiet)
+        if (!watch_is_quiet(n, book))
             return "is not quiet";
     }
     if (!led)

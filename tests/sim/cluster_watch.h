@@ -9,6 +9,7 @@ void watch_worker(unsigned n, Worker *worker);
 
 /* The server that serves the stream in the highest term; NOBODY. */
 unsigned watch_leader_of(const Book *book);
+bool watch_is_quiet(unsigned n, const Book *book);
 /* Runs until all streams are led, have their replicas, and these are equal and quiet. */
 void watch_until_settled(uint64_t ms_max);
 /* Of a settled cluster: each replica has what the ledger says, byte for byte; each server takes

@@ -269,7 +269,9 @@ static void on_log_line(LogLevel level, const char *event, const char *facts) {
 }
 
 void world_begin(unsigned count) {
-    world = (World){.count = count, .checkpoint_bytes = (uint64_t)SEGMENT_BYTES << 2 * pick(4)};
+    world.count = count;
+    if (!world.checkpoint_bytes)
+        world.checkpoint_bytes = (uint64_t)CHECKPOINT_BYTES_MIN << 2 * pick(4);
     rand_init(&world.network, pick_wide(UINT64_MAX));
     log_init(on_log_line, LOG_INFO_LEVEL);
     for (unsigned n = 0; n < count; n++) {

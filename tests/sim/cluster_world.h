@@ -5,7 +5,7 @@
 #include "jetstream/message/stream_read.h"
 #include "seed_sim.h"
 
-enum { SERVERS_MAX = 5, NOBODY = SERVERS_MAX };
+enum { SERVERS_MAX = 5, NOBODY = SERVERS_MAX, CHECKPOINT_BYTES_MIN = 64 * 1024 };
 
 typedef struct SimServer {
     bool is_up;
@@ -32,7 +32,7 @@ typedef struct World {
     SimServer servers[SERVERS_MAX];
     unsigned count;
     uint64_t now_ms;
-    uint64_t checkpoint_bytes;
+    uint64_t checkpoint_bytes; /* 0 before world_begin: by the seed */
     Rand network;
     bool has_damage; /* a store has lost what was durable */
 } World;

@@ -52,12 +52,14 @@ if has_clusters
     dependencies: [journal_dep, cmocka],
   )
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
+  mutated_calls = ['journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_cut', 'replica_floor', 'replica_receive']
   cluster_sim_test = executable(
     'cluster_sim_test',
     'cluster_sim_test.c',
     'cluster_clients.c',
     'cluster_faults.c',
     'cluster_ledger.c',
+    'cluster_mutants.c',
     'cluster_scenarios.c',
     'cluster_sim.c',
     'cluster_watch.c',
@@ -65,6 +67,7 @@ if has_clusters
     'link_sim.c',
     sim_sources,
     include_directories: sim_inc,
+    link_args: '-Wl,--wrap=' + ',--wrap='.join(mutated_calls),
     dependencies: [cluster_dep, plain],
   )
 endif

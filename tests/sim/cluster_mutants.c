@@ -1,0 +1,81 @@
+#include "cluster_mutants.h"
+
+#include "cluster/pulses.h"
+#include "io/clock.h"
+#include "jetstream/stream/stream_parts.h"
+#include "journal/replica_private.h"
+
+ClusterMutation cluster_mutation;
+
+const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
+    [ACK_APPEND_BEFORE_SYNC] = {"answer an append before the sync", "power_cut_and_pause"},
+    [LEAD_BEFORE_FIRST_ENTRY] = {"lead before the first own entry is applied"},
+    [APPLY_WITHOUT_COMMIT] = {"apply what is only durable"},
+    [FLOOR_FROM_LOG_HEAD] = {"take a checkpoint's floor from the log's head"},
+    [NO_VOID_NOTE] = {"overwrite entries without a note"},
+    [NO_CATALOG_COMMIT_NOTE] = {"apply entries of the catalog without a note"},
+    [EXPIRE_WITHOUT_ENTRY] = {"expire messages without an entry"},
+    [READ_WITHOUT_QUORUM] = {"confirm a read without a quorum", "quiet_leader_is_cut_off"},
+    [MISS_NO_PULSE] = {"never miss a server", "quiet_leader_dies"},
+};
+
+/* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
+#define WRAP(name)                                                                                 \
+    __typeof__(name) real_##name __asm__("__real_" #name), mutant_##name __asm__("__wrap_" #name)
+
+WRAP(replica_receive);
+void mutant_replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *message,
+                            Slice records) {
+    real_replica_receive(journal, group, message, records);
+    if (cluster_mutation != ACK_APPEND_BEFORE_SYNC || !message->count)
+        return;
+    Replica *replica = map64_get(&journal->replicas_by_group, group);
+    uint64_t last = message->index + message->count;
+    if (replica && replica_tail_last(&replica->tail) == last)
+        replica_send(replica, &(ConsensusMessage){.type = CONSENSUS_APPEND_REPLY,
+                                                  .from = message->to,
+                                                  .to = message->from,
+                                                  .term = message->term,
+                                                  .index = last});
+}
+
+WRAP(replica_apply);
+uint64_t mutant_replica_apply(Replica *replica, uint64_t max) {
+    JournalGroup *group = replica->group;
+    bool leads_stream = group->id != 0 && replica->is_leading;
+    if (cluster_mutation == NO_CATALOG_COMMIT_NOTE)
+        replica->notes_commits = false;
+    if (cluster_mutation == LEAD_BEFORE_FIRST_ENTRY && leads_stream)
+        replica->leads = true;
+    if (cluster_mutation == APPLY_WITHOUT_COMMIT && leads_stream &&
+        replica->written == replica->returned)
+        replica->committed = replica_tail_last(&replica->tail);
+    if (cluster_mutation == EXPIRE_WITHOUT_ENTRY && leads_stream)
+        stream_expire(CONTAINER_OF(group, Stream, group), clock_wall_ns(), STREAM_EXPIRE_PER_TICK,
+                      true);
+    return real_replica_apply(replica, max);
+}
+
+WRAP(replica_floor);
+LogPosition mutant_replica_floor(Replica *replica, uint64_t index) {
+    return cluster_mutation == FLOOR_FROM_LOG_HEAD ? 0 : real_replica_floor(replica, index);
+}
+
+WRAP(replica_cut);
+void mutant_replica_cut(Replica *replica, uint64_t index) {
+    real_replica_cut(replica, index);
+    if (cluster_mutation == NO_VOID_NOTE)
+        replica->log_last = index - 1;
+}
+
+WRAP(journal_confirm);
+void mutant_journal_confirm(Journal *journal, JournalGroup *group, JournalRead *read) {
+    real_journal_confirm(journal, group, read);
+    if (cluster_mutation == READ_WITHOUT_QUORUM && group->replica)
+        read->index = group->index_applied;
+}
+
+WRAP(pulses_epoch);
+uint64_t mutant_pulses_epoch(const Pulses *pulses, Slice name) {
+    return cluster_mutation == MISS_NO_PULSE ? 1 : real_pulses_epoch(pulses, name);
+}

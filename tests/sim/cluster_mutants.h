@@ -1,0 +1,26 @@
+/* Clusters that are wrong on purpose: the simulation must notice. The linker sends some calls
+ * between the server's files through cluster_mutants.c (--wrap, in meson.build). */
+#pragma once
+
+typedef enum ClusterMutation {
+    CLUSTER_UNCHANGED,
+    ACK_APPEND_BEFORE_SYNC,
+    LEAD_BEFORE_FIRST_ENTRY,
+    APPLY_WITHOUT_COMMIT,
+    FLOOR_FROM_LOG_HEAD,
+    NO_VOID_NOTE,
+    NO_CATALOG_COMMIT_NOTE,
+    EXPIRE_WITHOUT_ENTRY,
+    READ_WITHOUT_QUORUM,
+    MISS_NO_PULSE,
+    CLUSTER_MUTATIONS
+} ClusterMutation;
+
+typedef struct ClusterMutant {
+    const char *name;
+    const char *scenario; /* that must catch it; NULL: random runs */
+} ClusterMutant;
+
+extern const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS];
+/* The one in force. */
+extern ClusterMutation cluster_mutation;
