@@ -2,10 +2,12 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/members.h"
+#include "jetstream/message/stream_read.h"
 
 enum { FRAME_REPLICA = FRAME_LOG_FIRST };
 
@@ -36,6 +38,13 @@ typedef struct FrameMail {
 static unsigned lane_of(const Worker *here, uint32_t group) {
     unsigned lane = group % CLUSTER_LANES;
     return lane % here->count == here->index || here->index >= CLUSTER_LANES ? lane : here->index;
+}
+
+/* A commit notice takes the lane of the answers that follow it. */
+static unsigned lane_of_notice(const Worker *here, uint32_t group) {
+    const Stream *stream = map64_get(&here->jetstream->streams, group);
+    return stream && stream->account ? account_lane(account_name(stream->account))
+                                     : lane_of(here, group);
 }
 
 static void send_here(const Cluster *cluster, const FarServer *to, unsigned lane,
@@ -73,7 +82,8 @@ static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
     const ReplicaLink *replicas = cookie;
     Worker *here = replicas->home;
     const FarServer *to = jetstream_server(here->jetstream, replica_server(message->to));
-    unsigned lane = lane_of(here, group);
+    bool is_notice = message->asker == REPLICA_NOTICE;
+    unsigned lane = is_notice ? lane_of_notice(here, group) : lane_of(here, group);
     uint64_t members[2 * CLUSTER_PEERS_MAX];
     Slice *parts = arena_alloc(here->turn, (count + 2) * sizeof *parts);
     ReplicaHead head = {
@@ -115,6 +125,8 @@ static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
     frame->to = to;
     frame->lane = lane;
     worker_post(here, here->all[lane % here->count], &frame->mail);
+    if (is_notice)
+        worker_fence(here);
 }
 
 static bool receive(Worker *here, Slice body) {
@@ -162,6 +174,11 @@ static void frame_arrived(Worker *here, Mail *mail) {
     mem_free(frame);
 }
 
+static bool is_notice(Slice body) {
+    return body.len >= sizeof(ReplicaHead) &&
+           bytes_get_u64(body.ptr + offsetof(ReplicaHead, asker)) == REPLICA_NOTICE;
+}
+
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
     const ReplicaLink *replicas = cookie;
     Worker *here = replicas->home;
@@ -175,6 +192,8 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         FrameMail *frame = new_mail(&body, 1);
         frame->mail.arrive = frame_arrived;
         worker_post(here, home, &frame->mail);
+        if (is_notice(body))
+            worker_fence(here);
     } else if (type != FRAME_REPLICA || !receive(here, body)) {
         link_fail(link, "message of a replicated group not understood");
     }

@@ -164,6 +164,7 @@ typedef struct ConsensusBirth {
     uint64_t seed;                            /* of election time-outs */
     uint32_t election_ticks, heartbeat_ticks; /* without a leader for 1 to 2 times the first: an
                                                 election. 0: 10 and 1 */
+    bool host_tells_commits; /* a leader sends no append that has nothing but a new commit */
 } ConsensusBirth;
 
 /* False: this server cannot replicate. */

@@ -346,6 +346,7 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
                     (unsigned long long)message->index + 1);
         return;
     }
+    replica_take_notice(replica, &whole);
     whole.entries = replica->received_entries.at;
     if (replica_called(replica, consensus_receive(replica->engine, &whole)) && message->count)
         replica_pump(replica); /* while the records are here */

@@ -44,6 +44,8 @@ MUST_CHECK Status journal_replicate(Journal *journal, JournalGroup *group,
 uint64_t journal_leader(const JournalGroup *group);
 /* Of whoever leads, or of the last election that is known here; 0 with one copy. */
 uint64_t journal_term(const JournalGroup *group);
+/* Its leader has announced commits that are not applied here. */
+bool journal_is_behind(const JournalGroup *group);
 /* Of a replicated group: its own id; else 0. */
 uint64_t journal_replica(const JournalGroup *group);
 /* As of what is applied, at most max; returns how many there are. */
@@ -76,6 +78,10 @@ typedef struct RecordSpan {
     Slice bytes;
     Shared *owner;
 } RecordSpan;
+
+/* The asker of a heartbeat that announces a commit. The wire delivers it before any answer that the
+ * group gives to a client of that server afterwards. */
+#define REPLICA_NOTICE (UINT64_MAX - 1)
 
 /* Brings messages to the replica that they are to. They may be lost, doubled, late. */
 typedef struct ReplicaWire {

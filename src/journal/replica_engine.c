@@ -152,6 +152,8 @@ static void on_append(void *cookie, uint64_t first, const ConsensusEntry *entrie
 static void on_send(void *cookie, const ConsensusMessage *message) {
     Replica *replica = cookie;
     ConsensusMessage sent = *message;
+    if (sent.asker == REPLICA_NOTICE) /* the reply to one */
+        return;
     /* A heartbeat's commit stops at what the follower has; this tells how far it is behind. */
     if (sent.type == CONSENSUS_HEARTBEAT)
         sent.hint = replica->committed;
@@ -213,6 +215,7 @@ Status replica_open(Replica *replica) {
         .changes = replica->tail.changes.at,
         .change_count = replica->tail.changes.len,
         .seed = replica->id * UINT64_C(0x9e3779b97f4a7c15) + group->id,
+        .host_tells_commits = true,
     };
     Status status = consensus_open(&birth, &engine_ops, replica, &replica->engine);
     vec_done(&members);
@@ -310,9 +313,11 @@ static bool tell_synced(Replica *replica) {
 /* What the engine says is written, and goes out. */
 void replica_pump(Replica *replica) {
     do {
-        uint64_t ticket = 0;
+        uint64_t ticket = 0, committed = replica->committed;
         if (!replica_called(replica, consensus_pump(replica->engine, &ticket)))
             return;
+        if (replica->is_leading && replica->committed > committed)
+            replica_send_notices(replica);
         if (ticket)
             vec_push(&replica->tickets, ((SyncTicket){ticket, replica->written}));
     } while (tell_synced(replica));

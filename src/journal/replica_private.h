@@ -4,6 +4,7 @@
  * replica_engine.c   what the consensus engine asks and says, and when it runs
  * replica_entries.c  its entries: written, durable, applied
  * replica_again.c    entries that hold the log's floor back are appended again
+ * replica_notice.c   followers hear of a commit before clients do
  * replica_quiet.c    ticks, and the groups that need none
  * replica_send.c     messages to the others, with records
  * replica_status.c   what monitoring sees of it
@@ -109,6 +110,9 @@ typedef struct Replica {
     bool is_stopped;     /* is_damaged too, and does not heal: journal_stop_replica */
     bool is_forced;      /* the engine opens when what journal_force_members wrote is durable */
     ReplicaQuiet quiet;
+    struct {
+        uint64_t term, index;
+    } notice; /* the last commit that a leader announced ahead of this replica */
 
     Consensus *engine;  /* NULL: not open; see is_damaged */
     bool is_damaged;    /* it takes part in nothing */
@@ -274,6 +278,12 @@ void replica_drop_fetch(ReplicaFetch **slot);
 
 /* A record of an entry that lies in the log already. */
 void replica_write_copy(Replica *replica, Slice raw);
+
+/* replica_notice.c */
+/* Leader: more is committed. They go at once. */
+void replica_send_notices(const Replica *replica);
+/* Before the engine gets message: raises its commit as far as notices allow. */
+void replica_take_notice(Replica *replica, ConsensusMessage *message);
 
 /* replica_again.c */
 /* Now and then: whether it is due. */

@@ -155,6 +155,7 @@ static void publish_during_step_down(void) {
 static void put_then_get(void) {
     begin(3);
     for (unsigned i = 0; i < 20; i++) {
+        world.servers[c].is_disk_stalled = pick(3) == 0;
         publish(c, book, 1);
         must(client_get(c, book, book->at[book->last_seq]->key), "a get");
     }
@@ -350,9 +351,11 @@ static void backup_is_older_than_the_stream(void) {
     begin(3);
     unsigned old = a;
     back_up(old);
-    do
-        make_book(BOOK_LOG);
-    while (a == old);
+    make_book(BOOK_LOG);
+    if (a == old)
+        must(client_step_down(a, book), "a step-down");
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book);
     b = old;
     c = 3 - a - b;
     forget_with_a_late_witness(fault_restore);

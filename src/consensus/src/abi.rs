@@ -150,6 +150,7 @@ pub struct Birth {
     pub seed: u64,
     pub election_ticks: u32,
     pub heartbeat_ticks: u32,
+    pub host_tells_commits: bool,
 }
 
 #[repr(C)]

@@ -77,6 +77,7 @@ impl Engine {
             max_inflight_msgs: IN_FLIGHT_MAX,
             check_quorum: true,
             pre_vote: true,
+            skip_bcast_commit: birth.host_tells_commits,
             batch_append: true, // a commit goes with the next entries, or alone when there are none
             ..Default::default()
         };

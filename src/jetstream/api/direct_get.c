@@ -10,6 +10,7 @@
 #include "jetstream/message/stream_ahead.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/source/mirror_direct.h"
+#include "journal/replica.h"
 #include "proto/headers.h"
 
 static const Slice verb = LIT("DIRECT.GET."), not_reached = LIT("408 Sequence Not Reached"),
@@ -118,6 +119,9 @@ static bool is_behind_its_origin(const Stream *stream) {
 static Stream *stream_here(const DirectGet *get) {
     Stream *stream = get->ref && get->ref->home == get->port->port.home ? get->ref->stream : NULL;
 
+    /* The leader answers for a replica that may lack what this client has just written. */
+    if (stream && get->ref->far && journal_is_behind(&stream->group))
+        return NULL;
     return stream && stream->config->allow_direct && !stream->group.fill_index ? stream : NULL;
 }
 

@@ -1,0 +1,48 @@
+/* Commit notices. Before a leader applies entries, and so before it answers any client, it tells
+ * its followers the new commit: in a heartbeat that wants no reply. The wire keeps the notice ahead
+ * of those answers, so a follower knows when it lacks a write that its server has seen
+ * acknowledged. */
+#include "journal/replica_private.h"
+
+/* Further members learn of the commit with the next heartbeat. */
+enum { MEMBERS_MAX = 64 };
+
+void replica_send_notices(const Replica *replica) {
+    const ReplicaWire *wire = replica->journal->wire;
+    ConsensusProgress members[MEMBERS_MAX];
+    uint64_t commit = replica->committed;
+    size_t count = wire ? consensus_progress(replica->engine, members, MEMBERS_MAX) : 0;
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++) {
+        const ConsensusMessage notice = {.type = CONSENSUS_HEARTBEAT,
+                                         .from = replica->id,
+                                         .to = members[i].replica,
+                                         .term = replica->term,
+                                         .commit = members[i].durable < commit ? members[i].durable
+                                                                               : commit,
+                                         .hint = commit,
+                                         .asker = REPLICA_NOTICE};
+        if (notice.to != replica->id)
+            wire->send(wire->cookie, replica->group->id, &notice, NULL, 0);
+    }
+}
+
+void replica_take_notice(Replica *replica, ConsensusMessage *message) {
+    const ReplicaTail *tail = &replica->tail;
+    uint64_t index = message->hint;
+    if (message->type == CONSENSUS_APPEND && message->term == replica->notice.term &&
+        message->commit < replica->notice.index)
+        message->commit = replica->notice.index; /* the notice has overtaken these entries */
+    if (message->type != CONSENSUS_HEARTBEAT || index <= message->commit)
+        return;
+    replica->notice.term = message->term;
+    replica->notice.index = index;
+    /* Up to an entry of the leader's own term, both logs are the same. */
+    if (index >= replica_tail_first(tail) && index <= replica_tail_last(tail) &&
+        replica_tail_term(tail, index) == message->term)
+        message->commit = index;
+}
+
+bool journal_is_behind(const JournalGroup *group) {
+    const Replica *replica = group->replica;
+    return replica && replica->leader && replica->contact.commit > group->index_applied;
+}
