@@ -10,6 +10,10 @@ enum {
     GONE_TICKS = 2,
     /* and after so many it wakes one whose server is there. */
     CALL_TICKS = 4,
+    /* An unanswered offer is repeated seldom: more heartbeats do not help a busy server. */
+    OFFER_TICKS = 7,
+    /* Over so many in one tick, further groups without a leader wait for their turn. */
+    PREVOTES_PER_TICK = 1000,
 };
 
 void replica_quiet_init(Replica *replica) {
@@ -95,7 +99,8 @@ static void fall_quiet(Replica *replica) {
 void replica_wake(Replica *replica) {
     ReplicaQuiet *quiet = &replica->quiet;
     quiet->is_offering = false;
-    quiet->index = 0;
+    quiet->patience = 0;
+    vec_clear(&quiet->agreed);
     if (!quiet->is_quiet)
         return;
     quiet->is_quiet = false;
@@ -142,31 +147,48 @@ static bool has_agreed(const Replica *replica, uint64_t member) {
     return member == replica->id;
 }
 
-static bool have_all_agreed(const Replica *replica) {
+static void note_reply(Replica *replica, uint64_t member, bool agrees) {
+    ReplicaQuiet *quiet = &replica->quiet;
+    for (size_t i = 0; i < quiet->agreed.len; i++)
+        if (quiet->agreed.at[i] == member)
+            vec_remove_unordered(&quiet->agreed, i);
+    if (!agrees)
+        quiet->patience = 0;
+    else if (quiet->is_offering)
+        vec_push(&quiet->agreed, member);
+}
+
+/* Of members whose servers are there. *out_have_agreed: all of these. */
+static bool has_quorum(const Replica *replica, bool *out_have_agreed) {
     ConsensusProgress members[MEMBERS_MAX];
     size_t count = consensus_progress(replica->engine, members, MEMBERS_MAX);
     size_t voters = 0, votes = 0;
-    if (count > MEMBERS_MAX)
-        return false;
-    for (size_t i = 0; i < count; i++) {
+    *out_have_agreed = count <= MEMBERS_MAX;
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++) {
         bool is_there = !replica_is_away(replica, members[i].replica);
-        if (is_there && !has_agreed(replica, members[i].replica))
-            return false;
+        *out_have_agreed &= !is_there || has_agreed(replica, members[i].replica);
         voters += !members[i].is_learner;
         votes += !members[i].is_learner && is_there;
     }
     return 2 * votes > voters;
 }
 
-static void tick_leader(Replica *replica) {
+static bool tick_leader(Replica *replica) {
     ReplicaQuiet *quiet = &replica->quiet;
-    bool is_idle = is_settled(replica) && quiet->index == replica->group->index_applied;
-    if (is_idle && quiet->is_offering && have_all_agreed(replica))
+    bool have_agreed;
+    if (!is_settled(replica) || !has_quorum(replica, &have_agreed)) {
+        replica_wake(replica);
+        return true;
+    }
+    if (have_agreed) {
         fall_quiet(replica);
-    if (!quiet->is_offering)
-        vec_clear(&quiet->agreed);
-    quiet->is_offering = is_idle;
-    quiet->index = replica->group->index_applied;
+        return false;
+    }
+    if (quiet->patience && --quiet->patience)
+        return false;
+    quiet->is_offering = true;
+    quiet->patience = OFFER_TICKS;
+    return true;
 }
 
 /* --- followers --- */
@@ -182,11 +204,12 @@ static bool give_up_leader(Replica *replica) {
 
 static bool tick_follower(Replica *replica) {
     unsigned ticks = ++replica->quiet.silent_ticks;
-    if (ticks >= GONE_TICKS && has_leader_away(replica))
-        return give_up_leader(replica);
+    if (ticks >= GONE_TICKS && has_leader_away(replica) && !give_up_leader(replica))
+        return false;
     if (ticks == CALL_TICKS && replica->leader && has_epochs(replica->journal))
         call(replica, replica->leader);
-    return true;
+    return replica->leader || replica->group->id == 0 ||
+           replica->journal->ticks.prevotes < PREVOTES_PER_TICK;
 }
 
 /* --- ticks and messages --- */
@@ -194,19 +217,15 @@ static bool tick_follower(Replica *replica) {
 bool replica_quiet_on_tick(Replica *replica) {
     if (replica->quiet.is_quiet)
         return false;
-    if (!replica->is_leading)
-        return tick_follower(replica);
-    tick_leader(replica);
-    return !replica->quiet.is_quiet;
+    return replica->is_leading ? tick_leader(replica) : tick_follower(replica);
 }
 
 bool replica_quiet_on_receive(Replica *replica, const ConsensusMessage *message) {
     ReplicaQuiet *quiet = &replica->quiet;
     bool is_marked = message->is_forced && message->term == replica->term &&
                      message->commit == replica->group->index_applied;
-    if (message->type == CONSENSUS_HEARTBEAT_REPLY && is_marked) {
-        if (quiet->is_offering && !has_agreed(replica, message->from))
-            vec_push(&quiet->agreed, message->from);
+    if (message->type == CONSENSUS_HEARTBEAT_REPLY && (is_marked || !quiet->is_quiet)) {
+        note_reply(replica, message->from, is_marked);
         return true;
     }
     if (message->type == CONSENSUS_HEARTBEAT && is_marked && is_settled(replica) &&
@@ -214,9 +233,7 @@ bool replica_quiet_on_receive(Replica *replica, const ConsensusMessage *message)
         fall_quiet(replica);
         return true;
     }
-    /* The replies to its own last heartbeats are no work for a leader. */
-    if (message->type != CONSENSUS_HEARTBEAT_REPLY || quiet->is_quiet || quiet->is_offering)
-        replica_wake(replica);
+    replica_wake(replica);
     if (message->type == CONSENSUS_HEARTBEAT || message->type == CONSENSUS_APPEND)
         quiet->silent_ticks = 0;
     if (message->type != CONSENSUS_PREVOTE)
@@ -225,7 +242,13 @@ bool replica_quiet_on_receive(Replica *replica, const ConsensusMessage *message)
     return !has_leader_away(replica) || give_up_leader(replica);
 }
 
-void replica_quiet_on_send(const Replica *replica, ConsensusMessage *message) {
+void replica_quiet_on_send(Replica *replica, ConsensusMessage *message) {
+    JournalTicks *ticks = &replica->journal->ticks;
+    if (message->type == CONSENSUS_PREVOTE) { /* the others come first next time */
+        ticks->prevotes++;
+        list_remove(&replica->quiet.awake);
+        list_push_back(&ticks->awake, &replica->quiet.awake);
+    }
     if (message->type == CONSENSUS_HEARTBEAT)
         message->is_forced = replica->quiet.is_offering;
     else if (message->type == CONSENSUS_HEARTBEAT_REPLY)
@@ -238,6 +261,7 @@ static void set_timer(Journal *journal) {
 
 static void on_timer(Timer *timer) {
     Journal *journal = CONTAINER_OF(timer, Journal, ticks.timer);
+    journal->ticks.prevotes = 0;
     send_calls(journal);
     look_at_servers(journal);
     LIST_FOR_EACH(link, &journal->ticks.awake) {

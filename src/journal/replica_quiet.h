@@ -21,7 +21,7 @@ typedef struct ReplicaQuiet {
     bool is_quiet;
     bool is_offering;      /* leader: it marks its heartbeats */
     unsigned silent_ticks; /* follower: since its leader was heard */
-    uint64_t index;        /* applied at the last tick; 0: there was work since */
+    unsigned patience;     /* leader: ticks that it waits for replies before it offers again */
     VEC(uint64_t) agreed;  /* leader: followers that marked their reply */
 } ReplicaQuiet;
 
@@ -37,7 +37,8 @@ typedef struct WakeCall {
 
 typedef struct JournalTicks {
     Timer timer;
-    List awake; /* ReplicaQuiet */
+    List awake;        /* ReplicaQuiet */
+    unsigned prevotes; /* requests sent since the last tick */
     VEC(WatchedServer) servers;
     VEC(WakeCall) calls; /* sent with the next tick */
 } JournalTicks;
@@ -58,7 +59,7 @@ bool replica_quiet_on_tick(Replica *replica);
 /* Before the engine gets the message. False: the replica is gone or damaged. */
 bool replica_quiet_on_receive(Replica *replica, const ConsensusMessage *message);
 /* Sets the mark of heartbeats and their replies. */
-void replica_quiet_on_send(const Replica *replica, ConsensusMessage *message);
+void replica_quiet_on_send(Replica *replica, ConsensusMessage *message);
 
 /* Starts the timer, unless it runs. */
 void replicas_start_ticks(Journal *journal);

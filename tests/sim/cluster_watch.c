@@ -98,7 +98,7 @@ static void watch_replica(unsigned n, const Replica *replica) {
     if (!stream || group->index_applied == last->applied || replica->is_in_steps)
         return;
     last->applied = group->index_applied;
-    if (last->applied == 0) /* it waits for a snapshot */
+    if (last->applied == 0 || group->fill_index) /* it waits for a snapshot */
         return;
     seed_tell("      n%u group %u at %" PRIu64 ": %" PRIu64 " messages, %" PRIu64 " to %" PRIu64
               "\n",
