@@ -117,7 +117,7 @@ static bool is_behind_its_origin(const Stream *stream) {
 
 /* NULL unless it lives here and may be asked. */
 static Stream *stream_here(const DirectGet *get) {
-    Stream *stream = get->ref && get->ref->home == get->port->port.home ? get->ref->stream : NULL;
+    Stream *stream = get->ref ? get->ref->stream : NULL;
 
     /* The leader answers for a replica that may lack what this client has just written. */
     if (stream && get->ref->far && journal_is_behind(&stream->group))
@@ -162,18 +162,32 @@ static void answer_queue(DirectQueue *queue) {
     queue->count = 0;
 }
 
+/* No replica on this server can answer. */
+static void pass_on(ApiPort *port, const Message *message) {
+    Slice name = read_subject(port, message->subject, message->reply).name;
+    const StreamRef *ref = jetstream_find(port->api->js, port->account, name);
+
+    if (ref && ref->home != port->port.home)
+        forward_to(port, ref->home, message, ref->far ? pass_on : direct_get_on_message);
+    else if (ref && ref->far)
+        forward_far(port, ref->far, message);
+    else if (!mirror_direct_pass(port->account, name, message))
+        api_send_no_responders(port->api, port->account, message);
+}
+
 static void answer(const DirectGet *get, const Message *message) {
     ApiPort *port = get->port;
     Stream *stream = stream_here(get);
 
-    if (stream)
+    if (stream) {
         direct_get_answer(port->api, stream, get->rest, message);
-    else if (get->ref && get->ref->home != port->port.home)
-        forward_to(port, get->ref->home, message, direct_get_on_message);
-    else if (get->ref && get->ref->far)
-        forward_far(port, get->ref->far, message);
-    else if (!mirror_direct_pass(port->account, get->name, message))
-        api_send_no_responders(port->api, port->account, message);
+        return;
+    }
+    Worker *home = get->ref ? jetstream_home_of(port->port.home, get->ref->group) : NULL;
+    if (home && home != port->port.home) /* also that of a follower */
+        forward_to(port, home, message, direct_get_on_message);
+    else
+        pass_on(port, message);
 }
 
 static void refuse_header(Api *api, Account *account, Slice reply, Slice header_name) {
