@@ -102,6 +102,7 @@ void replica_leave(JournalGroup *group) {
     replica_drop_fetch(&replica->send_fetch);
     replica_drop_fetch(&replica->again_fetch);
     replica_forget_messages(replica, false);
+    replica_quiet_done(replica);
     replica->is_gone = true;
     group->replica = NULL;
     list_push_back(&journal->replicas_gone, &replica->link);

@@ -85,6 +85,8 @@ static void patrol(Replica *replica) {
         replica_send_aside(replica, MESSAGE_WITNESS, (ConsensusMessage){0}, NULL);
     if (applied == fills->patrolled_index && applied != fills->digest.index)
         replica_send_digest(replica);
+    if (applied == fills->patrolled_index && replica->quiet.is_quiet)
+        list_remove(&fills->patrolled);
     fills->patrolled_index = applied;
     if (fills->is_retaining && !replica_retained_floor(replica)) {
         fills->is_retaining = false;
@@ -95,12 +97,13 @@ static void patrol(Replica *replica) {
 static void on_patrol(Timer *timer) {
     Journal *journal = CONTAINER_OF(timer, Journal, fills.patrol);
     witness_check(journal);
-    LIST_FOR_EACH(link, &journal->replicas)
-    patrol(CONTAINER_OF(link, Replica, link));
+    LIST_FOR_EACH(link, &journal->fills.patrolled)
+    patrol(CONTAINER_OF(link, Replica, fills.patrolled));
 }
 
 void fills_init(Journal *journal) {
     list_init(&journal->fills.waiting);
+    list_init(&journal->fills.patrolled);
     task_init(&journal->fills.start, fill_receivers_start);
     timer_init(&journal->fills.patrol, on_patrol);
 }

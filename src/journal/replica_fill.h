@@ -55,6 +55,7 @@ typedef struct ReplicaFills {
     Digest digest;       /* its own newest */
     VEC(Digest) digests; /* the newest of each other member */
     uint64_t patrolled_index;
+    Link patrolled; /* in JournalFills.patrolled */
 } ReplicaFills;
 
 /* Part of a Journal. */
@@ -63,6 +64,7 @@ typedef struct JournalFills {
     unsigned running;
     Task start;
     Timer patrol;
+    List patrolled;          /* replicas that are awake, or were a moment ago */
     bool has_forgotten;      /* its replicas know that the store has */
     VEC(uint32_t) witnessed; /* servers that were sent MESSAGE_WITNESS in this turn */
 } JournalFills;

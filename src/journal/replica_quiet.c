@@ -18,10 +18,12 @@ enum {
 
 void replica_quiet_init(Replica *replica) {
     list_push_back(&replica->journal->ticks.awake, &replica->quiet.awake);
+    list_push_back(&replica->journal->fills.patrolled, &replica->fills.patrolled);
 }
 
 void replica_quiet_done(Replica *replica) {
     list_remove(&replica->quiet.awake);
+    list_remove(&replica->fills.patrolled);
     vec_done(&replica->quiet.agreed);
 }
 
@@ -105,6 +107,8 @@ void replica_wake(Replica *replica) {
         return;
     quiet->is_quiet = false;
     list_push_back(&replica->journal->ticks.awake, &quiet->awake);
+    list_remove(&replica->fills.patrolled);
+    list_push_back(&replica->journal->fills.patrolled, &replica->fills.patrolled);
     replica_forget(replica, log_floor(replica->journal->store->log)); /* as its ticks would have */
 }
 
@@ -266,8 +270,6 @@ static void on_timer(Timer *timer) {
     look_at_servers(journal);
     LIST_FOR_EACH(link, &journal->ticks.awake) {
         Replica *replica = CONTAINER_OF(link, Replica, quiet.awake);
-        if (replica->is_gone)
-            continue;
         replica->is_tick_due = true;
         replica_touch(replica);
     }

@@ -1,6 +1,7 @@
 #include "cluster_world.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/log.h"
 #include "clock_sim.h"
@@ -266,6 +267,9 @@ void world_run(uint64_t ms) {
 
 static void on_log_line(LogLevel level, const char *event, const char *facts) {
     seed_tell("    n%u | %s %s\n", machine_entered(), event, facts);
+    if (!world.has_damage &&
+        (strstr(event, "replicas differ") || strstr(event, "snapshot does not fit")))
+        seed_fail("n%u: %s", machine_entered(), event);
 }
 
 void world_begin(unsigned count) {
