@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { nkeyAuthenticator, nkeys } from "@nats-io/nats-core";
 import { freePort } from "./server.js";
 import { fillShop } from "./shop.js";
@@ -51,6 +52,24 @@ export default {
     );
     await user.press("Sign out");
     await user.sees("monitoring figures only");
+  },
+
+  async "the viewer of docs/CONSOLE.md sees everything"({ start }) {
+    const manual = readFileSync(new URL("../../docs/CONSOLE.md", import.meta.url), "utf8");
+    const [viewer] = /\{ user: viewer.*?\} \}/s.exec(manual);
+    const conf = `VIEWER_PASSWORD: x, console: on, no_auth_user: viewer
+      authorization { timeout: 600, users: [{ user: admin, password: secret }, ${viewer}] }`;
+    const { server, user } = await start({ conf, login: { user: "admin", pass: "secret" } });
+    await fillShop(server);
+    await user.visit("buckets", BANNER);
+    await user.seesValue("on");
+    await user.sees("flags.");
+    await user.visit("objects", { name: "assets", item: "terms.md" });
+    await user.seesValue(/^text/, "Preview");
+    await user.visit("consumers");
+    await user.seesColumn("Consumers", ["billing", "shipping"]);
+    await user.visit("buckets", { name: "config", tab: "Watch" });
+    await user.sees("may not publish to $JS.API.CONSUMER.CREATE.KV_config");
   },
 
   async "a key file and a token sign in, and a withdrawn login signs out"({ start }) {

@@ -152,6 +152,8 @@ export default {
     await user.fillTime("As of", then);
     await user.seesColumn("Keys", ["gone", "k"]);
     await user.seesValue("old");
+    await user.fillTime("As of", then + 86400e3);
+    await user.sees("still in the server's future");
     await user.follow("Back to now");
     await user.seesColumn("Keys", ["k", "later"]);
   },

@@ -31,7 +31,7 @@ export default {
     const servers = await Promise.all(
       ports.map((port, i) =>
         serve({
-          conf: `console: on, server_name: n${i}\ncluster { name: C, listen: "127.0.0.1:${port}", routes: ${routes} }`,
+          conf: `console: on, server_name: n${i}, server_tags: n${i}\ncluster { name: C, listen: "127.0.0.1:${port}", routes: ${routes} }`,
         }),
       ),
     );
@@ -53,6 +53,13 @@ export default {
     await user.seesValue("replicated");
     await user.follow("Details");
     await user.seesColumn("Servers", ["n0", "n1", "n2"]);
+    const elsewhere = { placement: { tags: [leader] } };
+    await (
+      await follower.objm.create("o", elsewhere)
+    ).putBlob({ name: "far" }, Buffer.from("away"));
+    await user.visit("objects", { name: "o" });
+    await user.follow("far");
+    await user.seesValue("away", "Preview");
     await other.kill();
     await user.follow("Overview");
     await user.sees("offline");

@@ -23,8 +23,6 @@ static const char *refusal_of(const Server *server) {
     if (options->console != CONSOLE_ON)
         return "To read and write data here, start the server with `--console`, or add "
                "`console: on` to its configuration and reload it.";
-    if (server->is_lame_duck)
-        return "The server is shutting down and takes no new clients.";
     return NULL;
 }
 
@@ -38,6 +36,7 @@ static ConsoleOptions options_now(void *cookie) {
         websocket = advertised;
     buf_done(&error);
     return (ConsoleOptions){.is_off = options->console == CONSOLE_OFF,
+                            .is_lame_duck = server->is_lame_duck,
                             .hosts = options->console_hosts.at,
                             .host_count = options->console_hosts.count,
                             .refusal = refusal_of(server),

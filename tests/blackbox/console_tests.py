@@ -5,6 +5,7 @@ import http.client
 import json
 import random
 import shutil
+import signal
 import socket
 import ssl
 import subprocess
@@ -175,6 +176,18 @@ def the_console_answers_pipelined_requests_and_refuses_early_frames(context):
             link.sendall(f"{files}GET /console/socket {head}{upgrade}\r\nearly".encode())
             answers = link.makefile("rb").read()
         assert answers.count(b"HTTP/1.1 200 OK") == 40 and answers.endswith(b"Bad Request")
+
+
+@test()
+def a_lame_duck_takes_no_console_and_lets_open_pages_keep_their_login(context):
+    conf = 'console: on, lame_duck_grace_period: "1h", lame_duck_duration: "2h"'
+    with serve(context, conf) as server, Wire(server.port) as wire:
+        wire.flush()
+        server.signal(signal.SIGUSR2)
+        assert wire.take(lambda line: '"ldm":true' in line)
+        assert knock(server).status == 503
+        assert server.get("/console/access") == {"socket": "console/socket"}
+        server.signal(signal.SIGINT)
 
 
 @test()

@@ -1,6 +1,8 @@
 // The subjects of a stream, page by page (HW.KEYS in docs/EXTENSIONS.md).
 import { hasWildcard } from "../lib/subject";
-import { api } from "./api";
+import { api, hasCode } from "./api";
+
+const POINT_NOT_REACHED = 19100;
 
 export interface KeyQuery {
   prefix?: string;
@@ -31,7 +33,13 @@ export interface KeyPage {
 }
 
 export function listKeys(stream: string, query: KeyQuery): Promise<KeyPage> {
-  return api(`HW.KEYS.${stream}`, { revisions: true, ...query });
+  return api<KeyPage>(`HW.KEYS.${stream}`, { revisions: true, ...query }).catch(
+    (error: unknown) => {
+      throw hasCode(error, POINT_NOT_REACHED)
+        ? new Error("That time is still in the server's future.")
+        : error;
+    },
+  );
 }
 
 /** What a user typed is a pattern when it has wildcards, and else a part of the name. */

@@ -8,6 +8,7 @@ export interface Pages {
     server_id: string;
     server_name: string;
     now: string;
+    auth_required?: boolean;
     uptime: string;
     mem: number;
     cpu: number;

@@ -78,7 +78,7 @@ function wantsLogin(url: string): Promise<boolean> {
     socket.onmessage = async ({ data }) =>
       resolve((await new Response(data).text()).includes('"auth_required":true'));
     socket.onclose = reject;
-    setTimeout(reject, CONNECT_MS);
+    setTimeout(reject, CONNECT_MS, new Error("The server has not greeted it yet."));
   }).finally(() => socket.close());
 }
 
@@ -101,12 +101,13 @@ async function connect({ socket, refusal = "" }: Pages["console/access"]): Promi
     const advice = refusal
       ? `Check that port's certificate and \`allowed_origins\`. ${refusal}`
       : "A proxy must pass on WebSockets and the `Host` header.";
+    const cause = error instanceof Error ? error.message : advice; // a browser hides why a socket failed
     if (error instanceof AuthorizationError) become({ state: "signed-out", url });
     else if (now.state !== "open")
       become({
         state: "read-only",
-        reason: `The console could not connect to ${url}. ${advice}`,
-        failedUrl: url,
+        reason: `The console could not connect to ${url}. ${cause}`,
+        failedUrl: error instanceof Error ? undefined : url,
       });
   }
 }

@@ -27,6 +27,11 @@ interface Props {
   children: ComponentChildren;
 }
 
+/** Its second click would answer a question that the first one raised, such as a lost race. */
+function ignoreDoubleClick(event: MouseEvent): void {
+  if (event.detail > 1) event.preventDefault();
+}
+
 export function Dialog({ title, action, isDangerous, onSubmit, children }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [{ isBusy, error }, setState] = useState<{ isBusy?: boolean; error?: unknown }>({});
@@ -68,7 +73,11 @@ export function Dialog({ title, action, isDangerous, onSubmit, children }: Props
           <button type="button" onClick={() => dialog.current?.close()}>
             Cancel
           </button>
-          <button class={isDangerous ? "primary danger" : "primary"} aria-disabled={isBusy}>
+          <button
+            class={isDangerous ? "primary danger" : "primary"}
+            aria-disabled={isBusy}
+            onClick={ignoreDoubleClick}
+          >
             {action}
           </button>
         </div>

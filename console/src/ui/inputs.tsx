@@ -86,15 +86,14 @@ export function Input({
 /** The value is in RFC 3339, or empty; the user sees local time. */
 export function TimeInput({ label, value, onChange }: Choice<string>) {
   const local = localTime(value).replace(" ", "T").replace(/:00$/, ""); // as the browser writes it
+  const report = (text: string) => {
+    const isYearUnfinished = text.startsWith("0");
+    if (!isYearUnfinished) onChange(new Date(text).toJSON() ?? "");
+  };
   return (
-    <label class="row muted">
+    <label class="row muted time">
       {label}
-      <Input
-        type="datetime-local"
-        label={label}
-        value={local}
-        onChange={(text) => onChange(new Date(text).toJSON() ?? "")}
-      />
+      <Input type="datetime-local" label={label} value={local} onChange={report} />
     </label>
   );
 }

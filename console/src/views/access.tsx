@@ -1,5 +1,6 @@
 // Tells the user what the console may do, and how to get more.
 import { useCell } from "../lib/cell";
+import { samples } from "../server/samples";
 import { session, signOut } from "../server/session";
 import { show } from "../ui/dialog";
 import { Icon } from "../ui/icon";
@@ -8,6 +9,7 @@ import { SignIn } from "./sign-in";
 
 export function SessionStatus() {
   const now = useCell(session);
+  const hasUsers = useCell(samples).at(-1)?.varz.auth_required;
   if (now.state === "starting") return <Badge>Connecting</Badge>;
   if (now.state === "read-only") return <Badge>Read-only</Badge>;
   const signIn = (
@@ -34,7 +36,7 @@ export function SessionStatus() {
           Sign out
         </button>
       ) : (
-        signIn
+        hasUsers && signIn
       )}
     </>
   );

@@ -161,6 +161,8 @@ static void answer_socket(const ConsoleOptions *options, const HttpRequest *requ
     Buf accept = {0};
     if (options->refusal) {
         answer_text(out, 403, options->refusal);
+    } else if (options->is_lame_duck) {
+        answer_text(out, 503, "The server is shutting down and takes no new clients.");
     } else if (!is_own_origin(request)) {
         answer_text(out, 403, "Only the console's own page may connect: Origin must match Host.");
     } else if (!header_has(request, HTTP_HEADER_UPGRADE, LIT("websocket")) ||

@@ -7,7 +7,7 @@
 #include "front/http/http_message.h"
 
 typedef struct ConsoleOptions {
-    bool is_off;
+    bool is_off, is_lame_duck;
     const Slice *hosts; /* names that it answers to, besides addresses and localhost */
     size_t host_count;
     const char *refusal; /* why this port takes no WebSocket; NULL: it takes them */

@@ -79,7 +79,7 @@ export function ConsumerList({ at: { name: stream, item } }: { at: Route }) {
 export function Consumers({ at }: { at: Route }) {
   return (
     <>
-      <Heading title="Consumers">Who reads the streams, and how far behind they are</Heading>
+      <Heading title="Consumers">Readers of streams and their backlog</Heading>
       <ReadOnlyNotice />
       <ConsumerList at={at} />
     </>

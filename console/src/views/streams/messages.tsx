@@ -127,7 +127,7 @@ export function Messages({ stream, at: route }: TabProps) {
                   columns={[
                     ["Sequence", ({ seq }) => seq],
                     ["Subject", ({ subject }) => subject, "grow mono"],
-                    ["Data", ({ data }) => excerpt(data), "grow mono muted"],
+                    ["Data", ({ data }) => excerpt(data), "grow wide mono muted"],
                     ["Stored", ({ time }) => <Time of={time} />, "wider muted"],
                   ]}
                 />
