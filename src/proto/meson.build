@@ -63,6 +63,7 @@ proto_tests = [
   'json_test',
   'jwt_test',
   'lz4_block_test',
+  'mqtt_test',
   'leaf_parser_test',
   'nats_parser_test',
   'nkey_test',

@@ -20,6 +20,7 @@ static MqttSettings settings_of(const Server *server) {
         .has_memory_consumers = options->has_memory_consumers,
         .rejects_qos2 = options->rejects_qos2,
         .downgrades_qos2 = options->downgrades_qos2,
+        .has_own_login = options->login.user.len || options->login.token.len,
     };
 }
 
@@ -36,6 +37,7 @@ static MqttFacts facts_of(Server *server) {
         .js_domain = arena_copy(server->arena, options->mqtt.js_domain),
         .account_domains = domains,
         .account_domain_count = pairs->count,
+        .is_alone = options_is_standalone(options),
         .api_timeout_ns =
             or_default(options->mqtt.api_timeout_ns, (uint64_t)API_TIMEOUT_S * NS_PER_S),
     };

@@ -24,7 +24,7 @@ HASH_OF_P = "$2a$04$abcdefghijklmnopqrstuudMegMbPN37MbpdEfAtP66w1z0RBCtLG"
 
 
 def broker(context, more="", conf="", **options):
-    conf = "server_name: edge\nworkers: 3\n" + mqtt_block(PATIENT + more) + conf
+    conf = "workers: 3\n" + mqtt_block(PATIENT + more) + conf
     return Server(context.binary, conf=conf, monitor=True, **options)
 
 
@@ -264,7 +264,8 @@ def retained_mqtt_messages_beyond_max_pending_reach_their_subscriber(context):
         one, sender = device(server), device(server)
         one.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
         sender.send(b"".join(publish_packet(f"r/{at:03}", bytes([at]) * 100_000, retain=True) for at in range(100)))
-        sender.publish("$hidden", "x", retain=True)
+        for topic in ("$hidden", "r/*"):
+            sender.publish(topic, "x", retain=True)
         one.subscribe(("#", 0))
         sender.publish("r/099", "live")
         got = [one.next() for _ in range(101)]

@@ -20,6 +20,7 @@ typedef struct MqttSettings {
     unsigned stream_replicas; /* 0 = one for each server of the cluster, three at most */
     size_t route_count;       /* of the cluster block */
     bool has_memory_consumers, rejects_qos2, downgrades_qos2;
+    bool has_own_login; /* its clients are not users of the server's table */
 } MqttSettings;
 
 /* What it cannot. The texts live as long as the door. */
@@ -29,6 +30,7 @@ typedef struct MqttFacts {
     const Slice *account_domains; /* account, domain, account, domain: these go before js_domain */
     size_t account_domain_count;  /* slices */
     uint64_t api_timeout_ns;
+    bool is_alone; /* no cluster, no leafnodes */
 } MqttFacts;
 
 /* Before the workers start. */

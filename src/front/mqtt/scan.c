@@ -57,11 +57,14 @@ static void list_page(Scan *scan) {
 
 bool scan_next(Scan *scan) {
     unsigned count = 0;
-    for (; count < BATCH_MESSAGES && scan->at < scan->subjects.len; count++) {
+    while (count < BATCH_MESSAGES && scan->at < scan->subjects.len) {
         Slice rest = slice_from_at(buf_slice(&scan->subjects), scan->at);
         Slice subject = slice_first(rest, slice_find(rest, '\n'));
-        job_load(scan->job, on_message, scan, scan->stream, subject);
         scan->at += subject.len + 1;
+        if (subject_has_wildcard(subject)) /* as a filter it would load another subject's message */
+            continue;
+        job_load(scan->job, on_message, scan, scan->stream, subject);
+        count++;
     }
     if (count == 0 && scan->has_pages)
         list_page(scan);

@@ -57,12 +57,13 @@ static void abandoned_arrives(Worker *here, Mail *mail) {
 static void on_session(void *cookie, const Answer *answer) {
     const Broker *broker = ((Sweeper *)cookie)->broker;
     Worker *home = broker->brokers->home;
+    const bool is_alone = broker->brokers->facts->is_alone; /* then it may have no lasting name */
     SessionRecord record = {0};
     Slice id, origin;
 
     if (!has_failed(cookie, answer) && answer->time_ns < broker->brokers->start_ns &&
         session_record_parse(&record, answer->payload, home->turn, &id, &origin) == OK &&
-        record.is_clean && id.len > 0 && slice_equal(origin, broker_origin(broker)))
+        record.is_clean && id.len > 0 && (is_alone || slice_equal(origin, broker_origin(broker))))
         post(broker, session_home(home, id), abandoned_arrives, id, answer->seq);
     session_record_done(&record);
 }
@@ -124,7 +125,8 @@ void sweeper_start(const Broker *broker) {
 void sweeper_check_rights(Sweeper *sweeper) {
     const AuthClaim anybody = {.way = AUTH_MQTT};
     CalloutOptions callout;
-    if (!sweeper || !auth_goes_by_name(credentials_of(sweeper), &anybody) ||
+    if (!sweeper || sweeper->broker->brokers->settings.has_own_login ||
+        !auth_goes_by_name(credentials_of(sweeper), &anybody) ||
         auth_callout(credentials_of(sweeper), (Slice){0}, &callout))
         return;
     sweeper->are_rights_due = true;

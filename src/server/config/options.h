@@ -346,6 +346,9 @@ bool options_keep_jetstream(const Options *old, const Options *now);
 /* The same of what JetStream may do in one account. */
 bool options_keep_account_jetstream(const AccountOptions *a, const AccountOptions *b);
 
+/* Neither a cluster nor leafnodes are configured. */
+bool options_is_standalone(const Options *options);
+
 /* Index in accounts; SIZE_MAX when there is none. */
 size_t options_find_account(const Options *options, Slice name);
 

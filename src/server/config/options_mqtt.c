@@ -59,10 +59,13 @@ void read_mqtt(OptionsReader *reader, const ConfValue *value, void *target) {
                     conf_type_name(value->type));
 }
 
+bool options_is_standalone(const Options *options) {
+    return options->cluster.port == 0 && options->leafnodes.port == 0 &&
+           options->leafnodes.remote_count == 0;
+}
+
 Status options_check_mqtt(const Options *options, Buf *out_error) {
     const MqttOptions *mqtt = &options->mqtt;
-    const bool is_alone = options->cluster.port == 0 && options->leafnodes.port == 0 &&
-                          options->leafnodes.remote_count == 0;
     if (mqtt->port == 0)
         return OK;
     if (options->server_name.len == 0 && options->cluster.port != 0)
@@ -73,7 +76,7 @@ Status options_check_mqtt(const Options *options, Buf *out_error) {
         buf_append_lit(out_error, "ack wait must be a positive value");
     else if (mqtt->api_timeout_ns < 0)
         buf_append_lit(out_error, "JS API timeout must be a positive value");
-    else if (is_alone && !options->jetstream.is_enabled)
+    else if (options_is_standalone(options) && !options->jetstream.is_enabled)
         buf_append_lit(out_error,
                        "mqtt requires JetStream to be enabled if running in standalone mode");
     else if (mqtt->js_domain.len &&
