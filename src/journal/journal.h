@@ -144,11 +144,12 @@ struct JournalGroup {
     uint64_t index_loaded; /* recovery: entries up to here are in the loaded checkpoint */
     uint64_t index_read;   /* recovery: of the newest entry that was read, loaded or not */
     uint64_t damages_seen; /* recovery: pieces of damage before its newest entry */
-    uint64_t run;   /* set by save, freeze and load: generation of the file that the state needs
-                       beside the checkpoint; 0 = none */
-    bool wants_run; /* set by the group: its next freeze writes a file anew, whatever changed */
-    bool needs_log; /* set by ops->load: place wants the records up to index_loaded, from wherever
-                       they lie in the log */
+    uint64_t run;     /* set by save, freeze and load: generation of the file that the state needs
+                         beside the checkpoint; 0 = none */
+    bool is_run_lost; /* recovery: journal_note_run_lost */
+    bool wants_run;   /* set by the group: its next freeze writes a file anew, whatever changed */
+    bool needs_log;   /* set by ops->load: place wants the records up to index_loaded, from wherever
+                         they lie in the log */
     struct Replica *replica; /* NULL: the only copy */
     /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
     uint64_t fill_index, fill_term;
@@ -188,12 +189,12 @@ typedef struct JournalRecovery {
     JournalGroup *(*find)(void *cookie, uint32_t id);
     void (*damaged)(void *cookie, LogPosition at, uint64_t bytes);
 } JournalRecovery;
-/* ERR_AGAIN: the newest checkpoint lacks a file, or is not understood, and was set aside; close,
- * and open anew. */
+/* ERR_AGAIN: the newest checkpoint lacks a file, or is not understood, and was set aside; or the
+ * whole store of a cluster's member was. Close, and open anew. */
 MUST_CHECK Status journal_store_recover(JournalStore *store, const JournalRecovery *recovery);
 /* From ops->load: a run that the checkpoint needs is lost, or a part of it that cannot be had from
- * the log. An older checkpoint stands on another one. */
-void journal_note_run_lost(Journal *journal);
+ * the log. An older checkpoint stands on another one; without that, a replica is filled anew. */
+void journal_note_run_lost(Journal *journal, JournalGroup *group);
 
 MUST_CHECK Status journal_store_start(JournalStore *store);
 

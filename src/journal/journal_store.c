@@ -3,10 +3,12 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "io/disk.h"
 #include "journal/journal_private.h"
 #include "journal/replica_private.h"
 #include "journal/scrubber.h"
+#include "store/format/block.h"
 
 enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0 };
 
@@ -20,8 +22,9 @@ typedef struct Replay {
     bool is_whole;             /* the checkpoint; else, with all of the log there, it is not used */
     bool is_newer;             /* a record of a type that is not known */
     bool has_replicas;         /* others may lack entries that the states have: they are listed */
-    bool has_damage;           /* something could not be read */
-    bool is_log_needed;        /* a group wants records that its checkpoint covers */
+    bool has_replicated_streams; /* the log has a record of one */
+    bool has_damage;             /* something could not be read */
+    bool is_log_needed;          /* a group wants records that its checkpoint covers */
     /* Damage of which nobody knows whose entries it cost: how often, and how many at most. */
     uint64_t damages, lost_max;
     RecordType stray; /* of the last such record; 0 = not known */
@@ -264,6 +267,8 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
         on_damage(replay, record, at, damaged_bytes);
         return;
     }
+    replay->has_replicated_streams |=
+        record->group != CATALOG_GROUP && (record->term || record_is_note(record));
     JournalGroup *group = group_of(replay, record);
     if (record->group == CATALOG_GROUP)
         replay->near = NULL;
@@ -295,7 +300,8 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
     group->ops->apply(group, record, at, replay->buffer, NULL);
 }
 
-void journal_note_run_lost(Journal *journal) {
+void journal_note_run_lost(Journal *journal, JournalGroup *group) {
+    group->is_run_lost = true;
     journal->store->is_run_lost = true;
 }
 
@@ -342,8 +348,39 @@ static Status load_checkpoint(Replay *replay) {
     return OK;
 }
 
+/* Without checkpoints no replica can heal. The server joins its cluster with a new store instead.
+ */
+static Status set_store_aside(const JournalStore *store) {
+    Buf aside = {0};
+    buf_printf(&aside, "%s.damaged.%lld", store->dir, (long long)(clock_wall_ns() / NS_PER_S));
+    Status status = disk_rename(store->dir, buf_text(&aside));
+    if (status == OK)
+        LOG_ERR("store set aside: the other servers fill a new one", "dir=%s", aside.ptr);
+    else
+        LOG_ERR("store cannot heal: move its files away and start the server again",
+                "dir=%s why=%s", store->dir, status_text(status));
+    buf_done(&aside);
+    return status == OK ? ERR_AGAIN : OK;
+}
+
+/* store_id: as it was known before the log was read. */
+static Status check_membership(Replay *replay, const uint8_t *store_id) {
+    const JournalStore *store = replay->store;
+    if (store->journals[0].wire == NULL)
+        return OK;
+    if (replay->has_replicated_streams && checkpointer_is_disabled(store->checkpointer)) {
+        replay->has_damage = true;
+        return set_store_aside(store);
+    }
+    /* SUPER was lost and is written anew: the catalog must find itself among the members. */
+    bool is_other = memcmp(store_id, log_store_id(store->log), STORE_ID_BYTES) != 0;
+    return is_other && !list_is_empty(&store->journals[0].replicas) ? ERR_AGAIN : OK;
+}
+
 Status journal_store_recover(JournalStore *store, const JournalRecovery *recovery) {
     Replay replay = {.store = store, .recovery = recovery};
+    uint8_t store_id[STORE_ID_BYTES];
+    memcpy(store_id, log_store_id(store->log), sizeof store_id);
     journal_progress_enter(store->progress, STAGE_CHECKPOINT);
     Status status = load_checkpoint(&replay);
     journal_progress_enter(store->progress, STAGE_LOG);
@@ -356,6 +393,8 @@ Status journal_store_recover(JournalStore *store, const JournalRecovery *recover
     }
     if (status == OK && replay.is_newer)
         status = ERR_VERSION;
+    if (status == OK)
+        status = check_membership(&replay, store_id);
     for (unsigned i = 0; status == OK && i < store->all[0]->count; i++)
         replicas_check(&store->journals[i], replay.has_damage);
     witness_start(store, replay.has_damage);

@@ -35,7 +35,7 @@ def three(context, store=SHORT_LOG, conf=""):
 
 
 def news(member):
-    lines = [line for line in member.log_text().splitlines() if re.search(r"\w=|ERR|WRN", line)]
+    lines = [line for line in member.log_text().splitlines() if re.search(r"\w=|ERR|WRN|^[^[]", line)]
     return "\n".join(lines[-12:])
 
 
@@ -130,7 +130,7 @@ def generation(member):
 
 
 def store_of(member):
-    return next(Path(member.dir, "store").rglob("SUPER.a")).parent
+    return Path(member.dir, "store", "jetstream")
 
 
 def messages_of(wire, stream):

@@ -140,3 +140,34 @@ def a_server_from_a_backup_does_not_vote_on_what_it_forgot(context):
         keeper.start()
         until(lambda: victim.log_text().count("replica is healed") >= 2, "catalog and stream")
         check_healed(cluster, victim, wanted)
+
+
+def heals_after_cutting(context, *patterns):
+    """One after the other, all files of each pattern lose two thirds."""
+    with three(context) as cluster:
+        victim = cluster["n3"]
+        create(cluster, "PAD", max_msgs=1)
+        create(cluster, "S")
+        with cluster["n1"].wire() as wire:
+            publish_many(wire, ((f"S.{n % 7}", os.urandom(2000)) for n in range(300)))
+        wanted = contents(victim, "S")
+        for pattern in patterns:
+            outrun_logs(cluster)
+            victim.kill()
+            paths = list(store_of(victim).glob(pattern))
+            assert paths, pattern
+            for path in paths:
+                os.truncate(path, path.stat().st_size // 3)
+            victim.start()
+            assert contents(victim, "S") == wanted, pattern
+        return sorted(os.listdir(f"{victim.dir}/store"))
+
+
+@test(only_ours=True)
+def a_server_whose_files_were_cut_keeps_its_store(context):
+    assert heals_after_cutting(context, "log/*.log", "idx/*", "SUPER.*") == ["jetstream"]
+
+
+@test(only_ours=True)
+def a_store_without_checkpoints_is_set_aside(context):
+    assert heals_after_cutting(context, "checkpoint.*")[1].startswith("jetstream.damaged.")

@@ -407,7 +407,7 @@ static Status rebuild_without(Stream *stream, const char *path, const RunPart *p
         next_seq(&rebuild.removed, &rebuild.removed_seq);
     uint64_t lost = index_file_read_places(path, rebuild_one, &rebuild);
     if (lost)
-        journal_note_run_lost(stream->js->journal);
+        journal_note_run_lost(stream->js->journal, &stream->group);
     LOG_ERR("index run damaged: the log is read instead", "stream=%.*s path=%s places_lost=%lld",
             SLICE_ARG(stream_name(stream)), path, (long long)lost);
     return stream_load_messages(stream, from);

@@ -703,6 +703,20 @@ static void check_or_repair(FetchJob *fetch, DiskFile *file) {
                          fetch->is_encrypted ? &fetch->head : NULL, fetch->place, &read);
 }
 
+/* A file that was cut within a page cannot be read to its end past the page cache. */
+static Status read_range(const FetchJob *fetch, DiskFile *file) {
+    uint64_t len = fetch->end - fetch->start, offset = log_position_offset(fetch->start);
+    if (!fetch->is_direct || len % BLOCK_ALIGN == 0)
+        return disk_read(file, fetch->range_at, len, offset);
+    CLEANUP(path_free) char *path = segment_path(fetch->reader, log_position_segment(fetch->start));
+    Status status = disk_open(path, DISK_READ, &file);
+    if (status != OK)
+        return status;
+    status = disk_read(file, fetch->range_at, len, offset);
+    disk_close(file);
+    return status;
+}
+
 static void fetch_run(OffloadJob *job) {
     FetchJob *fetch = (FetchJob *)job;
     DiskFile *file = fetch->path ? NULL : *file_slot(fetch->file, fetch->is_direct);
@@ -729,9 +743,7 @@ static void fetch_run(OffloadJob *job) {
         fetch->status = ERR_RANGE;
         return;
     }
-    fetch->status = fetch->range ? disk_read(file, fetch->range_at, fetch->end - fetch->start,
-                                             log_position_offset(fetch->start))
-                                 : ERR_MEMORY;
+    fetch->status = fetch->range ? read_range(fetch, file) : ERR_MEMORY;
     if (fetch->prefetch_bytes && fetch->status == OK)
         disk_prefetch(file, fetch->prefetch_bytes, log_position_offset(fetch->start));
     if (fetch->status == OK && fetch->is_encrypted)
