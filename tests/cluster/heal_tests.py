@@ -83,6 +83,28 @@ def what_the_scrubber_finds_is_repaired_unasked(context):
         assert contents(cluster["n3"], "S") == wanted
 
 
+@test(only_ours=True)
+def blobs_and_mirrored_messages_are_filled_and_repaired(context):
+    with three(context) as cluster, cluster["n1"].wire() as wire:
+        create(cluster, "PAD", max_msgs=1)
+        config = {"name": "S", "subjects": ["S.>"], "allow_direct": True}
+        first = cluster[call(wire, "STREAM.CREATE.S", config)["cluster"]["leader"]]
+        publish_many(wire, ((s, data + os.urandom(50_000)) for s, data in numbered(0, 12)))
+        call(wire, "STREAM.UPDATE.S", config | {"num_replicas": 3})
+        create(cluster, "M", subjects=[], mirror={"name": "S"}, mirror_direct=False)
+        until(lambda: call(wire, "STREAM.INFO.M")["state"]["messages"] == 12)
+        wanted = {name: contents(first, name) for name in "SM"}
+        assert all(contents(member, "S") == wanted["S"] for member in cluster)
+        outrun_logs(cluster)
+        first.stop()
+        rot(first, 3)
+        for _ in range(2):
+            first.start()
+            assert {name: contents(first, name) for name in "SM"} == wanted
+            first.stop()
+        assert all(first.log_text().count(f"another replica stream={name}") == 1 for name in "SM")
+
+
 def heals_after(context, harm):
     with three(context, "") as cluster:
         victim = cluster["n3"]

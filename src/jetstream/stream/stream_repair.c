@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/replica.h"
@@ -16,6 +17,8 @@ enum {
     /* What stayed damaged is asked for again after this. */
     RESCAN_MS = 20 * 1000,
     SLOTS_PER_TURN = 16 * 1024,
+    /* Damage seldom hits one message alone: so many behind each damaged one are read. */
+    PROBES = 64,
     MEMBERS_MAX = 16,
 };
 
@@ -24,6 +27,9 @@ typedef struct StreamRepair {
     Timer timer;
     VEC(uint64_t) wanted; /* asked for from the end */
     uint64_t scan_seq;    /* the index is searched for damage from here on; 0: it is not */
+    uint64_t probe_seq;
+    unsigned probes_left;
+    Wait probe;
     unsigned tries;
     bool is_writing;
 
@@ -37,6 +43,7 @@ typedef struct StreamRepair {
 
 static void on_timer(Timer *timer);
 static void on_fetched(Wait *wait, WaitEnd end);
+static void probe(Wait *wait, WaitEnd end);
 
 static StreamRepair *repair_of(Stream *stream) {
     if (stream->parts->repair)
@@ -45,6 +52,8 @@ static StreamRepair *repair_of(Stream *stream) {
     repair->stream = stream;
     repair->fetch.done = on_fetched;
     link_init(&repair->fetch.link);
+    repair->probe.done = probe;
+    link_init(&repair->probe.link);
     timer_init(&repair->timer, on_timer);
     return repair;
 }
@@ -55,6 +64,7 @@ void stream_repair_free(Stream *stream) {
         return;
     timer_cancel(stream->group.home, &repair->timer);
     wait_cancel(&repair->fetch);
+    wait_cancel(&repair->probe);
     vec_done(&repair->wanted);
     buf_done(&repair->request);
     moved_writer_done(&repair->reply);
@@ -79,15 +89,41 @@ void stream_repair_start(Stream *stream, uint64_t seq) {
     if (!stream->state.damaged || count_voters(stream) < 2)
         return;
     StreamRepair *repair = repair_of(stream);
-    if (seq)
+    if (seq) {
         vec_push(&repair->wanted, seq);
-    else
+        repair->probe_seq = seq + 1;
+        repair->probes_left = PROBES;
+        if (!link_is_listed(&repair->probe.link))
+            stream_wait_for_turn(stream, &repair->probe);
+    } else {
         repair->scan_seq = 1;
+    }
     if (stream->is_repairing)
         return;
     stream->is_repairing = true;
     repair->tries = 0;
     run_in(repair, 0);
+}
+
+/* Reads one message a turn, which marks it if it is damaged. */
+static void probe(Wait *wait, WaitEnd end) {
+    StreamRepair *repair = CONTAINER_OF(wait, StreamRepair, probe);
+    Stream *stream = repair->stream;
+    uint64_t seq = msg_index_next(stream->index, repair->probe_seq);
+    StoredMsg msg;
+    if (end != WAIT_READY || !seq || !repair->probes_left)
+        return;
+    Status status = stream_read(stream, seq, &msg);
+    if (status == OK)
+        stored_msg_done(&msg);
+    wait_cancel(wait);
+    if (status == ERR_AGAIN && !stream_is_damaged(stream, seq)) {
+        stream_fetch(stream, seq, wait);
+        return;
+    }
+    repair->probe_seq = seq + 1;
+    repair->probes_left--;
+    stream_wait_for_turn(stream, wait);
 }
 
 static void scan_some(StreamRepair *repair) {
