@@ -57,7 +57,7 @@ def main() -> None:
         size, ms = map(int, until(lambda: re.findall(line, late.log_text()), "the fill", 600)[0])
         print(f"{size / 1e6:.0f} MB in {ms / 1e3:.1f} s: {size / ms / 1e3:.0f} MB/s")
         print(f"leader: {(sum(map(cpu_seconds, others)) - before) / size * 1e9:.2f} s of CPU a GB")
-        print(f"follower: {cpu_seconds(late) / size * 1e9:.2f} s, {peak_megabytes(late)} MB of memory")
+        print(f"follower: {cpu_seconds(late) / size * 1e9:.2f} s, {peak_megabytes(late)} MB of RAM")
 
 
 if __name__ == "__main__":
