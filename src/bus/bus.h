@@ -98,6 +98,8 @@ typedef struct PortOps {
      * token of its user (empty = none that may be shown). */
     uint64_t (*rtt_ns)(Port *port);
     Slice (*jwt)(Port *port);
+    /* May be NULL. What it publishes now enters another account through a service import. */
+    void (*on_crossing)(Port *port, Account *exporter, const Message *message);
     /* May be NULL. Appends a subject that has a subscriber, from the end of this turn on, exactly
      * as long as the one behind the port is connected. */
     void (*presence)(Port *port, Buf *out);

@@ -176,6 +176,9 @@ static bool pass_request(Import *import, Slice to, const Message *request) {
         (!next.trace ||
          cross_with_trace(&crossing, import->spec.allows_trace, to, target, &next)) &&
         publish(&crossing, target, &next, expect_response(&crossing, target, request));
+    Port *sender = crossing.first->from;
+    if (sender && sender->ops->on_crossing && target.len)
+        sender->ops->on_crossing(sender, import->exporter, &next);
     scratch_return(imports, headers);
     scratch_return(imports, name);
     return is_delivered;

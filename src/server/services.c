@@ -99,7 +99,7 @@ typedef struct ServiceBody {
         leader_only, stream_leader_only, exact_match;
     int64_t offset, limit, state;
     uint64_t cid;
-    Slice sort, user, acc, account, filter_subject, test, stream, group;
+    Slice sort, user, mqtt_client, acc, account, filter_subject, test, stream, group;
     Slice accounts, consumer; /* true, or something else with other endpoints */
     /* Servers that others are not asked. */
     Slice server_name, host, cluster, domain, *tags;
@@ -133,6 +133,7 @@ static const JsonField body_fields[] = {
     TEXT_FIELD(user),
     TEXT_FIELD(acc),
     TEXT_FIELD(account),
+    TEXT_FIELD(mqtt_client),
     TEXT_FIELD(filter_subject),
     TEXT_FIELD(test),
     TEXT_FIELD(stream),
@@ -206,6 +207,7 @@ static void write_query(Buf *query, const ServiceBody *body) {
     put_text(query, "user", body->user);
     put_text(query, "acc", body->acc.len ? body->acc : body->account);
     put_text(query, "account", body->account);
+    put_text(query, "mqtt_client", body->mqtt_client);
     put_text(query, "filter_subject", body->filter_subject);
     put_text(query, "test", body->test);
     put_text(query, "stream", body->stream);

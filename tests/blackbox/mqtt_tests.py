@@ -1,6 +1,7 @@
 """MQTT with a real client, across crashes, and where it promises more than the genuine server."""
 
 import contextlib
+import itertools
 import queue
 import socket
 import ssl
@@ -200,10 +201,12 @@ def mqtt_goes_on_with_the_store_of_the_genuine_server(context):
 
 @test()
 def mqtt_uses_the_streams_of_a_hub(context):
-    for binary in (context.binary, genuine()):
+    own_store = ("js_domain: hub", "", "domain: leaf\n")
+    no_store = ("", 'default_js_domain { "$G": hub }\n', False)
+    for binary, (more, conf, jetstream) in itertools.product((context.binary, genuine()), (own_store, no_store)):
         with Server(binary, conf='leafnodes { listen: "127.0.0.1:-1" }\n' + mqtt_block(), jetstream="domain: hub\n", monitor=True) as hub:
             remote = 'leafnodes { remotes: [{url: "nats://127.0.0.1:%d"}] }' % hub.get("/varz")["leaf"]["port"]
-            with broker(context, "js_domain: hub", remote, jetstream=False) as leaf:
+            with broker(context, more, conf + remote, jetstream=jetstream) as leaf:
                 sender = leave_state(hub)
                 find_state(leaf)
                 assert sender.until_closed() == []
@@ -358,3 +361,18 @@ def a_reload_changes_mqtt_settings_and_rights(context):
             other.publish(topic, "new", 1)
         assert [ann.next()[:2] for _ in range(4)] == [("b", b"kept")] + [("b", b"new")] * 3
         until(lambda: "Reloaded: max_ack_pending = 3" in server.log_text())
+
+
+@test()
+def retained_mqtt_messages_come_and_go_by_a_source(context):
+    with broker(context) as server, Wire(server.port) as wire:
+        one = device(server)
+        wire.api("STREAM.CREATE.FAR", {"name": "FAR", "subjects": ["far.>"]})
+        source = {"name": "FAR", "subject_transforms": [{"src": "far.>", "dest": "$MQTT.rmsgs.>"}]}
+        wire.api("STREAM.UPDATE.$MQTT_rmsgs", {**wire.api("STREAM.INFO.$MQTT_rmsgs")["config"], "sources": [source]})
+        wire.request("far.a", b"kept", {"Nmqtt-RFlags": "1"})
+        until(lambda: (now := state(server, "rmsgs"))["messages"] and now["consumer_count"])
+        one.subscribe(("a", 0))
+        assert one.next() == Publish("a", b"kept", retain=True)
+        wire.request("far.a", b"", {"Nmqtt-RFlags": "-1"})
+        until(lambda: state(server, "rmsgs")["messages"] == 0)

@@ -343,7 +343,31 @@ def mqtt_in_monitoring_and_events(trial):
     for row in trial.server.get("/connz?mqtt_client=one&subs=1&auth=1")["connections"]:
         row["subscriptions_list"].sort()
         trial.note(unique_masked({**row, "uptime": 0, "idle": 0, "pending_bytes": 0}))
+    asker = trial.wire({"user": "sys", "pass": "p"})
+    trial.note(json.loads(asker.request("$SYS.REQ.SERVER.PING.CONNZ", b'{"mqtt_client":"one"}').data)["data"]["num_connections"])
     one.disconnect()
     for _ in range(2):
         event = json.loads(ear.take(lambda op: not isinstance(op, str)).data)
         trial.note({**event["client"], "id": 0}, *(event.get(key) for key in ("type", "sent", "received", "reason")))
+
+
+TENANTS = """
+accounts {
+  A { jetstream: true, users: [{user: a, password: p}], mappings { ask: asked }, exports: [{service: ask}, {stream: news}] }
+  B {
+    jetstream: true, users: [{user: b, password: p}]
+    imports: [{service: {account: A, subject: ask}}, {stream: {account: A, subject: news}, prefix: a}]
+  }
+}
+"""
+
+
+@scenario(**mqtt(conf=TENANTS))
+def mqtt_between_accounts(trial):
+    a, b = device(trial, user="a"), device(trial, user="b")
+    a.subscribe(("asked", 2))
+    b.subscribe(("a/news", 0))
+    for qos in range(3):
+        b.publish("ask", "question", qos)
+        a.publish("news", "story", qos)
+        trial.note(a.receive(), b.receive())

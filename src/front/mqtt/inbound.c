@@ -5,6 +5,7 @@
 #include "front/mqtt/mqtt_client.h"
 #include "front/mqtt/retained.h"
 #include "front/mqtt/session.h"
+#include "jetstream/call/jetstream_root.h"
 #include "proto/headers.h"
 #include "proto/json_members.h"
 #include "proto/mqtt_topic.h"
@@ -210,6 +211,19 @@ static Slice store(Receipt *receipt, const MqttPublish *message) {
     receipt->waits++;
     job_store(&receipt->session->job, on_stored, receipt, LIT(REPLY_STORED), &stored);
     return stored.subject;
+}
+
+void inbound_on_crossing(Port *port, Account *exporter, const Message *message) {
+    JetStream *js = port->home->jetstream;
+    Slice qos;
+    if (!header_get(message->headers, LIT(HEADER_QOS), &qos) || qos.ptr[0] == '0' || !js ||
+        !jetstream_find(js, exporter, LIT(MESSAGES_STREAM)))
+        return;
+    const Message stored = {
+        .subject = turn_printf(port->home, MESSAGES_PREFIX "%.*s", SLICE_ARG(message->subject)),
+        .headers = message->headers,
+        .payload = message->payload};
+    (void)bus_publish(exporter, stored.subject, &stored, NULL);
 }
 
 /* False: a mapping drops it, or the client may not publish it. */

@@ -7,6 +7,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "bus/bus.h"
 #include "proto/mqtt.h"
 
 typedef struct Session Session;
@@ -31,6 +32,9 @@ bool inbound_on_ping(Session *session);
 
 /* will->topic is a subject already. */
 void inbound_publish_will(Session *session, const MqttPublish *will);
+/* PortOps.on_crossing: the exporter's subscribers of QoS 1 and 2 need the message in their own
+ * stream. The publisher does not wait for that: another tenant must not hold it up. */
+void inbound_on_crossing(Port *port, Account *exporter, const Message *message);
 /* Deletes the held messages of the session. */
 void inbound_purge(Session *session);
 

@@ -365,6 +365,8 @@ MqttClient *mqtt_client_new(Brokers *all) {
                  .is_congested = is_congested,
                  .describe = client_describe,
                  .identify = client_identify,
+                 .jwt = client_jwt,
+                 .on_crossing = inbound_on_crossing,
                  .is_restricted = client_is_restricted,
                  .may_publish = client_may_publish},
         .on_data = on_data,

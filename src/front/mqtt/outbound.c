@@ -9,7 +9,6 @@
 #include "proto/headers.h"
 #include "proto/mqtt_topic.h"
 #include "proto/sparkplug.h"
-#include "proto/subject.h"
 
 enum {
     /* Of deferred messages. The consumer repeats those beyond after ack_wait. */
@@ -238,18 +237,6 @@ static bool may_have(const Sub *sub, Slice subject) {
     return !is_hidden(sub, subject) && !(denials && denials_cover(denials, subject, (Slice){0}));
 }
 
-/* $JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<count>.<seq>.<consumer seq>.<time>.<pending> */
-static bool parse_ack(Slice ack, uint64_t *out_count, uint64_t *out_seq) {
-    enum { SHORT_TOKENS = 9, LONG_TOKENS = 11 };
-    Slice tokens[LONG_TOKENS];
-    size_t n = 0;
-
-    while (n < LONG_TOKENS && slice_cut(&ack, '.', &tokens[n]))
-        n++;
-    return n >= SHORT_TOKENS && slice_parse_u64(tokens[n - 5], out_count) == OK &&
-           slice_parse_u64(tokens[n - 4], out_seq) == OK && *out_seq > 0;
-}
-
 static void deliver_stored(Session *session, const Sub *sub, const Message *message) {
     Outbound *outbound = &session->outbound;
     const Slice subject = slice_from_at(message->subject, LIT(MESSAGES_PREFIX).len);
@@ -257,7 +244,7 @@ static void deliver_stored(Session *session, const Sub *sub, const Message *mess
     const uint8_t qos = qos_of(sub, message);
     uint64_t count, seq;
 
-    if (!parse_ack(message->reply, &count, &seq))
+    if (!ack_subject_parse(message->reply, &count, &seq))
         return;
     if (qos == 0 || !may_have(sub, subject)) {
         buf_append(&outbound->skipped, message->reply);

@@ -68,6 +68,20 @@ void answer_parse(Slice json, Arena *arena, Answer *out) {
         *out = (Answer){.error = LIT("invalid answer from JetStream")};
 }
 
+/* $JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<count>.<seq>.<consumer seq>.<time>.<pending> */
+bool ack_subject_parse(Slice ack, uint64_t *out_count, uint64_t *out_seq) {
+    enum { SHORT_TOKENS = 9, LONG_TOKENS = 11 };
+    Slice tokens[LONG_TOKENS];
+    size_t n = 0;
+
+    if (!slice_starts_with(ack, LIT("$JS.ACK.")))
+        return false;
+    while (n < LONG_TOKENS && slice_cut(&ack, '.', &tokens[n]))
+        n++;
+    return n >= SHORT_TOKENS && slice_parse_u64(tokens[n - 5], out_count) == OK &&
+           slice_parse_u64(tokens[n - 4], out_seq) == OK && *out_seq > 0;
+}
+
 Slice json_member(Slice object, Slice name) {
     Slice key, value;
     if (slice_starts_with(object, LIT("{")))
@@ -153,6 +167,9 @@ static void hand_out_answers(Task *task) {
         if (request->answer)
             answer_parse(slice_from(request->answer, request->answer_len),
                          requests->port.home->turn, &answer);
+        if (answer.code)
+            answer.error = turn_printf(requests->port.home, "%.*s (%lld)", SLICE_ARG(answer.error),
+                                       (long long)answer.code);
         if (request->done)
             request->done(request->cookie, &answer);
         job_release(request->job);

@@ -74,6 +74,8 @@ void requests_done(Requests *requests);
 void requests_tell(Requests *requests, Slice subject, Slice payload);
 
 void answer_parse(Slice json, Arena *arena, Answer *out);
+/* How often a consumer has delivered a message, and its sequence in the stream. */
+bool ack_subject_parse(Slice ack, uint64_t *out_count, uint64_t *out_seq);
 /* The member of a JSON object that was checked; empty = none. */
 Slice json_member(Slice object, Slice name);
 /* Text that lives for the turn. */

@@ -2,15 +2,26 @@
 
 #include "auth/callout.h"
 #include "base/mem.h"
+#include "base/nuid.h"
 #include "front/client/client_private.h"
 #include "front/mqtt/retained.h"
 #include "front/mqtt/scan.h"
 #include "front/mqtt/session.h"
+#include "proto/headers.h"
+
+enum {
+    /* That wait to be deleted. Others go when a subscriber meets them. */
+    TOMBSTONES_MAX = 1024,
+    /* The consumer that reports them outlives this server by so long. */
+    WATCH_LINGER_S = 300,
+};
 
 struct Sweeper {
     Broker *broker;
     Job job;
     Scan scan;
+    Port watch; /* gets the headers of new retained messages */
+    VEC(uint64_t) tombstones;
     bool are_sessions_due, are_rights_due;
 };
 
@@ -88,10 +99,47 @@ static void on_retained(void *cookie, const Answer *answer) {
     job_delete(&sweeper->job, NULL, NULL, RETAINED_STREAM, answer->seq);
 }
 
+static void on_watched(Port *port, Sub *sub, const Message *message) {
+    Sweeper *sweeper = CONTAINER_OF(port, Sweeper, watch);
+    uint64_t count, seq;
+    Slice value;
+
+    if (header_get(message->headers, LIT("Nats-Stream-Source"), &value) &&
+        header_get(message->headers, LIT(HEADER_FLAGS), &value) && value.ptr[0] == '-' &&
+        ack_subject_parse(message->reply, &count, &seq) &&
+        sweeper->tombstones.len < TOMBSTONES_MAX) {
+        vec_push(&sweeper->tombstones, seq);
+        job_wake(&sweeper->job);
+    }
+}
+
+static void watch_retained(Sweeper *sweeper) {
+    static const PortOps ops = {.kind = PORT_SYSTEM, .deliver = on_watched};
+    Worker *home = job_home(&sweeper->job);
+    char unique[NUID_LEN];
+
+    nuid_write(&home->rand, unique, sizeof unique);
+    const Slice inbox = turn_printf(home, MESSAGES_INBOX "%.*s", NUID_LEN, unique);
+    const Slice body = turn_printf(
+        home,
+        "{\"stream_name\":\"" RETAINED_STREAM "\",\"config\":{\"deliver_subject\":\"%.*s\","
+        "\"deliver_policy\":\"new\",\"ack_policy\":\"none\",\"headers_only\":true,"
+        "\"mem_storage\":true,\"inactive_threshold\":%llu}}",
+        SLICE_ARG(inbox), (unsigned long long)WATCH_LINGER_S * NS_PER_S);
+    sweeper->watch = (Port){.ops = &ops, .home = home};
+    (void)sub_add(sweeper->job.requests->account, &sweeper->watch, inbox, (Slice){0}, (Slice){0},
+                  false);
+    job_call(&sweeper->job, NULL, NULL, body, "CONSUMER.CREATE." RETAINED_STREAM);
+}
+
 static void sweep(Task *task) {
     Sweeper *sweeper = CONTAINER_OF(task, Sweeper, job.task);
     while (sweeper->job.pending == 0 && !scan_next(&sweeper->scan)) {
-        if (sweeper->are_sessions_due) {
+        if (sweeper->tombstones.len > 0) {
+            while (sweeper->tombstones.len > 0)
+                job_delete(&sweeper->job, NULL, NULL, RETAINED_STREAM,
+                           vec_pop(&sweeper->tombstones));
+        } else if (sweeper->are_sessions_due) {
             sweeper->are_sessions_due = false;
             scan_begin(&sweeper->scan, &sweeper->job, SESSIONS_STREAM,
                        broker_session_subject(sweeper->broker, LIT("*")), on_session, sweeper);
@@ -114,7 +162,7 @@ static void start_arrives(Worker *here, Mail *mail) {
     Sweeper *sweeper = broker->sweeper = mem_alloc(sizeof *sweeper);
     *sweeper = (Sweeper){.broker = broker, .are_sessions_due = true};
     job_init(&sweeper->job, &broker->requests, sweep);
-    job_wake(&sweeper->job);
+    watch_retained(sweeper);
 }
 
 void sweeper_start(const Broker *broker) {
@@ -138,5 +186,6 @@ void sweeper_free(Sweeper *sweeper) {
         return;
     task_cancel(&sweeper->job.task);
     scan_done(&sweeper->scan);
+    vec_done(&sweeper->tombstones);
     mem_free(sweeper);
 }

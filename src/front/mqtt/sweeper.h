@@ -1,7 +1,8 @@
-/* Sweeper: deletes what this server has stored in an account and no client will come for.
+/* Sweeper: deletes what lies in the streams of an account and no client will come for.
  * - Once: the clean sessions that were connected when the server last stopped. Their consumers
  *   would keep messages for ever.
  * - After a reload: the retained messages of users who may no longer publish them.
+ * - Always: tombstones of retained messages that $MQTT_rmsgs has copied from a source.
  * An account has one, at the broker on its home worker. */
 #pragma once
 
