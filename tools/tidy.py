@@ -20,7 +20,8 @@ MAY_INCLUDE = {  # docs/ARCHITECTURE.md has the same table with the reasons
     "front/http": ["base", "proto", "io", "tls", "bus", "auth", "store", "journal", "jetstream", "monitor"],
     "front/mqtt": ["base", "proto", "io", "bus", "auth", "jetstream", "front/client"],
     "front/websocket": ["base", "proto", "io", "tls"],
-    "server": ["base", "proto", "io", "tls", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/websocket"],
+    "move": ["base", "io"],
+    "server": ["move", "base", "proto", "io", "tls", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/websocket"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a room above, each with its reason; the list only shrinks
 BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|atof|alloca|gets|usleep|sleep|system|strdup)\s*\("

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/slice.h"
+#include "move/move_command.h"
 #include "server/config/command_line.h"
 #include "server/config/options.h"
 #include "server/import_command.h"
@@ -82,6 +83,8 @@ int main(int argc, char **argv) {
         return store_command_run(argc, argv);
     if (argc > 1 && import_command_is(argv[1]))
         return import_command_run(argc, argv);
+    if (argc > 1 && move_command_is(argv[1]))
+        return move_command_run(argc, argv);
     Status status = command_line_parse(argc, argv, &text, &line);
 
     if (status != OK) {

@@ -55,7 +55,7 @@ server_sources = files(
   'varz_metrics.c',
   'wiring.c',
 )
-holdwater = executable('holdwater', server_sources, include_directories: inc, dependencies: server_deps + [openssl], install: true)
+holdwater = executable('holdwater', server_sources, include_directories: inc, dependencies: server_deps + [move_dep, openssl], install: true)
 # The other name it answers to.
 custom_target(
   'nats-server',

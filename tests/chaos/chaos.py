@@ -97,6 +97,8 @@ def suffer(nodes, options):
     clients.stop()
     for workload in workloads:
         verify(nodes, workload)
+    for node, alarm in itertools.product(nodes, ("replicas differ", "snapshot does not fit")):
+        assert alarm not in node.log_text(), f"{node.name}: {alarm}"
 
 
 def main():

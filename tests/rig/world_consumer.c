@@ -327,7 +327,7 @@ const char *rig_delete_consumer(Rig *r, const char *name) {
 
 const char *rig_reset(Rig *r, const char *name, uint64_t seq) {
     buf_clear(&script.api);
-    consumer_set_reset(r->set, slice_of_text(name), seq, world_call());
+    consumer_set_reset(r->set, slice_of_text(name), seq, false, world_call());
     rig_run(r);
     return rig_reply();
 }

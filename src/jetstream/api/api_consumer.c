@@ -222,9 +222,13 @@ void api_on_consumer_unpin(ApiCall *call) {
 
 typedef struct ResetRequest {
     uint64_t seq;
+    bool is_forced;
 } ResetRequest;
 
-static const JsonField reset_rows[] = {JSON_ROW(ResetRequest, seq, "seq", JSON_UINT)};
+static const JsonField reset_rows[] = {
+    JSON_ROW(ResetRequest, seq, "seq", JSON_UINT),
+    JSON_ROW(ResetRequest, is_forced, "hw_force", JSON_BOOL),
+};
 static const JsonSchema reset_schema = JSON_SCHEMA("JSApiConsumerResetRequest", reset_rows);
 
 void api_on_consumer_reset(ApiCall *call) {
@@ -243,5 +247,5 @@ void api_on_consumer_reset(ApiCall *call) {
     }
     if (call->body.len && !api_read_body(call, &reset_schema, JSON_LOOSE, &request))
         return;
-    consumer_set_reset(stream->serving, call->consumer, request.seq, call);
+    consumer_set_reset(stream->serving, call->consumer, request.seq, request.is_forced, call);
 }

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
+#include "proto/timefmt.h"
 
 /* STREAM.CREATE, UPDATE and DELETE: checked against the applied state, proposed, decided in apply.
  */
@@ -235,7 +236,7 @@ void catalog_on_stream_create(ApiCall *call) {
     } else if (existing) {
         catalog_tell_shown(catalog, existing, call);
     } else {
-        AssetFacts facts = {.created_ns = clock_wall_ns()};
+        AssetFacts facts = {.created_ns = catalog_creation_time(config)};
         error = catalog_place(call, config, &facts);
         if (api_failed(error)) {
             api_reply_error(call, error);
@@ -341,4 +342,15 @@ void catalog_on_account_purge(ApiCall *call) {
         propose_delete(catalog, page.assets[i], i + 1 < page.count ? NULL : call);
     if (page.count == 0)
         api_reply_success(call);
+}
+
+int64_t catalog_creation_time(const StreamConfig *config) {
+    int64_t now_ns = clock_wall_ns(), then_ns;
+
+    for (size_t i = 0; i < config->metadata_count; i++)
+        if (slice_equal(config->metadata[i].key, LIT("holdwater.unfinished")) &&
+            time_parse(config->metadata[i].value, &then_ns) == OK && then_ns > 0 &&
+            then_ns < now_ns)
+            return then_ns;
+    return now_ns;
 }

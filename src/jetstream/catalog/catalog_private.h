@@ -146,6 +146,9 @@ void proposal_reserve(Proposal *proposal, const StreamConfig *config, const Stre
 void proposal_place(Proposal *proposal, const Assignment *next, const Assignment *before);
 void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
                     Slice payload);
+/* Of a new stream: now, unless `holdwater move` brings the time along in the metadata. Sources know
+ * their origin by it, and would copy everything again from one with another. */
+int64_t catalog_creation_time(const StreamConfig *config);
 /* Whether the account's limits and the server's allow config (old: what it replaces, or NULL). */
 ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
                               const StreamConfig *old);

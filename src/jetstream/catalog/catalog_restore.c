@@ -164,7 +164,8 @@ void catalog_on_restored(ApiCall *call) {
     Buf payload = {0};
     AssetFacts facts = {
         .group = asset->group,
-        .created_ns = verdict.created_ns ? verdict.created_ns : clock_wall_ns(),
+        .created_ns =
+            verdict.created_ns ? verdict.created_ns : catalog_creation_time(asset->config),
         .is_reveal = true,
     };
     asset_facts_write(&payload, &facts, asset->config);

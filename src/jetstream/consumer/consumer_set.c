@@ -403,7 +403,7 @@ static uint64_t reset_target(const Consumer *consumer, uint64_t seq, Slice *out_
     return seq < least ? 0 : seq;
 }
 
-void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, ApiCall *call) {
+void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, bool is_forced, ApiCall *call) {
     ASSERT_HOME(set);
     Consumer *consumer = consumer_set_find(set, name);
     Slice why = {0};
@@ -416,7 +416,7 @@ void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, ApiCall *cal
         api_reply_error(call, error);
         return;
     }
-    uint64_t target = reset_target(consumer, seq, &why);
+    uint64_t target = is_forced && seq ? seq : reset_target(consumer, seq, &why);
     if (target == 0) {
         api_reply_error(call, api_error_with(set->home->turn, JSConsumerInvalidResetErr, why));
         return;

@@ -99,7 +99,8 @@ void consumer_set_create(ConsumerSet *set, ConsumerRequest *request,
 void consumer_set_delete(ConsumerSet *set, Slice name, ApiCall *call);
 void consumer_set_pause(ConsumerSet *set, Slice name, int64_t until_ns, ApiCall *call);
 void consumer_set_unpin(ConsumerSet *set, Slice name, Slice group, ApiCall *call);
-void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, ApiCall *call);
+/* is_forced: also where its deliver policy would not allow seq. */
+void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, bool is_forced, ApiCall *call);
 
 /* Object of consumer info, fields only (the caller has begun the object and closes it): stream_name
  * ... ts, priority_groups. */

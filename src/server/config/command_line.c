@@ -381,7 +381,8 @@ static const char COMMANDS[] =
     "    backup DIR TARGET                Copy a store, also one in use\n"
     "    restore TARGET DIR               Make a store of a backup, also as it was at a time\n"
     "    check-store DIR                  Verify every checksum of a store\n"
-    "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n\n";
+    "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"
+    "    move --from URL --to URL --all   Move streams between running servers (move --help)\n\n";
 
 void command_line_write_usage(const CommandLine *line, Buf *out) {
     buf_printf(out, "\nUsage: %s [options]\n", line->program);

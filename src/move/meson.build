@@ -1,0 +1,12 @@
+# `holdwater move`: a client of two running systems, which brings streams from one to the other.
+move_sources = files(
+  'copy_mirror.c',
+  'copy_snapshot.c',
+  'move_command.c',
+  'move_consumers.c',
+  'move_stream.c',
+  'side.c',
+)
+move_deps = [base_dep, io_dep, jansson, cc.find_library('nats')]
+move_lib = static_library('move', move_sources, include_directories: inc, dependencies: move_deps)
+move_dep = declare_dependency(link_with: move_lib, include_directories: inc, dependencies: move_deps)

@@ -1,0 +1,8 @@
+/* MoveCommand: `holdwater move` brings the streams of one account from running servers to others
+ * (docs/MOVE.md). Exit codes: 0 all are moved; 1 some are not; 2 nothing was tried. */
+#pragma once
+
+#include <stdbool.h>
+
+bool move_command_is(const char *word);
+int move_command_run(int argc, char **argv);

@@ -1,0 +1,163 @@
+#include "move/side.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/vec.h"
+
+enum { RETRY_PAUSE_MS = 500 };
+
+bool side_fail(Side *side, const char *format, ...) {
+    va_list args;
+
+    buf_clear(side->error);
+    buf_printf(side->error, "%s side: ", side->name);
+    va_start(args, format);
+    buf_vprintf(side->error, format, args);
+    va_end(args);
+    return false;
+}
+
+static natsStatus set_servers(natsOptions *options, const char *urls) {
+    VEC(const char *) list = {0};
+    char *text = slice_to_text(slice_of_text(urls)), *rest = text;
+
+    for (char *url; (url = strsep(&rest, ", ")) != NULL;)
+        if (url[0])
+            vec_push(&list, url);
+    natsStatus status = /* without any the library would take a default */
+        list.len ? natsOptions_SetServers(options, list.at, (int)list.len) : NATS_NO_SERVER;
+    vec_done(&list);
+    mem_free(text);
+    return status;
+}
+
+static natsStatus configure(const Side *side, natsOptions *options) {
+    natsStatus status = set_servers(options, side->urls);
+
+    if (status == NATS_OK)
+        status = natsOptions_SetName(options, "holdwater move");
+    if (status == NATS_OK)
+        status = natsOptions_SetTimeout(options, SIDE_ANSWER_MS);
+    if (status == NATS_OK && side->creds)
+        status = natsOptions_SetUserCredentialsFromFiles(options, side->creds, NULL);
+    if (status == NATS_OK && (side->tls_ca || side->tls_cert || strcasestr(side->urls, "tls://")))
+        status = natsOptions_SetSecure(options, true);
+    if (status == NATS_OK && side->tls_ca)
+        status = natsOptions_LoadCATrustedCertificates(options, side->tls_ca);
+    if (status == NATS_OK && side->tls_cert)
+        status = natsOptions_LoadCertificatesChain(options, side->tls_cert,
+                                                   side->tls_key ? side->tls_key : side->tls_cert);
+    return status;
+}
+
+bool side_open(Side *side) {
+    natsOptions *options = NULL;
+    natsStatus status = natsOptions_Create(&options);
+
+    if (status == NATS_OK)
+        status = configure(side, options);
+    if (status == NATS_OK)
+        status = natsConnection_Connect(&side->connection, options);
+    natsOptions_Destroy(options);
+    if (status == NATS_OK)
+        return true;
+    /* Other details may quote a URL, and with it a password. */
+    const char *details = status == NATS_SSL_ERROR ? nats_GetLastError(NULL) : NULL;
+    return side_fail(side, "cannot connect: %s", details ? details : natsStatus_GetText(status));
+}
+
+void side_close(Side *side) {
+    natsConnection_Destroy(side->connection);
+    side->connection = NULL;
+}
+
+json_t *side_read(Side *side, const char *what, natsMsg *reply) {
+    json_auto_t *answer =
+        json_loadb(natsMsg_GetData(reply), (size_t)natsMsg_GetDataLength(reply), 0, NULL);
+    const json_t *error = json_object_get(answer, "error");
+
+    side->code = number_of(error, "err_code");
+    if (json_is_object(answer) && !error)
+        return json_incref(answer);
+    side_fail(side, "%s: %s", what,
+              error ? text_of(error, "description") : "the answer is not understood");
+    return NULL;
+}
+
+static json_t *request(Side *side, const char *subject, const char *body) {
+    natsMsg *reply = NULL;
+    natsStatus status =
+        natsConnection_RequestString(&reply, side->connection, subject, body, SIDE_ANSWER_MS);
+
+    side->code = 0;
+    if (status != NATS_OK) {
+        side_fail(side, "%s: %s", subject, natsStatus_GetText(status));
+        return NULL;
+    }
+    json_t *answer = side_read(side, subject, reply);
+    natsMsg_Destroy(reply);
+    return answer;
+}
+
+json_t *side_call(Side *side, json_t *body, const char *format, ...) {
+    char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+    json_t *answer = NULL;
+    Buf subject = {0};
+    va_list args;
+
+    buf_append_lit(&subject, "$JS.API.");
+    va_start(args, format);
+    buf_vprintf(&subject, format, args);
+    va_end(args);
+    for (int attempt = 0; attempt < SIDE_ATTEMPTS; attempt++) {
+        side->is_repeated = attempt > 0;
+        answer = request(side, buf_text(&subject), text ? text : "");
+        if (answer || (side->code != 0 && side->code != CODE_UNAVAILABLE))
+            break;
+        nats_Sleep(RETRY_PAUSE_MS);
+    }
+    buf_done(&subject);
+    free(text);
+    json_decref(body);
+    return answer;
+}
+
+json_t *side_list(Side *side, const char *member, const char *verb, const char *stream) {
+    json_auto_t *all = json_array();
+
+    for (;;) {
+        json_t *body = json_pack("{sI}", "offset", (json_int_t)json_array_size(all));
+        json_auto_t *page = side_call(side, body, "%s%s%s", verb, stream[0] ? "." : "", stream);
+        json_t *items = json_object_get(page, member);
+        if (!page)
+            return NULL;
+        json_array_extend(all, items);
+        if (json_array_size(items) == 0 ||
+            (json_int_t)json_array_size(all) >= number_of(page, "total"))
+            return json_incref(all);
+    }
+}
+
+bool side_reaches(Side *side, const char *domain) {
+    Buf subject = {0};
+
+    buf_printf(&subject, "$JS.%s.API.INFO", domain);
+    bool is_reached = succeeded(request(side, buf_text(&subject), ""));
+    buf_done(&subject);
+    return is_reached;
+}
+
+const char *text_of(const json_t *object, const char *member) {
+    const char *text = json_string_value(json_object_get(object, member));
+    return text ? text : "";
+}
+
+json_int_t number_of(const json_t *object, const char *member) {
+    return json_integer_value(json_object_get(object, member));
+}
+
+json_int_t state_of(const json_t *info, const char *member) {
+    return number_of(json_object_get(info, "state"), member);
+}

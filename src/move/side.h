@@ -1,0 +1,61 @@
+/* Side: a blocking connection to the JetStream API of the old system or of the new one. */
+#pragma once
+
+#include <jansson.h>
+#include <nats/nats.h>
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+enum {
+    SIDE_ANSWER_MS = 10000, /* then a request is repeated, */
+    SIDE_ATTEMPTS = 6,      /* up to so many times in all: leaders may be changing */
+    SIDE_POLL_MS = 50,      /* between two looks at something that is under way */
+};
+
+/* Error codes of the API. */
+enum {
+    CODE_UNAVAILABLE = 10008,
+    CODE_NO_CONSUMER = 10014,
+    CODE_NO_STREAM = 10059,
+};
+
+typedef struct Side {
+    const char *name;                                /* "old", "new" */
+    const char *urls;                                /* separated by commas */
+    const char *creds, *tls_ca, *tls_cert, *tls_key; /* files; NULL: none */
+    natsConnection *connection;
+    Buf *error;       /* gets the reason of each failure; both sides share it */
+    json_int_t code;  /* of the last call, when the server refused it; else 0 */
+    bool is_repeated; /* an earlier attempt of that call may have taken effect */
+} Side;
+
+bool side_open(Side *side);
+void side_close(Side *side);
+
+/* Replaces the error's text; returns false. */
+bool side_fail(Side *side, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* A request to $JS.API.<format>. Takes body, which may be NULL. The caller owns the answer; NULL:
+ * there was none, or it was an error. */
+json_t *side_call(Side *side, json_t *body, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* The same of a reply that came otherwise; what: for the error's text. */
+json_t *side_read(Side *side, const char *what, natsMsg *reply);
+/* All pages of a listing: the array under member. */
+json_t *side_list(Side *side, const char *member, const char *verb, const char *stream);
+/* Whether the API of that domain answers from here, over leafnodes. */
+bool side_reaches(Side *side, const char *domain);
+
+/* Takes an answer of which only success matters. */
+static inline bool succeeded(json_t *answer) {
+    bool is_there = answer != NULL;
+    json_decref(answer);
+    return is_there;
+}
+
+/* Members of objects; "" and 0 for what is absent. */
+const char *text_of(const json_t *object, const char *member);
+json_int_t number_of(const json_t *object, const char *member);
+/* Of a stream's info. */
+json_int_t state_of(const json_t *info, const char *member);

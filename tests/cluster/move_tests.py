@@ -1,0 +1,202 @@
+"""`holdwater move`: streams come over from genuine servers while clients work."""
+
+import base64
+import contextlib
+import itertools
+import json
+import signal
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
+from run import Skip, test
+from server import Server, until
+from wire import Wire
+
+
+def genuine(context):
+    if "genuine" not in context.binaries:
+        raise Skip("no genuine server")
+    return context.binaries["genuine"]
+
+
+def command(context, old, new, *words):
+    return [context.binary, "move", "--from", old.url, "--to", new.url, *words]
+
+
+def move(*words, code=0):
+    done = subprocess.run(command(*words), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert done.returncode == code, (done.returncode, done.stdout)
+    return done.stdout
+
+
+def make(wire, name, count=0, **config):
+    ask(wire, f"STREAM.CREATE.{name}", {"name": name, "subjects": [name.lower()], **config})
+    for at in range(count):
+        store(wire, name.lower(), str(at))
+
+
+def make_consumer(wire, stream, name="C", **config):
+    config = {"durable_name": name, "ack_policy": "explicit", **config}
+    return ask(wire, f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
+
+
+def pull(wire, stream, name="C"):
+    """The next message, acknowledged."""
+    sid = wire.sub(inbox := "pull" + wire.new_inbox())
+    wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}", "1", inbox)
+    message = wire.take(lambda op: getattr(op, "sid", None) == sid)
+    wire.request(message.reply, "+ACK")
+    return int(message.data)
+
+
+def everything(wire, stream):
+    """Config, last sequence, and the messages with their sequences, times and headers."""
+    info = ask(wire, f"STREAM.INFO.{stream}")
+    last = info["state"]["last_seq"]
+    return info["config"], last, [wire.api(f"STREAM.MSG.GET.{stream}", {"seq": at + 1}).get("message") for at in range(last)]
+
+
+def leafnodes(port):
+    """The blocks of the old side and of the new one."""
+    return (
+        f'leafnodes {{ listen: "127.0.0.1:{port}" }}\n',
+        f'leafnodes {{ remotes: [{{url: "nats://a:a@127.0.0.1:{port}", account: A}}] }}\n',
+    )
+
+
+def until_reached(server):
+    with Wire(server.port) as wire:
+        until(lambda: (answer := wire.request("$JS.old.API.INFO", timeout=1)) and answer.data)
+
+
+@contextlib.contextmanager
+def two_servers(context):
+    with hold_port() as held:
+        hub, leaf = leafnodes(held.getsockname()[1])
+        with (
+            Server(genuine(context), ACCOUNTS + hub, jetstream="domain: old\n") as old,
+            Server(context.binary, ACCOUNTS + leaf, jetstream="domain: new\n") as new,
+        ):
+            until_reached(new)
+            yield old, new, Wire(old.port), Wire(new.port)
+
+
+@test(only_ours=True)
+def a_cluster_is_moved_while_its_clients_publish(context):
+    old = Cluster(genuine(context), jetstream=True, conf=ACCOUNTS, domain="old", name="OLD")
+    held = [hold_port() for _ in old]
+    for member, port in zip(old, held, strict=True):
+        hub, leaf = leafnodes(port.getsockname()[1])
+        member.routes, member.more = [other.route for other in old], member.more + hub
+    is_over = threading.Event()
+
+    def publish(subject):
+        with old["n2"].wire() as wire:
+            for at in itertools.count(5):
+                was_over = is_over.wait(0.02)
+                assert store(wire, subject, str(at))["seq"] == at + 1
+                if was_over:
+                    return at + 1
+
+    with old, healthy_cluster(context.binary, conf=leaf, domain="new") as new, ThreadPoolExecutor() as pool:
+        old.until_healthy()
+        for member in new:
+            until_reached(member)
+        there, here = old["n1"].wire(), new["n1"].wire()
+        for stream, retention in (("LOG", "limits"), ("JOBS", "workqueue")):
+            make(there, stream, 5, num_replicas=3, retention=retention)
+            make_consumer(there, stream)
+            assert [pull(there, stream), pull(there, stream)] == [0, 1]
+        counts = {stream: pool.submit(publish, stream.lower()) for stream in ("LOG", "JOBS")}
+        try:
+            said = move(context, old["n1"], new["n1"], "--all", "--mirror-above", "0")
+        finally:
+            is_over.set()
+        assert "by mirror" in said and "by snapshot" in said and "differs" not in said, said
+        for stream, count in counts.items():
+            expected = list(range(2, count.result()))
+            stored = everything(here, stream)[2][2:]
+            assert [int(base64.b64decode(message["data"])) for message in stored] == expected
+            assert pull(here, stream) == 2
+            assert len(ask(here, f"STREAM.INFO.{stream}")["cluster"]["replicas"]) == 2
+            assert store(here, stream.lower(), "4")["duplicate"]
+
+
+@test(only_ours=True)
+def every_kind_of_stream_is_moved_as_it_is(context):
+    with two_servers(context) as (old, new, there, here):
+        make(there, "EMPTY", first_seq=3)
+        make(there, "MEMORY", 3, storage="memory", deny_delete=True, deny_purge=True, allow_atomic=True)
+        make(there, "KEPT", 3, republish={"src": "kept", "dest": "again"}, metadata={"owner": 'Zoë "Z"'})
+        make(there, "A_MIRROR", subjects=[], mirror={"name": "KEPT"})
+        make(there, "A_SUM", sources=[{"name": "KEPT"}])
+        make(there, "COUNTER", allow_msg_counter=True)
+        there.request("counter", headers={"Nats-Incr": "+5"})
+        make(there, "SEALED", 2)
+        ask(there, "STREAM.UPDATE.SEALED", {"name": "SEALED", "subjects": ["sealed"], "sealed": True})
+        make_consumer(there, "KEPT", "RESTS", pause_until="2100-01-01T00:00:00Z")
+        consumer = make_consumer(there, "KEPT", deliver_policy="new")["config"]
+        store(there, "kept", "3")
+
+        def until_derived(wire, count):
+            for name in ("A_MIRROR", "A_SUM"):
+                ask(wire, f"STREAM.INFO.{name}", wanted=lambda info: info["state"]["messages"] == count)
+
+        until_derived(there, 4)
+        before = {name: everything(there, name) for name in ask(there, "STREAM.NAMES")["streams"]}
+        assert "KEPT: 4 messages" in move(context, old, new, "--all", "--dry-run")
+        assert ask(here, "INFO")["streams"] == 0
+        move(context, old, new, "--all", "--mirror-above", "1")
+        for name, was in before.items():
+            assert everything(here, name) == was, (everything(here, name), was)
+            assert everything(there, name)[1:] == was[1:]
+        assert ask(here, "CONSUMER.INFO.KEPT.C")["config"] == consumer
+        assert pull(here, "KEPT") == 3 and ask(here, "CONSUMER.INFO.KEPT.RESTS")["paused"]
+        assert store(there, "kept", "4")["domain"] == "new"
+        until_derived(here, 5)
+        assert move(context, old, new, "--all").count("was moved before") == len(before)
+
+
+@test(only_ours=True)
+def a_move_that_was_killed_goes_on_and_repeats_deletes(context):
+    with two_servers(context) as (old, new, there, here):
+        make(there, "S", 10)
+        make_consumer(there, "S")
+        there.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", there.new_inbox())  # the move waits for its ack
+        there.sub(paused := "$JS.EVENT.ADVISORY.CONSUMER.PAUSE.S.C")
+        there.flush()
+        with subprocess.Popen(command(context, old, new, "S", "--mirror-above", "0"), stdout=subprocess.DEVNULL) as first:
+            there.take(lambda op: getattr(op, "subject", "") == paused)
+            first.send_signal(signal.SIGKILL)
+        if "mirror" not in ask(here, "STREAM.INFO.S", wanted=lambda info: info["state"]["messages"] == 10):
+            raise Skip("the move was over before the kill")
+        ask(there, "STREAM.PURGE.S", {"seq": 3})
+        ask(there, "STREAM.MSG.DELETE.S", {"seq": 6})
+        assert "snapshot" not in move(context, old, new, "S", "--mirror-above", "0")
+        assert everything(here, "S")[1:] == everything(there, "S")[1:]
+        assert pull(here, "S") == 2
+
+
+@test(only_ours=True)
+def a_move_that_fails_leaves_both_sides_as_they_were(context):
+    with Server(genuine(context)) as old, Server(context.binary) as new:
+        there, here = Wire(old.port), Wire(new.port)
+        make(there, "S", 2), make(there, "TAKEN", 1), make_consumer(there, "S")
+        make(here, "TAKEN", subjects=["s"])
+        before = everything(there, "S"), everything(here, "TAKEN")
+        said = move(context, old, new, "S", "TAKEN", "NONE", code=1)
+        for text in ("subjects overlap", "serves it as before", "another stream has that name", "stream not found"):
+            assert text in said, said
+        assert (everything(there, "S"), everything(here, "TAKEN")) == before
+        assert ask(here, "STREAM.NAMES")["streams"] == ["TAKEN"]
+        assert pull(there, "S") == 0 and json.loads(there.request("s", "2").data)["seq"] == 3
+        assert "another stream has that name" in move(context, old, old, "S", code=1)
+        make(there, "JOBS", 1, retention="workqueue"), make(there, "COPY", sources=[{"name": "JOBS"}])
+        ask(there, "STREAM.INFO.COPY", wanted=lambda info: info["state"]["messages"])
+        assert "feeds a mirror or source" in move(context, old, new, "JOBS", code=1)
+        assert "either --all or" in move(context, old, new, code=2)
+        assert "--replicas takes" in move(context, old, new, "S", "--replicas", "7", code=2)
+        new.stop()
+        assert "new side: cannot connect" in move(context, old, new, "S", code=2)
