@@ -11,8 +11,6 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib
 from results import Results, add_options  # noqa: E402
 
 OPTION = re.compile(r'option "([a-z_.0-9]+)" is not supported yet')
-# Of the CLI tour: what a part needs, as its output does not show the server's refusal.
-TOUR_NEEDS = {"17-cluster": "cluster", "22-tls": "tls", "23-websocket": "websocket", "24-leafnode": "leafnodes", "27-accounts-exports": "exports"}
 
 
 def rows(path):
@@ -23,8 +21,6 @@ def rows(path):
 
 
 def missing_option(name, logs):
-    if name in TOUR_NEEDS:
-        return TOUR_NEEDS[name]
     path = os.path.join(logs, re.sub(r"[^A-Za-z0-9_.-]+", "_", name) + ".log")
     try:
         with open(path, errors="replace") as file:

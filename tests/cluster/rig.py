@@ -56,7 +56,7 @@ class Member(Server):
         if not self.cluster.has_jetstream:
             return ""
         domain = f"domain: {self.cluster.domain}, " if self.cluster.domain else ""
-        return f'jetstream {{ {domain}store_dir: "{self.dir}/store", max_mem: 100MB, max_file: 1GB }}\n'
+        return f'jetstream {{ {domain}store_dir: "{self.dir}/store", {self.cluster.room} }}\n'
 
     def start(self):
         self.conf = self.text()
@@ -116,11 +116,12 @@ class Cluster:
     block, conf, jetstream: for all of them; credentials: "user:password@" of their routes."""
 
     def __init__(
-        self, binary, size=3, *, block="", conf="", credentials="", name="C1", jetstream=False, domain=None
+        self, binary, size=3, *, block="", conf="", credentials="", name="C1", jetstream=False, domain=None,
+        room="max_mem: 100MB, max_file: 1GB"
     ):
         self.binary, self.block, self.conf, self.credentials = binary, block, conf, credentials
         self.name, self.has_jetstream = name, jetstream
-        self.domain = domain
+        self.domain, self.room = domain, room
         self.members = {}
         for at in range(size):
             self.add(f"n{at + 1}")
@@ -184,17 +185,17 @@ class Cluster:
         for member in self:
             member.close()
 
-    def __exit__(self, kind, *_):
+    def __exit__(self, *_):
         ends = []
         for member in self:
             if member.process is None:
                 continue
             was_running = member.process.poll() is None
             code = member.stop()
-            if was_running and code:  # a crash on the way out, or what a sanitizer found
+            if code and (was_running or -code in (signal.SIGABRT, signal.SIGSEGV)):  # a crash, or what a sanitizer found
                 ends.append(f"{member.name} ended with {code}:\n{member.log_text()[-4000:]}")
         self.close()
-        if kind is None and ends:
+        if ends:
             raise RuntimeError("\n".join(ends))
 
 
