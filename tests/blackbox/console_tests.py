@@ -188,6 +188,7 @@ def a_lame_duck_takes_no_console_and_lets_open_pages_keep_their_login(context):
         assert knock(server).status == 503
         assert server.get("/console/access") == {"socket": "console/socket"}
         server.signal(signal.SIGINT)
+        assert server.process.wait() == 0
 
 
 @test()

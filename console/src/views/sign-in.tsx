@@ -1,7 +1,7 @@
 // The login form: the same kinds of login that any client has.
 import {
   AuthorizationError,
-  credsAuthenticator,
+  jwtAuthenticator,
   nkeyAuthenticator,
   tokenAuthenticator,
   usernamePasswordAuthenticator,
@@ -14,14 +14,14 @@ import { Field, Segments } from "../ui/inputs";
 
 const METHODS = ["Password", "Token", "Key file"] as const;
 
+/** The client's own reader of .creds files fails on Windows line ends. */
 async function keyLogin(file?: File): Promise<Login> {
   const text = (await file?.text()) ?? "";
   const seed = /\bSU[A-Z2-7]{56}\b/.exec(text)?.[0];
   if (!file || !seed)
     throw new Error("This file has no user's seed. Choose a .creds or .nk file in UTF-8.");
-  const authenticator = text.includes("USER JWT")
-    ? credsAuthenticator(utf8(`${text}\n`))
-    : nkeyAuthenticator(utf8(seed));
+  const jwt = /\beyJ[\w.=-]+/.exec(text)?.[0];
+  const authenticator = jwt ? jwtAuthenticator(jwt, utf8(seed)) : nkeyAuthenticator(utf8(seed));
   return { name: file.name, authenticator };
 }
 
