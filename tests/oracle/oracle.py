@@ -358,7 +358,7 @@ def main():
         results.add(chosen[i]["name"], "passed" if good else "failed", "\n".join(lines))
     if options.errors:
         errors.write(reached)
-    if not options.words and not options.only:
+    if not options.words and not options.only and not options.file:
         for wrong in errors.check(reached):
             results.failed(f"errors: {wrong}")
     print(f"{varied} were not the same at first")
