@@ -19,7 +19,7 @@ configure_file(
   configuration: packaging_config,
   install_dir: get_option('mandir') / 'man1',
 )
-install_data('holdwater.conf', install_dir: get_option('sysconfdir') / 'holdwater')
+meson.add_install_script('install-config', files('holdwater.conf'), get_option('prefix') / get_option('sysconfdir') / 'holdwater')
 
 data = get_option('datadir')
 install_data('completion/holdwater.bash', rename: 'holdwater', install_dir: data / 'bash-completion' / 'completions')

@@ -36,6 +36,10 @@ def an_installed_server_has_all_it_needs(context):
         assert said("bash", "-c", script, completion, binary, "ba").split() == ["backup"]
         with Server(binary) as server:
             assert server.port
+        with open(files["holdwater.conf"], "w") as file:
+            file.write("# mine\n")
+        said("meson", "install", "-C", build, "--no-rebuild", "--destdir", root)
+        assert said("cat", files["holdwater.conf"]) == "# mine\n"
 
 
 @test()
