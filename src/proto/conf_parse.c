@@ -300,6 +300,19 @@ static bool parse_item_end(Parser *parser, Ending ending) {
         ending == ENDING_FILE ? "top-level" : "block-level", scan_next_shown(scan, shown));
 }
 
+/* Behind the error for `10 GB`, `1.5GB` or `my name`, which names only a letter. Returns false. */
+static bool explain_rest(ConfScan *scan, const ConfValue *value) {
+    bool is_number = value->type == CONF_INT || value->type == CONF_FLOAT;
+    Slice units = LIT("kmgtbsh");
+    if (scan->error && is_number && slice_find(units, (char)(scan_peek(scan) | 0x20)) < units.len)
+        buf_append_lit(scan->error,
+                       ": a unit follows a whole number without a blank, as in 1536MB or \"90s\"");
+    if (scan->error && value->type == CONF_STRING && value->text.len && scan_is_blank(scan->at[-1]))
+        buf_append_lit(scan->error,
+                       ": a text with blanks needs quotes, and two options need a comma");
+    return false;
+}
+
 static bool parse_item(Parser *parser, ConfValue *map, Ending ending) {
     ConfScan *scan = &parser->scan;
     unsigned line = scan->line, column = scan_column(scan);
@@ -333,7 +346,7 @@ static bool parse_item(Parser *parser, ConfValue *map, Ending ending) {
     value->line = line;
     value->column = column;
     conf_map_put(scan->conf, map, value);
-    return check_size(parser, map) && parse_item_end(parser, ending);
+    return check_size(parser, map) && (parse_item_end(parser, ending) || explain_rest(scan, value));
 }
 
 /* A "}" that closes nothing is taken at the very end. */

@@ -144,7 +144,8 @@ static void what_the_environment_holds_is_text_where_text_is_meant(void **state)
          "variable reference for 'ecret' on line 1 can not be found (environment:1:4)"},
         {"a: $HW_SPACES", "a  b",
          "Parse error on line 1: 'Expected a top-level value to end with a new line, comment or "
-         "EOF, but got 'b' instead.' (environment:1:7)"},
+         "EOF, but got 'b' instead.' (environment:1:7)"
+         ": a text with blanks needs quotes, and two options need a comma"},
         {"a: $HW_SELF", "$HW_SELF", "variable reference cycle for 'HW_SELF'"},
         {"b: $HW_PORT\na: $b", "4300", ""},
     };
@@ -187,7 +188,8 @@ static void errors_say_where_and_what_was_expected(void **state) {
         {"a:\n1", "Parse error on line 1: 'Expected value but found new line' (dir/f.conf:1:3)"},
         {"a: b c", "Parse error on line 1: 'Expected a top-level value to end with a new line, "
                    "comment or EOF, but got "
-                   "'c' instead.' (dir/f.conf:1:6)"},
+                   "'c' instead.' (dir/f.conf:1:6)"
+                   ": a text with blanks needs quotes, and two options need a comma"},
         {"l: 127.0.0.1:$PORT",
          "Parse error on line 1: 'Expected a top-level value to end with a new line, comment or "
          "EOF, but got '$' instead.' (dir/f.conf:1:14)"},

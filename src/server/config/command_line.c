@@ -215,6 +215,32 @@ static Status parse_flag(CommandLine *line, int argc, char **argv, int *at, Buf 
     return status;
 }
 
+static const char COMMANDS[] =
+    "Commands:\n"
+    "    backup DIR TARGET                Copy a store, also one in use\n"
+    "    restore TARGET DIR               Make a store of a backup, also as it was at a time\n"
+    "    check-store DIR                  Verify every checksum of a store\n"
+    "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"
+    "    move --from URL --to URL --all   Move streams between running servers (move --help)\n\n";
+
+static Status fail_unknown_word(const CommandLine *line, Slice word, Buf *error) {
+    NearName near = near_name_of(word);
+    buf_printf(error, "unrecognized command: \"%.*s\"", SLICE_ARG(word));
+    if (line->is_nats_server)
+        return ERR_UNSUPPORTED;
+    for (Slice rest = slice_of_text(COMMANDS), row; slice_cut(&rest, '\n', &row);) {
+        Slice command = slice_first(slice_trim(row), slice_find(slice_trim(row), ' '));
+        if (!slice_starts_with(row, LIT(" ")))
+            continue;
+        if (slice_equal(command, word))
+            buf_append_lit(error, ": a command comes before all flags");
+        else
+            near_name_try(&near, command);
+    }
+    near_name_write(&near, "", error);
+    return ERR_SYNTAX;
+}
+
 static Status parse_words(CommandLine *line, int argc, char **argv, int at, Buf *error) {
     for (; at < argc && !line->wants_version && !line->wants_help; at++) {
         Slice word = slice_of_text(argv[at]);
@@ -222,10 +248,8 @@ static Status parse_words(CommandLine *line, int argc, char **argv, int at, Buf 
             line->wants_version = true;
         else if (slice_equal_ignoring_case(word, LIT("help")))
             line->wants_help = true;
-        else {
-            buf_printf(error, "unrecognized command: \"%.*s\"", SLICE_ARG(word));
-            return ERR_UNSUPPORTED;
-        }
+        else
+            return fail_unknown_word(line, word, error);
     }
     return OK;
 }
@@ -375,14 +399,6 @@ static const char USAGE[] =
     "    -h, --help                       Show this message\n"
     "    -v, --version                    Show version\n"
     "        --help_tls                   TLS help\n\n";
-
-static const char COMMANDS[] =
-    "Commands:\n"
-    "    backup DIR TARGET                Copy a store, also one in use\n"
-    "    restore TARGET DIR               Make a store of a backup, also as it was at a time\n"
-    "    check-store DIR                  Verify every checksum of a store\n"
-    "    import DIR [-sd TARGET]          Take over the store of nats-server in DIR\n"
-    "    move --from URL --to URL --all   Move streams between running servers (move --help)\n\n";
 
 void command_line_write_usage(const CommandLine *line, Buf *out) {
     buf_printf(out, "\nUsage: %s [options]\n", line->program);

@@ -25,8 +25,9 @@ struct CommandLine {
 };
 typedef struct CommandLine CommandLine;
 
-/* ERR_SYNTAX: a flag is wrong; out_error says which, the usage should follow. ERR_UNSUPPORTED: a
- * word or flag that we do not have, no usage. line is to be done in any case. */
+/* ERR_SYNTAX: a flag or word is wrong; out_error says which, the usage should follow.
+ * ERR_UNSUPPORTED: a flag that we refuse or, as nats-server, a wrong word; no usage. line is to be
+ * done in any case. */
 MUST_CHECK Status command_line_parse(int argc, char **argv, Buf *out_error, CommandLine *line);
 void command_line_done(CommandLine *line);
 

@@ -4,12 +4,27 @@
 #include "proto/conf_password.h"
 #include "proto/json.h"
 #include "proto/timefmt.h"
+#include "server/config/example.h"
 #include "server/config/near_name.h"
+
+static void write_wrong_value(Buf *out, const ConfValue *value, ConfType wanted);
+
+/* A text is not repeated: it may be a URL with a password. */
+static void write_example(Buf *out, const ConfValue *value) {
+    const char *example = example_instead_of(value);
+    if (example == NULL)
+        return;
+    buf_append_lit(out, "; instead of ");
+    write_wrong_value(out, value, value->type);
+    buf_printf(out, " write, for example, %.*s: %s", SLICE_ARG(value->key), example);
+}
 
 static void note(Buf *out, const ConfValue *at, const char *format, va_list args) {
     if (at != NULL)
         buf_printf(out, "%.*s:%u:%u: ", SLICE_ARG(at->file), at->line, at->column);
     buf_vprintf(out, format, args);
+    if (at != NULL)
+        write_example(out, at);
     if (at != NULL && at->variable != NULL && at->variable->problem.len > 0)
         buf_printf(out, ": variable reference for '%.*s' could not be parsed: %.*s",
                    SLICE_ARG(at->variable->name), SLICE_ARG(at->variable->problem));
@@ -257,7 +272,9 @@ bool reader_duration(OptionsReader *reader, const ConfValue *value, bool takes_s
         return true;
     Buf quoted = {0};
     json_go_quote(&quoted, value->text);
-    reader_fail(reader, value, "error parsing %.*s: time: invalid duration %s",
+    reader_fail(reader, value,
+                "error parsing %.*s: time: invalid duration %s; write, for example, \"250ms\", "
+                "\"2m\" or \"1h30m\"",
                 SLICE_ARG(value->key), buf_text(&quoted));
     buf_done(&quoted);
     return false;
@@ -273,7 +290,7 @@ static bool read_size(OptionsReader *reader, const ConfValue *value, int64_t *ou
         return true;
     }
     if (value->type != CONF_STRING) {
-        reader_fail(reader, value, "%.*s must be int64 or string", SLICE_ARG(value->key));
+        fail_type(reader, value, CONF_INT);
         return false;
     }
     Slice text = value->text;
@@ -283,12 +300,18 @@ static bool read_size(OptionsReader *reader, const ConfValue *value, int64_t *ou
         (letter != NULL && slice_parse_i64(slice_first(text, text.len - 1), &number) == OK);
     for (const char *step = letters; is_good && letter != NULL && step <= letter; step++)
         is_good = !__builtin_mul_overflow(number, INT64_C(1024), &number);
-    if (is_good)
+    if (is_good || (letter == NULL && conf_integer(value, &number))) {
         *out = number;
-    else
-        reader_fail(reader, value, "%.*s sizes defined as strings must end in K, M, G, T",
-                    SLICE_ARG(value->key));
-    return is_good;
+        return true;
+    }
+    Buf shown = {0};
+    write_wrong_value(&shown, value, CONF_INT);
+    reader_fail(reader, value,
+                "%.*s sizes defined as strings must end in K, M, G, T; instead of %s write, for "
+                "example, 10GB",
+                SLICE_ARG(value->key), buf_text(&shown));
+    buf_done(&shown);
+    return false;
 }
 
 bool reader_texts(OptionsReader *reader, const ConfValue *value, TextList *list) {

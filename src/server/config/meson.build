@@ -3,6 +3,7 @@ options_sources = files(
   'advertise.c',
   'command_line.c',
   'directive.c',
+  'example.c',
   'feature_flags.c',
   'import_grants.c',
   'near_name.c',

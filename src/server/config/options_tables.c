@@ -144,8 +144,10 @@ static const Directive jetstream_rows[] = {
     READ_FIXED("cipher", read_cipher, cipher, "JetStreamCipher", TEXT),
     READ_FIXED("takeover", read_takeover, takeover, NULL, BOOL),
     /* options_compare knows which changes of them a reload may make. */
-    READ_FIXED("encryption_key|key|ek", read_key, key, NULL, TEXT),
-    READ_FIXED("prev_encryption_key|prev_key|prev_ek", read_key, key_before, NULL, TEXT),
+    /* Without a held kind: a reload logs the values of rows that have one. */
+    ROW("encryption_key|key|ek", WHAT_HANDLER_SAYS, key, 0, 0, read_key, NULL),
+    ROW("prev_encryption_key|prev_key|prev_ek", WHAT_HANDLER_SAYS, key_before, 0, 0, read_key,
+        NULL),
     REFUSED("tpm"),
     HARMLESS("extension_hint"),
     ROW("unique_tag", TEXT, unique_tag, 0, 0, NULL, "JetStreamUniqueTag"),
@@ -202,9 +204,10 @@ DirectiveTable options_jetstream_table(void) {
 
 bool reader_address(OptionsReader *reader, const ConfValue *value, Slice *out_host,
                     int64_t *out_port) {
-    if (value->type == CONF_INT) {
+    int64_t port;
+    if (conf_integer(value, &port)) {
         *out_host = (Slice){0};
-        *out_port = value->integer;
+        *out_port = port;
         return true;
     }
     if (value->type != CONF_STRING) {

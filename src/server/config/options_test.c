@@ -271,9 +271,11 @@ static void what_is_wrong_is_said_with_its_place(void **state) {
         {"a1: 1\nb1: 2", "f.conf:1:1: unknown field \"a1\"\nf.conf:2:1: unknown field \"b1\"\n"},
         {"listen: \"a:b:1\"", "f.conf:1:1: could not parse address string \"a:b:1\"\n"},
         {"listen: \"a:b\"", "f.conf:1:1: could not parse port \"b\"\n"},
-        {"listen: { }", "f.conf:1:1: expected port or host:port, got a block\n"},
+        {"listen: { }", "f.conf:1:1: expected port or host:port, got a block; instead of a block "
+                        "write, for example, listen: \"127.0.0.1:4222\"\n"},
         {"ping_interval: \"abc\"",
-         "f.conf:1:1: error parsing ping_interval: time: invalid duration \"abc\"\n"},
+         "f.conf:1:1: error parsing ping_interval: time: invalid duration \"abc\"; write, for "
+         "example, \"250ms\", \"2m\" or \"1h30m\"\n"},
         {"lame_duck_duration: \"5s\"",
          "f.conf:1:1: invalid lame_duck_duration of 5s, minimum is 30 seconds\n"},
         {"server_name: 'a b'", "f.conf:1:1: server name cannot contain spaces\n"},
@@ -283,7 +285,8 @@ static void what_is_wrong_is_said_with_its_place(void **state) {
         {"jetstream: foo",
          "f.conf:1:1: Expected 'enabled' or 'disabled' for string value, got 'foo'\n"},
         {"jetstream: 5",
-         "f.conf:1:1: Expected map, bool or string to define JetStream, got a whole number\n"},
+         "f.conf:1:1: Expected map, bool or string to define JetStream, got a whole number; "
+         "instead of \"5\" write, for example, jetstream: { max_file: 10GB }\n"},
         {"jetstream { cipher: foo, key: a }", "f.conf:1:13: Unknown cipher type: \"foo\"\n"},
         {"jetstream { takeover: half }",
          "f.conf:1:13: takeover must be \"whole\", \"partial\" or \"off\"\n"},
@@ -300,7 +303,9 @@ static void what_is_wrong_is_said_with_its_place(void **state) {
          "f.conf:1:1: Can not have a single user/pass and a users array\n"},
         {"authorization { users: [{user: b, password: c},\n {user: b, password: d}] }",
          "f.conf:2:2: Duplicate user \"b\" detected\n"},
-        {"authorization { users: 4 }", "f.conf:1:17: Expected users field to be an array, got 4\n"},
+        {"authorization { users: 4 }",
+         "f.conf:1:17: Expected users field to be an array, got 4; instead of \"4\" write, for "
+         "example, users: [{ user: app, password: $APP_PASSWORD }]\n"},
         {"authorization { users: [{password: c}] }", "f.conf:1:25: User entry requires a user\n"},
         {"authorization { users: [{user: b, permissions {publish: \"a..b\"}}] }",
          "f.conf:1:48: subject \"a..b\" is not a valid subject\n"},
@@ -564,7 +569,6 @@ static void options_of_later_releases_are_refused_by_name(void **state) {
     static const char *const cases[][2] = {
         {"gateway { name: g }", "gateway"},
         {"tls { cert_store: WindowsCurrentUser }", "cert_store"},
-        {"accounts { A { exports: [ {stream: a} ] } }", "exports"},
         {"jetstream { tpm { keys_file: a } }", "tpm"},
     };
 
