@@ -11,6 +11,7 @@ import types
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 import copies
+from replicas import configure, until_on, wipe
 from rig import Cluster
 from server import until
 
@@ -48,20 +49,40 @@ def fill(wire, ask, consumer, pull):
     wire.api("STREAM.PURGE.KV_all", {"filter": "$KV.all.k7"})
 
 
-def make(binary, folder, steps, look):
+def change_members(cluster, wire, replicas):
+    """n3 joins anew with an empty store, and ONE is scaled."""
+    config = {"subjects": ["one.>"]}
+    configure(wire, "UPDATE", "ONE", 3, **config)
+    until_on(wire, "ONE", 3)
+    wipe(cluster["n3"])
+    cluster["n3"].start()
+    until(lambda: cluster["n3"].get("/jsz")["streams"] == len(STREAMS), "n3 has its replicas")
+    for count in replicas:
+        configure(wire, "UPDATE", "ONE", count, **config)
+        until_on(wire, "ONE", count)
+    for name in ("KV_all", "WQ"):
+        until_on(wire, name, 3)
+
+
+def make(binary, folder, steps, look, with_changes=False):
     """Puts what the servers n1 to n3 store into folder, and returns the answers of then.
 
-    steps: fill and go_on. They stop between the two, and are killed behind the second."""
+    steps: fill and go_on. They stop between the two, and are killed behind the second.
+    with_changes: members and replicas change, before the stop and after it."""
     with Cluster(binary, jetstream=True) as cluster:
         cluster.until_whole()
         with cluster["n1"].wire() as wire:
             steps[0](wire)
+            if with_changes:
+                change_members(cluster, wire, (1,))
         for member in cluster:
             member.stop()
         for member in cluster:
             member.start()
         with cluster["n2"].wire() as wire:
             until(lambda: is_led(wire), "the streams have leaders")
+            if with_changes:
+                change_members(cluster, wire, (1, 2))
             steps[1](wire)
             answers = look(wire)
         for member in cluster:
@@ -69,6 +90,10 @@ def make(binary, folder, steps, look):
         for member in cluster:
             shutil.move(f"{member.dir}/store", f"{folder}/{member.name}")
     return answers
+
+
+def make_changed(binary, folder, steps, look):
+    return make(binary, folder, steps, look, with_changes=True)
 
 
 def make_filling(binary, folder, steps, look):

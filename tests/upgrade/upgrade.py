@@ -7,7 +7,8 @@
 
 A fixture is made once, by the version that wrote that format, and never again. Kinds: plain-killed (a log behind the last checkpoint),
 plain-stopped (all in the checkpoint), key-killed (encrypted), clock-stopped (the clock was ahead for a while), repeat-stopped (a schedule recurs),
-cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled). Payloads are below the size from which they are stored as chunks."""
+cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
+cluster-changed (a server joined later, a stream was scaled). Payloads are below the size from which they are stored as chunks."""
 import argparse, base64, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -224,7 +225,8 @@ def make_cluster(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
-        make_stores = cluster_store.make_filling if name.endswith("-filling") else cluster_store.make
+        kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed}
+        make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 
 
