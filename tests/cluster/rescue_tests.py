@@ -1,6 +1,7 @@
 """Servers lose their stores, or die for good: one of three, and most of them."""
 
 import os
+import shutil
 
 from replicas import (
     administer,
@@ -13,7 +14,7 @@ from replicas import (
     until_on,
     wipe,
 )
-from rig import ask, healthy_cluster, store
+from rig import SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import until
 
@@ -119,3 +120,47 @@ def five_servers_vote_in_the_meta_group(context):
             administer(cluster["n6"], "SERVER.REMOVE", {"peer": name})
             until_meta(cluster["n6"], left, left // 2 + 1)
         configure(wire, "CREATE", "S", 3)
+
+
+@test(only_ours=True)
+def a_majority_that_has_forgotten_follows_the_latest_log_without_an_operator(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n3"].wire() as wire:
+        *others, n3 = cluster
+        messages = create_filled(wire, "S", 3)
+        for member in others:
+            member.stop()
+            shutil.copytree(f"{member.dir}/store", f"{member.dir}/backup")
+            member.start()
+        cluster.until_healthy()
+        lead_from(wire, "S", "n3")
+        store(wire, "S", "later")
+        until_on(wire, "S", 3)
+        for member in others:
+            wipe(member)
+            os.rename(f"{member.dir}/backup", f"{member.dir}/store")
+        for member in others:
+            member.start()
+            member.until_logged("the store is older")
+        for member in others:
+            until_stored(member, len(messages) + 1)
+        until_on(wire, "S", 3)
+        until_meta(n3, 3, 2)
+        assert messages_of(wire, "S") == [*messages, "later"]
+
+
+@test(only_ours=True)
+def a_server_that_was_away_follows_a_leader_that_joined_meanwhile(context):
+    with healthy_cluster(context.binary) as cluster:
+        cluster["n3"].stop()
+        n4 = cluster.add("n4")
+        n4.start()
+        until_meta(n4, 4, 3)
+        with n4.wire(**SYSTEM) as system:
+
+            def leads():
+                system.api("META.LEADER.STEPDOWN", {"placement": {"preferred": "n4"}}, timeout=2)
+                return n4.get("/jsz")["meta_cluster"].get("leader") == "n4"
+
+            until(leads, "n4 leads")
+        cluster["n3"].start()
+        until_meta(cluster["n3"], 4, 3)

@@ -13,7 +13,7 @@ from replicas import (
     until_on,
     writing,
 )
-from rig import SYSTEM, ask, healthy_cluster, store
+from rig import SYSTEM, Cluster, ask, healthy_cluster, store
 from run import test
 
 
@@ -190,3 +190,18 @@ def each_server_reserves_for_its_own_replicas(context):
         ask(wire, "STREAM.DELETE.B")
         ask(wire, "STREAM.UPDATE.A", twice)
         until_on(wire, "A", 2)
+
+
+@test(only_ours=True)
+def a_single_server_grows_into_a_cluster_with_its_streams(context):
+    with Cluster(context.binary, 1, jetstream=True) as cluster, cluster["n1"].wire() as wire:
+        messages = create_filled(wire, "S", 1)
+        for name in ("n2", "n3"):
+            cluster.add(name).start()
+        until_meta(cluster["n3"], 3, 2)
+        configure(wire, "UPDATE", "S", 3)
+        until_on(wire, "S", 3)
+        cluster.until_healthy()
+        cluster["n1"].kill()
+        with cluster["n3"].wire() as other:
+            assert messages_of(other, "S") == messages

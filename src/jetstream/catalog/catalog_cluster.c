@@ -238,6 +238,10 @@ static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
         meta_seat_check(catalog, member);
     if (is_back)
         catalog_tell_own_leads(catalog, name);
+    if (member && head.cluster != 0 && catalog_is_leading(catalog) &&
+        members_own_number(catalog->members) > catalog->founders)
+        invite(cluster,
+               name); /* it may have missed that this server joined, and then cannot answer */
     if (head.cluster != 0)
         return;
     if (member)
@@ -355,12 +359,27 @@ static void on_timer(Timer *timer) {
                   (catalog_is_founding(cluster->catalog) ? FOUNDING_REPORT_NS : REPORT_NS));
 }
 
+static void learn_servers(Catalog *catalog, Slice body) {
+    uint32_t last = members_last_number(catalog->members);
+    InviteHead head;
+
+    if (body.len < sizeof head)
+        return;
+    memcpy(&head, body.ptr, sizeof head);
+    if (head.cluster == members_cluster(catalog->members) &&
+        members_learn(catalog->members, slice_from_at(body, sizeof head)) == OK &&
+        members_last_number(catalog->members) > last)
+        catalog_tell_servers(catalog);
+}
+
 static void on_invite(CatalogCluster *cluster, Slice body) {
     FoundingServer own = own_facts(cluster);
     if (own.cluster == 0 && !own.has_streams && !cluster->is_promising)
         promise(cluster, body);
     else if (own.cluster == 0 && own.has_streams)
         say(cluster, FOUNDING_FOREIGN);
+    else if (own.cluster != 0)
+        learn_servers(cluster->catalog, body);
 }
 
 /* Nothing of the catalog is under way. */

@@ -110,6 +110,19 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
     return api_failed(error) ? error : catalog_place(call, config, &(AssetFacts){0});
 }
 
+/* The meta leader reads the archive. Then repair.c adds the other replicas, and moves this one if
+ * the stream's placement excludes it. */
+static Assignment assign_here(const Catalog *catalog, const StreamConfig *config) {
+    uint32_t here = members_own_number(catalog->members), chosen;
+    const PlaceWish wish = {.count = 1, .kept = {here}, .kept_count = 1};
+    Assignment assignment = {0};
+
+    (void)assignment_want(&assignment, &here, 1);
+    if (!api_failed(catalog_choose(catalog, config, &wish, &chosen)) && chosen != here)
+        assignment.evacuated = here;
+    return assignment;
+}
+
 void catalog_on_stream_restore(ApiCall *call) {
     Catalog *catalog = call->js->catalog;
     RestoreRequest request = {0};
@@ -133,10 +146,8 @@ void catalog_on_stream_restore(ApiCall *call) {
         Buf payload = {0};
         AssetFacts facts = {
             .group = ++catalog->group_last, .created_ns = clock_wall_ns(), .is_hidden = true};
-        if (catalog->members) { /* the archive is read here; repair.c adds the other replicas */
-            uint32_t here = members_own_number(catalog->members);
-            (void)assignment_want(&facts.assignment, &here, 1);
-        }
+        if (catalog->members)
+            facts.assignment = assign_here(catalog, config);
         asset_facts_write(&payload, &facts, config);
         catalog_propose(call, RECORD_STREAM_PUT, buf_slice(&payload), config, NULL);
         buf_done(&payload);

@@ -300,3 +300,15 @@ Status members_load(Members *members, Slice *from) {
     vec_done(&numbers);
     return is_whole ? OK : ERR_CORRUPT;
 }
+
+Status members_learn(Members *members, Slice saved) {
+    Members *theirs = members_new(members->cluster, slice_of_text(members->own_name), 0);
+    Status status = members_load(theirs, &saved);
+
+    for (size_t i = 0; status == OK && i < theirs->all.len; i++) {
+        const Member *member = &theirs->all.at[i];
+        members_add(members, member->server->number, member->store, member_name(member));
+    }
+    members_free(theirs);
+    return status;
+}

@@ -129,3 +129,5 @@ size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Are
 /* Part of the catalog's saved state. */
 void members_save(const Members *members, Buf *out);
 MUST_CHECK Status members_load(Members *members, Slice *from);
+/* Only adds the servers that are not known here. */
+MUST_CHECK Status members_learn(Members *members, Slice saved);

@@ -72,7 +72,7 @@ static void assign_arrived(Worker *here, Mail *mail) {
     if (stream && news->is_replaced) {
         if (ref)
             ref->stream = NULL;
-        stream_delete(stream);
+        stream_delete_replica(stream);
         stream = NULL;
     }
     if (!stream && news->own && ref)

@@ -69,9 +69,16 @@ static void write_groups(Buf *out, const Consumer *consumer) {
     buf_append_char(out, ']');
 }
 
+/* Its stream may have been scaled since. */
+static int64_t replicas_now(const ConsumerConfig *config, const StreamConfig *stream) {
+    bool follows = config->num_replicas > stream->num_replicas ||
+                   (config->num_replicas > 0 && stream->retention != RETENTION_LIMITS);
+    return follows ? stream->num_replicas : config->num_replicas;
+}
+
 void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata) {
     ASSERT_HOME(consumer);
-    const ConsumerConfig config = consumer_whole_config(consumer);
+    ConsumerConfig config = consumer_whole_config(consumer);
     int64_t now_ns = clock_wall_ns();
     if (out->len && out->ptr[out->len - 1] != '{')
         buf_append_char(out, ',');
@@ -80,6 +87,7 @@ void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata
     json_add_text(out, "name", consumer_name(consumer));
     json_add_time(out, "created", consumer->created_ns);
     buf_append_lit(out, ",\"config\":");
+    config.num_replicas = replicas_now(&config, consumer_stream(consumer)->config);
     consumer_config_write(out, &config, has_dynamic_metadata);
     write_numbers(out, consumer);
     const Stream *stream = consumer_stream(consumer);
@@ -100,7 +108,7 @@ bool consumer_shows_replicas(const Consumer *consumer) {
     const Stream *stream = consumer_stream(consumer);
     if (!stream->is_replicated || !consumer->is_logged)
         return false;
-    const ConsumerConfig config = consumer_whole_config(consumer);
+    ConsumerConfig config = consumer_whole_config(consumer);
     if (config.num_replicas != 0)
         return config.num_replicas > 1;
     return config.durable_name.len > 0 || stream->config->retention != RETENTION_LIMITS;

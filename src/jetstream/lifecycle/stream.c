@@ -183,6 +183,13 @@ void stream_delete(Stream *stream) {
     stream_free(stream);
 }
 
+void stream_delete_replica(Stream *stream) {
+    if (stream->is_started && stream->is_replicated)
+        stream_stop(stream);
+    stream_end_waits(stream, WAIT_ABANDONED);
+    stream_delete(stream);
+}
+
 void stream_free(Stream *stream) {
     if (!stream)
         return;

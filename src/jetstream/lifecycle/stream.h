@@ -28,6 +28,8 @@ void stream_reveal(Stream *stream);
 /* Unsubscribes, answers who waits, drops its bytes, frees. Consumers' requests get 409 Consumer
  * Deleted. */
 void stream_delete(Stream *stream);
+/* The same when the stream lives on elsewhere: nobody is told that it is gone. */
+void stream_delete_replica(Stream *stream);
 /* Frees without effects (shutdown). */
 void stream_free(Stream *stream);
 
