@@ -32,7 +32,8 @@ def an_empty_store_is_filled_and_an_only_copy_waits_for_its_own(context):
         n1.kill()
         os.rename(f"{n1.dir}/store", f"{n1.dir}/unmounted")
         n1.start()
-        until_stored(n1, len(messages))
+        until(lambda: n1.health()[0] == 200, n1.health)
+        assert n1.get("/jsz")["messages"] == len(messages)
         until_on(wire, "ALL", "n1 n2 n3")
         until_meta(n1, 3, 2)
         assert error_of(wire, "STREAM.INFO.ONE") == 10118
@@ -62,7 +63,7 @@ def the_last_server_is_rescued_and_those_that_were_removed_stay_out(context):
             n2.kill()
             answer = administer(n3, "META.RESCUE", {"quorum_needed": 1})
             assert (answer["server"], answer["prev_quorum"], answer["new_quorum"]) == ("n3", 2, 1)
-            until_meta(n3, 1, 1)
+            until_meta(n3, 3, 1)
             wire.sub("$JS.EVENT.ADVISORY.STREAM.RESCUED.S")
             for name in ("n1", "n2"):
                 administer(n3, "SERVER.REMOVE", {"peer": name})

@@ -406,6 +406,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
         LOG_ERR("JetStream cannot be part of a cluster", "%s", status_text(status));
     else
         LOG_INFO("JetStream is part of a cluster", "servers=%zu", count);
+    tell_report(catalog->cluster); /* placement knows of it from now on */
     journal_release(catalog->js->journal, group);
 }
 

@@ -1,7 +1,39 @@
 #include "jetstream/catalog/meta_view.h"
 
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/reassign.h"
 #include "proto/json_members.h"
+
+static bool awaits_placement(const Catalog *catalog) {
+    LIST_FOR_EACH(link, &catalog->unsettled) {
+        const Asset *asset = CONTAINER_OF(link, Asset, unsettled);
+        if (repair_is_coming(catalog, asset))
+            return true;
+    }
+    return false;
+}
+
+/* Whether this server is taking the place of old, which had its name. */
+static bool is_replacing(const Catalog *catalog, const Member *old) {
+    uint32_t number = old->server->number;
+
+    if (number == members_own_number(catalog->members) ||
+        !slice_equal(member_name(old), catalog->js->options->server_name) ||
+        members_find_outdated(catalog->members, number))
+        return false;
+    return !member_is_gone(old) || catalog->group.index_applied == 0 || awaits_placement(catalog);
+}
+
+static void add_members(const Catalog *catalog, MetaView *view) {
+    const Member *member;
+
+    for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)) != NULL;
+         i++) {
+        view->is_replacing = view->is_replacing || is_replacing(catalog, member);
+        if (member->state == MEMBER_UNSEATED) /* tools remove only servers that are listed */
+            group_view_add_pending(catalog->js, &view->group, member_replica(member));
+    }
+}
 
 void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     *out_view = (MetaView){.is_clustered = catalog->members || catalog_is_founding(catalog)};
@@ -13,6 +45,7 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     for (const Link *link = catalog->held.next; link != &catalog->held; link = link->next)
         out_view->pending++;
     (void)group_view_take(catalog->js, &catalog->group, &out_view->group);
+    add_members(catalog, out_view);
     for (size_t i = 0; i < out_view->group.count; i++)
         out_view->reported[i] =
             members_index_last(catalog->members, far_server_of(out_view->group.peers[i].replica));
@@ -23,6 +56,8 @@ const char *meta_view_trouble(const MetaView *view) {
         return NULL;
     if (!view->group.status.leader)
         return "JetStream has not established contact with a meta leader";
+    if (view->is_replacing)
+        return "JetStream is waiting for the replicas of its former store";
     return view->group.status.keeps_up ? NULL : "JetStream is not current with the meta leader";
 }
 

@@ -5,6 +5,7 @@
 
 typedef struct MetaView {
     bool is_clustered; /* else the rest is zero: the server decides alone */
+    bool is_replacing; /* it has a new store, and not yet the replicas of the old one */
     Slice cluster;
     int64_t led_ns;                       /* wall: since when this server leads, if it does */
     size_t pending;                       /* API requests that wait for a leader */

@@ -65,6 +65,16 @@ static bool has_survivor(const Assignment *assignment) {
     return false;
 }
 
+bool repair_is_coming(const Catalog *catalog, const Asset *asset) {
+    uint32_t servers[STREAM_COPIES_MAX];
+    PlaceWish wish;
+
+    (void)keep_wanted(catalog, asset, &wish);
+    wish.count = (size_t)asset->config->num_replicas;
+    return wish.kept_count < wish.count && has_survivor(&asset->assignment) &&
+           !api_failed(catalog_choose(catalog, asset->config, &wish, servers));
+}
+
 static void consider_rescue(Catalog *catalog, Asset *asset);
 
 void repair_placement(Catalog *catalog, Asset *asset) {
