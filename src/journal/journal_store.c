@@ -318,6 +318,7 @@ static Status load_checkpoint(Replay *replay) {
     if (status != OK && !is_absent)
         return status;
     bool has_more = is_complete || checkpoint_has_older(store->dir, generation);
+    has_more |= !is_whole && replay->has_replicas; /* on the other servers */
     if (replay->status == ERR_CORRUPT && has_more) {
         checkpoint_set_aside(store->dir, generation); /* what is left has all of it too */
         return ERR_AGAIN;

@@ -20,11 +20,11 @@ enum {
      * position. is_forced: it is damaged. */
     MESSAGE_FILL_ASK = 32,
     /* hint: the chunk's number. asker: names the snapshot, of which index, index_term and members
-     * tell. term: the leader's. is_forced: the last chunk. Without a record: the leader is at work.
+     * tell. term: the leader's. is_forced: the last chunk. Without a record: hint chunks were sent.
      * is_rejected: no such fill; hint is the leader, if known. */
     MESSAGE_FILL_CHUNK = 33,
     /* hint: so many chunks came. commit: so many may be sent. is_rejected: send again from hint.
-     * is_forced: the fill is over. */
+     * index 1: answer, without a record. is_forced: the fill is over. */
     MESSAGE_FILL_ACK = 34,
     MESSAGE_TELL = 35,    /* journal_tell */
     MESSAGE_DIGEST = 36,  /* replica_digest.c */
@@ -37,7 +37,7 @@ enum {
     /* Fills that one worker receives at a time; the others wait. */
     FILLS_MAX = 16,
     /* Either side gives a fill up after so many ticks without a message from the other. */
-    FILL_SILENCE_TICKS = 50,
+    FILL_SILENCE_TICKS = 200,
     /* Replicas compare digests at multiples of this index, and when the group is idle. */
     DIGEST_ENTRIES = 4096,
 };

@@ -15,8 +15,9 @@
 enum {
     /* Without an answer for so long, other groups get their turn. */
     ASK_TICKS = 10,
-    /* Without a chunk for so long, the follower asks for it again. */
-    RESEND_TICKS = 10,
+    /* Without a chunk for so long, the follower asks how many were sent. The answer queues
+     * behind them, so a slow link is not taken for one that loses chunks. */
+    PING_TICKS = 10,
     /* A checkpoint that takes longer may have failed: it is asked for again. */
     CHECKPOINT_TICKS = 50,
 };
@@ -29,6 +30,8 @@ typedef enum Phase {
     PHASE_FAILED,     /* it starts again after a pause */
     PHASE_SAVING,     /* installed; waits for a checkpoint */
 } Phase;
+
+typedef enum Ack { ACK_IF_NEW, ACK_PING, ACK_RESEND } Ack;
 
 typedef struct FillReceiver {
     Replica *replica;
@@ -201,18 +204,20 @@ void fill_receivers_start(Task *task) {
 
 /* --- receiving --- */
 
-static void grant(FillReceiver *receiver, bool wants_again) {
+static void grant(FillReceiver *receiver, Ack ack) {
     const Replica *replica = receiver->replica;
     uint64_t unsynced = replica->group->in_flight, running = replica->journal->fills.running;
     uint64_t window = FILL_WINDOW_CHUNKS / (running ? running : 1);
     uint64_t granted = receiver->written + (window > unsynced ? window - unsynced : 0);
-    if (granted <= receiver->granted && !wants_again)
+    if (granted <= receiver->granted && ack == ACK_IF_NEW)
         return;
     if (granted > receiver->granted)
         receiver->granted = granted;
     send(receiver, MESSAGE_FILL_ACK,
-         (ConsensusMessage){
-             .hint = receiver->received, .commit = receiver->granted, .is_rejected = wants_again});
+         (ConsensusMessage){.hint = receiver->received,
+                            .commit = receiver->granted,
+                            .index = ack == ACK_PING,
+                            .is_rejected = ack == ACK_RESEND});
 }
 
 static void accept_snapshot(FillReceiver *receiver, const ConsensusMessage *message) {
@@ -229,7 +234,7 @@ static void accept_snapshot(FillReceiver *receiver, const ConsensusMessage *mess
 static void keep_chunk(FillReceiver *receiver, const ConsensusMessage *message, Slice raw) {
     if (message->hint > receiver->received && receiver->missed != receiver->received + 1) {
         receiver->missed = receiver->received + 1;
-        grant(receiver, true);
+        grant(receiver, ACK_RESEND);
     }
     if (message->hint != receiver->received || receiver->has_last ||
         receiver->received - receiver->written == FILL_WINDOW_CHUNKS)
@@ -263,6 +268,8 @@ void fill_receiver_on_chunk(Replica *replica, const ConsensusMessage *message,
         receiver->phase = PHASE_FAILED;
     else if (chunk)
         keep_chunk(receiver, message, record_raw(chunk));
+    else if (message->hint > receiver->received)
+        grant(receiver, ACK_RESEND);
 }
 
 static Status begin(FillReceiver *receiver) {
@@ -377,7 +384,7 @@ static Status receive(FillReceiver *receiver) {
     if (status != OK)
         return status;
     if (!receiver->has_last)
-        grant(receiver, false);
+        grant(receiver, ACK_IF_NEW);
     if (receiver->written < receiver->received)
         return ERR_AGAIN;
     if (receiver->has_last && group->in_flight == group->held)
@@ -417,7 +424,9 @@ static bool has_failed(const FillReceiver *receiver) {
     if (receiver->phase == PHASE_ASKING)
         return receiver->silent_ticks >= ASK_TICKS;
     if (receiver->phase == PHASE_RECEIVING)
-        return !receiver->has_last && receiver->silent_ticks >= FILL_SILENCE_TICKS;
+        return !receiver->has_last && (receiver->silent_ticks >= FILL_SILENCE_TICKS ||
+                                       (receiver->silent_ticks >= ASK_TICKS &&
+                                        replica_is_away(receiver->replica, receiver->source)));
     return receiver->phase == PHASE_FAILED && receiver->silent_ticks >= ASK_TICKS;
 }
 
@@ -431,8 +440,8 @@ static void on_tick(Timer *timer) {
     }
     if (receiver->phase == PHASE_ASKING)
         ask(receiver);
-    else if (receiver->silent_ticks % RESEND_TICKS == 0)
-        grant(receiver, true); /* it also keeps the leader's log from the snapshot on */
+    else if (receiver->silent_ticks % PING_TICKS == 0)
+        grant(receiver, ACK_PING); /* it also keeps the leader's log from the snapshot on */
     if (receiver->phase == PHASE_SAVING)
         tick_saving(receiver);
     else

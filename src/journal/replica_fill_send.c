@@ -247,7 +247,7 @@ void fill_sender_on_ack(Replica *replica, const ConsensusMessage *ack) {
         sender->granted = ack->commit;
     if (ack->is_rejected || sender->sent < sender->acked)
         sender->sent = sender->acked;
-    if (ack->is_rejected)
+    if (ack->index)
         send(sender, NULL);
     on_heard(sender);
 }

@@ -44,5 +44,6 @@ void replica_take_notice(Replica *replica, ConsensusMessage *message) {
 
 bool journal_is_behind(const JournalGroup *group) {
     const Replica *replica = group->replica;
-    return replica && replica->leader && replica->contact.commit > group->index_applied;
+    return replica && (replica->is_damaged ||
+                       (replica->leader && replica->contact.commit > group->index_applied));
 }

@@ -35,7 +35,7 @@ def three(context, store=SHORT_LOG, conf=""):
 
 
 def news(member):
-    lines = [line for line in member.log_text().splitlines() if re.search(r"\w=|ERR|WRN|^[^[]", line)]
+    lines = [line for line in member.log_text().splitlines() if re.search(r"\w=|FTL|ERR|WRN|^[^[]", line)]
     return "\n".join(lines[-12:])
 
 
@@ -147,7 +147,7 @@ def messages_of(wire, stream):
             if "NATS/1.0 204" in headers:
                 break
             seq = int(re.search(r"Nats-Sequence: (\d+)", headers)[1]) + 1
-            found.append((headers, message.data))
+            found.append((re.sub(r"Nats-Num-Pending: \d+", "", headers), message.data))
 
 
 def contents(member, stream):

@@ -1,6 +1,7 @@
 """What the disk of one server loses comes back from the others."""
 
 import os
+import re
 import shutil
 
 from copies import call, contents, create, fetch, lead, outrun_logs, publish, publish_many, store_of, three
@@ -164,8 +165,12 @@ def a_server_from_a_backup_does_not_vote_on_what_it_forgot(context):
         check_healed(cluster, victim, wanted)
 
 
-def heals_after_cutting(context, *patterns):
-    """One after the other, all files of each pattern lose two thirds."""
+def cut_short(path):
+    os.truncate(path, path.stat().st_size // 3)
+
+
+def heals_files(context, harm, *patterns):
+    """Harms all files of one pattern after the other; returns the folders of the store."""
     with three(context) as cluster:
         victim = cluster["n3"]
         create(cluster, "PAD", max_msgs=1)
@@ -179,7 +184,7 @@ def heals_after_cutting(context, *patterns):
             paths = list(store_of(victim).glob(pattern))
             assert paths, pattern
             for path in paths:
-                os.truncate(path, path.stat().st_size // 3)
+                harm(path)
             victim.start()
             assert contents(victim, "S") == wanted, pattern
         return sorted(os.listdir(f"{victim.dir}/store"))
@@ -187,9 +192,12 @@ def heals_after_cutting(context, *patterns):
 
 @test(only_ours=True)
 def a_server_whose_files_were_cut_keeps_its_store(context):
-    assert heals_after_cutting(context, "log/*.log", "idx/*", "SUPER.*") == ["jetstream"]
+    assert heals_files(context, cut_short, "log/*.log", "idx/*", "SUPER.*") == ["jetstream"]
 
 
 @test(only_ours=True)
 def a_store_without_checkpoints_is_set_aside(context):
-    assert heals_after_cutting(context, "checkpoint.*")[1].startswith("jetstream.damaged.")
+    def spoil_states(path):
+        path.write_bytes(re.sub(rb"m\d\d", b"xxx", path.read_bytes()))  # message ids
+
+    assert heals_files(context, spoil_states, "checkpoint.*")[1].startswith("jetstream.damaged.")

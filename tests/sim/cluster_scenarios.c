@@ -7,7 +7,8 @@
 #include "cluster_sim.h"
 #include "cluster_watch.h"
 #include "disk_sim.h"
-#include "journal/replica.h"
+#include "jetstream/stream/stream_write.h"
+#include "journal/replica_private.h"
 #include "link_sim.h"
 #include "machine_sim.h"
 
@@ -249,6 +250,34 @@ static void snapshot_is_interrupted(void) {
     cluster_finish();
 }
 
+/* After its restart A does not know that the snapshot's entries are committed, and needs C. */
+static void snapshot_outlives_its_commit(void) {
+    leave_behind();
+    server_end(c, END_KILL);
+    publish(a, book, 1);
+    server_start(c);
+    for (unsigned ms = 0; ms < SETTLE_MS && !server_stream(c, book->name)->group.fill_index; ms++)
+        world_step(1);
+    server_end(a, END_KILL);
+    server_end(b, END_KILL);
+    server_start(a);
+    publish_within(a, book, SETTLE_MS);
+    cluster_finish();
+}
+
+static void replica_diverges(void) {
+    begin(3);
+    unsigned odd = pick(3);
+    world.has_damage = true;
+    stream_drop(server_stream(odd, book->name), 3, false);
+    server_stream(odd, book->name)->group.replica->fills.digest.index = 0; /* as after an entry */
+    replica_wake(server_stream(odd, book->name)->group.replica);
+    world_run(SETTLE_MS);
+    if (!msg_index_get(server_stream(odd, book->name)->index, 3))
+        seed_fail("a replica that lacks a message is not filled");
+    cluster_finish();
+}
+
 static void rolling_restart(void) {
     begin(3);
     for (unsigned n = 0; n < world.count; n++) {
@@ -404,6 +433,8 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(one_group_without_quorum),
     SCENARIO(snapshot_meets_entries),
     SCENARIO(snapshot_is_interrupted),
+    SCENARIO(snapshot_outlives_its_commit),
+    SCENARIO(replica_diverges),
     SCENARIO(rolling_restart),
     SCENARIO(majority_is_full),
     SCENARIO(one_three_one_three),

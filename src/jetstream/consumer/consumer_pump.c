@@ -272,7 +272,9 @@ static uint64_t seq_behind(Consumer *consumer, uint64_t seq) {
  * is being fetched. */
 static Status look_ahead(Consumer *consumer, uint64_t seq) {
     bool has_damage = consumer_stream(consumer)->state.damaged != 0;
-    while (consumer->num_pending > 1 && (has_damage || consumer->num_pending <= LOOK_AHEAD_LAST) &&
+    bool is_repairing = consumer_stream(consumer)->is_repairing; /* more are about to be pending */
+    while ((consumer->num_pending > 1 || is_repairing) &&
+           (has_damage || consumer->num_pending <= LOOK_AHEAD_LAST) &&
            (seq = seq_behind(consumer, seq)) != 0) {
         StoredMsg msg;
         Status status = stream_read(consumer_stream(consumer), seq, &msg);
