@@ -376,3 +376,19 @@ def retained_mqtt_messages_come_and_go_by_a_source(context):
         assert one.next() == Publish("a", b"kept", retain=True)
         wire.request("far.a", b"", {"Nmqtt-RFlags": "-1"})
         until(lambda: state(server, "rmsgs")["messages"] == 0)
+
+
+@test()
+def a_clean_mqtt_session_is_deleted_when_jetstream_works_again(context):
+    broken = '# changes\nmappings { "$JS.API.CONSUMER.DELETE.*.*": broken }'
+    with Server(context.binary, conf="workers: 1\n" + mqtt_block() + broken, monitor=True) as server, Wire(server.port) as wire:
+        wire.sub("broken")
+        wire.flush()
+        one = device(server)
+        one.subscribe(("a", 1))
+        one.disconnect()
+        wire.pub(wire.take(lambda op: not isinstance(op, str)).reply, b'{"error":{"err_code":10008,"description":"unavailable"}}')
+        until(lambda: "unable to delete consumer: unavailable (10008)" in server.log_text())
+        reload(server, "")
+        device(server).disconnect()
+        until(lambda: state(server, "msgs")["consumer_count"] == state(server, "sess")["messages"] == 0)

@@ -16,7 +16,6 @@ typedef struct Brokers {
     const MqttFacts *facts;
     MqttSettings settings;
     char origin[NAME_HASH_LEN]; /* names this server in what it stores */
-    int64_t start_ns;           /* wall */
     Map64 by_account;
     List parked; /* sessions without a client, oldest first */
     size_t parked_weight;
@@ -35,7 +34,8 @@ typedef struct Broker {
     Buf setup_error;
     List waiting; /* sessions that wait for setup */
     bool has_streams;
-    Sweeper *sweeper; /* on the account's home only */
+    bool has_leftovers; /* a clean session could not be deleted */
+    Sweeper *sweeper;   /* on the account's home only */
 } Broker;
 
 Broker *broker_of(Brokers *brokers, Account *account);

@@ -27,8 +27,7 @@ MqttDoor *mqtt_door_new(Worker *main, const MqttFacts *facts, const MqttSettings
         *brokers = (Brokers){.home = main->all[i],
                              .all = door->brokers,
                              .facts = &door->facts,
-                             .settings = *settings,
-                             .start_ns = clock_wall_ns()};
+                             .settings = *settings};
         account_hash_write(facts->server_name, brokers->origin);
         list_init(&brokers->parked);
     }

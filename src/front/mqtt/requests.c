@@ -13,6 +13,12 @@
  * has no listener while it elects a leader, or while a leafnode reconnects. */
 #define RETRY_NS ((uint64_t)50 * NS_PER_MS)
 
+/* Open calls of the API. More wait like unheard ones: when thousands of clients come or go at once,
+ * the API would drop what it has no room for. */
+enum { CALLS_MAX = 4096 };
+
+#define KIND_CALL LIT("API")
+
 typedef struct Request {
     Link link, unheard_link;
     Job *job;
@@ -23,6 +29,7 @@ typedef struct Request {
     Message *copy; /* while it is unheard */
     char *answer;  /* NULL = none came */
     size_t answer_len;
+    bool is_call;
 } Request;
 
 static const JsonField ERROR_FIELDS[] = {
@@ -34,7 +41,6 @@ static const JsonField MESSAGE_FIELDS[] = {
     JSON_ROW(Answer, seq, "seq", JSON_UINT),
     JSON_ROW(Answer, headers, "hdrs", JSON_STRING),
     JSON_ROW(Answer, payload, "data", JSON_STRING),
-    JSON_TIME_ROW(Answer, time_ns, has_time, JSON_NONE, "time"),
 };
 static const JsonField STATE_FIELDS[] = {JSON_ROW(Answer, subjects, "subjects", JSON_RAW)};
 static const JsonSchema ERROR_SCHEMA = JSON_SCHEMA("ApiError", ERROR_FIELDS),
@@ -125,15 +131,22 @@ static void request_free(Request *request) {
     mem_free(request);
 }
 
+static bool try_to_send(Requests *requests, const Request *request, const Message *message) {
+    return !(request->is_call && requests->calls >= CALLS_MAX) && publish(requests, *message);
+}
+
 static void mark_heard(Request *request) {
-    if (link_is_listed(&request->unheard_link))
-        request->job->unheard--;
+    if (!link_is_listed(&request->unheard_link))
+        return;
+    request->job->unheard--;
+    request->job->requests->calls += request->is_call;
     list_remove(&request->unheard_link);
 }
 
 static void finish(Requests *requests, Request *request) {
     map64_remove(&requests->by_number, request->number);
     mark_heard(request);
+    requests->calls -= request->is_call;
     list_remove(&request->link);
     list_push_back(&requests->answered, &request->link);
     /* A job whose answers come at once must not have the turn to itself. */
@@ -196,7 +209,7 @@ static void on_timer(Timer *timer) {
     }
     LIST_FOR_EACH(link, &requests->unheard) {
         Request *request = CONTAINER_OF(link, Request, unheard_link);
-        if (publish(requests, *request->copy))
+        if (try_to_send(requests, request, request->copy))
             mark_heard(request);
         else
             wake_by(requests, now_ns + RETRY_NS);
@@ -211,6 +224,7 @@ static void retry_later(Requests *requests, Request *request, const Message *mes
                                .headers = arena_copy(arena, message->headers),
                                .payload = arena_copy(arena, message->payload)};
     request->job->unheard++;
+    requests->calls -= request->is_call;
     list_push_back(&requests->unheard, &request->unheard_link);
     wake_by(requests, requests->port.home->now_ns + RETRY_NS);
 }
@@ -279,6 +293,7 @@ void job_store(Job *job, OnAnswer *done, void *cookie, Slice kind, const Message
     *request = (Request){.job = job,
                          .done = done,
                          .cookie = cookie,
+                         .is_call = slice_equal(kind, KIND_CALL),
                          .number = ++requests->last_number,
                          .due_ns = job_home(job)->now_ns + requests->timeout_ns};
     link_init(&request->unheard_link);
@@ -286,13 +301,14 @@ void job_store(Job *job, OnAnswer *done, void *cookie, Slice kind, const Message
     map64_put(&requests->by_number, request->number, request);
     wake_by(requests, request->due_ns);
     job_hold(job);
+    requests->calls += request->is_call;
 
     Buf *reply = begin_reply(requests, kind);
     buf_append_char(reply, '.');
     buf_append_u64(reply, request->number);
     Message asking = *message;
     asking.reply = buf_slice(reply);
-    if (job->unheard > 0 || (!publish(requests, asking) && !request->answer))
+    if (job->unheard > 0 || (!try_to_send(requests, request, &asking) && !request->answer))
         retry_later(requests, request, &asking);
 }
 
@@ -305,7 +321,7 @@ void job_call(Job *job, OnAnswer *done, void *cookie, Slice body, const char *fo
     va_start(args, format);
     buf_vprintf(&subject, format, args);
     va_end(args);
-    job_store(job, done, cookie, LIT("API"),
+    job_store(job, done, cookie, KIND_CALL,
               &(Message){.subject = buf_slice(&subject), .payload = body});
     buf_done(&subject);
 }

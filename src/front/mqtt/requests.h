@@ -34,6 +34,7 @@ typedef struct Requests {
     Map64 by_number;
     List waiting, answered; /* oldest first */
     List unheard;           /* of those waiting: nobody has listened yet */
+    size_t calls;           /* of the API, heard and not answered */
     Timer timer;
     Task task;
     Buf reply;
@@ -55,11 +56,9 @@ typedef struct Answer {
     uint64_t seq;                    /* of the message that was stored or loaded */
     Slice domain;                    /* where it was stored */
     Slice subject, headers, payload; /* of a loaded message */
-    int64_t time_ns;
-    bool has_time;
-    Slice config;   /* of a stream: JSON */
-    Slice subjects; /* of a stream: one page, a JSON object */
-    uint64_t total; /* of subjects on all pages */
+    Slice config;                    /* of a stream: JSON */
+    Slice subjects;                  /* of a stream: one page, a JSON object */
+    uint64_t total;                  /* of subjects on all pages */
 } Answer;
 
 /* May be NULL wherever one is passed. */

@@ -260,7 +260,9 @@ static void open_for_successor(Session *session) {
 /* Ending. The record goes last: it names the consumers that are still to be deleted. */
 
 static void delete_record(Session *session) {
-    if (!session->has_failed)
+    if (session->has_failed)
+        session->broker->has_leftovers = true;
+    else
         job_delete(&session->job, NULL, NULL, SESSIONS_STREAM, session->seq);
 }
 

@@ -72,7 +72,7 @@ static void on_session(void *cookie, const Answer *answer) {
     SessionRecord record = {0};
     Slice id, origin;
 
-    if (!has_failed(cookie, answer) && answer->time_ns < broker->brokers->start_ns &&
+    if (!has_failed(cookie, answer) &&
         session_record_parse(&record, answer->payload, home->turn, &id, &origin) == OK &&
         record.is_clean && id.len > 0 && (is_alone || slice_equal(origin, broker_origin(broker))))
         post(broker, session_home(home, id), abandoned_arrives, id, answer->seq);
@@ -165,8 +165,19 @@ static void start_arrives(Worker *here, Mail *mail) {
     watch_retained(sweeper);
 }
 
-void sweeper_start(const Broker *broker) {
-    post(broker, account_home(broker->requests.account), start_arrives, LIT(""), 0);
+static void leftovers_arrive(Worker *here, Mail *mail) {
+    Sweeper *sweeper = addressee(here, CONTAINER_OF(mail, SweepMail, mail))->sweeper;
+    mem_free(mail);
+    sweeper->are_sessions_due = true;
+    job_wake(&sweeper->job);
+}
+
+void sweeper_start(Broker *broker) {
+    Worker *home = account_home(broker->requests.account);
+    post(broker, home, start_arrives, LIT(""), 0);
+    if (broker->has_leftovers)
+        post(broker, home, leftovers_arrive, LIT(""), 0);
+    broker->has_leftovers = false;
 }
 
 /* Only a table of users can tell that a user has gone. */

@@ -1,6 +1,6 @@
 /* Sweeper: deletes what lies in the streams of an account and no client will come for.
- * - Once: the clean sessions that were connected when the server last stopped. Their consumers
- *   would keep messages for ever.
+ * - After a start, and after JetStream has failed: clean sessions of this server that have no
+ *   client. Their consumers would keep messages for ever.
  * - After a reload: the retained messages of users who may no longer publish them.
  * - Always: tombstones of retained messages that $MQTT_rmsgs has copied from a source.
  * An account has one, at the broker on its home worker. */
@@ -8,8 +8,8 @@
 
 #include "front/mqtt/broker.h"
 
-/* From any broker of the account, when its streams exist. Harmless when it was started before. */
-void sweeper_start(const Broker *broker);
+/* From any broker of the account, each time that it has found the streams in order. */
+void sweeper_start(Broker *broker);
 /* Both NULL-safe. */
 void sweeper_check_rights(Sweeper *sweeper);
 void sweeper_free(Sweeper *sweeper);
