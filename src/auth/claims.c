@@ -398,15 +398,21 @@ static Status read_mappings(Slice json, Arena *arena, Buf *error, AccountClaims 
     return OK;
 }
 
-/* One server keeps one copy of each stream. */
-static Status read_tiers(Slice json, Arena *arena, Buf *error, AccountJetStreamClaims *out) {
+/* A tier of another name is one that no stream is in. */
+static Status read_tiers(Slice json, Arena *arena, Buf *error, AccountClaims *out) {
     Slice key, value;
+    Status status = OK;
     if (count_members(json) > 0)
-        *out = (AccountJetStreamClaims){0};
-    for (size_t at = 0; json.len && json_next_member(json, &at, &key, &value);)
-        if (slice_equal(key, LIT("R1")))
-            return json_read(value, &tier_schema, JSON_LOOSE, arena, out, error);
-    return OK;
+        out->jetstream = (AccountJetStreamClaims){0};
+    for (size_t at = 0; status == OK && json.len && json_next_member(json, &at, &key, &value);) {
+        unsigned tier =
+            key.len == 2 && key.ptr[0] == 'R' ? (unsigned)(key.ptr[1] - '1') : CLAIM_TIERS;
+        if (tier >= CLAIM_TIERS)
+            continue;
+        out->tier_set |= 1u << tier;
+        status = json_read(value, &tier_schema, JSON_LOOSE, arena, &out->tiers[tier], error);
+    }
+    return status;
 }
 
 static Status read_defaults(Slice json, Arena *arena, Buf *error, PermissionsOptions *out) {
@@ -440,7 +446,7 @@ Status claims_read_account(Slice token, Arena *arena, Buf *out_error, AccountCla
     if (status == OK)
         status = read_mappings(parts.mappings, arena, out_error, claims);
     if (status == OK)
-        status = read_tiers(parts.tiers, arena, out_error, &claims->jetstream);
+        status = read_tiers(parts.tiers, arena, out_error, claims);
     if (status == OK)
         status = read_defaults(parts.defaults, arena, out_error, &claims->default_permissions);
     if (status == OK)

@@ -68,11 +68,15 @@ typedef struct AccountJetStreamClaims {
     bool max_bytes_required;
 } AccountJetStreamClaims;
 
+enum { CLAIM_TIERS = 5 }; /* "R1" to "R5" */
+
 typedef struct AccountClaims {
     Jwt jwt;
     int64_t subs, data, payload, connections, leafs;
     bool no_bearers;
-    AccountJetStreamClaims jetstream; /* of the tier R1, if there are tiers */
+    AccountJetStreamClaims jetstream; /* without tiers */
+    AccountJetStreamClaims tiers[CLAIM_TIERS];
+    unsigned tier_set; /* bit i: tiers[i] is there */
     SigningKey *keys;
     size_t key_count;
     ClaimList plain_keys; /* those without a scope */

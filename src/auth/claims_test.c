@@ -51,7 +51,9 @@ static void an_account_is_read(void **state) {
     Slice token = rig_token(arena, &operator, account.text, "account", "", buf_text(&nats));
     assert_int_equal(claims_read_account(token, arena, NULL, &claims), OK);
     assert_int_equal(claims.connections, 5);
-    assert_int_equal(claims.jetstream.disk, 8);
+    assert_int_equal(claims.tier_set, 5);
+    assert_int_equal(claims.tiers[0].disk, 8);
+    assert_int_equal(claims.tiers[2].disk, 9);
     assert_int_equal(claims.key_count, 2);
     assert_false(claims.keys[0].has_scope);
     assert_true(claims.keys[1].has_scope);

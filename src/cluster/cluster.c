@@ -28,6 +28,7 @@ static void free_main(Cluster *cluster) {
     for (size_t i = 0; i < main->members.len; i++)
         member_free(main->members.at[i]);
     vec_done(&main->members);
+    connection_counts_done(&main->counts);
     if (main->urls_arena)
         arena_free(main->urls_arena);
     buf_done(&main->hashed_password);

@@ -29,6 +29,8 @@ typedef struct ClusterFacts {
     /* On the main worker: members came or went, or have other URLs; the cluster has that name. */
     void (*on_members)(void *cookie);
     void (*on_name)(void *cookie, Slice name);
+    /* There too; may be NULL. Another server has more or fewer connections of that account. */
+    void (*on_count)(void *cookie, Slice account);
     void *cookie;
     Offload *offload; /* looks up names */
 } ClusterFacts;

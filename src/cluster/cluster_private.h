@@ -38,7 +38,8 @@ enum {
 enum {
     FRAME_PING = FRAME_LINK_FIRST, /* 8 bytes that come back */
     FRAME_PONG,
-    FRAME_NEWS, /* JSON, on the control link: see hello.h */
+    FRAME_NEWS,  /* JSON, on the control link: see hello.h */
+    FRAME_COUNT, /* there too: see connection_counts.c */
 };
 
 typedef struct LinkRange {
@@ -154,6 +155,7 @@ typedef struct Member {
     Arena *news_arena; /* of the newest news; NULL: none yet */
     News news;
     Slice news_text; /* as it came */
+    Map counts;      /* of connection_counts.c */
 } Member;
 
 typedef struct Route Route;
@@ -174,6 +176,7 @@ struct ClusterMain {
     bool is_started, is_lame_duck, is_closed;
     Task news; /* to be told to all members in this turn */
     Timer news_timer;
+    Map counts;                /* of connection_counts.c: this server's */
     Buf hashed_password, hash; /* the newest bcrypt that a member asked for */
 };
 
@@ -206,6 +209,12 @@ void members_init(Cluster *main);
 bool cluster_take_name(Cluster *main, Slice name, bool is_dynamic);
 /* Where others reach the cluster port: "host:port", or ":port". In the memory of the turn. */
 Slice cluster_own_address(const Cluster *main);
+
+/* connection_counts.c */
+void connection_counts_tell_all(const Cluster *main, PeerLink *link);
+/* False: body is no FRAME_COUNT. */
+bool connection_counts_take(Member *member, Slice body);
+void connection_counts_done(Map *counts);
 
 /* routes.c */
 /* What a greeting is for, when we dial. */

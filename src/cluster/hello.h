@@ -56,6 +56,7 @@ typedef struct News {
     Slice cluster;
     bool dynamic;
     bool ldm;      /* takes no more clients */
+    bool counts;   /* understands FRAME_COUNT */
     Slice address; /* where it listens for members; without a host: the one that is seen */
     Slice *client_urls, *websocket_urls;
     size_t client_url_count, websocket_url_count;

@@ -78,6 +78,7 @@ void member_free(Member *member) {
     timer_cancel(member->main->home, &member->timer);
     if (member->news_arena)
         arena_free(member->news_arena);
+    connection_counts_done(&member->counts);
     arena_free(member->arena);
     mem_free(member);
 }
@@ -215,6 +216,7 @@ static void tell_all(Task *task) {
     News news = {.cluster = slice_of_text(main->name),
                  .dynamic = main->is_name_dynamic,
                  .ldm = main->is_lame_duck,
+                 .counts = true,
                  .address = cluster_own_address(cluster),
                  .client_urls = (Slice *)main->urls.at[CLIENT_URLS],
                  .client_url_count = main->urls.count[CLIENT_URLS],
@@ -283,6 +285,9 @@ static void on_news(void *cookie, PeerLink *link, FrameType type, Slice body, Sh
     Member *member = member_by_session(cluster->main, link_peer(link)->session);
     if (!member || member->is_leaving)
         return;
+    if (type == FRAME_COUNT && connection_counts_take(member, body))
+        return;
+    bool is_first = member->news_arena == NULL;
     bool is_same = slice_equal(member->news_text, body);
     if (type != FRAME_NEWS || !take_news(member, body)) {
         link_fail(link, "its news cannot be read");
@@ -296,6 +301,8 @@ static void on_news(void *cookie, PeerLink *link, FrameType type, Slice body, Sh
         return;
     }
     learn_members(cluster, news);
+    if (is_first && news->counts)
+        connection_counts_tell_all(cluster, link);
     if (is_same)
         return;
     if (lacks_a_member(cluster, news, member))

@@ -1,5 +1,6 @@
 cluster_sources = files(
   'cluster.c',
+  'connection_counts.c',
   'far_calls.c',
   'greeting.c',
   'greeting_accept.c',

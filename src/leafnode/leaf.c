@@ -46,7 +46,6 @@ static LeafConn *leaf_new(Leafnodes *leafnodes, uint64_t id, size_t account) {
     leaf->id = id;
     leaf->start_ns = clock_wall_ns();
     leaf->account = leafnodes->accounts[account];
-    leaf->payload_max = LIMIT_PAYLOAD_BYTES;
     leaf->has_headers = !facts->no_header_support;
     timer_init(&leaf->timer, on_timer);
     return leaf;
@@ -133,19 +132,14 @@ void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission) {
     uint64_t id = leaf->id;
     bool is_open = open_conn(leaf, admission->fd, admission->codec, admission->write_deadline_ns,
                              admission->retries_writes);
-    size_t account = admission->account;
     mem_free(admission);
     if (!is_open) {
         leaf_guests_tell_end(leafnodes, id);
         return;
     }
-    uint64_t max = leafnodes->facts->max_leafs ? leafnodes->facts->max_leafs[account] : 0;
     replace_older(leaf);
-    if (max && leaf->account->leafs.len >= max) {
-        leaf_close(leaf, "Maximum Account Connections Exceeded",
-                   "maximum account active connections exceeded");
+    if (!leaf_account_admit(leaf))
         return;
-    }
     conn_append(&leaf->conn, info);
     leaf_begin(leaf);
     take_early(leaf, early);
@@ -420,7 +414,7 @@ static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause) {
     Conn *conn = &leaf->conn;
     LeafParser parser = {leaf->searched,
                          leaf->leafnodes->facts->max_control_line * LEAF_CONTROL_LINE_FACTOR,
-                         leaf->payload_max};
+                         leaf_max_payload(leaf)};
     size_t at = 0;
     while (at < len && leaf->phase != LEAF_CLOSING) {
         LeafOp op = {0};

@@ -300,6 +300,7 @@ void leaf_account_add(LeafAccount *account, LeafConn *leaf) {
         account_add_tap(account->account, &account->tap);
     vec_push(&account->leafs, leaf);
     leaf->is_listed = true;
+    leaf_account_tell_count(account);
 }
 
 void leaf_account_remove(LeafAccount *account, LeafConn *leaf) {
@@ -313,4 +314,5 @@ void leaf_account_remove(LeafAccount *account, LeafConn *leaf) {
         }
     if (account->leafs.len == 0)
         account_remove_tap(account->account, &account->tap);
+    leaf_account_tell_count(account);
 }

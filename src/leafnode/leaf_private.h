@@ -142,7 +142,6 @@ struct LeafConn {
     Arena *arena;       /* texts */
     LeafRules rules;
     size_t searched;
-    uint64_t payload_max;
     Map subs; /* key -> LeafSub */
     Slice name, cluster, domain, remote_account, user, version, proxy;
     LeafCompression compression; /* as agreed */
@@ -170,7 +169,8 @@ struct LeafAccount {
     InterestTap tap;
     Leafnodes *leafnodes;
     Account *account;
-    VEC(LeafConn *) leafs;   /* opened ones */
+    VEC(LeafConn *) leafs; /* opened ones */
+    LeafLimits limits;
     LeafStats ended;         /* of those that are gone */
     Buf place;               /* "<domain>.<account>.", before the stream in long acks */
     char loop[5 + NUID_LEN]; /* "$LDS." and what is ours alone; empty until used */
@@ -334,3 +334,11 @@ MUST_CHECK Status leaf_write_connect(Buf *out, const LeafFacts *facts, const Lea
                                      Slice account, Slice nonce, LeafCompressionMode compression);
 /* "host:port", "[::1]:port". */
 void leaf_write_address(Buf *out, Slice host, uint16_t port);
+
+/* leaf_limits.c */
+/* False: its account has no room for it, and it was closed. */
+bool leaf_account_admit(LeafConn *leaf);
+/* After a connection was added or removed. */
+void leaf_account_tell_count(const LeafAccount *account);
+uint64_t leaf_max_subs(const LeafConn *leaf); /* 0 = no limit */
+uint64_t leaf_max_payload(const LeafConn *leaf);

@@ -38,12 +38,13 @@ typedef struct LeafFacts {
     size_t max_control_line, max_pending;
     uint64_t ping_interval_ns, write_deadline_ns;
     unsigned ping_max;
-    Slice host;                /* where it listens for leafnodes; set before leafnodes_new */
-    uint16_t port;             /* 0 = it does not */
-    const uint64_t *max_leafs; /* by account index, 0 = none */
-    uint64_t max_subs;         /* of a connection, 0 = none */
+    Slice host;        /* where it listens for leafnodes; set before leafnodes_new */
+    uint16_t port;     /* 0 = it does not */
+    uint64_t max_subs; /* of a connection, 0 = none */
     /* Connections of all kinds are numbered together. On the main worker. */
     uint64_t (*next_id)(void *cookie);
+    /* There too: an account with a limit on leafnodes has so many here now. */
+    void (*on_count)(void *cookie, size_t account, uint64_t count);
     /* Finds an account that is not known, then calls leafnodes_retry; may be NULL. */
     void (*find_account)(void *cookie, Slice account, uint64_t id);
     void *cookie;
@@ -86,6 +87,15 @@ void leafnodes_stop_dialling(Leafnodes *main);
 /* No more dialling, nobody is let in any more. Then leafnodes_close_all on every worker, a turn at
  * least before it quits. */
 void leafnodes_shutdown(Leafnodes *main);
+/* What the leafnodes of an account may take of this server. */
+typedef struct LeafLimits {
+    bool has_max;
+    uint64_t max_to_admit, max_to_keep; /* connections */
+    uint64_t max_subs, max_payload;     /* of each; 0 = no limit */
+} LeafLimits;
+/* On the main worker. Closes the newest of those that are too many. */
+void leafnodes_set_limits(Leafnodes *main, size_t account, const LeafLimits *limits);
+
 /* On leafnodes' worker. */
 void leafnodes_close_all(Leafnodes *leafnodes);
 

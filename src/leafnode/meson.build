@@ -5,6 +5,7 @@ leafnode_sources = files(
   'leaf_guest.c',
   'leaf_guests.c',
   'leaf_interest.c',
+  'leaf_limits.c',
   'leaf_login.c',
   'leaf_message.c',
   'leaf_remotes.c',

@@ -128,7 +128,7 @@ static void write_accounts(Metrics *all, Slice common, Buf *out) {
     for (size_t f = 0; f < 4; f++) {
         metric_family(out, families[f].name, METRIC_GAUGE, families[f].help);
         for (size_t i = 0; i < all->by_account.len; i++) {
-            const JetStreamAccountLimits *limits = jetstream_limits(js, i);
+            const JetStreamAccountLimits *limits = jetstream_tier(jetstream_limits(js, i), 1);
             const JetStreamUsage *usage = &all->by_account.at[i];
             const int64_t values[] = {limits->max_memory, limits->max_file, (int64_t)usage->memory,
                                       (int64_t)usage->storage};

@@ -106,6 +106,9 @@ bool account_book_put(AccountBook *book, AccountToken *token) {
         (void)map_put(&book->by_key, slice_from(entry->key, NKEY_TEXT_LEN), entry);
     }
     account_token_unref(entry->token);
+    if (token->claims.data > 0)
+        LOG_WARNING("Limit has no effect, as in nats-server:", "account=%s data=%lld", entry->key,
+                    (long long)token->claims.data);
     entry->token = token;
     entry->refused = 0;
     return true;
@@ -170,6 +173,23 @@ static AccountJetStreamOptions jetstream_of(const AccountJetStreamClaims *claims
     };
 }
 
+static bool has_storage(const AccountJetStreamClaims *claims) {
+    return claims->memory != 0 || claims->disk != 0;
+}
+
+/* With tiers, the account as a whole has no limits. */
+static void fill_jetstream(AccountOptions *account, const AccountClaims *claims) {
+    static const AccountJetStreamClaims unlimited = {.memory = -1, .disk = -1};
+    bool dedup = account->jetstream.dedup;
+    account->has_jetstream = has_storage(&claims->jetstream);
+    account->jetstream = jetstream_of(claims->tier_set ? &unlimited : &claims->jetstream, dedup);
+    account->tier_set = claims->tier_set;
+    for (size_t i = 0; i < CLAIM_TIERS; i++) {
+        account->tiers[i] = jetstream_of(&claims->tiers[i], dedup);
+        account->has_jetstream |= has_storage(&claims->tiers[i]);
+    }
+}
+
 /* They stay the token's: the options hold it by their trust. */
 static void fill_mappings(MappingList *list, const AccountClaims *claims) {
     list->len = 0;
@@ -179,8 +199,7 @@ static void fill_mappings(MappingList *list, const AccountClaims *claims) {
     }
 }
 
-/* True when JetStream may do something else than before. Limits of connections' payloads and
- * subscriptions are looked at with each user. */
+/* True when JetStream may do something else than before. */
 static bool fill_account(AccountOptions *account, const AccountToken *token, size_t index) {
     const AccountClaims *claims = &token->claims;
     const AccountOptions before = *account;
@@ -188,11 +207,12 @@ static bool fill_account(AccountOptions *account, const AccountToken *token, siz
     account->is_configured = true;
     account->max_connections = claims->connections;
     account->max_leafs = claims->leafs;
+    account->max_subs = claims->subs;
+    account->max_payload = claims->payload;
     account->trace_dest = claims->trace_dest;
     account->trace_percent = claims->trace_percent;
-    account->has_jetstream =
-        index != ACCOUNT_SYSTEM && (claims->jetstream.memory != 0 || claims->jetstream.disk != 0);
-    account->jetstream = jetstream_of(&claims->jetstream, before.jetstream.dedup);
+    fill_jetstream(account, claims);
+    account->has_jetstream &= index != ACCOUNT_SYSTEM;
     fill_mappings(&account->mappings, claims);
     account->exports = claims->exports;
     account->imports = claims->imports;

@@ -42,6 +42,7 @@ static void on_members_changed(Task *task) {
     Server *server = CONTAINER_OF(task, Server, members_changed);
     if (server->main->leafnodes != NULL && !server->is_stopping)
         server_rename_for_leafnodes(server);
+    server_limit_all_leafnodes(server);
     tell_clients(server);
 }
 
@@ -55,6 +56,15 @@ static void on_name(void *cookie, Slice name) {
     server->facts.cluster = arena_copy(server->arena, name);
     server_send_accounts(server); /* mappings may be for one cluster */
     on_members(server);
+}
+
+static void on_count(void *cookie, Slice name) {
+    Server *server = cookie;
+    const Account *account = bus_account_by_name(server->all[0]->bus, name);
+    if (account == NULL || server->is_stopping)
+        return;
+    clients_trim_account(server->main->clients, account_index(account));
+    server_limit_leafnodes(server, account_index(account));
 }
 
 /* ---- start and reload ---- */
@@ -137,6 +147,7 @@ Status server_open_cluster(Server *server) {
         .next_id = next_id,
         .on_members = on_members,
         .on_name = on_name,
+        .on_count = on_count,
         .cookie = server,
         .offload = server->offload,
     };

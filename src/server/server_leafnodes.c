@@ -2,6 +2,7 @@
 #include <errno.h>
 
 #include "base/log.h"
+#include "cluster/connection_counts.h"
 #include "server/config/version.h"
 #include "server/server_private.h"
 
@@ -35,10 +36,35 @@ static Status open_listener(Server *server) {
     return OK;
 }
 
+static void on_count(void *cookie, size_t account, uint64_t count) {
+    const Server *server = cookie;
+    connection_counts_set(server->main->cluster, server->options->accounts.at[account].name,
+                          CONNECTION_LEAFNODE, count);
+}
+
+void server_limit_leafnodes(Server *server, size_t account) {
+    const AccountOptions *options = &server->options->accounts.at[account];
+    if (server->main->leafnodes == NULL || server->is_stopping)
+        return;
+    ConnectionRoom room = connection_counts_room(server->main->cluster, options->name,
+                                                 CONNECTION_LEAFNODE, (uint64_t)options->max_leafs);
+    const LeafLimits limits = {.has_max = options->max_leafs > 0,
+                               .max_to_admit = room.to_admit,
+                               .max_to_keep = room.to_keep,
+                               .max_subs = options->max_subs > 0 ? (uint64_t)options->max_subs : 0,
+                               .max_payload =
+                                   options->max_payload > 0 ? (uint64_t)options->max_payload : 0};
+    leafnodes_set_limits(server->main->leafnodes, account, &limits);
+}
+
+void server_limit_all_leafnodes(Server *server) {
+    for (size_t i = 0; i < server->options->accounts.len; i++)
+        server_limit_leafnodes(server, i);
+}
+
 static void gather_facts(Server *server, const Options *options, Arena *arena) {
     const size_t count = options->accounts.len;
     bool *has_jetstream = arena_zalloc(arena, (count + 1) * sizeof *has_jetstream);
-    uint64_t *max_leafs = arena_zalloc(arena, (count + 1) * sizeof *max_leafs);
     bool *shares_jetstream = arena_zalloc(arena, (count + 1) * sizeof *shares_jetstream);
     Slice *tags = arena_alloc(arena, (options->tags.count + 1) * sizeof *tags);
     for (size_t i = 0; i < options->tags.count; i++)
@@ -47,7 +73,6 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
         const AccountOptions *account = &options->accounts.at[i];
         has_jetstream[i] = options->jetstream.is_enabled && account->has_jetstream;
         shares_jetstream[i] = options_has_empty_domain(options, account->name);
-        max_leafs[i] = account->max_leafs > 0 ? (uint64_t)account->max_leafs : 0;
     }
     server->leaf_facts = (LeafFacts){
         .server_id = server->facts.id,
@@ -72,9 +97,9 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
         .ping_max = (unsigned)options->ping_max,
         .host = arena_copy(arena, options->leafnodes.host),
         .port = server->facts.leaf_port,
-        .max_leafs = max_leafs,
         .max_subs = options->max_subs > 0 ? (uint64_t)options->max_subs : 0,
         .next_id = next_id,
+        .on_count = on_count,
         .find_account = operator_is_set(&options->operator) ? server_find_leaf_account : NULL,
         .cookie = server,
         .offload = server->offload,
@@ -108,6 +133,7 @@ Status server_open_leafnodes(Server *server) {
     gather_facts(server, server->options, server->arena);
     for (unsigned i = 0; i <= server->main->count; i++)
         server->all[i]->leafnodes = leafnodes_new(server->all[i], &server->leaf_facts);
+    server_limit_all_leafnodes(server);
     status = server_configure_leafnodes(server, server->options, &error);
     if (status != OK)
         FATAL("Can't accept leafnodes:", "%s", buf_text(&error));

@@ -167,6 +167,9 @@ MUST_CHECK Status server_open_leafnodes(Server *server);
 /* By a reload: what needs a restart is named and taken back; then the rest. */
 void server_compare_leafnodes(const Server *server, Options *now, Buf *out_restart);
 MUST_CHECK Status server_configure_leafnodes(Server *server, const Options *options, Buf *error);
+/* The limits of accounts, or what other servers leave of them, may have changed. */
+void server_limit_leafnodes(Server *server, size_t account);
+void server_limit_all_leafnodes(Server *server);
 /* No more of them, neither way; those that are connected stay. */
 void server_close_leafnode_door(Server *server);
 

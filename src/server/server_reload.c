@@ -60,6 +60,7 @@ void server_send_accounts(Server *server) {
         }
         worker_post(server->main, server->all[i], &news->mail);
     }
+    server_limit_all_leafnodes(server);
 }
 
 static void log_lines(LogLevel level, const char *event, Buf *lines) {

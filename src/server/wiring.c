@@ -140,6 +140,32 @@ static uint64_t segment_bytes_of(const JetStreamServerOptions *js) {
     return bytes / PAGE * PAGE;
 }
 
+static JetStreamAccountLimits jetstream_limits_of(const AccountJetStreamOptions *account) {
+    return (JetStreamAccountLimits){
+        .max_memory = account->max_memory,
+        .max_file = account->max_file,
+        .max_streams = account->max_streams,
+        .max_consumers = account->max_consumers,
+        .max_ack_pending = account->max_ack_pending,
+        .max_memory_stream_bytes = account->memory_stream_max,
+        .max_file_stream_bytes = account->file_stream_max,
+        .max_bytes_required = account->max_bytes_required,
+        .is_deduplicated = account->dedup,
+    };
+}
+
+static const JetStreamAccountLimits *tiers_of(const AccountOptions *account, Arena *arena) {
+    _Static_assert((int)CLAIM_TIERS == (int)JETSTREAM_TIERS, "one for each number of replicas");
+    if (account->tier_set == 0)
+        return NULL;
+    JetStreamAccountLimits *tiers = arena_alloc(arena, JETSTREAM_TIERS * sizeof *tiers);
+    for (size_t i = 0; i < JETSTREAM_TIERS; i++) {
+        tiers[i] = jetstream_limits_of(&account->tiers[i]);
+        tiers[i].is_absent = !(account->tier_set >> i & 1);
+    }
+    return tiers;
+}
+
 void wiring_jetstream_options(const Options *options, const ServerFacts *facts, Arena *arena,
                               JetStreamOptions *out) {
     const JetStreamServerOptions *js = &options->jetstream;
@@ -152,17 +178,8 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     for (size_t i = 0; i < count; i++) {
         const AccountJetStreamOptions *account = &options->accounts.at[i].jetstream;
         is_enabled[i] = options->accounts.at[i].has_jetstream;
-        account_limits_now[i] = (JetStreamAccountLimits){
-            .max_memory = account->max_memory,
-            .max_file = account->max_file,
-            .max_streams = account->max_streams,
-            .max_consumers = account->max_consumers,
-            .max_ack_pending = account->max_ack_pending,
-            .max_memory_stream_bytes = account->memory_stream_max,
-            .max_file_stream_bytes = account->file_stream_max,
-            .max_bytes_required = account->max_bytes_required,
-            .is_deduplicated = account->dedup,
-        };
+        account_limits_now[i] = jetstream_limits_of(account);
+        account_limits_now[i].tiers = tiers_of(&options->accounts.at[i], arena);
     }
     out->is_enabled = true;
     out->max_memory = js->max_memory;

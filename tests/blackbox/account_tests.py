@@ -190,3 +190,25 @@ def the_exporter_is_fetched_with_the_account_that_imports(context):
         asker.pub("help", "?")
         assert f'"svc":"{middle.public}"' in message(responder).headers
     web.close()
+
+
+@test()
+def a_responder_may_still_answer_after_a_reload(context):
+    users = "authorization { users: [{user: b, password: pw}\n {user: a, password: pw, permissions: {allow_responses: true}}] }"
+    with Server(context.binary, f"{users}\n# changes\n", jetstream=False, monitor=True) as server:
+        a, b = login(server, "a"), login(server, "b")
+        a.sub("help"), a.flush(), b.pub("help", reply=b.new_inbox())
+        request = message(a)
+        reload(server, "")
+        a.pub(request.reply, "answer")
+        assert a.flush() == [] and message(b).data == b"answer"
+
+
+@test(workers=(1, 3))
+def imported_messages_count_towards_an_automatic_unsubscribe(context, conf):
+    with Server(context.binary, conf + accounts(stream("one"), stream("two"))) as server:
+        a, b = login(server, "a"), login(server, "b")
+        b.send(f"UNSUB {b.sub('*')} 2\r\n"), b.flush()
+        a.pub("one"), a.pub("two")
+        assert [message(b).subject for _ in range(2)] == ["one", "two"]
+        assert "503" in a.request("one").headers

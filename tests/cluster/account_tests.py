@@ -4,12 +4,13 @@ import contextlib
 import itertools
 import json
 
+from identity import Key, enter
 from message_tests import add_leafnode_ports, end, is_known, settle, take
 from patient import nats
-from rig import Cluster
+from rig import Cluster, ask
 from run import test
 from server import Server, free_port, until
-from wire import Wire
+from wire import Closed, Wire
 
 ACCOUNTS = """
 accounts {
@@ -148,3 +149,84 @@ async def a_replicated_stream_is_used_from_another_account(context):
         origin = {"name": "S", "external": {"api": "JSA", "deliver": "deliver.b"}}
         assert "error" not in wire.api("STREAM.CREATE.M", {"name": "M", "mirror": origin})
         until(lambda: wire.api("STREAM.INFO.M")["state"]["messages"] == 3, "the mirror")
+
+
+def limited(limits):
+    return f"accounts {{ A {{ users: [{{user: a, password: p}}], limits {{ {limits} }} }} }}\n"
+
+
+def is_open(wire):
+    try:
+        wire.flush()
+    except (Closed, ConnectionError):
+        return False
+    return True
+
+
+@test(only_ours=True)
+def a_limit_on_connections_holds_for_the_cluster(context):
+    with Cluster(context.binary, 2, conf=limited("max_connections: 3")) as cluster:
+        cluster.until_whole()
+        wires = [login(member, "a") for member in cluster for _ in range(2)]
+        until(lambda: sum(map(is_open, wires)) == 3, "one too many is closed")
+        assert not is_open(login(cluster["n2"], "a"))
+        for member in cluster:
+            member.reload(more=limited("max_connections: 1"))
+        until(lambda: sum(map(is_open, wires)) == 1, "the lower limit")
+        cluster["n1"].kill()
+        until(lambda: is_open(login(cluster["n2"], "a")), "the place of a lost server's client")
+
+
+@test(only_ours=True)
+def a_limit_on_leafnodes_holds_for_the_cluster(context):
+    cluster = Cluster(context.binary, 2, conf=limited("max_leafnodes: 2, max_payload: 10"))
+    urls = add_leafnode_ports(cluster)
+
+    def counts():
+        return [member.get("/leafz")["leafnodes"] for member in cluster]
+
+    with (
+        cluster,
+        leafnode(context, "one", f"a:p@{urls[0]}") as one,
+        leafnode(context, "two", f"a:p@{urls[1]}") as two,
+    ):
+        until(lambda: counts() == [1, 1], counts)
+        for member in cluster:
+            member.reload(more=member.more.replace("max_leafnodes: 2", "max_leafnodes: 1"))
+        until(lambda: counts() == [1, 0], counts)
+        one.stop()
+        until(lambda: counts() == [0, 1], counts)
+        above, below = login(cluster["n2"], "a"), Wire(two.port)
+        above.sub("x"), settle(above, below), below.pub("x", bytes(11))
+        until(lambda: "Maximum Payload Violation" in two.log_text(), two.log_text)
+
+
+@test()
+def each_tier_has_its_own_limits(context):
+    operator, system, account, user = Key("O"), Key("A"), Key("A"), Key("U")
+    tiers = {
+        name: {"disk_storage": size, "streams": 1} for name, size in (("R1", 1000), ("R3", 3000))
+    }
+    conf = f"""operator: {operator.operator()}
+      system_account: {system.public}
+      resolver: MEMORY
+      resolver_preload {{
+        {system.public}: {operator.account(system)}
+        {account.public}: {operator.account(account, limits={"tiered_limits": tiers})}
+      }}\n"""
+    cluster = Cluster(context.binary, conf=conf, jetstream=True)
+    for member in cluster:
+        member.routes = [other.route for other in cluster]
+    with cluster:
+        cluster.until_healthy()
+        wire = enter(cluster["n1"].port, user, account.user(user))
+        for name, replicas in (("R1", 1), ("R3", 3)):
+            ask(wire, f"STREAM.CREATE.{name}", {"name": name, "num_replicas": replicas})
+        for replicas, code in ((1, 10027), (2, 10120), (3, 10027)):
+            answer = wire.api("STREAM.CREATE.X", {"name": "X", "num_replicas": replicas})
+            assert answer["error"]["err_code"] == code, answer
+        assert b"error" not in until(lambda: wire.request("R3", bytes(2000)).data)
+        info = ask(wire, "INFO", wanted=lambda info: info.get("storage", 0) > 6000)
+        assert (info["tiers"]["R3"]["storage"], info["tiers"]["R1"]["storage"]) == (3 * 2032, 0)
+        assert b"error" not in until(lambda: wire.request("R1", bytes(900)).data)
+        assert b"10002" in wire.request("R3", bytes(2900)).data

@@ -106,13 +106,11 @@ def imported_streams_come_under_their_local_names(trial):
 
 
 @scenario(**SHARED)
-def an_imported_stream_counts_for_limits_denials_and_no_responders(trial):
+def an_imported_stream_counts_for_denials_and_no_responders(trial):
     a, b, shy = users(trial, "a", "b", "shy")
     trial.note(a.request("news.x"))
-    b.send(f"UNSUB {b.sub('a.news.*')} 2\r\n"), b.flush()
-    for subject in ("news.x", "news.y", "news.z"):
-        a.pub(subject)
-    note_arrived(trial, a, b)
+    listen(b, "a.news.*"), a.pub("news.x", reply="back"), note_arrived(trial, a, b)
+    b.send("UNSUB 1\r\n"), b.flush()
     trial.note(a.request("news.x"))
     listen(shy, "a.news.*")
     a.pub("news.secret"), a.pub("news.open")

@@ -218,3 +218,37 @@ def an_account_monitors_itself_through_the_exports_of_the_system(trial):
     listen(buyer, "events.DISCONNECT")
     user_of(trial, "buyer").close()
     trial.note(json.loads(buyer.take().data)["type"])
+
+
+@scenario(**OPERATED)
+def lowered_limits_close_the_connections_beyond_them(trial):
+    push(trial, "buyer", limits={"data": 10})
+    oldest, busy, newer, newest = (user_of(trial, "buyer") for _ in range(4))
+    listen(busy, "a", "b", "c")
+    oldest.pub("a", "more data than that"), trial.expect(busy)
+    push(trial, "buyer", limits={"conn": 2})
+    trial.closed(newest), trial.closed(newer)
+    push(trial, "buyer", limits={"subs": 2})
+    trial.closed(busy), trial.quiet(oldest)
+
+
+def tier(**limits):
+    return {"mem_storage": 0, "disk_storage": 1000, "streams": 2, "consumer": 1, **limits}
+
+
+@scenario(**OPERATED)
+def a_tier_limits_the_streams_with_its_replicas(trial):
+    def create(name, **config):
+        trial.api(f"STREAM.CREATE.{name}", {"name": name, **config}, wire, keep=())
+
+    push(trial, "buyer", limits={"tiered_limits": {"R3": tier()}})
+    wire = user_of(trial, "buyer")
+    create("S")
+    push(trial, "buyer", limits={"tiered_limits": {"R1": tier(), "R3": tier(streams=5)}})
+    create("M", storage="memory"), create("S", max_bytes=600), create("T", max_bytes=600)
+    create("T"), create("U")
+    for name in "CD":
+        body = {"stream_name": "S", "config": {"durable_name": name}}
+        trial.api(f"CONSUMER.CREATE.S.{name}", body, wire, keep=())
+        trial.note(wire.request("T", bytes(600)))
+    trial.api("INFO", None, wire, keep=("storage", "streams", "consumers", "limits", "tiers"))

@@ -354,10 +354,14 @@ void client_rebind(Client *client, const AuthUser *user) {
     if (client->user != user)
         auth_release(client->user);
     client->user = user;
-    responses_free(client->responses);
-    client->responses = NULL;
-    if (user->permissions && permissions_responses(user->permissions, &max, &expire_ns))
+    if (!user->permissions || !permissions_responses(user->permissions, &max, &expire_ns)) {
+        responses_free(client->responses);
+        client->responses = NULL;
+    } else if (client->responses) {
+        responses_set_limits(client->responses, max, expire_ns);
+    } else {
         client->responses = responses_new(max, expire_ns);
+    }
     client_apply_limits(client);
     client_limit_stay(client);
 }

@@ -111,8 +111,8 @@ typedef struct ClientsMain {
     uint64_t *open_by_worker;
     uint64_t open;
     uint64_t rate_began_ns, handshakes; /* those of this second */
-    VEC(uint64_t) open_by_account;      /* [account * workers + worker] */
-    ClosedClient **ring;                /* ring_cap slots once used */
+    VEC(uint64_t) open_by_account;
+    ClosedClient **ring; /* ring_cap slots once used */
     size_t ring_cap, ring_at, ring_len;
     void (*done)(void *cookie);
     void *cookie;
@@ -329,14 +329,14 @@ void client_log(const Client *client, LogLevel level, const char *format, ...)
             client_log((client), (level), __VA_ARGS__);                                            \
     } while (0)
 
-/* clients.c */
+/* clients_quota.c */
 typedef enum AccountEvent { ACCOUNT_JOIN, ACCOUNT_LEAVE, ACCOUNT_ASK } AccountEvent;
 /* Tells the main worker, which counts the connections of accounts. ACCOUNT_ASK, after ACCOUNT_JOIN:
  * client_on_account_verdict comes. */
 void clients_post_account(Clients *clients, const Client *client, AccountEvent event);
 
-/* On the main worker: open connections of an account on that worker; valid until the next call. */
-uint64_t *clients_open_of_account(Clients *main, size_t account, unsigned worker);
+/* On the main worker, which has new options. */
+void clients_on_new_quotas(Clients *main);
 
 /* closed_client.c */
 /* Remembers texts and subscriptions while they are there. */

@@ -15,20 +15,6 @@ typedef struct AcceptMail {
     uint64_t cid;
 } AcceptMail;
 
-/* To the main worker and, for ACCOUNT_ASK, back. */
-typedef struct AccountMail {
-    Mail mail; /* first */
-    AccountEvent event;
-    bool is_admitted;
-    uint64_t cid;
-    size_t account;
-    Worker *from;
-} AccountMail;
-
-static Worker *main_of(const Worker *worker) {
-    return worker->all[worker->count];
-}
-
 static bool is_main(const Worker *worker) {
     return worker->index == worker->count;
 }
@@ -181,54 +167,4 @@ void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec, ClientCoo
 
 void clients_accept_mqtt(Clients *main, int fd, ConnCodec *codec, ClientDialect *dialect) {
     accept_any(main, fd, codec, NULL, dialect);
-}
-
-static void account_verdict_arrives(Worker *here, Mail *mail) {
-    AccountMail *account = CONTAINER_OF(mail, AccountMail, mail);
-    client_on_account_verdict(here->clients, account->cid, account->is_admitted);
-    mem_free(account);
-}
-
-uint64_t *clients_open_of_account(Clients *main, size_t account, unsigned worker) {
-    ClientsMain *own = main->main;
-    size_t at = account * main->home->count + worker;
-    while (own->open_by_account.len <= at)
-        vec_push(&own->open_by_account, 0);
-    return &own->open_by_account.at[at];
-}
-
-static uint64_t open_everywhere(Clients *main, size_t account) {
-    uint64_t sum = 0;
-    for (unsigned i = 0; i < main->home->count; i++)
-        sum += *clients_open_of_account(main, account, i);
-    return sum;
-}
-
-static void account_arrives(Worker *here, Mail *mail) {
-    AccountMail *account = CONTAINER_OF(mail, AccountMail, mail);
-    Clients *clients = here->clients;
-    const ClientOptions *options = clients->options;
-
-    if (account->event == ACCOUNT_ASK) {
-        uint64_t max = account->account < options->account_limit_count
-                           ? options->account_limits[account->account].max_connections
-                           : 0;
-        account->is_admitted = max == 0 || open_everywhere(clients, account->account) <= max;
-        account->mail.arrive = account_verdict_arrives;
-        worker_post(here, account->from, &account->mail);
-        return;
-    }
-    *clients_open_of_account(clients, account->account, account->from->index) +=
-        account->event == ACCOUNT_JOIN ? 1 : (uint64_t)-1;
-    mem_free(account);
-}
-
-void clients_post_account(Clients *clients, const Client *client, AccountEvent event) {
-    AccountMail *account = mem_zalloc(sizeof *account);
-    account->mail.arrive = account_arrives;
-    account->event = event;
-    account->cid = client->cid;
-    account->account = account_index(client->account);
-    account->from = clients->home;
-    worker_post(clients->home, main_of(clients->home), &account->mail);
 }

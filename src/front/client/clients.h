@@ -56,6 +56,9 @@ void clients_accept_mqtt(Clients *main, int fd, ConnCodec *codec, ClientDialect 
 MUST_CHECK Status clients_reload(Clients *main, const ClientOptions *options,
                                  const AuthOptions *auth, Buf *out_error);
 
+/* Closes the newest clients of an account that has too many in the cluster. */
+void clients_trim_account(Clients *main, size_t account);
+
 /* Copies: for what changes without a reload. Clients are sent INFO anew. */
 void clients_tell(Clients *main, const ClientOptions *options);
 

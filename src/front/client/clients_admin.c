@@ -15,10 +15,7 @@ struct Order {
     uint64_t cid;
     uint64_t grace_ns, duration_ns;
     uint64_t excess; /* so many are to be closed */
-    size_t account;  /* of this one, or ANY_ACCOUNT */
 };
-
-static const size_t ANY_ACCOUNT = SIZE_MAX;
 
 /* Lame duck closes this often, a few each time. */
 enum { CLOSING_STEP_MS = 50 };
@@ -64,7 +61,7 @@ static void keep_or_close(Client *client, const AuthUser *user, Status why) {
         client_apply_limits(client);
         return;
     }
-    const uint64_t payload_max = client->payload_max;
+    const uint64_t payload_max = client->payload_max, subs_max = client->subs_max;
     if (!user) {
         close_for_loss(client, why);
         return;
@@ -77,6 +74,8 @@ static void keep_or_close(Client *client, const AuthUser *user, Status why) {
         return;
     }
     client_recheck_subs(client);
+    if (client->subs_max < subs_max && client->subs.len > client->subs_max)
+        client_close(client, CLOSE_MAX_SUBSCRIPTIONS, "maximum subscriptions exceeded");
     if (client->payload_max != payload_max)
         send_info_update(client);
 }
@@ -103,6 +102,8 @@ static void obey_reload(Clients *clients, Order *order) {
     vec_done(&all);
     credentials_free(old);
     owned_options_free(old_options);
+    if (clients->main)
+        clients_on_new_quotas(clients);
 }
 
 static void obey_tell(Clients *clients, Order *order) {
@@ -117,29 +118,20 @@ static void obey_tell(Clients *clients, Order *order) {
     owned_options_free(old);
 }
 
-static bool is_in(const Client *client, size_t account) {
-    return client_is_open(client) &&
-           (account == ANY_ACCOUNT ||
-            (client->account && account_index(client->account) == account));
-}
-
 static void obey_close_excess(Clients *clients, Order *order) {
-    bool is_any = order->account == ANY_ACCOUNT;
     uint64_t cid, left = order->excess;
     void *client;
 
     for (size_t i = 0; left > 0 && map64_next(&clients->by_cid, &i, &cid, &client);) {
-        if (!is_in(client, order->account))
+        if (!client_is_open(client))
             continue;
-        client_close(client, is_any ? CLOSE_MAX_CONNECTIONS : CLOSE_MAX_ACCOUNT_CONNECTIONS,
-                     is_any ? "maximum connections exceeded"
-                            : "maximum account active connections exceeded");
+        client_close(client, CLOSE_MAX_CONNECTIONS, "maximum connections exceeded");
         left--;
     }
 }
 
 /* open: on each worker; overwritten. Takes from those that have most. */
-static void close_excess(Clients *main, uint64_t *open, uint64_t max, size_t account) {
+static void close_excess(Clients *main, uint64_t *open, uint64_t max) {
     unsigned count = main->home->count;
     uint64_t sum = 0;
 
@@ -155,7 +147,6 @@ static void close_excess(Clients *main, uint64_t *open, uint64_t max, size_t acc
         uint64_t share = open[most] > second ? open[most] - second : 1;
         Order *order = order_new(obey_close_excess);
         order->excess = share < sum - max ? share : sum - max;
-        order->account = account;
         open[most] -= order->excess;
         sum -= order->excess;
         send_order(main, most, order);
@@ -168,12 +159,7 @@ static void enforce_max_connections(Clients *main, const ClientOptions *options)
     uint64_t *open = mem_alloc(count * sizeof *open);
 
     memcpy(open, main->main->open_by_worker, count * sizeof *open);
-    close_excess(main, open, options->max_connections, ANY_ACCOUNT);
-    for (size_t account = 0; account < options->account_limit_count; account++) {
-        for (unsigned i = 0; i < count; i++)
-            open[i] = *clients_open_of_account(main, account, i);
-        close_excess(main, open, options->account_limits[account].max_connections, account);
-    }
+    close_excess(main, open, options->max_connections);
     mem_free(open);
 }
 

@@ -17,6 +17,7 @@ static const char *const TEXTS[] = {
     [CLOSE_MAX_CONNECTIONS] = "Maximum Connections Exceeded",
     [CLOSE_MAX_ACCOUNT_CONNECTIONS] = "Maximum Account Connections Exceeded",
     [CLOSE_MAX_PAYLOAD] = "Maximum Message Payload Exceeded",
+    [CLOSE_MAX_SUBSCRIPTIONS] = "Maximum Subscriptions Exceeded",
     [CLOSE_MAX_CONTROL_LINE] = "Maximum Control Line Exceeded",
     [CLOSE_SHUTDOWN] = "Server Shutdown",
     [CLOSE_NO_RESPONDERS_NEEDS_HEADERS] = "No Responders Requires Headers",

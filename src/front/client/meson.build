@@ -21,6 +21,7 @@ client_sources = files(
   'clients.c',
   'clients_admin.c',
   'clients_monitor.c',
+  'clients_quota.c',
   'close_reason.c',
   'closed_client.c',
   'connz.c',

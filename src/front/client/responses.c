@@ -20,9 +20,13 @@ struct Responses {
 Responses *responses_new(uint64_t max, uint64_t expire_ns) {
     Responses *responses = mem_zalloc(sizeof *responses);
     list_init(&responses->by_age);
+    responses_set_limits(responses, max, expire_ns);
+    return responses;
+}
+
+void responses_set_limits(Responses *responses, uint64_t max, uint64_t expire_ns) {
     responses->max = max;
     responses->expire_ns = expire_ns;
-    return responses;
 }
 
 static Slice subject_of(const Permit *permit) {

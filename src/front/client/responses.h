@@ -13,6 +13,8 @@ typedef struct Responses Responses;
 
 /* max messages within expire_ns each; 0 = no limit. */
 Responses *responses_new(uint64_t max, uint64_t expire_ns);
+/* Other limits, for the permits that it has too. */
+void responses_set_limits(Responses *responses, uint64_t max, uint64_t expire_ns);
 /* NULL-safe. */
 void responses_free(Responses *responses);
 

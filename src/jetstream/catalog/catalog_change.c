@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/tiers.h"
 #include "proto/timefmt.h"
 
 /* STREAM.CREATE, UPDATE and DELETE: checked against the applied state, proposed, decided in apply.
@@ -80,7 +81,10 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
     more += !old && more == 0 && (max == 0 || (is_memory ? reserves->memory : reserves->file) > 0);
     bool is_counted = !old && mine->max_streams > 0;
     Taken account = {0};
+    ApiError error = tiers_check(call, config, old);
 
+    if (api_failed(error))
+        return error;
     if (is_counted || more > 0)
         account = sum_taken(call->js->catalog, call->account, config->storage);
     if (is_counted && account.streams >= mine->max_streams)
@@ -110,6 +114,7 @@ Proposal *catalog_new_proposal(Catalog *catalog, ApiCall *call) {
 void proposal_reserve(Proposal *proposal, const StreamConfig *config, const StreamConfig *old) {
     proposal->is_new = !old;
     proposal->storage = config->storage;
+    proposal->replicas = config->num_replicas;
     proposal->reserve = reserved_by_replicas(config) - (old ? reserved_by_replicas(old) : 0);
     proposal->replica_reserve = (int64_t)stream_config_reserves(config);
 }
@@ -180,7 +185,7 @@ static const StreamConfig *find_config(const void *cookie, Slice name) {
 /* Serves until call goes. */
 static ConfigLimits limits_for(const ApiCall *call, const StreamConfig *config) {
     ConfigLimits limits =
-        jetstream_config_limits(call->js->options, account_index(call->account), config->storage);
+        jetstream_config_limits(call->js->options, account_index(call->account), config);
     limits.is_clustered = call->js->catalog->members != NULL;
     limits.find = find_config;
     limits.cookie = call;

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "jetstream/catalog/survey.h"
+#include "jetstream/catalog/tiers.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
 
@@ -107,7 +108,15 @@ static int64_t shown(int64_t limit) {
     return limit > 0 ? limit : -1;
 }
 
+/* An account with tiers, and a tier that it lacks, show zeros. */
 static void write_limits(Buf *out, const JetStreamAccountLimits *limits) {
+    if (limits->tiers || limits->is_absent) {
+        buf_append_lit(out, ",\"limits\":{\"max_memory\":0,\"max_storage\":0,\"max_streams\":0,"
+                            "\"max_consumers\":0,\"max_ack_pending\":0,"
+                            "\"memory_max_stream_bytes\":0,\"storage_max_stream_bytes\":0,"
+                            "\"max_bytes_required\":false}");
+        return;
+    }
     buf_printf(out,
                ",\"limits\":{\"max_memory\":%lld,\"max_storage\":%lld,\"max_streams\":%lld,\"max_"
                "consumers\":%lld,"
@@ -120,6 +129,31 @@ static void write_limits(Buf *out, const JetStreamAccountLimits *limits) {
                (long long)shown(limits->max_memory_stream_bytes),
                (long long)shown(limits->max_file_stream_bytes),
                limits->max_bytes_required ? "true" : "false");
+}
+
+static void write_tiers(Buf *out, const Survey *survey, const ApiCall *call) {
+    const JetStreamAccountLimits *tiers =
+        jetstream_limits(call->js->options, survey->account)->tiers;
+    if (tiers == NULL)
+        return;
+    buf_append_lit(out, ",\"tiers\":{");
+    for (int i = 0; i < JETSTREAM_TIERS; i++) {
+        const char name[] = {'R', (char)('1' + i), 0};
+        TierStreams streams = tiers_count(call, i + 1);
+        if (tiers[i].is_absent && streams.count == 0)
+            continue;
+        json_add_name(out, name);
+        buf_append_char(out, '{');
+        json_add_u64(out, "memory", survey->tiers[i].memory);
+        json_add_u64(out, "storage", survey->tiers[i].storage);
+        json_add_u64(out, "reserved_memory", (uint64_t)streams.reserved[STORAGE_MEMORY]);
+        json_add_u64(out, "reserved_storage", (uint64_t)streams.reserved[STORAGE_FILE]);
+        json_add_u64(out, "streams", (uint64_t)streams.count);
+        json_add_u64(out, "consumers", survey->tiers[i].consumers);
+        write_limits(out, &tiers[i]);
+        buf_append_char(out, '}');
+    }
+    buf_append_char(out, '}');
 }
 
 static void end_account(Survey *survey, ApiCall *call) {
@@ -139,6 +173,7 @@ static void end_account(Survey *survey, ApiCall *call) {
     json_add_text_unless_empty(&out, "domain", options->domain);
     buf_printf(&out, ",\"api\":{\"level\":%d,\"total\":%llu,\"errors\":%llu}", SERVER_API_LEVEL,
                (unsigned long long)sum->api_total, (unsigned long long)sum->api_errors);
+    write_tiers(&out, survey, call);
     api_finish(call, &out);
 }
 

@@ -123,6 +123,7 @@ typedef struct Proposal {
     size_t account;
     bool is_new;
     Storage storage;
+    int64_t replicas;               /* of its config; 0: it has none */
     int64_t reserve;                /* bytes more, of all its replicas */
     int64_t replica_reserve;        /* of each new replica, */
     uint32_t servers[ASSIGNED_MAX]; /* on these servers */

@@ -86,7 +86,7 @@ static void fit_replicas(const ApiCall *call, StreamConfig *config) {
 static ApiError check(ApiCall *call, StreamConfig *config) {
     Catalog *catalog = call->js->catalog;
     ConfigLimits limits =
-        jetstream_config_limits(call->js->options, account_index(call->account), config->storage);
+        jetstream_config_limits(call->js->options, account_index(call->account), config);
 
     if (config->name.len == 0)
         config->name = arena_copy(config->arena, call->stream);

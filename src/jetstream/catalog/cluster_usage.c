@@ -5,22 +5,33 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/stream/usage.h"
 
-/* CATALOG_USAGE, little-endian: one for each account, with its name behind it. */
+/* CATALOG_USAGE, little-endian: one for each account or tier, with the account's name behind it. */
 typedef struct __attribute__((packed)) UsageSaid {
     uint64_t file, memory;
     uint32_t name_len;
+    uint8_t tier;
 } UsageSaid;
+
+enum { SUMS_OF_ACCOUNT = 1 + JETSTREAM_TIERS };
+
+/* tier 0: the account as a whole. */
+static bool is_limited(const JetStream *js, size_t account, unsigned tier) {
+    const JetStreamAccountLimits *limits = jetstream_limits(js->options, account);
+    return tier ? limits->tiers != NULL : limits->max_file >= 0 || limits->max_memory >= 0;
+}
 
 static void tell_own(JetStream *js) {
     Buf body = {0};
 
-    for (size_t i = 0; i < js->account_count; i++) {
-        const JetStreamAccountLimits *limits = jetstream_limits(js->options, i);
-        if (limits->max_file < 0 && limits->max_memory < 0)
+    for (size_t i = 0; i < js->account_count * SUMS_OF_ACCOUNT; i++) {
+        size_t account = i / SUMS_OF_ACCOUNT;
+        uint8_t tier = (uint8_t)(i % SUMS_OF_ACCOUNT);
+        if (!is_limited(js, account, tier))
             continue;
-        Slice name = account_name(bus_account(js->home->bus, i));
-        const UsageSaid said = {usage_of_account(js, i, STORAGE_FILE),
-                                usage_of_account(js, i, STORAGE_MEMORY), (uint32_t)name.len};
+        Slice name = account_name(bus_account(js->home->bus, account));
+        const UsageSaid said = {usage_of_account(js, account, tier, STORAGE_FILE),
+                                usage_of_account(js, account, tier, STORAGE_MEMORY),
+                                (uint32_t)name.len, tier};
         if (said.file == 0 && said.memory == 0)
             continue;
         buf_append_bytes(&body, &said, sizeof said);
@@ -41,26 +52,32 @@ static void add_up(const JetStream *js, Slice body, UsageSaid *sums) {
         const Account *account =
             bus_account_by_name(js->home->bus, slice_first(body, said.name_len));
         body = slice_from_at(body, said.name_len);
-        if (!account || account_index(account) >= js->account_count)
+        if (!account || account_index(account) >= js->account_count || said.tier > JETSTREAM_TIERS)
             continue;
-        sums[account_index(account)].file += said.file;
-        sums[account_index(account)].memory += said.memory;
+        UsageSaid *sum = &sums[account_index(account) * SUMS_OF_ACCOUNT + said.tier];
+        sum->file += said.file;
+        sum->memory += said.memory;
     }
 }
 
 void catalog_share_usage(Catalog *catalog) {
     JetStream *js = catalog->js;
-    UsageSaid *sums = arena_alloc(js->home->turn, js->account_count * sizeof *sums);
+    size_t count = js->account_count * SUMS_OF_ACCOUNT;
+    UsageSaid *sums = arena_alloc(js->home->turn, count * sizeof *sums);
     const Member *member;
 
     tell_own(js);
-    memset(sums, 0, js->account_count * sizeof *sums);
+    memset(sums, 0, count * sizeof *sums);
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         if (!member_is_gone(member) && far_server_is_online(member->server, js->home->now_ns))
             add_up(js, buf_slice(&member->usage), sums);
-    for (size_t i = 0; i < js->account_count; i++) {
-        usage_set_elsewhere(js, i, STORAGE_FILE, sums[i].file);
-        usage_set_elsewhere(js, i, STORAGE_MEMORY, sums[i].memory);
+    for (size_t i = 0; i < count; i++) {
+        size_t account = i / SUMS_OF_ACCOUNT;
+        unsigned tier = (unsigned)(i % SUMS_OF_ACCOUNT);
+        if (!is_limited(js, account, tier))
+            continue;
+        usage_set_elsewhere(js, account, tier, STORAGE_FILE, sums[i].file);
+        usage_set_elsewhere(js, account, tier, STORAGE_MEMORY, sums[i].memory);
     }
 }
 

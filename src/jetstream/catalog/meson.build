@@ -37,6 +37,7 @@ jetstream_sources += files(
   'server_change.c',
   'step_down.c',
   'survey.c',
+  'tiers.c',
   'unfit.c',
 )
 jetstream_tests += files(

@@ -8,7 +8,7 @@
 
 /* A question: u64 its number | u8 kind | u16 account_len | account | u32 groups. An answer: u64
  * number | of SURVEY_STREAMS for each stream u32 group, u32 len, JSON | of SURVEY_ACCOUNT
- * USAGE_FIELDS u64.
+ * USAGE_FIELDS u64, then a TierUsage for each tier.
  */
 enum { NUMBER_BYTES = 8, USAGE_FIELDS = 7 };
 
@@ -65,8 +65,14 @@ static void visit_for_account(Survey *survey, JetStream *js) {
     sum->api_errors += usage->api_errors;
     for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
         const Stream *stream = value;
-        if (account_index(stream->account) == survey->account && stream->is_started)
-            sum->consumers += consumer_set_visible_count(stream->serving);
+        if (account_index(stream->account) != survey->account)
+            continue;
+        TierUsage *tier = &survey->tiers[jetstream_tier_of(stream->config->num_replicas) - 1];
+        size_t consumers = stream->is_started ? consumer_set_visible_count(stream->serving) : 0;
+        sum->consumers += consumers;
+        tier->consumers += consumers;
+        *(stream->config->storage == STORAGE_MEMORY ? &tier->memory : &tier->storage) +=
+            stream->state.bytes;
     }
 }
 
@@ -98,6 +104,8 @@ static void tell_asker(Survey *survey, Catalog *catalog) {
     }
     for (size_t i = 0; survey->kind == SURVEY_ACCOUNT && i < USAGE_FIELDS; i++)
         buf_append_bytes(&body, usage_field(&survey->sum, i), sizeof(uint64_t));
+    if (survey->kind == SURVEY_ACCOUNT)
+        buf_append_bytes(&body, survey->tiers, sizeof survey->tiers);
     catalog->js->far_ops->tell(catalog->js->far_ops->cookie, slice_from_at(asker, NUMBER_BYTES),
                                CATALOG_ANSWER, buf_slice(&body));
     buf_done(&body);
@@ -133,6 +141,13 @@ static void on_answer(FarAsk *ask, Slice answer) {
         memcpy(&value, answer.ptr, sizeof value);
         *usage_field(&survey->sum, i) += value;
         answer = slice_from_at(answer, sizeof value);
+    }
+    for (size_t i = 0; i < JETSTREAM_TIERS && answer.len >= sizeof survey->tiers; i++) {
+        TierUsage tier;
+        memcpy(&tier, answer.ptr + i * sizeof tier, sizeof tier);
+        survey->tiers[i].memory += tier.memory;
+        survey->tiers[i].storage += tier.storage;
+        survey->tiers[i].consumers += tier.consumers;
     }
 }
 

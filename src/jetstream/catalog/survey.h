@@ -12,6 +12,11 @@ typedef struct SurveyItem {
 
 typedef enum SurveyKind { SURVEY_STREAMS = 1, SURVEY_ACCOUNT = 2 } SurveyKind; /* on the wire */
 
+/* What the streams with one number of replicas hold. On the wire. */
+typedef struct TierUsage {
+    uint64_t memory, storage, consumers;
+} TierUsage;
+
 typedef struct Survey {
     Mail mail;     /* private */
     FarAsk ask;    /* private */
@@ -23,6 +28,7 @@ typedef struct Survey {
     uint64_t total, offset;                            /* the caller's own */
     void (*end)(struct Survey *survey, ApiCall *call); /* takes call; not survey */
     JetStreamUsage sum;                                /* SURVEY_ACCOUNT */
+    TierUsage tiers[JETSTREAM_TIERS];                  /* the same */
     size_t item_count;
     SurveyItem items[]; /* SURVEY_STREAMS */
 } Survey;

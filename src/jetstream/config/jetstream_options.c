@@ -14,12 +14,13 @@ static int64_t narrower(int64_t a, int64_t b) {
 }
 
 ConfigLimits jetstream_config_limits(const JetStreamOptions *options, size_t account,
-                                     Storage storage) {
-    const JetStreamAccountLimits *mine = jetstream_limits(options, account);
+                                     const StreamConfig *config) {
+    const JetStreamAccountLimits *mine =
+        jetstream_tier(jetstream_limits(options, account), config->num_replicas);
     ConfigLimits limits = options->limits;
 
-    limits.max_stream_bytes =
-        narrower(limits.max_stream_bytes, storage == STORAGE_MEMORY ? mine->max_memory_stream_bytes
+    limits.max_stream_bytes = narrower(limits.max_stream_bytes, config->storage == STORAGE_MEMORY
+                                                                    ? mine->max_memory_stream_bytes
                                                                     : mine->max_file_stream_bytes);
     limits.max_ack_pending = narrower(limits.max_ack_pending, mine->max_ack_pending);
     limits.max_bytes_required = limits.max_bytes_required || mine->max_bytes_required;

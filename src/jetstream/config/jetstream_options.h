@@ -8,6 +8,8 @@
 #include "jetstream/config/stream_config.h"
 #include "journal/journal.h"
 
+enum { JETSTREAM_TIERS = 5 };
+
 /* What one account may have; -1 = no limit. */
 typedef struct JetStreamAccountLimits {
     int64_t max_memory, max_file; /* bytes */
@@ -15,6 +17,10 @@ typedef struct JetStreamAccountLimits {
     int64_t max_memory_stream_bytes, max_file_stream_bytes;
     bool max_bytes_required;
     bool is_deduplicated; /* as in JetStreamOptions */
+    bool is_absent;       /* of a tier: the account does not have it */
+    /* NULL, or in place of the limits above: those of streams with 1, 2 ... JETSTREAM_TIERS
+     * replicas. */
+    const struct JetStreamAccountLimits *tiers;
 } JetStreamAccountLimits;
 
 /* Of batches; 0 = the default. */
@@ -61,6 +67,15 @@ typedef struct JetStreamOptions {
 
 /* The account's limits, or those of an account without any. */
 const JetStreamAccountLimits *jetstream_limits(const JetStreamOptions *options, size_t account);
-/* The server's config limits narrowed by the account's, for streams of that storage. */
+/* 1 to JETSTREAM_TIERS, also for a config that is not checked yet. */
+static inline unsigned jetstream_tier_of(int64_t replicas) {
+    return replicas > 1 && replicas <= JETSTREAM_TIERS ? (unsigned)replicas : 1;
+}
+/* Of an account's limits, those for streams with so many replicas. */
+static inline const JetStreamAccountLimits *jetstream_tier(const JetStreamAccountLimits *account,
+                                                           int64_t replicas) {
+    return account->tiers ? &account->tiers[jetstream_tier_of(replicas) - 1] : account;
+}
+/* The server's config limits narrowed by the account's, for that stream. */
 ConfigLimits jetstream_config_limits(const JetStreamOptions *options, size_t account,
-                                     Storage storage);
+                                     const StreamConfig *config);

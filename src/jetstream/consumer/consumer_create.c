@@ -115,7 +115,9 @@ static ApiError check_unique(ConsumerSet *set, Consumer *self, const ConsumerCon
 static int64_t consumers_max(const Stream *stream) {
     const JetStreamOptions *options = stream->js->options;
     int64_t own = stream->config->max_consumers;
-    int64_t account = jetstream_limits(options, account_index(stream->account))->max_consumers;
+    const JetStreamAccountLimits *limits =
+        jetstream_limits(options, account_index(stream->account));
+    int64_t account = jetstream_tier(limits, stream->config->num_replicas)->max_consumers;
 
     if (own <= 0 || (account > 0 && account < own))
         own = account > 0 ? account : options->max_consumers_default;
@@ -364,8 +366,8 @@ void consumer_set_create(ConsumerSet *set, ConsumerRequest *request, Slice name,
     ASSERT_HOME(set);
     ConsumerConfig *config = request->config;
     const Stream *stream = set->stream;
-    ConfigLimits limits = jetstream_config_limits(
-        stream->js->options, account_index(stream->account), stream->config->storage);
+    ConfigLimits limits = jetstream_config_limits(stream->js->options,
+                                                  account_index(stream->account), stream->config);
     char generated[GENERATED_NAME_LEN];
     request->config = NULL;
     name = prepare_copier(set, config, name);

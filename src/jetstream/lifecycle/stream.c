@@ -27,7 +27,9 @@ StreamConfig *stream_take_config(Stream *stream, StreamConfig *config) {
     StreamConfig *old = stream->config;
     *reserved_of(stream) += stream_config_reserves(config);
     *reserved_of(stream) -= stream_config_reserves(old);
+    usage_count(stream, -(int64_t)stream->state.bytes); /* it may change its tier */
     stream->config = config;
+    usage_count(stream, (int64_t)stream->state.bytes);
     stream_parts_configure(stream);
     stream_blobs_configure(stream);
     sources_configure(stream);

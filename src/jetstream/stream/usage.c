@@ -3,9 +3,10 @@
 #include "base/mem.h"
 #include "io/atomic_count.h"
 #include "jetstream/consumer/consumer_set.h"
+#include "jetstream/stream/stream_parts.h"
 
 enum { FILE_OVERHEAD = 22 + 8, FILE_HEADERS_OVERHEAD = 4, MEMORY_OVERHEAD = 16 };
-enum { OF_SERVER, OF_ACCOUNTS };
+enum { OF_SERVER, OF_ACCOUNTS, ROWS_OF_ACCOUNT = 1 + JETSTREAM_TIERS };
 
 typedef struct UsageSum {
     AtomicCount bytes;          /* held by the streams at home here */
@@ -15,20 +16,24 @@ typedef struct UsageSum {
 } UsageSum;
 
 struct UsageTable {
-    UsageSum rows[0][2]; /* OF_SERVER, then the accounts; by Storage */
+    UsageSum rows[0][2]; /* OF_SERVER, then each account with its tiers; by Storage */
 };
+
+static size_t row_at(size_t account, unsigned tier) {
+    return OF_ACCOUNTS + account * ROWS_OF_ACCOUNT + tier;
+}
 
 UsageTable *usage_table_new(size_t accounts) {
     UsageTable *table;
 
-    return mem_zalloc(sizeof *table + (OF_ACCOUNTS + accounts) * sizeof table->rows[0]);
+    return mem_zalloc(sizeof *table + row_at(accounts, 0) * sizeof table->rows[0]);
 }
 
 UsageTable *usage_table_grow(UsageTable *table, size_t before, size_t accounts) {
     size_t row = sizeof table->rows[0];
 
-    table = mem_realloc(table, sizeof *table + (OF_ACCOUNTS + accounts) * row);
-    memset(table->rows[OF_ACCOUNTS + before], 0, (accounts - before) * row);
+    table = mem_realloc(table, sizeof *table + row_at(accounts, 0) * row);
+    memset(table->rows[row_at(before, 0)], 0, (accounts - before) * ROWS_OF_ACCOUNT * row);
     return table;
 }
 
@@ -41,7 +46,11 @@ static unsigned kind_of(const Stream *stream) {
 }
 
 static size_t row_of(const Stream *stream) {
-    return OF_ACCOUNTS + account_index(stream->account);
+    return row_at(account_index(stream->account), 0);
+}
+
+static unsigned tier_of(const Stream *stream) {
+    return jetstream_tier_of(stream->config->num_replicas);
 }
 
 static void add(UsageSum *sum, int64_t bytes) {
@@ -65,6 +74,7 @@ void usage_count(Stream *stream, int64_t bytes) {
     UsageTable *table = stream->js->held;
     add(&table->rows[OF_SERVER][kind_of(stream)], bytes);
     add(&table->rows[row_of(stream)][kind_of(stream)], bytes);
+    add(&table->rows[row_of(stream) + tier_of(stream)][kind_of(stream)], bytes);
 }
 
 static void note(Stream *stream, uint64_t bytes) {
@@ -101,15 +111,34 @@ static uint64_t held_in_cluster(const JetStream *js, size_t row, unsigned kind) 
     return held(js, row, kind) + atomic_count_get(&js->held->rows[row][kind].elsewhere);
 }
 
-uint64_t usage_of_account(const JetStream *js, size_t account, Storage storage) {
-    return held(js, OF_ACCOUNTS + account, storage);
+uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, Storage storage) {
+    return held(js, row_at(account, tier), storage);
 }
 
-void usage_set_elsewhere(JetStream *js, size_t account, Storage storage, uint64_t bytes) {
+void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage storage,
+                         uint64_t bytes) {
     for (unsigned i = 0; i < js->home->count; i++) {
         UsageTable *table = js->home->all[i]->jetstream->held;
-        atomic_count_set(&table->rows[OF_ACCOUNTS + account][storage].elsewhere, bytes);
+        atomic_count_set(&table->rows[row_at(account, tier)][storage].elsewhere, bytes);
     }
+}
+
+/* The limit of a tier is for one replica. */
+static ApiError check_tier(const JetStream *js, size_t account, unsigned tier, unsigned kind,
+                           uint64_t bytes) {
+    const JetStreamAccountLimits *limits =
+        jetstream_tier(jetstream_limits(js->options, account), tier);
+    int64_t max = kind == STORAGE_FILE ? limits->max_file : limits->max_memory;
+    if (limits->is_absent)
+        return api_error(JSNoLimitsErr);
+    if (max < 0)
+        return API_OK;
+    /* Until the other servers have told of their replicas, those here are the better measure. */
+    uint64_t here = held(js, row_at(account, tier), kind);
+    uint64_t mean = held_in_cluster(js, row_at(account, tier), kind) / tier;
+    return (here > mean ? here : mean) + bytes > (uint64_t)max
+               ? api_error(JSAccountResourcesExceededErr)
+               : API_OK;
 }
 
 ApiError usage_check(Stream *stream, const Record *record) {
@@ -123,10 +152,13 @@ ApiError usage_check(Stream *stream, const Record *record) {
         return api_error(JSInsufficientResourcesErr);
     const JetStreamAccountLimits *mine = jetstream_limits(options, account_index(stream->account));
     max = is_file ? mine->max_file : mine->max_memory;
-    if (max < 0 || !record)
+    if ((max < 0 && !mine->tiers) || !record)
         return API_OK;
     bool is_kept = stream->config->retention != RETENTION_INTEREST ||
                    consumer_set_visible_count(stream->consumers) > 0;
+    if (is_kept && mine->tiers)
+        return check_tier(js, account_index(stream->account), tier_of(stream), kind,
+                          stream->parts->intake.bytes + usage_of_record(stream, record));
     if (is_kept &&
         held_in_cluster(js, row_of(stream), kind) + usage_of_record(stream, record) > (uint64_t)max)
         return api_error(JSAccountResourcesExceededErr);
@@ -138,7 +170,9 @@ ApiError usage_check_bytes(const JetStream *js, size_t account, bool is_memory, 
     int64_t max = is_memory ? limits->max_memory : limits->max_file;
     unsigned kind = is_memory ? STORAGE_MEMORY : STORAGE_FILE;
 
-    if (max < 0 || held_in_cluster(js, OF_ACCOUNTS + account, kind) + bytes <= (uint64_t)max)
+    if (limits->tiers)
+        return check_tier(js, account, 1, kind, bytes);
+    if (max < 0 || held_in_cluster(js, row_at(account, 0), kind) + bytes <= (uint64_t)max)
         return API_OK;
     return api_error(JSAccountResourcesExceededErr);
 }

@@ -24,12 +24,13 @@ void usage_count(Stream *stream, int64_t bytes);
 void usage_propose(Stream *stream, const Record *record);
 void usage_land(Stream *stream, const Record *record);
 
-/* What an account holds on this server. */
-uint64_t usage_of_account(const JetStream *js, size_t account, Storage storage);
+/* What an account holds on this server in streams with `tier` replicas; tier 0: in all. */
+uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, Storage storage);
 /* On worker 0: what it holds on the other servers of the cluster. */
-void usage_set_elsewhere(JetStream *js, size_t account, Storage storage, uint64_t bytes);
+void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage storage,
+                         uint64_t bytes);
 
-/* Whether an account may have so many bytes more of that storage. */
+/* Whether an account may have so many bytes more of that storage, in streams of one replica. */
 ApiError usage_check_bytes(const JetStream *js, size_t account, bool is_memory, uint64_t bytes);
 
 /* Whether the message may be proposed: 10023 when the server holds more than it may; 10002 when the

@@ -70,6 +70,8 @@ typedef struct AccountOptions {
     bool is_configured; /* the file names it */
     bool has_jetstream;
     AccountJetStreamOptions jetstream;
+    AccountJetStreamOptions tiers[CLAIM_TIERS]; /* by replicas, from 1 */
+    unsigned tier_set;                          /* bit i: tiers[i] is there; 0: it has no tiers */
     int64_t max_connections, max_subs, max_payload, max_leafs; /* 0 or -1 = none of its own */
     PermissionsOptions default_permissions;
     MappingList mappings;

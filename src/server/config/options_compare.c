@@ -162,14 +162,22 @@ static void compare_blocks(const Options *old, const Options *now, Buf *changed)
     buf_done(&right);
 }
 
-bool options_keep_account_jetstream(const AccountOptions *a, const AccountOptions *b) {
-    const AccountJetStreamOptions *x = &a->jetstream, *y = &b->jetstream;
-    return a->has_jetstream == b->has_jetstream && x->max_memory == y->max_memory &&
-           x->max_file == y->max_file && x->max_streams == y->max_streams &&
-           x->max_consumers == y->max_consumers && x->max_ack_pending == y->max_ack_pending &&
+static bool is_account_limits_same(const AccountJetStreamOptions *x,
+                                   const AccountJetStreamOptions *y) {
+    return x->max_memory == y->max_memory && x->max_file == y->max_file &&
+           x->max_streams == y->max_streams && x->max_consumers == y->max_consumers &&
+           x->max_ack_pending == y->max_ack_pending &&
            x->memory_stream_max == y->memory_stream_max &&
            x->file_stream_max == y->file_stream_max &&
            x->max_bytes_required == y->max_bytes_required && x->dedup == y->dedup;
+}
+
+bool options_keep_account_jetstream(const AccountOptions *a, const AccountOptions *b) {
+    bool is_same = a->has_jetstream == b->has_jetstream && a->tier_set == b->tier_set &&
+                   is_account_limits_same(&a->jetstream, &b->jetstream);
+    for (size_t i = 0; i < CLAIM_TIERS && a->tier_set; i++)
+        is_same = is_same && is_account_limits_same(&a->tiers[i], &b->tiers[i]);
+    return is_same;
 }
 
 static bool is_limits_same(const JetStreamLimitsOptions *a, const JetStreamLimitsOptions *b) {

@@ -1,0 +1,154 @@
+/* The limit on an account's connections. The main worker counts them, admits new ones, and has the
+ * newest closed when there are too many. */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "cluster/connection_counts.h"
+#include "front/client/client_private.h"
+#include "monitor/gather.h"
+
+static uint64_t *open_of(Clients *main, size_t account) {
+    ClientsMain *own = main->main;
+    while (own->open_by_account.len <= account)
+        vec_push(&own->open_by_account, 0);
+    return &own->open_by_account.at[account];
+}
+
+/* 0 = none. */
+static uint64_t limit_of(const Clients *main, size_t account) {
+    const ClientOptions *options = main->options;
+    return account < options->account_limit_count ? options->account_limits[account].max_connections
+                                                  : 0;
+}
+
+/* Accounts come only while no worker runs. */
+static Slice name_of(const Clients *main, size_t account) {
+    return account_name(bus_account(main->home->all[0]->bus, account));
+}
+
+static ConnectionRoom room_of(const Clients *main, size_t account) {
+    uint64_t max = limit_of(main, account);
+    return max ? connection_counts_room(main->home->cluster, name_of(main, account),
+                                        CONNECTION_CLIENT, max)
+               : (ConnectionRoom){UINT64_MAX, UINT64_MAX};
+}
+
+/* ---- clients that come and go ---- */
+
+/* To the main worker and, for ACCOUNT_ASK, back. */
+typedef struct AccountMail {
+    Mail mail; /* first */
+    AccountEvent event;
+    bool is_admitted;
+    uint64_t cid;
+    size_t account;
+    Worker *from;
+} AccountMail;
+
+static void verdict_arrives(Worker *here, Mail *mail) {
+    AccountMail *asked = CONTAINER_OF(mail, AccountMail, mail);
+    client_on_account_verdict(here->clients, asked->cid, asked->is_admitted);
+    mem_free(asked);
+}
+
+/* The other servers never hear of a client that is refused. */
+static void event_arrives(Worker *here, Mail *mail) {
+    AccountMail *news = CONTAINER_OF(mail, AccountMail, mail);
+    Clients *main = here->clients;
+    uint64_t *open = open_of(main, news->account);
+
+    if (news->event == ACCOUNT_ASK) {
+        news->is_admitted = *open <= room_of(main, news->account).to_admit;
+        if (news->is_admitted)
+            connection_counts_set(here->cluster, name_of(main, news->account), CONNECTION_CLIENT,
+                                  *open);
+        news->mail.arrive = verdict_arrives;
+        worker_post(here, news->from, &news->mail);
+        return;
+    }
+    *open += news->event == ACCOUNT_JOIN ? 1 : (uint64_t)-1;
+    if (here->cluster)
+        connection_counts_lower(here->cluster, name_of(main, news->account), CONNECTION_CLIENT,
+                                *open);
+    mem_free(news);
+}
+
+void clients_post_account(Clients *clients, const Client *client, AccountEvent event) {
+    Worker *home = clients->home;
+    AccountMail *news = mem_alloc(sizeof *news);
+    *news = (AccountMail){.mail.arrive = event_arrives,
+                          .event = event,
+                          .cid = client->cid,
+                          .account = account_index(client->account),
+                          .from = home};
+    worker_post(home, home->all[home->count], &news->mail);
+}
+
+/* ---- too many ---- */
+
+/* Visits the workers twice: to list the account's clients, and to close the newest of them. */
+typedef struct Trim {
+    Gather gather;
+    size_t account, kept;
+    VEC(uint64_t) cids;
+} Trim;
+
+static void list_clients(Gather *gather, Worker *here) {
+    Trim *trim = CONTAINER_OF(gather, Trim, gather);
+    uint64_t cid;
+    void *value;
+    for (size_t i = 0; map64_next(&here->clients->by_cid, &i, &cid, &value);) {
+        const Client *client = value;
+        if (client_is_open(client) && client->account &&
+            account_index(client->account) == trim->account)
+            vec_push(&trim->cids, cid);
+    }
+}
+
+static void close_newest(Gather *gather, Worker *here) {
+    const Trim *trim = CONTAINER_OF(gather, Trim, gather);
+    for (size_t i = trim->kept; i < trim->cids.len; i++) {
+        Client *client = map64_get(&here->clients->by_cid, trim->cids.at[i]);
+        if (client)
+            client_close(client, CLOSE_MAX_ACCOUNT_CONNECTIONS,
+                         "maximum account active connections exceeded");
+    }
+}
+
+static void trim_free(Gather *gather) {
+    Trim *trim = CONTAINER_OF(gather, Trim, gather);
+    vec_done(&trim->cids);
+    mem_free(trim);
+}
+
+static int by_age(const void *a, const void *b) {
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+static void on_listed(Gather *gather) {
+    Trim *trim = CONTAINER_OF(gather, Trim, gather);
+    trim->kept = room_of(gather->main->clients, trim->account).to_keep;
+    if (trim->cids.len > 1)
+        qsort(trim->cids.at, trim->cids.len, sizeof trim->cids.at[0], by_age);
+    gather->visit = close_newest;
+    gather->finish = trim_free;
+    gather_start(gather, gather->main);
+}
+
+void clients_trim_account(Clients *main, size_t account) {
+    ASSERT_HOME(main);
+    if (*open_of(main, account) <= room_of(main, account).to_keep)
+        return;
+    Trim *trim = mem_alloc(sizeof *trim);
+    *trim = (Trim){.gather = {.visit = list_clients, .finish = on_listed}, .account = account};
+    gather_start(&trim->gather, main->home);
+}
+
+void clients_on_new_quotas(Clients *main) {
+    for (size_t i = 0; i < main->main->open_by_account.len; i++) {
+        connection_counts_set(main->home->cluster, name_of(main, i), CONNECTION_CLIENT,
+                              limit_of(main, i) ? *open_of(main, i) : 0);
+        clients_trim_account(main, i);
+    }
+}
