@@ -11,6 +11,15 @@ bool journal_has_damage(const JournalGroup *group) {
                                            : replica->is_damaged);
 }
 
+void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t group),
+                          void *cookie) {
+    LIST_FOR_EACH(link, &journal->ticks.awake) {
+        const Replica *replica = CONTAINER_OF(link, Replica, quiet.awake);
+        if (replica->is_damaged && !replica->is_gone)
+            visit(cookie, replica->group->id);
+    }
+}
+
 void journal_stop_replica(JournalGroup *group, const char *why) {
     Replica *replica = group->replica;
     if (!replica || replica->is_stopped)

@@ -13,6 +13,10 @@ bool journal_is_stopped(const JournalGroup *group);
 /* Stopped or not: its log or its data may be wrong. */
 bool journal_has_damage(const JournalGroup *group);
 
+/* The groups of this worker whose replica waits to be healed. Quiet groups cost nothing. */
+void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t group),
+                          void *cookie);
+
 /* The last entry of a replica's log. Who has the later one has more of what was acknowledged. 0
  * while it is partly filled. */
 typedef struct LastEntry {

@@ -61,6 +61,7 @@ def the_last_server_is_rescued_and_those_that_were_removed_stay_out(context):
             until_stored(n3, len(messages))
             n1.kill()
             n2.kill()
+            until(lambda: len(n3.get("/jsz")["meta_cluster"].get("replicas", [])) == 3, "all are listed")
             answer = administer(n3, "META.RESCUE", {"quorum_needed": 1})
             assert (answer["server"], answer["prev_quorum"], answer["new_quorum"]) == ("n3", 2, 1)
             until_meta(n3, 3, 1)

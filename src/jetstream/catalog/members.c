@@ -129,9 +129,11 @@ const FarServer *members_far(const Members *members, uint32_t number) {
 
 size_t members_each_far(const Members *members, const FarServer **list, size_t max) {
     size_t count = 0;
-    for (size_t i = 0; i < members->all.len && count < max; i++)
-        if (members->all.at[i].server->number != members->own_number)
-            list[count++] = members->all.at[i].server;
+    for (int gone = 0; gone < 2; gone++) /* if not all fit, gone ones are left out */
+        for (size_t i = 0; i < members->all.len && count < max; i++)
+            if (members->all.at[i].server->number != members->own_number &&
+                member_is_gone(&members->all.at[i]) == gone)
+                list[count++] = members->all.at[i].server;
     return count;
 }
 

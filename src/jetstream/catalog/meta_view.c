@@ -41,6 +41,8 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
         return;
     out_view->cluster = catalog->js->options->cluster_name;
     out_view->led_ns = catalog->led_ns;
+    if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns)
+        out_view->rescue_quorum = catalog->seat.rescue_quorum;
     out_view->log_bytes = journal_replica_log_bytes(&catalog->group);
     for (const Link *link = catalog->held.next; link != &catalog->held; link = link->next)
         out_view->pending++;
@@ -74,8 +76,12 @@ void meta_view_write(Buf *out, const char *member, const MetaView *view) {
     json_add_peer_id(out, "peer", group->leader);
     if (group_view_leads(group)) /* a follower does not know how far the others are */
         group_view_write_peers(out, group, false);
+    else if (group->leader.len == 0)
+        group_view_write_peers(out, group, true);
     json_add_u64(out, "cluster_size", group->count);
-    json_add_u64(out, "quorum_needed", group_view_quorum(group));
+    json_add_u64(out, "quorum_needed",
+                 view->rescue_quorum ? view->rescue_quorum : group_view_quorum(group));
+    json_add_true_if(out, "rescue", view->rescue_quorum > 0);
     json_add_u64(out, "pending", view->pending);
     json_add_u64(out, "pending_requests", view->pending);
     buf_append_lit(out, ",\"pending_infos\":0,\"snapshot\":{");

@@ -4,8 +4,9 @@
 #include "jetstream/call/group_view.h"
 
 typedef struct MetaView {
-    bool is_clustered; /* else the rest is zero: the server decides alone */
-    bool is_replacing; /* it has a new store, and not yet the replicas of the old one */
+    bool is_clustered;    /* else the rest is zero: the server decides alone */
+    bool is_replacing;    /* it has a new store, and not yet the replicas of the old one */
+    size_t rescue_quorum; /* of a META.RESCUE that waits; 0: none */
     Slice cluster;
     int64_t led_ns;                       /* wall: since when this server leads, if it does */
     size_t pending;                       /* API requests that wait for a leader */

@@ -182,14 +182,13 @@ static void sweep_returned(Worker *here, Mail *mail) {
     mem_free(sweep);
 }
 
-static void sweep_arrived(Worker *here, Mail *mail) {
-    Sweep *sweep = CONTAINER_OF(mail, Sweep, mail);
-    uint64_t group;
-    void *stream;
+static void note_damaged(void *cookie, uint32_t group) {
+    Sweep *sweep = cookie;
+    vec_push(&sweep->groups, group);
+}
 
-    for (size_t at = 0; map64_next(&here->jetstream->streams, &at, &group, &stream);)
-        if (journal_is_damaged(&((Stream *)stream)->group))
-            vec_push(&sweep->groups, (uint32_t)group);
+static void sweep_arrived(Worker *here, Mail *mail) {
+    journal_each_damaged(here->jetstream->journal, note_damaged, CONTAINER_OF(mail, Sweep, mail));
     mail->arrive = sweep_returned;
     worker_post(here, here->all[0], mail);
 }
