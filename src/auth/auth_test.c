@@ -299,8 +299,26 @@ static void a_user_stays_the_same_while_secret_and_account_do(void **state) {
     credentials_free(open);
 }
 
+static void secrets_are_compared_whole(void **state) {
+    static const Slice wrong[] = {LIT(""),         LIT("secre"),  LIT("secretsecret"),
+                                  LIT("secret\0"), LIT("Secret"), LIT("secreT")};
+    CLEANUP(credentials_free) Credentials *credentials = NULL;
+    const AuthUser *user;
+    Slice secret;
+    assert_int_equal(credentials_new(&(AuthOptions){.token = LIT("secret")}, NULL, &credentials),
+                     OK);
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
+        assert_int_equal(
+            auth_check(credentials, &(AuthClaim){.token = wrong[i]}, &user, &secret, NULL),
+            AUTH_DENIED);
+    assert_int_equal(
+        auth_check(credentials, &(AuthClaim){.token = LIT("secret")}, &user, &secret, NULL),
+        AUTH_GRANTED);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(secrets_are_compared_whole),
         cmocka_unit_test(without_users_everyone_is_anonymous),
         cmocka_unit_test(users_are_checked_by_name_and_password),
         cmocka_unit_test(hashes_fit_only_their_secret),

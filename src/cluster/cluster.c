@@ -248,10 +248,11 @@ void cluster_each_url(const Cluster *cluster, unsigned kind, void (*each)(void *
     for (size_t i = 0; i < main->members.len; i++) {
         const Member *member = main->members.at[i];
         const News *news = &member->news;
-        const Slice *urls = kind == CLIENT_URLS ? news->client_urls : news->websocket_urls;
-        size_t count = kind == CLIENT_URLS ? news->client_url_count : news->websocket_url_count;
-        for (size_t u = 0; !member->is_leaving && !news->ldm && u < count; u++)
-            each(cookie, urls[u]);
+        const UrlLists urls = {
+            {news->client_urls, news->websocket_urls, news->leafnode_urls},
+            {news->client_url_count, news->websocket_url_count, news->leafnode_url_count}};
+        for (size_t u = 0; !member->is_leaving && !news->ldm && u < urls.count[kind]; u++)
+            each(cookie, urls.at[kind][u]);
     }
 }
 

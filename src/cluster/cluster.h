@@ -49,8 +49,8 @@ void cluster_configure(Cluster *main, const ClusterOptions *options);
 void cluster_start(Cluster *main);
 /* Takes fd. */
 void cluster_accept(Cluster *main, int fd);
-/* "host:port" where clients reach a server: by TCP, by WebSocket. */
-enum { CLIENT_URLS, WEBSOCKET_URLS, URL_KINDS };
+/* "host:port" where clients reach a server: by TCP, by WebSocket; and where leafnodes do. */
+enum { CLIENT_URLS, WEBSOCKET_URLS, LEAFNODE_URLS, URL_KINDS };
 typedef struct UrlLists {
     const Slice *at[URL_KINDS];
     size_t count[URL_KINDS];

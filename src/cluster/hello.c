@@ -79,6 +79,7 @@ static const JsonField news_fields[] = {
     JSON_ROW(News, address, "address", JSON_STRING),
     JSON_LIST_ROW(News, client_urls, client_url_count, "client_urls", JSON_STRINGS),
     JSON_LIST_ROW(News, websocket_urls, websocket_url_count, "websocket_urls", JSON_STRINGS),
+    JSON_LIST_ROW(News, leafnode_urls, leafnode_url_count, "leafnode_urls", JSON_STRINGS),
     JSON_STRUCTS_ROW(News, members, member_count, NewsMember, "members", &member_schema,
                      "[]Member"),
 };

@@ -58,8 +58,8 @@ typedef struct News {
     bool ldm;      /* takes no more clients */
     bool counts;   /* understands FRAME_COUNT */
     Slice address; /* where it listens for members; without a host: the one that is seen */
-    Slice *client_urls, *websocket_urls;
-    size_t client_url_count, websocket_url_count;
+    Slice *client_urls, *websocket_urls, *leafnode_urls;
+    size_t client_url_count, websocket_url_count, leafnode_url_count;
     NewsMember *members; /* to which it has a link */
     size_t member_count;
 } News;

@@ -222,6 +222,8 @@ static void tell_all(Task *task) {
                  .client_url_count = main->urls.count[CLIENT_URLS],
                  .websocket_urls = (Slice *)main->urls.at[WEBSOCKET_URLS],
                  .websocket_url_count = main->urls.count[WEBSOCKET_URLS],
+                 .leafnode_urls = (Slice *)main->urls.at[LEAFNODE_URLS],
+                 .leafnode_url_count = main->urls.count[LEAFNODE_URLS],
                  .members = members};
     Buf json = {0};
     for (size_t i = 0; i < main->members.len; i++) {

@@ -41,6 +41,9 @@ struct ConnCodec {
     bool is_needless;   /* the other side speaks plainly: the codec may go */
     const char *why;    /* it failed; borrowed until codec is freed */
     size_t message_max; /* plain bytes that one compressed message may become; the owner's to set */
+    /* For the last words of a WebSocket, the owner's to set; 0 = a normal end. */
+    unsigned close_code;
+    const char *close_reason; /* static */
 };
 
 /* Of one that no connection has taken. NULL-safe. */

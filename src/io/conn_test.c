@@ -447,6 +447,19 @@ static void who_reads_too_little_is_closed_at_the_deadline(void **state) {
     assert_true(clock_mono_ns() - start >= 20 * NS_PER_MS);
 }
 
+static void with_retries_any_progress_renews_the_deadline(void **state) {
+    Buf got = {0};
+    owner.conn.write_deadline_ns = 600ull * NS_PER_S;
+    owner.conn.retries_writes = true;
+    block(&owner, 32 << 20);
+    owner.conn.deadline_bytes = SIZE_MAX; /* more than it will ever take */
+    timer_cancel(all[0], &owner.conn.write_timer);
+    for (size_t before = owner.conn.pending_bytes; owner.conn.pending_bytes == before; turn())
+        drain_peer(&owner, &got);
+    assert_true(timer_is_set(&owner.conn.write_timer));
+    buf_done(&got);
+}
+
 static void who_reads_in_time_is_not(void **state) {
     (void)state;
     owner.conn.write_deadline_ns = 20ull * NS_PER_S;
@@ -536,6 +549,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(who_reads_too_little_is_closed_at_the_deadline, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(who_reads_in_time_is_not, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(with_retries_any_progress_renews_the_deadline, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(who_has_too_much_pending_is_closed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(congestion_is_told_and_its_end_too, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_fullest_is_closed_when_all_hold_too_much, set_up,

@@ -52,7 +52,7 @@ static void send_info(LeafGuest *guest) {
                                  .compression = guest->compression.mode,
                                  .needs_tls = guests->tls.is_set,
                                  .verifies_tls = guests->tls.verify,
-                                 .advertised = guests->advertised};
+                                 .urls = leaf_guests_urls(guests)};
     leaf_write_info(&line, guests->main->facts, &parts);
     if (guest->is_opening)
         conn_append_uncoded(&guest->conn, buf_slice(&line));
@@ -171,6 +171,11 @@ static void on_closed(Conn *conn, ConnEnd end) {
     leaf_guest_free(guest);
 }
 
+static bool may_send_info(const LeafGuest *guest) {
+    const LeafCompressionMode mode = guest->compression.mode;
+    return !guest->has_info && (mode == LEAF_COMPRESSION_ACCEPT || leaf_compression_is_on(mode));
+}
+
 /* The remote offers to compress. True: a codec has taken rest, or the connection is closed. */
 static bool on_info(LeafGuest *guest, Slice json, Slice rest) {
     LeafCompressionMode *mode = &guest->compression.mode;
@@ -201,7 +206,7 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
             guest->searched = parser.searched;
             return at;
         }
-        if (parse == LEAF_PARSE_OP && op.verb == LEAF_INFO && !guest->has_info) {
+        if (parse == LEAF_PARSE_OP && op.verb == LEAF_INFO && may_send_info(guest)) {
             at += used;
             guest->searched = 0;
             if (on_info(guest, op.args, slice_from(data + at, len - at)))

@@ -12,6 +12,8 @@ struct LeafGuests {
     NonceSecret nonce_secret;
     Arena *arena; /* texts of the options */
     Slice min_version, advertised, ip;
+    LeafUrls of_cluster; /* in url_arena */
+    Arena *url_arena;
     bool is_isolated, retries_writes;
     LeafCompression compression;
     uint64_t auth_timeout_ns, write_deadline_ns;
@@ -64,3 +66,5 @@ void leaf_send_callout(const LeafGuest *guest, CalloutCall *call);
 
 /* leaf_guests.c: takes user. */
 void leaf_guests_add_admitted(const LeafGuest *guest, const AuthUser *user, Worker *home);
+/* Borrowed until the options or the cluster change. */
+LeafUrls leaf_guests_urls(const LeafGuests *guests);

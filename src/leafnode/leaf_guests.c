@@ -14,6 +14,7 @@ typedef struct Admitted {
     uint64_t id;
     Timer timer; /* its token may end */
     char proxy[NKEY_TEXT_LEN + 1];
+    char tls_key[65]; /* its hash */
     AuthConnection way;
 } Admitted;
 
@@ -49,6 +50,7 @@ void leaf_guests_free(LeafGuests *guests) {
     credentials_free(guests->credentials);
     tls_context_unref(guests->tls.context);
     arena_free(guests->arena);
+    arena_free(guests->url_arena);
     mem_free(guests);
 }
 
@@ -90,6 +92,7 @@ void leaf_guests_add_admitted(const LeafGuest *guest, const AuthUser *user, Work
     timer_init(&admitted->timer, on_stay_over);
     (void)map64_put(&guests->admitted, guest->id, admitted);
     limit_stay(admitted);
+    tls_peer_key(guest->conn.codec, admitted->tls_key);
     memcpy(admitted->proxy, guest->proxy.ptr, guest->proxy.len);
 }
 
@@ -119,15 +122,19 @@ static void recheck_admitted(LeafGuests *guests, const Credentials *now) {
     }
 }
 
-/* Compression is agreed once: after a change the remotes connect anew. */
-static void set_compression(LeafGuests *guests, const LeafCompression *now) {
+/* Compression is agreed and keys are checked once: after a change remotes have to connect anew. */
+static void recheck_links(LeafGuests *guests, const LeafOptions *now) {
+    const bool is_same = leaf_compression_equal(&guests->compression, &now->compression);
     uint64_t id;
-    void *admitted;
-    if (leaf_compression_equal(&guests->compression, now))
-        return;
-    guests->compression = *now;
-    for (size_t i = 0; map64_next(&guests->admitted, &i, &id, &admitted);)
-        leaf_close_elsewhere(guests->main, ((Admitted *)admitted)->home, id, 0, "Client Closed");
+    void *value;
+    for (size_t i = 0; map64_next(&guests->admitted, &i, &id, &value);) {
+        const Admitted *admitted = value;
+        if (admitted->way == AUTH_LEAFNODE &&
+            !tls_context_accepts_hash(now->tls.context, admitted->tls_key))
+            leaf_close_elsewhere(guests->main, admitted->home, id, 0, "TLS Handshake Failure");
+        else if (!is_same)
+            leaf_close_elsewhere(guests->main, admitted->home, id, 0, "Client Closed");
+    }
 }
 
 /* "host:port" as others may reach us; empty when that is not known. */
@@ -176,7 +183,8 @@ Status leaf_guests_configure(LeafGuests *guests, const LeafOptions *options,
     guests->advertised = options->no_advertise ? (Slice){0} : guests->ip;
     guests->is_isolated = options->is_isolated;
     guests->retries_writes = options->retries_writes;
-    set_compression(guests, &options->compression);
+    recheck_links(guests, options);
+    guests->compression = options->compression;
     tls_context_unref(guests->tls.context);
     guests->tls = options->tls;
     (void)tls_context_ref(guests->tls.context);
@@ -186,6 +194,47 @@ Status leaf_guests_configure(LeafGuests *guests, const LeafOptions *options,
     guests->write_deadline_ns =
         options->write_deadline_ns > 0 ? (uint64_t)options->write_deadline_ns : 0;
     return OK;
+}
+
+LeafUrls leaf_guests_urls(const LeafGuests *guests) {
+    LeafUrls urls = guests->of_cluster;
+    if (urls.tcp_count == 0 && guests->advertised.len) {
+        urls.tcp = &guests->advertised;
+        urls.tcp_count = 1;
+    }
+    return urls;
+}
+
+typedef struct InfoMail {
+    Mail mail; /* first */
+    uint64_t id;
+    Buf line;
+} InfoMail;
+
+static void info_arrives(Worker *here, Mail *mail) {
+    InfoMail *info = CONTAINER_OF(mail, InfoMail, mail);
+    LeafConn *leaf = map64_get(&here->leafnodes->by_id, info->id);
+    if (leaf && leaf->phase == LEAF_OPENED)
+        conn_append(&leaf->conn, buf_slice(&info->line));
+    buf_done(&info->line);
+    mem_free(info);
+}
+
+void leaf_guests_set_urls(LeafGuests *guests, const LeafUrls *urls) {
+    LeafInfoParts parts = {.ip = guests->ip, .compression = LEAF_COMPRESSION_UNSUPPORTED};
+    void *admitted;
+    arena_free(guests->url_arena);
+    Arena *arena = guests->url_arena = arena_new_small();
+    guests->of_cluster = *urls;
+    guests->of_cluster.tcp = leaf_copy_list(arena, urls->tcp, urls->tcp_count);
+    guests->of_cluster.websocket = leaf_copy_list(arena, urls->websocket, urls->websocket_count);
+    parts.urls = leaf_guests_urls(guests);
+    for (size_t i = 0; map64_next(&guests->admitted, &i, &parts.id, &admitted);) {
+        InfoMail *info = mem_alloc(sizeof *info);
+        *info = (InfoMail){.mail.arrive = info_arrives, .id = parts.id};
+        leaf_write_info(&info->line, guests->main->facts, &parts);
+        worker_post(guests->main->home, ((Admitted *)admitted)->home, &info->mail);
+    }
 }
 
 void leaf_guests_close_all(LeafGuests *guests) {

@@ -43,7 +43,7 @@ static void append_connected(Buf *out, const LeafGuest *guest, const AuthUser *u
         .account = account_name(bus_account(bus, user->account)),
         .is_system = user->account == facts->system_account,
         .permissions = user->permissions ? permissions_options(user->permissions) : NULL,
-        .advertised = guests->advertised};
+        .urls = leaf_guests_urls(guests)};
     leaf_write_info(out, facts, &parts);
 }
 
@@ -98,7 +98,9 @@ static Slice keep(Arena *arena, Slice text) {
 static LeafAdmission *make_admission(LeafGuest *guest, const AuthUser *user) {
     LeafGuests *guests = guest->guests;
     const LeafHello *hello = &guest->hello;
-    LeafRuleParts parts = {.deny_send = hello->deny_pub, .deny_send_count = hello->deny_pub_count};
+    LeafRuleParts parts = {.deny_send = hello->deny_pub,
+                           .deny_send_count = hello->deny_pub_count,
+                           .is_hub = !hello->is_hub};
     LeafRules rules;
     if (user->permissions) {
         const PermissionsOptions *own = permissions_options(user->permissions);

@@ -61,6 +61,7 @@ bool leaf_rules_may_tell(const LeafRules *rules, Slice subject);
 typedef struct LeafRuleParts {
     SubjectRules send, interest, accept;
     bool has_accept;
+    bool is_hub; /* tells of its JetStream API: the spoke decides whether it uses that */
     const Slice *deny_send, *deny_interest; /* on top */
     size_t deny_send_count, deny_interest_count;
 } LeafRuleParts;
@@ -250,6 +251,7 @@ void leaf_guests_accept(LeafGuests *guests, int fd, ConnCodec *codec, bool is_de
 void leaf_guests_retry(LeafGuests *guests, uint64_t id);
 MUST_CHECK Status leaf_guests_configure(LeafGuests *guests, const LeafOptions *options,
                                         const AuthOptions *users, Buf *out_error);
+void leaf_guests_set_urls(LeafGuests *guests, const LeafUrls *urls);
 void leaf_guests_close_all(LeafGuests *guests);
 /* From a home: one that was let in has gone. */
 void leaf_guests_tell_end(Leafnodes *home, uint64_t id);
@@ -265,6 +267,7 @@ void leaf_remotes_configure(LeafRemotes *remotes, const LeafOptions *options);
 void leaf_remotes_start(LeafRemotes *remotes);
 void leaf_remotes_stop(LeafRemotes *remotes);
 size_t leaf_remotes_count(const LeafRemotes *remotes);
+const Slice *leaf_copy_list(Arena *arena, const Slice *from, size_t count);
 /* From a home: the connection of that remote has ended. */
 void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns);
 /* From a home: where else the remote may be found. */
@@ -326,7 +329,7 @@ typedef struct LeafInfoParts {
     bool needs_tls, verifies_tls;
     LeafCompressionMode compression;       /* of the first one */
     const PermissionsOptions *permissions; /* NULL: none */
-    Slice advertised;                      /* "host:port"; empty = nothing */
+    LeafUrls urls;
 } LeafInfoParts;
 void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *parts);
 /* nonce: of the other side's INFO. ERR_UNSUPPORTED: it cannot be signed. */

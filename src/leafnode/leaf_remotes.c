@@ -15,6 +15,7 @@ typedef struct LeafRemote {
     Arena *arena;
     LeafRemoteOptions options; /* in arena */
     VEC(LeafUrl) urls;         /* configured, then those it told of */
+    Arena *told;               /* texts of the latter */
     size_t next_url;
     char *print; /* all that matters of its options */
     size_t print_len;
@@ -46,6 +47,7 @@ static void free_remote(LeafRemote *remote) {
     vec_done(&remote->urls);
     tls_context_unref(remote->options.tls.context);
     arena_free(remote->arena);
+    arena_free(remote->told);
     mem_free(remote->print);
     mem_free(remote);
 }
@@ -69,7 +71,7 @@ void leaf_target_free(LeafTarget *target) {
 
 /* ---- configuration ---- */
 
-static const Slice *copy_list(Arena *arena, const Slice *from, size_t count) {
+const Slice *leaf_copy_list(Arena *arena, const Slice *from, size_t count) {
     Slice *to = arena_alloc(arena, (count + 1) * sizeof *to);
     for (size_t i = 0; i < count; i++)
         to[i] = arena_copy(arena, from[i]);
@@ -105,8 +107,8 @@ static LeafRemoteOptions copy_options(Arena *arena, const LeafRemoteOptions *fro
     to.account_name = arena_copy(arena, from->account_name);
     to.seed = arena_copy(arena, from->seed);
     to.credentials = arena_copy(arena, from->credentials);
-    to.deny_imports = copy_list(arena, from->deny_imports, from->deny_import_count);
-    to.deny_exports = copy_list(arena, from->deny_exports, from->deny_export_count);
+    to.deny_imports = leaf_copy_list(arena, from->deny_imports, from->deny_import_count);
+    to.deny_exports = leaf_copy_list(arena, from->deny_exports, from->deny_export_count);
     to.proxy = copy_url(arena, &from->proxy);
     to.tls = copy_tls(&from->tls);
     return to;
@@ -150,6 +152,16 @@ static void shuffle(LeafRemote *remote, Rand *rand) {
     }
 }
 
+/* A URL without a user logs in like the first that has one. */
+static LeafUrl with_login(const LeafRemoteOptions *options, LeafUrl url) {
+    for (size_t i = 0; i < options->url_count && url.user.len == 0; i++) {
+        url.user = options->urls[i].user;
+        url.password = options->urls[i].password;
+        url.has_password = options->urls[i].has_password;
+    }
+    return url;
+}
+
 static LeafRemote *remote_new(LeafRemotes *remotes, const LeafRemoteOptions *options,
                               const Buf *print) {
     LeafRemote *remote = mem_zalloc(sizeof *remote);
@@ -158,7 +170,7 @@ static LeafRemote *remote_new(LeafRemotes *remotes, const LeafRemoteOptions *opt
     remote->arena = arena_new_small();
     remote->options = copy_options(remote->arena, options, options->urls, options->url_count);
     for (size_t i = 0; i < remote->options.url_count; i++)
-        vec_push(&remote->urls, remote->options.urls[i]);
+        vec_push(&remote->urls, with_login(&remote->options, remote->options.urls[i]));
     if (!options->is_in_order)
         shuffle(remote, &remotes->main->home->rand);
     remote->print = mem_copy(print->ptr, print->len);
@@ -502,22 +514,28 @@ static bool parse_address(Slice text, Slice *out_host, uint16_t *out_port) {
 
 /* As the configured ones: the same credentials. */
 static void learn_url(LeafRemote *remote, Slice text) {
-    LeafUrl url = remote->options.urls[0];
+    LeafUrl url = with_login(&remote->options, remote->options.urls[0]);
     if (remote->urls.len >= LEAF_URLS_MAX || !parse_address(text, &url.host, &url.port))
         return;
     for (size_t i = 0; i < remote->urls.len; i++)
         if (slice_equal(remote->urls.at[i].host, url.host) && remote->urls.at[i].port == url.port)
             return;
-    vec_push(&remote->urls, copy_url(remote->arena, &url));
+    vec_push(&remote->urls, url);
 }
 
 static void urls_arrive(Worker *here, Mail *mail) {
     UrlsMail *urls = CONTAINER_OF(mail, UrlsMail, mail);
     size_t at;
     LeafRemote *remote = find_id(here->leafnodes->main->remotes, urls->remote, &at);
-    for (size_t i = 0; remote && i < urls->count; i++)
-        learn_url(remote, urls->urls[i]);
-    arena_free(urls->arena);
+    if (remote) { /* servers that it no longer names have left */
+        arena_free(remote->told);
+        remote->told = urls->arena;
+        remote->urls.len = remote->options.url_count;
+        for (size_t i = 0; i < urls->count; i++)
+            learn_url(remote, urls->urls[i]);
+    } else {
+        arena_free(urls->arena);
+    }
     mem_free(urls);
 }
 

@@ -96,7 +96,10 @@ Status leaf_rules_make(const LeafFacts *facts, size_t account, Slice remote_doma
 
     add_domain_denials(facts, account, remote_domain, &denied, &deny_send, &own_api);
     add_all(&deny_send, denied.at, denied.len);
-    add_all(&deny_interest, denied.at, denied.len);
+    const bool tells_api = parts->is_hub && account != facts->system_account;
+    for (size_t i = 0; i < denied.len; i++)
+        if (!tells_api || !slice_equal(denied.at[i], LIT("$JS.API.>")))
+            vec_push(&deny_interest, denied.at[i]);
     add_subjects(&deny_send, parts->send.deny, parts->send.deny_count);
     add_all(&deny_send, parts->deny_send, parts->deny_send_count);
     add_all(&deny_interest, parts->interest.deny, parts->interest.deny_count);

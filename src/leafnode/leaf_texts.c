@@ -112,7 +112,9 @@ void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *part
     }
     json_add_bool(out, "info_on_connect", true);
     /* Also when it is empty: by this list nats-server knows a port for leafnodes. */
-    json_add_list(out, "leafnode_urls", &parts->advertised, parts->advertised.len ? 1 : 0);
+    json_add_list(out, "leafnode_urls", parts->urls.tcp, parts->urls.tcp_count);
+    if (parts->urls.websocket_count)
+        json_add_list(out, "ws_connect_urls", parts->urls.websocket, parts->urls.websocket_count);
     buf_append_lit(out, "} \r\n");
 }
 

@@ -98,6 +98,11 @@ Status leafnodes_configure(Leafnodes *main, const LeafOptions *options, const Au
     return status;
 }
 
+void leafnodes_set_urls(Leafnodes *main, const LeafUrls *urls) {
+    ASSERT_HOME(main);
+    leaf_guests_set_urls(main->main->guests, urls);
+}
+
 void leafnodes_start(Leafnodes *main) {
     ASSERT_HOME(main);
     leaf_remotes_start(main->main->remotes);

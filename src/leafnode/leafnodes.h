@@ -66,7 +66,7 @@ void leafnodes_attach(Leafnodes *leafnodes);
 /* After workers_join, before bus_free. NULL-safe. */
 void leafnodes_free(Leafnodes *leafnodes);
 
-/* The following six: on the main worker, with its Leafnodes. */
+/* The following: on the main worker, with its Leafnodes. */
 
 /* Copies. users: who may connect as a client, for those that options name nobody for. At the start
  * and by each reload: connections whose user is gone are closed, remotes that are gone or disabled
@@ -74,6 +74,13 @@ void leafnodes_free(Leafnodes *leafnodes);
  * credentials_new; nothing changes then. */
 MUST_CHECK Status leafnodes_configure(Leafnodes *main, const LeafOptions *options,
                                       const AuthOptions *users, Buf *out_error);
+/* "host:port" where leafnodes reach the servers of this cluster. */
+typedef struct LeafUrls {
+    const Slice *tcp, *websocket;
+    size_t tcp_count, websocket_count;
+} LeafUrls;
+/* Copies. Remotes are told, so that they can fail over to another server. */
+void leafnodes_set_urls(Leafnodes *main, const LeafUrls *urls);
 /* Workers run: begins to dial. */
 void leafnodes_start(Leafnodes *main);
 /* Takes fd, and codec: that of a WebSocket, or NULL. is_deflated: that one compresses. */

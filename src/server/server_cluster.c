@@ -96,8 +96,7 @@ static Status open_listener(Server *server) {
 
 static void tell_own_urls(const Server *server) {
     UrlLists urls = {0};
-    if (!server->options->cluster.no_advertise)
-        server_own_urls(server, server->main->turn, &urls);
+    server_own_urls(server, server->main->turn, &urls);
     cluster_set_urls(server->main->cluster, &urls);
 }
 

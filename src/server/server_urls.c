@@ -53,6 +53,9 @@ static void add_own(const Server *server, unsigned kind, UrlList *list) {
     const Options *options = server->options;
     if (kind == CLIENT_URLS)
         add_door(list, options->host, server->facts.port, options->client_advertise);
+    else if (kind == LEAFNODE_URLS)
+        add_door(list, options->leafnodes.host, server->facts.leaf_port,
+                 options->leafnodes.advertise);
     else
         add_door(list, options->websocket.host, server->facts.websocket_port,
                  options->websocket.advertise);
@@ -68,10 +71,16 @@ static void finish(UrlList *list, unsigned kind, UrlLists *out) {
     vec_done(&list->urls);
 }
 
+static bool is_advertised(const Options *options, unsigned kind) {
+    return kind == LEAFNODE_URLS ? !options->leafnodes.no_advertise
+                                 : !options->cluster.no_advertise;
+}
+
 void server_own_urls(const Server *server, Arena *arena, UrlLists *out) {
     for (unsigned kind = 0; kind < URL_KINDS; kind++) {
         UrlList list = {.arena = arena};
-        add_own(server, kind, &list);
+        if (is_advertised(server->options, kind))
+            add_own(server, kind, &list);
         finish(&list, kind, out);
     }
 }
@@ -88,17 +97,18 @@ static bool is_same(const UrlLists *a, const UrlLists *b) {
 }
 
 /* A server that has always been alone names none, itself included. */
-static bool has_any(const Server *server) {
-    return !server->options->cluster.no_advertise &&
-           (cluster_member_count(server->main->cluster) > 0 ||
-            server->facts.urls.count[CLIENT_URLS] > 0);
+static bool has_any(const Server *server, unsigned kind) {
+    return is_advertised(server->options, kind) &&
+           (cluster_member_count(server->main->cluster) > 0 || server->facts.urls.count[kind] > 0);
 }
 
 bool server_gather_urls(Server *server) {
     Arena *arena = arena_new_small();
     UrlLists now = {0};
-    for (unsigned kind = 0; kind < URL_KINDS && has_any(server); kind++) {
+    for (unsigned kind = 0; kind < URL_KINDS; kind++) {
         UrlList list = {.arena = arena};
+        if (!has_any(server, kind))
+            continue;
         if (!server->is_lame_duck)
             add_own(server, kind, &list);
         cluster_each_url(server->main->cluster, kind, add_url, &list);
@@ -111,5 +121,9 @@ bool server_gather_urls(Server *server) {
     server->facts.urls = now;
     arena_free(server->of_urls);
     server->of_urls = arena;
+    if (server->main->leafnodes)
+        leafnodes_set_urls(server->main->leafnodes,
+                           &(LeafUrls){now.at[LEAFNODE_URLS], now.at[WEBSOCKET_URLS],
+                                       now.count[LEAFNODE_URLS], now.count[WEBSOCKET_URLS]});
     return true;
 }

@@ -69,6 +69,7 @@ void wiring_client_options(const Options *options, const ServerFacts *facts, Are
     out->trace_headers_only = options->trace_headers;
     out->tls_context = options->tls.context;
     out->tls = client_tls(&options->tls);
+    out->websocket_tls_context = options->websocket.tls.context;
     out->websocket_tls = client_tls(&options->websocket.tls);
     out->tls_timeout_ns = (uint64_t)(options->tls.timeout_s * NS_PER_S);
     out->tls_fallback_ns = (uint64_t)options->tls.fallback_ns;

@@ -227,16 +227,21 @@ bool tls_context_is_insecure(const TlsContext *context) {
     return context->is_insecure;
 }
 
-bool tls_context_accepts_key(const TlsContext *context, const SSL *ssl) {
-    char hash[65];
-    X509 *cert = SSL_get0_peer_certificate(ssl);
-    if (context->pinned_count == 0)
-        return true;
-    if (cert == NULL)
-        return false;
-    tls_hash_key(cert, hash);
-    for (size_t i = 0; i < context->pinned_count; i++)
-        if (memcmp(context->pinned[i], hash, sizeof hash) == 0)
+bool tls_context_has_pins(const TlsContext *context) {
+    return context && context->pinned_count > 0;
+}
+
+bool tls_context_accepts_hash(const TlsContext *context, const char *hash) {
+    for (size_t i = 0; context && i < context->pinned_count; i++)
+        if (strcmp(context->pinned[i], hash) == 0)
             return true;
-    return false;
+    return !tls_context_has_pins(context);
+}
+
+bool tls_context_accepts_key(const TlsContext *context, const SSL *ssl) {
+    char hash[65] = "";
+    X509 *cert = SSL_get0_peer_certificate(ssl);
+    if (cert && context->pinned_count)
+        tls_hash_key(cert, hash);
+    return tls_context_accepts_hash(context, hash);
 }

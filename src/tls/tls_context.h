@@ -29,6 +29,9 @@ bool tls_context_is_insecure(const TlsContext *context);
 struct ssl_st;
 /* After a handshake: whether the other side's key is among the pinned ones, if there are any. */
 bool tls_context_accepts_key(const TlsContext *context, const struct ssl_st *ssl);
+/* The same by the hash of the key (tls_peer_key). context may be NULL: then none is pinned. */
+bool tls_context_accepts_hash(const TlsContext *context, const char *hash);
+bool tls_context_has_pins(const TlsContext *context);
 
 /* Of the certificate that ends first. */
 typedef struct TlsTerm {

@@ -288,6 +288,13 @@ static void append_domain(Buf *out, X509_NAME *name) {
     }
 }
 
+void tls_peer_key(const ConnCodec *codec, char out[65]) {
+    X509 *cert = tls_peer(codec);
+    out[0] = 0;
+    if (cert)
+        tls_hash_key(cert, out);
+}
+
 bool tls_peer_has_host(const ConnCodec *codec, Slice host) {
     X509 *cert = tls_peer(codec);
     return cert && host.len &&

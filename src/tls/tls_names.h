@@ -16,6 +16,8 @@ void tls_write_issuer(X509 *cert, Buf *out);
 /* SHA-256 in hex, of the public key with its kind, and of the certificate. */
 void tls_hash_key(X509 *cert, char out[65]);
 void tls_hash_cert(X509 *cert, char out[65]);
+/* Of the key of the other side; empty when it has shown none. */
+void tls_peer_key(const ConnCodec *codec, char out[65]);
 
 /* One value of a distinguished name: those of one relative name have the same rdn. */
 typedef struct TlsNamePart {

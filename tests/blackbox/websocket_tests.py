@@ -38,7 +38,7 @@ def websockets_carry_the_protocol(context, conf):
 @test()
 def a_websocket_that_breaks_the_rules_is_told_and_closed(context):
     with Server(context.binary, conf=CONF) as server:
-        for opcode, rsv, payload, code in ((3, 0, b"x", 1002), (2, 2, b"x", 1002), (0, 0, b"x", 1002), (8, 0, (1000).to_bytes(2, "big"), 1000), (2, 0, b"NONSENSE\r\n", 1000)):
+        for opcode, rsv, payload, code in ((3, 0, b"x", 1002), (2, 2, b"x", 1002), (0, 0, b"x", 1002), (8, 0, (1000).to_bytes(2, "big"), 1000), (2, 0, b"NONSENSE\r\n", 1002)):
             with WebWire(web_port(server)) as web:
                 web.flush()
                 web.frame(payload, opcode=opcode, rsv=rsv)

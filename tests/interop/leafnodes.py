@@ -539,14 +539,31 @@ async def an_auth_callout_decides_about_leafnodes(pair):
 
 @test()
 async def an_empty_default_domain_lets_jetstream_cross(pair):
-    port, both = free_port(), 'accounts { A { users: [ {user: a, password: p} ], jetstream: %s } }\nno_auth_user: a\ndefault_js_domain { A: "" }\n'
+    port, both = free_port(), 'accounts { A { users: [ {user: a, password: p} ], jetstream: %s } }\nno_auth_user: a\n'
     start_node(pair, "hub", f'listen: "127.0.0.1:{port}"', both % "true" + f'jetstream {{ store_dir: "{pair.hub.dir}/more" }}')
-    client = await pair.client(start_node(pair, "leaf", f'remotes: [ {{ url: "nats://127.0.0.1:{port}", account: A }} ]', both % "false"))
+    client = await pair.client(start_node(pair, "leaf", f'remotes: [ {{ url: "nats://127.0.0.1:{port}", account: A }} ]', both % "false" + 'default_js_domain { A: "" }'))
 
     async def is_answered():
         with contextlib.suppress(NoRespondersError):
             return "error" not in json.loads((await client.request("$JS.API.STREAM.CREATE.S", b'{"name":"S"}')).data)
     await until(is_answered, "the hub's JetStream answers")
+
+
+@test()
+async def leafnodes_fail_over_to_servers_that_the_hub_told_of(pair):
+    seed, tcp, web = free_port(), free_port(), free_port()
+
+    def start_hub(name, route, tcp, web):
+        conf = f'cluster {{ name: C, listen: "127.0.0.1:{route}", routes: ["nats://127.0.0.1:{seed}"] }}\nwebsocket {{ listen: "127.0.0.1:{web}", no_tls: true }}\nserver_name: {name}'
+        return start_node(pair, "hub", f'listen: "127.0.0.1:{tcp}", authorization {{ user: u, password: p }}', conf)
+    first = start_hub("first", seed, tcp, web)
+    leafs = [start_node(pair, "leaf", f'reconnect: "50ms", remotes: [ {{ url: "{scheme}://u:p@127.0.0.1:{port}" }} ]', f"server_name: {scheme}") for scheme, port in (("nats", tcp), ("ws", web))]
+    await until(lambda: first.linked() == 2, "linked")
+    second = start_hub("second", -1, free_port(), free_port())
+    await until(lambda: len(first.page("/varz").get("ws_connect_urls", ())) == 2, "a cluster")
+    await pair.settle([await pair.client(node) for node in (second, *leafs)])
+    first.kill()
+    await until(lambda: second.linked() == 2, "failed over")
 
 
 def name_of(kinds, at):

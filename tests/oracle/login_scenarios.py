@@ -57,6 +57,15 @@ def a_cookie_may_hold_a_bearer_token(trial):
         trial.note(name, bearer, outcome(trial, WebWire(web_port(trial.server), {}, cookie)))
 
 
+@scenario(conf=web("") + USERS, jetstream=False)
+def a_websocket_is_told_why_it_is_closed(trial):
+    for password, then in (("wrong", ""), ("1", "PUB a 99999999\r\n")):
+        with WebWire(web_port(trial.server), {"user": "top", "pass": password}) as wire:
+            if then:
+                wire.send(then)
+            trial.note(wire.until_closed(), wire.close_code)
+
+
 def v2(command, family, data):
     return b"\r\n\r\n\0\r\nQUIT\n" + struct.pack(">BBH", command, family, len(data)) + data
 

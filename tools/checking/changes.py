@@ -33,6 +33,8 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"console/.*", {"lint": ""}),
     (r"(console|src/front/http)/.*|src/.*console.*", {"console": "", "blackbox": "console http"}),
     (r"src/leafnode/.*", {"interop": ""}),
+    (r"src/(auth|tls)/.*", {"oracle": "identity login ocsp tls", "blackbox": "door tls"}),
+    (r"(src/(auth|tls)|tests/interop/logins)/.*", {"logins": ""}),
     (r"src/(cluster|bus)/.*", {"cluster": ""}),
     (r"src/server/.*", {"oracle": "config flag"}),
     (r"tests/(blackbox|oracle)/(\w+)_(tests|scenarios)\.py", {r"\1": r"\2"}),

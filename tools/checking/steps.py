@@ -263,6 +263,11 @@ def interop(context: Context) -> None:
     _server_step(context, "interop", "tests/interop/leafnodes.py", "--genuine", genuine, "--ours")
 
 
+def logins(context: Context) -> None:
+    words = ["tests/interop/logins/run.py", "--cli", ".deps/nats"]
+    _server_step(context, "logins", *words, "--binary")
+
+
 def cluster(context: Context) -> None:
     genuine = str(Path(PYTHON).with_name("nats-server"))
     _server_step(context, "cluster", "tests/cluster/run.py", "--genuine", genuine, "--ours")
@@ -401,6 +406,7 @@ WAITING: dict[str, Step] = {
     "faults": faults,
     "oracle": oracle,
     "interop": interop,
+    "logins": logins,
     "cluster": cluster,
     "chaos": chaos,
     "examples": examples,

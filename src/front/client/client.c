@@ -265,6 +265,10 @@ void client_close(Client *client, CloseReason reason, const char *error) {
     if (error)
         client_send_error(client, "%s", error);
     end(client, reason);
+    if (client->is_websocket && client->conn.codec) {
+        client->conn.codec->close_code = close_reason_websocket_code(reason);
+        client->conn.codec->close_reason = close_reason_text(reason);
+    }
     if (reason == CLOSE_MAX_PAYLOAD)
         conn_reset_after_flush(&client->conn); /* all of the payload may be still to come */
     else

@@ -69,6 +69,7 @@ OwnedOptions *owned_options_new(const ClientOptions *options) {
     OwnedOptions *owned = mem_zalloc(sizeof *owned);
     owned->options = *options;
     (void)tls_context_ref(options->tls_context);
+    (void)tls_context_ref(options->websocket_tls_context);
     (void)tls_context_ref(options->mqtt_tls_context);
     owned->connect_urls = copy_list(options->connect_urls, options->connect_url_count);
     owned->websocket_urls = copy_list(options->websocket_urls, options->websocket_url_count);
@@ -96,6 +97,7 @@ void owned_options_free(OwnedOptions *owned) {
     if (!owned)
         return;
     tls_context_unref(owned->options.tls_context);
+    tls_context_unref(owned->options.websocket_tls_context);
     tls_context_unref(owned->options.mqtt_tls_context);
     mem_free(owned->connect_urls);
     mem_free(owned->websocket_urls);

@@ -45,6 +45,7 @@ typedef struct ClientOptions {
 
     /* By TCP. Whoever takes the options has a reference of the context; NULL = no TLS. */
     TlsContext *tls_context;
+    TlsContext *websocket_tls_context; /* for its pinned keys */
     ClientTls tls, websocket_tls;
     uint64_t tls_timeout_ns;
     uint64_t tls_fallback_ns; /* is_tls_first: INFO comes first when no handshake did until then */

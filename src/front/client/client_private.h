@@ -201,6 +201,8 @@ bool client_start(Client *client, Slice early);
 /* No handshake came first: sends INFO. */
 void client_fall_back(Client *client);
 void client_on_handshake(Conn *conn, const char *why);
+/* After a reload: false when pinned_certs of its door no longer has its key. */
+bool client_is_still_pinned(const Client *client);
 /* Where certificates tell who a client is: claim gets that user. False: it is nobody. */
 bool client_map_certificate(const Client *client, AuthClaim *claim);
 /* The timer has fired before its end. */

@@ -74,6 +74,18 @@ void client_on_handshake(Conn *conn, const char *why) {
     client_begin(client);
 }
 
+bool client_is_still_pinned(const Client *client) {
+    const ClientOptions *options = client->clients->options;
+    const TlsContext *context = client->is_websocket ? options->websocket_tls_context
+                                : client->dialect    ? options->mqtt_tls_context
+                                                     : options->tls_context;
+    char key[65];
+    if (!client->tls.version || !tls_context_has_pins(context))
+        return true;
+    tls_peer_key(client->conn.codec, key);
+    return tls_context_accepts_hash(context, key);
+}
+
 bool client_map_certificate(const Client *client, AuthClaim *claim) {
     const Credentials *credentials = client->clients->credentials;
     Arena *arena = client->clients->home->turn;

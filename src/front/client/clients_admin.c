@@ -57,6 +57,12 @@ static void close_for_loss(Client *client, Status why) {
 static void keep_or_close(Client *client, const AuthUser *user, Status why) {
     if (!client_is_open(client))
         return;
+    if (!client_is_still_pinned(client)) {
+        auth_release(user);
+        CLIENT_LOG(client, LOG_INFO_LEVEL, "certificate not pinned");
+        client_close(client, CLOSE_TLS_HANDSHAKE, NULL);
+        return;
+    }
     if (!client->user) { /* not authenticated yet */
         client_apply_limits(client);
         return;

@@ -32,3 +32,27 @@ static const char *const TEXTS[] = {
 const char *close_reason_text(CloseReason reason) {
     return TEXTS[reason];
 }
+
+unsigned close_reason_websocket_code(CloseReason reason) {
+    enum { NORMAL = 1000, GOING_AWAY, PROTOCOL_ERROR, POLICY = 1008, TOO_BIG, SERVER_ERROR = 1011 };
+    switch (reason) {
+    case CLOSE_CLIENT:
+        return NORMAL;
+    case CLOSE_WRITE_ERROR:
+    case CLOSE_READ_ERROR:
+    case CLOSE_STALE:
+    case CLOSE_SHUTDOWN:
+        return GOING_AWAY;
+    case CLOSE_PARSE_ERROR:
+    case CLOSE_PROTOCOL_VIOLATION:
+    case CLOSE_BAD_PROTOCOL_VERSION:
+        return PROTOCOL_ERROR;
+    case CLOSE_MAX_PAYLOAD:
+        return TOO_BIG;
+    case CLOSE_KICKED:
+    case CLOSE_NO_RESPONDERS_NEEDS_HEADERS:
+        return SERVER_ERROR;
+    default:
+        return POLICY;
+    }
+}

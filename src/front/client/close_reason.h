@@ -32,3 +32,5 @@ typedef enum CloseReason {
 
 /* "Client Closed"; never NULL. */
 const char *close_reason_text(CloseReason reason);
+/* The status of the close frame of a WebSocket. */
+unsigned close_reason_websocket_code(CloseReason reason);

@@ -25,14 +25,17 @@ Status origin_parse(Slice url, Origin *out) {
     return OK;
 }
 
-static bool is_same(const Origin *origin, Slice host_header) {
+static bool is_same(const Origin *origin, Slice host_header, bool has_tls) {
     Slice host;
-    uint64_t port = 80; /* without TLS */
+    uint64_t port = has_tls ? 443 : 80;
+    if (has_tls && !slice_equal_ignoring_case(origin->scheme, LIT("https")))
+        return false;
     return split_port(host_header, &host, &port) && slice_equal_ignoring_case(origin->host, host) &&
            origin->port == port;
 }
 
-bool origin_is_allowed(Slice text, Slice same_host, const Slice *allowed, size_t count) {
+bool origin_is_allowed(Slice text, Slice same_host, bool has_tls, const Slice *allowed,
+                       size_t count) {
     Origin origin, other;
     if (same_host.len == 0 && count == 0)
         return true;
@@ -40,7 +43,7 @@ bool origin_is_allowed(Slice text, Slice same_host, const Slice *allowed, size_t
         return true;
     if (origin_parse(text, &origin) != OK)
         return false;
-    if (same_host.len && !is_same(&origin, same_host))
+    if (same_host.len && !is_same(&origin, same_host, has_tls))
         return false;
     for (size_t i = 0; i < count; i++)
         if (origin_parse(allowed[i], &other) == OK && origin.port == other.port &&

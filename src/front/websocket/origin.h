@@ -18,5 +18,6 @@ typedef struct Origin {
 MUST_CHECK Status origin_parse(Slice url, Origin *out);
 
 /* The value of an Origin header, against the Host header of the request (same_host; empty = not
- * asked for) and a list (none = all). */
-bool origin_is_allowed(Slice origin, Slice same_host, const Slice *allowed, size_t count);
+ * asked for) and a list (none = all). has_tls: the request came by TLS. */
+bool origin_is_allowed(Slice origin, Slice same_host, bool has_tls, const Slice *allowed,
+                       size_t count);

@@ -30,7 +30,9 @@ static void encode(ConnCodec *codec, Slice plain, Buf *coded) {
 }
 
 static void end(ConnCodec *codec, Buf *coded) {
-    websocket_write_close(of(codec)->socket, WEBSOCKET_NORMAL, (Slice){0}, coded);
+    websocket_write_close(of(codec)->socket,
+                          codec->close_code ? codec->close_code : WEBSOCKET_NORMAL,
+                          slice_of_text(codec->close_reason), coded);
 }
 
 static void codec_free(ConnCodec *codec) {

@@ -262,7 +262,8 @@ static void answer(Handshake *handshake, bool has_more) {
     else if (websocket_accept(header(handshake, HEADER_KEY), &accept) != OK)
         refuse(handshake, 400, "Bad Request", "invalid websocket key");
     else if (!origin_is_allowed(header(handshake, HEADER_ORIGIN), same_host,
-                                options->allowed_origins, options->allowed_origin_count))
+                                handshake->conn.codec != NULL, options->allowed_origins,
+                                options->allowed_origin_count))
         refuse(handshake, 403, "Forbidden", "origin not allowed");
     else if (is_leafnode(handshake) && !options->takes_leafnodes)
         refuse(handshake, 404, "Not Found", "not configured to accept leaf node connections");

@@ -222,14 +222,18 @@ static bool is_plain(Slice secret) {
     return secret.len > 0 && conf_password_kind(secret) == PASSWORD_PLAIN;
 }
 
-/* Who has no password is known by a certificate, at whichever door, as soon as one asks for it. */
+/* Who has no password is known by a certificate, at whichever door, as soon as one that he may use
+ * asks for it. */
 static void want_certificates(Options *options) {
     const LeafOptions *leafnodes = &options->leafnodes;
     bool has_own_users = leafnodes->user.len || leafnodes->key.len || leafnodes->user_count;
-    bool maps = options->tls.map || options->websocket.tls.map || options->mqtt.tls.map ||
-                (leafnodes->tls.map && !has_own_users);
+    const unsigned mapped =
+        (options->tls.map ? AUTH_STANDARD : 0) | (options->websocket.tls.map ? AUTH_WEBSOCKET : 0) |
+        (options->mqtt.tls.map ? AUTH_MQTT | AUTH_MQTT_WEBSOCKET : 0) |
+        (leafnodes->tls.map && !has_own_users ? AUTH_LEAFNODE | AUTH_LEAFNODE_WEBSOCKET : 0);
     for (size_t i = 0; i < options->authorization.users.len; i++) {
         UserOptions *user = &options->authorization.users.at[i];
+        bool maps = user->connections ? user->connections & mapped : mapped;
         user->needs_certificate = maps && !user->has_key && user->password.len == 0;
     }
 }

@@ -122,6 +122,11 @@ static void read_leaf_users(OptionsReader *reader, const ConfValue *value, void 
             reader_fail(reader, one, "User entry requires a user");
             continue;
         }
+        for (size_t i = 0; i < count; i++)
+            if (slice_equal(users[i].name, user.user.name))
+                reader_fail(reader, one,
+                            "duplicate user \"%.*s\" detected in leafnode authorization",
+                            SLICE_ARG(user.user.name));
         user.user.account = account_of(reader, user.account);
         users[count++] = user.user;
     }
@@ -140,6 +145,8 @@ static void read_leaf_authorization(OptionsReader *reader, const ConfValue *valu
         leafnodes->users[i].needs_proxy |= leafnodes->needs_proxy;
     if (leafnodes->user.len && leafnodes->user_count)
         reader_fail(reader, value, "can not have a single user/pass and a users array");
+    if (leafnodes->key.len && leafnodes->user_count)
+        reader_fail(reader, value, "can not have a single nkey and a users array");
 }
 
 /* "2.8.0" or "v2.8.0" and newer. */
@@ -282,9 +289,9 @@ static void read_remotes(OptionsReader *reader, const ConfValue *value, void *ta
         if (remote->url_count == 0)
             reader_fail(reader, one, "remote leafnode entry has no url");
         else if (remote->proxy.host.len && !remote->urls[0].is_websocket)
-            reader_warn(reader, one,
-                        "proxy configuration will be ignored: proxy settings only apply to "
-                        "WebSocket connections (ws:// or wss://)");
+            buf_append_lit(&reader->options->oddities,
+                           "proxy configuration will be ignored: proxy settings only apply to "
+                           "WebSocket connections (ws:// or wss://)\n");
     }
     leafnodes->remotes = remotes;
     leafnodes->remote_count = count;

@@ -120,6 +120,9 @@ static void read_type(OptionsReader *reader, const ConfValue *value, void *targe
         *kind = RESOLVER_FULL;
     else if (slice_equal_ignoring_case(value->text, LIT("cache")))
         *kind = RESOLVER_CACHE;
+    else if (slice_equal_ignoring_case(value->text, LIT("mem")) ||
+             slice_equal_ignoring_case(value->text, LIT("memory")))
+        *kind = RESOLVER_MEMORY;
     else
         reader_fail(reader, value, "type of a resolver must be \"full\" or \"cache\"");
 }
@@ -151,7 +154,7 @@ static bool read_resolver_url(Slice text, Slice *out_url) {
 static void read_folder(OptionsReader *reader, const ConfValue *value, ResolverOptions *resolver) {
     size_t errors_before = reader->errors->len;
     directives_read(reader, DIRECTIVE_TABLE(resolver_rows), value, resolver);
-    if (reader->errors->len > errors_before)
+    if (reader->errors->len > errors_before || resolver->kind == RESOLVER_MEMORY)
         return;
     bool is_full = resolver->kind == RESOLVER_FULL;
     if (resolver->dir.len == 0)

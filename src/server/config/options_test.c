@@ -536,6 +536,18 @@ static void compression_of_leafnodes_is_taken_in_each_form(void **state) {
     }
 }
 
+static void resolver_tls_beside_a_plain_url_gets_a_warning(void **state) {
+    Buf errors = {0}, warnings = {0};
+    Options *options = NULL;
+    assert_int_equal(load("resolver: URL(http://h/)\nresolver_tls { insecure: true }", NULL, NULL,
+                          &errors, &warnings, &options),
+                     OK);
+    assert_non_null(strstr(buf_text(&options->oddities), "resolver_tls has no effect"));
+    options_free(options);
+    buf_done(&errors);
+    buf_done(&warnings);
+}
+
 static void leafnodes_that_make_no_sense_are_refused(void **state) {
     static const char *const cases[][2] = {
         {"leafnodes: 5", "Expected map to define a leafnode"},
@@ -887,6 +899,7 @@ int main(void) {
         cmocka_unit_test(hashes_of_unknown_kinds_are_refused_by_user),
         cmocka_unit_test(variables_that_are_no_values_are_told_where_text_will_not_do),
         cmocka_unit_test(the_block_of_leafnodes_is_read_whole),
+        cmocka_unit_test(resolver_tls_beside_a_plain_url_gets_a_warning),
         cmocka_unit_test(compression_of_leafnodes_is_taken_in_each_form),
         cmocka_unit_test(leafnodes_that_make_no_sense_are_refused),
         cmocka_unit_test(what_asks_for_nothing_is_accepted),

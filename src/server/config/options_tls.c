@@ -149,8 +149,8 @@ static void read_suites(OptionsReader *reader, const ConfValue *value, void *tar
         if (suite->is_insecure && block->first_insecure.len == 0)
             block->first_insecure = list.at[i];
         if (suite->openssl == NULL)
-            reader_warn(reader, value, "cipher %s is left out: nobody offers it any more",
-                        suite->name);
+            buf_printf(&reader->options->oddities,
+                       "cipher %s is left out: nobody offers it any more\n", suite->name);
         else
             add(reader,
                 slice_starts_with(list.at[i], LIT("TLS_AES_")) ||
@@ -172,8 +172,8 @@ static void read_curves(OptionsReader *reader, const ConfValue *value, void *tar
         if (curve == NULL)
             reader_fail(reader, value, "unrecognized curve preference %.*s", SLICE_ARG(list.at[i]));
         else if (curve->openssl == NULL)
-            reader_warn(reader, value, "curve %s is left out: the TLS library does not have it",
-                        curve->name);
+            buf_printf(&reader->options->oddities,
+                       "curve %s is left out: the TLS library does not have it\n", curve->name);
         else
             add(reader, target, curve->openssl);
     }

@@ -36,6 +36,8 @@ static bool split_host(Slice text, ServerUrl *url) {
     }
     if (host.len > 2 && host.ptr[0] == '[' && host.ptr[host.len - 1] == ']')
         host = slice_from(host.ptr + 1, host.len - 2);
+    if (host.len == 0 && text.len > 0) /* ":7422" */
+        host = LIT("127.0.0.1");
     url->host = host;
     url->port = (uint16_t)port;
     return host.len > 0;
