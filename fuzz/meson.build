@@ -21,6 +21,7 @@ foreach name : [
   'leaf_parser_fuzz',
   'log_recovery_fuzz',
   'lz4_block_fuzz',
+  'moved_entry_fuzz',
   'mqtt_fuzz',
   'nats_parser_fuzz',
   'nkey_fuzz',
