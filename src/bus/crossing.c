@@ -114,15 +114,23 @@ static void write_info(Port *port, const Account *account, Slice service, Detail
     scratch_return(&account->bus->imports, all);
 }
 
+static bool names_server(const Crossing *crossing) {
+    return crossing->import->spec.is_shared || crossing->target->index == BUS_SYSTEM_ACCOUNT;
+}
+
 /* Only the sender's own account decides whether its details are shared. */
 void crossing_write_info(const Crossing *crossing, Buf *out) {
     const Crossing *first = crossing->first;
     Detail detail = first->import->spec.is_shared ? DETAIL_ALL : DETAIL_ACCOUNT;
     for (const Crossing *at = crossing; at && detail == DETAIL_ACCOUNT; at = at->previous)
-        if (at->import->spec.is_shared || at->target->index == BUS_SYSTEM_ACCOUNT)
+        if (names_server(at))
             detail = DETAIL_SERVER;
     write_info(first->from, first->source,
                crossing->previous ? account_name(crossing->source) : (Slice){0}, detail, out);
+}
+
+bool crossing_has_plain_info(const Crossing *crossing) {
+    return !crossing->previous && !names_server(crossing);
 }
 
 /* Of a responder behind another import, only the account is told. */

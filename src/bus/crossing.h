@@ -22,6 +22,9 @@ bool crossing_init(Crossing *crossing, Import *import, Account *source, Account 
 /* Appends the JSON object that tells who sent the message, as far as the import shares it. */
 void crossing_write_info(const Crossing *crossing, Buf *out);
 
+/* Whether that is only the account and the round trip time. */
+bool crossing_has_plain_info(const Crossing *crossing);
+
 /* The same, with all details, of a port in an account; port NULL: the server. */
 void port_write_info(Port *port, const Account *account, Buf *out);
 /* 0 = not known. */

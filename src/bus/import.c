@@ -31,6 +31,7 @@ void import_unref(Import *import) {
         return;
     renaming_free(import->renaming);
     buf_done(&import->key);
+    buf_done(&import->info);
     mem_free(import);
 }
 

@@ -13,8 +13,10 @@ struct Import {
     Sub *sub; /* of a service, in the importer's account */
     uint32_t refs;
     bool is_active;
-    bool is_visited; /* by a search for congestion, which must not go round */
-    Buf key;         /* equal for equal imports */
+    bool is_visited;      /* by a search for congestion, which must not go round */
+    Buf info;             /* headers of the last request that had none of its own */
+    uint64_t info_rtt_ns; /* of its sender */
+    Buf key;              /* equal for equal imports */
 };
 
 void import_unref(Import *import);

@@ -20,7 +20,7 @@ Latency *latency_sample(const Crossing *crossing, Slice headers) {
     const ServiceTerms *terms = &crossing->import->spec.terms;
     Bus *bus = crossing->source->bus;
     Buf context = {0};
-    if (terms->latency_subject.len == 0 || bus->imports.is_reporting)
+    if (bus->imports.is_reporting)
         return NULL;
     if (rand_below(&bus->home->rand, 100) >= terms->latency_percent &&
         !trace_context_write_sampled(&context, headers))
@@ -136,7 +136,7 @@ static void add_times(Buf *out, const Latency *latency) {
             service_ns = waited_ns - latency->responder_rtt_ns;
         if (latency->responder.len)
             system_ns = clock_mono_ns() - latency->answered_ns;
-        total_ns = latency->requester_rtt_ns + waited_ns + system_ns;
+        total_ns = latency->requester_rtt_ns + latency->responder_rtt_ns + service_ns + system_ns;
     }
     json_add_time(out, "start", latency->start_ns);
     json_add_u64(out, "service", service_ns);

@@ -17,7 +17,7 @@ typedef enum LatencyStatus {
 
 typedef struct Latency Latency;
 
-/* NULL: this request is not measured. Borrows the crossing's import. */
+/* Of a tracked service. NULL: this request is not measured. Borrows the crossing's import. */
 Latency *latency_sample(const Crossing *crossing, Slice headers);
 /* NULL-safe. */
 void latency_free(Latency *latency);

@@ -141,6 +141,8 @@ bool sub_is_denied(const Sub *sub, Slice to, const Message *message) {
 bool sub_may_have_filtered(const Sub *sub, Slice to, const Message *message, const Port *from) {
     if (sub_is_of_server(sub))
         return forward_objection(sub, to, message, from) == NULL;
+    if ((sub->flags & SUB_SHADOW) && !(sub_link(sub)->original->flags & SUB_FILTERED))
+        return !(message->via & VIA_SERVICE);
     if (!sub_is_denied(sub, to, message))
         return true;
     if (message->trace && !(sub->flags & SUB_SHADOW))

@@ -4,10 +4,13 @@
 #include "base/nuid.h"
 #include "bus/bus_private.h"
 #include "io/clock.h"
+#include "proto/json.h"
 
 #define THRESHOLD_DEFAULT_NS ((uint64_t)120 * NS_PER_S)
 /* After the answer, a tracked request waits so long to hear from another server who gave it. */
 #define RESPONDER_WAIT_NS ((uint64_t)2 * NS_PER_S)
+/* A status may follow the last message of a pull. */
+#define STATUS_WAIT_NS ((uint64_t)2 * NS_PER_S)
 
 /* _R_.<prefix>.<id>          the worker's wildcard subscription takes it
  * _R_.<prefix>-<id>          of a pull: that subscription does not
@@ -202,24 +205,47 @@ Response *response_new(const Crossing *crossing, Slice reply, unsigned flags) {
     return response;
 }
 
+void response_expect_batch(Response *response, Slice body) {
+    static const JsonField fields[] = {JSON_ROW(Response, batch_left, "batch", JSON_INT)};
+    static const JsonSchema schema = JSON_SCHEMA("PullRequest", fields);
+    response->batch_left = body.len == 0;
+    if (body.len && slice_parse_i64(body, &response->batch_left) != OK &&
+        json_read(body, &schema, JSON_LOOSE, response->requester->bus->home->turn, response,
+                  NULL) != OK)
+        response->batch_left = 0;
+}
+
 void response_track(Response *response, Latency *latency) {
     response->latency = latency;
     response->size += latency_size(latency);
     *bytes_of(response) += latency_size(latency);
 }
 
-void response_on_message(Response *response, const Message *message) {
+static void end_in(Response *response, uint64_t wait_ns) {
     Worker *home = response->requester->bus->home;
+    response->expires_ns = home->now_ns + wait_ns;
+    timer_set(home, &response->timer, response->expires_ns);
+}
+
+/* The last message of its batch, or a status that refuses or ends it. */
+static bool ends_pull(Response *response, const Message *message) {
+    if (message->reply.len == 0)
+        return slice_starts_with(message->headers, LIT("NATS/1.0 4"));
+    return response->batch_left > 0 && --response->batch_left == 0;
+}
+
+void response_on_message(Response *response, const Message *message) {
     bool is_empty = message->headers.len + message->payload.len + message->reply.len == 0;
     unlist(response);
     response->is_answered = true;
     enlist(response);
     if (response->latency && !latency_set_answered(response->latency)) {
         unwatch(response);
-        response->expires_ns = home->now_ns + RESPONDER_WAIT_NS;
-        timer_set(home, &response->timer, response->expires_ns);
+        end_in(response, RESPONDER_WAIT_NS);
     } else if (is_empty || !(response->flags & RESPONSE_IS_MANY)) {
         response_end(response, LATENCY_OK);
+    } else if ((response->flags & RESPONSE_IS_PULL) && ends_pull(response, message)) {
+        end_in(response, STATUS_WAIT_NS);
     } else if (response->import->is_active) {
         prolong(response);
     }

@@ -30,6 +30,7 @@ typedef struct Response {
     InterestWatch watch; /* of a subscription that covers reply; without account: none */
     Sub *sub;            /* with RESPONSE_IS_PULL */
     Latency *latency;    /* owned; with RESPONSE_IS_TRACKED */
+    int64_t batch_left;  /* of a pull; 0 = not known */
     unsigned flags;
     bool is_answered;
     char text[];
@@ -37,6 +38,8 @@ typedef struct Response {
 
 /* During a delivery. */
 Response *response_new(const Crossing *crossing, Slice reply, unsigned flags);
+/* body: of the pull request. It ends soon after its batch, not at the threshold. */
+void response_expect_batch(Response *response, Slice body);
 /* Takes latency. */
 void response_track(Response *response, Latency *latency);
 

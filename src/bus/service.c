@@ -138,6 +138,21 @@ static Slice write_headers(Crossing *crossing, Slice headers, Buf *out) {
     return buf_slice(out);
 }
 
+/* Requests mostly come in runs from one client, and without headers. */
+static Slice request_headers(Crossing *crossing, Slice headers, Buf *out) {
+    Import *import = crossing->import;
+    if (headers.len || !crossing_has_plain_info(crossing))
+        return write_headers(crossing, headers, out);
+    uint64_t rtt_ns = port_rtt_ns(crossing->from);
+    if (import->info.len == 0 || import->info_rtt_ns != rtt_ns) {
+        buf_clear(&import->info);
+        (void)write_headers(crossing, headers, &import->info);
+        import->info_rtt_ns = rtt_ns;
+    }
+    buf_append(out, buf_slice(&import->info));
+    return buf_slice(out);
+}
+
 static unsigned flags_of(const Import *import) {
     return import->spec.terms.response_type == RESPONSE_SINGLETON ? 0 : RESPONSE_IS_MANY;
 }
@@ -145,7 +160,8 @@ static unsigned flags_of(const Import *import) {
 /* NULL: the request wants none. */
 static Response *expect_response(Crossing *crossing, Slice target, const Message *request) {
     static const Slice pull = LIT("CONSUMER.MSG.NEXT.");
-    Latency *latency = latency_sample(crossing, request->headers);
+    bool is_tracked = crossing->import->spec.terms.latency_subject.len > 0;
+    Latency *latency = is_tracked ? latency_sample(crossing, request->headers) : NULL;
     if (!needs_response(request)) {
         if (latency && request->reply.len == 0)
             latency_report(latency, LATENCY_BAD_REQUEST);
@@ -157,6 +173,8 @@ static Response *expect_response(Crossing *crossing, Slice target, const Message
         response_new(crossing, request->reply,
                      flags_of(crossing->import) | (is_pull ? RESPONSE_IS_PULL : 0) |
                          (latency ? RESPONSE_IS_TRACKED : 0));
+    if (is_pull)
+        response_expect_batch(response, request->payload);
     if (latency)
         response_track(response, latency);
     return response;
@@ -171,7 +189,7 @@ static bool pass_request(Import *import, Slice to, const Message *request) {
     Buf name = scratch_take(imports), headers = scratch_take(imports);
     Slice target = map_subject(import->exporter, renaming_to_remote(import->renaming, to, &name));
     Message next = crossed(&crossing, request, to, target);
-    message_set_headers(&next, write_headers(&crossing, request->headers, &headers));
+    message_set_headers(&next, request_headers(&crossing, request->headers, &headers));
     bool is_delivered =
         (!next.trace ||
          cross_with_trace(&crossing, import->spec.allows_trace, to, target, &next)) &&

@@ -285,8 +285,9 @@ static Status make_workers(Server *server) {
                                  options->accounts.at[a].mappings.len);
             mem_free(mappings);
             wiring_trace(bus_account(bus, a), &options->accounts.at[a]);
-            Import **imports = wiring_imports(&options->accounts.at[a]);
-            account_set_imports(bus_account(bus, a), imports, options->accounts.at[a].grants.len);
+            size_t import_count;
+            Import **imports = wiring_imports(options, a, &import_count);
+            account_set_imports(bus_account(bus, a), imports, import_count);
             mem_free(imports);
         }
     }

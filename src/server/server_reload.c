@@ -49,8 +49,7 @@ void server_send_accounts(Server *server) {
             news->accounts[a].mappings =
                 wiring_mappings(&options->accounts.at[a], server->facts.cluster);
             news->accounts[a].count = options->accounts.at[a].mappings.len;
-            news->accounts[a].imports = wiring_imports(&options->accounts.at[a]);
-            news->accounts[a].import_count = options->accounts.at[a].grants.len;
+            news->accounts[a].imports = wiring_imports(options, a, &news->accounts[a].import_count);
             Slice dest = options->accounts.at[a].trace_dest;
             news->accounts[a].trace_dest = dest.len ? mem_alloc(dest.len) : NULL;
             if (dest.len)

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
+#include "proto/subject.h"
 #include "server/config/advertise.h"
 #include "server/config/feature_flags.h"
 #include "server/config/version.h"
@@ -247,10 +248,37 @@ Mapping **wiring_mappings(const AccountOptions *account, Slice cluster) {
     return all;
 }
 
-Import **wiring_imports(const AccountOptions *account) {
-    size_t count = account->grants.len;
-    Import **all = count ? mem_alloc(count * sizeof(Import *)) : NULL;
-    for (size_t i = 0; i < count; i++)
-        all[i] = import_new(&account->grants.at[i].spec);
-    return all;
+static bool imports_as(const AccountOptions *account, Slice local) {
+    for (size_t i = 0; i < account->grants.len; i++) {
+        const ImportGrant *grant = &account->grants.at[i];
+        if (grant->spec.is_service &&
+            subject_overlaps(local, renaming_local_pattern(grant->renaming)))
+            return true;
+    }
+    return false;
+}
+
+/* With a domain, $JS.<domain>.API is a second name of $JS.API, also where that is imported. */
+Import **wiring_imports(const Options *options, size_t index, size_t *out_count) {
+    const AccountOptions *account = &options->accounts.at[index];
+    Slice domain = options->jetstream.is_enabled ? options->jetstream.domain : (Slice){0};
+    VEC(Import *) all = {0};
+    for (size_t i = 0; i < account->grants.len; i++) {
+        ImportSpec spec = account->grants.at[i].spec;
+        vec_push(&all, import_new(&spec));
+        if (domain.len == 0 || !spec.is_service || !slice_starts_with(spec.local, LIT("$JS.API.")))
+            continue;
+        Buf local = {0};
+        Renaming *fits = NULL;
+        buf_printf(&local, "$JS.%.*s%.*s", SLICE_ARG(domain),
+                   SLICE_ARG(slice_from_at(spec.local, 3)));
+        spec.local = buf_slice(&local);
+        if (!imports_as(account, spec.local) &&
+            renaming_new(spec.remote, spec.local, NULL, &fits) == OK)
+            vec_push(&all, import_new(&spec));
+        renaming_free(fits);
+        buf_done(&local);
+    }
+    *out_count = all.len;
+    return all.at;
 }

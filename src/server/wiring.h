@@ -33,4 +33,4 @@ void wiring_trace(Account *account, const AccountOptions *options);
  * account_set_mappings takes them. NULL without any. */
 Mapping **wiring_mappings(const AccountOptions *account, Slice cluster);
 /* The same of its grants, for account_set_imports. */
-Import **wiring_imports(const AccountOptions *account);
+Import **wiring_imports(const Options *options, size_t index, size_t *out_count);

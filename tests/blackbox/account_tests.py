@@ -91,9 +91,12 @@ def buckets_of_another_account_work_with_the_command_line_client(context):
 
 @test()
 def an_account_without_jetstream_imports_the_api_under_its_own_name(context):
-    with Server(context.binary, accounts(service("$JS.API.>"), importer="")) as server:
+    with Server(
+        context.binary, accounts(service("$JS.API.INFO"), service("$JS.API.STREAM.>"), importer="")
+    ) as server:
         assert "error" not in login(server, "b").api("STREAM.CREATE.S", {"name": "S"})
         assert login(server, "a").api("STREAM.NAMES")["streams"] == ["S"]
+        assert "503" in login(server, "b").api("CONSUMER.NAMES.S").headers
 
 
 @test()
@@ -140,6 +143,26 @@ def a_pull_across_accounts_ends_with_its_client(context, conf):
         for b in pullers:
             b.close()
         until(lambda: a.api("CONSUMER.INFO.S.C")["num_waiting"] == 0)
+
+
+@test(heavy=True)
+def a_finished_pull_leaves_no_reply_subject_behind(context):
+    pull = service(
+        "$JS.API.CONSUMER.MSG.NEXT.S.C", 'response: stream, threshold: "24h"', "to: pull"
+    )
+    with Server(context.binary, accounts(pull), monitor=True) as server:
+        a, b = login(server, "a"), login(server, "b")
+        a.api("STREAM.CREATE.S", {"name": "S"})
+        a.api("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C"}})
+        assert "404" in b.request("pull", '{"batch":1,"no_wait":true}').headers
+        for body in ("", "1", '{"batch":1}', '{"batch":2}'):
+            a.pub("S"), b.pub("pull", body, waiting := b.new_inbox()), message(b)
+
+        def pending():
+            responses = server.get("/accountz?acc=A")["account_detail"]["responses"]
+            return [row["subject"] for row in responses.values()]
+
+        until(lambda: pending() == [waiting], pending)
 
 
 @test(workers=(3,), heavy=True)

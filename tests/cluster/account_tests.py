@@ -230,3 +230,32 @@ def each_tier_has_its_own_limits(context):
         assert (info["tiers"]["R3"]["storage"], info["tiers"]["R1"]["storage"]) == (3 * 2032, 0)
         assert b"error" not in until(lambda: wire.request("R1", bytes(900)).data)
         assert b"10002" in wire.request("R3", bytes(2900)).data
+
+
+@test()
+def a_pull_passes_imports_on_both_sides_of_a_leafnode(context):
+    def accounts(api, more=""):
+        subject = f"{api}.CONSUMER.MSG.NEXT.>"
+        return f"""accounts {{
+          A {{ users: [{{user: a, password: p}}]\n {more}
+               exports: [{{service: "{subject}", response: stream}}] }}
+          B {{ users: [{{user: b, password: p}}]
+               imports: [{{service: {{account: A, subject: "{subject}"}}}}] }}
+        }}\n"""
+
+    address = f"127.0.0.1:{free_port()}"
+    above = accounts("$JS.API", "jetstream: enabled") + f'leafnodes {{ listen: "{address}" }}'
+    below = (
+        accounts("$JS.hub.API")
+        + f'leafnodes {{ remotes: [{{url: "nats://b:p@{address}", account: A}}] }}'
+    )
+    with (
+        Server(context.binary, above, jetstream="domain: hub\n") as hub,
+        Server(context.binary, below, jetstream=False) as leaf,
+    ):
+        owner, reader = login(hub, "a"), login(leaf, "b")
+        owner.api("STREAM.CREATE.S", {"name": "S"})
+        owner.api("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C"}})
+        until(lambda: is_known(reader, "$JS.hub.API.CONSUMER.MSG.NEXT.S.C"), "the leafnode")
+        owner.request("S", "kept")
+        assert [(op.subject, op.data) for op in take(reader)] == [("S", b"kept")]

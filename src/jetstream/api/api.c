@@ -110,6 +110,13 @@ void api_free(Api *api) {
     mem_free(ports);
 }
 
+/* An account without JetStream that imports another's $JS.API.INFO has no API but what it imports.
+ */
+static bool is_left_to_imports(const ApiPort *port, Slice subject) {
+    return account_imports_service(port->account, subject) ||
+           account_imports_service(port->account, LIT("$JS.API.INFO"));
+}
+
 static void on_message(Port *base, Sub *sub, const Message *message) {
     ApiPort *port = CONTAINER_OF(base, ApiPort, port);
     Message plain;
@@ -126,8 +133,10 @@ static void on_message(Port *base, Sub *sub, const Message *message) {
         consumer_route_flow(port, message);
         break;
     case ON_API:
-        if (port->is_enabled || !account_imports_service(port->account, message->subject))
+        if (port->is_enabled || !is_left_to_imports(port, message->subject))
             on_api(port, message, NULL);
+        else
+            api_send_no_responders(port->api, port->account, message);
         break;
     default:
         if (is_from_hub(message) &&
