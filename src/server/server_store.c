@@ -51,6 +51,8 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     js->max_file = fresh.max_file;
     js->limits = fresh.limits;
     js->batch = fresh.batch;
+    js->tags = fresh.tags;
+    js->tag_count = fresh.tag_count;
     js->max_consumers_default = fresh.max_consumers_default;
     js->is_deduplicated = fresh.is_deduplicated;
     js->account_is_enabled = fresh.account_is_enabled;

@@ -168,6 +168,13 @@ static const JetStreamAccountLimits *tiers_of(const AccountOptions *account, Are
     return tiers;
 }
 
+static const Slice *copy_texts(const TextList *list, Arena *arena) {
+    Slice *copy = arena_alloc(arena, (list->count + 1) * sizeof *copy);
+    for (size_t i = 0; i < list->count; i++)
+        copy[i] = arena_copy(arena, list->at[i]);
+    return copy;
+}
+
 void wiring_jetstream_options(const Options *options, const ServerFacts *facts, Arena *arena,
                               JetStreamOptions *out) {
     const JetStreamServerOptions *js = &options->jetstream;
@@ -206,9 +213,9 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     out->has_long_acks = feature_flag_is_on(options, FLAG_LONG_ACKS);
     out->has_long_replies = feature_flag_is_on(options, FLAG_LONG_REPLIES);
     out->cluster_name = facts->cluster;
-    out->tags = options->tags.at;
+    out->tags = copy_texts(&options->tags, arena);
     out->tag_count = options->tags.count;
-    out->unique_tag = js->unique_tag;
+    out->unique_tag = arena_copy(arena, js->unique_tag);
     out->server_name = facts->name;
     out->server_id = facts->id;
     out->version = LIT(VERSION_PROTOCOL);

@@ -68,3 +68,12 @@ def an_account_that_comes_late_gets_its_replicas_and_shares_its_limits(context):
             until(lambda: b"10002" in wire.request("TWO", "x" * 20000).data, "the limit holds on n2")
             ask(wire, "STREAM.PURGE.ONE")
             until(lambda: b"error" not in wire.request("TWO", "x" * 20000).data, "there is room again")
+
+
+@test(only_ours=True)
+def streams_are_placed_by_the_tags_of_a_reload(context):
+    with healthy_cluster(context.binary) as cluster:
+        member = cluster["n2"]
+        member.reload(more=member.more.replace("on:n2", "disk:fast"))
+        config = {"name": "S", "placement": {"tags": ["disk:fast"]}}
+        assert ask(cluster["n1"].wire(), "STREAM.CREATE.S", config)["cluster"]["leader"] == "n2"

@@ -208,7 +208,14 @@ def an_account_monitors_itself_through_the_exports_of_the_system(trial):
         ],
     )
     buyer = user_of(trial, "buyer")
-    user_of(trial, "app"), user_of(trial, "app")
+    stranger, _ = user_of(trial, "app"), user_of(trial, "app")
+    listen(stranger, "private"), stranger.api("STREAM.CREATE.private", {"name": "private"})
+    prying = {"acc": other, "account": other, "subscriptions": True, "streams": True}
+    for name in ("SUBSZ", "JSZ", "STATZ", "LEAFZ", "CONNS"):
+        said = buyer.request(
+            f"me.{name}", json.dumps(prying if name != "CONNS" else {})
+        ).data.decode()
+        trial.note(name, other in said, "private" in said)
     for body in ({}, {"acc": other, "account": other}):
         trial.note(
             json.loads(buyer.request("me.CONNZ", json.dumps(body)).data)["data"]["num_connections"]

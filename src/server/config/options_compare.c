@@ -196,7 +196,9 @@ bool options_keep_jetstream(const Options *old, const Options *now) {
     bool is_same = old->accounts.len == now->accounts.len && a->is_enabled == b->is_enabled &&
                    a->is_not_strict == b->is_not_strict && a->dedup == b->dedup &&
                    a->max_memory == b->max_memory && a->max_file == b->max_file &&
-                   is_limits_same(&a->limits, &b->limits);
+                   is_limits_same(&a->limits, &b->limits) && old->tags.count == now->tags.count;
+    for (size_t i = 0; is_same && i < now->tags.count; i++)
+        is_same = slice_equal(old->tags.at[i], now->tags.at[i]);
     for (size_t i = 0; is_same && i < now->accounts.len; i++)
         is_same = options_keep_account_jetstream(&old->accounts.at[i], &now->accounts.at[i]);
     return is_same;
