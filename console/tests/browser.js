@@ -16,7 +16,7 @@ export function launch() {
   return chromium.launch({
     executablePath,
     timeout: HANG_MS,
-    args: ["--disable-gpu", "--disable-lcd-text", "--disable-quic", "--no-proxy-server", offline],
+    args: ["--disable-gpu", "--disable-quic", "--no-proxy-server", offline],
   });
 }
 

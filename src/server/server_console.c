@@ -37,6 +37,7 @@ static ConsoleOptions options_now(void *cookie) {
     buf_done(&error);
     return (ConsoleOptions){.is_off = options->console == CONSOLE_OFF,
                             .is_lame_duck = server->is_lame_duck,
+                            .needs_login = clients_websocket_needs_login(server->main->clients),
                             .hosts = options->console_hosts.at,
                             .host_count = options->console_hosts.count,
                             .refusal = refusal_of(server),

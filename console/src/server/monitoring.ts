@@ -50,7 +50,7 @@ export interface Pages {
       stream_detail?: (StreamInfo & { consumer_detail?: ConsumerInfo[] })[];
     }[];
   };
-  "console/access": { socket?: string; refusal?: string };
+  "console/access": { socket?: string; refusal?: string; needs_login?: boolean };
 }
 
 /** The server answered, but not with the page. */

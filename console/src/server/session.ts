@@ -2,10 +2,12 @@
 import {
   type Authenticator,
   AuthorizationError,
+  ConnectionError,
   type NatsConnection,
   wsconnect,
 } from "@nats-io/nats-core";
 import { Cell } from "../lib/cell";
+import { errorText } from "../lib/format";
 import { reloadAll, rest } from "../lib/load";
 import { page, PageError, type Pages } from "./monitoring";
 
@@ -71,44 +73,42 @@ export function signOut(): void {
   location.reload();
 }
 
-/** Reads the server's greeting only: a try without a login would be logged as a failed one. */
-function wantsLogin(url: string): Promise<boolean> {
-  const socket = new WebSocket(url);
-  return new Promise<boolean>((resolve, reject) => {
-    socket.onmessage = async ({ data }) =>
-      resolve((await new Response(data).text()).includes('"auth_required":true'));
-    socket.onclose = reject;
-    setTimeout(reject, CONNECT_MS, new Error("The server has not greeted it yet."));
-  }).finally(() => socket.close());
+/** A browser does not tell why a socket failed, so the reason names the usual causes. */
+function afterFailure(url: string, refusal: string, error: unknown): Session {
+  const reason = `The console could not connect to ${url}.`;
+  if (!(error instanceof ConnectionError))
+    return { state: "read-only", reason: `${reason} It got: ${errorText(error)}.` };
+  if (!refusal)
+    return {
+      state: "read-only",
+      reason: `${reason} A proxy must pass on WebSockets and the \`Host\` header.`,
+    };
+  return {
+    state: "read-only",
+    reason: `${reason} Check that port's certificate and \`allowed_origins\`. ${refusal}`,
+    failedUrl: url,
+  };
 }
 
-function socketUrl(socket: string): string {
-  return new URL(socket, location.href).href.replace(/^http/, "ws");
-}
-
-async function connect({ socket, refusal = "" }: Pages["console/access"]): Promise<void> {
+/** Connects unless it is connected, or the server would only log another refusal. */
+async function connect({
+  socket,
+  refusal = "",
+  needs_login,
+}: Pages["console/access"]): Promise<void> {
   if (!socket) return become({ state: "read-only", reason: refusal });
-  const url = socketUrl(socket);
+  const url = new URL(socket, location.href).href.replace(/^http/, "ws");
   const now = session.value;
-  if (currentConnection() || (now.state === "signed-out" && now.url === url)) return;
-  // The WebSocket port logs each refusal, so it is asked once.
-  if (refusal && now.state === "read-only" && now.failedUrl === url) return;
+  const refusedUrl =
+    now.state === "read-only" ? now.failedUrl : now.state === "signed-out" && now.url;
+  if (currentConnection() || refusedUrl === url) return;
   const login = now.state === "open" ? now.login : undefined;
+  if (needs_login && !login) return become({ state: "signed-out", url });
   try {
-    if (!login && (await wantsLogin(url))) become({ state: "signed-out", url });
-    else await signIn(url, login);
+    await signIn(url, login);
   } catch (error) {
-    const advice = refusal
-      ? `Check that port's certificate and \`allowed_origins\`. ${refusal}`
-      : "A proxy must pass on WebSockets and the `Host` header.";
-    const cause = error instanceof Error ? error.message : advice; // a browser hides why a socket failed
     if (error instanceof AuthorizationError) become({ state: "signed-out", url });
-    else if (now.state !== "open")
-      become({
-        state: "read-only",
-        reason: `The console could not connect to ${url}. ${cause}`,
-        failedUrl: error instanceof Error ? undefined : url,
-      });
+    else if (now.state !== "open") become(afterFailure(url, refusal, error));
   }
 }
 

@@ -1,6 +1,7 @@
 // The login form: the same kinds of login that any client has.
 import {
   AuthorizationError,
+  ConnectionError,
   jwtAuthenticator,
   nkeyAuthenticator,
   tokenAuthenticator,
@@ -39,6 +40,10 @@ export function SignIn({ url }: { url: string }) {
     try {
       await signIn(url, { ...login, inboxPrefix: inbox?.trim() || undefined });
     } catch (error) {
+      if (error instanceof ConnectionError)
+        throw new Error(
+          `The console could not connect to ${url}. Check the certificate and allowed_origins of that port, and any proxy before it.`,
+        );
       throw error instanceof AuthorizationError
         ? new Error("The server refused this login.")
         : error;

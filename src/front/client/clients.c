@@ -168,3 +168,7 @@ void clients_accept_websocket(Clients *main, int fd, ConnCodec *codec, ClientCoo
 void clients_accept_mqtt(Clients *main, int fd, ConnCodec *codec, ClientDialect *dialect) {
     accept_any(main, fd, codec, NULL, dialect);
 }
+
+bool clients_websocket_needs_login(const Clients *clients) {
+    return auth_anonymous(clients->credentials, AUTH_WEBSOCKET) == NULL;
+}

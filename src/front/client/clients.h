@@ -77,6 +77,9 @@ void clients_kick(Clients *main, uint64_t cid);
 /* Sends INFO ldm:true to that client. */
 void clients_send_lame_duck(Clients *main, uint64_t cid);
 
+/* A WebSocket client must show credentials: there are users, and none stands in for strangers. */
+bool clients_websocket_needs_login(const Clients *clients);
+
 /* A client for monitoring: all borrowed for the call. */
 typedef struct ClientInfo {
     uint64_t cid;

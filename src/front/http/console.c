@@ -152,6 +152,7 @@ static void answer_access(const ConsoleOptions *options, const HttpRequest *requ
                                options->refusal ? buf_slice(&other) : LIT("console/socket"));
     if (options->refusal)
         json_add_text(&out->body, "refusal", slice_of_text(options->refusal));
+    json_add_true_if(&out->body, "needs_login", options->needs_login);
     buf_append_char(&out->body, '}');
     buf_done(&other);
 }

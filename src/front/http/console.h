@@ -8,6 +8,7 @@
 
 typedef struct ConsoleOptions {
     bool is_off, is_lame_duck;
+    bool needs_login; /* the page does not try without one, which the log would show as a failure */
     const Slice *hosts; /* names that it answers to, besides addresses and localhost */
     size_t host_count;
     const char *refusal; /* why this port takes no WebSocket; NULL: it takes them */
