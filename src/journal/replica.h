@@ -3,7 +3,8 @@
  *
  * Who leads appends, by journal_append as ever. An entry is applied when it is durable here and on
  * a majority: on the leader with its context, on the others without. Who does not lead is refused
- * (ERR_LEAD_LOST), and so is what the leader had under way when it lost the lead.
+ * (ERR_LEAD_LOST), and so is what the leader had under way when it lost the lead. A refused
+ * record with index 0 was never written, so it may be tried again elsewhere.
  *
  * A copy that lacks more than the log of the others still has gets a snapshot, and so does
  * a damaged one (fill.h).

@@ -7,6 +7,7 @@ import signal
 
 from layer import DURABLE, SYNC, TORN, WAIT, WRITE
 from nodes import Node
+from server import until
 
 FAULTS = {}
 
@@ -52,6 +53,7 @@ def one_link_cut(nodes, victim, work):
 @fault
 def full_disk(nodes, victim, work):
     victim.full(True)
+    until(victim.trouble, "it has used up its spare segments")
     work()
 
 

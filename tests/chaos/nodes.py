@@ -28,7 +28,7 @@ class Node(FaultyServer):
         routes = json.dumps([f"nats://{node.address}:6222" for node in nodes])
         Path(self.dir, "server.conf").write_text(
             f'server_name: {self.name}\nlisten: "{self.address}:4222"\nhttp: "{self.address}:8222"\n'
-            f'jetstream {{ store_dir: "{self.dir}/store", checkpoint_bytes: 1000000 }}\n'
+            f'jetstream {{ store_dir: "{self.dir}/store", checkpoint_bytes: 1000000, segment_bytes: 1048576 }}\n'
             f'cluster {{ name: C1, listen: "{self.address}:6222", routes: {routes} }}\n{ACCOUNTS}'
         )
 

@@ -1,10 +1,13 @@
 """What streams do by themselves, when another server leads them from now on."""
 
 import asyncio
+import json
 
 import nats
 from nats.js.api import ConsumerConfig
+from rig import ask, healthy_cluster
 from run import test
+from server import HANG_S
 from stream_tests import clustered, connect
 
 
@@ -69,4 +72,30 @@ async def messages_expire_whoever_leads(context):
         cluster[info.cluster.leader].kill()
         info = await until_led(js, "S", not_by=info.cluster.leader)
         assert (info.state.messages, info.state.last_seq) == (0, 5), info.state
+        await nc.close()
+
+
+@test(only_ours=True)
+async def a_step_down_leaves_no_request_and_no_watcher_waiting(context):
+    with healthy_cluster(context.binary) as cluster:
+        nc = await connect(cluster["n1"])
+        js = nc.jetstream(timeout=HANG_S)
+        leader = (await js.add_stream(name="S", subjects=["s", "other"], num_replicas=3)).cluster.leader
+        watcher = await js.subscribe("s", ordered_consumer=True, idle_heartbeat=10 * HANG_S)
+        await js.publish("s", b"before")
+        assert (await watcher.next_msg(HANG_S)).data == b"before"
+        with cluster[leader].wire() as wire:
+            inboxes = [wire.new_inbox() for _ in range(4)]
+            consumer = json.dumps({"stream_name": "S", "config": {"durable_name": "C"}})
+            calls = ("STREAM.LEADER.STEPDOWN.S", ""), ("CONSUMER.CREATE.S.C", consumer), ("STREAM.PURGE.S", "")
+            requests = [*(("$JS.API." + subject, body) for subject, body in calls), ("other", "stored, or 503")]
+            wire.send("".join(
+                f"PUB {subject} {inbox} {len(body)}\r\n{body}\r\n"
+                for inbox, (subject, body) in zip(inboxes, requests, strict=True)
+            ))
+            for inbox in inboxes:
+                assert b"error" not in wire.take(lambda op, inbox=inbox: getattr(op, "subject", "") == inbox).data
+            ask(wire, "STREAM.INFO.S", wanted=lambda info: info.get("cluster", {}).get("leader") not in (None, leader))
+            wire.request("s", "after")
+        assert (await watcher.next_msg(HANG_S)).data == b"after"
         await nc.close()

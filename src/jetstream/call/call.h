@@ -109,6 +109,8 @@ void api_reply_error_with(ApiCall *call, ApiError error, Slice fields);
 void api_reply_success(ApiCall *call);
 /* No answer at all (or an answer that is no JSON was sent). Frees call. */
 void api_drop(ApiCall *call);
+/* Takes call, whose entry was refused with ERR_LEAD_LOST. */
+void api_on_lead_lost(ApiCall *call, const Record *record);
 
 /* The store refused. */
 ApiError api_error_of_status(Arena *arena, Status status);

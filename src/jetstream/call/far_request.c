@@ -37,3 +37,10 @@ void api_pass_on(ApiCall *call, const FarServer *to) {
     else
         api_continue(call, home, send_call);
 }
+
+void api_on_lead_lost(ApiCall *call, const Record *record) {
+    if (record->index == 0 && call->js->retry_unwritten)
+        call->js->retry_unwritten(call);
+    else /* the next leader may commit it, or not */
+        api_drop(call);
+}

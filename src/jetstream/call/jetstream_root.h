@@ -66,7 +66,8 @@ struct JetStream {
     Account *system;                  /* the system account on this worker */
     Map mirrors;                      /* catalog/alternates.c */
     Map64 step_downs;                 /* catalog/step_down.c: those under way */
-    bool refuses_unwritten; /* what is refused now waited for a step-down: no log has it */
+    /* NULL or: takes a call to the next leader, as this server lost the lead before it wrote it. */
+    void (*retry_unwritten)(ApiCall *call);
     /* In a cluster, what consumers need of their stream's group. */
     void (*write_consumer_cluster)(Buf *out, const Stream *stream, bool is_replicated);
     void (*on_consumer_led)(Stream *stream, Slice consumer);

@@ -44,7 +44,7 @@ void api_run(ApiCall *call) {
     Stream *stream = call->endpoint->place == API_STREAM ? api_call_stream(call) : NULL;
 
     if (stream && !stream->is_started) /* another server leads it, or none yet */
-        api_reply_error(call, api_error(JSClusterNotAvailErr));
+        api_retry(call);
     else if (stream && call->endpoint->flags & API_SETTLED)
         stream_run_settled(stream, call);
     else
@@ -53,4 +53,11 @@ void api_run(ApiCall *call) {
 
 void api_move(ApiCall *call, Worker *to) {
     api_continue(call, to, api_run);
+}
+
+void api_retry(ApiCall *call) {
+    if (++call->hops < FAR_HOPS_MAX / 2) /* the catalog's worker hears of the change first */
+        api_move(call, call->home->all[0]);
+    else
+        api_reply_error(call, api_error(JSClusterNotAvailErr));
 }

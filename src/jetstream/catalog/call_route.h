@@ -7,3 +7,5 @@
 void api_run(ApiCall *call);
 /* Continues on another worker: api_run is called there. */
 void api_move(ApiCall *call, Worker *to);
+/* Takes call, which has done nothing here, as this server no longer leads: it runs again. */
+void api_retry(ApiCall *call);

@@ -398,8 +398,10 @@ static void refused(JournalGroup *group, const Record *record, const ProposalCon
 
     if (record->type == RECORD_CLUSTER && why != ERR_CLOSED)
         catalog_refuse_promise(CONTAINER_OF(group, Catalog, group));
-    if (call && (why == ERR_CLOSED || why == ERR_LEAD_LOST))
+    if (call && why == ERR_CLOSED)
         api_drop(call);
+    else if (call && why == ERR_LEAD_LOST)
+        api_on_lead_lost(call, record);
     else if (call)
         api_reply_error(call, api_error_of_status(api_arena(call), why));
     if (why != ERR_CLOSED)

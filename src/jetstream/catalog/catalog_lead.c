@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/leader_advisory.h"
 #include "journal/replica.h"
@@ -85,6 +86,7 @@ void catalog_watch_leads(const Catalog *catalog) {
     for (unsigned i = 0; i < first->count; i++) {
         first->all[i]->jetstream->on_lead = on_lead;
         first->all[i]->jetstream->on_stranded = on_stranded;
+        first->all[i]->jetstream->retry_unwritten = api_retry;
         first->all[i]->jetstream->on_consumer_led = advise_consumer_leader;
     }
 }

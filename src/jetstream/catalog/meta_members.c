@@ -3,12 +3,11 @@
 
 #include "io/clock.h"
 #include "jetstream/catalog/membership_step.h"
+#include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/step_down.h"
 
 /* A voter that is offline for so long gives its vote to a server that is online. */
 #define VOTE_KEPT_NS ((uint64_t)10 * NS_PER_S)
-
-enum { META_VOTERS = 5 };
 
 /* Who gets a vote first. */
 typedef enum Rank { RANK_LEADER, RANK_VOTER, RANK_ONLINE, RANK_OFFLINE_VOTER, RANK_LEARNER } Rank;

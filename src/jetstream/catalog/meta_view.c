@@ -13,15 +13,24 @@ static bool awaits_placement(const Catalog *catalog) {
     return false;
 }
 
+static bool has_vote(const GroupView *group, uint32_t server) {
+    for (size_t i = 0; i < group->status.peer_count; i++)
+        if (far_server_of(group->status.peers[i].replica) == server &&
+            !group->status.peers[i].is_learner)
+            return true;
+    return false;
+}
+
 /* Whether this server is taking the place of old, which had its name. */
-static bool is_replacing(const Catalog *catalog, const Member *old) {
+static bool is_replacing(const Catalog *catalog, const GroupView *group, const Member *old) {
     uint32_t number = old->server->number;
 
     if (number == members_own_number(catalog->members) ||
         !slice_equal(member_name(old), catalog->js->options->server_name) ||
         members_find_outdated(catalog->members, number))
         return false;
-    return !member_is_gone(old) || catalog->group.index_applied == 0 || awaits_placement(catalog);
+    return !member_is_gone(old) || has_vote(group, number) || catalog->group.index_applied == 0 ||
+           awaits_placement(catalog);
 }
 
 static void add_members(const Catalog *catalog, MetaView *view) {
@@ -29,7 +38,7 @@ static void add_members(const Catalog *catalog, MetaView *view) {
 
     for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)) != NULL;
          i++) {
-        view->is_replacing = view->is_replacing || is_replacing(catalog, member);
+        view->is_replacing = view->is_replacing || is_replacing(catalog, &view->group, member);
         if (member->state == MEMBER_UNSEATED) /* tools remove only servers that are listed */
             group_view_add_pending(catalog->js, &view->group, member_replica(member));
     }
@@ -60,6 +69,9 @@ const char *meta_view_trouble(const MetaView *view) {
         return "JetStream has not established contact with a meta leader";
     if (view->is_replacing)
         return "JetStream is waiting for the replicas of its former store";
+    if (view->group.voters < META_VOTERS &&
+        !has_vote(&view->group, far_server_of(view->group.status.replica)))
+        return "JetStream has no vote in the meta group yet";
     return view->group.status.keeps_up ? NULL : "JetStream is not current with the meta leader";
 }
 

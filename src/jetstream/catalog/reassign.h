@@ -14,6 +14,9 @@
 
 #include "jetstream/catalog/catalog_private.h"
 
+/* Further servers follow the meta group without a vote. */
+enum { META_VOTERS = 5 };
+
 /* reassign.c */
 /* Takes call, which may be NULL. config: of an update that goes with it, or NULL. */
 void reassign_propose(Catalog *catalog, Asset *asset, const Assignment *next,

@@ -28,12 +28,6 @@ static JournalGroup *find_group(const StepDown *down) {
     return stream && journal_replica(&stream->group) == down->from ? &stream->group : NULL;
 }
 
-static void release(JetStream *js, JournalGroup *group) {
-    js->refuses_unwritten = true;
-    journal_release(js->journal, group);
-    js->refuses_unwritten = false;
-}
-
 static void on_timer(Timer *timer) {
     StepDown *down = CONTAINER_OF(timer, StepDown, timer);
     JournalGroup *group = find_group(down);
@@ -46,7 +40,7 @@ static void on_timer(Timer *timer) {
     }
     map64_remove(&down->js->step_downs, down->group);
     if (group && journal_is_held(group))
-        release(down->js, group);
+        journal_release(down->js->journal, group);
     mem_free(down);
 }
 

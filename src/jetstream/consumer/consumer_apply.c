@@ -377,7 +377,7 @@ void consumer_set_refused(ConsumerSet *set, const Record *record, ApiCall *call,
     ASSERT_HOME(set);
     if (why == ERR_LEAD_LOST) { /* the set that served goes with the lead */
         if (call)
-            api_drop(call);
+            api_on_lead_lost(call, record);
         return;
     }
     Consumer *consumer = consumer_set_find(set, record->subject);

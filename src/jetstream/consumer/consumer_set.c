@@ -134,6 +134,9 @@ void consumer_set_serve(ConsumerSet *set, bool is_served) {
 void consumer_set_hand_over(ConsumerSet *set) {
     ASSERT_HOME(set);
     pull_end_everywhere(set, LIT("409 Leadership Change"));
+    for (size_t i = 0; i < set->all.len; i++)
+        if (set->all.at[i]->push && !set->all.at[i]->is_logged)
+            push_show_gap(set->all.at[i]);
     consumer_set_free(set);
 }
 

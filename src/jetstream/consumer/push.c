@@ -170,6 +170,17 @@ static void send_heartbeat(Consumer *consumer) {
     buf_done(&lines);
 }
 
+void push_show_gap(Consumer *consumer) {
+    Buf lines = {0};
+    if (!consumer->push->is_active || consumer_config(consumer)->idle_heartbeat_ns == 0)
+        return;
+    header_append_u64(&lines, LIT("Nats-Last-Consumer"), consumer->delivered.dseq + 1);
+    header_append_u64(&lines, LIT("Nats-Last-Stream"), consumer->delivered.sseq);
+    consumer_send_status(consumer, push_subject(consumer), (Slice){0}, LIT("100 Idle Heartbeat"),
+                         buf_slice(&lines));
+    buf_done(&lines);
+}
+
 uint64_t push_tick(Consumer *consumer, uint64_t now_ns) {
     Push *push = consumer->push;
     uint64_t heartbeat_ns = (uint64_t)consumer_config(consumer)->idle_heartbeat_ns;

@@ -266,9 +266,9 @@ static bool is_told(Status why) {
     return why != ERR_CLOSED && why != ERR_LEAD_LOST;
 }
 
-static void refuse_call(Stream *stream, ApiCall *call, Status why) {
+static void refuse_call(Stream *stream, const Record *record, ApiCall *call, Status why) {
     if (why == ERR_LEAD_LOST)
-        api_drop(call);
+        api_on_lead_lost(call, record);
     else
         api_reply_error(call, refusal(stream, why));
 }
@@ -304,7 +304,7 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
             counters_completed(stream, record);
         if (is_told(why))
             puback_refuse(stream, context->data, refusal(stream, why));
-        else if (stream->js->refuses_unwritten)
+        else if (why == ERR_LEAD_LOST && record->index == 0 && jetstream_is_clustered(stream->js))
             puback_no_responders(stream, context->data);
         stream_tell_trace(stream, context, record, NULL,
                           &(PubVerdict){.error = refusal(stream, why)});
@@ -331,7 +331,7 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
         break;
     case PROPOSED_CALL:
         if (context->pointer)
-            refuse_call(stream, context->pointer, why);
+            refuse_call(stream, record, context->pointer, why);
         if (record->type == RECORD_STREAM_CONFIG && is_told(why))
             stream_owe_config(stream, record->payload);
         break;
