@@ -60,6 +60,11 @@ def every_answer_says_where_the_replicas_are(context):
         account = ask(wire, "INFO")
         assert (account["streams"], account["consumers"]) == (1, 1), account
 
+        three, five = (
+            wire.api(f"CONSUMER.CREATE.S.R{n}", {"stream_name": "S", "config": {"durable_name": f"R{n}", "num_replicas": n}})
+            for n in (3, 5)
+        )
+        assert three["config"]["num_replicas"] == 3 and five["error"]["err_code"] == 10126, (three, five)
         ephemeral = ask(wire, "CONSUMER.CREATE.S", {"stream_name": "S", "config": {"ack_policy": "none"}})
         mirror = make_stream(wire, "M", subjects=[], num_replicas=1, mirror={"name": "S"})
         assert set(ephemeral["cluster"]) == set(mirror["cluster"]) == {"name", "leader"}

@@ -107,7 +107,7 @@ def a_cluster_is_moved_while_its_clients_publish(context):
         there, here = old["n1"].wire(), new["n1"].wire()
         for stream, retention in (("LOG", "limits"), ("JOBS", "workqueue")):
             make(there, stream, 5, num_replicas=3, retention=retention)
-            make_consumer(there, stream)
+            make_consumer(there, stream, num_replicas=3)
             assert [pull(there, stream), pull(there, stream)] == [0, 1]
         counts = {stream: pool.submit(publish, stream.lower()) for stream in ("LOG", "JOBS")}
         try:

@@ -148,10 +148,15 @@ static ApiError check_consumer(Restore *restore, ConsumerConfig *config, Slice n
         config->name = arena_copy(config->arena, name);
     if (config->durable_name.len == 0 && config->inactive_threshold_ns == 0)
         config->inactive_threshold_ns = CONSUMER_EPHEMERAL_THRESHOLD_NS; /* nats-server's files */
+    bool has_to_match = stream->config->retention != RETENTION_LIMITS;
+    if (config->num_replicas > stream->config->num_replicas ||
+        (has_to_match && config->num_replicas < stream->config->num_replicas))
+        config->num_replicas = 0; /* the stream is restored with another number: it follows */
+    ConfigLimits limits = stream->js->options->limits;
+    limits.is_clustered = jetstream_is_clustered(stream->js);
     ApiError error = consumer_name_check(name, turn_of(restore));
     if (!api_failed(error))
-        error = consumer_config_check(config, stream->config, &stream->js->options->limits, false,
-                                      turn_of(restore));
+        error = consumer_config_check(config, stream->config, &limits, false, turn_of(restore));
     return error;
 }
 

@@ -369,6 +369,7 @@ void consumer_set_create(ConsumerSet *set, ConsumerRequest *request, Slice name,
     ConfigLimits limits = jetstream_config_limits(stream->js->options,
                                                   account_index(stream->account), stream->config);
     char generated[GENERATED_NAME_LEN];
+    limits.is_clustered = jetstream_is_clustered(stream->js);
     request->config = NULL;
     name = prepare_copier(set, config, name);
     if (name.len)
