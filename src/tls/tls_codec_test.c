@@ -309,6 +309,8 @@ static void names_are_read_as_rfc_4514_has_them(void **state) {
         {LIT("CN=a\\"), false, 0, {0}, {0}},
         {LIT("CN=#0401"), false, 0, {0}, {0}},
         {LIT(""), false, 0, {0}, {0}},
+        {LIT("a=\0a=\0a=\0a=b"), false, 0, {0}, {0}},
+        {LIT("CN=a,O=b+"), false, 0, {0}, {0}},
         {LIT("=a"), false, 0, {0}, {0}},
     };
     (void)state;

@@ -197,6 +197,8 @@ static bool read_token(Slice *rest, const char *ends, Arena *arena, Slice *out) 
 
 bool tls_parse_name(Slice text, Arena *arena, TlsDistinguishedName *out) {
     size_t max = 1;
+    if (slice_find(text, '\0') < text.len) /* strchr would take it for a separator */
+        return false;
     for (size_t i = 0; i < text.len; i++)
         max += text.ptr[i] == ',' || text.ptr[i] == '+';
     *out = (TlsDistinguishedName){.parts = arena_zalloc(arena, max * sizeof *out->parts)};
@@ -213,7 +215,7 @@ bool tls_parse_name(Slice text, Arena *arena, TlsDistinguishedName *out) {
             out->rdn_count++;
         text = slice_from_at(text, 1);
     }
-    return out->count > 0;
+    return out->count > 0 && out->parts[out->count - 1].rdn < out->rdn_count; /* no last "+" */
 }
 
 static unsigned parts_in(const TlsDistinguishedName *name, unsigned rdn) {
