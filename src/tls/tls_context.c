@@ -69,6 +69,13 @@ static Status set_texts(SSL_CTX *ssl, const TlsOptions *options, Buf *error) {
     return status;
 }
 
+/* OpenSSL 3.0 makes a ticket of TLS 1.3 even for a client that says that it resumes no session. */
+static int spare_ticket(SSL *ssl, int *alert, void *cookie) {
+    if (!SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_psk_kex_modes, NULL, NULL))
+        (void)SSL_set_num_tickets(ssl, 0);
+    return SSL_CLIENT_HELLO_SUCCESS;
+}
+
 static SSL_CTX *new_ssl(const TlsOptions *options) {
     SSL_CTX *ssl = SSL_CTX_new(TLS_method());
     ASSERT(ssl != NULL);
@@ -83,6 +90,7 @@ static SSL_CTX *new_ssl(const TlsOptions *options) {
     (void)SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_session_id_context(ssl, (const unsigned char *)"holdwater", 9);
     (void)SSL_CTX_set_num_tickets(ssl, 1);
+    SSL_CTX_set_client_hello_cb(ssl, spare_ticket, NULL);
     return ssl;
 }
 
