@@ -148,6 +148,13 @@ void replica_members_at(const Replica *replica, uint64_t index, MemberList *out)
         change_members(out, &replica->changes.at[i].entry);
 }
 
+void replica_last_members(const Replica *replica, MemberList *out) {
+    replica_members_at(replica, replica->group->index_applied, out);
+    for (size_t i = 0; i < replica->tail.changes.len; i++)
+        if (replica->tail.changes.at[i].index > replica->group->index_applied)
+            change_members(out, &replica->tail.changes.at[i].entry);
+}
+
 ConsensusEntry replica_entry_said(const Record *record) {
     ConsensusEntry entry = {.term = record->term};
     if (record->type == RECORD_FIRST)

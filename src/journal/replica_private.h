@@ -219,6 +219,8 @@ static inline uint64_t replica_last_change(const Replica *replica) {
 }
 /* What an entry is to the engine. */
 ConsensusEntry replica_entry_said(const Record *record);
+/* As of the end of its tail; out is cleared first. */
+void replica_last_members(const Replica *replica, MemberList *out);
 /* As of index, from index_saved on; out is cleared first. */
 void replica_members_at(const Replica *replica, uint64_t index, MemberList *out);
 

@@ -42,6 +42,17 @@ LastEntry journal_last_entry(const JournalGroup *group) {
     return (LastEntry){replica_tail_term(&group->replica->tail, index), index};
 }
 
+size_t journal_last_members(const JournalGroup *group, ConsensusMember *list, size_t max) {
+    MemberList members = {0};
+
+    replica_last_members(group->replica, &members);
+    size_t count = members.len;
+    for (size_t i = 0; i < count && i < max; i++)
+        list[i] = members.at[i];
+    vec_done(&members);
+    return count;
+}
+
 /* The engine answers "it is so already" only when nothing else stands against a change. */
 bool journal_can_change_members(Journal *journal, JournalGroup *group) {
     return group->replica && replica_takes(group->replica) &&
@@ -122,16 +133,10 @@ static bool is_among(ConsensusMembers members, uint64_t replica) {
     return false;
 }
 
-/* Entries that are not applied yet may add members too. */
 static void remove_others(Replica *replica, ConsensusMembers kept) {
     MemberList known = {0};
 
-    replica_members_at(replica, replica->group->index_applied, &known);
-    for (size_t i = 0; i < replica->tail.changes.len; i++) {
-        const ConsensusChange *change = &replica->tail.changes.at[i];
-        if (change->index > replica->group->index_applied)
-            vec_push(&known, ((ConsensusMember){.replica = change->entry.replica}));
-    }
+    replica_last_members(replica, &known);
     for (size_t i = 0; i < known.len; i++)
         if (known.at[i].replica != replica->id && !is_among(kept, known.at[i].replica))
             write_change(replica, ENTRY_REMOVE, known.at[i].replica);

@@ -29,6 +29,9 @@ static inline int last_entry_compare(LastEntry a, LastEntry b) {
     return (a.index > b.index) - (a.index < b.index);
 }
 
+/* journal_members as of its last entry, committed or not. */
+size_t journal_last_members(const JournalGroup *group, ConsensusMember *list, size_t max);
+
 /* This replica leads, no transfer is under way, and a restart would find the last change of members
  * committed. */
 bool journal_can_change_members(Journal *journal, JournalGroup *group);

@@ -114,6 +114,22 @@ def a_stream_of_two_replicas_goes_on_from_the_one_that_is_left(context):
 
 
 @test(only_ours=True)
+def removing_an_offline_peer_loses_nothing(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n3"].wire() as wire:
+        for name, replicas, tag in (("ONE", 1, "on:n1"), ("TWO", 2, "!on:n3")):
+            messages = create_filled(wire, name, replicas, [tag])
+            configure(wire, "UPDATE", name, replicas)
+        cluster["n1"].stop()
+        cluster.until_whole()
+        for name in ("ONE", "TWO"):
+            ask(wire, f"STREAM.PEER.REMOVE.{name}", {"peer": "n1"})
+        until_on(wire, "TWO", "n2 n3")
+        cluster["n1"].start()
+        until(lambda: until_on(wire, "ONE", 1) != ["n1"], "ONE has left n1")
+        assert messages_of(wire, "ONE") == messages_of(wire, "TWO") == messages
+
+
+@test(only_ours=True)
 def five_servers_vote_in_the_meta_group(context):
     with healthy_cluster(context.binary, 6) as cluster, cluster["n6"].wire() as wire:
         until_meta(cluster["n6"], 6, 3)

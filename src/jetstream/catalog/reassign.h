@@ -34,12 +34,16 @@ void reconciler_wake(Catalog *catalog, Asset *asset);
 
 /* replica_probe.c. What a replica tells the meta leader; on the wire, little-endian. Sets of
  * replicas are bits, by their position in the assignment of that epoch. */
+typedef struct __attribute__((packed)) VoterSet {
+    uint16_t bits;
+    uint8_t count; /* with those that are not assigned */
+} VoterSet;
 typedef struct __attribute__((packed)) ReplicaReport {
     uint32_t group, epoch;
     uint64_t replica, term, last_term, last_index;
-    uint16_t voters;
-    uint16_t removed;    /* a leader's: leaving, and no members any more */
-    uint8_t voter_count; /* with those that are not assigned */
+    VoterSet voters, last_voters; /* as applied; as of its last entry */
+    uint16_t removed;             /* a leader's: leaving, and no members any more */
+
     uint8_t leads, is_done, is_damaged;
 } ReplicaReport;
 /* Asks the stream's home. term: the replica may change members if it leads in it; 0: in none. */

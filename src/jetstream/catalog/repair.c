@@ -109,7 +109,8 @@ typedef struct Census {
     const ReplicaReport *best; /* NULL: nobody reports a log */
     unsigned unable;           /* bits: lost or damaged */
     unsigned silent;           /* healthy, as far as is known, and not reporting */
-    unsigned absent;           /* lost with a store that may come back */
+    unsigned absent;           /* bits: lost with a store that may come back */
+    unsigned reporting;        /* bits: have reported a log */
     uint64_t term;
 } Census;
 
@@ -134,10 +135,13 @@ static Census take_census(const Catalog *catalog, const Asset *asset) {
             continue; /* it does not exist yet */
         if (!is_heard) {
             census.silent += !(marks & MARK_LOST);
-            census.absent += (marks & (MARK_LOST | MARK_ABANDONED)) == MARK_LOST;
+            if ((marks & (MARK_LOST | MARK_ABANDONED)) == MARK_LOST)
+                census.absent |= 1u << i;
             continue;
         }
         const ReplicaReport *report = &reports->at[i];
+        if (report->last_index > 0)
+            census.reporting |= 1u << i;
         uint64_t term = report->term > report->last_term ? report->term : report->last_term;
         census.term = term > census.term ? term : census.term;
         if (report->last_index > 0 && (!census.best || is_better(report, census.best)))
@@ -146,15 +150,27 @@ static Census take_census(const Catalog *catalog, const Asset *asset) {
     return census;
 }
 
-static bool has_quorum(const Census *census) {
-    return census->best && __builtin_popcount(census->best->voters & ~census->unable) * 2 >
-                               census->best->voter_count;
+static int count_among(VoterSet voters, unsigned bits) {
+    return __builtin_popcount(voters.bits & bits);
 }
 
-/* Absent replicas that make a quorum may have acknowledged what nobody else has. */
+static bool has_quorum(const Census *census) {
+    return census->best &&
+           count_among(census->best->voters, ~census->unable) * 2 > census->best->voters.count;
+}
+
+static bool meets_each_quorum(VoterSet voters, unsigned bits) {
+    return count_among(voters, bits) * 2 >= voters.count;
+}
+
+/* Absent replicas are waited for if they may have acknowledged what nobody else has. */
 static bool is_complete(const Census *census) {
-    return census->silent == 0 &&
-           census->absent * 2 <= (census->best ? census->best->voter_count : 0u);
+    const ReplicaReport *best = census->best;
+
+    if (census->silent > 0)
+        return false;
+    return !census->absent || (best && meets_each_quorum(best->voters, census->reporting) &&
+                               meets_each_quorum(best->last_voters, census->reporting));
 }
 
 static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, bool is_empty) {

@@ -85,18 +85,28 @@ static void lead_change(Stream *stream, Probe *probe) {
         (void)(step_down(stream->js, group, replica_server(step.replica)) == OK);
 }
 
+static VoterSet voters_of(const Assignment *assignment, const ConsensusMember *members,
+                          size_t count) {
+    VoterSet voters = {0};
+
+    for (size_t k = 0; k < count && k < MEMBERS_MAX; k++) {
+        voters.count += !members[k].is_learner;
+        for (size_t i = 0; !members[k].is_learner && i < assignment->count; i++)
+            if (assignment->replicas[i] == members[k].replica)
+                voters.bits |= (uint16_t)(1u << i);
+    }
+    return voters;
+}
+
 static void describe_log(const JournalGroup *group, Probe *probe) {
     ReplicaReport *report = &probe->report;
     ConsensusMember members[MEMBERS_MAX];
     size_t count = journal_members(group, members, MEMBERS_MAX);
     LastEntry last = journal_last_entry(group);
 
-    for (size_t k = 0; k < count && k < MEMBERS_MAX; k++) {
-        report->voter_count += !members[k].is_learner;
-        for (size_t i = 0; !members[k].is_learner && i < probe->assignment.count; i++)
-            if (probe->assignment.replicas[i] == members[k].replica)
-                report->voters |= (uint16_t)(1u << i);
-    }
+    report->voters = voters_of(&probe->assignment, members, count);
+    count = journal_last_members(group, members, MEMBERS_MAX);
+    report->last_voters = voters_of(&probe->assignment, members, count);
     report->term = journal_term(group);
     report->last_term = last.term;
     report->last_index = last.index;

@@ -234,7 +234,8 @@ static const Member *find_peer(const Catalog *catalog, const Assignment *assignm
     return NULL;
 }
 
-/* gives_up: a peer that is offline is not waited for. One that is online hands its data over. */
+/* gives_up: a peer that is offline is not waited for, unless it may hold acknowledged data that no
+ * other has. Only a store that was replaced is given up with such data. */
 static void replace_peer(ApiCall *call, bool gives_up) {
     const Catalog *catalog = call->js->catalog;
     Slice peer;
@@ -250,8 +251,10 @@ static void replace_peer(ApiCall *call, bool gives_up) {
     uint32_t server = member->server->number;
     Assignment next = assignment_next(&asset->assignment, CHANGE_REPLACE, clock_wall_ns());
     PlaceWish wish = wish_to_keep(catalog, asset, server);
-    if (gives_up && !catalog_is_online(catalog, server))
-        assignment_mark(&next, server, MARK_LEAVING | MARK_LOST | MARK_ABANDONED);
+    if (gives_up && !catalog_is_online(catalog, server) &&
+        (asset->assignment.count > 1 || member_is_gone(member)))
+        assignment_mark(&next, server,
+                        MARK_LEAVING | MARK_LOST | (member_is_gone(member) ? MARK_ABANDONED : 0));
     bool is_placed = !api_failed(place(catalog, asset->config, &wish, &next));
     conclude(call, is_placed ? API_OK : api_error(JSPeerRemapErr), &next, NULL);
 }
