@@ -214,6 +214,8 @@ static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
     if (!neighbour)
         return;
     bool is_back = catalog->js->home->now_ns - neighbour->heard_ns > NEIGHBOUR_SILENCE_NS;
+    if (is_back) /* after a pause old reports arrive first: nobody founds on these */
+        cluster->newest_ns = catalog->js->home->now_ns;
     neighbour->heard_ns = catalog->js->home->now_ns;
     neighbour->facts = (FoundingServer){
         .name = neighbour->facts.name,
@@ -341,13 +343,32 @@ bool catalog_is_founding(const Catalog *catalog) {
     return !own.has_streams && (cluster->count > 0 || own.named > 1);
 }
 
+/* It was cut off while it founded, and the others founded without it. Both meta groups use the same
+ * replica ids, so this one must not speak. */
+static void check_founders(const CatalogCluster *cluster) {
+    Catalog *catalog = cluster->catalog;
+    uint32_t foreign = 0;
+
+    for (size_t i = 0; i < cluster->count; i++) {
+        const FoundingServer *other = &cluster->all[i].facts;
+        uint32_t number = members_number_of(catalog->members, other->name, other->store);
+        foreign += number && number <= catalog->founders && other->cluster &&
+                   other->cluster != members_cluster(catalog->members);
+    }
+    if (foreign * 2 > catalog->founders && catalog->assets.len == 0)
+        journal_stop_replica(&catalog->group, "the other servers founded the cluster without this "
+                                              "one: start it with an empty store directory");
+}
+
 static void on_timer(Timer *timer) {
     CatalogCluster *cluster = CONTAINER_OF(timer, CatalogCluster, timer);
     Worker *home = cluster->catalog->js->home;
 
     tell_report(cluster);
-    if (cluster->catalog->members)
+    if (cluster->catalog->members) {
+        check_founders(cluster);
         catalog_share_usage(cluster->catalog);
+    }
     advise_lost_quorums(cluster->catalog);
     unfit_tick(cluster->catalog);
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
