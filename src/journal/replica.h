@@ -47,6 +47,10 @@ uint64_t journal_leader(const JournalGroup *group);
 uint64_t journal_term(const JournalGroup *group);
 /* Its leader has announced commits that are not applied here. */
 bool journal_is_behind(const JournalGroup *group);
+/* The replicated groups of this worker that are not quiet; all that are damaged or have no leader
+ * are among them. each must not remove a group. */
+void journal_each_awake(Journal *journal, void (*each)(JournalGroup *group, void *cookie),
+                        void *cookie);
 /* Of a replicated group: its own id; else 0. */
 uint64_t journal_replica(const JournalGroup *group);
 /* As of what is applied, at most max; returns how many there are. */

@@ -37,6 +37,8 @@ void replica_look(Replica *replica) {
     replica->takes = view.takes;
     replica->term = view.term;
     replica->leader = view.leader;
+    if (is_news)
+        replica_wake(replica);
     if (is_news && replica->group->ops->leader)
         replica->group->ops->leader(replica->group);
 }
@@ -45,7 +47,6 @@ void replica_damage(Replica *replica, const char *why) {
     if (replica->is_damaged)
         return;
     replica->is_damaged = true;
-    replica_wake(replica);
     replica_fill_cancel(replica);
     fill_receiver_want(replica);
     if (replica->group->id == 0)

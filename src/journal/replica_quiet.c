@@ -117,6 +117,12 @@ void replica_wake_for_work(Replica *replica) {
         replica_wake(replica);
 }
 
+void journal_each_awake(Journal *journal, void (*each)(JournalGroup *group, void *cookie),
+                        void *cookie) {
+    LIST_FOR_EACH(link, &journal->ticks.awake)
+    each(CONTAINER_OF(link, Replica, quiet.awake)->group, cookie);
+}
+
 static void call(Replica *replica, uint64_t to) {
     vec_push(&replica->journal->ticks.calls,
              ((WakeCall){replica->group->id, replica->id, to, replica->term}));

@@ -85,7 +85,8 @@ void catalog_hold(Catalog *catalog, ApiCall *call) {
         call->held_until_ns = catalog->js->home->now_ns +
                               (is_for_offline(catalog, call) ? OFFLINE_WAIT_NS : LEADER_WAIT_NS);
     list_push_back(&catalog->held, &held->link);
-    set_timer(catalog);
+    if (!timer_is_set(&catalog->held_timer) || call->held_until_ns < catalog->held_timer.due_ns)
+        timer_set(catalog->js->home, &catalog->held_timer, call->held_until_ns);
 }
 
 static void run_here(ApiCall *call) {

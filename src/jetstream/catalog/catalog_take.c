@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/vec.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
 
@@ -60,9 +61,11 @@ Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
 void catalog_remove_others(Catalog *catalog, const Map64 *kept) {
     uint64_t group;
     void *asset;
+    VEC(Asset *) gone = {0};
     for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &asset);)
-        if (!map64_get(kept, group)) {
-            remove_asset(catalog, asset);
-            at = 0;
-        }
+        if (!map64_get(kept, group))
+            vec_push(&gone, asset);
+    for (size_t i = 0; i < gone.len; i++)
+        remove_asset(catalog, gone.at[i]);
+    vec_done(&gone);
 }

@@ -101,22 +101,23 @@ static bool has_lost_quorum(const Stream *stream, int64_t now_ns) {
            !stream->is_hidden && now_ns - since_ns >= QUORUM_LOST_NS;
 }
 
+static void advise_if_lost(JournalGroup *group, void *cookie) {
+    size_t *lost = cookie;
+    Stream *stream = CONTAINER_OF(group, Stream, group);
+
+    if (group->id == 0 || !has_lost_quorum(stream, clock_wall_ns()))
+        return;
+    if (++*lost <= LOGGED_STREAMS_MAX)
+        LOG_WARNING("JetStream cluster stream", "'%.*s > %.*s' has NO quorum, stalled",
+                    SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
+    advise_with_consumers(&quorum_lost, stream);
+}
+
 static void look_for_lost_quorums(Worker *here, Mail *mail) {
-    int64_t now_ns = clock_wall_ns();
     size_t lost = 0;
-    uint64_t group;
-    void *value;
 
     mem_free(mail);
-    for (size_t at = 0; map64_next(&here->jetstream->streams, &at, &group, &value);) {
-        Stream *stream = value;
-        if (!has_lost_quorum(stream, now_ns))
-            continue;
-        if (++lost <= LOGGED_STREAMS_MAX)
-            LOG_WARNING("JetStream cluster stream", "'%.*s > %.*s' has NO quorum, stalled",
-                        SLICE_ARG(account_name(stream->account)), SLICE_ARG(stream_name(stream)));
-        advise_with_consumers(&quorum_lost, stream);
-    }
+    journal_each_awake(here->journal, advise_if_lost, &lost);
     if (lost > LOGGED_STREAMS_MAX)
         LOG_WARNING("JetStream cluster has more streams without quorum:", "%zu",
                     lost - LOGGED_STREAMS_MAX);
