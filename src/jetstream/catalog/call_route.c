@@ -29,6 +29,10 @@ static bool is_for_far(ApiCall *call) {
     const StreamRef *ref = call->endpoint->place == API_STREAM
                                ? jetstream_find(call->js, call->account, call->stream)
                                : NULL;
+    if (ref && !ref->far && ref->home != call->home) { /* the lead came here while call moved */
+        api_move(call, ref->home);
+        return true;
+    }
     if (!ref || (!ref->far && !ref->is_unled))
         return false;
     if (ref->far)
