@@ -36,6 +36,7 @@ void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t 
     list_init(&journal->replicas);
     list_init(&journal->replicas_gone);
     list_init(&journal->due);
+    list_init(&journal->queued_fetches);
     list_init(&journal->ticks.awake);
     list_init(&journal->writing);
     fills_init(journal);

@@ -13,6 +13,7 @@ journal_sources = files(
   'replica_digest.c',
   'replica_engine.c',
   'replica_entries.c',
+  'replica_fetch.c',
   'replica_fill.c',
   'replica_fill_receive.c',
   'replica_fill_send.c',

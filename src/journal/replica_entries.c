@@ -9,12 +9,6 @@
 /* What is applied is taken off the front when it has become much. */
 enum { ENTRIES_GONE_MIN = 64 };
 
-struct ReplicaFetch {
-    Replica *replica; /* NULL: nobody waits any more */
-    ReplicaFetch **slot;
-    void (*done)(Replica *replica, Status status);
-};
-
 EntryPlace *replica_place_of(const Replica *replica, uint64_t index) {
     return &replica->places.at[index - replica_tail_first(&replica->tail)];
 }
@@ -291,33 +285,6 @@ Status replica_read(const Replica *replica, uint64_t index, Record *out_record,
         return ERR_CORRUPT;
     }
     return status;
-}
-
-static void on_fetched(void *cookie, Status status) {
-    ReplicaFetch *fetch = cookie;
-    if (fetch->replica) {
-        *fetch->slot = NULL;
-        fetch->done(fetch->replica, status);
-    }
-    mem_free(fetch);
-}
-
-void replica_fetch(Replica *replica, uint64_t index, ReplicaFetch **slot,
-                   void (*done)(Replica *replica, Status status)) {
-    const EntryPlace *place = replica_place_of(replica, index);
-    if (*slot)
-        return;
-    ReplicaFetch *fetch = mem_alloc(sizeof *fetch);
-    *fetch = (ReplicaFetch){replica, slot, done};
-    *slot = fetch;
-    log_reader_fetch(journal_reader(replica->journal), place->place, place->bytes, on_fetched,
-                     fetch);
-}
-
-void replica_drop_fetch(ReplicaFetch **slot) {
-    if (*slot)
-        (*slot)->replica = NULL;
-    *slot = NULL;
 }
 
 /* --- applying --- */

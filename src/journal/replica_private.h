@@ -3,6 +3,7 @@
  * replica.c          its life, and what others ask of it
  * replica_engine.c   what the consensus engine asks and says, and when it runs
  * replica_entries.c  its entries: written, durable, applied
+ * replica_fetch.c    entries that are read back from the disk
  * replica_again.c    entries that hold the log's floor back are appended again
  * replica_notice.c   followers hear of a commit before clients do
  * replica_quiet.c    ticks, and the groups that need none

@@ -231,8 +231,9 @@ static void free_on_worker(Worker *worker) {
         return;
     api_free(js->api);
     js->api = NULL;
-    for (size_t at = 0; map64_next(&js->streams, &at, &group, &value); at = 0)
-        stream_free(value); /* leaves the map */
+    while (js->streams.len) /* each leaves the map, so a pass may miss some */
+        for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);)
+            stream_free(value);
     damage_watch_free(js->damage);
     catalog_free(js->catalog);
     step_downs_done(js);
