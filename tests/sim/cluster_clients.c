@@ -23,6 +23,7 @@ struct Request {
     unsigned key;
     uint64_t number;
     Certainty *confirms; /* MAYBE when it is sent, YES by a success; may be NULL */
+    bool was_live;       /* its stream, when it was sent */
     bool is_answered, is_success;
 };
 
@@ -57,6 +58,7 @@ static Request *ask(unsigned via, Request draft, const char *subject, const char
         .reply = slice_of_text(text("r.%u.%u", via, number)),
         .headers = slice_of_text(header[0] ? text("NATS/1.0\r\n%s\r\n\r\n", header) : ""),
         .payload = slice_of_text(payload)};
+    draft.was_live = draft.book && book_is_live(draft.book);
     requests[number] = draft;
     if (draft.book)
         draft.book->unanswered++;
@@ -97,6 +99,9 @@ Book *client_new_book(BookKind kind, unsigned replicas) {
     while (!is_name_free(book->name));
     book->number = ledger.book_count++;
     book->kind = kind;
+    book->storage = pick(3) ? "\"storage\":\"file\"" : "\"compression\":\"s2\"";
+    if (replicas > 1 && pick(6) == 0) /* its replicas go through the log */
+        book->storage = "\"storage\":\"memory\"";
     book->replicas = replicas;
     return book;
 }
@@ -106,9 +111,9 @@ static const char *config_of(const Book *book, unsigned replicas) {
                                                   [BOOK_BUCKET] = "\"max_msgs_per_subject\":2",
                                                   [BOOK_QUEUE] = "\"retention\":\"workqueue\"",
                                                   [BOOK_AGING] = "\"max_age\":2000000000"};
-    return text("{\"num_replicas\":%u,%s,\"name\":\"%s\",\"description\":\"%u\","
+    return text("{\"num_replicas\":%u,%s,%s,\"name\":\"%s\",\"description\":\"%u\","
                 "\"subjects\":[\"s%u.*\"],\"allow_direct\":true}",
-                replicas, kinds[book->kind], book->name, book->number, book->number);
+                replicas, kinds[book->kind], book->storage, book->name, book->number, book->number);
 }
 
 Request *client_create(unsigned via, Book *book) {
@@ -146,9 +151,7 @@ static void on_published(const Request *request, const Answer *answer) {
         ledger_note_stored(value, number_after(answer->payload, "\"seq\":"));
     if (last == UINT64_MAX)
         return;
-    if (value->seq)
-        seed_fail("%s refuses what it has at %" PRIu64, value->book->name, value->seq);
-    value->is_refused = true;
+    ledger_note_refused(value);
     ledger_note_read(value->book, value->key, value->expected, last);
 }
 
@@ -324,6 +327,8 @@ void clients_on_message(const Message *message) {
     request->is_success = answer.is_success;
     if (request->confirms && answer.is_success)
         *request->confirms = YES;
+    if (request->was_live && book_is_live(request->book) && strstr(payload, "stream not found"))
+        seed_fail("%s is not found", request->book->name);
     if (request->on_answer)
         request->on_answer(request, &answer);
     mem_free(headers);

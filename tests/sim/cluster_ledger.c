@@ -40,13 +40,30 @@ Value *ledger_value_of(Slice payload) {
     return &ledger.values[number];
 }
 
+void ledger_note_proposed(Value *value, uint64_t term) {
+    value->has_met_two_leaders |= value->term && value->term != term;
+    value->term = term;
+}
+
+/* The value has had one outcome already, and has another one now. */
+static void fail_for_two_outcomes(const Value *value) {
+    if (value->has_met_two_leaders && !value->has_id)
+        seed_fail(LEDGER_EXCUSE);
+    seed_fail("%s has stored value %u twice, or stored and refused it", value->book->name,
+              number_of(value));
+}
+
+void ledger_note_refused(Value *value) {
+    if (value->seq)
+        fail_for_two_outcomes(value);
+    value->is_refused = true;
+}
+
 void ledger_note_stored(Value *value, uint64_t seq) {
     Book *book = value->book;
-    if (value->is_refused)
-        seed_fail("%s has value %u, which it refused", book->name, number_of(value));
-    if (seq >= VALUES_MAX || (value->seq && value->seq != seq))
-        seed_fail("%s has value %u at %" PRIu64 " and at %" PRIu64, book->name, number_of(value),
-                  value->seq, seq);
+    ASSERT(seq < VALUES_MAX);
+    if (value->is_refused || (value->seq && value->seq != seq))
+        fail_for_two_outcomes(value);
     if (book->at[seq] && book->at[seq] != value)
         seed_fail("%s has values %u and %u at %" PRIu64, book->name, number_of(book->at[seq]),
                   number_of(value), seq);

@@ -23,7 +23,8 @@ typedef struct Value {
     bool is_conditional, has_id;
     uint64_t expected; /* last sequence of the key, if is_conditional */
     uint64_t seq;      /* 0: not known */
-    bool is_refused;
+    uint64_t term;     /* of its entry */
+    bool is_refused, has_met_two_leaders;
     Certainty removed, acked;
     bool is_drained; /* delivered after the last fault */
 } Value;
@@ -33,7 +34,8 @@ typedef struct Book {
     char name[16];
     unsigned number; /* its subjects are "s<number>.<key>" */
     BookKind kind;
-    unsigned replicas; /* when it is created */
+    const char *storage; /* a member of its config */
+    unsigned replicas;   /* when it is created */
     Certainty created, deleted, has_consumer;
     unsigned unanswered;
     Value *at[VALUES_MAX]; /* by sequence */
@@ -49,6 +51,9 @@ typedef struct Ledger {
 
 extern Ledger ledger;
 
+/* Ends a seed that does not count as failed: see README.md. */
+#define LEDGER_EXCUSE "a publish without an id has reached two leaders"
+
 static inline bool book_is_live(const Book *book) {
     return book->created == YES && book->deleted == NO;
 }
@@ -57,6 +62,8 @@ Book *ledger_book_of(const Stream *stream);
 const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]);
 Value *ledger_value_of(Slice payload);
 
+void ledger_note_proposed(Value *value, uint64_t term);
+void ledger_note_refused(Value *value);
 void ledger_note_stored(Value *value, uint64_t seq);
 /* A linearizable read found seq (0: nothing) as the last of its key; floor was when it began. */
 void ledger_note_read(const Book *book, unsigned key, uint64_t floor, uint64_t seq);

@@ -2,6 +2,7 @@
 
 #include "cluster/pulses.h"
 #include "io/clock.h"
+#include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/replica_private.h"
 
@@ -17,6 +18,9 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [EXPIRE_WITHOUT_ENTRY] = {"expire messages without an entry"},
     [READ_WITHOUT_QUORUM] = {"confirm a read without a quorum", "quiet_leader_is_cut_off"},
     [MISS_NO_PULSE] = {"never miss a server", "quiet_leader_dies"},
+    [FILL_WITHOUT_REMOVALS] = {"fill without the list of removed messages",
+                               "snapshot_meets_entries"},
+    [RESTORED_STORE_VOTES] = {"let a store that has forgotten vote", "restored_store_votes"},
 };
 
 /* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
@@ -73,6 +77,18 @@ void mutant_journal_confirm(Journal *journal, JournalGroup *group, JournalRead *
     real_journal_confirm(journal, group, read);
     if (cluster_mutation == READ_WITHOUT_QUORUM && group->replica)
         read->index = group->index_applied;
+}
+
+WRAP(stream_fill_write);
+Status mutant_stream_fill_write(JournalGroup *group, const Record *chunk) {
+    bool skips = cluster_mutation == FILL_WITHOUT_REMOVALS && chunk->type == RECORD_DELETE;
+    return skips ? OK : real_stream_fill_write(group, chunk);
+}
+
+WRAP(witness_on_message);
+void mutant_witness_on_message(Journal *journal, const ConsensusMessage *message) {
+    if (cluster_mutation != RESTORED_STORE_VOTES)
+        real_witness_on_message(journal, message);
 }
 
 WRAP(pulses_epoch);

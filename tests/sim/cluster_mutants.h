@@ -13,6 +13,8 @@ typedef enum ClusterMutation {
     EXPIRE_WITHOUT_ENTRY,
     READ_WITHOUT_QUORUM,
     MISS_NO_PULSE,
+    FILL_WITHOUT_REMOVALS,
+    RESTORED_STORE_VOTES,
     CLUSTER_MUTATIONS
 } ClusterMutation;
 

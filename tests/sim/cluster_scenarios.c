@@ -401,6 +401,20 @@ static void store_loses_its_last_write(void) {
     cluster_finish();
 }
 
+static void power_cuts_with_sync_interval(void) {
+    world.sync_interval_ns = 1000ull * 1000 * 1000;
+    world.has_damage = true;
+    begin(3);
+    for (unsigned i = 0; i < 3; i++) {
+        publish(b, book, 5);
+        restart(pick(3), END_POWER_CUT);
+        watch_until_settled(SETTLE_MS);
+    }
+    world_run(FAILOVER_MS);
+    cut_all_power();
+    cluster_finish();
+}
+
 static void disk_is_not_mounted(void) {
     begin(3);
     unsigned home = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
@@ -444,6 +458,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(rotten_store_votes),
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),
+    SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     {0},
 };

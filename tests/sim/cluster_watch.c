@@ -65,6 +65,8 @@ static uint64_t digest_consumers(const Stream *stream) {
 /* Those that are new since the last look, and in memory. */
 static void watch_entries(const Replica *replica, Seen *last) {
     uint64_t from = replica->group->index_applied, to = replica_tail_last(&replica->tail);
+    if (replica->is_leading && replica->durable.term < replica->term)
+        return; /* a lone voter sends nothing before its vote is durable, and may forget the term */
     if (replica->term == last->term && last->last > from)
         from = last->last;
     for (uint64_t index = from + 1; index <= to; index++) {
@@ -73,6 +75,8 @@ static void watch_entries(const Replica *replica, Seen *last) {
         if (replica_read(replica, index, &record, &owner) != OK)
             continue;
         agree(ENTRY_AT, record.group, index, record.term, hash_slice(record_raw(&record)));
+        if (record.type == RECORD_PUBLISH)
+            ledger_note_proposed(ledger_value_of(record.payload), record.term);
         shared_unref(owner);
     }
     last->last = to;
@@ -143,6 +147,16 @@ bool watch_is_quiet(unsigned n, const Book *book) {
     return !replica || replica->quiet.is_quiet;
 }
 
+/* A sender that has missed the end of its fill waits for a time-out. */
+static bool is_being_sent(const Book *book) {
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = replica_on(n, book);
+        if (stream && stream->group.replica && stream->group.replica->filling.len)
+            return true;
+    }
+    return false;
+}
+
 /* NULL: it is settled. */
 static const char *trouble_of(const Book *book) {
     unsigned leader = watch_leader_of(book), count = 0;
@@ -158,7 +172,7 @@ static const char *trouble_of(const Book *book) {
             return "has no leader";
         if (stream != led && stream->group.index_applied != led->group.index_last)
             return "has a replica that is behind";
-        if (!watch_is_quiet(n, book))
+        if (!watch_is_quiet(n, book) && !is_being_sent(book))
             return "is not quiet";
     }
     if (!led)

@@ -41,11 +41,14 @@ static void set_options(SimServer *server) {
         .is_enabled = true,
         .is_stepped = true,
         .journal = {.log = {.dir = "/sim",
+                            .sync_interval_ns = world.sync_interval_ns,
                             .segment_bytes = SEGMENT_BYTES,
                             .offload = server->offload},
                     .checkpoint_bytes = world.checkpoint_bytes,
                     .clean_ns = 300 * NS_PER_MS,
                     .is_cleaned = true},
+        .is_deduplicated = true,
+        .blob_bytes_min = PAYLOAD_BYTES_MAX / 2,
         .max_memory = -1,
         .max_file = -1,
         .server_name = slice_of_text(server->name),
@@ -58,6 +61,8 @@ static void set_options(SimServer *server) {
         .account_limits = limits,
         .links = jetstream_links_of(server->links),
     };
+    if (world.is_encrypted)
+        server->options.journal.log.cipher = (CipherOptions){CIPHER_CHACHA, LIT("key"), {0}};
 }
 
 void server_start(unsigned n) {
@@ -274,6 +279,7 @@ static void on_log_line(LogLevel level, const char *event, const char *facts) {
 
 void world_begin(unsigned count) {
     world.count = count;
+    world.is_encrypted = pick(8) == 0;
     if (!world.checkpoint_bytes)
         world.checkpoint_bytes = (uint64_t)CHECKPOINT_BYTES_MIN << 2 * pick(4);
     rand_init(&world.network, pick_wide(UINT64_MAX));

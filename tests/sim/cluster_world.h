@@ -33,6 +33,8 @@ typedef struct World {
     unsigned count;
     uint64_t now_ms;
     uint64_t checkpoint_bytes; /* 0 before world_begin: by the seed */
+    uint64_t sync_interval_ns;
+    bool is_encrypted;
     Rand network;
     bool has_damage; /* a store has lost what was durable */
 } World;

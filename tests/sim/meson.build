@@ -52,7 +52,7 @@ if has_clusters
     dependencies: [journal_dep, cmocka],
   )
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
-  mutated_calls = ['journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_cut', 'replica_floor', 'replica_receive']
+  mutated_calls = ['journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_cut', 'replica_floor', 'replica_receive', 'stream_fill_write', 'witness_on_message']
   cluster_sim_test = executable(
     'cluster_sim_test',
     'cluster_sim_test.c',
@@ -70,6 +70,8 @@ if has_clusters
     link_args: '-Wl,--wrap=' + ',--wrap='.join(mutated_calls),
     dependencies: [cluster_dep, plain],
   )
+  test('cluster_sim_test scenarios', cluster_sim_test, args: 'scenarios', suite: 'sim')
+  test('cluster_sim_test', cluster_sim_test, args: ['1', '100'], suite: 'sim')
 endif
 mutated_sources = [sims['delivery'], sims['timed'], sims['whole']]
 

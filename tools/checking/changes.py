@@ -15,7 +15,7 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r".*\.[ch]", {"format": "", "analyse": ""}),
     (r"(src|tests/sim)/.*|.*meson.build", {"unit": ""}),
     (r"src/.*", {"blackbox": "process", "oracle": "core"}),
-    (r"(src/(store|journal|jetstream)|tests/sim)/.*", {"sim": ""}),
+    (r"(src/(store|journal|jetstream|cluster|consensus)|tests/sim)/.*", {"sim": ""}),
     (r"src/(store|journal)/.*", {"blackbox": "scrub check recovery", "upgrade": ""}),
     (r"src/jetstream/.*", {"oracle": "stream kv", "upgrade": ""}),
     (r"src/jetstream/(api|call|config|catalog)/.*", {"oracle": "config error"}),

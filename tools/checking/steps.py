@@ -220,9 +220,13 @@ def sim(context: Context) -> None:
             "delivery": [(1001, 1500), (2501, 1500)],
             "timed": [(1001, 1500), (2501, 1500)],
             "consensus": [(1001, 5000)],
+            "cluster": [(101, half // 20), (101 + half, half // 20)],
         },
     )
-    mutations = {"mutations": [str(build.folder / "tests/sim/mutation_sim_test")]}
+    mutations = {
+        "mutations": [str(build.folder / "tests/sim/mutation_sim_test")],
+        "mutations of clusters": [str(build.folder / "tests/sim/cluster_sim_test"), "mutations"],
+    }
     commands(context, "sim", {**mutations, **seeds})
 
 
