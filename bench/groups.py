@@ -74,10 +74,8 @@ def phase(cluster: Cluster, name: str) -> Iterator[None]:
     seconds = time.monotonic() - began
     cpu = sum(now - before.get(pid, 0) for pid, now in cpu_s(cluster).items())
     memory = max(member.get("/varz")["mem"] for member in cluster.running()) / 1e6
-    print(
-        f"{name:28}{seconds:6.1f} s  CPU {cpu:6.2f} s ({cpu / seconds:6.1%})  {memory:4.0f} MB each",
-        flush=True,
-    )
+    load = f"CPU {cpu:6.2f} s ({cpu / seconds:6.1%})"
+    print(f"{name:28}{seconds:6.1f} s  {load}  {memory:4.0f} MB each", flush=True)
 
 
 def idle(cluster: Cluster, name: str) -> None:

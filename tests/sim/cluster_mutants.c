@@ -13,7 +13,7 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [LEAD_BEFORE_FIRST_ENTRY] = {"lead before the first own entry is applied"},
     [APPLY_WITHOUT_COMMIT] = {"apply what is only durable"},
     [FLOOR_FROM_LOG_HEAD] = {"take a checkpoint's floor from the log's head"},
-    [NO_VOID_NOTE] = {"overwrite entries without a note"},
+    [NO_VOID_NOTE] = {"overwrite entries without a note", "overwritten_tail_is_read_again"},
     [NO_CATALOG_COMMIT_NOTE] = {"apply entries of the catalog without a note"},
     [EXPIRE_WITHOUT_ENTRY] = {"expire messages without an entry"},
     [READ_WITHOUT_QUORUM] = {"confirm a read without a quorum", "quiet_leader_is_cut_off"},
@@ -49,8 +49,10 @@ uint64_t mutant_replica_apply(Replica *replica, uint64_t max) {
     bool leads_stream = group->id != 0 && replica->is_leading;
     if (cluster_mutation == NO_CATALOG_COMMIT_NOTE)
         replica->notes_commits = false;
-    if (cluster_mutation == LEAD_BEFORE_FIRST_ENTRY && leads_stream)
+    if (cluster_mutation == LEAD_BEFORE_FIRST_ENTRY && leads_stream && !replica->leads) {
         replica->leads = true;
+        group->ops->lead(group, true);
+    }
     if (cluster_mutation == APPLY_WITHOUT_COMMIT && leads_stream &&
         replica->written == replica->returned)
         replica->committed = replica_tail_last(&replica->tail);

@@ -153,6 +153,21 @@ static void publish_during_step_down(void) {
     cluster_finish();
 }
 
+static void overwritten_tail_is_read_again(void) {
+    begin(3);
+    fault_isolate(a);
+    (void)client_publish(a, book);
+    publish_within(b, book, FAILOVER_MS);
+    link_sim_break(a, b);
+    link_sim_break(a, c);
+    fault_heal(a);
+    for (unsigned i = 0; i < 1000 && server_stream(a, book->name)->state.last_seq < book->last_seq;
+         i++)
+        world_step(RETRY_MS);
+    restart(a, END_KILL);
+    cluster_finish();
+}
+
 static void put_then_get(void) {
     begin(3);
     for (unsigned i = 0; i < 20; i++) {
@@ -441,6 +456,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(minority_answers_gets),
     SCENARIO(power_cut_and_pause),
     SCENARIO(publish_during_step_down),
+    SCENARIO(overwritten_tail_is_read_again),
     SCENARIO(put_then_get),
     SCENARIO(old_replica_looks_new),
     SCENARIO(checkpoint_during_create),
