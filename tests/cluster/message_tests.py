@@ -346,7 +346,7 @@ def add_leafnode_ports(cluster):
     ports = {}
     for member in cluster:
         ports[member.name] = free_port()
-        member.more += f'leafnodes {{ listen: "127.0.0.1:{ports[member.name]}" }}\n'
+        member.more += f'leafnodes {{ no_advertise: true, listen: "127.0.0.1:{ports[member.name]}" }}\n'
     return [f"127.0.0.1:{port}" for port in ports.values()]
 
 
