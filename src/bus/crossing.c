@@ -1,9 +1,14 @@
 #include "bus/crossing.h"
 
+#include "base/log.h"
 #include "bus/bus_private.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
+
+/* Imports that overlap copy a request in each account of a chain. The limit on depth alone would
+ * let one publish hold its worker for ever. */
+enum { DESCENDANTS_MAX = 65536 };
 
 static void identify(Port *port, Buf *out) {
     crossing_write_info(CONTAINER_OF(port, Crossing, port), out);
@@ -48,6 +53,15 @@ static const Crossing *crossing_of(Port *port) {
     return port && port->ops == &ops ? CONTAINER_OF(port, Crossing, port) : NULL;
 }
 
+static bool add_descendant(Crossing *first) {
+    if (first->descendants++ == DESCENDANTS_MAX)
+        LOG_WARNING("A request passes too many service imports",
+                    "and goes no further: import \"%.*s\" of account \"%.*s\"",
+                    SLICE_ARG(first->import->spec.local),
+                    SLICE_ARG(account_name(first->import->importer)));
+    return first->descendants <= DESCENDANTS_MAX;
+}
+
 bool crossing_init(Crossing *crossing, Import *import, Account *source, Account *target,
                    Port *from) {
     const Crossing *previous = crossing_of(from);
@@ -59,6 +73,8 @@ bool crossing_init(Crossing *crossing, Import *import, Account *source, Account 
                            .previous = previous,
                            .first = previous ? previous->first : crossing,
                            .depth = previous ? previous->depth + 1 : 1};
+    if (previous && !add_descendant(crossing->first))
+        return false;
     for (; previous; previous = previous->previous)
         if (previous->import->exporter == import->exporter &&
             slice_equal(previous->import->spec.export, import->spec.export))

@@ -11,11 +11,12 @@ struct Crossing {
     Account *source, *target;
     Port *from;               /* in source; NULL: the server, or a port of another worker */
     const Crossing *previous; /* from, if that is a crossing too */
-    const Crossing *first;    /* of the chain */
+    Crossing *first;          /* of the chain */
     unsigned depth;
+    unsigned descendants; /* of the first: the crossings that it has led to */
 };
 
-/* False: the message has passed that export before, and goes no further. */
+/* False: the message has passed that export before, or too many, and goes no further. */
 bool crossing_init(Crossing *crossing, Import *import, Account *source, Account *target,
                    Port *from);
 

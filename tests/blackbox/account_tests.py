@@ -235,3 +235,20 @@ def imported_messages_count_towards_an_automatic_unsubscribe(context, conf):
         a.pub("one"), a.pub("two")
         assert [message(b).subject for _ in range(2)] == ["one", "two"]
         assert "503" in a.request("one").headers
+
+
+@test()
+def a_request_that_doubles_in_each_account_ends(context):
+    def account(at):
+        imports = ", ".join(
+            f'{{service: {{account: A{at + 1}, subject: "s.a"}}, to: "{name}"}}'
+            for name in (("s.a", "s.*") if at < 48 else ())
+        )
+        user = f"{{user: u{at}, password: pw}}"
+        return f'A{at} {{ users: [{user}], exports: [{{service: "s.a"}}], imports: [{imports}] }}\n'
+
+    conf = "accounts {\n" + "".join(map(account, range(49))) + "}\n"
+    with Server(context.binary, conf=conf, jetstream=False) as server, login(server, "u0") as wire:
+        wire.pub("s.a", b"")
+        wire.flush()
+        until(lambda: "passes too many service imports" in server.log_text())
