@@ -392,3 +392,66 @@ def a_clean_mqtt_session_is_deleted_when_jetstream_works_again(context):
         reload(server, "")
         device(server).disconnect()
         until(lambda: state(server, "msgs")["consumer_count"] == state(server, "sess")["messages"] == 0)
+
+
+@test()
+def mqtt_clients_cannot_write_to_the_streams_of_mqtt(context):
+    conf = f"no_auth_user: ann\nauthorization {{ timeout: {HANG_S}, users: [{{user: ann, password: p, permissions: {{publish: {{deny: valve}}}}}}] }}"
+    with broker(context, conf=conf) as server:
+        valve, one = device(server), device(server)
+        valve.subscribe(("+", 1))
+        for qos in (1, 2):
+            one.publish("$MQTT/msgs/valve", "open", qos)
+        one.publish("end", "", 1)
+        assert valve.receive().topic == "end"
+
+
+@test()
+def mqtt_takes_no_new_message_for_a_duplicate_after_a_stream_was_deleted(context):
+    with broker(context) as server, Wire(server.port) as wire:
+        reader, one = device(server), device(server, "one")
+        reader.subscribe(("a", 1))
+        one.publish("a", "first", 2)
+        config = wire.api("STREAM.INFO.$MQTT_qos2in")["config"]
+        wire.api("STREAM.DELETE.$MQTT_qos2in")
+        wire.api("STREAM.CREATE.$MQTT_qos2in", config)
+        one.publish("a", "second", 2)
+        one.publish("a", "end", 1)
+        assert [reader.receive().payload for _ in range(2)] == [b"first", b"second"]
+
+
+@test()
+def a_held_mqtt_message_may_have_any_topic(context):
+    with broker(context) as server:
+        reader, one = device(server), device(server, "one", clean=False)
+        reader.subscribe(("a/#", 0))
+        one.send(publish_packet("a/>/b", "held", 2))
+        one.answer(mq.PUBREC)
+        one.drop()
+        one = device(server, "one", clean=False, present=True)
+        one.ack(mq.PUBREL, 1)
+        one.answer(mq.PUBCOMP)
+        assert reader.next() == Publish("a/>/b", b"held")
+
+
+@test()
+def a_reload_keeps_the_certificates_of_permitted_sparkplug_births(context):
+    def text(rights):
+        return mqtt_block() + f'no_auth_user: ann\nauthorization {{ timeout: {HANG_S}, users: [{{user: ann, password: p, permissions: {{publish: ["$JS.>", "{rights}"]}}}}] }}'
+
+    with Server(context.binary, conf="# changes\n" + text("spBv1//0.>"), monitor=True) as server:
+        one = device(server)
+        for group in "ab":
+            one.publish(f"spBv1.0/{group}/NBIRTH/node", "born", 1)
+        reload(server, text("spBv1//0.a.>"))
+        until(lambda: "b.NBIRTH.node" in server.log_text() and state(server, "rmsgs")["messages"] < 2)
+        one.subscribe(("$sparkplug/#", 0))
+        assert [message.topic for message in one.flush()] == ["$sparkplug/certificates/spBv1.0/a/NBIRTH/node"]
+
+
+@test()
+def an_mqtt_filter_that_changes_within_a_packet_floods_no_api(context):
+    with broker(context) as server, Wire(server.port) as wire:
+        one = device(server)
+        assert one.subscribe(*[("a", 1), ("a", 0)] * 500) == [1, 0] * 500
+        assert wire.api("INFO")["api"]["total"] < 1100  # 1000 look for retained messages

@@ -45,12 +45,16 @@ void durables_plan(Session *session, Slice sid, Slice subject) {
                      turn_printf(home, RELEASES_CONSUMER "%.*s", NAME_HASH_LEN, hash),
                      turn_printf(home, RELEASES_PREFIX "%.*s", NAME_HASH_LEN, hash),
                      turn_printf(home, RELEASES_INBOX "%.*s", NAME_HASH_LEN, hash), &config);
-    (void)session_record_add_durable(&session->record, sid, buf_slice(&config), home->turn);
+    Durable *durable =
+        session_record_add_durable(&session->record, sid, buf_slice(&config), home->turn);
+    if (durable)
+        durable->is_planned = true;
     buf_done(&config);
 }
 
 static void on_created(void *cookie, const Answer *answer) {
     Durable *durable = cookie;
+    durable->is_planned = false;
     durable->exists = answer->error.len == 0;
     if (answer->code == CODE_NO_STREAM)
         durable->session->broker->has_streams = false;
@@ -90,8 +94,9 @@ static void on_deleted(void *cookie, const Answer *answer) {
 }
 
 void durables_delete(Session *session, Durable *durable) {
-    job_call(&session->job, on_deleted, session, (Slice){0}, "CONSUMER.DELETE.%s.%.*s",
-             stream_of(durable), SLICE_ARG(durable->name));
+    if (!durable->is_planned)
+        job_call(&session->job, on_deleted, session, (Slice){0}, "CONSUMER.DELETE.%s.%.*s",
+                 stream_of(durable), SLICE_ARG(durable->name));
     session_record_remove_durable(&session->record, durable);
 }
 

@@ -1,6 +1,7 @@
 /* In this file the topic of an MqttPublish called message is a subject, and mapped. */
 #include "front/mqtt/inbound.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "front/mqtt/mqtt_client.h"
 #include "front/mqtt/retained.h"
@@ -10,7 +11,6 @@
 #include "proto/json_members.h"
 #include "proto/mqtt_topic.h"
 #include "proto/sparkplug.h"
-#include "proto/subject.h"
 
 enum {
     /* On their way to the streams. At either limit the client is not read. */
@@ -194,6 +194,13 @@ static void retain(Receipt *receipt, const MqttPublish *message) {
                    &retained);
 }
 
+/* Sequences begin anew when somebody deletes $MQTT_qos2in. This tells the messages apart then. */
+static uint32_t fingerprint(const Session *session, const MqttPublish *message) {
+    uint32_t crc = crc32c(message->id, session->hash, sizeof session->hash);
+    crc = crc32c(crc, message->topic.ptr, message->topic.len);
+    return crc32c(crc, message->payload.ptr, message->payload.len);
+}
+
 /* Returns the subject in the stream. */
 static Slice store(Receipt *receipt, const MqttPublish *message) {
     const Slice prefix = LIT(MESSAGES_PREFIX);
@@ -206,8 +213,9 @@ static Slice store(Receipt *receipt, const MqttPublish *message) {
 
     /* After a crash the client repeats its PUBREL, and the stream knows the message by this ID. */
     if (receipt->held_seq)
-        stored.headers = turn_printf(home, QOS_HEADERS("2") "Nats-Msg-Id:q2-%llu\r\n\r\n",
-                                     (unsigned long long)receipt->held_seq);
+        stored.headers = turn_printf(home, QOS_HEADERS("2") "Nats-Msg-Id:q2-%llu-%x\r\n\r\n",
+                                     (unsigned long long)receipt->held_seq,
+                                     fingerprint(receipt->session, message));
     receipt->waits++;
     job_store(&receipt->session->job, on_stored, receipt, LIT(REPLY_STORED), &stored);
     return stored.subject;
@@ -226,7 +234,15 @@ void inbound_on_crossing(Port *port, Account *exporter, const Message *message) 
     (void)bus_publish(exporter, stored.subject, &stored, NULL);
 }
 
-/* False: a mapping drops it, or the client may not publish it. */
+/* False: a mapping drops it, or the client may not publish it. Below "$MQTT." a client would write
+ * messages of any topic, and the sessions of others, straight to the streams. */
+static bool may_publish(Client *client, Slice subject) {
+    if (!slice_starts_with(subject, LIT(MQTT_PREFIX)))
+        return subject.len > 0 && client_may_publish(&client->port, subject, true);
+    CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject \"%.*s\"", SLICE_ARG(subject));
+    return false;
+}
+
 static bool publish_on_bus(Client *client, const MqttPublish *message) {
     MessageCopy copy = {0};
     const Message live = {
@@ -238,7 +254,7 @@ static bool publish_on_bus(Client *client, const MqttPublish *message) {
     };
 
     client_count_in(client, live.headers.len + live.payload.len);
-    if (live.subject.len == 0 || !client_may_publish(&client->port, live.subject, true))
+    if (!may_publish(client, live.subject))
         return false;
     (void)bus_publish(client->account, live.subject, &live, &client->port);
     shared_unref(copy.owner);
@@ -317,8 +333,7 @@ static bool hold(Session *session, const MqttPublish *message, Slice headers) {
     const Held *held = map64_get(&session->inbound.held, message->id);
     if (held && held->state == HELD_RELEASING)
         return false;
-    if (held || message->topic.len == 0 ||
-        !client_may_publish(&session->client->base->port, message->topic, true)) {
+    if (held || !may_publish(session->client->base, message->topic)) {
         acknowledge(session, MQTT_PUBREC, message->id);
         return true;
     }
@@ -332,6 +347,14 @@ static bool hold(Session *session, const MqttPublish *message, Slice headers) {
     return true;
 }
 
+/* Less strict than subject_is_valid: any level of a topic may be ">". */
+static bool is_one_word(Slice subject) {
+    for (size_t i = 0; i < subject.len; i++)
+        if (strchr(" \t\r\n\f", subject.ptr[i]))
+            return false;
+    return true;
+}
+
 static bool parse_held(const Answer *loaded, MqttPublish *out) {
     Slice qos;
     if (!header_get(loaded->headers, LIT(HEADER_QOS), &qos) || qos.ptr[0] != '2' ||
@@ -340,7 +363,7 @@ static bool parse_held(const Answer *loaded, MqttPublish *out) {
     out->qos = 2;
     out->is_retained = flags_parse(slice_from_at(qos, 1)) & 1;
     out->payload = loaded->payload;
-    return out->topic.len <= MQTT_SUBJECT_BYTES_MAX && subject_is_valid(out->topic);
+    return out->topic.len <= MQTT_SUBJECT_BYTES_MAX && is_one_word(out->topic);
 }
 
 static void on_held_loaded(void *cookie, const Answer *answer) {

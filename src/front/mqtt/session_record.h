@@ -22,6 +22,7 @@ typedef struct Durable {
     Slice config; /* JSON */
     Slice name, inbox;
     uint64_t max_ack_pending;
+    bool is_planned;         /* JetStream has not been asked about it yet */
     bool exists;             /* JetStream has confirmed it */
     struct Session *session; /* while a request about it is open */
 } Durable;

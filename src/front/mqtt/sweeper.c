@@ -8,6 +8,7 @@
 #include "front/mqtt/scan.h"
 #include "front/mqtt/session.h"
 #include "proto/headers.h"
+#include "proto/sparkplug.h"
 
 enum {
     /* That wait to be deleted. Others go when a subscriber meets them. */
@@ -83,6 +84,14 @@ static const Credentials *credentials_of(const Sweeper *sweeper) {
     return job_home(&sweeper->job)->clients->credentials;
 }
 
+/* The server makes the certificate of a Sparkplug birth, so the right to the birth is enough. */
+static bool may_retain(Permissions *permissions, Slice subject) {
+    return !permissions || permissions_may_publish(permissions, subject) ||
+           (sparkplug_kind(subject) == SPARKPLUG_CERTIFICATE &&
+            permissions_may_publish(permissions,
+                                    slice_from_at(subject, LIT(SPARKPLUG_CERTIFICATES).len)));
+}
+
 static void on_retained(void *cookie, const Answer *answer) {
     Sweeper *sweeper = cookie;
     RetainedMessage retained;
@@ -91,8 +100,7 @@ static void on_retained(void *cookie, const Answer *answer) {
         retained.source.len == 0 || !slice_equal(retained.origin, broker_origin(sweeper->broker)))
         return;
     const AuthUser *user = auth_find(credentials_of(sweeper), retained.source);
-    if (user &&
-        (!user->permissions || permissions_may_publish(user->permissions, retained.subject)))
+    if (user && may_retain(user->permissions, retained.subject))
         return;
     LOG_INFO("Deleting retained MQTT message", "\"%.*s\": user \"%.*s\" may not publish it",
              SLICE_ARG(retained.subject), SLICE_ARG(retained.source));
