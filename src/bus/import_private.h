@@ -13,7 +13,7 @@ struct Import {
     Sub *sub; /* of a service, in the importer's account */
     uint32_t refs;
     bool is_active;
-    bool is_visited;      /* by a search for congestion, which must not go round */
+    uint64_t search;      /* for congestion: the last one that came here */
     Buf info;             /* headers of the last request that had none of its own */
     uint64_t info_rtt_ns; /* of its sender */
     Buf key;              /* equal for equal imports */
@@ -46,6 +46,8 @@ typedef struct Imports {
     Port latency_port;
     Sub *latency_sub;  /* NULL until a service is tracked */
     bool is_reporting; /* a latency metric is being published */
+    uint64_t search;   /* for congestion; it follows each import once */
+    unsigned search_depth;
     VEC(Buf) scratch;
 } Imports;
 

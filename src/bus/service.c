@@ -241,15 +241,18 @@ bool service_is_congested(const Sub *sub, Slice to, bool of_stream) {
     const Response *response = import ? NULL : response_find(sub_account(sub), to);
     if (response)
         import = response->import;
-    if (import == NULL || import->is_visited)
+    imports->search += imports->search_depth == 0;
+    if (import == NULL || import->search == imports->search ||
+        imports->search_depth == IMPORT_CHAIN_MAX)
         return false;
     Buf name = scratch_take(imports);
     Account *account = response ? response->requester : import->exporter;
     Slice target = response ? response->reply : renaming_to_remote(import->renaming, to, &name);
-    import->is_visited = true;
+    import->search = imports->search;
+    imports->search_depth++;
     bool is_congested =
         of_stream ? bus_is_stream_congested(account, target) : bus_is_congested(account, target);
-    import->is_visited = false;
+    imports->search_depth--;
     scratch_return(imports, name);
     return is_congested;
 }

@@ -249,6 +249,7 @@ def a_request_that_doubles_in_each_account_ends(context):
 
     conf = "accounts {\n" + "".join(map(account, range(49))) + "}\n"
     with Server(context.binary, conf=conf, jetstream=False) as server, login(server, "u0") as wire:
-        wire.pub("s.a", b"")
+        wire.sub("s.a")
+        wire.pub("s.a", bytes(1 << 20))  # so large that the server looks for congestion too
         wire.flush()
         until(lambda: "passes too many service imports" in server.log_text())
