@@ -46,6 +46,7 @@ static LeafConn *leaf_new(Leafnodes *leafnodes, uint64_t id, size_t account) {
     leaf->id = id;
     leaf->start_ns = clock_wall_ns();
     leaf->account = leafnodes->accounts[account];
+    leaf->user_limits = leaf_user_limits(NULL);
     leaf->has_headers = !facts->no_header_support;
     timer_init(&leaf->timer, on_timer);
     return leaf;
@@ -121,6 +122,7 @@ void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission) {
     leaf->domain = admission->domain;
     leaf->remote_account = admission->remote_account;
     leaf->user = admission->user;
+    leaf->user_limits = admission->user_limits;
     leaf->version = admission->version;
     leaf->proxy = admission->proxy;
     leaf->compression = admission->compression;

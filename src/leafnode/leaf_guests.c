@@ -96,6 +96,11 @@ void leaf_guests_add_admitted(const LeafGuest *guest, const AuthUser *user, Work
     memcpy(admitted->proxy, guest->proxy.ptr, guest->proxy.len);
 }
 
+static bool has_same_limits(const AuthUser *a, const AuthUser *b) {
+    const LeafUserLimits x = leaf_user_limits(a), y = leaf_user_limits(b);
+    return x.subs == y.subs && x.payload == y.payload;
+}
+
 /* The other side reads its permissions once: with new ones it connects anew. */
 static void recheck_admitted(LeafGuests *guests, const Credentials *now) {
     uint64_t id;
@@ -108,7 +113,8 @@ static void recheck_admitted(LeafGuests *guests, const Credentials *now) {
         bool is_proxy_lost = admitted->proxy[0]
                                  ? !auth_trusts_proxy(now, slice_of_text(admitted->proxy))
                                  : user && user->needs_proxy;
-        if (!user || is_proxy_lost || !is_same_permissions(user, admitted->user)) {
+        if (!user || is_proxy_lost || !is_same_permissions(user, admitted->user) ||
+            !has_same_limits(user, admitted->user)) {
             leaf_close_elsewhere(guests->main, admitted->home, id, 0,
                                  is_proxy_lost ? "Proxy Not Trusted" : "Authentication Failure");
             auth_release(user);

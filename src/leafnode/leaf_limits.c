@@ -1,5 +1,6 @@
 /* The limits of an account at the home of its leafnodes. The main worker knows them, and what the
  * other servers of the cluster leave of them. */
+#include "auth/token_user.h"
 #include "leafnode/leaf_private.h"
 
 typedef struct LimitsMail {
@@ -40,17 +41,26 @@ bool leaf_account_admit(LeafConn *leaf) {
     return false;
 }
 
-/* Of two limits, of which 0 is none. */
-static uint64_t lower(uint64_t a, uint64_t b) {
-    return a && (b == 0 || a < b) ? a : b;
+LeafUserLimits leaf_user_limits(const AuthUser *user) {
+    if (!user || !user->token)
+        return (LeafUserLimits){UINT64_MAX, UINT64_MAX};
+    const UserLimits *own = &user->token->claims.grant.limits; /* -1 = none */
+    return (LeafUserLimits){(uint64_t)own->subs, (uint64_t)own->payload};
+}
+
+/* configured: 0 = no limit. */
+static uint64_t lower(uint64_t limit, uint64_t configured) {
+    return configured && configured < limit ? configured : limit;
 }
 
 uint64_t leaf_max_subs(const LeafConn *leaf) {
-    return lower(leaf->leafnodes->facts->max_subs, leaf->account->limits.max_subs);
+    return lower(lower(leaf->user_limits.subs, leaf->leafnodes->facts->max_subs),
+                 leaf->account->limits.max_subs);
 }
 
 uint64_t leaf_max_payload(const LeafConn *leaf) {
-    return lower(LIMIT_PAYLOAD_BYTES, leaf->account->limits.max_payload);
+    return lower(lower(leaf->user_limits.payload, LIMIT_PAYLOAD_BYTES),
+                 leaf->account->limits.max_payload);
 }
 
 static void limits_arrive(Worker *home, Mail *mail) {

@@ -120,6 +120,7 @@ static LeafAdmission *make_admission(LeafGuest *guest, const AuthUser *user) {
     admission->id = guest->id;
     admission->account = user->account;
     admission->rules = rules;
+    admission->user_limits = leaf_user_limits(user);
     admission->name = hello->name.len ? hello->name : hello->server_id;
     admission->cluster = hello->cluster;
     admission->domain = hello->domain;
@@ -259,7 +260,7 @@ static bool map_certificate(LeafGuest *guest) {
     const AuthUser *user =
         auth_find_certified(guests->credentials, &names, guest->way, guest->arena);
     if (user)
-        guest->hello.user = user->name;
+        guest->hello.user = keep(guest->arena, user->name); /* a reload frees user */
     guest->is_certified = user != NULL;
     return guest->is_certified;
 }

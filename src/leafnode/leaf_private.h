@@ -89,6 +89,11 @@ static inline const LeafUrl *leaf_target_first_hop(const LeafTarget *target) {
                                                                     : &options->urls[0];
 }
 
+/* Those of a user's JWT, without its account's. UINT64_MAX = none. */
+typedef struct LeafUserLimits {
+    uint64_t subs, payload;
+} LeafUserLimits;
+
 /* A connection that the main worker let in, on its way to its home. */
 typedef struct LeafAdmission {
     Mail mail;    /* first */
@@ -98,6 +103,7 @@ typedef struct LeafAdmission {
     uint64_t id;
     size_t account;
     LeafRules rules;
+    LeafUserLimits user_limits;
     Slice name, cluster, domain, remote_account, user, version, proxy;
     LeafCompression compression; /* as agreed */
     int64_t start_ns;
@@ -142,6 +148,7 @@ struct LeafConn {
     LeafTarget *target; /* NULL: the other side connected */
     Arena *arena;       /* texts */
     LeafRules rules;
+    LeafUserLimits user_limits;
     size_t searched;
     Map subs; /* key -> LeafSub */
     Slice name, cluster, domain, remote_account, user, version, proxy;
@@ -343,5 +350,7 @@ void leaf_write_address(Buf *out, Slice host, uint16_t port);
 bool leaf_account_admit(LeafConn *leaf);
 /* After a connection was added or removed. */
 void leaf_account_tell_count(const LeafAccount *account);
-uint64_t leaf_max_subs(const LeafConn *leaf); /* 0 = no limit */
+/* NULL-safe. */
+LeafUserLimits leaf_user_limits(const AuthUser *user);
+uint64_t leaf_max_subs(const LeafConn *leaf);
 uint64_t leaf_max_payload(const LeafConn *leaf);

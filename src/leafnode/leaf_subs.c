@@ -44,8 +44,7 @@ static bool is_of_jetstream(Slice subject) {
 }
 
 static bool is_full(const LeafConn *leaf) {
-    uint64_t max = leaf_max_subs(leaf);
-    return max && leaf->subs.len >= max;
+    return leaf->subs.len >= leaf_max_subs(leaf);
 }
 
 static void refuse(LeafConn *leaf, Slice subject) {

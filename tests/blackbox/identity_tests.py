@@ -355,3 +355,19 @@ def a_reload_keeps_who_may_stay_and_takes_new_accounts(context, conf):
         reload('listen: "127.0.0.1:-1"\n', "TrustedOperators")
         reload(before.replace(world.token()[:40], "eyJ"), "Failed to reload")
         assert b'"seq":2' in stays.request("s", b"x").data
+
+
+@test()
+def the_limits_of_a_user_apply_to_its_leafnode(context):
+    more = f'leafnodes {{ listen: "127.0.0.1:-1", authorization {{ timeout: {HANG_S} }} }}\n'
+    world = Operated(context, more=more, jetstream=False)
+    with world.server as hub, world.enter() as client:
+        client.sub("in")
+        client.flush()
+        port = int(hub.ports["leafnodes"][0].rsplit(":", 1)[1])
+        with enter(port, world.user, world.app.user(world.user, subs=1, payload=4), lang="") as leaf:
+            leaf.send("LS+ a\r\nLS+ b\r\nLMSG in 4\r\nfour\r\n")
+            assert client.take(lambda op: not isinstance(op, str)).data == b"four"
+            leaf.send("LMSG in 5\r\nfive!\r\n")
+            until(lambda: "Payload Exceeded" in hub.log_text(), hub.log_text)
+            assert hub.log_text().count("maximum subscriptions exceeded") == 1
