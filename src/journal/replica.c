@@ -342,8 +342,10 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     if (!replica_quiet_on_receive(replica, message))
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {
-        if ((records.len == 0 || replica_keep_fill(replica, records)) &&
-            replica_called(replica, consensus_receive(replica->engine, message)))
+        if (replica_is_contradicted(replica, message))
+            replica_diverged(replica);
+        else if ((records.len == 0 || replica_keep_fill(replica, records)) &&
+                 replica_called(replica, consensus_receive(replica->engine, message)))
             replica_pump(replica); /* while the state is here */
         replica_drop_fill(replica);
         return;
@@ -356,6 +358,8 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     }
     replica_take_notice(replica, &whole);
     whole.entries = replica->received_entries.at;
-    if (replica_called(replica, consensus_receive(replica->engine, &whole)) && message->count)
+    if (replica_is_contradicted(replica, &whole))
+        replica_diverged(replica);
+    else if (replica_called(replica, consensus_receive(replica->engine, &whole)) && message->count)
         replica_pump(replica); /* while the records are here */
 }

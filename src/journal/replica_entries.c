@@ -27,6 +27,11 @@ static void note_writing(Replica *replica) {
         list_push_back(&replica->journal->writing, &replica->writing);
 }
 
+/* With sync_interval a power cut may cost messages, but no vote, member or entry of the catalog. */
+static void demand_sync(const Replica *replica) {
+    replica->journal->open[BATCH_LOG]->log.needs_sync = true;
+}
+
 void replica_write_note(Replica *replica, const ReplicaNote *note) {
     Buf payload = {0};
     uint32_t at;
@@ -46,6 +51,7 @@ void replica_write_note(Replica *replica, const ReplicaNote *note) {
     char *to = journal_reserve(replica->journal, replica->group, record_bytes(&record), &at);
     record_write(&record, to);
     buf_done(&payload);
+    demand_sync(replica);
     note_writing(replica);
 }
 
@@ -80,6 +86,8 @@ void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Re
         record.index = index;
         record_write(&record, to);
     }
+    if (entry->kind != ENTRY_PLAIN || replica->group->id == 0)
+        demand_sync(replica);
     replica->again_next = 0; /* a copy of the tail would lack it */
     replica_tail_append(&replica->tail, entry);
     vec_push(&replica->places, ((EntryPlace){0, bytes}));

@@ -21,7 +21,8 @@ enum {
     MESSAGE_FILL_ASK = 32,
     /* hint: the chunk's number. asker: names the snapshot, of which index, index_term and members
      * tell. term: the leader's. is_forced: the last chunk. Without a record: hint chunks were sent.
-     * is_rejected: no such fill; hint is the leader, if known. */
+     * is_rejected: no such fill; hint is the leader, if known. A leader that has committed in its
+     * term adds that term, and as commit its last index. */
     MESSAGE_FILL_CHUNK = 33,
     /* hint: so many chunks came. commit: so many may be sent. is_rejected: send again from hint.
      * index 1: answer, without a record. is_forced: the fill is over. */
@@ -51,6 +52,7 @@ typedef struct ReplicaFills {
     struct FillReceiver *receiver; /* NULL: it needs no fill */
     VEC(struct FillSender *) senders;
     bool is_worthless;   /* its data: the next fill starts from nothing */
+    bool has_diverged;   /* replica_diverged */
     bool is_retaining;   /* the last checkpoint kept log for one of its followers */
     Digest digest;       /* its own newest */
     VEC(Digest) digests; /* the newest of each other member */

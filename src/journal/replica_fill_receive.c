@@ -247,11 +247,25 @@ static void keep_chunk(FillReceiver *receiver, const ConsensusMessage *message, 
     fill_receiver_wake(receiver->replica);
 }
 
+/* The leader's log ends before an entry that this replica has as committed. */
+static bool is_ahead_of_leader(const FillReceiver *receiver, const ConsensusMessage *message) {
+    const JournalGroup *group = receiver->replica->group;
+    if (receiver->phase != PHASE_ASKING || !group->ops->fill)
+        return false;
+    if (message->is_rejected)
+        return message->term > group->fill_term && message->commit < group->fill_index;
+    return receiver->is_healing && message->index && message->index <= group->index_applied;
+}
+
 void fill_receiver_on_chunk(Replica *replica, const ConsensusMessage *message,
                             const Record *chunk) {
     FillReceiver *receiver = replica->fills.receiver;
     if (!receiver || !receiver->request || message->request != receiver->request)
         return;
+    if (is_ahead_of_leader(receiver, message)) {
+        replica_diverged(replica);
+        return;
+    }
     if (receiver->phase == PHASE_ASKING && message->is_rejected) {
         receiver->source = message->hint == replica->id ? 0 : message->hint;
         return;

@@ -75,8 +75,12 @@ void fill_senders_wake(Replica *replica) {
 /* --- sending --- */
 
 static void reject(Replica *replica, uint64_t to, uint64_t request) {
-    const ConsensusMessage message = {
-        .to = to, .request = request, .is_rejected = true, .hint = replica->leader};
+    const ConsensusMessage message = {.to = to,
+                                      .request = request,
+                                      .is_rejected = true,
+                                      .hint = replica->leader,
+                                      .term = replica->leads ? replica->term : 0,
+                                      .commit = replica->group->index_last};
     replica_send_aside(replica, MESSAGE_FILL_CHUNK, message, NULL);
 }
 

@@ -342,6 +342,11 @@ void replica_note_contact(Replica *replica, const ConsensusMessage *message);
 
 /* replica_renew.c */
 #define BIRTH_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.born_at */
+/* A stream went on without entries that this replica has committed: a majority has lost them. No
+ * index goes back, so the replica stops and the cluster replaces it. */
+void replica_diverged(Replica *replica);
+/* A leader's message, with its entries, proves that. The engine would take it for a late one. */
+bool replica_is_contradicted(const Replica *replica, const ConsensusMessage *message);
 /* Recovery. True: the record is of an earlier replica, or the birth of a later one. */
 bool replica_skips(JournalGroup *group, const Record *record, LogPosition place);
 

@@ -5,10 +5,35 @@
 #include "io/clock.h"
 #include "journal/replica_private.h"
 
-bool journal_has_damage(const JournalGroup *group) {
+ReplicaDamage journal_damage(const JournalGroup *group) {
     const Replica *replica = group->replica;
-    return replica && (replica->is_stopped ? replica->has_forgotten || replica->fills.is_worthless
-                                           : replica->is_damaged);
+    if (!journal_is_damaged(group))
+        return REPLICA_WHOLE;
+    if (replica->fills.has_diverged)
+        return REPLICA_DIVERGED;
+    if (replica->fills.is_worthless)
+        return REPLICA_DATA_DAMAGED;
+    return replica->is_stopped && !replica->has_forgotten ? REPLICA_WHOLE : REPLICA_LOG_DAMAGED;
+}
+
+void replica_diverged(Replica *replica) {
+    replica->fills.has_diverged = true;
+    replica_wake(replica);
+    journal_stop_replica(replica->group, "it has committed entries that the majority has lost");
+}
+
+/* Terms never fall along a log: no entry up to the commit has a later term than the commit. */
+bool replica_is_contradicted(const Replica *replica, const ConsensusMessage *message) {
+    if ((message->type != CONSENSUS_APPEND && message->type != CONSENSUS_SNAPSHOT) ||
+        message->index > replica->committed || message->term < replica->noted.term ||
+        !replica->group->ops->fill || replica->committed > replica_tail_last(&replica->tail))
+        return false;
+    uint64_t below = replica->committed - message->index;
+    uint64_t count = message->type == CONSENSUS_APPEND ? message->count : 0;
+    if (count > below)
+        count = below;
+    uint64_t term = count ? message->entries[count - 1].term : message->index_term;
+    return term > replica_tail_term(&replica->tail, replica->committed);
 }
 
 void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t group),
@@ -159,7 +184,7 @@ Status journal_force_members(JournalGroup *group, const ForcedMembers *forced) {
     vec_clear(&replica->tickets);
     replica->proposed = 0;
     replica->is_stopped = replica->is_damaged = replica->has_forgotten = false;
-    replica->fills.is_worthless = false;
+    replica->fills.is_worthless = replica->fills.has_diverged = false;
     replica->is_forced = true;
     if (group->id == 0)
         witness_set_catalog_damaged(replica->journal->store->witness, false);

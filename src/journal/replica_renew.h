@@ -10,8 +10,16 @@
  * but it does not heal. why: static, for the log. */
 void journal_stop_replica(JournalGroup *group, const char *why);
 bool journal_is_stopped(const JournalGroup *group);
-/* Stopped or not: its log or its data may be wrong. */
-bool journal_has_damage(const JournalGroup *group);
+
+/* On the wire; a higher one is worse. */
+typedef enum ReplicaDamage {
+    REPLICA_WHOLE,
+    REPLICA_LOG_DAMAGED,  /* it may lack a vote or its last entries */
+    REPLICA_DATA_DAMAGED, /* what it has applied is wrong */
+    REPLICA_DIVERGED,     /* it cannot heal and has to be replaced */
+} ReplicaDamage;
+/* Stopped or not. */
+ReplicaDamage journal_damage(const JournalGroup *group);
 
 /* The groups of this worker whose replica waits to be healed. Quiet groups cost nothing. */
 void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t group),

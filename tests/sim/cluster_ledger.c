@@ -59,6 +59,12 @@ void ledger_note_refused(Value *value) {
     value->is_refused = true;
 }
 
+void ledger_forget(Book *book) {
+    memset(book->at, 0, sizeof book->at);
+    memset(book->last_of_key, 0, sizeof book->last_of_key);
+    book->last_seq = 0;
+}
+
 void ledger_note_stored(Value *value, uint64_t seq) {
     Book *book = value->book;
     ASSERT(seq < VALUES_MAX);

@@ -64,6 +64,8 @@ Value *ledger_value_of(Slice payload);
 
 void ledger_note_proposed(Value *value, uint64_t term);
 void ledger_note_refused(Value *value);
+/* What was confirmed so far may be lost. */
+void ledger_forget(Book *book);
 void ledger_note_stored(Value *value, uint64_t seq);
 /* A linearizable read found seq (0: nothing) as the last of its key; floor was when it began. */
 void ledger_note_read(const Book *book, unsigned key, uint64_t floor, uint64_t seq);

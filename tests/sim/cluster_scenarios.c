@@ -445,6 +445,71 @@ static void disk_is_not_mounted(void) {
     cluster_finish();
 }
 
+/* The leader has the longer log, but only the follower has all messages. */
+static void rescue_prefers_a_whole_replica(void) {
+    begin(3);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 2));
+    publish(a, book, 6);
+    world_run(FAILOVER_MS);
+    server_end(next_replica(a), END_KILL);
+    (void)client_publish(a, book);
+    world_run(RETRY_MS);
+    world.has_damage = true;
+    stream_drop(server_stream(a, book->name), 3, false);
+    journal_refill(&server_stream(a, book->name)->group, "its index file is lost");
+    cluster_finish();
+}
+
+/* ---- sync_interval: a majority may lose messages, but all replicas must agree afterwards ---- */
+
+static void begin_unsynced(void) {
+    world.sync_interval_ns = (uint64_t)3600 * NS_PER_S;
+    begin(3);
+    for (unsigned n = 0; n < world.count; n++)
+        checkpoint(n);
+    publish(a, book, 1 + pick(12));
+    world_run(RETRY_MS);
+    world.has_damage = true;
+}
+
+static void unsynced_majority_loses_power(void) {
+    begin_unsynced();
+    unsigned spared = pick(3);
+    ledger_forget(book);
+    for (unsigned n = 0; n < world.count; n++)
+        if (n != spared)
+            server_end(n, END_POWER_CUT);
+    cluster_finish();
+}
+
+static void unsynced_cluster_loses_power(void) {
+    begin_unsynced();
+    if (pick(2))
+        (void)cluster_make_book(BOOK_LOG, 3);
+    if (pick(2))
+        checkpoint(pick(3));
+    ledger_forget(book);
+    cut_all_power();
+    cluster_finish();
+}
+
+/* The others give the sequences of its last messages to new ones. */
+static void unsynced_longest_log_returns_last(void) {
+    world.checkpoint_bytes = pick(2) ? CHECKPOINT_BYTES_MIN : 0; /* then it may need a snapshot */
+    begin_unsynced();
+    unsigned late = pick(3), via = (late + 1) % 3;
+    checkpoint(late);
+    ledger_forget(book);
+    for (unsigned n = 0; n < world.count; n++)
+        server_end(n, END_POWER_CUT);
+    server_start(via);
+    server_start((late + 2) % 3);
+    world_run(ELECTIONS_MS);
+    for (unsigned left = pick(pick(2) ? 10 : 300); left && client_wait(client_publish(via, book));)
+        left--;
+    cluster_finish();
+}
+
 #define SCENARIO(run)                                                                              \
     { #run, run }
 
@@ -476,5 +541,9 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(store_loses_its_last_write),
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
+    SCENARIO(rescue_prefers_a_whole_replica),
+    SCENARIO(unsynced_majority_loses_power),
+    SCENARIO(unsynced_cluster_loses_power),
+    SCENARIO(unsynced_longest_log_returns_last),
     {0},
 };

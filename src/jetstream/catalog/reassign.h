@@ -44,7 +44,8 @@ typedef struct __attribute__((packed)) ReplicaReport {
     VoterSet voters, last_voters; /* as applied; as of its last entry */
     uint16_t removed;             /* a leader's: leaving, and no members any more */
 
-    uint8_t leads, is_done, is_damaged;
+    uint8_t leads, is_done;
+    uint8_t damage; /* ReplicaDamage */
 } ReplicaReport;
 /* Asks the stream's home. term: the replica may change members if it leads in it; 0: in none. */
 void replica_probe(Catalog *catalog, Asset *asset, uint64_t term);

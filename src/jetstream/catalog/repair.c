@@ -117,7 +117,7 @@ typedef struct Census {
 static bool is_better(const ReplicaReport *a, const ReplicaReport *b) {
     int order = last_entry_compare((LastEntry){a->last_term, a->last_index},
                                    (LastEntry){b->last_term, b->last_index});
-    return order != 0 ? order > 0 : b->is_damaged && !a->is_damaged;
+    return order != 0 ? order > 0 : a->damage < b->damage;
 }
 
 static Census take_census(const Catalog *catalog, const Asset *asset) {
@@ -129,7 +129,7 @@ static Census take_census(const Catalog *catalog, const Asset *asset) {
         unsigned marks = assignment->marks[i];
         bool is_heard = reports && reports->heard_ns[i] &&
                         catalog->js->home->now_ns - reports->heard_ns[i] < REPORT_VALID_NS;
-        if (marks & MARK_LOST || (is_heard && reports->at[i].is_damaged))
+        if (marks & MARK_LOST || (is_heard && reports->at[i].damage))
             census.unable |= 1u << i;
         if (assignment_find(assignment, replica_server(assignment->replicas[i])) != i)
             continue; /* it does not exist yet */
@@ -173,6 +173,26 @@ static bool is_complete(const Census *census) {
                                meets_each_quorum(best->last_voters, census->reporting));
 }
 
+/* The replicas without damage have all that was acknowledged if they meet each quorum. A damaged
+ * one may then have a longer log, and yet lack messages. */
+static uint64_t choose_seed(const Asset *asset, const Census *census) {
+    const ReplicaReport *best = census->best, *best_whole = NULL;
+    unsigned whole = 0;
+
+    for (int i = 0; i < asset->assignment.count; i++) {
+        const ReplicaReport *report = &asset->reports->at[i];
+        if (!(census->reporting >> i & 1) || report->damage)
+            continue;
+        whole |= 1u << i;
+        if (!best_whole || is_better(report, best_whole))
+            best_whole = report;
+    }
+    bool has_all = best_whole && meets_each_quorum(best_whole->voters, whole) &&
+                   meets_each_quorum(best->voters, whole) &&
+                   meets_each_quorum(best->last_voters, whole);
+    return has_all ? best_whole->replica : best->replica;
+}
+
 static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, bool is_empty) {
     Slice server = member_name(members_find(catalog->members, replica_server(seed)));
     Buf tail = {0}, fields = {0};
@@ -204,7 +224,7 @@ static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
         next.count = 0;
         (void)assignment_want(&next, &server, 1);
     }
-    uint64_t seed = census->best ? census->best->replica : next.replicas[0];
+    uint64_t seed = census->best ? choose_seed(asset, census) : next.replicas[0];
     assignment_seed(&next, seed, (uint32_t)(term + RESCUE_TERM_GAP));
     advise_rescue(catalog, asset, seed, !census->best);
     reassign_propose(catalog, asset, &next, NULL, NULL);
@@ -258,6 +278,12 @@ void repair_on_report(Catalog *catalog, Slice body) {
         assignment_advance(&next, report.removed, report.is_done);
         if (asset->assignment.change != CHANGE_NONE)
             reassign_propose(catalog, asset, &next, NULL, NULL);
+        return;
+    }
+    if (report.damage == REPLICA_DIVERGED && !(asset->assignment.marks[at] & MARK_LOST)) {
+        Assignment next = next_of(asset);
+        next.marks[at] |= MARK_LEAVING | MARK_LOST;
+        reassign_propose(catalog, asset, &next, NULL, NULL);
         return;
     }
     if (!asset->reports)

@@ -110,7 +110,7 @@ static void describe_log(const JournalGroup *group, Probe *probe) {
     report->term = journal_term(group);
     report->last_term = last.term;
     report->last_index = last.index;
-    report->is_damaged = journal_has_damage(group);
+    report->damage = (uint8_t)journal_damage(group);
     probe->has_report = true;
 }
 

@@ -2,7 +2,8 @@
  * keeps its messages up to there, less those that the leader has removed, and gets the later ones.
  *
  * Chunks:
- *   RECORD_DELETE  payload: ranges to remove, each its first sequence and its length (packed.h)
+ *   RECORD_DELETE  payload: ranges to remove, each its first sequence and its length (packed.h).
+ *                  subject: u64 sequence of the newest message that stays, or 0; time: its time
  *   RECORD_MOVED   messages (moved_entry.h), from place 0, so that recovery passes over the note.
  *                  subject: u64 sequence of the message before them, or the position.
  * A message is a plain RECORD_PUBLISH, however the leader stores it. One that the leader cannot

@@ -16,6 +16,8 @@ struct FillReader {
     StreamCursor cursor;
     uint64_t position;
     bool has_gaps;
+    char newest_kept[8]; /* sequence of the last message that the follower keeps; 0: unknown */
+    int64_t newest_kept_ns;
     uint64_t sent; /* the chunks so far cover the sequences up to this one */
     char before[8];
     Buf ranges;
@@ -30,6 +32,12 @@ FillReader *stream_fill_open(JournalGroup *group, uint64_t position, Task *wake)
     stream_cursor_init(&reader->cursor, stream, wake, REMOVED_MAX);
     reader->position = position < state->last_seq ? position : state->last_seq;
     reader->has_gaps = state->messages != state->last_seq + 1 - state->first_seq;
+    uint64_t seq = reader->position ? msg_index_prev(stream->index, reader->position) : 0;
+    const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;
+    if (slot && !(slot->size & (MSG_DAMAGED | MSG_UNSEEN))) {
+        bytes_put_u64(reader->newest_kept, seq);
+        reader->newest_kept_ns = slot->time_ns;
+    }
     return reader;
 }
 
@@ -53,7 +61,10 @@ static Record read_removals(FillReader *reader) {
         reader->sent = reader->has_gaps && kept < reader->position ? kept : reader->position;
         stream_cursor_pass(&reader->cursor, reader->sent);
     }
-    return (Record){.type = RECORD_DELETE, .payload = buf_slice(&reader->ranges)};
+    return (Record){.type = RECORD_DELETE,
+                    .time_ns = reader->newest_kept_ns,
+                    .subject = slice_from(reader->newest_kept, sizeof reader->newest_kept),
+                    .payload = buf_slice(&reader->ranges)};
 }
 
 void stream_fill_add(const Stream *stream, const StoredMsg *msg, MovedWriter *writer) {

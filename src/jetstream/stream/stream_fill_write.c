@@ -50,10 +50,21 @@ static Status remove_ranges(Stream *stream, Slice ranges) {
     return OK;
 }
 
+/* A chunk of removals names the newest message that stays, and its time. After a majority has lost
+ * messages, their sequences belong to others. */
+static bool has_same_history(const Stream *stream, const Record *chunk) {
+    uint64_t seq = chunk->subject.len == sizeof seq ? bytes_get_u64(chunk->subject.ptr) : 0;
+    if (!seq)
+        return true;
+    const MsgSlot *slot = msg_index_get(stream->index, seq);
+    return slot && (slot->size & MSG_UNSEEN || slot->time_ns == chunk->time_ns);
+}
+
 Status stream_fill_write(JournalGroup *group, const Record *chunk) {
     Stream *stream = (Stream *)group;
     if (chunk->type == RECORD_DELETE)
-        return remove_ranges(stream, chunk->payload);
+        return has_same_history(stream, chunk) ? remove_ranges(stream, chunk->payload)
+                                               : ERR_CORRUPT;
     if (chunk->type != RECORD_MOVED || chunk->subject.len != sizeof(uint64_t))
         return ERR_CORRUPT;
     if (journal_health(stream->js->journal) != OK)

@@ -83,6 +83,7 @@ struct WriteBatch {
     Shared *bytes; /* whole records; the chunk holds a reference */
     size_t len;    /* used part of bytes */
     uint32_t record_count;
+    bool needs_sync;   /* with sync_interval too, it comes back after a sync */
     LogPosition place; /* out: of its first record; the others follow in order */
     Status status; /* out: OK = durable (or written, with sync_interval); ERR_FULL, ERR_IO: nothing
                       of it counts */

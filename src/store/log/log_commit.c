@@ -265,6 +265,29 @@ void log_publish_head(Log *log) {
     atomic_count_publish(&log->head, log_position_of(log_head_segment(log)->number, log->offset));
 }
 
+static bool needs_sync(const Batch *batch) {
+    for (const Mail *mail = batch->first; mail; mail = mail->next)
+        if (((const WriteBatch *)mail)->needs_sync)
+            return true;
+    return false;
+}
+
+static void await_sync(Log *log) {
+    while (log->is_sync_running) {
+        mailbox_wait(log->box, 0);
+        log_take_mail(log);
+    }
+}
+
+/* The helper syncs in order, earlier segments first. After a failure log_resume.c writes the blocks
+ * again, as after any sync of the interval. */
+static void sync_now(Log *log) {
+    await_sync(log);
+    if (!log_is_failed(log))
+        log_begin_sync(log);
+    await_sync(log);
+}
+
 static void refuse_first(Log *log, Status status) {
     Batch batch = {0};
     take_chunk(log, &batch);
@@ -298,6 +321,8 @@ static void log_commit_block(Log *log) {
         return;
     }
     advance(log, &head);
+    if (log->options.sync_interval_ns && needs_sync(&batch))
+        sync_now(log);
     give_back(log, &batch, OK);
     log_publish_head(log);
 }
@@ -326,7 +351,8 @@ static bool write_one(Log *log, WriteBatch *chunk) {
 }
 
 static bool may_write_here(const Log *log, const WriteBatch *chunk) {
-    return !log_is_failed(log) && log->segments.len != 0 && log_cipher_may_write(log) &&
+    return !chunk->needs_sync && !log_is_failed(log) && log->segments.len != 0 &&
+           log_cipher_may_write(log) &&
            log->offset + block_bytes(chunk->len + log_cipher_overhead(log)) <=
                log->segments.at[log->segments.len - 1].bytes &&
            (log->write_here_from_ns == 0 || clock_mono_ns() >= log->write_here_from_ns);

@@ -99,6 +99,7 @@ static void forget_last(void) {
 }
 
 static uint64_t next_index;
+static bool needs_sync;
 
 static void submit(Log *log, size_t payload_len, unsigned records) {
     char *payload = mem_zalloc(payload_len);
@@ -116,6 +117,7 @@ static void submit(Log *log, size_t payload_len, unsigned records) {
     memcpy(shared_bytes(chunk->bytes), bytes.ptr, bytes.len);
     chunk->len = bytes.len;
     chunk->record_count = records;
+    chunk->needs_sync = needs_sync;
     chunk->done = on_done;
     buf_done(&bytes);
     mem_free(payload);
@@ -128,6 +130,7 @@ static void wait_for(unsigned count) {
 }
 
 static void begin(void) {
+    needs_sync = false;
     next_index = 0;
     done_count = 0;
 }
@@ -156,6 +159,27 @@ static void what_the_log_thread_committed_is_there_after_a_restart(void **state)
     Seen seen;
     Log *log = open_log(&opts, &seen);
     assert_true(seen.records == next_index);
+    log_close(log);
+}
+
+static void a_chunk_that_needs_a_sync_does_not_wait_for_the_interval(void **state) {
+    (void)state;
+    begin();
+    LogOptions opts = options();
+    opts.sync_interval_ns = 3600000000000;
+    Seen seen;
+    Log *log = open_log(&opts, &seen);
+    assert_int_equal(log_start(log), OK);
+    submit(log, 100, 1);
+    wait_for(1);
+    assert_true(log->durable < log_last_block(log));
+    needs_sync = true;
+    submit(log, 100, 1);
+    wait_for(2);
+    needs_sync = false;
+    assert_true(log->durable == log_last_block(log));
+    forget_last();
+    log_stop(log);
     log_close(log);
 }
 
@@ -700,6 +724,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(what_a_helper_is_asked_when_it_has_ended_is_given_back),
         TEST(what_the_log_thread_committed_is_there_after_a_restart),
+        TEST(a_chunk_that_needs_a_sync_does_not_wait_for_the_interval),
         TEST(a_record_larger_than_a_block_is_committed),
         TEST(dead_segments_before_the_floor_are_used_again),
         TEST(what_is_live_keeps_its_segment),
