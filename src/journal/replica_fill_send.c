@@ -6,11 +6,15 @@
 
 /* A follower that has asked so often tells a leader without a quorum what is committed. */
 enum { ASKS_BEFORE_COMMIT = 10 };
+/* A follower pings each second. One that is silent for so long may have restarted and forgotten the
+ * fill, so the engine offers it a snapshot again. */
+#define OFFER_AGAIN_NS ((uint64_t)2 * NS_PER_S)
 
 typedef struct FillSender {
     Replica *replica;
     Task task;
     Timer silence;
+    uint64_t heard_ns;
     uint64_t to, request, position;
     uint64_t index_min;                         /* the snapshot waits until this entry is applied */
     uint64_t snapshot, term, index, index_term; /* see MESSAGE_FILL_CHUNK; index 0: not taken yet */
@@ -32,7 +36,8 @@ static FillSender *find(const Replica *replica, uint64_t to) {
 }
 
 bool replica_is_filling(const Replica *replica, uint64_t member) {
-    return find(replica, member) != NULL;
+    const FillSender *sender = find(replica, member);
+    return sender && clock_mono_ns() - sender->heard_ns < OFFER_AGAIN_NS;
 }
 
 static void drop_chunks(FillSender *sender, uint64_t below) {
@@ -157,8 +162,9 @@ static void on_silence(Timer *timer) {
 
 static void on_heard(FillSender *sender) {
     Worker *home = sender->replica->journal->home;
+    sender->heard_ns = clock_mono_ns();
     timer_set(home, &sender->silence,
-              clock_mono_ns() + (uint64_t)FILL_SILENCE_TICKS * REPLICA_TICK_MS * NS_PER_MS);
+              sender->heard_ns + (uint64_t)FILL_SILENCE_TICKS * REPLICA_TICK_MS * NS_PER_MS);
     worker_run_next_turn(home, &sender->task);
 }
 

@@ -265,6 +265,15 @@ static void snapshot_is_interrupted(void) {
     cluster_finish();
 }
 
+/* No checkpoint of C knows of the fill, while the leader still waits for C to go on with it. */
+static void snapshot_is_forgotten(void) {
+    leave_behind();
+    for (unsigned ms = 0; ms < SETTLE_MS && !server_stream(c, book->name)->group.fill_index; ms++)
+        world_step(1);
+    restart(c, END_POWER_CUT);
+    cluster_finish();
+}
+
 /* After its restart A does not know that the snapshot's entries are committed, and needs C. */
 static void snapshot_outlives_its_commit(void) {
     leave_behind();
@@ -528,6 +537,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(one_group_without_quorum),
     SCENARIO(snapshot_meets_entries),
     SCENARIO(snapshot_is_interrupted),
+    SCENARIO(snapshot_is_forgotten),
     SCENARIO(snapshot_outlives_its_commit),
     SCENARIO(replica_diverges),
     SCENARIO(rolling_restart),
