@@ -69,7 +69,7 @@ class Build:
         return self._run("set up", ["meson", "setup", self.name, *self.options])
 
     def _make(self, targets: tuple[str, ...]) -> bool:
-        return self._run("build", ["ninja", "-C", self.name, *targets])
+        return self._run("build", ["ninja", "-k", "0", "-C", self.name, *targets])
 
     def tests(self, wanted: Callable[[set[str]], bool]) -> list[str]:
         """Targets of the tests whose suites are wanted."""

@@ -162,7 +162,7 @@ static void request_change(ApiCall *call, const Member *member, ServerChangeKind
     if (api_failed(error))
         api_reply_error(call, error);
     else
-        server_change_propose(call->js->catalog, (ServerChange){number, kind, 0}, call);
+        server_change_propose(call->js->catalog, (ServerChange){number, (uint8_t)kind, 0}, call);
 }
 
 static bool is_last(const Members *members, const Member *member) {
