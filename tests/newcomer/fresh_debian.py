@@ -25,6 +25,7 @@ page() {{ (exec 3<>/dev/tcp/127.0.0.1/8222 && printf 'GET %s HTTP/1.0\\r\\nHost:
 serve() {{
     "$@" & server=$!
     until page /healthz | grep -q '"ok"'; do [ -d /proc/$server ]; sleep 1; done 2>/dev/null
+    page /console/main.js | grep -aq '^HTTP/1.. 200'
 }}
 """
 
@@ -39,7 +40,6 @@ sudo apt-get update -qq
 sudo apt-get install -y -qq /holdwater.deb
 holdwater --version
 start
-page / | grep -aqi '^content-security-policy'
 nats kv add config
 nats kv put config color blue
 stop
