@@ -18,7 +18,7 @@ typedef struct ProposalHead {
 
 static void on_turn(TurnHook *hook);
 static void on_more(Task *task);
-static void hand_over(Journal *journal, ChunkKind kind);
+static void hand_over(Journal *journal, BatchKind kind);
 static void deliver(JournalBatch *batch);
 static void recycle(JournalBatch *batch);
 
@@ -47,7 +47,7 @@ void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t 
     home->journal = journal;
 }
 
-static void chunk_free(JournalBatch *batch) {
+static void batch_free(JournalBatch *batch) {
     shared_unref(batch->log.bytes);
     buf_done(&batch->contexts);
     mem_free(batch);
@@ -55,13 +55,13 @@ static void chunk_free(JournalBatch *batch) {
 
 static void free_batches(List *list) {
     for (Link *link; (link = list_pop_front(list)) != NULL;)
-        chunk_free(CONTAINER_OF(link, JournalBatch, link));
+        batch_free(CONTAINER_OF(link, JournalBatch, link));
 }
 
 void journal_done(Journal *journal) {
     for (int kind = 0; kind < BATCH_KINDS; kind++) {
         if (journal->open[kind])
-            chunk_free(journal->open[kind]);
+            batch_free(journal->open[kind]);
         shared_unref(journal->scratch[kind]);
     }
     journal_free_backlogs(journal);
@@ -100,14 +100,14 @@ void journal_add_group(Journal *journal, JournalGroup *group) {
 /* --- appending --- */
 
 /* About what the last one took, so that a busy worker's batches need not grow. */
-static size_t first_bytes(const Journal *journal, ChunkKind kind) {
+static size_t first_bytes(const Journal *journal, BatchKind kind) {
     size_t like_last = journal->len_last[kind] + journal->len_last[kind] / 8;
     if (like_last > JOURNAL_BATCH_BYTES_MAX)
         return JOURNAL_BATCH_BYTES_MAX;
     return like_last > SCRATCH_BYTES ? like_last : SCRATCH_BYTES;
 }
 
-static JournalBatch *open_batch(Journal *journal, ChunkKind kind) {
+static JournalBatch *open_batch(Journal *journal, BatchKind kind) {
     Link *link = list_pop_front(&journal->unused);
     JournalBatch *batch;
     if (link) {
@@ -143,7 +143,7 @@ static void grow(JournalBatch *batch, size_t more) {
     batch->log.bytes = grown;
 }
 
-static char *reserve(Journal *journal, ChunkKind kind, size_t bytes) {
+static char *reserve(Journal *journal, BatchKind kind, size_t bytes) {
     size_t max = kind == BATCH_LOG ? journal->batch_bytes_max : JOURNAL_MEMORY_BATCH_BYTES_MAX;
     JournalBatch *batch = journal->open[kind];
     if (batch && batch->log.len + bytes > max) {
@@ -192,7 +192,7 @@ static Status refusal(const Journal *journal, const JournalGroup *group, const R
 
 /* record has its index. */
 static void write_record(Journal *journal, JournalGroup *group, const Record *record,
-                         const ProposalContext *context, ChunkKind kind, Status why) {
+                         const ProposalContext *context, BatchKind kind, Status why) {
     group->in_flight++;
     size_t bytes = record_bytes(record);
     record_write(record, reserve(journal, kind, bytes));
@@ -220,7 +220,7 @@ static void refuse(Journal *journal, JournalGroup *group, const Record *draft,
 void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
                     const ProposalContext *context, bool is_small) {
     ASSERT_HOME(journal);
-    if (__builtin_expect(group->owner != NULL, 0)) {
+    if (__builtin_expect(group->pause != NULL, 0)) {
         journal_keep_held(group, draft, context, is_small, false);
         return;
     }
@@ -245,7 +245,7 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
 
 void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
                   const ProposalContext *context, bool is_small) {
-    if (group->owner != NULL) { /* it may be a replica when it is released */
+    if (group->pause != NULL) { /* it may be a replica when it is released */
         journal_keep_held(group, draft, context, is_small, true);
         return;
     }
@@ -318,7 +318,7 @@ static void on_committed(Worker *home, WriteBatch *write_batch) {
     deliver(batch);
 }
 
-static void hand_over(Journal *journal, ChunkKind kind) {
+static void hand_over(Journal *journal, BatchKind kind) {
     JournalBatch *batch = journal->open[kind];
     if (batch == NULL)
         return;
@@ -494,7 +494,7 @@ void journal_remove_group(Journal *journal, JournalGroup *group) {
     list_remove(&group->link);
     if (journal->round)
         clean_round_forget(journal->round, group);
-    if (group->owner)
+    if (group->pause)
         journal_drop_pause(group);
     journal_drop_backlog(journal, group);
     bool was_replicated = group->replica != NULL;
@@ -505,7 +505,7 @@ void journal_remove_group(Journal *journal, JournalGroup *group) {
     /* What is open is closed first, so that callbacks which append do not change what we walk over.
      */
     for (int kind = 0; kind < BATCH_KINDS; kind++)
-        hand_over(journal, (ChunkKind)kind);
+        hand_over(journal, (BatchKind)kind);
     refuse_in_list(&journal->in_flight, group);
     refuse_in_list(&journal->ready, group);
     ASSERT(group->in_flight == 0);

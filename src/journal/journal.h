@@ -69,7 +69,7 @@ struct GroupMove {
 };
 
 typedef struct GroupOps {
-    /* In order, once per entry. hold owns record's bytes (take a reference to keep them); place is
+    /* In order, once per entry. owner owns record's bytes (take a reference to keep them); place is
      * 0 for memory groups. context is NULL in recovery. During recovery nothing may be sent; the
      * clock is record->time_ns. What takes longer than a few milliseconds goes in steps:
      * journal_apply_again. */
@@ -153,7 +153,7 @@ struct JournalGroup {
     struct Replica *replica; /* NULL: the only copy */
     /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
     uint64_t fill_index, fill_term;
-    GroupPause *owner;     /* not NULL: held */
+    GroupPause *pause;     /* not NULL: held */
     uint64_t held;         /* entries that wait for the release; in_flight counts them too */
     GroupBacklog *backlog; /* not NULL: an entry is being applied in steps, others wait for it */
     Link link;             /* in the journal's list of groups */

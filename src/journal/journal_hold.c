@@ -18,61 +18,61 @@ typedef struct HeldEntry {
 } HeldEntry;
 
 static GroupPause *begin(Journal *journal, JournalGroup *group) {
-    GroupPause *owner = mem_zalloc(sizeof *owner);
-    owner->group = group;
-    list_push_back(&journal->holds, &owner->link);
-    group->owner = owner;
-    return owner;
+    GroupPause *pause = mem_zalloc(sizeof *pause);
+    pause->group = group;
+    list_push_back(&journal->holds, &pause->link);
+    group->pause = pause;
+    return pause;
 }
 
-static void push(GroupPause *owner, HeldEntry *entry) {
-    if (owner->last)
-        owner->last->next = entry;
+static void push(GroupPause *pause, HeldEntry *entry) {
+    if (pause->last)
+        pause->last->next = entry;
     else
-        owner->first = entry;
-    owner->last = entry;
+        pause->first = entry;
+    pause->last = entry;
 }
 
 void journal_pause(Journal *journal, JournalGroup *group,
                    void (*drained)(JournalGroup *group, void *cookie), void *cookie) {
     ASSERT_HOME(journal);
     ASSERT(!journal_is_held(group));
-    GroupPause *owner = group->owner;
-    if (owner) { /* gated: behind what waits already */
+    GroupPause *pause = group->pause;
+    if (pause) { /* gated: behind what waits already */
         HeldEntry *entry = mem_zalloc(sizeof *entry);
         entry->is_hold = true;
         entry->drained = drained;
         entry->cookie = cookie;
-        push(owner, entry);
-        owner->is_held = true;
+        push(pause, entry);
+        pause->is_held = true;
         return;
     }
-    owner = begin(journal, group);
-    owner->is_held = true;
-    owner->drained = drained;
-    owner->cookie = cookie;
+    pause = begin(journal, group);
+    pause->is_held = true;
+    pause->drained = drained;
+    pause->cookie = cookie;
     journal_check_holds(journal);
 }
 
 bool journal_is_held(const JournalGroup *group) {
-    return group->owner && group->owner->is_held;
+    return group->pause && group->pause->is_held;
 }
 
 static GroupPause *next_drained(Journal *journal) {
     LIST_FOR_EACH(link, &journal->holds) {
-        GroupPause *owner = CONTAINER_OF(link, GroupPause, link);
-        if (owner->drained && owner->group->in_flight == owner->group->held)
-            return owner;
+        GroupPause *pause = CONTAINER_OF(link, GroupPause, link);
+        if (pause->drained && pause->group->in_flight == pause->group->held)
+            return pause;
     }
     return NULL;
 }
 
 /* From the start each time: a callback may change the list. */
 void journal_check_holds(Journal *journal) {
-    for (GroupPause *owner; (owner = next_drained(journal));) {
-        void (*drained)(JournalGroup * group, void *cookie) = owner->drained;
-        owner->drained = NULL;
-        drained(owner->group, owner->cookie);
+    for (GroupPause *pause; (pause = next_drained(journal));) {
+        void (*drained)(JournalGroup * group, void *cookie) = pause->drained;
+        pause->drained = NULL;
+        drained(pause->group, pause->cookie);
     }
 }
 
@@ -93,7 +93,7 @@ static HeldEntry *keep(JournalGroup *group, const Record *draft, const ProposalC
         parts[i]->ptr = to;
         to += parts[i]->len;
     }
-    push(group->owner, entry);
+    push(group->pause, entry);
     group->held++;
     group->in_flight++;
     return entry;
@@ -107,17 +107,17 @@ void journal_keep_held(JournalGroup *group, const Record *draft, const ProposalC
 void journal_gate(Journal *journal, JournalGroup *group, const Record *draft,
                   const ProposalContext *context, GroupDecide *decide) {
     ASSERT_HOME(journal);
-    if (!group->owner)
+    if (!group->pause)
         begin(journal, group)->is_gated = true;
     keep(group, draft, context, false)->decide = decide;
 }
 
 static HeldEntry *end(JournalGroup *group) {
-    GroupPause *owner = group->owner;
-    HeldEntry *first = owner->first;
-    list_remove(&owner->link);
-    mem_free(owner);
-    group->owner = NULL;
+    GroupPause *pause = group->pause;
+    HeldEntry *first = pause->first;
+    list_remove(&pause->link);
+    mem_free(pause);
+    group->pause = NULL;
     group->in_flight -= group->held;
     group->held = 0;
     return first;
@@ -125,22 +125,22 @@ static HeldEntry *end(JournalGroup *group) {
 
 /* The rest of what waited waits on. */
 static GroupPause *begin_again(Journal *journal, JournalGroup *group, HeldEntry *rest) {
-    GroupPause *owner = begin(journal, group);
-    owner->first = rest;
+    GroupPause *pause = begin(journal, group);
+    pause->first = rest;
     for (HeldEntry *entry = rest; entry; entry = entry->next) {
-        owner->last = entry;
-        owner->is_held |= entry->is_hold;
+        pause->last = entry;
+        pause->is_held |= entry->is_hold;
         group->held += !entry->is_hold;
     }
     group->in_flight += group->held;
-    return owner;
+    return pause;
 }
 
 static void hold_now(Journal *journal, JournalGroup *group, HeldEntry *entry) {
-    GroupPause *owner = begin_again(journal, group, entry->next);
-    owner->is_held = true;
-    owner->drained = entry->drained;
-    owner->cookie = entry->cookie;
+    GroupPause *pause = begin_again(journal, group, entry->next);
+    pause->is_held = true;
+    pause->drained = entry->drained;
+    pause->cookie = entry->cookie;
     mem_free(entry);
     journal_check_holds(journal);
 }
@@ -166,32 +166,32 @@ static void go_on(Journal *journal, JournalGroup *group) {
 }
 
 /* It never came to be: what it waited for goes on alone. */
-static void cancel_hold(GroupPause *owner) {
-    HeldEntry *before = NULL, *entry = owner->first;
+static void cancel_hold(GroupPause *pause) {
+    HeldEntry *before = NULL, *entry = pause->first;
     for (; !entry->is_hold; entry = entry->next)
         before = entry;
     if (before)
         before->next = entry->next;
     else
-        owner->first = entry->next;
-    if (owner->last == entry)
-        owner->last = before;
-    owner->is_held = false;
+        pause->first = entry->next;
+    if (pause->last == entry)
+        pause->last = before;
+    pause->is_held = false;
     mem_free(entry);
 }
 
 void journal_release(Journal *journal, JournalGroup *group) {
     ASSERT_HOME(journal);
     ASSERT(journal_is_held(group));
-    if (group->owner->is_gated)
-        cancel_hold(group->owner);
+    if (group->pause->is_gated)
+        cancel_hold(group->pause);
     else
         go_on(journal, group);
 }
 
 void journal_ungate(Journal *journal, JournalGroup *group) {
     ASSERT_HOME(journal);
-    if (group->owner && group->owner->is_gated)
+    if (group->pause && group->pause->is_gated)
         go_on(journal, group);
 }
 
@@ -206,8 +206,8 @@ void journal_drop_pause(JournalGroup *group) {
 
 void journal_append_held(Journal *journal, JournalGroup *group, const Record *draft,
                          const ProposalContext *context, bool is_small) {
-    GroupPause *owner = group->owner;
-    group->owner = NULL;
+    GroupPause *pause = group->pause;
+    group->pause = NULL;
     journal_append(journal, group, draft, context, is_small);
-    group->owner = owner;
+    group->pause = pause;
 }

@@ -49,7 +49,7 @@ typedef struct DurableEntry {
     const ProposalContext *context;
 } DurableEntry;
 
-typedef enum ChunkKind { BATCH_LOG, BATCH_MEMORY, BATCH_REFUSED, BATCH_KINDS } ChunkKind;
+typedef enum BatchKind { BATCH_LOG, BATCH_MEMORY, BATCH_REFUSED, BATCH_KINDS } BatchKind;
 
 /* Entries encoded back to back, and their contexts in the same order. */
 struct JournalBatch {
@@ -58,7 +58,7 @@ struct JournalBatch {
     Link link;                    /* journal->in_flight, or ->ready, or ->unused */
     size_t record_at, context_at; /* the next entry to deliver */
     Buf contexts;
-    ChunkKind kind;
+    BatchKind kind;
     uint32_t refused; /* entries of Journal.refused */
     bool is_void;     /* refused by what was refused before it, while it is with the log */
 };

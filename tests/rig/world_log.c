@@ -48,7 +48,7 @@ static void append(JournalGroup *group, const Record *draft, const ProposalConte
 
 WRAP(void, journal_append, Journal *journal, JournalGroup *group, const Record *draft,
      const ProposalContext *context, bool is_small) {
-    if (script.worker && !group->owner)
+    if (script.worker && !group->pause)
         append(group, draft, context);
     else
         __real_journal_append(journal, group, draft, context, is_small);
@@ -56,7 +56,7 @@ WRAP(void, journal_append, Journal *journal, JournalGroup *group, const Record *
 
 WRAP(void, journal_note, Journal *journal, JournalGroup *group, const Record *draft,
      const ProposalContext *context, bool is_small) {
-    if (script.worker && !group->owner)
+    if (script.worker && !group->pause)
         append(group, draft, context);
     else
         __real_journal_note(journal, group, draft, context, is_small);

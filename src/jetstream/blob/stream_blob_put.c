@@ -245,7 +245,7 @@ bool stream_blob_submit(Stream *stream, const Record *draft, const ProposalConte
     bool is_copy = draft->type == RECORD_COPY && context->kind == PROPOSED_COPY;
     if ((!is_publish && !is_copy) || content_of(draft).len < stream->blobs->bytes_min)
         return false;
-    if (stream->group.owner || !put(stream, draft, context))
+    if (stream->group.pause || !put(stream, draft, context))
         journal_gate(stream->js->journal, &stream->group, draft, context, decide);
     return true;
 }

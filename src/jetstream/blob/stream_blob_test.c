@@ -475,7 +475,7 @@ static void what_is_on_its_way_is_waited_for_in_order(void **state) {
     assert_int_equal(script.entry_count, 6 + 7 - 3);
     assert_int_equal(stream->group.in_flight, 0);
     assert_int_equal(stream->parts->intake.bytes, 0);
-    assert_null(stream->group.owner);
+    assert_null(stream->group.pause);
     for (uint64_t seq = 1; seq <= 7; seq++) {
         StoredMsg msg;
         assert_int_equal(stream_read(stream, seq, &msg), OK);
@@ -487,7 +487,7 @@ static void what_is_on_its_way_is_waited_for_in_order(void **state) {
     publish_big(stream, "s.8", 'q');
     publish_big(stream, "s.9", 'q'); /* goes its own way when the other is refused */
     world_refuse(stream, ERR_IO);
-    assert_null(stream->group.owner);
+    assert_null(stream->group.pause);
     assert_int_equal(stream->group.in_flight, 0);
     assert_int_equal(stream->parts->intake.bytes, 0);
     assert_string_equal(put(stream, "s.8", NULL, 'q'), "ok");

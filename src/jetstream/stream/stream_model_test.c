@@ -540,7 +540,7 @@ static void publish(Run *run, bool flushes) {
     bool is_alone = run->stream->group.in_flight == 0;
     world_publish(run->stream, subject, headers.len ? buf_text(&headers) : NULL,
                   slice_from(all_p, rand_below(&run->rand, PAYLOAD_MAX)), reply);
-    bool is_gated = run->stream->group.owner != NULL; /* it comes when what it is like has come */
+    bool is_gated = run->stream->group.pause != NULL; /* it comes when what it is like has come */
     bool has_no_entry = script.entry_count == before_entries;
     /* Who competes for a subject stands in line for the answer: update_race_test.c. */
     bool is_told_later = has_no_entry && script.sent_count == before_sent;
@@ -572,7 +572,7 @@ static void publish(Run *run, bool flushes) {
         if (script.entries[script.applied_count].record.type == RECORD_BLOB)
             waiting--;
         world_flush(run->stream);
-        assert_null(run->stream->group.owner);
+        assert_null(run->stream->group.pause);
         if (waiting == 1 && !is_gated && !run->is_one_told_later) {
             const char *told = answer_to(reply, before_sent);
             if (*told) /* else it has its turn later */

@@ -126,7 +126,7 @@ static bool is_apart(Stream *stream, const Record *draft, const PubHeaders *ask)
 bool update_race_is_certain(Stream *stream, const Record *draft, const PubHeaders *ask) {
     StreamParts *parts = stream->parts;
     const JournalGroup *group = &stream->group;
-    if (!is_plain(stream, ask) || group->owner || stream_passes_by(stream, draft->subject))
+    if (!is_plain(stream, ask) || group->pause || stream_passes_by(stream, draft->subject))
         return false;
     if (!parts->race) {
         parts->race = mem_zalloc(sizeof *parts->race);
@@ -140,7 +140,7 @@ bool update_race_is_certain(Stream *stream, const Record *draft, const PubHeader
 void update_race_follow(Stream *stream, const Record *draft, const PubHeaders *ask) {
     UpdateRace *race = race_of(stream);
     uint64_t key = ask->expected_last_seq.len ? whole_stream : hash_slice(draft->subject);
-    if (!race || stream->group.owner || race->disturbed == stream->group.index_last ||
+    if (!race || stream->group.pause || race->disturbed == stream->group.index_last ||
         map64_get(&race->certain, key))
         return;
     CertainUpdate *update = mem_alloc(sizeof *update);
@@ -198,7 +198,7 @@ static CertainUpdate *winner_over(const Stream *stream, const Record *draft,
 bool update_race_is_lost(Stream *stream, const Record *draft, const PubHeaders *ask,
                          const ProposalContext *context) {
     UpdateRace *race = race_of(stream);
-    if (!race || context->pointer || !context->data.len || stream->group.owner || is_full(race))
+    if (!race || context->pointer || !context->data.len || stream->group.pause || is_full(race))
         return false;
     CertainUpdate *update = winner_over(stream, draft, ask);
     look(race, stream->group.index_last);
