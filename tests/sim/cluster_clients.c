@@ -142,6 +142,14 @@ Request *client_remove_peer(unsigned via, Book *book, unsigned server) {
     return call(via, (Request){book}, "STREAM.PEER.REMOVE", text("{\"peer\":\"n%u\"}", server));
 }
 
+Request *client_move(unsigned via, Book *book) {
+    if (pick(3) == 0)
+        return call(via, (Request){book}, "STREAM.PEER.EVACUATE",
+                    text("{\"peer\":\"n%u\"}", pick(world.count)));
+    return call(via, (Request){book}, pick(2) ? "ACCOUNT.STREAM.MOVE.$G" : "STREAM.CANCEL_MOVE",
+                "");
+}
+
 /* ---- messages ---- */
 
 static void on_published(const Request *request, const Answer *answer) {

@@ -15,6 +15,8 @@ Request *client_info(unsigned via, Book *book);
 /* book NULL: the catalog. */
 Request *client_step_down(unsigned via, Book *book);
 Request *client_remove_peer(unsigned via, Book *book, unsigned server);
+/* Moves one replica, evacuates one, or cancels what is under way. */
+Request *client_move(unsigned via, Book *book);
 Request *client_publish(unsigned via, Book *book);
 /* The last message of a key, linearizable. */
 Request *client_read(unsigned via, Book *book);

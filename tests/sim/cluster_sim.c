@@ -81,6 +81,8 @@ static void step(unsigned fault_kinds) {
         fault_heal_all();
     } else if (what < 18) {
         administer(n, book);
+    } else if (book && theme == THEME_MEMBERS && what < 30) {
+        (void)(pick(4) ? client_move(n, book) : client_scale(n, book, 1 + pick(world.count)));
     } else if (book) {
         do
             client_do_anything(pick(world.count), book);
