@@ -6,6 +6,7 @@
 #include "jetstream/blob/stream_blob.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/stream/stream_write.h"
 #include "jetstream/stream/usage.h"
 #include "journal/replica_renew.h"
 
@@ -79,6 +80,7 @@ static void found(Stream *stream) {
         stream_blobs_configure(stream);
         stream->assigned->needs_checkpoint = consumer_set_log_more(stream->serving);
         stream->consumers = consumer_set_copy(stream->serving);
+        stream_log_expiry(stream);
     }
     journal_pause(stream->js->journal, &stream->group, on_drained, stream);
 }

@@ -218,6 +218,10 @@ void stream_set_clock_back(Stream *stream, int64_t now_ns) {
     propose_expire(stream, now_ns);
 }
 
+void stream_log_expiry(Stream *stream) {
+    propose_expire(stream, stream_clock(stream));
+}
+
 void stream_expire_overdue(Stream *stream) {
     int64_t now_ns = stream_clock(stream);
     if (!stream_expires_by_entry(stream))

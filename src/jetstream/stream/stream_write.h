@@ -160,6 +160,9 @@ bool stream_expire(Stream *stream, int64_t now_ns, uint64_t max, bool is_live);
 void stream_expire_quietly(Stream *stream, int64_t now_ns);
 /* The stream starts: what ended while nobody served it is gone before anybody asks. */
 void stream_expire_overdue(Stream *stream);
+/* Appends an entry for what has expired quietly, so that a replay of the log comes to this state.
+ */
+void stream_log_expiry(Stream *stream);
 /* Sets the timer for what is due first. Cheap when nothing changed. */
 void stream_expiry_arm(Stream *stream);
 /* RECORD_EXPIRE was applied or refused. */
