@@ -79,7 +79,10 @@ def phase(cluster: Cluster, name: str) -> Iterator[None]:
 
 
 def idle(cluster: Cluster, name: str) -> None:
+    """After the checkpoints that follow the writes."""
     time.sleep(IDLE_S)
+    for member in cluster.running():
+        member.until_at_rest()
     with phase(cluster, name):
         time.sleep(IDLE_S)
 

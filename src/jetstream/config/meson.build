@@ -17,7 +17,5 @@ jetstream_tests += files(
   'consumer_config_test.c',
   'pattern_set_test.c',
   'stream_config_test.c',
-)
-world_tests += files(
   'zones_test.c',
 )
