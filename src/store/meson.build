@@ -17,3 +17,8 @@ test(
   executable('blob_table_test', 'log/blob_table_test.c', mutant_blob_table, include_directories: test_inc, dependencies: [store_dep, cmocka]),
   suite: ['unit', 'threads'],
 )
+test(
+  'backup_race_test',
+  executable('backup_race_test', 'tool/backup_race_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=disk_read', dependencies: [store_dep, cmocka]),
+  suite: 'unit',
+)

@@ -177,7 +177,8 @@ static bool is_consistent(Backup *backup) {
 
 static void on_name(void *cookie, const char *name, bool is_dir) {
     Backup *backup = cookie;
-    if (is_dir && strcmp(name, "log") != 0 && strcmp(name, "bad") != 0 && strcmp(name, "idx") != 0)
+    if (is_dir && strcmp(name, "log") != 0 && strcmp(name, "bad") != 0 &&
+        strcmp(name, "idx") != 0 && strcmp(name, "ocsp") != 0)
         backup->has_strange_dir = true;
 }
 

@@ -149,16 +149,32 @@ static Status make_room(StoreScan *scan, uint64_t size) {
 }
 
 /* A page that the disk does not give is damage like any other: it reads as zeros. */
-static Status read_pages(DiskFile *file, char *to, uint64_t len) {
-    Status status = disk_read(file, to, len, 0);
+static Status read_pages(DiskFile *file, char *to, uint64_t from, uint64_t len) {
+    Status status = disk_read(file, to + from, len - from, from);
     if (status != ERR_IO)
         return status;
-    for (uint64_t at = 0; at < len; at += BLOCK_ALIGN) {
+    for (uint64_t at = from; at < len; at += BLOCK_ALIGN) {
         uint64_t n = len - at < BLOCK_ALIGN ? len - at : BLOCK_ALIGN;
         if (disk_read(file, to + at, n, at) != OK)
             memset(to + at, 0, n);
     }
     return OK;
+}
+
+/* The server may overtake the read: then blocks are missing or torn, and later ones are there. It
+ * writes in order, so everything before the last block that was seen is complete by now. */
+static Status read_gaps_again(StoreScan *scan, DiskFile *file) {
+    ScanBlock block;
+    BlockHead previous;
+    uint64_t at = 0, whole_to = 0;
+    while (store_scan_next(scan, at, at ? &previous : NULL, &block)) {
+        previous = block.head;
+        at = scan_block_end(&block);
+        if (block.head.offset == whole_to && block.is_body_good && block.are_heads_good)
+            whole_to = at;
+    }
+    Status status = whole_to < at ? read_pages(file, scan->bytes, whole_to, at) : OK;
+    return status == ERR_RANGE ? OK : status; /* the server has cut off an unfinished end */
 }
 
 Status store_scan_read(StoreScan *scan, uint64_t segment) {
@@ -179,13 +195,15 @@ Status store_scan_read(StoreScan *scan, uint64_t segment) {
         if (status == OK)
             status = make_room(scan, size);
         if (status == OK && size)
-            status = read_pages(file, scan->bytes, size);
+            status = read_pages(file, scan->bytes, 0, size);
         is_cut = status == ERR_RANGE && size != before;
     } while (is_cut); /* by the server, behind its blocks, while it was read */
-    disk_close(file);
     uint64_t sealed_at = super_sealed_at(&scan->super, segment);
-    if (status == OK)
+    if (status == OK) {
         scan->bytes_len = size < sealed_at ? size : sealed_at;
+        status = read_gaps_again(scan, file);
+    }
+    disk_close(file);
     return status;
 }
 

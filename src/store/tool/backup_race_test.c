@@ -1,0 +1,92 @@
+/* A backup of a log that is written while it is read. */
+#include <ftw.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "io/disk.h"
+#include "rig/wrap.h"
+#include "store/log/log.h"
+#include "store/tool/backup.h"
+
+enum { SEGMENT_BYTES = 64 * 1024, PAGE_BYTES = 4096, OVERTAKING = 5 };
+
+static Log *served;
+static size_t overtaken_at; /* in the next read of a segment; 0: nowhere */
+
+static void on_done(Worker *home, WriteBatch *batch) {
+    assert_int_equal(batch->status, OK);
+}
+
+static void write_block(void) {
+    static const char payload[3000] = "some";
+    const Record record = {
+        .type = RECORD_PUBLISH, .group = 1, .payload = {payload, sizeof payload}};
+    size_t len = record_bytes(&record);
+    WriteBatch batch = {.bytes = shared_new(len), .len = len, .record_count = 1, .done = on_done};
+    record_write(&record, shared_bytes(batch.bytes));
+    log_submit(served, &batch);
+    log_commit_now(served);
+    shared_unref(batch.bytes);
+}
+
+WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
+    size_t first = overtaken_at;
+    if (!first || len != SEGMENT_BYTES)
+        return __real_disk_read(file, to, len, offset);
+    overtaken_at = 0;
+    assert_int_equal(__real_disk_read(file, to, first, offset), OK);
+    for (int i = 0; i < OVERTAKING; i++)
+        write_block();
+    return __real_disk_read(file, (char *)to + first, len - first, offset + first);
+}
+
+static void count_whole(void *cookie, const Record *record, LogPosition at,
+                        uint64_t damaged_bytes) {
+    assert_int_equal(damaged_bytes, 0);
+    ++*(unsigned *)cookie;
+}
+
+static Log *open_log(const char *dir, unsigned *out_records) {
+    Log *log;
+    LogReport report;
+    *out_records = 0;
+    const LogOptions options = {.dir = dir, .segment_bytes = SEGMENT_BYTES};
+    assert_int_equal(log_open(&options, count_whole, out_records, &report, &log), OK);
+    log_report_done(&report);
+    return log;
+}
+
+static int remove_entry(const char *path, const struct stat *info, int kind, struct FTW *where) {
+    return remove(path);
+}
+
+static void a_writer_that_overtakes_the_reader_leaves_no_hole(void **state) {
+    for (size_t at = PAGE_BYTES; at <= OVERTAKING * PAGE_BYTES; at += PAGE_BYTES / 2) {
+        BackupReport report;
+        unsigned records;
+        char dir[] = "/tmp/backup_race_XXXXXX";
+        assert_int_equal(chdir(mkdtemp(dir)), 0);
+        served = open_log("./store", &records);
+        write_block();
+        overtaken_at = at;
+        assert_int_equal(backup_run("./store", "./backup", &report), OK);
+        assert_int_equal(overtaken_at, 0);
+        log_close(served);
+        log_close(open_log("./backup", &records));
+        assert_int_equal(records, 1 + OVERTAKING);
+        assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_writer_that_overtakes_the_reader_leaves_no_hole),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
