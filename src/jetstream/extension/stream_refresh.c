@@ -86,7 +86,7 @@ void stream_apply_refresh(Stream *stream, const Record *record, ApiCall *call) {
             answer(stream, call, seq, lease->bind.len ? INT64_MAX : lease->due_ns);
         return;
     }
-    int64_t due_ns = ttl_ns < 0 || ttl_ns > INT64_MAX - 1 - record->time_ns
+    int64_t due_ns = ttl_ns < 0 || record->time_ns > INT64_MAX - 1 - ttl_ns
                          ? INT64_MAX
                          : record->time_ns + ttl_ns;
     stream_set_due(stream, seq, due_ns);

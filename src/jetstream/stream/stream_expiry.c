@@ -22,7 +22,7 @@ int64_t stream_ttl_flags(const PubHeaders *ask, int64_t time_ns, uint32_t *size)
         *size |= MSG_NO_MARKER;
     if (ask->ttl_kind == TTL_FOREVER)
         *size |= MSG_NEVER;
-    if (ask->ttl_kind != TTL_SOME || ask->ttl_ns > INT64_MAX - 1 - time_ns)
+    if (ask->ttl_kind != TTL_SOME || time_ns > INT64_MAX - 1 - ask->ttl_ns)
         return INT64_MAX;
     *size |= MSG_HAS_TTL;
     return time_ns + ask->ttl_ns;
