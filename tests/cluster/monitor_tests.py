@@ -1,8 +1,10 @@
 """What tools see of a JetStream cluster: infos, advisories, monitoring pages, health."""
 
 import json
+import re
 import signal
 import urllib.request
+from pathlib import Path
 
 from rig import SYSTEM, ask, healthy_cluster, store
 from run import test
@@ -197,3 +199,11 @@ def a_server_that_leaves_hands_over_the_lead(context):
                 assert duck.health("?js-server-only=true")[0] == 500
                 assert duck.health("?js-enabled-only=true")[0] == 200
                 duck.signal(signal.SIGINT)
+
+
+@test(only_ours=True)
+def the_dashboard_asks_for_cluster_metrics_that_exist(context):
+    dashboard = Path(__file__).parents[2] / "packaging/grafana/holdwater.json"
+    asked = set(re.findall(r"holdwater_cluster_(\w+)", dashboard.read_text()))
+    with healthy_cluster(context.binary) as cluster:
+        assert asked and not asked - set(gauges(cluster["n1"]))

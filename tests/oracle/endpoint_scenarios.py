@@ -14,7 +14,10 @@ def ask(trial, subject, body="", headers=None, wire=None):
     wire = wire or trial.main
     inbox = wire.new_inbox()
     wire.pub("$JS.API." + subject, body, inbox, headers)
-    got = wire.take(lambda op: getattr(op, "subject", None) == inbox, timeout=0.15)
+    got = wire.take(lambda op: getattr(op, "subject", None) == inbox, timeout=0.1)
+    if not got:  # these are answered after the writes that are under way
+        trial.main.request("$JS.API.STREAM.NAMES"), trial.main.request("$JS.API.STREAM.INFO.S")
+        got = wire.take(lambda op: getattr(op, "subject", None) == inbox, timeout=0.05)
     text = got.data.decode() if got else None
     if text and '"config"' in text:
         text = "(info)"

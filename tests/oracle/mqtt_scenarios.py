@@ -52,6 +52,7 @@ def note_stored(trial, stream, wire=None):
     seq = 1
     while message := (wire or trial.main).api(f"STREAM.MSG.GET.{stream}", {"seq": seq, "next_by_subj": ">"}).get("message"):
         headers, data = (base64.b64decode(message.get(part, "")).decode() for part in ("hdrs", "data"))
+        headers = re.sub(r"(Nats-Msg-Id:q2-\d+)-[0-9a-f]+", r"\1", headers)  # ours adds a checksum
         trial.note(stream, message["subject"], "" if stream == "$MQTT_sess" else repr(headers), unique_masked(data))
         seq = message["seq"] + 1
 
