@@ -184,11 +184,9 @@ static void wait_for_stream(Client *client) {
 
 /* Who publishes faster than a stream stores waits for it. For another receiver a moment: bounded,
  * so that one bad receiver cannot stop others. */
-void client_stall_if_congested(Client *client, Slice subject, size_t payload_len) {
+__attribute__((noinline)) static void check_congestion(Client *client, Slice subject) {
     Clients *clients = client->clients;
 
-    if (!is_check_due(client, payload_len))
-        return;
     if (bus_is_stream_congested(client->account, subject)) {
         wait_for_stream(client);
         return;
@@ -202,6 +200,11 @@ void client_stall_if_congested(Client *client, Slice subject, size_t payload_len
     list_push_back(&clients->stalled, &client->stall_link);
     if (!timer_is_set(&clients->stall_timer))
         timer_set(clients->home, &clients->stall_timer, client->stalled_until_ns);
+}
+
+void client_stall_if_congested(Client *client, Slice subject, size_t payload_len) {
+    if (is_check_due(client, payload_len))
+        check_congestion(client, subject);
 }
 
 void client_go_on(Client *client) {
