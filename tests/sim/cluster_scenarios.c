@@ -400,6 +400,19 @@ static void rotten_store_votes(void) {
     forget_with_a_late_witness(fault_rot);
 }
 
+/* The second block of a founder's log says that its catalog is a replica. */
+static void catalog_loses_its_birth(void) {
+    enum { SECOND_BLOCK = 4096 };
+    begin(3);
+    server_end(b, END_KILL);
+    machine_enter(b);
+    world.has_damage = true;
+    for (unsigned i = 0; i < SECTOR_BYTES; i++)
+        (void)disk_sim_flip("/sim/log/1.log", SECOND_BLOCK + i, pick(DISK_SIM_FLIPS));
+    server_start(b);
+    cluster_finish();
+}
+
 static void backup_is_older_than_the_stream(void) {
     begin(3);
     unsigned old = a;
@@ -547,6 +560,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(wiped_store_votes),
     SCENARIO(restored_store_votes),
     SCENARIO(rotten_store_votes),
+    SCENARIO(catalog_loses_its_birth),
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),
     SCENARIO(power_cuts_with_sync_interval),

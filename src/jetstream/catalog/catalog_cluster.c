@@ -417,10 +417,12 @@ static void on_drained(JournalGroup *group, void *cookie) {
         .stands_first = own == 1,
         .is_repeat = catalog->cluster->is_repeating,
     };
-    Status status =
-        !birth.is_later && group->index_last > birth.index /* it had a replica, which is lost */
-            ? ERR_CORRUPT
-            : journal_replicate(catalog->js->journal, group, &birth);
+    if (!birth.is_later &&
+        group->index_last > birth.index) { /* the log has lost the replica's birth */
+        birth.index = group->index_last;
+        birth.has_forgotten = true;
+    }
+    Status status = journal_replicate(catalog->js->journal, group, &birth);
 
     (void)cookie;
     if (status != OK)
