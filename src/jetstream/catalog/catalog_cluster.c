@@ -355,7 +355,7 @@ static void check_founders(const CatalogCluster *cluster) {
         foreign += number && number <= catalog->founders && other->cluster &&
                    other->cluster != members_cluster(catalog->members);
     }
-    if (foreign * 2 > catalog->founders && catalog->assets.len == 0)
+    if (foreign * 2 >= catalog->founders && catalog->assets.len == 0)
         journal_stop_replica(&catalog->group, "the other servers founded the cluster without this "
                                               "one: start it with an empty store directory");
 }
