@@ -629,12 +629,15 @@ def store_of_a_member_of_a_cluster_is_taken_over(context):
             with open(glob.glob(f"{a.dir}/*.ports")[0]) as file:
                 route = json.load(file)["cluster"][0]
             with member("b", route) as b, Wire(a.port) as wire:
-                until_now(lambda: "metadata leader" in open(f"{a.dir}/log").read(), "the cluster has a leader")
-                until_now(lambda: "error" not in wire.api("STREAM.CREATE.R", {"name": "R", "subjects": ["r"], "num_replicas": 2}), "both take streams")
+                def answer(subject, body=None):  # nats-server drops requests while it elects
+                    return until_now(lambda: (got := wire.api(subject, body, timeout=1)) and "error" not in got and got, subject)
+
+                answer("STREAM.CREATE.R", {"name": "R", "subjects": ["r"], "num_replicas": 2})
+                answer("CONSUMER.CREATE.R.c", {"stream_name": "R", "config": {"durable_name": "c", "ack_policy": "explicit"}})
+                answer("CONSUMER.INFO.R.c")
                 for n in range(5):
                     wire.request("r", str(n))
-                leader = {"a": a, "b": b}[wire.api("STREAM.INFO.R")["cluster"]["leader"]]
-                consumer(wire, "R", "c")
+                leader = {"a": a, "b": b}[answer("STREAM.INFO.R")["cluster"]["leader"]]
                 before = look(wire)["R"]
                 a.stop(), b.stop()
                 with Server(context.binary, conf=ACCOUNTS, directory=leader.dir) as ours, Wire(ours.port) as wire:
