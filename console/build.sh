@@ -28,16 +28,16 @@ key=$(find "${sources[@]}" -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256s
 [ "$(head -n 1 "$output" 2>/dev/null)" != "/* $key */" ] || exit 0
 
 kept=${XDG_CACHE_HOME:-${HOME:-/nonexistent}/.cache}/holdwater/console
-mkdir -p "$kept/work" 2>/dev/null || { kept=$output.kept && mkdir -p "$kept/work"; }
+mkdir -p "$kept/stage" 2>/dev/null || { kept=$output.kept && mkdir -p "$kept/stage"; }
 exec 9>"$kept/lock"
 flock 9
 
 made=$kept/$key.c
 if [ ! -f "$made" ]; then
     command -v npm >/dev/null || give_up "npm is missing (apt install npm)"
-    rm -rf "$kept/work/src"
-    cp -r --no-preserve=mode "${sources[@]}" "$kept/work"
-    cd "$kept/work"
+    rm -rf "$kept/stage/src"
+    cp -r --no-preserve=mode "${sources[@]}" "$kept/stage"
+    cd "$kept/stage"
     if ! cmp -s package-lock.json node_modules/.installed; then
         npm ci --omit=dev --prefer-offline --loglevel=error --fetch-retries=1 --fetch-retry-mintimeout=1000 >&2 ||
             give_up "npm could not fetch its packages"
