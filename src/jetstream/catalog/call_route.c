@@ -1,6 +1,6 @@
 #include "jetstream/catalog/call_route.h"
 
-#include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/reassign.h"
 #include "jetstream/lifecycle/stream.h"
 
 /* On the catalog's home: calls for what is on its way, streams that have just come included.
@@ -17,7 +17,14 @@ static bool is_for_catalog(ApiCall *call) {
         api_move(call, ref->home);
         return true;
     }
-    return !ref && (catalog_route(catalog, call) || catalog_defer(catalog, call));
+    if (ref)
+        return false;
+    if (catalog_route(catalog, call) || catalog_defer(catalog, call))
+        return true;
+    if (place != API_STREAM || !asset_of_call(call))
+        return false;
+    api_retry(call); /* the entry was applied in this turn, and its news is still in the mail */
+    return true;
 }
 
 static void wait_for_leader(ApiCall *call) {
