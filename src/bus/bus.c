@@ -134,6 +134,8 @@ static bool is_unrouted(const Sub *sub) {
 /* Tells other workers, watches and taps that its members change. */
 static inline void announce(Account *account, const Sub *sub, uint32_t before, uint32_t after) {
     int64_t delta = (int64_t)after - before;
+    if (delta > 0 && sub->port->ops->kind == PORT_STREAM)
+        watches_tell_of_stream(account);
     if (is_unrouted(sub))
         account_count_unrouted(account, sub_subject(sub), sub_queue(sub), delta);
     if (!(sub->flags & SUB_LOCAL))

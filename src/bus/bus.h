@@ -50,6 +50,8 @@ typedef struct Message {
     /* Set by the bus, for imports, which may act on a worker where from is not known. */
     uint32_t origin; /* hash of PortOps.origin; 0 = none */
     uint32_t via;    /* VIA_* */
+    /* With VIA_PEER: the other server sent it after this time of our clock_mono_ns. */
+    uint64_t sent_after_ns;
 } Message;
 
 /* The message, or *room made from it, so that it has a hold. NULL: there is none to be had. */
@@ -264,6 +266,8 @@ struct InterestTap {
     void (*changed)(InterestTap *tap, Slice subject, Slice queue, uint64_t before, uint64_t after);
     /* May be NULL. The same of one subscription of another server at this worker: its members. */
     void (*server_changed)(InterestTap *tap, const Sub *sub, uint32_t before, uint32_t after);
+    /* May be NULL. On the account's home: a stream subscribes, and `changed` follows. */
+    void (*stream_comes)(InterestTap *tap);
     InterestTap *next; /* private */
 };
 /* Borrowed until it is removed, or the bus freed. */

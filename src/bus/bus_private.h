@@ -70,6 +70,8 @@ void account_each_bare_mapping(Account *account,
 void watches_tell_of(const Sub *sub, uint32_t before, uint32_t after);
 /* On each change of another worker's interest in exactly this subject and queue, in place. */
 void watches_tell_of_worker(Account *account, Slice subject, Slice queue, int64_t delta);
+/* A stream subscribes: the taps on the account's home hear of it. */
+void watches_tell_of_stream(Account *account);
 /* The queue of groups of other servers, in room. */
 Slice queue_with_mark(char mark, Slice name, Buf *room);
 void watches_init(Bus *bus);

@@ -7,7 +7,13 @@
 
 /* An item lies in a chunk, aligned to 8: its struct, then its texts. Sender and receiver are
  * threads of one process. */
-typedef enum ItemKind { ITEM_INTEREST, ITEM_MESSAGE, ITEM_CREDIT, ITEM_CONGESTION } ItemKind;
+typedef enum ItemKind {
+    ITEM_INTEREST,
+    ITEM_STREAM_COMES,
+    ITEM_MESSAGE,
+    ITEM_CREDIT,
+    ITEM_CONGESTION
+} ItemKind;
 
 typedef struct Item {
     uint32_t size;
@@ -31,6 +37,7 @@ typedef struct MessageItem {
     bool is_trace_only;
     uint8_t via;
     uint32_t origin;
+    uint64_t sent_after_ns;
     const char *headers, *payload;
     uint32_t to_len, subject_len, reply_len, headers_len, payload_len, picks_size;
     char text[]; /* to, subject, reply, picks (length of 2 bytes and name each), headers, payload */
@@ -130,7 +137,7 @@ static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const A
     size = (size + 7) & ~(size_t)7;
     ASSERT(size <= UINT32_MAX);
 
-    if (kind != ITEM_INTEREST)
+    if (kind != ITEM_INTEREST && kind != ITEM_STREAM_COMES)
         worker_fence_now(bus->home);
     if (exchange->has_open && exchange->opened_in != worker_mailings(bus->home))
         close_all(bus);
@@ -200,6 +207,11 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         worker_fence(bus->home);
 }
 
+void exchange_send_stream_comes(Account *account) {
+    (void)add_item(account->bus, account_home(account)->index, sizeof(Item), ITEM_STREAM_COMES,
+                   account);
+}
+
 /* What counts against the limit of unprocessed bytes. */
 static size_t message_weight(const MessageItem *item) {
     return item->item.size + (item->owner ? (size_t)item->headers_len + item->payload_len : 0);
@@ -227,6 +239,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     item->owner = is_shared ? shared_ref(message->owner) : NULL;
     item->via = (uint8_t)message->via;
     item->origin = message->origin;
+    item->sent_after_ns = message->sent_after_ns;
     item->trace = message->trace;
     if (message->trace) {
         trace_owner(message->trace);
@@ -305,6 +318,7 @@ static void on_message(Account *account, unsigned from, const MessageItem *item)
         .owner = item->owner,
         .origin = item->origin,
         .via = item->via,
+        .sent_after_ns = item->sent_after_ns,
     };
     if (item->trace)
         message.trace = trace_part_new(bus->home, item->trace, from, item->is_trace_only);
@@ -339,6 +353,9 @@ static void on_item(Bus *bus, unsigned from, const Item *item) {
     switch ((ItemKind)item->kind) {
     case ITEM_INTEREST:
         on_interest(account, from, (const void *)item);
+        return;
+    case ITEM_STREAM_COMES:
+        watches_tell_of_stream(account);
         return;
     case ITEM_MESSAGE:
         on_message(account, from, (const void *)item);

@@ -56,6 +56,9 @@ void exchange_done(Bus *bus);
 void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared *denials,
                             int64_t delta, bool is_unrouted);
 
+/* To the account's home: InterestTap.stream_comes. */
+void exchange_send_stream_comes(Account *account);
+
 /* picks: those of other workers are skipped. */
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,
                            const Pick *picks, size_t pick_count);

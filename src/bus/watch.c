@@ -72,6 +72,16 @@ void watches_tell_of_worker(Account *account, Slice subject, Slice queue, int64_
     tell_watches(account, subject, queue, delta);
 }
 
+void watches_tell_of_stream(Account *account) {
+    if (account_home(account) != account->bus->home) {
+        exchange_send_stream_comes(account);
+        return;
+    }
+    for (InterestTap *tap = account->taps; tap; tap = tap->next)
+        if (tap->stream_comes)
+            tap->stream_comes(tap);
+}
+
 void interest_watch_add(Account *account, InterestWatch *watch) {
     ASSERT_HOME(account->bus);
     watch->account = account;

@@ -105,7 +105,7 @@ struct PeerLink {
     LinkBirth *birth; /* what it came with */
     int64_t start_ns; /* wall */
     Timer timer;
-    uint64_t rtt_ns;
+    uint64_t rtt_ns, sent_after_ns;
     unsigned pings_out;
     uint64_t doubted_ns; /* since when it is to show that it lives; 0 = it is not */
     bool is_up;

@@ -396,6 +396,11 @@ static void on_pong(PeerLink *link, Slice body) {
         return;
     memcpy(&sent_ns, body.ptr, sizeof sent_ns);
     link->rtt_ns = now_ns > sent_ns ? now_ns - sent_ns : 1;
+    link->sent_after_ns = sent_ns;
+}
+
+uint64_t link_sent_after_ns(const PeerLink *link) {
+    return link->sent_after_ns;
 }
 
 /* Large bodies get memory of their own, so that who wants to keep them need not copy. */
@@ -450,11 +455,15 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
 
 /* ---- time ---- */
 
-static void ping(PeerLink *link) {
+void link_ping(PeerLink *link) {
     uint64_t now_ns = clock_mono_ns();
     Slice body = slice_from(&now_ns, sizeof now_ns);
-    link->pings_out++;
     link_send(link, FRAME_PING, &body, 1, NULL);
+}
+
+static void ping(PeerLink *link) {
+    link->pings_out++;
+    link_ping(link);
 }
 
 void link_doubt(PeerLink *link) {

@@ -78,6 +78,12 @@ void link_commit(PeerLink *link, size_t size);
  * closed, and begins anew. */
 bool link_is_congested(const PeerLink *link);
 
+/* The other side answers a ping in order with its frames. So all frames from the answer on were
+ * sent after the ping, however long they were under way. */
+void link_ping(PeerLink *link);
+/* When the last ping was sent that is answered (clock_mono_ns); 0: none is. */
+uint64_t link_sent_after_ns(const PeerLink *link);
+
 /* What it sent is no valid frame of its type: the link ends, with a log line that has the reason
  * (static text), and begins anew. `down` comes later. */
 void link_fail(PeerLink *link, const char *reason);

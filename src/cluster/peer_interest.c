@@ -60,6 +60,14 @@ static void on_changed(InterestTap *tap, Slice subject, Slice queue, uint64_t be
                 routed(account->account, subject, queue, after));
 }
 
+/* A stream takes only what was sent after its lead began (stream_on_publish). A server answers the
+ * ping before it learns of the subscription. */
+static void on_stream_comes(InterestTap *tap) {
+    const PeerAccount *account = CONTAINER_OF(tap, PeerAccount, tap);
+    for (size_t i = 0; i < account->peers.len; i++)
+        link_ping(account->peers.at[i]->lane->link);
+}
+
 /* ---- what leafnodes of this server want ---- */
 
 typedef struct LeafWishes {
@@ -101,8 +109,9 @@ static void on_server_changed(InterestTap *tap, const Sub *sub, uint32_t before,
 }
 
 void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_account) {
-    *account = (PeerAccount){
-        .tap = {on_changed, on_server_changed, NULL}, .ports = ports, .account = bus_account};
+    *account = (PeerAccount){.tap = {on_changed, on_server_changed, on_stream_comes, NULL},
+                             .ports = ports,
+                             .account = bus_account};
 }
 
 /* ---- all of it, to a new one ---- */
@@ -145,6 +154,7 @@ static void tell_noted(PeerPort *peer, Slice noted) {
 void peer_tell_all(PeerPort *peer) {
     Account *account = peer->account->account;
     bool is_telling = peer->untold.len > 0;
+    link_ping(peer->lane->link); /* as in on_stream_comes */
     buf_clear(&peer->untold);
     peer->untold_at = 0;
     account_each_interest(account, note_near, peer);

@@ -170,6 +170,7 @@ static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner) {
         .payload = frame->payload,
         .owner = owner,
         .from = &peer->port,
+        .sent_after_ns = link_sent_after_ns(peer->lane->link),
     };
     if (frame->queues.len > 3 * QUEUES_AT_HAND) /* a name takes 3 bytes at least */
         names = arena_alloc(peer->port.home->turn, frame->queues.len / 3 * sizeof *names);

@@ -84,6 +84,13 @@ void link_fail(PeerLink *link, const char *reason) {
     (void)reason;
     link->has_failed = true;
 }
+void link_ping(PeerLink *link) {
+    (void)link;
+}
+uint64_t link_sent_after_ns(const PeerLink *link) {
+    (void)link;
+    return 0;
+}
 LinkCounts *link_counts(PeerLink *link) {
     return &link->counts;
 }

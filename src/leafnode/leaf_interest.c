@@ -282,7 +282,7 @@ void leaf_tell_all(LeafConn *leaf) {
 
 void leaf_account_init(LeafAccount *account, Leafnodes *leafnodes, size_t index) {
     Worker *home = leafnodes->home;
-    *account = (LeafAccount){.tap = {on_changed, on_server_changed, NULL},
+    *account = (LeafAccount){.tap = {.changed = on_changed, .server_changed = on_server_changed},
                              .leafnodes = leafnodes,
                              .account = bus_account(home->bus, index)};
     memcpy(account->loop, LEAF_LOOP_PREFIX.ptr, LEAF_LOOP_PREFIX.len);

@@ -141,7 +141,7 @@ Heartbeat *heartbeat_new(Worker *main, Services *services, const VarzFacts *fact
     heartbeat->services = services;
     heartbeat->system = bus_account_by_name(main->all[0]->bus, facts->monitor->system_account);
     heartbeat->server_id = facts->monitor->server_id;
-    heartbeat->tap = (InterestTap){on_interest, on_server_interest, NULL};
+    heartbeat->tap = (InterestTap){.changed = on_interest, .server_changed = on_server_interest};
     heartbeat->pages = pages_new();
     subject_write(&heartbeat->subject, heartbeat, LIT("STATSZ"));
     statsz_add_page(heartbeat->pages, facts);

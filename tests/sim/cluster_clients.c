@@ -157,6 +157,8 @@ static void on_published(const Request *request, const Answer *answer) {
     uint64_t last = number_after(answer->payload, "wrong last sequence: ");
     if (answer->is_success)
         ledger_note_stored(value, number_after(answer->payload, "\"seq\":"));
+    if (strstr(answer->headers, "NATS/1.0 503") && !value->has_id) /* one with an id is retried */
+        ledger_note_refused(value);
     if (last == UINT64_MAX)
         return;
     ledger_note_refused(value);

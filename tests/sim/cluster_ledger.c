@@ -40,15 +40,8 @@ Value *ledger_value_of(Slice payload) {
     return &ledger.values[number];
 }
 
-void ledger_note_proposed(Value *value, uint64_t term) {
-    value->has_met_two_leaders |= value->term && value->term != term;
-    value->term = term;
-}
-
 /* The value has had one outcome already, and has another one now. */
 static void fail_for_two_outcomes(const Value *value) {
-    if (value->has_met_two_leaders && !value->has_id)
-        seed_fail(LEDGER_EXCUSE);
     seed_fail("%s has stored value %u twice, or stored and refused it", value->book->name,
               number_of(value));
 }

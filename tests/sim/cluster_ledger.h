@@ -23,8 +23,7 @@ typedef struct Value {
     bool is_conditional, has_id;
     uint64_t expected; /* last sequence of the key, if is_conditional */
     uint64_t seq;      /* 0: not known */
-    uint64_t term;     /* of its entry */
-    bool is_refused, has_met_two_leaders;
+    bool is_refused;
     Certainty removed, acked;
     bool is_drained; /* delivered after the last fault */
 } Value;
@@ -51,9 +50,6 @@ typedef struct Ledger {
 
 extern Ledger ledger;
 
-/* Ends a seed that does not count as failed: see README.md. */
-#define LEDGER_EXCUSE "a publish without an id has reached two leaders"
-
 static inline bool book_is_live(const Book *book) {
     return book->created == YES && book->deleted == NO;
 }
@@ -62,7 +58,6 @@ Book *ledger_book_of(const Stream *stream);
 const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]);
 Value *ledger_value_of(Slice payload);
 
-void ledger_note_proposed(Value *value, uint64_t term);
 void ledger_note_refused(Value *value);
 /* What was confirmed so far may be lost. */
 void ledger_forget(Book *book);

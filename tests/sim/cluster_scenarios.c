@@ -153,6 +153,48 @@ static void publish_during_step_down(void) {
     cluster_finish();
 }
 
+/* Cuts A off. Then B leads, and C still takes both for leaders. */
+static void depose_unnoticed(void) {
+    fault_isolate(a);
+    publish_within(b, book, FAILOVER_MS);
+    b = watch_leader_of(book);
+    c = 3 - a - b;
+}
+
+static void rejoin(unsigned one, unsigned other) {
+    link_sim_cut(one, other, false);
+    link_sim_cut(other, one, false);
+}
+
+/* B stores what C sends to both. A gets it when it leads again. */
+static void publish_outlasts_two_leaders(void) {
+    begin(3);
+    depose_unnoticed();
+    publish(c, book, 3);
+    rejoin(a, b);
+    for (unsigned i = 0; i < 50 && watch_leader_of(book) != a; i++) {
+        world_run(FAILOVER_MS);
+        (void)client_step_down(b, book);
+        world_run(FAILOVER_MS);
+    }
+    rejoin(a, c);
+    cluster_finish();
+}
+
+/* C sends to both while A tries to hand over a lead that it has lost. */
+static void deposed_leader_steps_down(void) {
+    begin(3);
+    fault_isolate(a);
+    (void)client_step_down(a, book);
+    while (watch_leader_of(book) == a)
+        world_step(RETRY_MS);
+    world_run(RETRY_MS);
+    c = 3 - a - watch_leader_of(book);
+    (void)client_publish(c, book);
+    fault_heal(a);
+    cluster_finish();
+}
+
 static void overwritten_tail_is_read_again(void) {
     begin(3);
     fault_isolate(a);
@@ -543,6 +585,8 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(minority_answers_gets),
     SCENARIO(power_cut_and_pause),
     SCENARIO(publish_during_step_down),
+    SCENARIO(publish_outlasts_two_leaders),
+    SCENARIO(deposed_leader_steps_down),
     SCENARIO(overwritten_tail_is_read_again),
     SCENARIO(put_then_get),
     SCENARIO(old_replica_looks_new),

@@ -159,5 +159,5 @@ bool cluster_seed(ClusterRun *run, uint64_t seed, bool is_telling, char *out_pro
     (void)snprintf(out_problem, problem_size, "%s",
                    WIFSIGNALED(how) ? strsignal(WTERMSIG(how)) : problem);
     (void)munmap(problem, problem_size);
-    return how == 0 || strcmp(out_problem, LEDGER_EXCUSE) == 0;
+    return how == 0;
 }

@@ -75,8 +75,6 @@ static void watch_entries(const Replica *replica, Seen *last) {
         if (replica_read(replica, index, &record, &owner) != OK)
             continue;
         agree(ENTRY_AT, record.group, index, record.term, hash_slice(record_raw(&record)));
-        if (record.type == RECORD_PUBLISH)
-            ledger_note_proposed(ledger_value_of(record.payload), record.term);
         shared_unref(owner);
     }
     last->last = to;

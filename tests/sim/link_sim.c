@@ -7,9 +7,11 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "io/clock.h"
 #include "machine_sim.h"
 
 enum { CONTROL = CLUSTER_LANES, LINKS, HANDLERS_MAX = 8, FRAMES_MAX = 1000 };
+enum { FRAME_PING = FRAME_LINK_FIRST, FRAME_PONG };
 
 typedef struct Frame {
     uint64_t life; /* of the link that it was sent on */
@@ -29,6 +31,7 @@ struct PeerLink {
     Peer *peer;
     unsigned lane;
     uint64_t life; /* that `up` was told of; 0: it is down */
+    uint64_t sent_after_ns;
     VEC(Frame) frames;
     Buf room;
     FrameType type;
@@ -182,12 +185,21 @@ static bool follow(PeerLink *link, unsigned self) {
     }
     if (life) {
         link->life = life;
+        link->sent_after_ns = 0;
         tell(link, true);
     }
     return true;
 }
 
 static void take(PeerLink *link, const Frame *frame) {
+    if (frame->type == FRAME_PING) {
+        link_send(link, FRAME_PONG, &frame->body, 1, NULL);
+        return;
+    }
+    if (frame->type == FRAME_PONG) {
+        memcpy(&link->sent_after_ns, frame->body.ptr, sizeof link->sent_after_ns);
+        return;
+    }
     for (unsigned i = 0; i < link->cluster->handled_count; i++) {
         const Handled *handled = &link->cluster->handled[i];
         if (frame->type >= handled->first && frame->type <= handled->last) {
@@ -279,6 +291,15 @@ char *link_reserve(PeerLink *link, FrameType type, size_t size_max) {
 
 void link_commit(PeerLink *link, size_t size) {
     link_send(link, link->type, &(Slice){link->room.ptr, size}, 1, NULL);
+}
+
+void link_ping(PeerLink *link) {
+    uint64_t now_ns = clock_mono_ns();
+    link_send(link, FRAME_PING, &(Slice){(const char *)&now_ns, sizeof now_ns}, 1, NULL);
+}
+
+uint64_t link_sent_after_ns(const PeerLink *link) {
+    return link->sent_after_ns;
 }
 
 bool link_is_congested(const PeerLink *link) {

@@ -5,6 +5,7 @@
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/stream/stream_group.h"
 
 #define LOOK_NS      ((uint64_t)10 * NS_PER_MS)
 #define HAND_OVER_NS ((uint64_t)2 * NS_PER_S)
@@ -28,6 +29,18 @@ static JournalGroup *find_group(const StepDown *down) {
     return stream && journal_replica(&stream->group) == down->from ? &stream->group : NULL;
 }
 
+/* While a stream hands over its lead, publishers get "no responders" from their own server. The
+ * stream itself could not say that: a newer leader may have got the same publish. */
+static void take_publishes(JournalGroup *group, bool takes) {
+    if (group->id == 0)
+        return;
+    Stream *stream = CONTAINER_OF(group, Stream, group);
+    if (!takes)
+        stream_unsubscribe(stream);
+    else if (stream->is_started && !stream->is_unserved)
+        stream_subscribe(stream);
+}
+
 static void on_timer(Timer *timer) {
     StepDown *down = CONTAINER_OF(timer, StepDown, timer);
     JournalGroup *group = find_group(down);
@@ -41,6 +54,8 @@ static void on_timer(Timer *timer) {
     map64_remove(&down->js->step_downs, down->group);
     if (group && journal_is_held(group))
         journal_release(down->js->journal, group);
+    if (group)
+        take_publishes(group, true);
     mem_free(down);
 }
 
@@ -86,6 +101,7 @@ Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
     map64_put(&js->step_downs, group->id, down);
     timer_init(&down->timer, on_timer);
     timer_set(js->home, &down->timer, js->home->now_ns + LOOK_NS);
+    take_publishes(group, false);
     journal_pause(js->journal, group, on_drained, down);
     return OK;
 }

@@ -304,8 +304,6 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
             counters_completed(stream, record);
         if (is_told(why))
             puback_refuse(stream, context->data, refusal(stream, why));
-        else if (why == ERR_LEAD_LOST && record->index == 0 && jetstream_is_clustered(stream->js))
-            puback_no_responders(stream, context->data);
         stream_tell_trace(stream, context, record, NULL,
                           &(PubVerdict){.error = refusal(stream, why)});
         if (why != ERR_CLOSED)

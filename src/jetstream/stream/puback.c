@@ -123,8 +123,3 @@ void puback_too_many(Stream *stream, Slice reply) {
                       buf_slice(&text));
     buf_done(&text);
 }
-
-void puback_no_responders(Stream *stream, Slice reply) {
-    if (reply.len && !stream->config->no_ack)
-        puback_send_bytes(stream, reply, LIT("NATS/1.0 503\r\n\r\n"), (Slice){0});
-}

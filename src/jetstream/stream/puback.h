@@ -26,5 +26,3 @@ void puback_text(Stream *stream, Slice reply, Slice text, bool is_unsure);
 void puback_write_api_error(Buf *out, ApiError error);
 /* Status 429 with error 10167. */
 void puback_too_many(Stream *stream, Slice reply);
-/* Status 503, as when nobody listens: the message is stored nowhere, and clients try again. */
-void puback_no_responders(Stream *stream, Slice reply);

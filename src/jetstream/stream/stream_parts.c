@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_parts.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/purge_walk.h"
@@ -59,6 +60,8 @@ void stream_subscribe(Stream *stream) {
     const StreamConfig *config = stream->config;
     Map missing = {0}; /* subjects of the config */
 
+    if (stream->group.replica && intake->sub_count == 0) /* the new subscriptions cause pings */
+        intake->lead_ns = clock_mono_ns();
     for (size_t i = 0; i < config->subject_count; i++)
         (void)map_put(&missing, config->subjects[i], &config->subjects[i]);
     for (size_t i = intake->sub_count; i-- > 0;)

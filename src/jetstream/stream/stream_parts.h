@@ -46,6 +46,7 @@ typedef struct Intake {
     Transform *transform;
     uint64_t bytes; /* of messages in flight */
     uint64_t max, bytes_max;
+    uint64_t lead_ns;  /* clock_mono_ns when it subscribed as a replica that leads; else 0 */
     bool is_congested; /* somebody was told so */
 } Intake;
 

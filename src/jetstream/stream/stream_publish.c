@@ -200,11 +200,20 @@ static void publish_one(Stream *stream, const Message *message, const PubHeaders
         update_race_follow(stream, &draft, ask);
 }
 
+/* A server sends a publish to all that want its subject. If it did so before this lead began, the
+ * leader of that time may have stored it. Of the leaders that had begun, only the last can commit.
+ */
+static bool precedes_lead(const Stream *stream, const Message *message) {
+    return (message->via & VIA_PEER) && message->sent_after_ns < stream->parts->intake.lead_ns;
+}
+
 void stream_on_publish(Port *port, Sub *sub, const Message *message) {
     Stream *stream = CONTAINER_OF(port, StreamParts, intake.port)->stream;
     PubHeaders headers, *ask = NULL;
     (void)sub;
 
+    if (precedes_lead(stream, message))
+        return;
     if (message->headers.len) {
         pub_headers_parse(message->headers, &headers);
         ask = &headers;
