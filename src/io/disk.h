@@ -56,6 +56,8 @@ void disk_unmap(const void *mapped, uint64_t bytes);
 /* What was touched of it counts as memory of the process no longer. */
 void disk_map_forget(const void *mapped, uint64_t bytes);
 MUST_CHECK Status disk_size(DiskFile *file, uint64_t *out_bytes);
+/* When the file system made the file, in ns since 1970; a copy has its own. 0: it does not say. */
+uint64_t disk_birth_ns(DiskFile *file);
 /* Gives back what lies behind the first bytes. Durable after disk_sync. ERR_IO: nothing happened.
  */
 MUST_CHECK Status disk_cut(DiskFile *file, uint64_t bytes);

@@ -294,6 +294,14 @@ Status disk_size(DiskFile *file, uint64_t *out_bytes) {
     return OK;
 }
 
+uint64_t disk_birth_ns(DiskFile *file) {
+    struct statx info;
+    if (statx(file->fd, "", AT_EMPTY_PATH, STATX_BTIME, &info) != 0 ||
+        !(info.stx_mask & STATX_BTIME))
+        return 0;
+    return (uint64_t)info.stx_btime.tv_sec * 1000000000 + info.stx_btime.tv_nsec;
+}
+
 Status disk_cut(DiskFile *file, uint64_t bytes) {
     return ftruncate(file->fd, (off_t)bytes) == 0 ? OK : ERR_IO;
 }

@@ -93,7 +93,7 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
     store->run_dir = run_dir.ptr;
     store->retained_bytes_max = space_to_retain(store);
     store->syncs_always = options->log.sync_interval_ns == 0;
-    store->witness = witness_new();
+    store->witness = witness_new(store);
     store->checkpointer = checkpointer_new(store, options->checkpoint_bytes);
     store->scrubber = scrubber_new(store, options);
     store->cleaner = options->is_cleaned ? cleaner_new(store, options->clean_ns) : NULL;
@@ -396,6 +396,8 @@ Status journal_store_recover(JournalStore *store, const JournalRecovery *recover
         status = ERR_VERSION;
     if (status == OK)
         status = check_membership(&replay, store_id);
+    if (status == OK)
+        replay.has_damage |= witness_find_copy(store->witness);
     for (unsigned i = 0; status == OK && i < store->all[0]->count; i++)
         replicas_check(&store->journals[i], replay.has_damage);
     witness_start(store, replay.has_damage);

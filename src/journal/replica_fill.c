@@ -33,7 +33,7 @@ static void dispatch(Replica *replica, const ConsensusMessage *message, const Re
         replica_on_digest(replica, message);
         break;
     case MESSAGE_WITNESS:
-        witness_on_message(replica->journal, message);
+        witness_on_message(replica, message);
         break;
     default: /* of a later release */
         break;
@@ -43,7 +43,10 @@ static void dispatch(Replica *replica, const ConsensusMessage *message, const Re
 bool replica_fill_on_message(Replica *replica, const ConsensusMessage *message, Slice records) {
     ConsensusMessageType type = message->type;
     Record record;
-    witness_check(replica->journal);
+    bool is_waiting = witness_is_waiting(replica->journal->store->witness);
+    witness_check(replica->journal); /* second: whoever ends the wait has set the damage before */
+    if (is_waiting && (int)type != MESSAGE_WITNESS)
+        return true;
     if ((int)type >= MESSAGE_FILL_ASK) {
         if (records.len == 0 || parse_one(replica, records, &record))
             dispatch(replica, message, records.len ? &record : NULL);
@@ -117,6 +120,7 @@ void fills_done(Journal *journal) {
 void fills_end_turn(Journal *journal) {
     JournalFills *fills = &journal->fills;
     vec_clear(&fills->witnessed);
+    witness_end_turn(journal);
     if (!list_is_empty(&fills->waiting) && fills->running < FILLS_MAX)
         worker_run_next_turn(journal->home, &fills->start);
     if (!timer_is_set(&fills->patrol))

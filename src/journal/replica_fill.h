@@ -116,18 +116,25 @@ void replica_on_digest(Replica *replica, const ConsensusMessage *message);
 
 /* replica_witness.c. One for the store; any thread. */
 typedef struct Witness Witness;
-Witness *witness_new(void);
+Witness *witness_new(JournalStore *store);
+/* After the offload threads have ended. Saves what is new. */
 void witness_free(Witness *witness);
+/* After recovery: reads the WITNESS file. True: the store is a copy of a cluster member's. */
+bool witness_find_copy(Witness *witness);
 /* After recovery. has_damage: the store knows by itself that it has forgotten. */
 void witness_start(JournalStore *store, bool has_damage);
 /* The message that tells the server of `to` where both logs stand. */
 ConsensusMessage witness_message(const Replica *replica, uint64_t to);
-void witness_on_message(Journal *journal, const ConsensusMessage *message);
+void witness_on_message(Replica *replica, const ConsensusMessage *message);
+/* The server has started, and a peer that may remember more of it has not spoken yet. */
+bool witness_is_waiting(const Witness *witness);
+/* In each submit step of a journal that has replicas. */
+void witness_end_turn(Journal *journal);
 /* Marks all replicas of this worker as damaged, once, if the store has forgotten. */
 void witness_check(Journal *journal);
 /* While the catalog is damaged, a replica that seems new may have lived here before. */
 void witness_set_catalog_damaged(Witness *witness, bool is_damaged);
 bool witness_is_catalog_damaged(const Witness *witness);
-/* A note in checkpoints. */
+/* REPLICA_PEER_BLOCKS of a checkpoint. */
 void witness_save(JournalStore *store, Buf *out);
 MUST_CHECK Status witness_load(Witness *witness, Slice payload);

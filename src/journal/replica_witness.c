@@ -1,40 +1,102 @@
-/* A store that was cut short, or put back from a backup, looks whole to itself. So each server
- * remembers the last log block of every other one, and tells it. A server that started with a lower
- * block than a peer remembers has forgotten something: all of its replicas are damaged.
+/* A store that was cut short, or put back from a backup, looks whole to itself. It has forgotten
+ * votes and entries, so all of its replicas must count as damaged. Two things give it away:
+ *
+ * - Its WITNESS file shows that it is a copy (store/format/witness_file.h).
+ * - Each server remembers the last log block of every other one, saves it within a second, and
+ *   tells it. A server has forgotten something if it started with a lower block than a peer
+ *   remembers. After a start its replicas ignore the others until each peer that is up has spoken.
  *
  * MESSAGE_WITNESS precedes votes and the other messages of a turn.
  *   of the sender:    request: its run, random for each start | commit: the block that it started
  *                     with | index: its last block | is_forced: it had forgotten and has recovered
- *   of the receiver:  asker, hint: run and last block, as the sender remembers them */
+ *   of the receiver:  asker, hint: run and last block, as the sender remembers them | is_rejected:
+ *                     the sender has not heard from it yet, and wants an answer */
 #include <string.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "io/lock.h"
 #include "journal/replica_private.h"
+#include "store/format/witness_file.h"
 
-/* Also in checkpoints, little endian. */
-typedef struct PeerBlock {
-    uint64_t server, run, block;
-} PeerBlock;
-
-struct Witness {
-    uint64_t run, start_block;
-    AtomicCount has_forgotten, is_catalog_damaged;
-    Lock lock;
-    VEC(PeerBlock) peers;
+enum {
+    SAVE_MS = 1000,
+    /* After a start the server asks its peers so often. It waits so long for one that is away, and
+     * so long for one that is there and does not answer. */
+    ASK_MS = 50,
+    AWAY_WAIT_MS = 1000,
+    SILENT_WAIT_MS = 3000,
 };
 
-Witness *witness_new(void) {
+typedef struct KnownPeer {
+    PeerBlock last;
+    bool is_heard; /* in this run */
+} KnownPeer;
+
+struct Witness {
+    JournalStore *store;
+    uint64_t run, start_block;
+    AtomicCount has_forgotten, is_catalog_damaged, is_waiting;
+    Lock lock;
+    VEC(KnownPeer) peers; /* under the lock */
+    bool is_unsaved;      /* under the lock */
+
+    /* The first worker's own. */
+    Timer timer;
+    unsigned waited_ms;
+    bool is_copy;        /* the file says so until a checkpoint has the damage */
+    uint64_t checkpoint; /* which will have it */
+    bool is_saving;      /* the rest belongs to the job meanwhile */
+    OffloadJob job;
+    WitnessFile file;
+    Status status;
+};
+
+static void on_timer(Timer *timer);
+
+Witness *witness_new(JournalStore *store) {
     Witness *witness = mem_zalloc(sizeof *witness);
+    witness->store = store;
     lock_init(&witness->lock);
+    timer_init(&witness->timer, on_timer);
     return witness;
 }
 
-void witness_free(Witness *witness) {
-    lock_done(&witness->lock);
-    vec_done(&witness->peers);
-    mem_free(witness);
+/* Under the lock. */
+static KnownPeer *peer_of(Witness *witness, uint64_t server) {
+    for (size_t i = 0; i < witness->peers.len; i++)
+        if (witness->peers.at[i].last.server == server)
+            return &witness->peers.at[i];
+    vec_push(&witness->peers, ((KnownPeer){.last.server = server}));
+    return &witness->peers.at[witness->peers.len - 1];
+}
+
+static KnownPeer known_of(Witness *witness, uint64_t replica) {
+    lock_take(&witness->lock);
+    const KnownPeer peer = *peer_of(witness, replica >> 32);
+    lock_give(&witness->lock);
+    return peer;
+}
+
+/* NULL: the server is no member of a cluster. */
+static Replica *catalog_of(const JournalStore *store) {
+    return store->journals[0].wire ? map64_get(&store->journals[0].replicas_by_group, 0) : NULL;
+}
+
+bool witness_find_copy(Witness *witness) {
+    const JournalStore *store = witness->store;
+    WitnessFile file;
+    if (!catalog_of(store) || witness_file_read(store->dir, &file) != OK)
+        return false;
+    for (size_t i = 0; i < file.peers.len; i++)
+        peer_of(witness, file.peers.at[i].server)->last = file.peers.at[i];
+    vec_done(&file.peers);
+    if (file.is_copy)
+        LOG_ERR("the store is a copy, and may be older than what this server has acknowledged",
+                "dir=%s", store->dir);
+    witness->is_copy = file.is_copy;
+    return file.is_copy;
 }
 
 void witness_start(JournalStore *store, bool has_damage) {
@@ -43,6 +105,7 @@ void witness_start(JournalStore *store, bool has_damage) {
     if (store->journals[0].wire)
         witness->run = rand_u64(&store->all[0]->rand);
     atomic_count_set(&witness->has_forgotten, has_damage);
+    atomic_count_set(&witness->is_waiting, !has_damage && catalog_of(store));
     for (unsigned i = 0; i < store->all[0]->count; i++)
         store->journals[i].fills.has_forgotten = has_damage; /* replicas_check has marked them */
 }
@@ -64,22 +127,12 @@ void witness_check(Journal *journal) {
     replica_forgot(CONTAINER_OF(link, Replica, link), "the store has lost the end of its log");
 }
 
-/* Under the lock. */
-static PeerBlock *peer_of(Witness *witness, uint64_t replica) {
-    uint64_t server = replica >> 32;
-    for (size_t i = 0; i < witness->peers.len; i++)
-        if (witness->peers.at[i].server == server)
-            return &witness->peers.at[i];
-    vec_push(&witness->peers, ((PeerBlock){.server = server}));
-    return &witness->peers.at[witness->peers.len - 1];
-}
+/* --- messages --- */
 
 ConsensusMessage witness_message(const Replica *replica, uint64_t to) {
     const JournalStore *store = replica->journal->store;
     Witness *witness = store->witness;
-    lock_take(&witness->lock);
-    const PeerBlock peer = *peer_of(witness, to);
-    lock_give(&witness->lock);
+    const KnownPeer peer = known_of(witness, to);
     return (ConsensusMessage){.type = (ConsensusMessageType)MESSAGE_WITNESS,
                               .from = replica->id,
                               .to = to,
@@ -88,26 +141,27 @@ ConsensusMessage witness_message(const Replica *replica, uint64_t to) {
                               .index = log_last_block(store->log),
                               .is_forced = atomic_count_observe(&witness->has_forgotten) &&
                                            !witness_is_catalog_damaged(witness),
-                              .asker = peer.run,
-                              .hint = peer.block};
+                              .asker = peer.last.run,
+                              .hint = peer.last.block,
+                              .is_rejected = !peer.is_heard};
 }
 
-/* True: the sender has recovered from a loss, and the higher block is forgotten. */
-static bool remember(Witness *witness, const ConsensusMessage *message) {
+/* It keeps the higher block of a sender that has lost some, until that one has recovered. */
+static void remember(Witness *witness, const ConsensusMessage *message) {
     lock_take(&witness->lock);
-    PeerBlock *peer = peer_of(witness, message->from);
-    bool is_new_run = peer->run != message->request;
-    bool has_lost = is_new_run && message->commit < peer->block;
-    if (has_lost ? message->is_forced : is_new_run || message->index > peer->block)
-        *peer = (PeerBlock){peer->server, message->request, message->index};
+    KnownPeer *peer = peer_of(witness, message->from >> 32);
+    bool is_new_run = peer->last.run != message->request;
+    bool has_lost = is_new_run && message->commit < peer->last.block;
+    if (has_lost ? message->is_forced : is_new_run || message->index > peer->last.block) {
+        peer->last = (PeerBlock){peer->last.server, message->request, message->index};
+        witness->is_unsaved = true;
+    }
+    peer->is_heard = true;
     lock_give(&witness->lock);
-    return has_lost && message->is_forced;
 }
 
-void witness_on_message(Journal *journal, const ConsensusMessage *message) {
+static void check_own_block(Journal *journal, const ConsensusMessage *message) {
     Witness *witness = journal->store->witness;
-    if (remember(witness, message))
-        (void)journal_want_checkpoint(journal);
     if (message->asker == witness->run || message->hint <= witness->start_block ||
         atomic_count_observe(&witness->has_forgotten))
         return;
@@ -119,27 +173,125 @@ void witness_on_message(Journal *journal, const ConsensusMessage *message) {
     witness_check(journal);
 }
 
+void witness_on_message(Replica *replica, const ConsensusMessage *message) {
+    check_own_block(replica->journal, message); /* before the peer counts as heard */
+    remember(replica->journal->store->witness, message);
+    if (message->is_rejected)
+        replica_send_aside(replica, MESSAGE_WITNESS, (ConsensusMessage){.to = message->from}, NULL);
+}
+
+/* --- after a start --- */
+
+bool witness_is_waiting(const Witness *witness) {
+    return atomic_count_observe(&witness->is_waiting);
+}
+
+static void ask_peers(Witness *witness, Replica *catalog) {
+    MemberList members = {0};
+    bool is_waiting = false;
+    replica_last_members(catalog, &members);
+    for (size_t i = 0; i < members.len; i++) {
+        uint64_t member = members.at[i].replica;
+        if (member >> 32 == catalog->id >> 32 || known_of(witness, member).is_heard)
+            continue;
+        replica_send_aside(catalog, MESSAGE_WITNESS, (ConsensusMessage){.to = member}, NULL);
+        is_waiting |=
+            witness->waited_ms < (replica_is_away(catalog, member) ? AWAY_WAIT_MS : SILENT_WAIT_MS);
+    }
+    vec_done(&members);
+    witness->waited_ms += ASK_MS;
+    atomic_count_publish(&witness->is_waiting, is_waiting);
+}
+
+/* --- the file --- */
+
+/* False: the file on disk is up to date. */
+static bool prepare_file(Witness *witness) {
+    lock_take(&witness->lock);
+    bool is_unsaved = witness->is_unsaved || witness->status != OK;
+    witness->is_unsaved = false;
+    vec_clear(&witness->file.peers);
+    /* Without syncs, each server would accuse the others after a power cut of all. */
+    for (size_t i = 0; witness->store->syncs_always && i < witness->peers.len; i++)
+        vec_push(&witness->file.peers, witness->peers.at[i].last);
+    lock_give(&witness->lock);
+    is_unsaved |= witness->file.is_copy != witness->is_copy;
+    witness->file.is_copy = witness->is_copy;
+    return is_unsaved;
+}
+
+static void write_file(OffloadJob *job) {
+    Witness *witness = CONTAINER_OF(job, Witness, job);
+    witness->status = witness_file_write(witness->store->dir, &witness->file);
+}
+
+static void on_written(Worker *here, OffloadJob *job) {
+    (void)here;
+    CONTAINER_OF(job, Witness, job)->is_saving = false;
+}
+
+static void save(Witness *witness, Journal *journal) {
+    if (witness->checkpoint && journal_has_checkpoint(journal, witness->checkpoint))
+        witness->is_copy = false;
+    if (witness->is_copy && !witness->checkpoint)
+        witness->checkpoint = journal_want_checkpoint(journal);
+    if (witness->is_saving || !prepare_file(witness))
+        return;
+    witness->is_saving = true;
+    witness->job = (OffloadJob){.run = write_file, .done = on_written, .home = journal->home};
+    offload_submit(witness->store->offload, &witness->job);
+}
+
+static void on_timer(Timer *timer) {
+    Witness *witness = CONTAINER_OF(timer, Witness, timer);
+    Journal *journal = &witness->store->journals[0];
+    Replica *catalog = catalog_of(witness->store);
+    if (catalog && witness_is_waiting(witness))
+        ask_peers(witness, catalog);
+    if (!witness_is_waiting(witness))
+        save(witness, journal);
+    timer_set(journal->home, timer,
+              clock_mono_ns() + (witness_is_waiting(witness) ? ASK_MS : SAVE_MS) * NS_PER_MS);
+}
+
+void witness_end_turn(Journal *journal) {
+    Witness *witness = journal->store->witness;
+    if (journal == journal->store->journals && !timer_is_set(&witness->timer) &&
+        catalog_of(journal->store))
+        timer_set(journal->home, &witness->timer, clock_mono_ns());
+}
+
+void witness_free(Witness *witness) {
+    timer_cancel(witness->store->all[0], &witness->timer);
+    if (prepare_file(witness))
+        write_file(&witness->job);
+    lock_done(&witness->lock);
+    vec_done(&witness->peers);
+    vec_done(&witness->file.peers);
+    mem_free(witness);
+}
+
 void witness_save(JournalStore *store, Buf *out) {
     Witness *witness = store->witness;
-    if (!store->syncs_always) /* after a power cut of all, each would accuse the others */
-        return;
+    Buf peers = {0};
     lock_take(&witness->lock);
+    for (size_t i = 0; store->syncs_always && i < witness->peers.len; i++)
+        buf_append_bytes(&peers, &witness->peers.at[i].last, sizeof(PeerBlock));
+    lock_give(&witness->lock);
     const Record record = {
-        .type = RECORD_REPLICA,
-        .flags = REPLICA_PEER_BLOCKS,
-        .payload = slice_from(witness->peers.at, witness->peers.len * sizeof(PeerBlock))};
-    if (record.payload.len) {
+        .type = RECORD_REPLICA, .flags = REPLICA_PEER_BLOCKS, .payload = buf_slice(&peers)};
+    if (peers.len) {
         record_write(&record, buf_reserve(out, record_bytes(&record)));
         out->len += record_bytes(&record);
     }
-    lock_give(&witness->lock);
+    buf_done(&peers);
 }
 
 Status witness_load(Witness *witness, Slice payload) {
     PeerBlock peer;
     for (; payload.len >= sizeof peer; payload = slice_from_at(payload, sizeof peer)) {
         memcpy(&peer, payload.ptr, sizeof peer);
-        vec_push(&witness->peers, peer);
+        peer_of(witness, peer.server)->last = peer;
     }
     return payload.len ? ERR_CORRUPT : OK;
 }

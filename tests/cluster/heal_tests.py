@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import subprocess
 
 from copies import call, contents, create, fetch, lead, outrun_logs, publish, publish_many, store_of, three
 from run import test
@@ -134,13 +135,12 @@ def a_server_whose_log_was_cut_heals(context):
     heals_after(context, cut)
 
 
-@test(only_ours=True)
-def a_server_from_a_backup_does_not_vote_on_what_it_forgot(context):
+def heals_a_backup(context, back_up, complaint):
     with three(context, "") as cluster:
         keeper, behind, victim = cluster
         store, backup = f"{victim.dir}/store", f"{victim.dir}/backup"
         victim.stop()
-        shutil.copytree(store, backup)  # older than the stream
+        back_up(store, backup)  # older than the stream
         victim.start()
         create(cluster, "S")
         lead(victim, "S")
@@ -157,12 +157,29 @@ def a_server_from_a_backup_does_not_vote_on_what_it_forgot(context):
 
         behind.start()
         victim.start()
-        victim.until_logged("the store is older than another server remembers it")
+        victim.until_logged(complaint)
         with behind.wire() as wire:
             assert not any(leader_of(wire, "S") for _ in range(3))
         keeper.start()
         until(lambda: victim.log_text().count("replica is healed") >= 2, "catalog and stream")
         check_healed(cluster, victim, wanted)
+
+
+@test(only_ours=True)
+def a_server_from_a_backup_does_not_vote_on_what_it_forgot(context):
+    def back_up(store, backup):
+        subprocess.run([context.binary, "backup", store, backup + ".all"], check=True, capture_output=True)
+        subprocess.run([context.binary, "restore", backup + ".all", backup], check=True, capture_output=True)
+
+    heals_a_backup(context, back_up, "the store is a copy")
+
+
+@test(only_ours=True)
+def a_server_from_a_snapshot_of_its_disk_learns_from_a_peer_that_it_forgot(context):
+    def back_up(store, backup):
+        shutil.copytree(store, backup, ignore=shutil.ignore_patterns("WITNESS"))  # no file shows the copy
+
+    heals_a_backup(context, back_up, "the store is older than another server remembers it")
 
 
 def cut_short(path):

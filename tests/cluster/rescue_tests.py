@@ -147,7 +147,7 @@ def a_majority_that_has_forgotten_follows_the_latest_log_without_an_operator(con
         messages = create_filled(wire, "S", 3)
         for member in others:
             member.stop()
-            shutil.copytree(f"{member.dir}/store", f"{member.dir}/backup")
+            shutil.copytree(f"{member.dir}/store", f"{member.dir}/backup", ignore=shutil.ignore_patterns("WITNESS"))
             member.start()
         cluster.until_healthy()
         lead_from(wire, "S", "n3")

@@ -1,5 +1,6 @@
 #include "cluster_faults.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/vec.h"
@@ -88,7 +89,7 @@ static void fail_disk(unsigned n) {
 
 typedef struct SavedFile {
     char *path, *bytes;
-    uint64_t len;
+    uint64_t len, birth_ns;
 } SavedFile;
 
 static VEC(SavedFile) backup;
@@ -96,8 +97,10 @@ static VEC(SavedFile) backup;
 void fault_back_up(unsigned n) {
     machine_enter(n);
     seed_tell("the store of n%u is backed up\n", n);
+    vec_clear(&backup); /* the process of the seed ends soon */
     for (const char *path; (path = disk_sim_name(backup.len)) != NULL;) {
-        SavedFile file = {.path = mem_copy(path, strlen(path))};
+        SavedFile file = {.path = mem_copy(path, strlen(path)),
+                          .birth_ns = *disk_sim_birth_ns(path)};
         const char *bytes = disk_sim_bytes(path, &file.len);
         file.bytes = mem_copy(bytes, file.len);
         vec_push(&backup, file);
@@ -120,6 +123,13 @@ void fault_restore(unsigned n) {
         disk_sim_put(backup.at[i].path, backup.at[i].bytes, backup.at[i].len);
 }
 
+void fault_roll_back(unsigned n) {
+    fault_restore(n);
+    seed_tell("which is a snapshot of its disk\n");
+    for (size_t i = 0; i < backup.len; i++)
+        *disk_sim_birth_ns(backup.at[i].path) = backup.at[i].birth_ns;
+}
+
 void fault_rot(unsigned n) {
     enum { PAGE_BYTES = 4096, TRIES = 1000, FILES = 64 };
     machine_enter(n);
@@ -130,6 +140,10 @@ void fault_rot(unsigned n) {
         const char *bytes = path && strstr(path, "/log/") ? disk_sim_bytes(path, &len) : NULL;
         uint64_t at = len > PAGE_BYTES ? pick_wide(len / PAGE_BYTES) * PAGE_BYTES : 0;
         if (at == 0 || bytes[at] == 0)
+            continue;
+        /* A rotten last block looks like a torn write: that is a case of fault_roll_back. */
+        uint64_t segment = strtoull(strrchr(path, '/') + 1, NULL, 10);
+        if (log_position_of(segment, at) >= world.servers[n].last_block_at)
             continue;
         seed_tell("%s of n%u rots at %llu\n", path, n, (unsigned long long)at);
         for (unsigned k = 0; k < SECTOR_BYTES; k++)

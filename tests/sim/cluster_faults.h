@@ -5,10 +5,12 @@
 
 /* Nothing comes from server n or reaches it; its links stay up. */
 void fault_isolate(unsigned n);
-/* Of a server that is down: its files are copied; they are put back; it gets an empty disk; a
- * sector of its log is overwritten. */
+/* Its files are copied, all at one moment. */
 void fault_back_up(unsigned n);
+/* Of a server that is down: the files are copied back; its disk is as it was then, so that no file
+ * shows it; it gets an empty disk; a sector of its log is overwritten. */
 void fault_restore(unsigned n);
+void fault_roll_back(unsigned n);
 void fault_wipe(unsigned n);
 void fault_rot(unsigned n);
 

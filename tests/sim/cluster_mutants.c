@@ -5,6 +5,7 @@
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/replica_private.h"
+#include "store/format/witness_file.h"
 
 ClusterMutation cluster_mutation;
 
@@ -21,6 +22,9 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [FILL_WITHOUT_REMOVALS] = {"fill without the list of removed messages",
                                "snapshot_meets_entries"},
     [RESTORED_STORE_VOTES] = {"let a store that has forgotten vote", "restored_store_votes"},
+    [COPIED_STORE_VOTES] = {"take a copied store for the original", "copied_store_has_no_witness"},
+    [VOTE_BEFORE_WITNESSES] = {"vote before the peers have spoken", "only_witness_is_slow"},
+    [WITNESS_FORGETS] = {"forget the blocks of peers at a restart", "only_witness_is_slow"},
 };
 
 /* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
@@ -88,9 +92,26 @@ Status mutant_stream_fill_write(JournalGroup *group, const Record *chunk) {
 }
 
 WRAP(witness_on_message);
-void mutant_witness_on_message(Journal *journal, const ConsensusMessage *message) {
-    if (cluster_mutation != RESTORED_STORE_VOTES)
-        real_witness_on_message(journal, message);
+void mutant_witness_on_message(Replica *replica, const ConsensusMessage *message) {
+    ConsensusMessage heard = *message;
+    if (cluster_mutation == RESTORED_STORE_VOTES)
+        heard.hint = 0;
+    real_witness_on_message(replica, &heard);
+}
+
+WRAP(witness_is_waiting);
+bool mutant_witness_is_waiting(const Witness *witness) {
+    return cluster_mutation != VOTE_BEFORE_WITNESSES && real_witness_is_waiting(witness);
+}
+
+WRAP(witness_file_read);
+Status mutant_witness_file_read(const char *dir, WitnessFile *out_file) {
+    Status status = real_witness_file_read(dir, out_file);
+    if (status == OK && cluster_mutation == COPIED_STORE_VOTES)
+        out_file->is_copy = false;
+    if (status == OK && cluster_mutation == WITNESS_FORGETS)
+        vec_clear(&out_file->peers);
+    return status;
 }
 
 WRAP(pulses_epoch);

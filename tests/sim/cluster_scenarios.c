@@ -403,6 +403,13 @@ static void members_change_in_a_partition(void) {
 
 /* ---- stores that forget ---- */
 
+static void publish_in_vain(void) {
+    for (unsigned i = 0; i < 20; i++) {
+        (void)client_publish(c, book);
+        world_run(300);
+    }
+}
+
 /* Only A and B have the last messages; B loses them, and then has a majority with C. */
 static void forget_with_a_late_witness(void (*forget)(unsigned n)) {
     link_sim_cut(a, c, true);
@@ -412,10 +419,7 @@ static void forget_with_a_late_witness(void (*forget)(unsigned n)) {
     server_end(b, END_KILL);
     forget(b);
     server_start(b);
-    for (unsigned i = 0; i < 20; i++) {
-        (void)client_publish(c, book);
-        world_run(300);
-    }
+    publish_in_vain();
     cluster_finish();
 }
 
@@ -434,7 +438,63 @@ static void wiped_store_votes(void) {
 static void restored_store_votes(void) {
     begin(3);
     back_up(b);
-    forget_with_a_late_witness(fault_restore);
+    forget_with_a_late_witness(fault_roll_back);
+}
+
+/* Only A knows that B has acknowledged the last messages. */
+static void forget_behind_c(void (*forget)(unsigned n), uint64_t idle_ms) {
+    begin(3);
+    back_up(b);
+    fault_isolate(c);
+    publish(a, book, 3);
+    world_run(idle_ms);
+    for (unsigned n = 0; n < world.count; n++)
+        server_end(n, END_POWER_CUT);
+    forget(b);
+}
+
+static void copied_store_has_no_witness(void) {
+    forget_behind_c(fault_restore, 0);
+    fault_heal(b);
+    world_run(pick(1500));
+    restart(b, END_POWER_CUT);
+    fault_heal(c);
+    publish_in_vain();
+    cluster_finish();
+}
+
+/* A has restarted too. Its pulses arrive, but its lanes keep breaking. */
+static void only_witness_is_slow(void) {
+    forget_behind_c(fault_roll_back, FAILOVER_MS);
+    fault_heal_all();
+    link_sim_cut(a, c, true);
+    for (uint64_t until_ms = world.now_ms + 2700; world.now_ms < until_ms;) {
+        for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
+            link_sim_break_lane(a, b, lane);
+        if (pick(100) == 0)
+            (void)client_publish(c, book);
+        world_step(1);
+    }
+    cluster_finish();
+}
+
+static void restart_while_one_is_down(void) {
+    begin(3);
+    server_end(a, END_KILL);
+    publish_within(b, book, FAILOVER_MS);
+    restart(b, (ServerEnd)pick(3));
+    publish_within(c, book, ELECTIONS_MS);
+    cluster_finish();
+}
+
+static void all_stores_move_to_new_disks(void) {
+    begin(3);
+    for (unsigned n = 0; n < world.count; n++) {
+        server_end(n, END_STOP);
+        fault_back_up(n);
+        fault_restore(n);
+    }
+    cluster_finish();
 }
 
 static void rotten_store_votes(void) {
@@ -466,7 +526,7 @@ static void backup_is_older_than_the_stream(void) {
     a = watch_leader_of(book);
     b = old;
     c = 3 - a - b;
-    forget_with_a_late_witness(fault_restore);
+    forget_with_a_late_witness(pick(2) ? fault_restore : fault_roll_back);
 }
 
 static void store_loses_its_last_write(void) {
@@ -475,7 +535,7 @@ static void store_loses_its_last_write(void) {
     link_sim_cut(a, c, true);
     publish(a, book, 1);
     server_end(b, END_KILL);
-    fault_restore(b);
+    fault_roll_back(b);
     server_start(b);
     cluster_finish();
 }
@@ -505,7 +565,7 @@ static void disk_is_not_mounted(void) {
     world_run(SETTLE_MS);
     (void)client_wait(client_publish(home, book));
     server_end(home, END_STOP);
-    fault_restore(home);
+    fault_roll_back(home);
     cluster_finish();
 }
 
@@ -603,6 +663,10 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(members_change_in_a_partition),
     SCENARIO(wiped_store_votes),
     SCENARIO(restored_store_votes),
+    SCENARIO(copied_store_has_no_witness),
+    SCENARIO(only_witness_is_slow),
+    SCENARIO(restart_while_one_is_down),
+    SCENARIO(all_stores_move_to_new_disks),
     SCENARIO(rotten_store_votes),
     SCENARIO(catalog_loses_its_birth),
     SCENARIO(backup_is_older_than_the_stream),

@@ -15,6 +15,7 @@ enum {
     STEPS = 200,
     SETTLE_MS = 10 * 1000,
     REPAIR_MS = 60 * 1000,
+    HEAR_MS = 1500, /* until all servers have heard of each other's logs */
     SEED_CPU_SECONDS_MAX = 20,
 };
 
@@ -91,23 +92,30 @@ static void step(unsigned fault_kinds) {
     world_run(pick(pick(12) ? 20 : 1500));
 }
 
-/* Only peers can tell a server that its store is old (docs/CLUSTER.md), so they must remember. */
-static void restore_with_witnesses(unsigned victim) {
-    enum { WITNESS_MS = 3000 };
+/* Only peers can tell a server that its disk was rolled back (docs/CLUSTER.md). They get the time
+ * to save what they have heard, and they are up when it starts. */
+static void roll_back_with_witnesses(unsigned victim) {
+    enum { SAVE_MS = 1500, ANSWER_MS = 1000 };
+    world_run(SAVE_MS);
+    fault_roll_back(victim);
+    for (unsigned n = 0; n < world.count; n++)
+        if (pick(2))
+            server_end(n, (ServerEnd)pick(3));
     fault_heal_all();
-    watch_until_settled(REPAIR_MS);
-    world_run(WITNESS_MS);
-    server_end(victim, END_KILL);
-    fault_restore(victim);
-    server_start(victim);
-    world_run(WITNESS_MS);
+    world_run(ANSWER_MS);
 }
 
 /* One store loses data, once. */
 static void damage(unsigned victim) {
-    static void (*const kinds[])(unsigned n) = {fault_wipe, restore_with_witnesses, fault_rot};
+    static void (*const kinds[])(unsigned n) = {fault_wipe, fault_restore, fault_rot,
+                                                roll_back_with_witnesses};
+    unsigned kind = pick(4);
+    if (kinds[kind] == roll_back_with_witnesses) {
+        fault_heal_all();
+        world_run(HEAR_MS);
+    }
     server_end(victim, (ServerEnd)pick(3));
-    kinds[pick(3)](victim);
+    kinds[kind](victim);
 }
 
 static uint64_t seed_now;
@@ -126,11 +134,8 @@ void cluster_run_random(void) {
     unsigned victim = pick(world.count), backup_at = pick(STEPS / 2);
     unsigned damage_at = backup_at + pick(STEPS / 2);
     for (unsigned i = 0; i < STEPS; i++) {
-        if (theme == THEME_DAMAGE && i == backup_at) {
-            server_end(victim, END_STOP);
+        if (theme == THEME_DAMAGE && i == backup_at)
             fault_back_up(victim);
-            server_start(victim);
-        }
         if (theme == THEME_DAMAGE && i == damage_at)
             damage(victim);
         step(fault_kinds);

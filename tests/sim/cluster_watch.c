@@ -184,6 +184,8 @@ static const char *trouble_of_catalog(void) {
     const JournalGroup *first = catalog_group(world.servers[0].all[0]->jetstream->catalog);
     for (unsigned n = 0; n < world.count; n++) {
         const JournalGroup *group = catalog_group(world.servers[n].all[0]->jetstream->catalog);
+        if (journal_health(world.servers[n].all[0]->journal) == ERR_IO)
+            return "is on a disk that has failed";
         if (!journal_leader(group))
             return "has no leader";
         if (group->index_applied != first->index_last)

@@ -201,7 +201,12 @@ static bool run_disk(SimServer *server) {
         for (unsigned i = 0; i < server->all[0]->count; i++)
             if (waiting & 1u << i)
                 prepare_input(server, server->all[i]);
-        log_commit_now(journal_log(server->all[0]->journal));
+        Log *log = journal_log(server->all[0]->journal);
+        LogPosition head = log_head(log);
+        uint64_t block = log_last_block(log);
+        log_commit_now(log);
+        if (log_last_block(log) != block)
+            server->last_block_at = head;
     }
     if (has_jobs && pick(2))
         (void)offload_sim_run(server->offload);

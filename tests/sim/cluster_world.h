@@ -12,6 +12,7 @@ typedef struct SimServer {
     bool is_paused;       /* no turns; its clocks go on */
     bool is_disk_stalled; /* no write ends */
     Worker **all;
+    LogPosition last_block_at;
     /* The rest is cluster_world.c's own. */
     char name[8];
     JournalStore *store;

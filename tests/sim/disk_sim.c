@@ -14,6 +14,7 @@ typedef struct Inode {
     uint64_t now_len, safe_len, cap;
     bool *dirty; /* by sector */
     unsigned names;
+    uint64_t birth_ns;
 } Inode;
 
 typedef struct Entry {
@@ -123,7 +124,9 @@ static void sync_names(const char *dir) {
 /* --- bytes --- */
 
 static Inode *new_inode(void) {
+    static uint64_t last_birth_ns = 1000;
     Inode *inode = mem_zalloc(sizeof *inode);
+    inode->birth_ns = ++last_birth_ns;
     vec_push(&disk->inodes, inode);
     return inode;
 }
@@ -343,6 +346,10 @@ void disk_sim_put(const char *path, const void *bytes, uint64_t len) {
     link_name(&disk->safe, path, inode);
 }
 
+uint64_t *disk_sim_birth_ns(const char *path) {
+    return &find(&disk->now, path)->inode->birth_ns;
+}
+
 const char *disk_sim_bytes(const char *path, uint64_t *out_len) {
     Entry *entry = find(&disk->now, path);
     if (entry == NULL)
@@ -537,6 +544,10 @@ Status disk_size(DiskFile *file, uint64_t *out_bytes) {
         return ERR_IO;
     *out_bytes = file->inode->now_len;
     return OK;
+}
+
+uint64_t disk_birth_ns(DiskFile *file) {
+    return is_stale(file) ? 0 : file->inode->birth_ns;
 }
 
 Status disk_cut(DiskFile *file, uint64_t bytes) {

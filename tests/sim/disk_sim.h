@@ -54,6 +54,8 @@ enum { DISK_SIM_FLIPS = 16 };
 bool disk_sim_flip(const char *path, uint64_t offset, unsigned which);
 /* Replaces a file's bytes (made when absent), synced. */
 void disk_sim_put(const char *path, const void *bytes, uint64_t len);
+/* Of a file that exists; to read or to set. */
+uint64_t *disk_sim_birth_ns(const char *path);
 /* Borrowed until the next call; NULL when there is no such file. */
 const char *disk_sim_bytes(const char *path, uint64_t *out_len);
 /* The n-th existing file, or NULL. */

@@ -11,6 +11,7 @@ store_sources += files(
   'replica_record.c',
   'sha256.c',
   'super.c',
+  'witness_file.c',
 )
 store_tests += files(
   'checkpoint_test.c',
@@ -18,4 +19,5 @@ store_tests += files(
   'record_test.c',
   'replica_record_test.c',
   'sha256_test.c',
+  'witness_file_test.c',
 )

@@ -7,6 +7,7 @@
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
+#include "store/format/witness_file.h"
 #include "store/tool/backup.h"
 #include "store/tool/store_scan.h"
 
@@ -352,6 +353,8 @@ static Status run(Restoring *restoring) {
         status = store_scan_copy_folder(&restoring->scan, "idx", restoring->dir, &bytes);
     if (status == OK)
         status = copy_checkpoint(restoring);
+    if (status == OK)
+        status = witness_file_write(restoring->dir, &(WitnessFile){.is_copy = true});
     if (status == OK)
         status = write_super(restoring); /* last: before it, there is no store */
     restoring->report->last_block = restoring->has_run ? restoring->run.last_number : 0;
