@@ -43,6 +43,7 @@ static void free_main(Cluster *cluster) {
 void cluster_free(Cluster *cluster) {
     if (!cluster)
         return;
+    timer_cancel(cluster->home, &cluster->pace.timer);
     for (size_t i = 0; i < cluster->links.len; i++)
         link_discard(cluster->links.at[i]);
     vec_done(&cluster->links);

@@ -49,6 +49,13 @@ typedef struct LinkRange {
 
 typedef struct ClusterMain ClusterMain;
 
+/* link_pace.c */
+typedef struct LinkPace {
+    Timer timer;      /* set while frames are held */
+    uint64_t paid_ns; /* each turn that sends moves it on by one interval */
+    uint64_t turn_ns; /* of the last turn that sent at once */
+} LinkPace;
+
 struct Cluster {
     Worker *home;
     const ClusterFacts *facts;
@@ -56,6 +63,7 @@ struct Cluster {
     const LinkHandler *by_type[FRAME_TYPES]; /* into ranges; NULL: nobody takes it */
     VEC(Peer *) peers;
     VEC(PeerLink *) links;
+    LinkPace pace;
     LinkCounts ended; /* of lanes that are gone */
     uint64_t slow_consumers, stale_connections;
     bool is_ending;    /* the server stops: the main worker asks for no more news */

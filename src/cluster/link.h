@@ -69,7 +69,12 @@ void cluster_handle(Cluster *cluster, FrameType first, FrameType last, const Lin
  * a link that is down it does nothing. */
 void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count, Shared *owner);
 
-/* The same without a copy, for small bodies: room for size_max bytes, borrowed until the next call
+/* The same for a frame that is not urgent: under steady load it waits up to 5 ms for others. It
+ * keeps its place in the link, so any later frame takes it along. */
+void link_send_paced(PeerLink *link, FrameType type, const Slice *parts, size_t count,
+                     Shared *owner);
+
+/* link_send without a copy, for small bodies: room for size_max bytes, borrowed until the next call
  * on link; the commit says how many were written, and is a must. */
 char *link_reserve(PeerLink *link, FrameType type, size_t size_max);
 void link_commit(PeerLink *link, size_t size);

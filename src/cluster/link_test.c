@@ -159,6 +159,39 @@ static void what_is_sent_comes_behind_the_greeting(void **state) {
     close_rig(&rig);
 }
 
+/* One frame of six bytes in a turn at that time. Returns the bytes that have arrived. */
+static ssize_t send_paced_at(Rig *rig, uint64_t now_ns) {
+    char got[64];
+    rig->all[0]->now_ns = now_ns;
+    link_send_paced(rig->link, TYPE, &LIT("p"), 1, NULL);
+    turn(rig);
+    return recv(rig->peer, got, sizeof got, 0);
+}
+
+static void frames_that_can_wait_are_held_only_under_load(void **state) {
+    /* So far ahead that the timer of held frames is never due by itself. */
+    uint64_t now_ns = clock_mono_ns() + (uint64_t)24 * 3600 * NS_PER_S;
+    Rig rig;
+    char got[64];
+    open_rig(&rig, (Slice){0});
+    timer_cancel(rig.all[0], &rig.link->timer); /* no pings */
+    assert_true(send_paced_at(&rig, now_ns) > 0);
+    for (int i = 0; i < 1000; i++)
+        assert_int_equal(send_paced_at(&rig, now_ns += 10 * NS_PER_MS), 6);
+    int at_once = 0;
+    while (at_once < 1000 && send_paced_at(&rig, ++now_ns) > 0)
+        at_once++;
+    assert_in_range(at_once, 100, 999);
+
+    link_send(rig.link, TYPE, &LIT("u"), 1, NULL);
+    assert_int_equal(send_paced_at(&rig, ++now_ns), 18); /* the urgent one takes both along */
+    assert_int_equal(send_paced_at(&rig, ++now_ns), -1);
+    timer_set(rig.all[0], &rig.all[0]->cluster->pace.timer, 0);
+    turn(&rig);
+    assert_int_equal(recv(rig.peer, got, sizeof got, 0), 6);
+    close_rig(&rig);
+}
+
 static void a_bad_frame_ends_the_link(void **state) {
     static const struct {
         uint32_t len;
@@ -207,6 +240,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_arrive_whole_and_in_order),
         cmocka_unit_test(what_is_sent_comes_behind_the_greeting),
+        cmocka_unit_test(frames_that_can_wait_are_held_only_under_load),
         cmocka_unit_test(a_bad_frame_ends_the_link),
         cmocka_unit_test(any_bytes_do_no_harm),
         cmocka_unit_test(passwords_are_proven_not_sent),

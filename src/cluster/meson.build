@@ -8,6 +8,7 @@ cluster_sources = files(
   'hello.c',
   'jetstream_links.c',
   'link.c',
+  'link_pace.c',
   'members.c',
   'peer_interest.c',
   'peer_message.c',

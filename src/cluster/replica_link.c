@@ -25,11 +25,16 @@ struct ReplicaLink {
     ReplicaWire wire;
 };
 
+typedef struct Way {
+    const FarServer *to;
+    unsigned lane;
+    bool is_urgent;
+} Way;
+
 /* A frame whose link, or whose group, lives on another worker. */
 typedef struct FrameMail {
     Mail mail;
-    const FarServer *to; /* NULL: it has arrived from there */
-    unsigned lane;
+    Way way; /* of one that is to be sent */
     size_t size;
     char body[];
 } FrameMail;
@@ -47,18 +52,18 @@ static unsigned lane_of_notice(const Worker *here, uint32_t group) {
                                      : lane_of(here, group);
 }
 
-static void send_here(const Cluster *cluster, const FarServer *to, unsigned lane,
-                      const Slice *parts, size_t count, Shared *owner) {
-    Peer *peer = cluster_find_peer(cluster, far_server_name(to));
-    PeerLink *link = peer ? peer_lane(peer, lane) : NULL;
+static void send_here(const Cluster *cluster, Way way, const Slice *parts, size_t count,
+                      Shared *owner) {
+    Peer *peer = cluster_find_peer(cluster, far_server_name(way.to));
+    PeerLink *link = peer ? peer_lane(peer, way.lane) : NULL;
     if (link)
-        link_send(link, FRAME_REPLICA, parts, count, owner);
+        (way.is_urgent ? link_send : link_send_paced)(link, FRAME_REPLICA, parts, count, owner);
 }
 
 static void mail_arrived(Worker *here, Mail *mail) {
     FrameMail *frame = CONTAINER_OF(mail, FrameMail, mail);
     Slice body = slice_from(frame->body, frame->size);
-    send_here(here->cluster, frame->to, frame->lane, &body, 1, NULL);
+    send_here(here->cluster, frame->way, &body, 1, NULL);
     mem_free(frame);
 }
 
@@ -66,9 +71,9 @@ static FrameMail *new_mail(const Slice *parts, size_t count) {
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += parts[i].len;
-    FrameMail *frame = mem_zalloc(sizeof *frame + size);
+    FrameMail *frame = mem_alloc(sizeof *frame + size);
+    *frame = (FrameMail){.size = size};
     char *at = frame->body;
-    frame->size = size;
     for (size_t i = 0; i < count; i++) {
         if (parts[i].len)
             memcpy(at, parts[i].ptr, parts[i].len);
@@ -78,12 +83,13 @@ static FrameMail *new_mail(const Slice *parts, size_t count) {
 }
 
 static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
-                 const RecordSpan *records, size_t count) {
+                 const RecordSpan *records, size_t count, bool is_urgent) {
     const ReplicaLink *replicas = cookie;
     Worker *here = replicas->home;
     const FarServer *to = jetstream_server(here->jetstream, replica_server(message->to));
     bool is_notice = message->asker == REPLICA_NOTICE;
     unsigned lane = is_notice ? lane_of_notice(here, group) : lane_of(here, group);
+    const Way way = {to, lane, is_urgent};
     uint64_t members[2 * CLUSTER_PEERS_MAX];
     Slice *parts = arena_alloc(here->turn, (count + 2) * sizeof *parts);
     ReplicaHead head = {
@@ -116,14 +122,12 @@ static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
     for (size_t i = 0; i < count; i++)
         parts[i + 2] = records[i].bytes;
     if (lane % here->count == here->index) {
-        send_here(replicas->cluster, to, lane, parts, count + 2,
-                  count == 1 ? records[0].owner : NULL);
+        send_here(replicas->cluster, way, parts, count + 2, count == 1 ? records[0].owner : NULL);
         return;
     }
     FrameMail *frame = new_mail(parts, count + 2);
     frame->mail.arrive = mail_arrived;
-    frame->to = to;
-    frame->lane = lane;
+    frame->way = way;
     worker_post(here, here->all[lane % here->count], &frame->mail);
     if (is_notice)
         worker_fence(here);

@@ -294,6 +294,16 @@ void conn_flush_later(Conn *conn) {
         list_push_back(&conn->home->loop->flush, &conn->flush_link);
 }
 
+void conn_hold_output(Conn *conn) {
+    if (conn->state == CONN_OPEN && conn->blocked_since_ns == 0)
+        list_remove(&conn->flush_link);
+}
+
+void conn_release_output(Conn *conn) {
+    if (conn->state == CONN_OPEN && conn->pending_bytes != 0)
+        conn_flush_later(conn);
+}
+
 static void finish_flush(Conn *conn) {
     if (conn->state == CONN_FLUSHING && !has_output(conn)) {
         conn_close(conn, conn->end);

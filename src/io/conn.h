@@ -114,6 +114,14 @@ void conn_append(Conn *conn, Slice bytes);
 /* By reference (small parts are copied); part lies inside shared. Takes a reference of its own. */
 void conn_append_shared(Conn *conn, Shared *shared, Slice part);
 
+/* What the outbox has goes without a further call: in this turn, or when the socket takes it. */
+static inline bool conn_is_flush_due(const Conn *conn) {
+    return link_is_listed(&conn->flush_link);
+}
+/* The outbox is not flushed in this turn. It goes with the next output, or after the release. */
+void conn_hold_output(Conn *conn);
+void conn_release_output(Conn *conn);
+
 /* Tells how many bytes, counted from the first unused one, the next complete thing needs, so that
  * large payloads are read straight into place. */
 void conn_want(Conn *conn, size_t n);

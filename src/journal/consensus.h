@@ -82,7 +82,9 @@ typedef enum ConsensusMessageType {
 typedef struct ConsensusMessage {
     ConsensusMessageType type;
     bool is_rejected; /* replies */
-    bool is_forced;   /* CONSENSUS_VOTE: the leader wants it. Heartbeats: see replica_quiet.h */
+    /* CONSENSUS_VOTE: the leader wants it. Heartbeats: see replica_quiet.h. Append replies: see
+     * replica_urgency.c. */
+    bool is_forced;
     uint64_t from, to, term;
     uint64_t index, index_term; /* what entries follow; the sender's last; the snapshot's */
     uint64_t commit, commit_term;

@@ -47,6 +47,8 @@ uint64_t journal_leader(const JournalGroup *group);
 uint64_t journal_term(const JournalGroup *group);
 /* Its leader has announced commits that are not applied here. */
 bool journal_is_behind(const JournalGroup *group);
+/* A client reads from this replica: for a while its leader keeps it as fresh as it can. */
+void journal_note_reader(JournalGroup *group);
 /* The replicated groups of this worker that are not quiet; all that are damaged or have no leader
  * are among them. each must not remove a group. */
 void journal_each_awake(Journal *journal, void (*each)(JournalGroup *group, void *cookie),
@@ -93,9 +95,9 @@ typedef struct ReplicaWire {
     void *cookie;
     /* In the submit step. All is borrowed for the call; the spans have the records of the
      * message->count entries, which go with it whole. Messages without entries may have one
-     * record, and members. */
+     * record, and members. One that is not urgent may wait a few milliseconds for others. */
     void (*send)(void *cookie, uint32_t group, const ConsensusMessage *message,
-                 const RecordSpan *records, size_t count);
+                 const RecordSpan *records, size_t count, bool is_urgent);
     /* Of the server whose number is the upper half of its replicas' ids. 0: it is away; else a
      * number that changes whenever messages may have been lost. NULL: no group is ever quiet. */
     uint64_t (*epoch)(void *cookie, uint32_t server);

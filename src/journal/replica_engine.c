@@ -158,6 +158,8 @@ static void on_send(void *cookie, const ConsensusMessage *message) {
     /* A heartbeat's commit stops at what the follower has; this tells how far it is behind. */
     if (sent.type == CONSENSUS_HEARTBEAT)
         sent.hint = replica->committed;
+    if (sent.type == CONSENSUS_APPEND_REPLY)
+        sent.is_forced = replica_has_readers(replica);
     replica_send(replica, &sent);
 }
 

@@ -22,7 +22,8 @@ void replica_send_notices(const Replica *replica) {
                                          .hint = commit,
                                          .asker = REPLICA_NOTICE};
         if (notice.to != replica->id)
-            wire->send(wire->cookie, replica->group->id, &notice, NULL, 0);
+            wire->send(wire->cookie, replica->group->id, &notice, NULL, 0,
+                       replica_notice_is_urgent(replica, notice.to));
     }
 }
 

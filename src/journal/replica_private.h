@@ -8,6 +8,7 @@
  * replica_notice.c   followers hear of a commit before clients do
  * replica_quiet.c    ticks, and the groups that need none
  * replica_send.c     messages to the others, with records
+ * replica_urgency.c  which of these can wait
  * replica_status.c   what monitoring sees of it
  * replica_state.c    a state that replaces its entries
  * replica_fill.h     large snapshots, and healing
@@ -90,9 +91,10 @@ typedef struct LateNote {
 
 typedef struct ReplicaHeard {
     uint64_t replica, at_ns;
+    bool has_readers;
 } ReplicaHeard;
 
-/* What messages of the others have told, for monitoring only. */
+/* What messages of the others have told. No commit and no election depends on it. */
 typedef struct ReplicaContact {
     VEC(ReplicaHeard) heard;
     uint64_t commit;        /* the highest of a leader */
@@ -124,7 +126,8 @@ typedef struct Replica {
     bool leads;         /* ops->lead was told so */
     uint64_t leader, term;
     ReplicaContact contact;
-    uint64_t proposed; /* written, and not yet told to the engine */
+    uint64_t readers_until_ns; /* journal_note_reader */
+    uint64_t proposed;         /* written, and not yet told to the engine */
 
     ReplicaTail tail;
     VEC(EntryPlace) places;    /* of the tail's entries */
@@ -339,6 +342,13 @@ static inline bool replica_owns(const Record *record) {
 /* replica_status.c */
 /* Before the engine gets the message. */
 void replica_note_contact(Replica *replica, const ConsensusMessage *message);
+/* NULL: nothing has come from that peer. */
+ReplicaHeard *replica_heard_of(const Replica *replica, uint64_t peer);
+
+/* replica_urgency.c */
+bool replica_has_readers(const Replica *replica);
+bool replica_is_urgent(const Replica *replica, const ConsensusMessage *message);
+bool replica_notice_is_urgent(const Replica *replica, uint64_t to);
 
 /* replica_renew.c */
 #define BIRTH_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.born_at */

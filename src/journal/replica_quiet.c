@@ -143,7 +143,7 @@ static void send_calls(Journal *journal) {
         const WakeCall *one = &journal->ticks.calls.at[i];
         const ConsensusMessage message = {
             .type = CONSENSUS_HEARTBEAT_REPLY, .from = one->from, .to = one->to, .term = one->term};
-        journal->wire->send(journal->wire->cookie, one->group, &message, NULL, 0);
+        journal->wire->send(journal->wire->cookie, one->group, &message, NULL, 0, true);
     }
     vec_done(&journal->ticks.calls);
 }

@@ -157,8 +157,9 @@ static bool gather(struct Outbox *outbox, Outgoing *out) {
     return true;
 }
 
-/* Once a turn for each server, and before all that concerns a vote. */
-static void send_witness(Journal *journal, const Outgoing *out) {
+/* Once a turn for each server, and before all that concerns a vote. One that may wait does not
+ * count. */
+static void send_witness(Journal *journal, const Outgoing *out, bool is_urgent) {
     uint32_t server = (uint32_t)(out->message.to >> 32);
     bool is_told = false;
     for (size_t i = 0; i < journal->fills.witnessed.len; i++)
@@ -166,10 +167,11 @@ static void send_witness(Journal *journal, const Outgoing *out) {
     if (!server || (is_told && (out->message.type < CONSENSUS_PREVOTE ||
                                 out->message.type > CONSENSUS_VOTE_REPLY)))
         return;
-    if (!is_told)
+    if (!is_told && is_urgent)
         vec_push(&journal->fills.witnessed, server);
     const ConsensusMessage message = witness_message(out->replica, out->message.to);
-    journal->wire->send(journal->wire->cookie, out->replica->group->id, &message, NULL, 0);
+    journal->wire->send(journal->wire->cookie, out->replica->group->id, &message, NULL, 0,
+                        is_urgent);
 }
 
 void replicas_send(Journal *journal) {
@@ -177,13 +179,14 @@ void replicas_send(Journal *journal) {
     const ReplicaWire *wire = journal->wire;
     for (size_t i = 0; outbox && i < outbox->messages.len; i++) {
         Outgoing *out = &outbox->messages.at[i];
+        bool is_urgent = out->replica && replica_is_urgent(out->replica, &out->message);
         if (out->replica)
-            send_witness(journal, out);
+            send_witness(journal, out, is_urgent);
         if ((int)out->message.type == MESSAGE_WITNESS)
             continue;
         if (out->replica && gather(outbox, out))
             wire->send(wire->cookie, out->replica->group->id, &out->message, outbox->spans.at,
-                       outbox->spans.len);
+                       outbox->spans.len, is_urgent);
         else if (out->replica)
             replica_on_dropped(out->replica, out->message.to);
         for (size_t j = 0; j < outbox->spans.len; j++)

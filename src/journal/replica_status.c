@@ -6,22 +6,27 @@
 /* A busy follower always lacks the newest commit. It keeps up while it applies each within this. */
 #define KEEP_UP_NS ((uint64_t)1 * NS_PER_S)
 
-static ReplicaHeard *find_heard(const ReplicaContact *contact, uint64_t peer) {
+ReplicaHeard *replica_heard_of(const Replica *replica, uint64_t peer) {
+    const ReplicaContact *contact = &replica->contact;
     for (size_t i = 0; i < contact->heard.len; i++)
         if (contact->heard.at[i].replica == peer)
             return &contact->heard.at[i];
     return NULL;
 }
 
-static void note_heard(ReplicaContact *contact, uint64_t peer, uint64_t now_ns) {
-    ReplicaHeard *heard = find_heard(contact, peer);
-    if (heard) {
-        heard->at_ns = now_ns;
-        return;
+static void note_heard(Replica *replica, const ConsensusMessage *message, uint64_t now_ns) {
+    ReplicaContact *contact = &replica->contact;
+    ReplicaHeard *heard = replica_heard_of(replica, message->from);
+
+    if (!heard) {
+        if (contact->heard.len == REPLICA_PEERS_MAX) /* members have come and gone */
+            vec_remove_ordered(&contact->heard, 0);
+        vec_push(&contact->heard, ((ReplicaHeard){.replica = message->from}));
+        heard = &contact->heard.at[contact->heard.len - 1];
     }
-    if (contact->heard.len == REPLICA_PEERS_MAX) /* members have come and gone */
-        vec_remove_ordered(&contact->heard, 0);
-    vec_push(&contact->heard, ((ReplicaHeard){peer, now_ns}));
+    heard->at_ns = now_ns;
+    if (message->type == CONSENSUS_APPEND_REPLY)
+        heard->has_readers = message->is_forced;
 }
 
 static void note_commit(Replica *replica, uint64_t commit, uint64_t now_ns) {
@@ -42,7 +47,7 @@ static void note_commit(Replica *replica, uint64_t commit, uint64_t now_ns) {
 void replica_note_contact(Replica *replica, const ConsensusMessage *message) {
     uint64_t now_ns = replica->journal->home->now_ns;
 
-    note_heard(&replica->contact, message->from, now_ns);
+    note_heard(replica, message, now_ns);
     if (message->type == CONSENSUS_APPEND)
         note_commit(replica, message->commit, now_ns);
     else if (message->type == CONSENSUS_HEARTBEAT) /* older releases send no hint */
@@ -68,7 +73,7 @@ static void list_peers(const Replica *replica, ReplicaStatus *status) {
 
     status->peer_count = count < REPLICA_PEERS_MAX ? count : REPLICA_PEERS_MAX;
     for (size_t i = 0; i < status->peer_count; i++) {
-        const ReplicaHeard *heard = find_heard(&replica->contact, all[i].replica);
+        const ReplicaHeard *heard = replica_heard_of(replica, all[i].replica);
         status->peers[i] = (ReplicaPeer){.replica = all[i].replica,
                                          .durable = all[i].durable,
                                          .heard_ns = heard ? heard->at_ns : 0,

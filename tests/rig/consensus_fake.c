@@ -531,8 +531,12 @@ void consensus_view(const Consensus *self, ConsensusView *out_view) {
 }
 
 size_t consensus_progress(const Consensus *self, ConsensusProgress *out_list, size_t max) {
-    (void)self, (void)out_list, (void)max;
-    return 0;
+    size_t count = self->role == CONSENSUS_LEADER ? self->peer_count : 0;
+    for (size_t i = 0; i < count && i < max; i++)
+        out_list[i] = (ConsensusProgress){.replica = self->peers[i].replica,
+                                          .durable = self->peers[i].matched,
+                                          .is_learner = self->peers[i].is_learner};
+    return count;
 }
 
 const char *consensus_why(const Consensus *self) {

@@ -283,6 +283,12 @@ void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count,
         stir(self, other, link->lane);
 }
 
+/* Any frame may be late here. */
+void link_send_paced(PeerLink *link, FrameType type, const Slice *parts, size_t count,
+                     Shared *owner) {
+    link_send(link, type, parts, count, owner);
+}
+
 char *link_reserve(PeerLink *link, FrameType type, size_t size_max) {
     buf_clear(&link->room);
     link->type = type;

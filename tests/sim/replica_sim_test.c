@@ -81,6 +81,7 @@ static struct {
     unsigned cut_off;      /* this server hears nobody, and nobody hears it; 0: none */
     uint32_t shared_group; /* 0: the catalog, which notes what it applies */
     uint64_t leads, lost_leads, kills, replayed, filled, reads;
+    unsigned urgent, paced; /* servers whose first append went that way, a bit each */
     bool is_calm, is_telling;
     jmp_buf end;
     char problem[256];
@@ -210,16 +211,19 @@ static const GroupOps ops = {.apply = on_apply,
 /* --- the wire --- */
 
 static void on_send(void *cookie, uint32_t group, const ConsensusMessage *message,
-                    const RecordSpan *records, size_t count) {
+                    const RecordSpan *records, size_t count, bool is_urgent) {
     (void)cookie;
     if (group != world.shared_group)
         fail_seed("a message of another group");
+    unsigned bit = 1u << (message->to - 1);
+    if (message->count && !((world.urgent | world.paced) & bit))
+        *(is_urgent ? &world.urgent : &world.paced) |= bit;
     for (unsigned copy = world.is_calm || !one_in(20) ? 1 : 2; copy > 0; copy--) {
         if ((!world.is_calm && one_in(20)) || message->to == world.cut_off ||
             message->from == world.cut_off)
             continue;
         Packet packet = {.to = (unsigned)message->to - 1,
-                         .due = world.now + rand_below(&world.rand, 4),
+                         .due = world.now + rand_below(&world.rand, 4) + !is_urgent,
                          .message = *message};
         for (size_t i = 0; i < message->members.count; i++)
             packet.members[i] = message->members.list[i];
@@ -424,6 +428,14 @@ static bool is_settled(void) {
     return true;
 }
 
+static void step_calmly(void) {
+    world.now++;
+    clock_sim_move(STEP_NS);
+    deliver();
+    for (unsigned k = 0; k < SERVERS; k++)
+        turn(&world.servers[k], true);
+}
+
 static void settle(void) {
     world.is_calm = true;
     cut_off(0);
@@ -433,11 +445,7 @@ static void settle(void) {
             start(&world.servers[i]);
     unsigned appended = 0;
     for (unsigned i = 0; i < STEPS_TO_HEAL; i++) {
-        world.now++;
-        clock_sim_move(STEP_NS);
-        deliver();
-        for (unsigned k = 0; k < SERVERS; k++)
-            turn(&world.servers[k], true);
+        step_calmly();
         for (unsigned k = 0; k < SERVERS && appended < LAST_ENTRIES; k++)
             if (world.servers[k].shared.leads) {
                 append(&world.servers[k], &world.servers[k].shared);
@@ -449,6 +457,34 @@ static void settle(void) {
     fail_seed("not settled: %zu, %zu, %zu of %zu entries", world.servers[0].shared.values.len,
               world.servers[1].shared.values.len, world.servers[2].shared.values.len,
               world.truth.len);
+}
+
+/* One entry goes from a settled leader to both followers. Clients read at the given servers. */
+static void replicate_one(unsigned readers) {
+    enum { STEPS_TO_REPLY = 20 };
+    world.urgent = world.paced = 0;
+    for (unsigned k = 0; k < SERVERS; k++) {
+        if (readers & 1u << k)
+            journal_note_reader(&world.servers[k].shared.group);
+        if (world.servers[k].shared.leads)
+            append(&world.servers[k], &world.servers[k].shared);
+    }
+    for (unsigned i = 0; i < STEPS_TO_REPLY; i++)
+        step_calmly();
+}
+
+static void judge_urgency(void) {
+    enum { ROUNDS_TO_PIPELINE = 10 }; /* a leader probes a follower that was filled or away */
+    int needed = world.shared_group ? 1 : 2;
+    for (unsigned i = 0; i < ROUNDS_TO_PIPELINE; i++)
+        replicate_one(0);
+    if (__builtin_popcount(world.urgent) != needed || __builtin_popcount(world.paced) != 2 - needed)
+        fail_seed("entries are urgent for %x and paced for %x", world.urgent, world.paced);
+    unsigned readers = world.paced;
+    replicate_one(readers);
+    replicate_one(readers);
+    if (world.paced & readers)
+        fail_seed("entries are paced for a follower with readers");
 }
 
 static int by_value(const void *a, const void *b) {
@@ -486,6 +522,7 @@ static void run(void) {
         step();
     }
     settle();
+    judge_urgency();
     judge();
 }
 

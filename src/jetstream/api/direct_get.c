@@ -119,9 +119,12 @@ static bool is_behind_its_origin(const Stream *stream) {
 static Stream *stream_here(const DirectGet *get) {
     Stream *stream = get->ref ? get->ref->stream : NULL;
 
-    /* The leader answers for a replica that may lack what this client has just written. */
-    if (stream && get->ref->far && journal_is_behind(&stream->group))
-        return NULL;
+    if (stream && get->ref->far) {
+        journal_note_reader(&stream->group);
+        /* The leader answers for a replica that may lack what this client has just written. */
+        if (journal_is_behind(&stream->group))
+            return NULL;
+    }
     return stream && stream->config->allow_direct && !stream->group.fill_index ? stream : NULL;
 }
 
