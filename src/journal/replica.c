@@ -326,16 +326,19 @@ static bool read_entries(Replica *replica, const ConsensusMessage *message, Slic
     return records.len == 0;
 }
 
-static bool replica_accepts(const Replica *replica, uint64_t from) {
+/* The survivors of a rescue are stopped, and still give the seed the messages that it lacks. */
+static bool replica_accepts(const Replica *replica, const ConsensusMessage *message) {
     const GroupOps *ops = replica->group->ops;
-    return !replica->is_stopped && (!ops->accepts || ops->accepts(replica->group, from));
+    return (!replica->is_stopped &&
+            (!ops->accepts || ops->accepts(replica->group, message->from))) ||
+           (int)message->type == MESSAGE_TELL;
 }
 
 void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *message,
                      Slice records) {
     ASSERT_HOME(journal);
     Replica *replica = map64_get(&journal->replicas_by_group, group);
-    if (!replica || message->to != replica->id || !replica_accepts(replica, message->from) ||
+    if (!replica || message->to != replica->id || !replica_accepts(replica, message) ||
         replica_fill_on_message(replica, message, records) || !ready_replica(replica->group))
         return;
     replica_note_contact(replica, message);

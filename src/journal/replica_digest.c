@@ -1,8 +1,10 @@
-/* Replicas send each other a digest of their state at the same indexes. One that differs from a
- * majority of the voters is filled from nothing. Without such a majority the log reports it.
+/* Replicas send each other a digest at the same indexes: a hash of their state, and one of the
+ * entries that they applied last. One that differs from a majority of the voters is filled from
+ * nothing. Without such a majority the log reports it.
  *
- * MESSAGE_DIGEST: index; hint is the hash, commit its version; is_forced asks for the receiver's.
- */
+ * MESSAGE_DIGEST: index; hint is the hash of the state, commit its version; request is the hash of
+ * the entries from index_term on (0: none, as from older releases); is_forced asks for the
+ * receiver's. */
 #include "base/log.h"
 #include "journal/replica_private.h"
 
@@ -16,6 +18,13 @@ static Digest *find(const Replica *replica, uint64_t member) {
     return NULL;
 }
 
+/* Of one index. */
+static bool differ(const Digest *a, const Digest *b) {
+    return a->hash != b->hash ||
+           (a->chain.first == b->chain.first && a->chain.hash != b->chain.hash);
+}
+
+/* Most voters agree with that digest, and not with this replica's. */
 static bool is_of_majority(const Replica *replica, const Digest *digest) {
     ConsensusMember members[REPLICA_MEMBERS_MAX];
     size_t count = journal_members(replica->group, members, REPLICA_MEMBERS_MAX);
@@ -25,7 +34,8 @@ static bool is_of_majority(const Replica *replica, const Digest *digest) {
         if (members[i].is_learner)
             continue;
         voters++;
-        votes += other && other->index == digest->index && other->hash == digest->hash;
+        votes += other && other->index == digest->index && !differ(other, digest) &&
+                 differ(other, &replica->fills.digest);
     }
     return 2 * votes > voters;
 }
@@ -36,7 +46,7 @@ static bool is_comparable(const Replica *replica) {
 
 static void compare(Replica *replica, const Digest *other) {
     const Digest *own = &replica->fills.digest;
-    if (other->index != own->index || other->hash == own->hash || !is_comparable(replica))
+    if (other->index != own->index || !differ(other, own) || !is_comparable(replica))
         return;
     LOG_ERR("replicas differ", "group=%u index=%llu other=%llx", replica->group->id,
             (unsigned long long)own->index, (unsigned long long)other->replica);
@@ -48,6 +58,8 @@ static void send(Replica *replica, uint64_t to, bool wants_reply) {
     const ConsensusMessage message = {.to = to,
                                       .index = replica->fills.digest.index,
                                       .hint = replica->fills.digest.hash,
+                                      .index_term = replica->fills.digest.chain.first,
+                                      .request = replica->fills.digest.chain.hash,
                                       .commit = DIGEST_VERSION,
                                       .is_forced = wants_reply};
     replica_send_aside(replica, MESSAGE_DIGEST, message, NULL);
@@ -63,6 +75,8 @@ void replica_send_digest(Replica *replica) {
         return;
     bool is_first = fills->digest.index == 0;
     fills->digest = (Digest){replica->id, group->index_applied, hash};
+    if (fills->chain.last == group->index_applied)
+        fills->digest.chain = fills->chain;
     send(replica, 0, is_first);
     for (size_t i = 0; i < fills->digests.len; i++)
         compare(replica, &fills->digests.at[i]);
@@ -70,7 +84,10 @@ void replica_send_digest(Replica *replica) {
 
 void replica_on_digest(Replica *replica, const ConsensusMessage *message) {
     ReplicaFills *fills = &replica->fills;
-    const Digest digest = {message->from, message->index, message->hint};
+    const Digest digest = {message->from,
+                           message->index,
+                           message->hint,
+                           {message->index_term, message->index, message->request}};
     Digest *known = find(replica, message->from);
     if (message->commit != DIGEST_VERSION || message->index == 0)
         return;

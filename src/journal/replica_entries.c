@@ -2,6 +2,7 @@
  * are durable here and committed. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "io/clock.h"
 #include "journal/replica_private.h"
@@ -370,6 +371,7 @@ static bool apply_next(Replica *replica) {
         replica_damage(replica, "an entry cannot be read");
     if (status != OK)
         return false;
+    uint32_t checksum = bytes_get_u32(record_raw(&record).ptr + sizeof(uint32_t));
     ReplicaEntry *entry = replica_entry_of(replica, index);
     Proposal *proposal = entry->proposal;
     entry->proposal = NULL;
@@ -387,6 +389,7 @@ static bool apply_next(Replica *replica) {
         return false;
     replica->is_in_steps = false;
     replica->applied_term = record.term;
+    entry_chain_add(&replica->fills.chain, index, checksum);
     entry_done(&replica->entries.at[index - replica->entries_from]);
     forget_applied(replica);
     replica_end_late_notes(replica, OK);

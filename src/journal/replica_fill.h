@@ -43,8 +43,22 @@ enum {
     DIGEST_ENTRIES = 4096,
 };
 
+/* A hash of the checksums of the entries from `first` to `last`, and so of their payloads. */
+typedef struct EntryChain {
+    uint64_t first, last, hash;
+} EntryChain;
+
+/* The chain begins anew after each multiple of DIGEST_ENTRIES, after a start and after a fill. */
+static inline void entry_chain_add(EntryChain *chain, uint64_t index, uint32_t checksum) {
+    if (chain->last + 1 != index || chain->last % DIGEST_ENTRIES == 0)
+        *chain = (EntryChain){.first = index};
+    chain->last = index;
+    chain->hash = (chain->hash + checksum) * UINT64_C(0x9e3779b97f4a7c15);
+}
+
 typedef struct Digest {
     uint64_t replica, index, hash;
+    EntryChain chain; /* up to index; first is 0 when there is none */
 } Digest;
 
 /* Part of a Replica. */
@@ -54,6 +68,7 @@ typedef struct ReplicaFills {
     bool is_worthless;   /* its data: the next fill starts from nothing */
     bool has_diverged;   /* replica_diverged */
     bool is_retaining;   /* the last checkpoint kept log for one of its followers */
+    EntryChain chain;    /* of what it has applied */
     Digest digest;       /* its own newest */
     VEC(Digest) digests; /* the newest of each other member */
     uint64_t patrolled_index;

@@ -1,6 +1,9 @@
 #include "cluster_mutants.h"
 
+#include <string.h>
+
 #include "cluster/pulses.h"
+#include "cluster_world.h"
 #include "io/clock.h"
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
@@ -11,6 +14,9 @@ ClusterMutation cluster_mutation;
 
 const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [ACK_APPEND_BEFORE_SYNC] = {"answer an append before the sync", "power_cut_and_pause"},
+    [VOTE_BEFORE_SYNC] = {"vote before the sync", "voter_loses_power"},
+    [COUNT_OLD_TERMS] = {"commit entries of an old term by counting",
+                         "old_entry_reaches_a_majority"},
     [LEAD_BEFORE_FIRST_ENTRY] = {"lead before the first own entry is applied"},
     [APPLY_WITHOUT_COMMIT] = {"apply what is only durable"},
     [FLOOR_FROM_LOG_HEAD] = {"take a checkpoint's floor from the log's head"},
@@ -31,13 +37,53 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
 #define WRAP(name)                                                                                 \
     __typeof__(name) real_##name __asm__("__real_" #name), mutant_##name __asm__("__wrap_" #name)
 
+/* See World.garbled_replica. */
+static Slice garble(const Journal *journal, Slice records) {
+    Record record;
+    size_t used;
+    if (record_parse(records, &record, &used) != OK || record.type != RECORD_PUBLISH ||
+        used != records.len)
+        return records;
+    char *payload = arena_alloc(journal->home->turn, record.payload.len);
+    char *garbled = arena_alloc(journal->home->turn, used);
+    memset(payload, '?', record.payload.len);
+    record.payload.ptr = payload;
+    record_write(&record, garbled);
+    world.garbled_replica = 0;
+    world.has_garbled = true;
+    return slice_from(garbled, used);
+}
+
+WRAP(replica_at_hand);
+uint64_t mutant_replica_at_hand(Replica *replica, uint64_t first, uint64_t last) {
+    return real_replica_at_hand(replica, first, world.sends_entries_singly ? first : last);
+}
+
+WRAP(replica_write_note);
+void mutant_replica_write_note(Replica *replica, const ReplicaNote *note) {
+    real_replica_write_note(replica, note);
+    if (cluster_mutation == VOTE_BEFORE_SYNC && note->kind == REPLICA_NOTE_VOTE && note->vote &&
+        note->vote != replica->id)
+        replica_send(replica, &(ConsensusMessage){.type = CONSENSUS_VOTE_REPLY,
+                                                  .from = replica->id,
+                                                  .to = note->vote,
+                                                  .term = note->term});
+}
+
 WRAP(replica_receive);
 void mutant_replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *message,
                             Slice records) {
+    if (group && message->to == world.garbled_replica && message->count)
+        records = garble(journal, records);
     real_replica_receive(journal, group, message, records);
+    Replica *replica = map64_get(&journal->replicas_by_group, group);
+    if (cluster_mutation == COUNT_OLD_TERMS && group && replica && replica->is_leading &&
+        message->type == CONSENSUS_APPEND_REPLY && !message->is_rejected &&
+        message->term == replica->term && message->index > replica->committed &&
+        replica_tail_term(&replica->tail, message->index) < replica->term)
+        replica->committed = message->index; /* two of three have it */
     if (cluster_mutation != ACK_APPEND_BEFORE_SYNC || !message->count)
         return;
-    Replica *replica = map64_get(&journal->replicas_by_group, group);
     uint64_t last = message->index + message->count;
     if (replica && replica_tail_last(&replica->tail) == last)
         replica_send(replica, &(ConsensusMessage){.type = CONSENSUS_APPEND_REPLY,

@@ -1,6 +1,7 @@
 /* Runs in which a careless cluster loses data or stands still. The seed still decides the order of
  * turns, and all invariants are watched. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "cluster_clients.h"
 #include "cluster_faults.h"
@@ -153,7 +154,7 @@ static void publish_during_step_down(void) {
     cluster_finish();
 }
 
-/* Cuts A off. Then B leads, and C still takes both for leaders. */
+/* Cuts A off. Then B leads, and C still has the subscriptions of both. */
 static void depose_unnoticed(void) {
     fault_isolate(a);
     publish_within(b, book, FAILOVER_MS);
@@ -192,6 +193,70 @@ static void deposed_leader_steps_down(void) {
     c = 3 - a - watch_leader_of(book);
     (void)client_publish(c, book);
     fault_heal(a);
+    cluster_finish();
+}
+
+static const Replica *replica_on(unsigned n) {
+    return server_stream(n, book->name)->group.replica;
+}
+
+/* Cuts it off, and loses what is under way. */
+static void unplug(unsigned n) {
+    fault_isolate(n);
+    for (unsigned other = 0; other < world.count; other++)
+        link_sim_break(n, other);
+}
+
+/* B's disk never gets its vote for C. Afterwards A and B elect in the same term. */
+static void voter_loses_power(void) {
+    begin(3);
+    unplug(a);
+    world.servers[b].is_disk_stalled = true;
+    world_run(FAILOVER_MS);
+    unplug(c);
+    restart(b, END_POWER_CUT);
+    rejoin(a, b);
+    restart(a, END_KILL);
+    publish_within(b, book, SETTLE_MS);
+    cluster_finish();
+}
+
+/* Figure 8 of the Raft paper: A's entry reaches C two terms later, and B still overwrites it. */
+static void old_entry_reaches_a_majority(void) {
+    begin(3);
+    world.sends_entries_singly = true;
+    unplug(a);
+    (void)client_publish(a, book);
+    for (unsigned ms = 0;
+         ms < SETTLE_MS && !replica_on(b)->is_leading && !replica_on(c)->is_leading; ms++)
+        world_step(1);
+    b = replica_on(b)->is_leading ? b : c;
+    c = 3 - a - b;
+    unplug(b);
+    rejoin(a, c);
+    uint64_t index = replica_tail_last(&replica_on(a)->tail);
+    for (unsigned ms = 0; ms < SETTLE_MS && replica_tail_last(&replica_on(c)->tail) < index; ms++)
+        world_step(1);
+    link_sim_cut(a, c, true);
+    world_run(RETRY_MS);
+    unplug(a);
+    rejoin(b, c);
+    publish_within(b, book, SETTLE_MS);
+    cluster_finish();
+}
+
+static void memory_stream_waits_for_its_commit(void) {
+    begin(3);
+    book = client_new_book(BOOK_LOG, 3);
+    book->storage = "\"storage\":\"memory\"";
+    must(client_create(a, book), "a create");
+    a = watch_leader_of(book);
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].is_disk_stalled = n != a;
+    const Request *waiting = client_publish(a, book);
+    world_run(3 * REPLICA_KEEP_TICKS * REPLICA_TICK_MS);
+    fault_heal_all();
+    must(waiting, "a publish that has waited");
     cluster_finish();
 }
 
@@ -341,6 +406,34 @@ static void replica_diverges(void) {
     world_run(SETTLE_MS);
     if (!msg_index_get(server_stream(odd, book->name)->index, 3))
         seed_fail("a replica that lacks a message is not filled");
+    cluster_finish();
+}
+
+/* Sequences, sizes and times agree. */
+static void payload_diverges(void) {
+    begin(3);
+    world.has_damage = true;
+    world.garbled_replica = replica_on(b)->id;
+    while (!world.has_garbled)
+        publish(a, book, 1);
+    world_run(SETTLE_MS);
+    cluster_finish();
+}
+
+static void other_release_has_other_digests(void) {
+    begin(3);
+    world_run(ELECTIONS_MS);
+    const uint64_t others[] = {replica_on(a)->id, replica_on(c)->id};
+    const Replica *replica = replica_on(b);
+    for (unsigned i = 0; i < 2; i++) {
+        const ConsensusMessage digest = {.type = (ConsensusMessageType)MESSAGE_DIGEST,
+                                         .from = others[i],
+                                         .to = replica->id,
+                                         .index = replica->fills.digest.index,
+                                         .hint = ~replica->fills.digest.hash,
+                                         .commit = UINT32_MAX};
+        replica_receive(replica->journal, replica->group->id, &digest, (Slice){0});
+    }
     cluster_finish();
 }
 
@@ -584,6 +677,44 @@ static void rescue_prefers_a_whole_replica(void) {
     cluster_finish();
 }
 
+/* Overwrites the payload of one message on the disk of a server. */
+static void rot_message(unsigned n, const Value *value) {
+    char text[PAYLOAD_BYTES_MAX];
+    size_t len = strlen(ledger_payload(value, text));
+    const char *path;
+    machine_enter(n);
+    for (size_t i = 0; (path = disk_sim_name(i)) != NULL; i++) {
+        uint64_t size;
+        const char *bytes = disk_sim_bytes(path, &size);
+        const char *found = size ? memmem(bytes, size, text, len) : NULL;
+        for (size_t k = 0; found && k < len; k++)
+            (void)disk_sim_flip(path, (uint64_t)(found - bytes) + k, pick(DISK_SIM_FLIPS));
+    }
+}
+
+/* All stores count as damaged, and each has an old message that is rotten only there. */
+static void seed_of_a_rescue_has_rot(void) {
+    world.is_never_cleaned = true; /* the cleaner would find the rot */
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    publish(a, book, 200);
+    world_run(FAILOVER_MS);
+    for (unsigned n = 0; n < world.count; n++) {
+        checkpoint(n);
+        checkpoint(n);
+    }
+    for (unsigned n = 0; n < world.count; n++) {
+        server_end(n, END_STOP);
+        fault_back_up(n);
+        fault_restore(n);
+    }
+    fault_heal_all();
+    world_run(FAILOVER_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        rot_message(n, book->at[20 + 10 * n]);
+    cluster_finish();
+}
+
 /* ---- sync_interval: a majority may lose messages, but all replicas must agree afterwards ---- */
 
 static void begin_unsynced(void) {
@@ -647,6 +778,9 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(publish_during_step_down),
     SCENARIO(publish_outlasts_two_leaders),
     SCENARIO(deposed_leader_steps_down),
+    SCENARIO(voter_loses_power),
+    SCENARIO(old_entry_reaches_a_majority),
+    SCENARIO(memory_stream_waits_for_its_commit),
     SCENARIO(overwritten_tail_is_read_again),
     SCENARIO(put_then_get),
     SCENARIO(old_replica_looks_new),
@@ -657,6 +791,8 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(snapshot_is_forgotten),
     SCENARIO(snapshot_outlives_its_commit),
     SCENARIO(replica_diverges),
+    SCENARIO(payload_diverges),
+    SCENARIO(other_release_has_other_digests),
     SCENARIO(rolling_restart),
     SCENARIO(majority_is_full),
     SCENARIO(one_three_one_three),
@@ -674,6 +810,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),
+    SCENARIO(seed_of_a_rescue_has_rot),
     SCENARIO(unsynced_majority_loses_power),
     SCENARIO(unsynced_cluster_loses_power),
     SCENARIO(unsynced_longest_log_returns_last),

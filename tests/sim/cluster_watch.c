@@ -74,7 +74,8 @@ static void watch_entries(const Replica *replica, Seen *last) {
         Shared *owner;
         if (replica_read(replica, index, &record, &owner) != OK)
             continue;
-        agree(ENTRY_AT, record.group, index, record.term, hash_slice(record_raw(&record)));
+        if (!world.has_garbled)
+            agree(ENTRY_AT, record.group, index, record.term, hash_slice(record_raw(&record)));
         shared_unref(owner);
     }
     last->last = to;

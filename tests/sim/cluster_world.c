@@ -46,7 +46,7 @@ static void set_options(SimServer *server) {
                             .offload = server->offload},
                     .checkpoint_bytes = world.checkpoint_bytes,
                     .clean_ns = 300 * NS_PER_MS,
-                    .is_cleaned = true},
+                    .is_cleaned = !world.is_never_cleaned},
         .is_deduplicated = true,
         .blob_bytes_min = PAYLOAD_BYTES_MAX / 2,
         .max_memory = -1,

@@ -37,6 +37,9 @@ typedef struct World {
     uint64_t sync_interval_ns;
     bool is_encrypted;
     Rand network;
+    bool is_never_cleaned, sends_entries_singly;
+    uint64_t garbled_replica; /* gets another payload in its next publish, with a good checksum */
+    bool has_garbled;
     bool has_damage; /* a store has lost what was durable */
 } World;
 

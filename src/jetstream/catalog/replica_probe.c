@@ -5,6 +5,7 @@
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/step_down.h"
 #include "jetstream/lifecycle/stream_assignment.h"
+#include "jetstream/stream/stream_repair.h"
 #include "journal/replica_renew.h"
 
 enum { MEMBERS_MAX = 2 * ASSIGNED_MAX };
@@ -57,6 +58,23 @@ static MembershipStep next_step(const StreamAssignment *assigned, const Consensu
     return membership_step(&goal, members, count);
 }
 
+/* The seed of a rescue may have rotten messages that another survivor has whole. Survivors are
+ * deleted when the seed reports, so it reads its messages first. It serves meanwhile. */
+static bool is_seed_verified(Stream *stream) {
+    const Assignment *assignment = &stream->assigned->assignment;
+    uint64_t survivors[ASSIGNED_MAX];
+    size_t count = 0;
+
+    for (size_t i = 0; i < assignment->count; i++) {
+        const FarServer *far =
+            jetstream_server(stream->js, replica_server(assignment->replicas[i]));
+        if (assignment->marks[i] & MARK_LOST && far &&
+            far_server_is_online(far, stream->js->home->now_ns))
+            survivors[count++] = assignment->replicas[i];
+    }
+    return stream_repair_verify(stream, assignment->rescue_epoch, survivors, count);
+}
+
 /* What fails here is tried again with the next probe. */
 static void lead_change(Stream *stream, Probe *probe) {
     StreamAssignment *assigned = stream->assigned;
@@ -65,7 +83,7 @@ static void lead_change(Stream *stream, Probe *probe) {
     ConsensusProgress members[MEMBERS_MAX];
     size_t count = journal_progress(group, members, MEMBERS_MAX);
 
-    if (count > MEMBERS_MAX)
+    if (count > MEMBERS_MAX || (assignment->rescue && !is_seed_verified(stream)))
         return;
     MembershipStep step = next_step(assigned, members, count);
     assigned->caught_up = group->index_applied;

@@ -19,6 +19,7 @@ enum {
     SLOTS_PER_TURN = 16 * 1024,
     /* Damage seldom hits one message alone: so many behind each damaged one are read. */
     PROBES = 64,
+    VERIFIED_PER_TURN = 256,
     MEMBERS_MAX = 16,
 };
 
@@ -33,6 +34,12 @@ typedef struct StreamRepair {
     unsigned tries;
     bool is_writing;
 
+    /* stream_repair_verify */
+    uint32_t rescue;
+    uint64_t verify_seq; /* the next message to read; 0: all are read */
+    Wait verify;
+    VEC(uint64_t) survivors; /* are asked too; empty when it is over */
+
     /* The last request of another replica. */
     uint64_t asker;
     Buf request;
@@ -44,6 +51,7 @@ typedef struct StreamRepair {
 static void on_timer(Timer *timer);
 static void on_fetched(Wait *wait, WaitEnd end);
 static void probe(Wait *wait, WaitEnd end);
+static void verify_some(Wait *wait, WaitEnd end);
 
 static StreamRepair *repair_of(Stream *stream) {
     if (stream->parts->repair)
@@ -54,6 +62,8 @@ static StreamRepair *repair_of(Stream *stream) {
     link_init(&repair->fetch.link);
     repair->probe.done = probe;
     link_init(&repair->probe.link);
+    repair->verify.done = verify_some;
+    link_init(&repair->verify.link);
     timer_init(&repair->timer, on_timer);
     return repair;
 }
@@ -65,6 +75,8 @@ void stream_repair_free(Stream *stream) {
     timer_cancel(stream->group.home, &repair->timer);
     wait_cancel(&repair->fetch);
     wait_cancel(&repair->probe);
+    wait_cancel(&repair->verify);
+    vec_done(&repair->survivors);
     vec_done(&repair->wanted);
     buf_done(&repair->request);
     moved_writer_done(&repair->reply);
@@ -86,7 +98,8 @@ static size_t count_voters(const Stream *stream) {
 }
 
 void stream_repair_start(Stream *stream, uint64_t seq) {
-    if (!stream->state.damaged || count_voters(stream) < 2)
+    bool has_survivors = stream->parts->repair && stream->parts->repair->survivors.len;
+    if (!stream->state.damaged || (count_voters(stream) < 2 && !has_survivors))
         return;
     StreamRepair *repair = repair_of(stream);
     if (seq) {
@@ -126,6 +139,48 @@ static void probe(Wait *wait, WaitEnd end) {
     stream_wait_for_turn(stream, wait);
 }
 
+/* Reading marks a damaged message, and starts its repair. */
+static void verify_some(Wait *wait, WaitEnd end) {
+    StreamRepair *repair = CONTAINER_OF(wait, StreamRepair, verify);
+    Stream *stream = repair->stream;
+    for (unsigned n = 0; end == WAIT_READY && n < VERIFIED_PER_TURN; n++) {
+        uint64_t seq = repair->verify_seq = msg_index_next(stream->index, repair->verify_seq);
+        StoredMsg msg;
+        if (!seq)
+            return;
+        Status status = stream_read(stream, seq, &msg);
+        if (status == OK)
+            stored_msg_done(&msg);
+        if (status == ERR_AGAIN && !stream_is_damaged(stream, seq)) {
+            stream_fetch(stream, seq, wait);
+            return;
+        }
+        repair->verify_seq++;
+    }
+    if (end == WAIT_READY)
+        stream_wait_for_turn(stream, wait);
+}
+
+bool stream_repair_verify(Stream *stream, uint32_t rescue, const uint64_t *survivors,
+                          size_t count) {
+    StreamRepair *repair = repair_of(stream);
+    vec_clear(&repair->survivors);
+    for (size_t i = 0; i < count; i++)
+        vec_push(&repair->survivors, survivors[i]);
+    if (count && repair->rescue != rescue) {
+        repair->rescue = rescue;
+        repair->verify_seq = 1;
+        stream_repair_start(stream, 0); /* what is known to be damaged */
+    }
+    if (count && repair->verify_seq && !link_is_listed(&repair->verify.link))
+        stream_wait_for_turn(stream, &repair->verify);
+    if (count && (repair->verify_seq || stream->is_repairing))
+        return false;
+    wait_cancel(&repair->verify);
+    vec_clear(&repair->survivors);
+    return true;
+}
+
 static void scan_some(StreamRepair *repair) {
     Stream *stream = repair->stream;
     MsgScan scan;
@@ -160,8 +215,10 @@ static void ask(StreamRepair *repair, size_t count) {
     Buf seqs = {0};
     for (size_t i = repair->wanted.len - count; i < repair->wanted.len; i++)
         packed_write_u64(&seqs, repair->wanted.at[i]);
-    journal_tell(&repair->stream->group, 0,
-                 &(Record){.type = RECORD_SKIP, .payload = buf_slice(&seqs)});
+    const Record request = {.type = RECORD_SKIP, .payload = buf_slice(&seqs)};
+    journal_tell(&repair->stream->group, 0, &request);
+    for (size_t i = 0; i < repair->survivors.len; i++)
+        journal_tell(&repair->stream->group, repair->survivors.at[i], &request);
     buf_done(&seqs);
 }
 

@@ -11,6 +11,10 @@
 
 /* seq was found damaged; 0: any may be. Does nothing on a stream with one copy. */
 void stream_repair_start(Stream *stream, uint64_t seq);
+/* For the seed of a rescue, while the other survivors still have their data: reads all messages,
+ * and fetches the damaged ones from these replicas. Ask again until it returns true. rescue: a
+ * number that is not 0; with another one it starts over. */
+bool stream_repair_verify(Stream *stream, uint32_t rescue, const uint64_t *survivors, size_t count);
 void stream_repair_free(Stream *stream);
 
 /* FillOps.told */
