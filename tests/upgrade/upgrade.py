@@ -8,7 +8,8 @@
 A fixture is made once, by the version that wrote that format, and never again. Kinds: plain-killed (a log behind the last checkpoint),
 plain-stopped (all in the checkpoint), key-killed (encrypted), clock-stopped (the clock was ahead for a while), repeat-stopped (a schedule recurs),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
-cluster-changed (a server joined later, a stream was scaled). Payloads are below the size from which they are stored as chunks."""
+cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies).
+Payloads are below the size from which they are stored as chunks."""
 import argparse, base64, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
