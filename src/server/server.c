@@ -482,9 +482,8 @@ static void stop(Server *server) {
     server_end_store(server);
     if (server->workers_run)
         workers_join(server->all);
-    else if (server->all != NULL)
-        workers_drain(
-            server->all); /* a refused start: what waited, what the buses told each other */
+    if (server->all != NULL) /* mail for workers that had ended, or that never ran */
+        workers_drain(server->all);
     listener_close(server->listener);
     listener_close(server->leaf_listener);
     listener_close(server->cluster_listener);

@@ -442,3 +442,17 @@ def a_server_that_stands_still_stops_nobody_else(context):
             settle(wires[0], wires[1], back)
             wires[0].pub("after", "1")
             assert take(back)[0].data == b"1"
+
+
+@test(only_ours=True)
+def servers_that_stop_together_end_cleanly(context):
+    """Workers still remove the subscriptions of the others when they end: a sanitizer finds lost mail."""
+    with Cluster(context.binary, conf="workers: 3\n") as cluster, contextlib.ExitStack() as stack:
+        cluster.until_whole()
+        for member in cluster:
+            wire = stack.enter_context(member.wire())
+            wire.send("".join(f"SUB a.{n} s{n}\r\n" for n in range(30_000)))
+            wire.request("nobody.there")
+        for member in cluster:
+            member.signal(signal.SIGTERM)
+        assert [member.process.wait() for member in cluster] == [0, 0, 0]
