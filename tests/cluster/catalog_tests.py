@@ -3,7 +3,7 @@
 import json
 
 from replicas import configure, create_filled, error_of, lead_from, messages_of, until_on
-from rig import ACCOUNTS, ask, healthy_cluster
+from rig import ACCOUNTS, Cluster, ask, healthy_cluster
 from run import test
 from server import until
 
@@ -23,6 +23,31 @@ def a_new_stream_takes_messages_through_every_server_at_once(context):
             for i in range(60):
                 configure(here, "CREATE", f"S{i}", 1, ["!on:n3"])
                 assert b'"seq":1' in there.request(f"S{i}", "x").data.replace(b" ", b"")
+
+
+@test(only_ours=True)
+def the_first_stream_of_a_cluster_waits_for_all_servers(context):
+    def decided(answer):  # a busy machine may take longer to elect than a request waits
+        return answer.get("error", {}).get("err_code") != 10008
+
+    with Cluster(context.binary, jetstream=True) as cluster, cluster["n1"].wire() as wire:
+        cluster.until_whole()
+        assert "error" not in ask(wire, "STREAM.CREATE.S", {"name": "S", "num_replicas": 3}, decided)
+        cluster.add("n4", conf='server_tags: ["new"]').start()
+        cluster.until_whole()
+        config = {"name": "T", "placement": {"tags": ["new"]}}
+        assert "error" not in ask(wire, "STREAM.CREATE.T", config, decided)
+        assert error_of(wire, "STREAM.CREATE.U", {"name": "U", "num_replicas": 5}) == 10005
+
+
+@test()
+def a_missing_consumer_has_no_responders_through_every_server(context):
+    with healthy_cluster(context.binary) as cluster:
+        configure(cluster["n1"].wire(), "CREATE", "S", 3)
+        for member in cluster:
+            with member.wire() as wire:
+                assert wire.request("$JS.API.CONSUMER.MSG.NEXT.S.C", "1").headers.startswith("NATS/1.0 503")
+                assert wire.request("$JS.ACK.S.C.1.1.1.1.0", "+ACK").headers.startswith("NATS/1.0 503")
 
 
 @test(only_ours=True)

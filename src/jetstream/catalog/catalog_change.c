@@ -192,9 +192,11 @@ static ConfigLimits limits_for(const ApiCall *call, const StreamConfig *config) 
     return limits;
 }
 
-/* Unless what is on its way makes a difference: a client need not wait for its answers. */
-static void refuse(ApiCall *call, ApiError error) {
-    if (!catalog_wait(call->js->catalog, account_index(call->account), call))
+void catalog_refuse(ApiCall *call, ApiError error) {
+    Catalog *catalog = catalog_of(call);
+
+    if (!catalog_wait(catalog, account_index(call->account), call) &&
+        !catalog_wait_for_servers(catalog, call, error))
         api_reply_error(call, error);
 }
 
@@ -237,14 +239,14 @@ void catalog_on_stream_create(ApiCall *call) {
     Asset *existing = find_asset(call);
     error = check_create(call, config, is_pedantic, existing);
     if (api_failed(error)) {
-        refuse(call, error);
+        catalog_refuse(call, error);
     } else if (existing) {
         catalog_tell_shown(catalog, existing, call);
     } else {
         AssetFacts facts = {.created_ns = catalog_creation_time(config)};
         error = catalog_place(call, config, &facts);
         if (api_failed(error)) {
-            api_reply_error(call, error);
+            catalog_refuse(call, error);
         } else {
             facts.group = ++catalog->group_last;
             catalog_propose_create(call, &facts, config);
@@ -284,12 +286,12 @@ void catalog_on_stream_update(ApiCall *call) {
         error = replicas_for_update(call->js->catalog, asset, config, &next);
     bool has_limits = config->limit_max_ack_pending > 0 || config->limit_inactive_threshold_ns > 0;
     if (api_failed(error)) {
-        refuse(call, error);
+        catalog_refuse(call, error);
     } else if (has_limits && call->stage != API_CHECKED) {
         catalog_ask_home(call->js->catalog, asset, config, call);
         return;
     } else if (catalog_overlaps(call->js->catalog, account_name(call->account), config)) {
-        refuse(call, api_error(JSStreamSubjectOverlapErr));
+        catalog_refuse(call, api_error(JSStreamSubjectOverlapErr));
     } else if (next.epoch != asset->assignment.epoch) {
         reassign_propose(call->js->catalog, asset, &next, config, call);
     } else {

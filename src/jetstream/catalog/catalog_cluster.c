@@ -186,6 +186,24 @@ bool catalog_hears(const Catalog *catalog, Slice name) {
     return false;
 }
 
+bool catalog_expects_servers(const Catalog *catalog) {
+    const CatalogCluster *cluster = catalog->cluster;
+    uint64_t now_ns = catalog->js->home->now_ns;
+    const Member *member;
+
+    for (size_t i = 0; i < cluster->count; i++) { /* one that is about to join */
+        const Neighbour *one = &cluster->all[i];
+        if (!one->facts.cluster && !one->facts.has_streams && !one->is_refused &&
+            now_ns - one->heard_ns < NEIGHBOUR_SILENCE_NS)
+            return true;
+    }
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (member->state == MEMBER_ACTIVE && member->status.level == 0 &&
+            now_ns - cluster->alone_since_ns < NEIGHBOUR_SILENCE_NS)
+            return true;
+    return false;
+}
+
 static void admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
     if (level >= CATALOG_LEVEL || !catalog->has_changed_members) {
         propose_member(catalog, neighbour->facts.name, neighbour->facts.store);
@@ -236,8 +254,10 @@ static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
     if (body.len >= sizeof report.status)
         memcpy(&report.status, body.ptr, sizeof report.status);
     const Member *member = members_report(catalog->members, &report, neighbour->heard_ns);
-    if (member)
+    if (member) {
         meta_seat_check(catalog, member);
+        catalog_place_again(catalog);
+    }
     if (is_back)
         catalog_tell_own_leads(catalog, name);
     if (member && head.cluster != 0 && catalog_is_leading(catalog) &&
@@ -486,10 +506,10 @@ void catalog_apply_promise(Catalog *catalog, const Record *record) {
 /* ---- from and to the others ---- */
 
 void catalog_on_linked(Catalog *catalog, Slice server) {
-    if (!catalog->cluster || !catalog->members)
-        return;
-    tell_report(catalog->cluster);
-    catalog_tell_own_leads(catalog, server);
+    if (catalog->cluster)
+        tell_report(catalog->cluster);
+    if (catalog->cluster && catalog->members)
+        catalog_tell_own_leads(catalog, server);
 }
 
 void catalog_on_unlinked(Catalog *catalog, Slice server) {

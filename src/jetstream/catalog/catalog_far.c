@@ -40,6 +40,7 @@ bool catalog_is_leading(const Catalog *catalog) {
 typedef struct Held {
     Link link; /* in catalog->held */
     ApiCall *call;
+    bool lacks_servers; /* to place a stream on, instead */
 } Held;
 
 static void set_timer(Catalog *catalog) {
@@ -89,6 +90,17 @@ void catalog_hold(Catalog *catalog, ApiCall *call) {
         timer_set(catalog->js->home, &catalog->held_timer, call->held_until_ns);
 }
 
+bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error) {
+    bool is_over = call->held_until_ns && call->held_until_ns <= catalog->js->home->now_ns;
+
+    if (error.code != api_error(JSClusterNoPeersErrF).code || is_over ||
+        !catalog_expects_servers(catalog))
+        return false;
+    catalog_hold(catalog, call);
+    CONTAINER_OF(catalog->held.prev, Held, link)->lacks_servers = true;
+    return true;
+}
+
 static void run_here(ApiCall *call) {
     call->endpoint->run(call);
 }
@@ -109,9 +121,32 @@ static bool answer_by_own_copy(Catalog *catalog, ApiCall *call) {
     return true;
 }
 
+static void run_all(List *due) {
+    for (Link *link; (link = list_pop_front(due)) != NULL;) {
+        Held *held = CONTAINER_OF(link, Held, link);
+        ApiCall *call = held->call;
+        mem_free(held);
+        api_run(call);
+    }
+}
+
+void catalog_place_again(Catalog *catalog) {
+    List due;
+    list_init(&due);
+    LIST_FOR_EACH(link, &catalog->held) {
+        if (!CONTAINER_OF(link, Held, link)->lacks_servers)
+            continue;
+        list_remove(link);
+        list_push_back(&due, link);
+    }
+    run_all(&due);
+}
+
 void catalog_on_held_timer(Timer *timer) {
     Catalog *catalog = CONTAINER_OF(timer, Catalog, held_timer);
     uint64_t now_ns = catalog->js->home->now_ns;
+
+    catalog_place_again(catalog);
     LIST_FOR_EACH(link, &catalog->held) {
         Held *held = CONTAINER_OF(link, Held, link);
         ApiCall *call = held->call;
@@ -136,12 +171,7 @@ static void release(Catalog *catalog, const Asset *asset) {
         list_remove(link);
         list_push_back(&due, link);
     }
-    for (Link *link; (link = list_pop_front(&due)) != NULL;) {
-        Held *held = CONTAINER_OF(link, Held, link);
-        ApiCall *call = held->call;
-        mem_free(held);
-        api_run(call);
-    }
+    run_all(&due);
 }
 
 void catalog_wait_for_leader(Catalog *catalog, ApiCall *call) {

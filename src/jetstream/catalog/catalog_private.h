@@ -153,6 +153,9 @@ int64_t catalog_creation_time(const StreamConfig *config);
 /* Whether the account's limits and the server's allow config (old: what it replaces, or NULL). */
 ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
                               const StreamConfig *old);
+/* Takes call and answers with error, unless entries or servers that are on their way can make a
+ * difference: then it runs again later. */
+void catalog_refuse(ApiCall *call, ApiError error);
 /* Whether call (NULL: no) deletes all streams of the account and has more to do after this one. */
 bool catalog_purge_goes_on(const Asset *asset, const ApiCall *call);
 /* Takes call. */
@@ -184,6 +187,8 @@ void catalog_leave_cluster(Catalog *catalog);
 bool catalog_is_founding(const Catalog *catalog);
 /* A server of that name reports, whatever its store. */
 bool catalog_hears(const Catalog *catalog, Slice name);
+/* Of a member: a server is about to join, or has yet to report since this one started. */
+bool catalog_expects_servers(const Catalog *catalog);
 /* Members have come: all workers know them before anything that is told them from now on. */
 void catalog_tell_servers(Catalog *catalog);
 /* Part of the saved state. */
@@ -257,6 +262,11 @@ void catalog_drop_held(Catalog *catalog);
 void catalog_let_answer(Catalog *catalog, ApiCall *call);
 /* Takes call: it runs again when somebody leads. */
 void catalog_hold(Catalog *catalog, ApiCall *call);
+/* True: took call, which failed with error for want of servers that are expected. It runs again
+ * with each report, and fails as it did when it has waited for four seconds. */
+bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error);
+/* A member has reported. */
+void catalog_place_again(Catalog *catalog);
 /* Somebody leads that stream. */
 void catalog_release(Catalog *catalog, const Asset *asset);
 

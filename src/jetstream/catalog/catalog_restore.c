@@ -140,8 +140,7 @@ void catalog_on_stream_restore(ApiCall *call) {
     }
     error = check(call, config);
     if (api_failed(error)) {
-        if (!catalog_wait(catalog, account_index(call->account), call))
-            api_reply_error(call, error);
+        catalog_refuse(call, error);
     } else {
         Buf payload = {0};
         AssetFacts facts = {
