@@ -7,11 +7,11 @@
 
 static const Slice pull_verb = LIT("CONSUMER.MSG.NEXT.");
 
-/* Nobody here takes that acknowledgement or answer to flow control: said unless others may take it,
- * on this server or the one it came from. */
+/* No consumer here takes that pull, acknowledgement or answer to flow control. The sender gets a
+ * 503 unless others may take it, in this cluster or across the leafnode link that it came by. */
 static void send_unknown(ApiPort *port, const Message *message) {
-    bool is_from_far = message->from && port_kind_is_server(message->from->ops->kind);
-    if (message->reply.len && !is_from_far &&
+    PortKind kind = message->from ? message->from->ops->kind : PORT_CLIENT;
+    if (message->reply.len && kind != PORT_LEAF && kind != PORT_HUB &&
         !bus_has_other_interest(port->account, message->subject, &port->port))
         api_send_no_responders(port->api, port->account, message);
 }
