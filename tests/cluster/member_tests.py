@@ -106,6 +106,18 @@ def a_lame_duck_is_told_of(context):
 
 
 @test()
+def news_of_servers_waits_for_the_first_pong(context):
+    with Cluster(context.binary, 2) as cluster:
+        cluster.until_whole()
+        with cluster["n1"].wire() as connecting, cluster["n1"].wire() as connected:
+            connected.flush()
+            cluster["n2"].stop()
+            info_with(connected, {cluster["n1"].client_url})
+            assert connecting.flush() == []
+            assert next_info(connecting)["connect_urls"] == [cluster["n1"].client_url]
+
+
+@test()
 def who_has_another_password_stays_outside(context):
     block = "authorization { user: route, password: right }"
     with Cluster(context.binary, 2, block=block, credentials="route:right@") as cluster:
