@@ -5,10 +5,13 @@ import contextlib
 import itertools
 import json
 import signal
+import ssl
 import subprocess
+import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+from certs import Certs
 from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
 from run import Skip, test
 from server import Server, until
@@ -200,3 +203,40 @@ def a_move_that_fails_leaves_both_sides_as_they_were(context):
         assert "--replicas takes" in move(context, old, new, "S", "--replicas", "7", code=2)
         new.stop()
         assert "new side: cannot connect" in move(context, old, new, "S", code=2)
+
+
+@test(only_ours=True)
+def a_move_uses_tls_and_checks_both_servers(context):
+    def wire(server, certs):
+        tls = ssl.create_default_context(cafile=certs["ca.pem"])
+        tls.load_cert_chain(certs["user.pem"], certs["user.key"])
+        return Wire(server.port, tls=tls)
+
+    def files(side, certs, authority=None):
+        return (f"--{side}-tlsca", (authority or certs)["ca.pem"],
+                f"--{side}-tlscert", certs["user.pem"], f"--{side}-tlskey", certs["user.key"])
+
+    def conf(certs, name="server"):
+        return f"tls {{ {certs.block(name, 'verify: true, timeout: 60')} }}\n"
+
+    with tempfile.TemporaryDirectory() as folder:
+        theirs, ours = (Certs(f"{folder}/{side}").make("server").make("user") for side in "ab")
+        ours.make("other", names="DNS:other.invalid")
+        with (
+            Server(genuine(context), conf(theirs)) as old,
+            Server(context.binary, conf(ours)) as new,
+            Server(context.binary, conf(ours, "other")) as misnamed,
+        ):
+            there, here = wire(old, theirs), wire(new, ours)
+            make(there, "S", 3), make_consumer(there, "S")
+            source, target = files("from", theirs), files("to", ours)
+            for side, server, words in (
+                ("old", new, (*files("from", theirs, ours), *target)),
+                ("new", new, source),
+                ("new", new, (*source, *target[:2])),
+                ("new", new, (*source, *target[2:])),
+                ("new", misnamed, (*source, *target)),
+            ):
+                assert f"{side} side: cannot connect" in move(context, old, server, "S", *words, code=2), words
+            move(context, old, new, "S", *source, *target)
+            assert everything(here, "S")[1:] == everything(there, "S")[1:] and pull(here, "S") == 0
