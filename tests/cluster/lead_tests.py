@@ -5,6 +5,7 @@ import json
 
 import nats
 from nats.js.api import ConsumerConfig
+from replicas import create_filled, error_of, peers_of
 from rig import ask, healthy_cluster
 from run import test
 from server import HANG_S
@@ -99,3 +100,25 @@ async def a_step_down_leaves_no_request_and_no_watcher_waiting(context):
             wire.request("s", "after")
         assert (await watcher.next_msg(HANG_S)).data == b"after"
         await nc.close()
+
+
+@test()
+def a_consumer_with_fewer_replicas_is_shown_on_so_many_and_leaves_a_server(context):
+    def peers(wanted=lambda names: True):
+        def is_settled(info):
+            return len(names := peers_of(info) or []) == replicas and wanted(names)
+
+        return peers_of(ask(wire, "CONSUMER.INFO.S.C", wanted=is_settled))
+
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        create_filled(wire, "S", 3)
+        for replicas in (2, 1):
+            config = {"durable_name": "C", "ack_policy": "explicit", "num_replicas": replicas}
+            ask(wire, "CONSUMER.CREATE.S.C", {"stream_name": "S", "config": config})
+            for at, verb in ((0, "EVACUATE"), (-1, "REMOVE" if context.is_ours else "EVACUATE")):
+                leaving = peers()[at]
+                ask(wire, f"CONSUMER.PEER.{verb}.S.C", {"peer": leaving})
+                peers(lambda names, leaving=leaving: leaving not in names)
+                assert error_of(wire, f"CONSUMER.PEER.{verb}.S.C", {"peer": leaving}) == 10040
+            assert ask(wire, "CONSUMER.INFO.S.C")["num_pending"] == 10
+            ask(wire, "CONSUMER.DELETE.S.C")

@@ -146,7 +146,7 @@ void api_on_stream_step_down(ApiCall *call) {
         api_reply_error(call, api_error(JSStreamNotFoundErr));
     else if (call->consumer.len && !consumer)
         api_reply_error(call, api_error(JSConsumerNotFoundErr));
-    else if (consumer && !consumer_shows_replicas(consumer))
+    else if (consumer && consumer_shown_replicas(consumer) == 1)
         api_reply_success(call);
     else
         answer(call);
@@ -156,20 +156,34 @@ void api_on_catalog_step_down(ApiCall *call) {
     answer(call);
 }
 
-static bool has_peer(const GroupView *view, Slice peer) {
-    for (size_t i = 0; i < view->count; i++)
-        if (far_server_is_called(view->peers[i].name, peer))
+/* Whether a consumer with so many replicas is shown on peer while leader leads its stream. */
+static bool is_shown_on(GroupView view, Slice leader, size_t replicas, Slice peer) {
+    group_view_narrow(&view, leader, replicas);
+    for (size_t i = 0; i < view.count; i++)
+        if (far_server_is_called(view.peers[i].name, peer))
             return true;
     return false;
 }
 
-/* Consumers live in their stream's group, so one with replicas has no server to spare. One without
- * is shown on the leader alone, and leaves that server with the lead. */
+/* Gives the lead to a server under which the consumer is not shown on peer. */
+static bool lead_away(Stream *stream, const GroupView *view, size_t replicas, Slice peer) {
+    for (size_t i = 0; i < view->count; i++) {
+        const PeerView *next = &view->peers[i];
+        if (!next->is_unfit && !is_shown_on(*view, next->name, replicas, peer) &&
+            step_down(stream->js, &stream->group, far_server_of(next->replica)) == OK)
+            return true;
+    }
+    return false;
+}
+
+/* Consumers live in their stream's group, and the servers that they are shown on follow from its
+ * leader. So a consumer leaves a server by a change of leader, if it has fewer replicas than its
+ * stream. */
 void api_on_consumer_peer_remove(ApiCall *call) {
     Stream *stream = api_call_stream(call);
     const Consumer *consumer = stream ? consumer_set_find(stream->serving, call->consumer) : NULL;
-    GroupView view;
-    Slice peer;
+    Slice here = call->js->options->server_name, peer;
+    GroupView view = {.count = 1, .peers = {{.name = here, .is_self = true}}};
 
     if (!catalog_read_peer(call, &peer))
         return;
@@ -177,12 +191,11 @@ void api_on_consumer_peer_remove(ApiCall *call) {
         api_reply_error(call, api_error(stream ? JSConsumerNotFoundErr : JSStreamNotFoundErr));
         return;
     }
-    bool has_replicas =
-        consumer_shows_replicas(consumer) && group_view_take(call->js, &stream->group, &view);
-    if (has_replicas ? !has_peer(&view, peer)
-                     : !far_server_is_called(call->js->options->server_name, peer))
+    size_t replicas = consumer_shown_replicas(consumer);
+    (void)group_view_take(call->js, &stream->group, &view); /* else the stream has one copy */
+    if (!is_shown_on(view, here, replicas, peer))
         api_reply_error(call, api_error(JSClusterPeerNotMemberErr));
-    else if (has_replicas || step_down(call->js, &stream->group, 0) != OK)
+    else if (!lead_away(stream, &view, replicas, peer))
         api_reply_error(call, api_error(JSPeerRemapErr));
     else
         api_reply_success(call);

@@ -82,6 +82,27 @@ void group_view_add_pending(const JetStream *js, GroupView *view, uint64_t repli
     qsort(view->peers, view->count, sizeof view->peers[0], by_name);
 }
 
+void group_view_narrow(GroupView *view, Slice first, size_t count) {
+    bool is_kept[REPLICA_PEERS_MAX] = {0};
+    size_t start = 0, kept = 0;
+
+    while (start < view->count && !slice_equal(view->peers[start].name, first))
+        start++;
+    for (size_t i = 0; i < 2 * view->count && kept < count; i++) {
+        size_t at = (start + i) % view->count;
+        bool is_able = !view->peers[at].is_offline && !view->peers[at].is_learner;
+        if (!is_kept[at] && (is_able || i == 0 || i >= view->count)) {
+            is_kept[at] = true;
+            kept++;
+        }
+    }
+    kept = 0;
+    for (size_t i = 0; i < view->count; i++)
+        if (is_kept[i])
+            view->peers[kept++] = view->peers[i];
+    view->count = kept;
+}
+
 const char *group_view_trouble(const GroupView *view) {
     bool is_voter = false;
 

@@ -27,6 +27,11 @@ bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *
 /* Adds a replica that is assigned to the group, unless its server is shown already. */
 void group_view_add_pending(const JetStream *js, GroupView *view, uint64_t replica);
 
+/* Keeps count peers: the server called first and those that follow it by name, round the list.
+ * Voters that are online go before the others. A consumer that asks for fewer replicas than its
+ * stream is shown on these, although all replicas keep it. */
+void group_view_narrow(GroupView *view, Slice first, size_t count);
+
 static inline size_t group_view_quorum(const GroupView *view) {
     return view->voters / 2 + 1;
 }

@@ -69,7 +69,7 @@ struct JetStream {
     /* NULL or: takes a call to the next leader, as this server lost the lead before it wrote it. */
     void (*retry_unwritten)(ApiCall *call);
     /* In a cluster, what consumers need of their stream's group. */
-    void (*write_consumer_cluster)(Buf *out, const Stream *stream, bool is_replicated);
+    void (*write_consumer_cluster)(Buf *out, const Stream *stream, size_t replicas);
     void (*on_consumer_led)(Stream *stream, Slice consumer);
     /* Takes call: the server that is to go on with it cannot be reached. */
     void (*on_stranded)(ApiCall *call);

@@ -45,6 +45,9 @@ static void advise(const Event *event, Stream *stream, Slice consumer) {
         json_add_text(&fields, "stream", stream_name(stream));
         json_add_text_unless_empty(&fields, "consumer", consumer);
         json_add_text_unless_empty(&fields, "leader", view.leader);
+        const Consumer *found = consumer.len ? consumer_set_find(stream->serving, consumer) : NULL;
+        if (found)
+            group_view_narrow(&view, js->options->server_name, consumer_shown_replicas(found));
         group_view_write_peers(&fields, &view, true);
         api_advisory(js, accounts[i], buf_slice(&tail), buf_slice(&type), buf_slice(&fields));
     }
@@ -59,7 +62,7 @@ static void advise_with_consumers(const Event *event, Stream *stream) {
     advise(event, stream, (Slice){0});
     size_t count = consumer_set_page(stream->serving, 0, SIZE_MAX, &consumers);
     for (size_t i = 0; i < count; i++)
-        if (consumer_shows_replicas(consumers[i]))
+        if (consumer_shown_replicas(consumers[i]) > 1)
             advise(event, stream, consumer_name(consumers[i]));
 }
 

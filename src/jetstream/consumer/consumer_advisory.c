@@ -57,7 +57,7 @@ void consumer_advise_action(const Consumer *consumer, bool is_create) {
 void consumer_advise_leader(const Consumer *consumer) {
     Stream *stream = consumer_stream(consumer);
     if (consumer->set->is_started && stream->js->on_consumer_led &&
-        consumer_shows_replicas(consumer))
+        consumer_shown_replicas(consumer) > 1)
         stream->js->on_consumer_led(stream, consumer_name(consumer));
 }
 

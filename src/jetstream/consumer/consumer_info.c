@@ -92,7 +92,7 @@ void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata
     write_numbers(out, consumer);
     const Stream *stream = consumer_stream(consumer);
     if (jetstream_is_clustered(stream->js))
-        stream->js->write_consumer_cluster(out, stream, consumer_shows_replicas(consumer));
+        stream->js->write_consumer_cluster(out, stream, consumer_shown_replicas(consumer));
     if (consumer->push && push_is_active(consumer))
         buf_append_lit(out, ",\"push_bound\":true");
     if (config.has_pause_until && config.pause_until_ns > now_ns) {
@@ -104,14 +104,17 @@ void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata
         write_groups(out, consumer);
 }
 
-bool consumer_shows_replicas(const Consumer *consumer) {
+size_t consumer_shown_replicas(const Consumer *consumer) {
     const Stream *stream = consumer_stream(consumer);
     if (!stream->is_replicated || !consumer->is_logged)
-        return false;
+        return 1;
     ConsumerConfig config = consumer_whole_config(consumer);
-    if (config.num_replicas != 0)
-        return config.num_replicas > 1;
-    return config.durable_name.len > 0 || stream->config->retention != RETENTION_LIMITS;
+    if (config.num_replicas == 0)
+        return config.durable_name.len || stream->config->retention != RETENTION_LIMITS ? SIZE_MAX
+                                                                                        : 1;
+    return config.num_replicas == 1 || config.num_replicas < stream->config->num_replicas
+               ? (size_t)config.num_replicas
+               : SIZE_MAX;
 }
 
 bool consumer_awaits_entries(const Consumer *consumer) {

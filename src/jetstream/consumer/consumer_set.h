@@ -106,8 +106,8 @@ void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, bool is_forc
  * ... ts, priority_groups. */
 void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata);
 Slice consumer_name(const Consumer *consumer);
-/* Tools see it on all servers of its stream; else on the stream's leader alone. */
-bool consumer_shows_replicas(const Consumer *consumer);
+/* On how many servers of its stream tools see it (group_view_narrow); SIZE_MAX: on all. */
+size_t consumer_shown_replicas(const Consumer *consumer);
 
 /* What its info says in numbers. */
 typedef struct ConsumerStats {

@@ -48,8 +48,8 @@ typedef struct StreamInfoOptions {
 } StreamInfoOptions;
 /* The object "cluster". */
 void stream_cluster_write(Buf *out, const Stream *stream);
-/* The member "cluster" of one of its consumers. */
-void stream_cluster_write_for_consumer(Buf *out, const Stream *stream, bool is_replicated);
+/* The member "cluster" of one of its consumers, which is shown on so many replicas at most. */
+void stream_cluster_write_for_consumer(Buf *out, const Stream *stream, size_t replicas);
 /* "S-R3F-" and eight characters that stay with the group; the same as a JSON member. */
 void stream_group_name(Buf *out, const Stream *stream);
 void stream_add_group_name(Buf *out, const char *member, const Stream *stream);

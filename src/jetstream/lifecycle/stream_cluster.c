@@ -78,15 +78,15 @@ static void write_desired(Buf *out, const Stream *stream, const Assignment *chan
     buf_append_char(out, '}');
 }
 
-/* is_replicated false: of what lives on the stream's leader alone. */
-static void write_members(Buf *out, const Stream *stream, bool is_replicated) {
+/* Names so many replicas at most. */
+static void write_members(Buf *out, const Stream *stream, size_t replicas) {
     const JetStream *js = stream->js;
     const Assignment *change = change_of(stream);
     GroupView view;
 
     if (jetstream_is_clustered(js))
         json_add_text(out, "name", js->options->cluster_name);
-    if (!is_replicated || !group_view_take(js, &stream->group, &view) ||
+    if (replicas == 1 || !group_view_take(js, &stream->group, &view) ||
         (view.status.peer_count == 1 && !change)) {
         json_add_text(out, "leader", js->options->server_name);
         return;
@@ -100,19 +100,20 @@ static void write_members(Buf *out, const Stream *stream, bool is_replicated) {
     for (size_t i = 0; change && i < change->count; i++)
         if (!(change->marks[i] & MARK_LEAVING))
             group_view_add_pending(js, &view, change->replicas[i]);
+    group_view_narrow(&view, js->options->server_name, replicas);
     group_view_write_peers(out, &view, view.leader.len == 0);
 }
 
 void stream_cluster_write(Buf *out, const Stream *stream) {
     buf_append_char(out, '{');
-    write_members(out, stream, true);
+    write_members(out, stream, SIZE_MAX);
     if (change_of(stream))
         write_desired(out, stream, change_of(stream));
     buf_append_char(out, '}');
 }
 
-void stream_cluster_write_for_consumer(Buf *out, const Stream *stream, bool is_replicated) {
+void stream_cluster_write_for_consumer(Buf *out, const Stream *stream, size_t replicas) {
     buf_append_lit(out, ",\"cluster\":{");
-    write_members(out, stream, is_replicated);
+    write_members(out, stream, replicas);
     buf_append_char(out, '}');
 }
