@@ -22,6 +22,8 @@ typedef struct ClusterFacts {
     uint16_t port; /* where it listens for members; 0 = it does not */
     /* Why nobody can join this server, in words for whoever tries; empty: all can. */
     Slice refusal;
+    bool
+        has_jetstream; /* may change on the main worker, before cluster_set_urls tells the others */
     size_t max_pending; /* of a link */
     uint64_t write_deadline_ns;
     /* Connections of all kinds are numbered together. On the main worker. */
@@ -74,8 +76,11 @@ Slice cluster_name(const Cluster *main);
 bool cluster_name_is_dynamic(const Cluster *main);
 /* Other servers that this one has a link to. */
 size_t cluster_member_count(const Cluster *main);
-/* That the configuration names, with this one; routes that lead to the same server count once. */
+/* That the configuration names, with this one, unless they are known to lack JetStream. Routes that
+ * lead to the same server count once. 1 only while no other server can have JetStream. */
 size_t cluster_named_count(const Cluster *main);
+/* Sets out[peer_index] for each member that says it has no JetStream. */
+void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_MAX]);
 /* Of all other servers, but for those that leave. Borrowed until the next turn. */
 void cluster_each_url(const Cluster *main, unsigned kind, void (*each)(void *cookie, Slice url),
                       void *cookie);

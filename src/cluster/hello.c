@@ -76,6 +76,7 @@ static const JsonField news_fields[] = {
     JSON_ROW(News, dynamic, "dynamic", JSON_BOOL),
     JSON_ROW(News, ldm, "ldm", JSON_BOOL),
     JSON_ROW(News, counts, "counts", JSON_BOOL),
+    JSON_ROW(News, jetstream, "jetstream", JSON_INT),
     JSON_ROW(News, address, "address", JSON_STRING),
     JSON_LIST_ROW(News, client_urls, client_url_count, "client_urls", JSON_STRINGS),
     JSON_LIST_ROW(News, websocket_urls, websocket_url_count, "websocket_urls", JSON_STRINGS),

@@ -51,13 +51,17 @@ typedef struct NewsMember {
     Slice id, name, address; /* "host:port" */
 } NewsMember;
 
+/* Older releases do not tell. */
+enum { JETSTREAM_UNTOLD, JETSTREAM_PRESENT, JETSTREAM_ABSENT };
+
 /* What members tell each other over the control link, whenever it changes. */
 typedef struct News {
     Slice cluster;
     bool dynamic;
-    bool ldm;      /* takes no more clients */
-    bool counts;   /* understands FRAME_COUNT */
-    Slice address; /* where it listens for members; without a host: the one that is seen */
+    bool ldm;          /* takes no more clients */
+    bool counts;       /* understands FRAME_COUNT */
+    int64_t jetstream; /* JETSTREAM_* */
+    Slice address;     /* where it listens for members; without a host: the one that is seen */
     Slice *client_urls, *websocket_urls, *leafnode_urls;
     size_t client_url_count, websocket_url_count, leafnode_url_count;
     NewsMember *members; /* to which it has a link */

@@ -28,6 +28,10 @@ JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named) {
     return set;
 }
 
+void jetstream_links_on_members(JetStreamLinkSet *set, const Cluster *main) {
+    atomic_count_set(&set->named, cluster_named_count(main));
+}
+
 void jetstream_links_free(JetStreamLinkSet *set) {
     if (set == NULL)
         return;

@@ -217,6 +217,7 @@ static void tell_all(Task *task) {
                  .dynamic = main->is_name_dynamic,
                  .ldm = main->is_lame_duck,
                  .counts = true,
+                 .jetstream = cluster->facts->has_jetstream ? JETSTREAM_PRESENT : JETSTREAM_ABSENT,
                  .address = cluster_own_address(cluster),
                  .client_urls = (Slice *)main->urls.at[CLIENT_URLS],
                  .client_url_count = main->urls.count[CLIENT_URLS],
@@ -243,6 +244,13 @@ static void tell_all(Task *task) {
 void members_tell_news(Cluster *main) {
     if (!main->main->is_closed)
         worker_run_this_turn(main->home, &main->main->news);
+}
+
+void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_MAX]) {
+    for (size_t i = 0; i < main->main->members.len; i++) {
+        const Member *member = main->main->members.at[i];
+        out[member->index] = !member->is_leaving && member->news.jetstream == JETSTREAM_ABSENT;
+    }
 }
 
 /* Two that have a link to this server have none to each other. */

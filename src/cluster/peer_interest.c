@@ -5,7 +5,7 @@
 #include "proto/subject.h"
 
 /* Calls to JetStream and acknowledgements go to servers by what their streams are; those for the
- * domain of a leafnode go by interest. */
+ * domain of a leafnode, and those from a server without JetStream, go by interest. */
 static bool is_kept_here(Slice subject) {
     static const Slice kept[] = {LIT("$JS.API.>"), LIT("$JS.*.API.>"), LIT("$JS.ACK.>"),
                                  LIT("$JS.FC.>")};
@@ -25,8 +25,11 @@ static bool may_be_imported(const PeerPort *peer, Slice subject) {
 }
 
 static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t members) {
-    if ((origin.len == 0 && is_kept_here(subject)) || !may_be_imported(peer, subject))
+    bool is_kept = origin.len == 0 && !peer->lane->relays && is_kept_here(subject);
+    if ((is_kept && !peer->lane->has_relayed) || !may_be_imported(peer, subject))
         return;
+    if (is_kept) /* a reload has given that server JetStream */
+        members = 0;
     const InterestFrame frame = {.account = peer->number,
                                  .members = members > UINT32_MAX ? UINT32_MAX : (uint32_t)members,
                                  .subject = subject,

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "bus/trace_report.h"
 #include "cluster/peer_private.h"
+#include "jetstream/api/api.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 
@@ -159,6 +160,14 @@ static Trace *begin_trace(PeerPort *peer, const MessageFrame *frame) {
                             &wish);
 }
 
+static void relay(const PeerPort *peer, Slice to, Message message) {
+    JetStream *js = peer->port.home->jetstream;
+    message.subject = to;
+    message.trace = NULL;
+    if (js && js->api)
+        api_on_relayed(js, peer->account->account, &message);
+}
+
 static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner) {
     enum { QUEUES_AT_HAND = 8 };
     Slice at_hand[QUEUES_AT_HAND], *names = at_hand, rest = frame->queues;
@@ -182,6 +191,8 @@ static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner) {
     (void)bus_publish_directed(peer->account->account, frame->to, &message, &peer->port, names,
                                count);
     peer->origin = (Slice){0};
+    if (peer->lane && peer->lane->relays && slice_starts_with(frame->to, LIT("$JS.")))
+        relay(peer, frame->to, message);
     if (message.trace)
         trace_release(message.trace);
 }

@@ -138,10 +138,28 @@ static void on_up(void *cookie, PeerLink *link) {
     lane->ports = ports;
     lane->link = link;
     lane->counts = link_counts(link);
+    lane->relays = lane->has_relayed = ports->relays[peer_index(link_peer(link))];
     task_init(&lane->tell_task, run_tell);
     *lane_of(ports, link) = lane;
     for (size_t i = 0; i < ports->account_count; i++)
         announce(lane, i, false);
+}
+
+static void set_relays(PeerLane *lane, bool relays) {
+    lane->relays = relays;
+    lane->has_relayed = true;
+    for (size_t i = 0; i < lane->count; i++)
+        if (lane->at[i])
+            peer_tell_all(lane->at[i]);
+}
+
+void peer_ports_set_relays(PeerPorts *ports, const bool relays[CLUSTER_PEERS_MAX]) {
+    for (size_t i = 0; i < CLUSTER_PEERS_MAX; i++) {
+        for (size_t k = 0; k < CLUSTER_LANES && relays[i] != ports->relays[i]; k++)
+            if (ports->lanes[i][k])
+                set_relays(ports->lanes[i][k], relays[i]);
+        ports->relays[i] = relays[i];
+    }
 }
 
 static void run_tell(Task *task) {

@@ -29,5 +29,7 @@ PeerPorts *peer_ports_new(Cluster *cluster, Worker *home, const PeerFacts *facts
 void peer_ports_add_accounts(PeerPorts *ports);
 /* By a reload; copies. NULL: all is permitted. While no lane is up. */
 void peer_ports_permit(PeerPorts *ports, const PermissionsOptions *permissions);
+/* Which servers have no JetStream, by peer_index: they relay their clients' requests to it. */
+void peer_ports_set_relays(PeerPorts *ports, const bool relays[CLUSTER_PEERS_MAX]);
 /* After workers_join. NULL-safe. */
 void peer_ports_free(PeerPorts *ports);

@@ -47,6 +47,9 @@ struct PeerLane {
     size_t count;
     VEC(PeerPort *) telling; /* those with something in untold */
     Task tell_task;
+    bool
+        relays; /* the other server has no JetStream: it is told of the API here, and sends to it */
+    bool has_relayed; /* it may have been told of the API */
 };
 
 /* An account on its home. */
@@ -64,7 +67,8 @@ struct PeerPorts {
     PeerAccount **accounts;   /* [account_count]; NULL where this is not the home */
     size_t account_count;
     PeerLane *lanes[CLUSTER_PEERS_MAX][CLUSTER_LANES];
-    VEC(PeerPort *) gone; /* with something in left */
+    bool relays[CLUSTER_PEERS_MAX]; /* for lanes that come */
+    VEC(PeerPort *) gone;           /* with something in left */
     Task remove_task, announce_task;
     size_t announced; /* accounts that peers have heard of */
 };

@@ -329,11 +329,33 @@ static void on_timer(Timer *timer) {
     offload_submit(main->facts->offload, &lookup->job);
 }
 
+static bool lacks_jetstream(const Route *route) {
+    const Member *member =
+        route->leads_to ? member_by_id(route->main->main, slice_of_text(route->leads_to)) : NULL;
+    return member && member->news.jetstream == JETSTREAM_ABSENT;
+}
+
+/* A member has it, or one without it tells of a server that has no link here yet. */
+static bool others_may_have_jetstream(const Cluster *main) {
+    for (size_t i = 0; i < main->main->members.len; i++) {
+        const News *news = &main->main->members.at[i]->news;
+        if (news->jetstream == JETSTREAM_PRESENT)
+            return true;
+        for (size_t k = 0; news->jetstream == JETSTREAM_ABSENT && k < news->member_count; k++) {
+            const Member *other = member_by_id(main->main, news->members[k].id);
+            if (!slice_equal(news->members[k].id, main->facts->server_id) &&
+                !(other && other->news_arena))
+                return true;
+        }
+    }
+    return false;
+}
+
 size_t cluster_named_count(const Cluster *main) {
     size_t count = 1;
     for (size_t i = 0; i < main->main->routes.len; i++) {
         const Route *route = main->main->routes.at[i];
-        bool is_new = route->is_configured && !route->is_self;
+        bool is_new = route->is_configured && !route->is_self && !lacks_jetstream(route);
         for (size_t k = 0; k < i && is_new && route->leads_to; k++) {
             const Route *other = main->main->routes.at[k];
             is_new = !(other->is_configured && other->leads_to &&
@@ -341,5 +363,5 @@ size_t cluster_named_count(const Cluster *main) {
         }
         count += is_new;
     }
-    return count;
+    return count + (count == 1 && others_may_have_jetstream(main));
 }

@@ -38,8 +38,35 @@ static void tell_clients(Server *server) {
     server->reload = arena;
 }
 
+/* Which members have no JetStream, on its way to a worker. */
+typedef struct RelayMail {
+    Mail mail; /* first */
+    PeerPorts *ports;
+    bool lacks_jetstream[CLUSTER_PEERS_MAX];
+} RelayMail;
+
+static void relays_arrive(Worker *here, Mail *mail) {
+    RelayMail *relays = CONTAINER_OF(mail, RelayMail, mail);
+    (void)here;
+    peer_ports_set_relays(relays->ports, relays->lacks_jetstream);
+    mem_free(relays);
+}
+
+static void send_relays(const Server *server) {
+    jetstream_links_on_members(server->jetstream_links, server->main->cluster);
+    for (unsigned i = 0; i < server->main->count; i++) {
+        RelayMail *relays = mem_zalloc(sizeof *relays);
+        relays->mail.arrive = relays_arrive;
+        relays->ports = server->peer_ports[i];
+        cluster_find_without_jetstream(server->main->cluster, relays->lacks_jetstream);
+        worker_post(server->main, server->all[i], &relays->mail);
+    }
+}
+
 static void on_members_changed(Task *task) {
     Server *server = CONTAINER_OF(task, Server, members_changed);
+    if (!server->is_stopping)
+        send_relays(server);
     if (server->main->leafnodes != NULL && !server->is_stopping)
         server_rename_for_leafnodes(server);
     server_limit_all_leafnodes(server);
@@ -94,8 +121,10 @@ static Status open_listener(Server *server) {
     return OK;
 }
 
-static void tell_own_urls(const Server *server) {
+/* JetStream that a reload switches off keeps its store, and its place in the cluster. */
+static void tell_of_self(Server *server) {
     UrlLists urls = {0};
+    server->cluster_facts.has_jetstream = server->options->jetstream.is_enabled || server->store;
     server_own_urls(server, server->main->turn, &urls);
     cluster_set_urls(server->main->cluster, &urls);
 }
@@ -170,7 +199,7 @@ void server_start_cluster(Server *server) {
     if (server->cluster_listener != NULL)
         LOG_INFO("Listening for route connections on", "%.*s:%u",
                  SLICE_ARG(server->options->cluster.host), server->facts.cluster_port);
-    tell_own_urls(server);
+    tell_of_self(server);
     on_members(server);
     cluster_start(server->main->cluster);
 }
@@ -222,7 +251,7 @@ void server_configure_cluster(Server *server, bool has_new_permissions) {
     if (has_new_permissions)
         send_permissions(server, &server->options->cluster.permissions);
     cluster_configure(cluster, &server->options->cluster);
-    tell_own_urls(server);
+    tell_of_self(server);
     on_members(server);
 }
 

@@ -9,10 +9,11 @@
 #include "jetstream/api/direct_get.h"
 #include "jetstream/api/domain.h"
 #include "jetstream/api/forward.h"
-#include "jetstream/api/hub_request.h"
+#include "jetstream/api/shared_request.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/create_barrier.h"
+#include "proto/subject.h"
 
 /* Sub.cookie: which of the four prefixes. */
 enum { ON_API, ON_ACK, ON_FLOW, ON_DOMAIN, PREFIX_COUNT };
@@ -117,15 +118,10 @@ static bool is_left_to_imports(const ApiPort *port, Slice subject) {
            account_imports_service(port->account, LIT("$JS.API.INFO"));
 }
 
-static void on_message(Port *base, Sub *sub, const Message *message) {
-    ApiPort *port = CONTAINER_OF(base, ApiPort, port);
+static void enter(ApiPort *port, uint16_t door, const Message *message) {
     Message plain;
 
-    ASSERT_HOME(base);
-    /* It came for a subscriber here; the server of its publisher has taken the request. */
-    if (message->from && message->from->ops->kind == PORT_PEER)
-        return;
-    switch (sub->cookie) {
+    switch (door) {
     case ON_ACK:
         consumer_route_ack(port, message);
         break;
@@ -139,12 +135,43 @@ static void on_message(Port *base, Sub *sub, const Message *message) {
             api_send_no_responders(port->api, port->account, message);
         break;
     default:
-        if (is_from_hub(message) &&
-            !hub_request_is_ours(port, slice_from_at(message->subject, port->api->domain.len)))
-            break;
         if (domain_plain_request(port, message, &plain))
             on_api(port, &plain, NULL);
         break;
+    }
+}
+
+/* Of a message that all servers of the cluster get. */
+static bool is_ours(const ApiPort *port, const Sub *door, Slice subject) {
+    Slice tail = slice_from_at(subject, sub_subject(door).len - 1);
+    return shared_request_is_ours(port, door->cookie == ON_ACK ? consumer_route_ack_stream(tail)
+                                        : door->cookie == ON_FLOW
+                                            ? consumer_route_flow_stream(tail)
+                                            : shared_request_stream(port, tail));
+}
+
+static void on_message(Port *base, Sub *sub, const Message *message) {
+    ApiPort *port = CONTAINER_OF(base, ApiPort, port);
+
+    ASSERT_HOME(base);
+    /* It came for a subscriber here; the server of its publisher has taken the request. */
+    if (message->from && message->from->ops->kind == PORT_PEER)
+        return;
+    if (sub->cookie != ON_DOMAIN || !is_from_hub(message) || is_ours(port, sub, message->subject))
+        enter(port, sub->cookie, message);
+}
+
+void api_on_relayed(JetStream *js, Account *account, const Message *message) {
+    ApiPort *port = CONTAINER_OF(js->api, ApiPorts, api)->at[account_index(account)];
+
+    /* A server that has yet to join the others would act besides their leader. */
+    if (!jetstream_is_clustered(js) && js->far_ops->named(js->far_ops->cookie) > 1)
+        return;
+    for (size_t i = 0; i < PREFIX_COUNT; i++) {
+        const Sub *door = port->subs[i];
+        if (door && subject_matches(sub_subject(door), message->subject) &&
+            is_ours(port, door, message->subject))
+            enter(port, door->cookie, message);
     }
 }
 

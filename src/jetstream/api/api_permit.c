@@ -14,6 +14,13 @@ static bool may_refresh(ApiCall *call, Port *from) {
 }
 
 bool api_is_permitted(ApiCall *call, Port *from) {
+    if (from &&
+        from->ops->kind == PORT_PEER) { /* only that server knows the client's permissions */
+        ApiError error = api_error(JSClusterUnSupportFeatureErr);
+        error.text = LIT("this request needs a connection to a server with JetStream");
+        api_reply_error(call, error);
+        return false;
+    }
     if (!from || !from->ops->is_restricted || !from->ops->is_restricted(from))
         return true;
     if (call->endpoint->run == txn_on_request)

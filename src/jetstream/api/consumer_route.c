@@ -67,6 +67,16 @@ static bool is_ours(const ApiPort *port, Slice domain, Slice account) {
            slice_equal(account, slice_from(port->hash, sizeof port->hash));
 }
 
+Slice consumer_route_ack_stream(Slice tail) {
+    Slice tokens[ACK_TOKENS_LONG] = {0};
+    return tokens[cut_tokens(tail, tokens, ACK_TOKENS_LONG) >= ACK_TOKENS_LONG ? 2 : 0];
+}
+
+Slice consumer_route_flow_stream(Slice tail) {
+    Slice tokens[FLOW_TOKENS_LONG] = {0};
+    return tokens[cut_tokens(tail, tokens, FLOW_TOKENS_LONG) == FLOW_TOKENS_LONG ? 2 : 0];
+}
+
 void consumer_route_ack(ApiPort *port, const Message *message) {
     Slice tokens[ACK_TOKENS_LONG], *names = tokens;
     size_t count =

@@ -16,7 +16,7 @@ jetstream_sources += files(
   'direct_share.c',
   'domain.c',
   'forward.c',
-  'hub_request.c',
+  'shared_request.c',
   'subjects_page.c',
 )
 world_tests += files(

@@ -1,0 +1,117 @@
+"""Clusters in which some members have no JetStream."""
+
+import asyncio
+import contextlib
+
+import nats
+from replicas import configure, create_filled, error_of, lead_from, messages_of
+from rig import ACCOUNTS, Cluster, ask, store
+from run import test
+from server import HANG_S, Server, until
+from wire import Wire
+
+
+@contextlib.contextmanager
+def mixed_cluster(binary, keepers, others, **options):
+    """Servers j1, ... with JetStream and m1, ... without; all are in the routes of all."""
+    cluster = Cluster(binary, 0, jetstream=True, conf=ACCOUNTS, **options)
+    for at in range(keepers):
+        cluster.add(f"j{at + 1}")
+    for at in range(others):
+        cluster.add(f"m{at + 1}").store = str
+    for member in cluster:
+        member.routes = [other.route for other in cluster]
+    with cluster:
+        with cluster["m1"].wire() as wire:
+            ask(wire, "INFO")
+        yield cluster
+
+
+def make_consumer(wire, stream):
+    config = {"durable_name": "C", "ack_policy": "explicit"}
+    ask(wire, f"CONSUMER.CREATE.{stream}.C", {"stream_name": stream, "config": config})
+
+
+def pull(wire, stream):
+    """The next message, acknowledged."""
+    sid = wire.sub(inbox := "pull" + wire.new_inbox())
+    wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.C", "1", inbox)
+    message = wire.take(lambda op: getattr(op, "sid", None) == sid)
+    assert wire.request(message.reply, "+ACK").headers is None
+    return message.data.decode()
+
+
+@test()
+def clients_of_a_member_without_jetstream_use_streams_and_consumers(context):
+    with mixed_cluster(context.binary, 3, 1) as cluster, cluster["m1"].wire() as wire:
+        messages = create_filled(wire, "S", 3, allow_direct=True)
+        make_consumer(wire, "S")
+        assert [pull(wire, "S") for _ in messages] == messages
+        ask(wire, "CONSUMER.INFO.S.C", wanted=lambda info: info["ack_floor"]["stream_seq"] == 10)
+        until(lambda: wire.request("$JS.API.DIRECT.GET.S.S").data == b"first 9")
+        assert error_of(wire, "STREAM.INFO.NONE") == 10059
+        for subject in ("API.CONSUMER.MSG.NEXT.S.D", "ACK.S.D.1.1.1.1.0", "API.DIRECT.GET.NONE.x"):
+            if context.is_ours or not subject.startswith("API"):
+                assert wire.request(f"$JS.{subject}", "1").headers.startswith("NATS/1.0 503")
+        assert ask(wire, "STREAM.PURGE.S")["purged"] == 10
+        assert ask(wire, "STREAM.NAMES")["streams"] == ["S"]
+        assert not wire.pending and not wire.flush(), "each request has one answer"
+
+
+@test(only_ours=True)
+async def buckets_and_objects_are_used_through_a_member_without_jetstream(context):
+    with mixed_cluster(context.binary, 3, 4, domain="D") as cluster:
+        with cluster["m1"].wire() as wire:
+            configure(wire, "CREATE", "S", 3)
+            assert error_of(wire, "HW.TOUCH.S", {"subject": "S"}) == 10036
+        client = await nats.connect(cluster["m1"].url)
+        for name, domain in (("A", None), ("B", "D")):
+            js = client.jetstream(domain=domain, timeout=HANG_S)
+            bucket = await js.create_key_value(bucket=name, replicas=3, direct=True)
+            for value in (b"%d" % at for at in range(50)):
+                await bucket.put("key", value)
+                assert (await bucket.get("key")).value == value
+            assert await bucket.keys() == ["key"]
+        objects = await client.jetstream(timeout=HANG_S).create_object_store("O", replicas=3)
+        await objects.put("large", data := b"0123456789" * 600_000)  # needs flow control
+        assert (await asyncio.wait_for(objects.get("large"), HANG_S)).data == data
+        await client.close()
+
+
+@test(only_ours=True)
+def a_member_without_jetstream_follows_the_leaders_and_can_get_it_later(context):
+    with mixed_cluster(context.binary, 3, 1) as cluster, cluster["m1"].wire() as wire:
+        messages = create_filled(wire, "S", 3)
+        make_consumer(wire, "S")
+        lead_from(wire, "S", "j1")
+        cluster["j1"].kill()
+        store(wire, "S", "later")
+        assert pull(wire, "S") == messages[0]
+
+        del cluster["m1"].store
+        cluster["m1"].reload()
+        configure(wire, "CREATE", "T", 3)
+        assert messages_of(wire, "S") == [*messages, "later"]
+        wire.flush(), wire.flush(), wire.pending.clear()  # INFO follows the first PONG
+        assert (pull(wire, "S"), list(wire.pending)) == (messages[1], []), wire.pending
+
+
+@test(only_ours=True)
+def an_only_server_with_jetstream_serves_all_members_and_their_leafnodes(context):
+    with mixed_cluster(context.binary, 1, 1, domain="D") as cluster:
+        hub = cluster.add("m2", conf='leafnodes { listen: "127.0.0.1:-1" }\n')
+        hub.store = str
+        port = hub.start().get("/varz")["leaf"]["port"]
+        remote = f'leafnodes {{ remotes: [{{url: "nats://a:a@127.0.0.1:{port}"}}] }}\n'
+        messages = create_filled(cluster["m1"].wire(), "S", 1)
+        make_consumer(cluster["m1"].wire(), "S")
+        with Server(context.binary, remote, jetstream=False) as leaf, Wire(leaf.port) as wire:
+            until(lambda: (answer := wire.request("$JS.D.API.INFO", timeout=1)) and answer.data)
+            sid = wire.sub("inbox")
+            wire.pub("$JS.D.API.CONSUMER.MSG.NEXT.S.C", "1", "inbox")
+            message = wire.take(lambda op: getattr(op, "sid", None) == sid)
+            assert message.data.decode() == messages[0]
+            assert wire.request(message.reply, "+ACK").headers is None
+        cluster["j1"].stop()
+        with hub.wire() as wire:
+            until(lambda: (answer := wire.request("$JS.API.INFO", timeout=1)) and "503" in answer.headers)
