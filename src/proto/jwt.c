@@ -77,7 +77,9 @@ static Status read_type(Jwt *jwt, Arena *arena) {
     if (jwt->type.len == 0)
         return json_read(jwt->nats, &generic_schema, JSON_LOOSE, arena, jwt, NULL);
     jwt->version = 1;
-    return jwt->nats.len > 0 && jwt->nats.ptr[0] == '{' ? OK : ERR_SYNTAX;
+    if (jwt->nats.len == 0) /* early tools left it out when it was empty */
+        jwt->nats = LIT("{}");
+    return jwt->nats.ptr[0] == '{' ? OK : ERR_SYNTAX;
 }
 
 static Status check_signature(const Jwt *jwt, Slice message, Slice part, Buf *out_error) {

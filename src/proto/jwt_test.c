@@ -45,13 +45,13 @@ static void what_is_signed_is_read(void **state) {
 }
 
 /* The claims alone are signed, and say their type. */
-static void the_first_version_is_read(void **state) {
+static void read_first_version(const char *more) {
     uint8_t signature[NKEY_SIGNATURE_BYTES];
     char key[NKEY_TEXT_LEN + 1];
     Buf claims = {0}, part = {0}, token = {0};
     Jwt jwt;
     assert_int_equal(nkey_public_of_seed(NKEY_ACCOUNT, seed, key), OK);
-    buf_printf(&claims, "{\"iss\":\"%s\",\"type\":\"user\",\"nats\":{\"pub\":{}}}", key);
+    buf_printf(&claims, "{\"iss\":\"%s\",\"type\":\"user\"%s}", key, more);
     base64_write_url(&part, buf_slice(&claims));
     assert_int_equal(nkey_sign(seed, buf_slice(&part), signature), OK);
     base64_write_url(&token, LIT("{\"typ\":\"jwt\",\"alg\":\"ed25519\"} "));
@@ -64,6 +64,11 @@ static void the_first_version_is_read(void **state) {
     buf_done(&claims);
     buf_done(&part);
     buf_done(&token);
+}
+
+static void the_first_version_is_read(void **state) {
+    read_first_version(",\"nats\":{\"pub\":{}}");
+    read_first_version("");
 }
 
 static void a_changed_byte_is_noticed(void **state) {
