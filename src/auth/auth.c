@@ -91,16 +91,12 @@ static Status add_user(Credentials *credentials, const AuthOptions *options,
         free_user(user);
         return status;
     }
+    if (options->callout && user->account == options->callout->account &&
+        callout_spares(options->callout, user->name))
+        callout_guard(&user->permissions, false);
     Map *users = user->has_key ? &credentials->keys : &credentials->users;
     free_user(map_put(users, user->name, user));
     return OK;
-}
-
-static ClaimList copy_list(Arena *arena, const Slice *from, size_t count) {
-    ClaimList to = {arena_alloc(arena, (count + 1) * sizeof *to.at), count};
-    for (size_t i = 0; i < count; i++)
-        to.at[i] = arena_copy(arena, from[i]);
-    return to;
 }
 
 static void keep_callout(Credentials *credentials, const CalloutOptions *from) {
@@ -108,7 +104,7 @@ static void keep_callout(Credentials *credentials, const CalloutOptions *from) {
     credentials->callout = (CalloutOptions){
         .issuer = arena_copy(arena, from->issuer),
         .account = from->account,
-        .users = copy_list(arena, from->users.at, from->users.count),
+        .users = claim_list_copy(arena, from->users.at, from->users.count),
         .xkey = arena_copy(arena, from->xkey),
         .delegated_count = from->delegated_count,
     };
@@ -142,7 +138,8 @@ static Status fill_login(Credentials *credentials, const AuthOptions *options,
 static Status fill(Credentials *credentials, const AuthOptions *options, Buf *out_error) {
     const DoorLogin top = {.token = options->token, .no_auth_user = options->no_auth_user};
     credentials->arena = arena_new_small();
-    credentials->proxies = copy_list(credentials->arena, options->proxies, options->proxy_count);
+    credentials->proxies =
+        claim_list_copy(credentials->arena, options->proxies, options->proxy_count);
     for (size_t i = 0; i < options->user_count; i++) {
         Status status = add_user(credentials, options, &options->users[i], out_error);
         if (status != OK)
@@ -387,6 +384,10 @@ static AuthVerdict check_claimed(const Credentials *credentials, const AuthClaim
     return AUTH_GRANTED;
 }
 
+static bool lacks_proxy(const AuthUser *user, const AuthClaim *claim) {
+    return user && user->needs_proxy && !claim->is_proxied;
+}
+
 bool auth_callout(const Credentials *credentials, Slice issuer, CalloutOptions *out) {
     if (!credentials->trust) {
         *out = credentials->callout;
@@ -435,6 +436,8 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
         why = "Auth callout violation: the user is not the expected one";
     else if (credentials->trust && !may_place(callout, &user->claims))
         why = "Auth callout violation: the user's account is not allowed";
+    else if (!credentials->trust && lacks_proxy(find_claimed(credentials, claim), claim))
+        why = "Proxy connection required";
     else if (!credentials->trust && user->claims.issuer_account.len)
         why = "Error non operator mode account: attempted to use issuer_account";
     if (!credentials->trust && !why) {
@@ -443,7 +446,8 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
             why = "No valid account for auth callout response";
     }
     if (!why) {
-        token_user_vouch(user, user->user.account == callout->account);
+        token_user_vouch(user, callout_claimed_name(claim, (Slice){0}),
+                         user->user.account == callout->account);
         return &user->user;
     }
     buf_printf(out_why, "%s", why);
@@ -488,11 +492,14 @@ AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
     }
     const AuthUser *user = find_claimed(credentials, claim);
     const CalloutOptions *callout = &credentials->callout;
-    if (user && user->needs_proxy && !claim->is_proxied)
-        return AUTH_PROXY_REQUIRED;
-    if (callout->issuer.len == 0 || (user && callout_spares(callout, user->name)))
+    const bool is_spared =
+        callout->issuer.len == 0 || (user && callout_spares(callout, user->name));
+    const bool is_local = is_spared || (user && !is_delegated(callout, user, claim->way));
+    if (is_local && lacks_proxy(user, claim))
+        return AUTH_PROXY_REQUIRED; /* of the others auth_vouched checks it */
+    if (is_spared)
         return user ? check_claimed(credentials, claim, user, out_user, out_secret) : AUTH_DENIED;
-    if (user && !is_delegated(callout, user, claim->way)) {
+    if (is_local) {
         AuthVerdict verdict = check_claimed(credentials, claim, user, out_user, out_secret);
         if (verdict != AUTH_DENIED)
             return verdict;
@@ -529,8 +536,10 @@ void auth_release(const AuthUser *user) {
 }
 
 static const AuthUser *renew(const Credentials *now, const TokenUser *old, Status *out_why) {
-    const TokenClaim shown = {
-        .token = old->text, .now_s = clock_wall_ns() / NS_PER_S, .before = old};
+    const TokenClaim shown = {.token = old->text,
+                              .is_vouched = old->is_vouched,
+                              .now_s = clock_wall_ns() / NS_PER_S,
+                              .before = old};
     TokenUser *user = NULL;
     Slice account;
     Arena *arena = arena_new_small();
@@ -541,7 +550,7 @@ static const AuthUser *renew(const Credentials *now, const TokenUser *old, Statu
         *out_why = token_user_vouched(&shown, now->callout.issuer, &why, &user);
     if (user && old->is_vouched) {
         user->user.account = old->user.account;
-        token_user_vouch(user, old->is_beside_callout);
+        token_user_vouch(user, old->user.name, old->is_beside_callout);
     }
     arena_free(arena);
     buf_done(&why);
@@ -557,14 +566,14 @@ const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, Auth
         return renew(now, old->token, out_why);
     if (now->trust)
         return NULL;
+    if (!auth_is_required(now, way))
+        return old->account == now->anonymous.account ? &now->anonymous : NULL;
     if (replaces_table(now, login))
         found = slice_equal(old->name, login->own.name) ? &login->own : NULL;
     else if (old->name.len)
         found = map_get(old->has_key ? &now->keys : &now->users, old->name);
     else if (old->password.len)
         found = has_own(login) ? &login->own : NULL;
-    else if (!now->is_required)
-        found = &now->anonymous;
     bool is_same = may_come_by(found, way) && found->account == old->account &&
                    (old->needs_certificate || !found->needs_certificate) &&
                    equal_in_constant_time(found->password, old->password);

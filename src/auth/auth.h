@@ -160,8 +160,9 @@ bool auth_callout(const Credentials *credentials, Slice issuer, CalloutOptions *
 /* The claim as the callout gets it: with default_sentinel or no_auth_user where it shows nothing.
  */
 AuthClaim auth_with_defaults(const Credentials *credentials, const AuthClaim *claim);
-/* What it answered: the token of a user, whose key has to be user_key. find_account: its index by
- * name, SIZE_MAX = none. Not NULL: as auth_check with AUTH_GRANTED. */
+/* What it answered: claim has the token of a user, whose key has to be user_key, beside the name
+ * that the client gave. find_account: its index by name, SIZE_MAX = none. Not NULL: as auth_check
+ * with AUTH_GRANTED. */
 const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOptions *callout,
                              const AuthClaim *claim, Slice user_key,
                              size_t (*find_account)(void *cookie, Slice name), void *cookie,
@@ -177,7 +178,8 @@ bool auth_hash_matches(Slice hash, Slice secret);
 MUST_CHECK Status auth_hash(Slice secret, Slice setting, Buf *out_hash);
 
 /* The user of `now` that has the same name, secret and account as `old`: it may stay connected
- * after a reload. One with a token is made anew, for the same owner. NULL = none; out_why is then
+ * after a reload. Where no login is required any more, users of the global account stay as the
+ * anonymous one. One with a token is made anew, for the same owner. NULL = none; out_why is then
  * ERR_NOT_FOUND when the account of its token is gone, ERR_CLOSED when it was revoked, else
  * ERR_DENIED. */
 const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, AuthConnection way,

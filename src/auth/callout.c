@@ -16,23 +16,41 @@ Status server_keys_new(ServerKeys *out) {
     return nkey_public_of_seed(NKEY_SERVER, out->seed, out->id);
 }
 
-static bool has(const ClaimList *list, Slice text) {
-    for (size_t i = 0; i < list->count; i++)
-        if (slice_equal(list->at[i], text))
-            return true;
-    return false;
-}
-
 bool callout_spares(const CalloutOptions *callout, Slice user) {
-    return has(&callout->users, user);
+    return claim_list_has(&callout->users, user);
 }
 
 bool callout_may_sign(const CalloutOptions *callout, Slice key) {
-    return slice_equal(callout->issuer, key) || has(&callout->signing_keys, key);
+    return slice_equal(callout->issuer, key) || claim_list_has(&callout->signing_keys, key);
 }
 
 bool callout_may_place(const CalloutOptions *callout, Slice account) {
-    return has(&callout->allowed_accounts, account) || has(&callout->allowed_accounts, LIT("*"));
+    return claim_list_has(&callout->allowed_accounts, account) ||
+           claim_list_has(&callout->allowed_accounts, LIT("*"));
+}
+
+static void add_denial(Arena *arena, SubjectRules *rules, Slice subject) {
+    Slice *deny = arena_alloc(arena, (rules->deny_count + 1) * sizeof *deny);
+    if (rules->deny_count)
+        memcpy(deny, rules->deny, rules->deny_count * sizeof *deny);
+    deny[rules->deny_count++] = subject;
+    rules->deny = deny;
+}
+
+void callout_guard(Permissions **permissions, bool is_deaf) {
+    Permissions *before = *permissions;
+    PermissionsOptions options =
+        before ? *permissions_options(before) : (PermissionsOptions){.is_set = true};
+    Arena *arena = arena_new_small();
+    add_denial(arena, &options.publish, LIT("$SYS.REQ.USER.AUTH"));
+    if (is_deaf) {
+        add_denial(arena, &options.subscribe, LIT("$SYS.REQ.USER.AUTH"));
+        add_denial(arena, &options.subscribe, LIT("$SYS._INBOX.>")); /* the answers */
+    }
+    Status status = permissions_new(&options, NULL, permissions);
+    ASSERT(status == OK); /* the others were good before */
+    permissions_free(before);
+    arena_free(arena);
 }
 
 /* ---- the request ---- */
@@ -52,10 +70,10 @@ static void write_server(const CalloutAsk *ask, bool is_sealed, Buf *out) {
     buf_append_char(out, '}');
 }
 
-static Slice claimed_name(const AuthClaim *claim, const UserClaims *token) {
+Slice callout_claimed_name(const AuthClaim *claim, Slice subject) {
     if (claim->key.len || claim->user.len)
         return claim->key.len ? claim->key : claim->user;
-    return token->jwt.subject.len || claim->token.len == 0 ? token->jwt.subject : LIT("[REDACTED]");
+    return subject.len || claim->token.len == 0 ? subject : LIT("[REDACTED]");
 }
 
 static void write_client(const CalloutAsk *ask, Arena *arena, Buf *out) {
@@ -69,7 +87,7 @@ static void write_client(const CalloutAsk *ask, Arena *arena, Buf *out) {
     buf_append_char(out, '{');
     json_add_text_unless_empty(out, "host", claim->address);
     json_add_u64(out, "id", ask->connection);
-    json_add_text_unless_empty(out, "user", claimed_name(claim, &token));
+    json_add_text_unless_empty(out, "user", callout_claimed_name(claim, token.jwt.subject));
     json_add_text_unless_empty(out, "name", ask->name);
     if (token.tags.count)
         json_add_list(out, "tags", token.tags.at, token.tags.count);

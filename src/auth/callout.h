@@ -60,3 +60,12 @@ bool callout_spares(const CalloutOptions *callout, Slice user);
 bool callout_may_sign(const CalloutOptions *callout, Slice key);
 /* Whether allowed_accounts name that one. */
 bool callout_may_place(const CalloutOptions *callout, Slice account);
+
+/* Who a client says it is. subject: that of its verified JWT, or empty. */
+Slice callout_claimed_name(const AuthClaim *claim, Slice subject);
+
+/* Replaces the permissions (NULL = all) of a user in the callout's account by ones with which it
+ * cannot ask the service. is_deaf: it also hears neither requests nor answers; that adds
+ * CALLOUT_DEAF_DENIALS subjects at the end of its denied subscriptions. */
+void callout_guard(Permissions **permissions, bool is_deaf);
+enum { CALLOUT_DEAF_DENIALS = 2 };

@@ -19,6 +19,8 @@ struct CalloutCall {
     unsigned way;
     bool is_proxied, is_sealed, is_heard, is_answered;
     char user_key[NKEY_TEXT_LEN + 1];
+    Buf user, key; /* who the client says it is */
+    bool has_secret_token;
     Buf issuer, address, request, response;
 };
 
@@ -46,6 +48,10 @@ CalloutCall *callout_call_new(Worker *here, const Credentials *credentials, Slic
                           .is_proxied = ask->claim.is_proxied,
                           .is_sealed = callout.xkey.len > 0};
     buf_append(&call->issuer, issuer);
+    buf_append(&call->user, whole.claim.user);
+    if (!nkey_looks_secret(whole.claim.key))
+        buf_append(&call->key, whole.claim.key);
+    call->has_secret_token = whole.claim.token.len > 0;
     buf_append(&call->address, ask->claim.address);
     if (callout_write(&callout, &whole, here->turn, &call->request, call->user_key) == OK)
         return call;
@@ -112,7 +118,10 @@ const AuthUser *callout_call_user(const CalloutCall *call, Worker *here,
                                   const Credentials *credentials, Buf *out_why) {
     Bus *bus = here->bus ? here->bus : here->all[0]->bus; /* the table of accounts is immutable */
     const Slice user_key = slice_of_text(call->user_key);
-    AuthClaim claim = {.address = buf_slice(&call->address),
+    AuthClaim claim = {.user = buf_slice(&call->user),
+                       .key = buf_slice(&call->key),
+                       .token = call->has_secret_token ? LIT("[REDACTED]") : (Slice){0},
+                       .address = buf_slice(&call->address),
                        .is_proxied = call->is_proxied,
                        .way = call->way,
                        .arena = here->turn};
@@ -142,6 +151,8 @@ void callout_call_free(CalloutCall *call) {
     stop_waiting(call);
     if (call->request.len)
         explicit_bzero(call->request.ptr, call->request.len); /* passwords */
+    buf_done(&call->user);
+    buf_done(&call->key);
     buf_done(&call->issuer);
     buf_done(&call->address);
     buf_done(&call->request);

@@ -456,6 +456,22 @@ Status claims_read_account(Slice token, Arena *arena, Buf *out_error, AccountCla
     return status;
 }
 
+/* ---- lists ---- */
+
+bool claim_list_has(const ClaimList *list, Slice text) {
+    for (size_t i = 0; i < list->count; i++)
+        if (slice_equal(list->at[i], text))
+            return true;
+    return false;
+}
+
+ClaimList claim_list_copy(Arena *arena, const Slice *from, size_t count) {
+    ClaimList to = {arena_alloc(arena, (count + 1) * sizeof *to.at), count};
+    for (size_t i = 0; i < count; i++)
+        to.at[i] = arena_copy(arena, from[i]);
+    return to;
+}
+
 /* ---- operators ---- */
 
 static const JsonField operator_fields[] = {
@@ -463,6 +479,7 @@ static const JsonField operator_fields[] = {
                   JSON_STRINGS),
     JSON_ROW(OperatorClaims, system_account, "system_account", JSON_STRING),
     JSON_ROW(OperatorClaims, account_server_url, "account_server_url", JSON_STRING),
+    JSON_ROW(OperatorClaims, server_version, "assert_server_version", JSON_STRING),
     JSON_ROW(OperatorClaims, is_strict, "strict_signing_key_usage", JSON_BOOL),
 };
 static const JsonSchema operator_schema = JSON_SCHEMA("Operator", operator_fields);

@@ -99,7 +99,8 @@ typedef struct OperatorClaims {
     Jwt jwt;
     ClaimList signing_keys;
     Slice system_account, account_server_url;
-    bool is_strict; /* accounts and users are signed by signing keys only */
+    Slice server_version; /* the oldest that may run it; empty = any */
+    bool is_strict;       /* accounts and users are signed by signing keys only */
 } OperatorClaims;
 
 /* ERR_SYNTAX and ERR_DENIED as jwt_read; ERR_SYNTAX also for claims of another type. */
@@ -108,3 +109,7 @@ MUST_CHECK Status claims_read_operator(Slice token, Arena *arena, Buf *out_error
 MUST_CHECK Status claims_read_account(Slice token, Arena *arena, Buf *out_error,
                                       AccountClaims *out);
 MUST_CHECK Status claims_read_user(Slice token, Arena *arena, Buf *out_error, UserClaims *out);
+
+bool claim_list_has(const ClaimList *list, Slice text);
+/* The list and its texts lie in arena. */
+ClaimList claim_list_copy(Arena *arena, const Slice *from, size_t count);

@@ -1,5 +1,6 @@
 #include "auth/token_user.h"
 
+#include "auth/callout.h"
 #include "auth/hours.h"
 #include "auth/networks.h"
 #include "auth/nonce.h"
@@ -15,13 +16,6 @@ static Status deny(Buf *why, const char *format, ...) {
     return ERR_DENIED;
 }
 
-static bool is_listed(const ClaimList *list, Slice text) {
-    for (size_t i = 0; i < list->count; i++)
-        if (slice_equal(list->at[i], text))
-            return true;
-    return false;
-}
-
 static bool is_revoked(const AccountClaims *account, const Jwt *user) {
     for (size_t i = 0; i < account->revocation_count; i++) {
         const Revocation *one = &account->revocations[i];
@@ -34,9 +28,9 @@ static bool is_revoked(const AccountClaims *account, const Jwt *user) {
 
 static Status check_time(const char *whose, const Jwt *jwt, int64_t now_s, Buf *why) {
     if (jwt->expires_s && jwt->expires_s <= now_s)
-        return deny(why, "%s JWT has expired", whose);
+        return deny(why, "%s JWT is not valid: claim is expired", whose);
     if (jwt->not_before_s > now_s)
-        return deny(why, "%s JWT is not valid yet", whose);
+        return deny(why, "%s JWT is not valid: claim is not yet valid", whose);
     return OK;
 }
 
@@ -60,9 +54,11 @@ static Status apply_scope(const SigningKey *key, const AccountClaims *account, T
     return OK;
 }
 
-static Status check_issuer(const AccountClaims *account, TokenUser *user, Buf *why) {
+static Status check_issuer(const Trust *trust, const AccountToken *token, TokenUser *user,
+                           Buf *why) {
+    const AccountClaims *account = &token->claims;
     Slice issuer = user->claims.jwt.issuer;
-    if (slice_equal(issuer, account->jwt.subject))
+    if (slice_equal(issuer, account->jwt.subject) && trust_takes_own_key(trust, token))
         return OK;
     for (size_t i = 0; i < account->key_count; i++) {
         const SigningKey *key = &account->keys[i];
@@ -86,11 +82,9 @@ static Status check_source(const ClaimList *sources, Slice address, Buf *why) {
 }
 
 /* How he comes; out_left_s: how long he may stay. */
-static Status check_coming(const TokenClaim *claim, const AccountClaims *account,
-                           const UserClaims *user, int64_t *out_left_s, Buf *why) {
+static Status check_coming(const TokenClaim *claim, const UserClaims *user, int64_t *out_left_s,
+                           Buf *why) {
     const UserGrant *grant = &user->grant;
-    if (grant->is_bearer && account && account->no_bearers)
-        return deny(why, "Account does not allow bearer tokens");
     if (grant->needs_proxy && !claim->is_proxied) {
         buf_append_lit(why, "Proxy connection required");
         return ERR_UNSUPPORTED;
@@ -108,6 +102,12 @@ static Status check_coming(const TokenClaim *claim, const AccountClaims *account
 
 static int64_t lower_limit(int64_t a, int64_t b) {
     return a < 0 ? b : b < 0 || a < b ? a : b;
+}
+
+/* Callout services leave out the limits that they do not mean to set, which reads as 0. */
+static void lift_unset_limits(UserLimits *limits) {
+    limits->subs = limits->subs ? limits->subs : -1;
+    limits->payload = limits->payload ? limits->payload : -1;
 }
 
 static void set_end(TokenUser *user, int64_t end_s, bool is_account) {
@@ -160,7 +160,7 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     }
     if (!trust_has_issuer(trust, account->claims.jwt.issuer))
         return deny(why, "Account JWT not signed by trusted operator");
-    if (check_issuer(&account->claims, user, why) != OK ||
+    if (check_issuer(trust, account, user, why) != OK ||
         check_time("User", &claims->jwt, claim->now_s, why) != OK)
         return ERR_DENIED;
     if (account->claims.connections == 0)
@@ -171,19 +171,26 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
         buf_append_lit(why, "User authentication revoked");
         return ERR_CLOSED;
     }
+    if (claims->grant.is_bearer && account->claims.no_bearers)
+        return deny(why, "Account does not allow bearer tokens");
     if (claim->before)
         user->hours_end_s = claim->before->hours_end_s;
-    else if ((status = check_coming(claim, &account->claims, claims, &left_s, why)) != OK)
+    else if ((status = check_coming(claim, claims, &left_s, why)) != OK)
         return status;
     else if (left_s < INT64_MAX)
         user->hours_end_s = claim->now_s + left_s;
     set_end(user, user->hours_end_s, false);
     if (account->claims.auth_users.count && !claim->is_vouched && !claim->before &&
-        !is_listed(&account->claims.auth_users, claims->jwt.subject)) {
+        !claim_list_has(&account->claims.auth_users, claims->jwt.subject)) {
         *out_account = arena_copy(arena, key);
         return ERR_BUSY;
     }
-    return fill_user(user, account, index, why);
+    if (claim->is_vouched)
+        lift_unset_limits(&user->claims.grant.limits);
+    status = fill_user(user, account, index, why);
+    if (status == OK && claim_list_has(&account->claims.auth_users, claims->jwt.subject))
+        callout_guard(&user->user.permissions, false);
+    return status;
 }
 
 static Status vouch(const TokenClaim *claim, Slice key, Buf *why, TokenUser *user) {
@@ -198,12 +205,13 @@ static Status vouch(const TokenClaim *claim, Slice key, Buf *why, TokenUser *use
         return ERR_DENIED;
     if (claim->before)
         user->hours_end_s = claim->before->hours_end_s;
-    else if (check_coming(claim, NULL, claims, &left_s, why) != OK)
+    else if (check_coming(claim, claims, &left_s, why) != OK)
         return ERR_DENIED;
     else if (left_s < INT64_MAX)
         user->hours_end_s = claim->now_s + left_s;
     set_end(user, claims->jwt.expires_s, false);
     set_end(user, user->hours_end_s, false);
+    lift_unset_limits(&user->claims.grant.limits);
     user->user.token = user;
     user->user.connections = claims->grant.connections;
     user->account_name = claims->jwt.audience;
@@ -241,32 +249,16 @@ Status token_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why, Toke
     return give(vouch(claim, key, out_why, user), user, out_user);
 }
 
-static void add_denial(Arena *arena, SubjectRules *rules, Slice subject) {
-    Slice *deny = arena_alloc(arena, (rules->deny_count + 1) * sizeof *deny);
-    if (rules->deny_count)
-        memcpy(deny, rules->deny, rules->deny_count * sizeof *deny);
-    deny[rules->deny_count++] = subject;
-    rules->deny = deny;
-}
-
-void token_user_vouch(TokenUser *user, bool is_beside_callout) {
+void token_user_vouch(TokenUser *user, Slice claimed, bool is_beside_callout) {
     const Jwt *jwt = &user->claims.jwt;
-    Permissions *before = user->user.permissions;
     user->is_vouched = true;
     user->is_beside_callout = is_beside_callout;
-    user->user.name = jwt->name.len ? jwt->name : jwt->subject;
+    user->user.name = jwt->name.len ? jwt->name
+                      : claimed.len ? arena_copy(user->arena, claimed)
+                                    : jwt->subject;
     user->user.has_key = false;
-    if (!is_beside_callout)
-        return;
-    PermissionsOptions options = {.is_set = true};
-    if (before)
-        options = *permissions_options(before);
-    add_denial(user->arena, &options.publish, LIT("$SYS.REQ.USER.AUTH"));
-    add_denial(user->arena, &options.subscribe, LIT("$SYS.REQ.USER.AUTH"));
-    add_denial(user->arena, &options.subscribe, LIT("$SYS._INBOX.>")); /* the answers */
-    Status status = permissions_new(&options, NULL, &user->user.permissions);
-    ASSERT(status == OK); /* the others were good before */
-    permissions_free(before);
+    if (is_beside_callout)
+        callout_guard(&user->user.permissions, true);
 }
 
 void token_user_free(TokenUser *user) {

@@ -42,8 +42,8 @@ MUST_CHECK Status token_user_new(const Trust *trust, const TokenClaim *claim, Ar
  * names as its audience; its index is not set yet. */
 MUST_CHECK Status token_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why,
                                      TokenUser **out_user);
-/* A callout has answered with his token: he goes by his name, and where the callout is asked he can
- * neither ask nor listen. */
-void token_user_vouch(TokenUser *user, bool is_beside_callout);
+/* A callout has answered with this token. The user goes by the token's name, else by the one that
+ * it claimed. In the callout's own account it can neither ask nor listen. */
+void token_user_vouch(TokenUser *user, Slice claimed, bool is_beside_callout);
 /* NULL-safe. */
 void token_user_free(TokenUser *user);

@@ -12,8 +12,8 @@ typedef struct Known {
 struct Trust {
     AtomicCount refs;
     Arena *arena;
-    Slice *issuers, sentinel;
-    size_t issuer_count;
+    ClaimList issuers, strict_issuers;
+    Slice sentinel;
     Known *known;
     size_t known_count;
     Map by_key; /* -> Known */
@@ -33,6 +33,18 @@ Status account_token_read(Slice text, Buf *out_error, AccountToken **out_token) 
     return status;
 }
 
+AccountToken *account_token_stand_in(Slice key, Slice issuer) {
+    AccountToken *token = mem_zalloc(sizeof *token);
+    token->arena = arena_new_small();
+    token->read_ns = clock_wall_ns();
+    token->claims =
+        (AccountClaims){.subs = -1, .data = -1, .payload = -1, .connections = -1, .leafs = -1};
+    token->claims.jwt.subject = arena_copy(token->arena, key);
+    token->claims.jwt.issuer = arena_copy(token->arena, issuer);
+    atomic_count_set(&token->refs, 1);
+    return token;
+}
+
 AccountToken *account_token_ref(AccountToken *token) {
     (void)atomic_count_add(&token->refs, 1);
     return token;
@@ -50,10 +62,9 @@ Trust *trust_new(const TrustOptions *options) {
     Arena *arena = trust->arena = arena_new_small();
     atomic_count_set(&trust->refs, 1);
     trust->sentinel = arena_copy(arena, options->sentinel);
-    trust->issuers = arena_alloc(arena, (options->issuer_count + 1) * sizeof *trust->issuers);
-    trust->issuer_count = options->issuer_count;
-    for (size_t i = 0; i < options->issuer_count; i++)
-        trust->issuers[i] = arena_copy(arena, options->issuers[i]);
+    trust->issuers = claim_list_copy(arena, options->issuers, options->issuer_count);
+    trust->strict_issuers =
+        claim_list_copy(arena, options->strict_issuers, options->strict_issuer_count);
     trust->known = arena_alloc(arena, (options->account_count + 1) * sizeof *trust->known);
     for (size_t i = 0; i < options->account_count; i++) {
         if (!options->accounts[i])
@@ -81,10 +92,12 @@ void trust_unref(Trust *trust) {
 }
 
 bool trust_has_issuer(const Trust *trust, Slice key) {
-    for (size_t i = 0; i < trust->issuer_count; i++)
-        if (slice_equal(trust->issuers[i], key))
-            return true;
-    return false;
+    return claim_list_has(&trust->issuers, key);
+}
+
+bool trust_takes_own_key(const Trust *trust, const AccountToken *account) {
+    return account->text.len == 0 ||
+           !claim_list_has(&trust->strict_issuers, account->claims.jwt.issuer);
 }
 
 const AccountToken *trust_find_account(const Trust *trust, Slice key, size_t *out_index) {

@@ -21,6 +21,9 @@ typedef struct AccountToken {
 
 /* Count 1. ERR_SYNTAX, ERR_DENIED: as claims_read_account. Who signed it is not asked. */
 MUST_CHECK Status account_token_read(Slice text, Buf *out_error, AccountToken **out_token);
+/* Count 1. It stands for a system account whose token has not come yet, and has no text: users that
+ * the account's own key has signed come in, without limits, and can push the token. */
+AccountToken *account_token_stand_in(Slice key, Slice issuer);
 AccountToken *account_token_ref(AccountToken *token);
 /* NULL-safe. */
 void account_token_unref(AccountToken *token);
@@ -29,6 +32,8 @@ void account_token_unref(AccountToken *token);
 typedef struct TrustOptions {
     const Slice *issuers; /* public keys of operators that vouch for accounts */
     size_t issuer_count;
+    const Slice *strict_issuers; /* those of operators with strict_signing_key_usage */
+    size_t strict_issuer_count;
     AccountToken *const *accounts; /* by index in the bus; NULL = not known by a token */
     size_t account_count;
     Slice sentinel; /* the token of those who show none; empty = they are refused */
@@ -42,6 +47,8 @@ Trust *trust_ref(Trust *trust);
 void trust_unref(Trust *trust);
 
 bool trust_has_issuer(const Trust *trust, Slice key);
+/* False: only the account's signing keys may sign users, because its operator is strict. */
+bool trust_takes_own_key(const Trust *trust, const AccountToken *account);
 /* By public key; NULL when it is not known. Borrowed. */
 const AccountToken *trust_find_account(const Trust *trust, Slice key, size_t *out_index);
 Slice trust_sentinel(const Trust *trust);

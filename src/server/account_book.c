@@ -47,6 +47,10 @@ static bool is_listed(const TextList *list, Slice text) {
     return false;
 }
 
+static bool is_pinned_out(const OperatorOptions *operator, Slice account) {
+    return operator->pinned.count && !is_listed(&operator->pinned, account);
+}
+
 static Status check_mappings(const AccountClaims *claims, Buf *error) {
     for (size_t i = 0; i < claims->mapping_count; i++) {
         const ClaimMapping *from = &claims->mappings[i];
@@ -67,7 +71,7 @@ static Status check(const OperatorOptions *operator, const AccountClaims * claim
         why = "subject does not match jwt content";
     else if (!is_listed(&operator->keys, claims->jwt.issuer))
         why = "not signed by a trusted operator";
-    else if (operator->pinned.count && !is_listed(&operator->pinned, claims->jwt.subject))
+    else if (is_pinned_out(operator, claims->jwt.subject))
         why = "not listed as operator pinned account";
     if (why) {
         buf_printf(error, "%s", why);
@@ -254,6 +258,13 @@ static size_t find_place(const Options *options, Slice key, bool *out_is_new) {
     return *out_is_new ? options->accounts.len : index;
 }
 
+bool account_book_awaits_system(const AccountBook *book, const Options *options) {
+    return operator_is_set(&options->operator) &&
+           options->operator.resolver.kind != RESOLVER_MEMORY &&
+           nkey_is_public(options->system_account, NKEY_ACCOUNT) &&
+           !account_book_find(book, options->system_account);
+}
+
 bool account_book_apply(AccountBook *book, Options *options) {
     const OperatorOptions *operator= & options->operator;
     bool is_rearranged = false;
@@ -285,16 +296,23 @@ bool account_book_apply(AccountBook *book, Options *options) {
     AccountToken **tokens = mem_zalloc((options->accounts.len + 1) * sizeof *tokens);
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
         const Entry *entry = value;
-        tokens[entry->index] = entry->token;
+        tokens[entry->index] = is_pinned_out(operator, key) ? NULL : entry->token; /* by a reload */
     }
+    AccountToken *stand_in = NULL;
+    if (account_book_awaits_system(book, options))
+        tokens[ACCOUNT_SYSTEM] = stand_in =
+            account_token_stand_in(options->system_account, operator->keys.at[0]);
     const TrustOptions trust = {.issuers = operator->keys.at,
                                 .issuer_count = operator->keys.count,
+                                .strict_issuers = operator->strict_keys.at,
+                                .strict_issuer_count = operator->strict_keys.count,
                                 .accounts = tokens,
                                 .account_count = options->accounts.len,
                                 .sentinel = operator->sentinel };
     Trust *before = options->trust;
     options->trust = trust_new(&trust);
     trust_unref(before);
+    account_token_unref(stand_in);
     mem_free(tokens);
     book->due_s = options_grant_imports(options, clock_wall_ns() / NS_PER_S, log_refusal,
                                         &(Refusals){book, options});

@@ -27,6 +27,9 @@ const AccountToken *account_book_find(const AccountBook *book, Slice key);
 void account_book_each(const AccountBook *book,
                        void (*each)(void *cookie, const AccountToken *token), void *cookie);
 
+/* The resolver has yet to get the system account's token. Meanwhile the trust has a stand-in. */
+bool account_book_awaits_system(const AccountBook *book, const Options *options);
+
 /* Enters all of them into options: accounts, grants and trust. True when accounts came or their
  * JetStream changed: the workers have to be rearranged. */
 bool account_book_apply(AccountBook *book, Options *options);

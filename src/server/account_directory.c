@@ -14,6 +14,7 @@ enum {
 #define TRY_AGAIN_NS ((uint64_t)5 * NS_PER_MS)
 /* Connections to other servers are made in the first seconds. */
 #define FIRST_SYNC_NS ((uint64_t)3 * NS_PER_S)
+#define BOOTSTRAP_NS  ((uint64_t)NS_PER_S)
 #define SYNC_NS       ((uint64_t)60 * NS_PER_S)
 
 typedef enum ErrandKind { ERRAND_FIND, ERRAND_UPDATE, ERRAND_REMOVE } ErrandKind;
@@ -48,16 +49,18 @@ struct AccountDirectory {
     size_t under_way;
     bool is_changed;
     Timer settling;
-    Timer sync;   /* with other servers */
-    Timer expiry; /* of the next activation */
-    Timer search; /* for exporters that are not known */
-    Map sought;   /* key of an exporter -> its Errand */
+    Timer sync;      /* with other servers */
+    Timer expiry;    /* of the next activation */
+    Timer search;    /* for exporters that are not known */
+    Timer bootstrap; /* the same for the system account */
+    Map sought;      /* key of an exporter -> its Errand */
 };
 
 static void settle(Timer *timer);
 static void synchronise(Timer *timer);
 static void on_expiry(Timer *timer);
 static void on_search(Timer *timer);
+static void on_bootstrap(Timer *timer);
 static void watch_imports(AccountDirectory *directory);
 static void seek_exporters(AccountDirectory *directory, const AccountToken *token,
                            Errand *importer);
@@ -70,6 +73,7 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     timer_init(&directory->sync, synchronise);
     timer_init(&directory->expiry, on_expiry);
     timer_init(&directory->search, on_search);
+    timer_init(&directory->bootstrap, on_bootstrap);
     return directory;
 }
 
@@ -131,7 +135,16 @@ static Status read_folder(AccountDirectory *directory, const OperatorOptions *op
     return status;
 }
 
-/* What a folder has may be newer than what the configuration began with. */
+static bool is_signed(Slice token) {
+    Arena *arena = arena_new_small();
+    Jwt jwt;
+    Status status = jwt_read(token, arena, NULL, &jwt);
+    arena_free(arena);
+    return status == OK;
+}
+
+/* What a folder has may be newer than what the configuration began with. A damaged token refuses
+ * the configuration; an account that may not come in only stays out. */
 static Status take_preload(AccountDirectory *directory, const OperatorOptions *operator,
                            Buf * error) {
     const TextPairs *pairs = &operator->preload;
@@ -142,6 +155,12 @@ static Status take_preload(AccountDirectory *directory, const OperatorOptions *o
         AccountToken *token;
         buf_printf(error, "account %.*s of resolver_preload: ", SLICE_ARG(pairs->at[i]));
         status = account_book_read(operator, pairs->at[i + 1], pairs->at[i], error, &token);
+        if (status != OK && is_signed(pairs->at[i + 1])) {
+            LOG_WARNING("Account is left out:", "%s", buf_text(error));
+            buf_clear(error);
+            status = OK;
+            continue;
+        }
         if (status != OK)
             break;
         buf_clear(error);
@@ -223,6 +242,8 @@ static Status fetch_system_account(AccountDirectory *directory, const Options *n
         status = account_book_read(operator, buf_slice(&text), now->system_account, &why, &token);
     if (status == OK)
         (void)account_book_put(directory->book, token);
+    else if (status == ERR_NOT_FOUND)
+        status = OK; /* the web server is there, and may get it later */
     else
         buf_printf(error, "could not fetch the system account: %s", buf_text(&why));
     buf_done(&text);
@@ -256,8 +277,11 @@ Status account_directory_fill(AccountDirectory *directory, Options *now, bool is
         status = fetch_system_account(directory, now, out_error);
     if (status == OK && is_start)
         read_kept(directory, operator);
-    if (status == OK && !slice_equal(now->system_account, LIT("$SYS")) &&
-        !account_book_find(directory->book, now->system_account)) {
+    if (status == OK && account_book_awaits_system(directory->book, now)) {
+        LOG_WARNING("Using bootstrapping system account:", "the resolver has no JWT of %.*s yet",
+                    SLICE_ARG(now->system_account));
+    } else if (status == OK && !slice_equal(now->system_account, LIT("$SYS")) &&
+               !account_book_find(directory->book, now->system_account)) {
         buf_append_lit(out_error, "error resolving system account: account missing");
         status = ERR_NOT_FOUND;
     }
@@ -497,24 +521,36 @@ static void on_exporter(void *cookie, Slice account, Slice error) {
     (void)cookie, (void)account, (void)error;
 }
 
-/* importer: the errand that waits for them, or NULL. */
+/* importer: the errand that waits for the account, or NULL. */
+static void seek(AccountDirectory *directory, Slice key, Errand *importer) {
+    if (account_book_find(directory->book, key) || map_get(&directory->sought, key) ||
+        !nkey_is_public(key, NKEY_ACCOUNT))
+        return;
+    Errand *errand = new_errand(directory, ERRAND_FIND, key, on_exporter, NULL);
+    errand->importer = importer;
+    if (importer)
+        importer->exporters++;
+    (void)map_put(&directory->sought, key_of(errand), errand);
+    send_errand(errand);
+}
+
 static void seek_exporters(AccountDirectory *directory, const AccountToken *token,
                            Errand *importer) {
     const ImportList *imports = &token->claims.imports;
     if ((*directory->facts->options)->operator.resolver.kind == RESOLVER_MEMORY)
         return;
-    for (size_t i = 0; i < imports->count && directory->sought.len < ERRANDS_MAX / 2; i++) {
-        Slice key = imports->at[i].account;
-        if (account_book_find(directory->book, key) || map_get(&directory->sought, key) ||
-            !nkey_is_public(key, NKEY_ACCOUNT))
-            continue;
-        Errand *errand = new_errand(directory, ERRAND_FIND, key, on_exporter, NULL);
-        errand->importer = importer;
-        if (importer)
-            importer->exporters++;
-        (void)map_put(&directory->sought, key_of(errand), errand);
-        send_errand(errand);
-    }
+    for (size_t i = 0; i < imports->count && directory->sought.len < ERRANDS_MAX / 2; i++)
+        seek(directory, imports->at[i].account, importer);
+}
+
+static void on_bootstrap(Timer *timer) {
+    AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, bootstrap);
+    const AccountDirectoryFacts *facts = directory->facts;
+    if (!account_book_awaits_system(directory->book, *facts->options) ||
+        facts->is_stopping(facts->cookie))
+        return;
+    seek(directory, (*facts->options)->system_account, NULL);
+    timer_set(facts->main, timer, facts->main->now_ns + BOOTSTRAP_NS);
 }
 
 static void seek_for(void *cookie, const AccountToken *token) {
@@ -625,6 +661,7 @@ static void synchronise(Timer *timer) {
 void account_directory_start(AccountDirectory *directory) {
     const AccountDirectoryFacts *facts = directory->facts;
     watch_imports(directory);
+    timer_set(facts->main, &directory->bootstrap, facts->main->now_ns + BOOTSTRAP_NS);
     if (facts->ask)
         timer_set(facts->main, &directory->sync, facts->main->now_ns + FIRST_SYNC_NS);
 }

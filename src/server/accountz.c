@@ -109,7 +109,7 @@ static void finish(Gather *gather) {
         buf_append_char(out, '}');
     }
     accountz_write_exports(out, options, index, facts->system_account, has_jetstream);
-    if (token)
+    if (token && token->text.len)
         write_token(out, token);
     else
         json_add_text(out, "name_tag", name);

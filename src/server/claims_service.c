@@ -122,7 +122,8 @@ static void update_account(ClaimsCall *call) {
     const ClaimsService *service = call->service;
     Slice account = slice_of_text(call->account);
     bool has_folder = (*service->options)->operator.resolver.dir.len> 0;
-    if (!has_folder && !account_book_find(account_directory_book(service->directory), account)) {
+    if (!has_folder && !slice_equal(account, (*service->options)->system_account) &&
+        !account_book_find(account_directory_book(service->directory), account)) {
         begin_answer(call, true, account);
         end_answer(call, true, LIT("jwt update skipped"));
         return;

@@ -90,7 +90,7 @@ static Status read_answer(BIO *link, time_t until, Answer *answer, Buf *error) {
         buf_printf(error, "status %u", answer->parser.status_code);
     else
         write_reason(error, "the answer did not come, or not all of it");
-    return ERR_IO;
+    return answer->is_complete && answer->parser.status_code == 404 ? ERR_NOT_FOUND : ERR_IO;
 }
 
 static bool is_pinned(BIO *link, const TlsContext *tls) {

@@ -1,4 +1,5 @@
 /* Says who a client is: to other parts of the server, and to itself ($SYS.REQ.USER.INFO). */
+#include "auth/callout.h"
 #include "auth/token_user.h"
 #include "front/client/client_private.h"
 #include "proto/json_members.h"
@@ -26,9 +27,7 @@ void client_write_server(const Clients *clients, unsigned flags, uint64_t sequen
     buf_append_char(out, '}');
 }
 
-static void append_rules(Buf *out, const char *name, const SubjectRules *rules, bool is_shown) {
-    if (!rules->has_allow && rules->deny_count == 0 && !is_shown)
-        return;
+static void append_rules(Buf *out, const char *name, const SubjectRules *rules) {
     json_add_name(out, name);
     buf_append_char(out, '{');
     if (rules->allow_count)
@@ -38,12 +37,15 @@ static void append_rules(Buf *out, const char *name, const SubjectRules *rules, 
     buf_append_char(out, '}');
 }
 
-/* A token speaks of both lists, even if it says nothing of one. */
-static void append_permissions(Buf *out, const Permissions *permissions, bool is_token) {
-    const PermissionsOptions *options = permissions_options(permissions);
+/* What keeps a user from hearing the callout is the server's rule, and not shown as the user's. */
+static void append_permissions(Buf *out, const AuthUser *user) {
+    const PermissionsOptions *options = permissions_options(user->permissions);
+    SubjectRules subscribe = options->subscribe;
+    if (user->token && user->token->is_beside_callout)
+        subscribe.deny_count -= CALLOUT_DEAF_DENIALS;
     buf_append_lit(out, ",\"permissions\":{");
-    append_rules(out, "publish", &options->publish, is_token);
-    append_rules(out, "subscribe", &options->subscribe, is_token);
+    append_rules(out, "publish", &options->publish);
+    append_rules(out, "subscribe", &subscribe);
     if (options->has_responses) {
         json_add_name(out, "responses");
         buf_append_lit(out, "{\"max\":");
@@ -112,7 +114,7 @@ void client_answer_user_info(Client *client, Slice reply) {
     if (token && !token->is_vouched)
         json_add_text_unless_empty(&body, "user_name", token->claims.jwt.name);
     if (client->user->permissions)
-        append_permissions(&body, client->user->permissions, token != NULL);
+        append_permissions(&body, client->user);
     if (token && token->until_s)
         json_add_u64(&body, "expires", left_ns(token));
     buf_append_lit(&body, "}}");

@@ -222,15 +222,26 @@ static bool is_plain(Slice secret) {
     return secret.len > 0 && conf_password_kind(secret) == PASSWORD_PLAIN;
 }
 
+/* The ways to connect by which a certificate names a user. Over a WebSocket there is a certificate
+ * only if that door asks for one. */
+static unsigned mapped_ways(const Options *options) {
+    const LeafOptions *leafnodes = &options->leafnodes;
+    const TlsOptions *web = &options->websocket.tls;
+    bool has_own_users = leafnodes->user.len || leafnodes->key.len || leafnodes->user_count;
+    unsigned ways = (options->tls.map ? AUTH_STANDARD : 0) | (web->map ? AUTH_WEBSOCKET : 0);
+    if (options->mqtt.port != 0 && options->mqtt.tls.map)
+        ways |= AUTH_MQTT | AUTH_MQTT_WEBSOCKET;
+    if (leafnodes->port != 0 && leafnodes->tls.map && !has_own_users)
+        ways |= AUTH_LEAFNODE | AUTH_LEAFNODE_WEBSOCKET;
+    if (options->websocket.port == 0 || !(web->verify || web->map))
+        ways &= AUTH_STANDARD | AUTH_MQTT | AUTH_LEAFNODE;
+    return ways;
+}
+
 /* Who has no password is known by a certificate, at whichever door, as soon as one that he may use
  * asks for it. */
 static void want_certificates(Options *options) {
-    const LeafOptions *leafnodes = &options->leafnodes;
-    bool has_own_users = leafnodes->user.len || leafnodes->key.len || leafnodes->user_count;
-    const unsigned mapped =
-        (options->tls.map ? AUTH_STANDARD : 0) | (options->websocket.tls.map ? AUTH_WEBSOCKET : 0) |
-        (options->mqtt.tls.map ? AUTH_MQTT | AUTH_MQTT_WEBSOCKET : 0) |
-        (leafnodes->tls.map && !has_own_users ? AUTH_LEAFNODE | AUTH_LEAFNODE_WEBSOCKET : 0);
+    const unsigned mapped = mapped_ways(options);
     for (size_t i = 0; i < options->authorization.users.len; i++) {
         UserOptions *user = &options->authorization.users.at[i];
         bool maps = user->connections ? user->connections & mapped : mapped;

@@ -203,8 +203,10 @@ typedef struct ResolverOptions {
 
 /* Operators vouch for accounts, which vouch for users: nobody is named in the configuration. */
 typedef struct OperatorOptions {
-    TextList tokens; /* of operators */
-    TextList keys;   /* all that vouch for accounts */
+    TextList tokens;      /* of operators */
+    TextList keys;        /* all that vouch for accounts */
+    TextList strict_keys; /* those of operators with strict_signing_key_usage */
+    Slice system_account; /* as an operator's token names it */
     bool has_trusted_keys;
     Slice account_server_url;
     ResolverOptions resolver;

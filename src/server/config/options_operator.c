@@ -2,6 +2,7 @@
 #include "auth/claims.h"
 #include "proto/creds.h"
 #include "server/config/directive.h"
+#include "server/config/version.h"
 
 #define ROW(name, kind, member)                                                                    \
     { name, DIRECTIVE_##kind, offsetof(ResolverOptions, member), 0, 0, NULL, NULL, 0 }
@@ -37,6 +38,26 @@ static bool read_token_text(OptionsReader *reader, Slice text, Buf *why, Slice *
     return status == OK;
 }
 
+static void check_version(OptionsReader *reader, const ConfValue *at,
+                          const OperatorClaims *claims) {
+    static const char *const names[] = {"major", "minor", "update"};
+    Slice wanted = claims->server_version, ours = LIT(VERSION_PROTOCOL), part;
+    uint64_t want = 0, have = 0;
+    for (size_t i = 0; i < 3 && claims->server_version.len && want == have; i++) {
+        if (!slice_cut(&wanted, '.', &part) || slice_parse_u64(part, &want) != OK ||
+            !slice_cut(&ours, '.', &part) || slice_parse_u64(part, &have) != OK) {
+            reader_fail(reader, at,
+                        "asserted server version must be of the form <major>.<minor>.<update>");
+            return;
+        }
+        if (want > have)
+            reader_fail(reader, at,
+                        "operator %.*s expected %s version %llu > server %s version %llu",
+                        SLICE_ARG(claims->jwt.subject), names[i], (unsigned long long)want,
+                        names[i], (unsigned long long)have);
+    }
+}
+
 static void read_operator(OptionsReader *reader, const ConfValue *at, Slice text) {
     OperatorOptions *operator= & reader->options->operator;
     OperatorClaims claims = {0};
@@ -52,10 +73,14 @@ static void read_operator(OptionsReader *reader, const ConfValue *at, Slice text
     add_text(reader, &operator->tokens, token);
     if (!claims.is_strict)
         add_text(reader, &operator->keys, claims.jwt.subject);
-    for (size_t i = 0; i < claims.signing_keys.count; i++)
+    for (size_t i = 0; i < claims.signing_keys.count; i++) {
         add_text(reader, &operator->keys, claims.signing_keys.at[i]);
+        if (claims.is_strict)
+            add_text(reader, &operator->strict_keys, claims.signing_keys.at[i]);
+    }
+    check_version(reader, at, &claims);
     if (claims.system_account.len)
-        reader->options->system_account = claims.system_account;
+        reader->options->system_account = operator->system_account = claims.system_account;
     if (claims.account_server_url.len)
         operator->account_server_url = claims.account_server_url;
 }
@@ -212,8 +237,26 @@ void read_pinned(OptionsReader *reader, const ConfValue *value, void *target) {
 
 /* ---- what depends on the rest ---- */
 
+/* A user of a signing key may be a bearer by the key's scope, which only its account knows. */
+static const char *check_sentinel(const Options *options) {
+    UserClaims user;
+    if (options->operator.sentinel.len == 0)
+        return NULL;
+    if (!operator_is_set(&options->operator))
+        return "default sentinel requires operators and accounts";
+    if (claims_read_user(options->operator.sentinel, options->arena, NULL, &user) != OK)
+        return "default sentinel JWT not valid";
+    bool may_be_scoped = user.issuer_account.len > 0 && !user.grant.permissions.is_set;
+    return user.grant.is_bearer || may_be_scoped ? NULL : "default sentinel must be a bearer token";
+}
+
 Status options_check_operator(const Options *options, Buf *out_error) {
     const OperatorOptions *operator= & options->operator;
+    const char *wrong_sentinel = check_sentinel(options);
+    if (wrong_sentinel) {
+        buf_printf(out_error, "%s", wrong_sentinel);
+        return ERR_SYNTAX;
+    }
     if (!operator_is_set(operator)) {
         if (operator->preload.count> 0 || operator->resolver.kind> RESOLVER_MEMORY)
             buf_append_lit(out_error, "accounts of a resolver want an operator that vouches for "
@@ -228,6 +271,9 @@ Status options_check_operator(const Options *options, Buf *out_error) {
         buf_append_lit(out_error, "operators do not allow users to be configured directly");
     else if (options->no_auth_user.len > 0)
         buf_append_lit(out_error, "no_auth_user not compatible with Trusted Operator");
+    else if (operator->tokens.count == 1 && operator->system_account.len>
+             0 && !slice_equal(operator->system_account, options->system_account))
+        buf_append_lit(out_error, "system_account in config and operator JWT must be identical");
     else if (operator->resolver.kind == RESOLVER_NONE && operator->account_server_url.len == 0)
         buf_append_lit(out_error, "operators want a resolver, which says where accounts are: "
                                   "MEMORY, URL(...) or a block with a dir");

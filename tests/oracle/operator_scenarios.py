@@ -1,0 +1,114 @@
+"""What an operator's token and its resolver decide, and what a callout's answer leaves unsaid."""
+
+import functools
+import json
+import time
+
+from identity_scenarios import (
+    Desk,
+    app,
+    called_out,
+    come_and_note,
+    in_app,
+    key,
+    noted,
+    operated,
+    operator,
+    shown,
+    system_user,
+    user_info,
+)
+from oracle import scenario
+
+FULL = "{ type: full, dir: $HW_TEST_DIR }"
+ALONE = {"jetstream": False, "fresh": True}
+
+
+def push(trial, root, token):
+    trial.note(shown(json.dumps(noted(root.request("$SYS.REQ.CLAIMS.UPDATE", token)))))
+
+
+@functools.cache
+def without_accounts():
+    system = key("system", "A").public
+    return f"operator: {operator().operator()}\nsystem_account: {system}\nresolver: {FULL}\n"
+
+
+@scenario(conf=without_accounts, **ALONE)
+def the_system_account_pushes_its_own_token(trial):
+    root, ann, signer = system_user(trial), key("ann"), key("signer", "A")
+    signed = signer.user(ann, issuer_account=key("system").public)
+    trial.note(json.loads(root.request("$SYS.REQ.CLAIMS.LIST").data)["data"])
+    come_and_note(trial, "a signing key that nobody knows yet", ann, signed)
+    push(trial, root, operator().account(key("system"), "SYS", signing_keys=[signer.public]))
+    come_and_note(trial, "the signing key", ann, signed)
+    push(trial, root, operator().account(app()))
+    come_and_note(trial, "another account", ann, app().user(ann))
+
+
+@functools.cache
+def strict():
+    clerk, signer = key("op signer", "O"), key("signer", "A")
+    token = operator().operator(signing_keys=[clerk.public], strict_signing_key_usage=True)
+    good = clerk.account(app(), signing_keys=[signer.public])
+    bad = operator().account(key("two", "A"), signing_keys=[signer.public])
+    return f"""operator: {token}, resolver: MEMORY
+        resolver_preload {{ {app().public}: {good}, {key("two").public}: {bad} }}"""
+
+
+@scenario(conf=strict, **ALONE)
+def a_strict_operator_wants_signing_keys_for_accounts_and_users(trial):
+    ann = key("ann")
+    for name, account in (("signed account", app()), ("unsigned account", key("two"))):
+        come_and_note(trial, f"{name}, own key", ann, account.user(ann))
+        signed = key("signer").user(ann, issuer_account=account.public)
+        come_and_note(trial, f"{name}, signing key", ann, signed)
+
+
+@scenario(conf=lambda: operated() + f"resolver_pinned_accounts: {key('two', 'A').public}", **ALONE)
+def a_preloaded_account_that_is_not_pinned_stays_out(trial):
+    system_user(trial)
+    come_and_note(trial, "not pinned", key("ann"), app().user(key("ann")))
+
+
+@scenario(conf=lambda: operated(FULL), **ALONE)
+def an_account_that_forbids_bearers_closes_them(trial):
+    root, ann = system_user(trial), key("ann")
+    bearer = come_and_note(trial, "bearer", None, app().user(ann, bearer_token=True))
+    signer = come_and_note(trial, "signer", ann, app().user(ann))
+    push(trial, root, operator().account(app(), limits={"disallow_bearer": True, "payload": 5000}))
+    trial.closed(bearer), trial.quiet(signer)
+
+
+@scenario(conf=called_out(), **ALONE)
+def an_answer_without_a_name_or_limits_leaves_them_as_they_were(trial):
+    desk = Desk(trial)
+    bare = in_app(name="", subs=0, data=0, payload=0)
+    trial.note(user_info(desk.decide("a user", bare)[0]))
+    trial.note(user_info(desk.decide("a token", bare, user="", auth_token="secret")[0]))
+
+
+@scenario(conf=called_out(), **ALONE)
+def nobody_in_the_account_of_a_callout_can_ask_it(trial):
+    desk = Desk(trial)
+    comer, _ = desk.decide("beside it", in_app(top={"aud": "AUTH"}))
+    for wire in (desk.wire, comer):
+        trial.note(user_info(wire))
+        wire.pub("$SYS.REQ.USER.AUTH", b""), trial.quiet(wire)
+
+
+def with_a_proxied_user():
+    return called_out()().replace("password: k", "password: k, proxy_required: true")
+
+
+@scenario(conf=with_a_proxied_user, **ALONE)
+def a_callout_hears_why_its_answer_did_not_let_in(trial):
+    desk, ear = Desk(trial), trial.wire({"user": "auth", "pass": "p"})
+    ear.sub("$SYS.ACCOUNT.CLIENT.AUTH.ERR"), ear.flush()
+    for user, top, words in (
+        ("known", {}, "Proxy connection required"),
+        ("joe", {"exp": int(time.time()) - 5}, "claim is expired"),
+    ):
+        desk.decide(user, in_app(top={"aud": "APP", **top}), user=user)
+        event = json.loads(ear.take(lambda op: not isinstance(op, str)).data)
+        trial.note(words in event["reason"])
