@@ -192,6 +192,7 @@ def batch_limits_of_the_server(trial):
     for seq in range(1, 5):
         member(trial, "c", seq)
     trial.expect()
+    member(trial, "c", 5, commit="1"), member(trial, "c", 4, commit="eob"), member(trial, "c", 5, commit="eob")
 
 
 @scenario()
@@ -278,6 +279,7 @@ table("fast", [
     ("ping", [(2, "fail", 1, 0), (2, "fail", 1, 4), (2, "fail", 2, 1), (2, "fail", 2, 4), (2, "fail", 3, 1), (2, "fail", 3, 4)], {}), ("ping gap", [(5, "ok", 1, 0), (5, "ok", 3, 4), (5, "ok", 4, 1), (5, "ok", 2, 4), (5, "ok", 5, 2)], {}), ("ping gap fail", [(5, "fail", 1, 0), (5, "fail", 3, 4)], {}),
     ("gap changes", [(5, "ok", 1, 0), (5, "fail", 3, 1), (5, "ok", 4, 1)], {}), ("flow changes", [(2, "ok", 1, 0), (9, "ok", 2, 1), (9, "ok", 3, 1), (9, "ok", 4, 1), (9, "ok", 5, 1)], {}),
     ("bad op", [(5, "ok", 1, 5)], {}), ("op word", [(5, "ok", 1, "x")], {}), ("gap word", [(5, "yes", 1, 0)], {}), ("seq word", [(5, "ok", "x", 0)], {}), ("seq 0", [(5, "ok", 0, 0)], {}),
+    ("largest sequence", [(5, "ok", 1, 0), (5, "ok", 2**64 - 1, 1), (5, "ok", 2, 2)], {}),
     ("long id", [(5, "ok", 1, 0, {"batch": "i" * 65})], {}), ("id of 64", [(5, "ok", 1, 0, {"batch": "i" * 64})], {}), ("disabled", [(5, "ok", 1, 0)], dict(allow_batched=False)),
     ("after commit", [(5, "ok", 1, 0), (5, "ok", 2, 2), (5, "ok", 3, 1)], {}), ("again", [(5, "ok", 1, 2), (5, "ok", 1, 2)], {}),
     ("refused ok", [(3, "ok", 1, 0), (3, "ok", 2, 1, H(Nats_Expected_Last_Sequence="9")), (3, "ok", 3, 1), (3, "ok", 4, 2)], {}), ("refused fail", [(3, "fail", 1, 0), (3, "fail", 2, 1, H(Nats_Expected_Last_Sequence="9")), (3, "fail", 3, 1)], {}),

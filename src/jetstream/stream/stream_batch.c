@@ -304,6 +304,11 @@ ApiError stream_batch_too_large(const Stream *stream) {
                           slice_from(text, u64_to_decimal(messages_max(stream), text)));
 }
 
+/* The marker of the end does not count. */
+static bool is_beyond_limit(const Stream *stream, uint64_t seq, CommitKind kind) {
+    return seq > messages_max(stream) + (kind == COMMIT_BEFORE);
+}
+
 /* What makes the batch invalid at once. Sets *out_reason for the advisory. */
 static ApiError check_member(const Stream *stream, const OpenBatch *batch, uint64_t seq,
                              CommitKind kind, const PubHeaders *ask, Slice *out_reason) {
@@ -318,7 +323,7 @@ static ApiError check_member(const Stream *stream, const OpenBatch *batch, uint6
         *out_reason = LIT("incomplete");
         return api_error(JSAtomicPublishIncompleteBatchErr);
     }
-    if (kind != COMMIT_BEFORE && seq > messages_max(stream)) {
+    if (is_beyond_limit(stream, seq, kind)) {
         *out_reason = LIT("large");
         return stream_batch_too_large(stream);
     }
@@ -337,6 +342,8 @@ static ApiError find_batch(Stream *stream, const PubHeaders *ask, uint64_t *out_
         stream->parts->batches ? map_get(&stream->parts->batches->by_id, ask->batch_id) : NULL;
     if (*out_batch)
         return API_OK;
+    if (is_beyond_limit(stream, *out_seq, commit_kind(ask))) /* why it was abandoned */
+        return stream_batch_too_large(stream);
     if (*out_seq != 1)
         return api_error(JSAtomicPublishIncompleteBatchErr);
     *out_batch = open_batch(stream, ask->batch_id);

@@ -482,8 +482,8 @@ static unsigned parse_control(Slice reply, FastControl *out) {
         out->flow = FLOW_DEFAULT;
     if (!out->id.len || out->id.len > FAST_ID_BYTES_MAX)
         return JSBatchPublishInvalidBatchIDErr;
-    bool is_bad = out->seq == 0 || (out->op == OP_START && out->seq != 1) ||
-                  (out->op == OP_APPEND && out->seq == 1);
+    bool is_bad = out->seq == 0 || out->seq == UINT64_MAX ||
+                  (out->op == OP_START && out->seq != 1) || (out->op == OP_APPEND && out->seq == 1);
     return is_bad ? JSBatchPublishInvalidPatternErr : 0;
 }
 
