@@ -6,7 +6,8 @@ import json
 import signal
 
 import nats
-from rig import Cluster
+from replicas import configure, error_of
+from rig import Cluster, ask, healthy_cluster
 from run import test
 from server import until
 
@@ -207,3 +208,14 @@ def an_account_is_purged_whoever_leads_its_streams(context):
             said = system.api("ACCOUNT.PURGE.A")
             assert said.get("initiated"), said
             until(lambda: not wire.api("STREAM.NAMES")["streams"], "all are gone")
+
+
+@test()
+def account_info_counts_the_api_errors_of_all_servers(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        for member in cluster:
+            configure(wire, "CREATE", member.name, 1, [f"on:{member.name}"])
+        before = ask(wire, "INFO")["api"]["errors"]
+        for member in cluster:
+            assert error_of(wire, f"CONSUMER.INFO.{member.name}.NONE") == 10014
+        ask(wire, "INFO", wanted=lambda info: info["api"]["errors"] >= before + 3)

@@ -8,7 +8,7 @@
 
 /* A question: u64 its number | u8 kind | u16 account_len | account | u32 groups. An answer: u64
  * number | of SURVEY_STREAMS for each stream u32 group, u32 len, JSON | of SURVEY_ACCOUNT
- * USAGE_FIELDS u64, then a TierUsage for each tier.
+ * USAGE_FIELDS u64, a TierUsage for each tier, u64 API errors. An older release ends earlier.
  */
 enum { NUMBER_BYTES = 8, USAGE_FIELDS = 7 };
 
@@ -104,8 +104,10 @@ static void tell_asker(Survey *survey, Catalog *catalog) {
     }
     for (size_t i = 0; survey->kind == SURVEY_ACCOUNT && i < USAGE_FIELDS; i++)
         buf_append_bytes(&body, usage_field(&survey->sum, i), sizeof(uint64_t));
-    if (survey->kind == SURVEY_ACCOUNT)
+    if (survey->kind == SURVEY_ACCOUNT) {
         buf_append_bytes(&body, survey->tiers, sizeof survey->tiers);
+        buf_append_bytes(&body, &survey->sum.api_errors, sizeof survey->sum.api_errors);
+    }
     catalog->js->far_ops->tell(catalog->js->far_ops->cookie, slice_from_at(asker, NUMBER_BYTES),
                                CATALOG_ANSWER, buf_slice(&body));
     buf_done(&body);
@@ -148,6 +150,10 @@ static void on_answer(FarAsk *ask, Slice answer) {
         survey->tiers[i].memory += tier.memory;
         survey->tiers[i].storage += tier.storage;
         survey->tiers[i].consumers += tier.consumers;
+    }
+    if (answer.len >= sizeof survey->tiers + sizeof value) {
+        memcpy(&value, answer.ptr + sizeof survey->tiers, sizeof value);
+        survey->sum.api_errors += value;
     }
 }
 
