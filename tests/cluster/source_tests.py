@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import itertools
 import json
 
 from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
@@ -125,3 +126,29 @@ def a_listener_on_another_server_does_not_double_requests(context):
         until(lambda: wire.pub("hello") or listener.take(lambda op: getattr(op, "subject", "") == "hello", 0.1))
         assert len(replies(wire, "$JS.API.STREAM.INFO.KV_B")) == 1
         assert [ack["seq"] for ack in replies(wire, "$JS.three.API.$KV.B.key", "x")] == [1]
+
+
+@test()
+def copies_of_a_work_queue_count_against_no_limit_of_its_consumers(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        make(wire, "Q", subjects=["q"], retention="workqueue", max_consumers=1)
+        make(wire, "M", mirror={"name": "Q"})
+        make(wire, "S", sources=[{"name": "Q"}])
+        ask(wire, "CONSUMER.NAMES.Q", wanted=lambda names: names.get("total") == 2)
+        config = {"durable_name": "C", "ack_policy": "explicit"}
+        ask(wire, "CONSUMER.CREATE.Q.C", {"stream_name": "Q", "config": config})
+        config["durable_name"] = "D"
+        assert wire.api("CONSUMER.CREATE.Q.D", {"stream_name": "Q", "config": config})["error"]["err_code"] == 10026
+
+
+@test(only_ours=True)
+def a_mirror_follows_a_named_consumer_that_always_has_messages(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        make(wire, "S", subjects=["s"])
+        config = {"durable_name": "C", "deliver_subject": "to", "ack_policy": "flow_control", "idle_heartbeat": 10**9}
+        ask(wire, "CONSUMER.CREATE.S.C", {"stream_name": "S", "config": config})
+        fill(wire, "s", 0, 1)
+        make(wire, "M", mirror={"name": "S", "consumer": {"name": "C", "deliver_subject": "to"}})
+        numbers = itertools.count(1)
+        until(lambda: store(wire, "s", str(next(numbers))) and ask(wire, "STREAM.INFO.M")["state"]["messages"])
+        until_copied(wire, "M", next(numbers))

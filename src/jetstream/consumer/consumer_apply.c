@@ -233,6 +233,7 @@ static void replay_delay(Consumer *consumer, const DeltaOp *op) {
 /* Recovery: a delivery as the log tells it, which may be later than the removal of its message.
  * time_ns: of the entry. */
 static void replay_delivery(Consumer *consumer, const DeltaOp *op, int64_t time_ns) {
+    consumer->delivered_at_ns = consumer->set->wall_ns;
     if (op->dseq > consumer->delivered.dseq)
         consumer->delivered.dseq = op->dseq;
     if (op->kind == DELTA_REDELIVERED) {
@@ -337,8 +338,8 @@ static void save_before(ConsumerSet *set, const Record *record) {
 void consumer_set_apply(ConsumerSet *set, const Record *record, ApiCall *call, Slice ack_replies,
                         bool is_recovery) {
     ASSERT_HOME(set);
-    if (is_recovery)
-        set->wall_ns = 0; /* last_active is not kept */
+    if (is_recovery) /* last_active outlives a leader, but not the restart of a single server */
+        set->wall_ns = set->stream->is_replicated ? record->time_ns : 0;
     else
         consumer_set_note_time(set);
     if (set->saving)

@@ -90,11 +90,25 @@ static void install(ConsumerSet *set, const ConsumerConfig *config,
         consumer_advise_pause(consumer);
 }
 
+/* The consumers of mirrors and sources count against no limit, and share a work queue with any
+ * other. */
+static bool is_counted(const ConsumerConfig *config) {
+    return !config->direct && !config->sourcing;
+}
+
+static bool has_at_least(const ConsumerSet *set, size_t count) {
+    if (consumer_set_visible_count(set) < count)
+        return false;
+    for (size_t i = 0; i < set->all.len && count > 0; i++)
+        count -= is_counted(consumer_config(set->all.at[i]));
+    return count == 0;
+}
+
 /* cookie is a consumer that does not count, or NULL. */
 static bool has_other(void *cookie, FilterNode *node) {
     for (size_t i = 0; i < node->slots.len; i++) {
         const Consumer *other = node->slots.at[i].owner;
-        if (other && other != cookie && !consumer_config(other)->direct)
+        if (other && other != cookie && is_counted(consumer_config(other)))
             return true;
     }
     return false;
@@ -102,7 +116,7 @@ static bool has_other(void *cookie, FilterNode *node) {
 
 /* On a work queue: 10099, 10100. */
 static ApiError check_unique(ConsumerSet *set, Consumer *self, const ConsumerConfig *config) {
-    if (config->filter_count == 0 && self == NULL && consumer_set_visible_count(set) > 0)
+    if (config->filter_count == 0 && self == NULL && has_at_least(set, 1))
         return api_error(JSConsumerWQMultipleUnfilteredErr);
     for (size_t i = 0; i < config->filter_count; i++)
         if (filter_index_visit_overlaps(&set->index, config->filters[i], has_other, self))
@@ -129,9 +143,9 @@ static ApiError check_new(ConsumerSet *set, const ConsumerDraft *draft) {
     int64_t max = consumers_max(set->stream);
     if (draft->action == CONSUMER_UPDATE)
         return api_error(JSConsumerDoesNotExist);
-    if (draft->config->direct)
+    if (!is_counted(draft->config))
         return API_OK;
-    if (max > 0 && consumer_set_visible_count(set) >= (size_t)max)
+    if (max > 0 && has_at_least(set, (size_t)max))
         return api_error(JSMaximumConsumersLimitErr);
     return stream->retention == RETENTION_WORKQUEUE ? check_unique(set, NULL, draft->config)
                                                     : API_OK;
@@ -142,7 +156,7 @@ static ApiError check_existing(ConsumerSet *set, Consumer *consumer, const Consu
     const ConsumerConfig *config = draft->config;
     if (draft->action == CONSUMER_CREATE && !consumer_config_equal(config, old))
         return api_error(JSConsumerAlreadyExists);
-    if (set->stream->config->retention == RETENTION_WORKQUEUE) {
+    if (set->stream->config->retention == RETENTION_WORKQUEUE && is_counted(config)) {
         ApiError error = check_unique(set, consumer, config);
         if (api_failed(error))
             return error;
@@ -156,8 +170,8 @@ static ApiError check_existing(ConsumerSet *set, Consumer *consumer, const Consu
     return API_OK;
 }
 
-/* Ephemerals have one; given behind the comparison, so that a create never finds an ephemeral
- * without one of its own identical. */
+/* Ephemerals have one. Like nats-server, a cluster gives it before it compares a repeated create
+ * with the consumer, and a single server afterwards, so that it finds the two different. */
 static void set_threshold(ConsumerConfig *config, bool is_durable) {
     if (!is_durable && config->inactive_threshold_ns == 0)
         config->inactive_threshold_ns = CONSUMER_EPHEMERAL_THRESHOLD_NS;
@@ -184,6 +198,8 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
     consumer_config_set_level(config, config->arena);
     if (config->name.len == 0) /* as it was created */
         config->name = old.name;
+    if (jetstream_is_clustered(set->stream->js))
+        set_threshold(config, consumer->is_durable);
     ApiError error = check_existing(set, consumer, draft, &old);
     if (api_failed(error)) {
         draft_fail(draft, error);
@@ -272,7 +288,7 @@ static bool overlaps_one_in_flight(ConsumerSet *set, const ConsumerConfig *confi
 static bool is_on_the_brink(const ConsumerSet *set) {
     int64_t max = consumers_max(set->stream);
     size_t count = consumer_set_visible_count(set);
-    return max > 0 && count < (size_t)max && count + set->creating.len >= (size_t)max;
+    return max > 0 && count + set->creating.len >= (size_t)max && !has_at_least(set, (size_t)max);
 }
 
 /* Whether what is in flight may change what to say to the draft. */

@@ -156,6 +156,12 @@ ConsumerSet *consumer_set_copy(ConsumerSet *set) {
     Status status = consumer_set_load(copy, buf_slice(&state));
     ASSERT(status == OK);
     buf_done(&state);
+    for (size_t i = 0; i < copy->all.len; i++) {
+        Consumer *to = copy->all.at[i];
+        const Consumer *from = consumer_set_find(set, consumer_name(to));
+        to->delivered_at_ns = from->delivered_at_ns;
+        to->acked_at_ns = from->acked_at_ns;
+    }
     return copy;
 }
 

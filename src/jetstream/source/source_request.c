@@ -359,7 +359,12 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
     source->lag = answer.num_pending;
     source->failures = 0;
     source->state = SOURCE_RUNNING;
-    if (source->has_missed) {
+    /* A subscriber makes a named consumer deliver at once, so what came early is mostly from before
+     * the reset. The reset numbers deliveries from 1 again, and a gap shows if it was not. */
+    if (source->has_missed && source->config->has_consumer) {
+        source->dseq = 0;
+        source->has_dseq = true;
+    } else if (source->has_missed) {
         source_origin_restart(source);
         return;
     }
