@@ -174,7 +174,8 @@ static void a_lame_duck_says_so_and_closes_everyone(void **state) {
     for (int i = 0; i < 5; i++)
         peers[i] = login(&rig, LOGIN("", ""));
     Peer *informed = peer_open(&rig, NULL);
-    peer_send(informed, "CONNECT {\"verbose\":false,\"protocol\":1}\r\n");
+    peer_send(informed, "CONNECT {\"verbose\":false,\"protocol\":1}\r\nPING\r\n");
+    RIG_UNTIL(&rig, (peer_pump(informed), informed->got.len > 0));
     clients_lame_duck(rig.main, 20 * NS_PER_MS, 50 * NS_PER_MS, rig_on_done, &rig);
     RIG_UNTIL(&rig, rig.is_ended);
     for (int i = 0; i < 5; i++) {
