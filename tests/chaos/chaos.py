@@ -2,25 +2,28 @@
 """Real servers in network namespaces suffer one fault after the other while clients work. In the
 end all replicas must be equal, and hold what the clients were told.
 
-  chaos.py --binary PATH --layer libfaults.so [--rounds N] [--servers 5] [--seed N] [FAULT ...]"""
+  chaos.py --binary PATH --layer libfaults.so [--rounds N] [--servers 5 [--replicas 5]] [--seed N] [FAULT ...]
+  chaos.py --binary PATH --layer libfaults.so --kill-leader-for SECONDS"""
 
 import argparse
 import itertools
 import json
+import subprocess
 import sys
 import time
 import traceback
 from pathlib import Path
 
 sys.path[1:1] = [str(Path(__file__).resolve().parent.with_name(name)) for name in ("lib", "faults", "cluster")]
-from nemesis import FAULTS
+from nemesis import FAULTS, strike
 from network import INSIDE, enter_namespaces
-from nodes import Nodes
+from nodes import Node, Nodes
 from results import Results, add_options
 from server import until
 from workloads import Bucket, Clients, Ledger, Queue, header
 
 NAME = "nothing acknowledged is lost"
+KILL_EVERY_S = 5
 
 
 def read_stream(wire, stream):
@@ -50,7 +53,7 @@ def read_replica(nodes, node, stream):
 
 def verify(nodes, workload):
     stream = workload.config["name"]
-    nodes.ask(f"STREAM.UPDATE.{stream}", config_of(workload, subjects=[f"closed.{stream}"]))  # to late writes
+    nodes.ask(f"STREAM.UPDATE.{stream}", config_of(nodes, workload, subjects=[f"closed.{stream}"]))  # to late writes
     first, *others = (read_replica(nodes, node, stream) for node in nodes.group(stream))
     for other in others:
         assert other == first, f"replicas of {stream} differ at {sorted(dict(first.items() ^ other.items()))}"
@@ -58,15 +61,34 @@ def verify(nodes, workload):
     print(f"{stream}: {len(workload.acknowledged)} writes acknowledged, replicas equal", flush=True)
 
 
-def config_of(workload, **changes):
-    return {**workload.config, "num_replicas": 3, "allow_direct": True, **changes}
+def config_of(nodes, workload, **changes):
+    return {**workload.config, "num_replicas": nodes.replicas, "allow_direct": True, **changes}
+
+
+def longest_wait(ledger, since):
+    return max(b - a for a, b in itertools.pairwise(ledger.times[since:]))
+
+
+def kill_leaders(nodes, ledger, work, seconds):
+    """The leader of the ledger dies at a steady beat, and is started again when another one serves."""
+    waits, began = [], time.monotonic()
+    while time.monotonic() < began + seconds:
+        victim, before = nodes.group(ledger.config["name"])[0], len(ledger.times) - 1
+        victim.end(Node.kill)
+        work()
+        waits.append(longest_wait(ledger, before))
+        nodes.heal()
+        time.sleep(max(0, began + len(waits) * KILL_EVERY_S - time.monotonic()))
+    waits.sort()
+    median, p99 = waits[len(waits) // 2], waits[len(waits) * 99 // 100]
+    print(f"{len(waits)} leaders killed; waits: median {median:.2f} s, p99 {p99:.2f} s, longest {waits[-1]:.2f} s")
 
 
 def suffer(nodes, options):
     ledger, *_ = workloads = Ledger(), Queue(), Bucket()
     nodes.heal()
     for workload in workloads:
-        nodes.ask("STREAM.CREATE." + workload.config["name"], config_of(workload))
+        nodes.ask("STREAM.CREATE." + workload.config["name"], config_of(nodes, workload))
     nodes.ask("CONSUMER.CREATE.QUEUE.worker", {"stream_name": "QUEUE", "config": Queue.consumer})
     clients = Clients(nodes, workloads, 1 / options.rate)
 
@@ -82,18 +104,19 @@ def suffer(nodes, options):
         until(lambda: not stalled(), lambda: f"acknowledgements of {stalled()}")
 
     work()
-    plan = (options.faults or list(FAULTS)) * options.rounds
+    if options.kill_leader_for:
+        kill_leaders(nodes, ledger, work, options.kill_leader_for)
+    plan = (options.faults or ([] if options.kill_leader_for else list(FAULTS))) * options.rounds
     nodes.chance.shuffle(plan)
     for name in plan:
         groups = [nodes.group(workload.config["name"]) for workload in workloads]
         victim = nodes.chance.choice([groups[0][0], nodes.chance.choice(groups)[0], nodes.chance.choice(nodes)])
         print(f"{time.strftime('%T')} {name}, {victim.name}: ", end="", flush=True)
         before = len(ledger.times) - 1
-        FAULTS[name](nodes, victim, work)
+        strike(name, nodes, victim, work)
         nodes.heal()
         work(3)
-        longest = max(b - a for a, b in itertools.pairwise(ledger.times[before:]))
-        print(f"longest wait for an acknowledgement {longest:.2f} s", flush=True)
+        print(f"longest wait for an acknowledgement {longest_wait(ledger, before):.2f} s", flush=True)
     clients.stop()
     for workload in workloads:
         verify(nodes, workload)
@@ -107,6 +130,8 @@ def main():
     parser.add_argument("--layer", required=True, type=lambda path: str(Path(path).absolute()))
     parser.add_argument("--rounds", type=int, default=1, help="of each fault")
     parser.add_argument("--servers", type=int, default=3, choices=(3, 4, 5))
+    parser.add_argument("--replicas", type=int, default=3, choices=(3, 5), help="with 5, faults hit two servers")
+    parser.add_argument("--kill-leader-for", type=float, metavar="SECONDS", help=f"every {KILL_EVERY_S} s")
     parser.add_argument("--seed", type=int, default=1, help="of the order of faults and their victims")
     parser.add_argument("--rate", type=float, default=20, help="operations a second of each client")
     parser.add_argument("--writes", type=int, default=10, help="of each workload while a fault lasts")
@@ -116,12 +141,16 @@ def main():
     options = parser.parse_args()
     if unknown := set(options.faults) - set(FAULTS):
         parser.error(f"no such fault: {unknown.pop()}")
+    if options.replicas > options.servers:
+        parser.error("more replicas than servers")
+    if not options.inside:  # the namespaces reach no registry
+        subprocess.run(["go", "mod", "download"], cwd=Path(__file__).with_name("linearizable"), check=True)
     obstacle = enter_namespaces()
     results = Results(options.results)
     if obstacle:
         results.skipped(NAME, obstacle)
         return results.end()
-    nodes = Nodes(options.binary, options.layer, options.servers, options.seed)
+    nodes = Nodes(options.binary, options.layer, options.servers, options.replicas, options.seed)
     try:
         suffer(nodes, options)
     except Exception:

@@ -9,7 +9,7 @@ from layer import DURABLE, SYNC, TORN, WAIT, WRITE
 from nodes import Node
 from server import until
 
-FAULTS = {}
+FAULTS, LOCAL_FAULTS = {}, []
 
 
 def fault(function):
@@ -17,26 +17,42 @@ def fault(function):
     return function
 
 
-@fault
+def local_fault(function):
+    """One that harms its victim alone."""
+    LOCAL_FAULTS.append(function)
+    return fault(function)
+
+
+def strike(name, nodes, victim, work):
+    """Five replicas bear two failures: while a local fault lasts, any such fault hits a second server."""
+    if nodes.replicas < 5 or FAULTS[name] not in LOCAL_FAULTS:
+        FAULTS[name](nodes, victim, work)
+        return
+    second, other = nodes.chance.choice(LOCAL_FAULTS), nodes.chance.choice(nodes.but(victim))
+    print(f"and {second.__name__}, {other.name}: ", end="", flush=True)
+    FAULTS[name](nodes, victim, lambda: second(nodes, other, work))
+
+
+@local_fault
 def kill(nodes, victim, work):
     victim.end(Node.kill)
     work()
 
 
-@fault
+@local_fault
 def pause(nodes, victim, work):
     victim.signal(signal.SIGSTOP)
     work()
 
 
-@fault
+@local_fault
 def partition(nodes, victim, work):
     for other in nodes.but(victim):
         nodes.network.part(victim, other)
     work()
 
 
-@fault
+@local_fault
 def one_way_cut(nodes, victim, work):
     way = nodes.chance.choice((1, -1))
     for other in nodes.but(victim):
@@ -50,26 +66,26 @@ def one_link_cut(nodes, victim, work):
     work()
 
 
-@fault
+@local_fault
 def full_disk(nodes, victim, work):
     victim.full(True)
     until(victim.trouble, "it has used up its spare segments")
     work()
 
 
-@fault
+@local_fault
 def slow_disk(nodes, victim, work):
     victim.rule(SYNC | DURABLE, kind=WAIT, error=100)
     work()
 
 
-@fault
+@local_fault
 def failing_disk(nodes, victim, work):
     victim.rule(**nodes.chance.choice(({"ops": SYNC}, {"ops": WRITE}, {"ops": WRITE, "kind": TORN})))
     work()
 
 
-@fault
+@local_fault
 def power_cut(nodes, victim, work):
     victim.end(Node.cut)
     work()
@@ -109,7 +125,7 @@ def step_down(nodes, victim, work):
         nodes.ask(f"STREAM.LEADER.STEPDOWN.{stream}")
 
 
-@fault
+@local_fault
 def wiped_store(nodes, victim, work):
     kill(nodes, victim, work)
     shutil.rmtree(f"{victim.dir}/store")
@@ -117,10 +133,11 @@ def wiped_store(nodes, victim, work):
 
 @fault
 def member_change(nodes, victim, work):
-    """A stream gets other replicas, and then three again; each time a server is killed meanwhile."""
+    """A stream gets other replicas, and then its own number again; each time a server is killed meanwhile."""
     stream = nodes.chance.choice(nodes.ask("STREAM.NAMES")["streams"])
     config = nodes.ask(f"STREAM.INFO.{stream}")["config"]
-    for replicas in (nodes.chance.choice([n for n in (1, 2, 5) if n <= len(nodes)]), 3):
+    others = [n for n in (1, 2, 3, 5) if n <= len(nodes) and n != nodes.replicas]
+    for replicas in (nodes.chance.choice(others), nodes.replicas):
         nodes.ask(f"STREAM.UPDATE.{stream}", {**config, "num_replicas": replicas})
         nodes.chance.choice(nodes).end(Node.kill)
         nodes.heal()

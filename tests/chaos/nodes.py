@@ -65,9 +65,9 @@ class Node(FaultyServer):
 
 
 class Nodes(list):
-    def __init__(self, binary, layer, size, seed):
+    def __init__(self, binary, layer, size, replicas, seed):
         super().__init__(Node(binary, layer, at + 1, seed + at) for at in range(size))
-        self.network, self.chance = Network(), random.Random(seed)
+        self.network, self.chance, self.replicas = Network(), random.Random(seed), replicas
         for node in self:
             node.configure(self)
 
