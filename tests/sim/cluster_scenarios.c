@@ -8,6 +8,7 @@
 #include "cluster_sim.h"
 #include "cluster_watch.h"
 #include "disk_sim.h"
+#include "jetstream/catalog/catalog.h"
 #include "jetstream/stream/stream_write.h"
 #include "journal/replica_private.h"
 #include "link_sim.h"
@@ -70,6 +71,11 @@ static void cut_all_power(void) {
     for (unsigned n = 0; n < world.count; n++)
         server_end(n, END_POWER_CUT);
     fault_heal_all();
+}
+
+static bool leads_catalog(unsigned n) {
+    const JournalGroup *catalog = catalog_group(world.servers[n].all[0]->jetstream->catalog);
+    return journal_leader(catalog) == journal_replica(catalog);
 }
 
 static void checkpoint(unsigned n) {
@@ -242,6 +248,22 @@ static void old_entry_reaches_a_majority(void) {
     unplug(a);
     rejoin(b, c);
     publish_within(b, book, SETTLE_MS);
+    cluster_finish();
+}
+
+static void deposed_meta_leader_misses_a_stream(void) {
+    begin(5);
+    unsigned old = 0;
+    while (!leads_catalog(old))
+        old++;
+    unplug(old);
+    world.servers[old].is_paused = true;
+    world_run(ELECTIONS_MS);
+    book = client_new_book(BOOK_LOG, 3);
+    must(client_create((old + 1) % 5, book), "a create");
+    world.servers[old].is_paused = false;
+    (void)client_info(old, book);
+    (void)client_scale(old, book, 3);
     cluster_finish();
 }
 
@@ -492,6 +514,45 @@ static void members_change_in_a_partition(void) {
         world_run(100);
     }
     cluster_finish();
+}
+
+/* ---- founding ---- */
+
+static void run_until_promised(unsigned n) {
+    for (unsigned ms = 0; ms < SETTLE_MS && !server_has_promised(n); ms++)
+        world_step(1);
+}
+
+static void finish_founding(void) {
+    world_run(SETTLE_MS);
+    fault_heal_all();
+    watch_until_settled(SETTLE_MS);
+    book = cluster_make_book(BOOK_LOG, world.count);
+    cut_all_power();
+    cluster_finish();
+}
+
+/* Nobody hears of its promise, and the others found without it. */
+static void founder_is_cut_off(void) {
+    world_begin(3);
+    run_until_promised(0);
+    unplug(0);
+    if (pick(2))
+        restart(0, (ServerEnd)pick(3));
+    finish_founding();
+}
+
+/* Three of five are founders, and two of them promise. The third founds with the other two. */
+static void founders_are_split(void) {
+    world_begin(5);
+    unplug(3);
+    unplug(4);
+    run_until_promised(0);
+    unplug(2);
+    rejoin(2, 3);
+    rejoin(2, 4);
+    rejoin(3, 4);
+    finish_founding();
 }
 
 /* ---- stores that forget ---- */
@@ -780,6 +841,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(deposed_leader_steps_down),
     SCENARIO(voter_loses_power),
     SCENARIO(old_entry_reaches_a_majority),
+    SCENARIO(deposed_meta_leader_misses_a_stream),
     SCENARIO(memory_stream_waits_for_its_commit),
     SCENARIO(overwritten_tail_is_read_again),
     SCENARIO(put_then_get),
@@ -797,6 +859,8 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(majority_is_full),
     SCENARIO(one_three_one_three),
     SCENARIO(members_change_in_a_partition),
+    SCENARIO(founder_is_cut_off),
+    SCENARIO(founders_are_split),
     SCENARIO(wiped_store_votes),
     SCENARIO(restored_store_votes),
     SCENARIO(copied_store_has_no_witness),

@@ -12,6 +12,7 @@
 #include "cluster_watch.h"
 #include "disk_sim.h"
 #include "io/loop.h"
+#include "jetstream/catalog/catalog_private.h"
 #include "jetstream/start/jetstream.h"
 #include "journal/journal_private.h"
 #include "link_sim.h"
@@ -163,6 +164,10 @@ void server_publish(unsigned n, bool is_system, const Message *message) {
     prepare_input(server, server->port.home);
     (void)bus_publish(bus_account(server->port.home->bus, is_system), message->subject, message,
                       &server->port);
+}
+
+bool server_has_promised(unsigned n) {
+    return world.servers[n].all[0]->jetstream->catalog->members != NULL;
 }
 
 Stream *server_stream(unsigned n, const char *name) {

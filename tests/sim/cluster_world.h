@@ -58,5 +58,7 @@ void server_end(unsigned n, ServerEnd how);
 void server_checkpoint(unsigned n);
 /* A client of server n publishes; what comes for "r.<n>.>" goes to clients_on_message. */
 void server_publish(unsigned n, bool is_system, const Message *message);
+/* To a cluster (founding.h). */
+bool server_has_promised(unsigned n);
 /* Its replica of that stream, or NULL. Enters its machine. */
 Stream *server_stream(unsigned n, const char *name);

@@ -62,10 +62,11 @@ struct ApiCall {
     const FarServer *far;   /* private to api_pass_on */
     uint8_t hops;           /* servers that have passed it on */
     ApiStage stage;
-    uint64_t held_until_ns; /* 0, or it has waited for a leader: no longer than this */
-    bool is_unsure;         /* the answer says what is not certain yet (late_answer.h) */
-    bool has_waited;        /* all that was on its way in the account when it came is there */
-    char bytes[];           /* what the slices point into */
+    uint64_t held_until_ns;    /* 0, or it has waited for a leader: no longer than this */
+    bool is_unsure;            /* the answer says what is not certain yet (late_answer.h) */
+    bool has_waited;           /* all that was on its way in the account when it came is there */
+    bool is_absence_confirmed; /* of its stream, by a quorum of the meta group */
+    char bytes[];              /* what the slices point into */
 };
 
 /* A call that no client made: of the end of a restore. What it says goes to reply. */

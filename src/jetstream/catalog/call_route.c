@@ -19,7 +19,8 @@ static bool is_for_catalog(ApiCall *call) {
     }
     if (ref)
         return false;
-    if (catalog_route(catalog, call) || catalog_defer(catalog, call))
+    if (catalog_route(catalog, call) || catalog_defer(catalog, call) ||
+        catalog_confirm_absence(catalog, call))
         return true;
     if (place != API_STREAM || !asset_of_call(call))
         return false;
@@ -53,8 +54,11 @@ void api_run(ApiCall *call) {
     if (is_for_catalog(call) || is_for_far(call))
         return;
     Stream *stream = call->endpoint->place == API_STREAM ? api_call_stream(call) : NULL;
+    bool has_left = !stream && call->endpoint->place == API_STREAM &&
+                    jetstream_is_clustered(call->js) &&
+                    jetstream_find(call->js, call->account, call->stream);
 
-    if (stream && !stream->is_started) /* another server leads it, or none yet */
+    if (has_left || (stream && !stream->is_started)) /* another server leads it, or none yet */
         api_retry(call);
     else if (stream && call->endpoint->flags & API_SETTLED)
         stream_run_settled(stream, call);

@@ -113,6 +113,9 @@ void catalog_free(Catalog *catalog) {
     leads_done(&catalog->leads);
     catalog_hidden_done(catalog);
     members_free(catalog->members);
+    for (size_t i = 0; i < catalog->given_up.len; i++)
+        members_free(catalog->given_up.at[i]);
+    vec_done(&catalog->given_up);
     mem_free(catalog);
 }
 

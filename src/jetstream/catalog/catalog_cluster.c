@@ -2,6 +2,7 @@
  * the promise that makes a server a member (founding.h). */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
@@ -46,6 +47,7 @@ typedef struct __attribute__((packed)) InviteHead {
 typedef struct Neighbour {
     FoundingServer facts; /* its name is owned */
     uint64_t heard_ns;
+    bool has_begun;  /* it has a replica of its cluster's meta group */
     bool is_refused; /* the log has said so */
 } Neighbour;
 
@@ -57,7 +59,7 @@ struct CatalogCluster {
     uint64_t alone_since_ns, newest_ns; /* when the last of them came */
     uint64_t store;
     FoundingStep last_said;
-    bool is_promising;
+    bool is_promising, is_beginning;
     bool is_repeating; /* the server ended, or lost it, between its promise and the replica */
 };
 
@@ -146,6 +148,7 @@ static Neighbour *need_neighbour(CatalogCluster *cluster, Slice name) {
 }
 
 static void invite(const CatalogCluster *cluster, Slice name);
+static void judge_promise(CatalogCluster *cluster);
 
 typedef struct __attribute__((packed)) MemberSaid {
     uint32_t number;
@@ -243,6 +246,10 @@ static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
         .named = head.named,
         .has_streams = head.has_streams,
     };
+    if (body.len >= sizeof report.status)
+        memcpy(&report.status, body.ptr, sizeof report.status);
+    neighbour->has_begun = head.cluster && (report.status.seat || report.status.level == 1);
+    judge_promise(cluster);
     if (!catalog->members)
         return;
     report.tags = tags;
@@ -251,8 +258,6 @@ static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
     report.max_file = head.max_file;
     report.max_memory = head.max_memory;
     report.store = head.store;
-    if (body.len >= sizeof report.status)
-        memcpy(&report.status, body.ptr, sizeof report.status);
     const Member *member = members_report(catalog->members, &report, neighbour->heard_ns);
     if (member) {
         meta_seat_check(catalog, member);
@@ -363,8 +368,8 @@ bool catalog_is_founding(const Catalog *catalog) {
     return !own.has_streams && (cluster->count > 0 || own.named > 1);
 }
 
-/* It was cut off while it founded, and the others founded without it. Both meta groups use the same
- * replica ids, so this one must not speak. */
+/* Servers of an older release begin without waiting for promises, so the cluster may have been
+ * founded twice. Both meta groups use the same replica ids, so this one must not speak. */
 static void check_founders(const CatalogCluster *cluster) {
     Catalog *catalog = cluster->catalog;
     uint32_t foreign = 0;
@@ -384,6 +389,7 @@ static void on_timer(Timer *timer) {
     CatalogCluster *cluster = CONTAINER_OF(timer, CatalogCluster, timer);
     Worker *home = cluster->catalog->js->home;
 
+    judge_promise(cluster);
     tell_report(cluster);
     if (cluster->catalog->members) {
         check_founders(cluster);
@@ -413,14 +419,29 @@ static void learn_servers(Catalog *catalog, Slice body) {
         catalog_tell_servers(catalog);
 }
 
+static bool was_given_up(const Catalog *catalog, Slice invitation) {
+    for (size_t i = 0; invitation.len >= sizeof(InviteHead) && i < catalog->given_up.len; i++)
+        if (members_cluster(catalog->given_up.at[i]) == bytes_get_u64(invitation.ptr))
+            return true;
+    return false;
+}
+
 static void on_invite(CatalogCluster *cluster, Slice body) {
     FoundingServer own = own_facts(cluster);
+    if (was_given_up(cluster->catalog, body))
+        return;
     if (own.cluster == 0 && !own.has_streams && !cluster->is_promising)
         promise(cluster, body);
     else if (own.cluster == 0 && own.has_streams)
         say(cluster, FOUNDING_FOREIGN);
     else if (own.cluster != 0)
         learn_servers(cluster->catalog, body);
+}
+
+/* The log has entries of the meta group, and has lost the birth of its replica. */
+static bool has_lost_birth(const Catalog *catalog) {
+    return catalog->group.index_last > catalog->founding_index &&
+           catalog->group.index_last > CONSENSUS_FOUNDING_INDEX;
 }
 
 /* Nothing of the catalog is under way. */
@@ -437,10 +458,9 @@ static void on_drained(JournalGroup *group, void *cookie) {
         .stands_first = own == 1,
         .is_repeat = catalog->cluster->is_repeating,
     };
-    if (!birth.is_later &&
-        group->index_last > birth.index) { /* the log has lost the replica's birth */
+    if (!birth.is_later && group->index_last > birth.index) {
         birth.index = group->index_last;
-        birth.has_forgotten = true;
+        birth.has_forgotten = has_lost_birth(catalog);
     }
     Status status = journal_replicate(catalog->js->journal, group, &birth);
 
@@ -453,8 +473,52 @@ static void on_drained(JournalGroup *group, void *cookie) {
     journal_release(catalog->js->journal, group);
 }
 
-static void replicate(Catalog *catalog) {
-    journal_pause(catalog->js->journal, &catalog->group, on_drained, NULL);
+static FoundingTally count_promises(const CatalogCluster *cluster) {
+    const Catalog *catalog = cluster->catalog;
+    FoundingServer own = own_facts(cluster);
+    FoundingTally tally = {.founders = catalog->founders, .named = own.named, .promised = 1};
+
+    tally.has_begun = members_own_number(catalog->members) > catalog->founders || own.has_streams ||
+                      has_lost_birth(catalog);
+    for (size_t i = 0; i < cluster->count; i++) {
+        const Neighbour *other = &cluster->all[i];
+        const Member *member = members_find_peer(catalog->members, other->facts.name);
+        if (catalog->js->home->now_ns - other->heard_ns >= NEIGHBOUR_SILENCE_NS)
+            continue;
+        if (other->facts.cluster == own.cluster) {
+            tally.promised++;
+            tally.has_begun |= other->has_begun;
+        } else {
+            tally.refused +=
+                member && (other->facts.cluster || member->store != other->facts.store);
+            tally.has_other_begun |= other->has_begun;
+        }
+    }
+    return tally;
+}
+
+/* Workers may still point to its servers. */
+static void give_up_promise(Catalog *catalog) {
+    vec_push(&catalog->given_up, catalog->members);
+    catalog->members = NULL;
+}
+
+/* A promise leads to a replica of the meta group, or is given up. */
+static void judge_promise(CatalogCluster *cluster) {
+    Catalog *catalog = cluster->catalog;
+
+    if (!catalog->members || catalog->group.replica || cluster->is_beginning)
+        return;
+    const FoundingTally tally = count_promises(cluster);
+    FoundingFate fate = founding_judge(&tally);
+    if (fate == FOUNDING_BEGINS) {
+        cluster->is_beginning = true;
+        journal_pause(catalog->js->journal, &catalog->group, on_drained, NULL);
+    } else if (fate == FOUNDING_FAILS) {
+        LOG_INFO("JetStream gives up a cluster that never began", "servers=%u", catalog->founders);
+        give_up_promise(catalog);
+        cluster->is_promising = cluster->is_repeating = false;
+    }
 }
 
 Status catalog_load_promise(Catalog *catalog, Slice from) {
@@ -494,13 +558,17 @@ void catalog_refuse_promise(Catalog *catalog) {
 }
 
 void catalog_apply_promise(Catalog *catalog, const Record *record) {
-    if (catalog->members)
+    if (catalog->group.replica)
         return;
-    if (catalog_load_promise(catalog, record->payload) != OK)
+    if (catalog->members) /* in recovery: the promise before was given up */
+        give_up_promise(catalog);
+    if (catalog_load_promise(catalog, record->payload) != OK) {
         LOG_ERR("promise to a cluster not understood", "index=%llu",
                 (unsigned long long)record->index);
-    else if (catalog->cluster)
-        replicate(catalog);
+    } else if (catalog->cluster) {
+        judge_promise(catalog->cluster);
+        tell_report(catalog->cluster);
+    }
 }
 
 /* ---- from and to the others ---- */
@@ -557,8 +625,8 @@ void catalog_join_cluster(Catalog *catalog) {
     catalog->cluster = cluster;
     reconciler_start(catalog);
     cluster->is_repeating = catalog->members && !catalog->group.replica;
-    if (cluster->is_repeating)
-        replicate(catalog);
+    if (catalog->assets.len) /* its streams do not wait for the timer */
+        judge_promise(cluster);
 }
 
 void catalog_leave_cluster(Catalog *catalog) {

@@ -6,6 +6,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/reassign.h"
+#include "journal/replica.h"
 
 /* So long a call waits for a leader of the catalog. */
 #define LEADER_WAIT_NS ((uint64_t)4 * NS_PER_S)
@@ -41,7 +42,17 @@ typedef struct Held {
     Link link; /* in catalog->held */
     ApiCall *call;
     bool lacks_servers; /* to place a stream on, instead */
+    JournalRead read;   /* catalog_confirm_absence */
+    uint64_t term;      /* in which its stream was missing */
 } Held;
+
+static ApiCall *end_held(Held *held) {
+    ApiCall *call = held->call;
+    list_remove(&held->link);
+    list_remove(&held->read.link);
+    mem_free(held);
+    return call;
+}
 
 static void set_timer(Catalog *catalog) {
     uint64_t first_ns = UINT64_MAX;
@@ -82,6 +93,7 @@ static void refuse_held(const Catalog *catalog, ApiCall *call) {
 void catalog_hold(Catalog *catalog, ApiCall *call) {
     Held *held = mem_zalloc(sizeof *held);
     held->call = call;
+    link_init(&held->read.link);
     if (call->held_until_ns == 0)
         call->held_until_ns = catalog->js->home->now_ns +
                               (is_for_offline(catalog, call) ? OFFLINE_WAIT_NS : LEADER_WAIT_NS);
@@ -98,6 +110,33 @@ bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error) {
         return false;
     catalog_hold(catalog, call);
     CONTAINER_OF(catalog->held.prev, Held, link)->lacks_servers = true;
+    return true;
+}
+
+static void on_absence_confirmed(JournalRead *read) {
+    Held *held = CONTAINER_OF(read, Held, read);
+    bool has_led_since = held->term == journal_term(&held->call->js->catalog->group);
+    ApiCall *call = end_held(held);
+
+    call->is_absence_confirmed = has_led_since;
+    if (has_led_since && asset_of_call(call)) /* a later call has made the stream */
+        api_reply_error(call, api_error(JSStreamNotFoundErr));
+    else
+        api_run(call);
+}
+
+bool catalog_confirm_absence(Catalog *catalog, ApiCall *call) {
+    void (*run)(ApiCall *) = call->endpoint->run;
+
+    if (!catalog->group.replica || call->is_absence_confirmed || call->stream.len == 0 ||
+        run == catalog_on_stream_create || run == catalog_on_stream_restore ||
+        run == catalog_on_account_purge || !catalog_is_leading(catalog) || asset_of_call(call))
+        return false;
+    catalog_hold(catalog, call);
+    Held *held = CONTAINER_OF(catalog->held.prev, Held, link);
+    held->term = journal_term(&catalog->group);
+    held->read.ready = on_absence_confirmed;
+    journal_confirm(catalog->js->journal, &catalog->group, &held->read);
     return true;
 }
 
@@ -122,12 +161,8 @@ static bool answer_by_own_copy(Catalog *catalog, ApiCall *call) {
 }
 
 static void run_all(List *due) {
-    for (Link *link; (link = list_pop_front(due)) != NULL;) {
-        Held *held = CONTAINER_OF(link, Held, link);
-        ApiCall *call = held->call;
-        mem_free(held);
-        api_run(call);
-    }
+    for (Link *link; (link = list_pop_front(due)) != NULL;)
+        api_run(end_held(CONTAINER_OF(link, Held, link)));
 }
 
 void catalog_place_again(Catalog *catalog) {
@@ -152,8 +187,7 @@ void catalog_on_held_timer(Timer *timer) {
         ApiCall *call = held->call;
         if (call->held_until_ns > now_ns)
             continue;
-        list_remove(link);
-        mem_free(held);
+        (void)end_held(held);
         if (!answer_by_own_copy(catalog, call))
             refuse_held(catalog, call);
     }
@@ -165,8 +199,8 @@ static void release(Catalog *catalog, const Asset *asset) {
     List due;
     list_init(&due);
     LIST_FOR_EACH(link, &catalog->held) {
-        const ApiCall *call = CONTAINER_OF(link, Held, link)->call;
-        if (asset && !call_names(call, asset))
+        const Held *held = CONTAINER_OF(link, Held, link);
+        if (asset && (held->term || !call_names(held->call, asset)))
             continue;
         list_remove(link);
         list_push_back(&due, link);
@@ -197,11 +231,8 @@ void catalog_on_leader(Catalog *catalog, uint32_t number) {
 
 void catalog_drop_held(Catalog *catalog) {
     timer_cancel(catalog->js->home, &catalog->held_timer);
-    for (Link *link; (link = list_pop_front(&catalog->held)) != NULL;) {
-        Held *held = CONTAINER_OF(link, Held, link);
-        api_drop(held->call);
-        mem_free(held);
-    }
+    for (Link *link; (link = list_pop_front(&catalog->held)) != NULL;)
+        api_drop(end_held(CONTAINER_OF(link, Held, link)));
 }
 
 /* The entry is applied here: whoever leads the stream answers. */

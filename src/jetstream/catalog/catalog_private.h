@@ -96,13 +96,14 @@ struct Catalog {
     List proposals;      /* Proposal: appended, not applied yet */
     List deferred;       /* calls that wait for those (catalog_settle.c) */
     bool is_started;
-    struct Txns *txns;             /* txn.c; NULL until the first */
-    Members *members;              /* members.h; NULL: this server is alone */
-    CatalogCluster *cluster;       /* catalog_cluster.c; NULL: it stays alone */
-    uint64_t founding_index;       /* at which the entries of the cluster began, */
-    uint32_t founders;             /* with so many servers */
-    Map64 loads;                   /* server -> ServerLoad */
-    List unsettled;                /* Asset: its replicas change, or should */
+    struct Txns *txns;       /* txn.c; NULL until the first */
+    Members *members;        /* members.h; NULL: this server is alone */
+    VEC(Members *) given_up; /* clusters that it had promised itself to, and that never began */
+    CatalogCluster *cluster; /* catalog_cluster.c; NULL: it stays alone */
+    uint64_t founding_index; /* at which the entries of the cluster began, */
+    uint32_t founders;       /* with so many servers */
+    Map64 loads;             /* server -> ServerLoad */
+    List unsettled;          /* Asset: its replicas change, or should */
     struct Reconciler *reconciler; /* with cluster */
     MetaSeat seat;
     bool has_changed_members; /* its state needs a release of level 2 */
@@ -262,6 +263,10 @@ void catalog_drop_held(Catalog *catalog);
 void catalog_let_answer(Catalog *catalog, ApiCall *call);
 /* Takes call: it runs again when somebody leads. */
 void catalog_hold(Catalog *catalog, ApiCall *call);
+/* A meta leader may be deposed without knowing it, so it says "stream not found" only after a
+ * quorum has confirmed its lead. True: the call names a stream that is missing, and waits for that.
+ */
+bool catalog_confirm_absence(Catalog *catalog, ApiCall *call);
 /* True: took call, which failed with error for want of servers that are expected. It runs again
  * with each report, and fails as it did when it has waited for four seconds. */
 bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error);

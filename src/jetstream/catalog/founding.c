@@ -35,3 +35,17 @@ FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *ot
         out_members[(*out_count)++] = i;
     return FOUNDING_FOUND;
 }
+
+/* The founder may have known of fewer servers than this one does. */
+static bool are_enough(const FoundingTally *tally, uint32_t promises) {
+    return promises >= tally->founders ||
+           (promises * 2 > tally->founders && promises * 2 > tally->named);
+}
+
+FoundingFate founding_judge(const FoundingTally *tally) {
+    if (tally->has_begun || are_enough(tally, tally->promised))
+        return FOUNDING_BEGINS;
+    if (tally->has_other_begun || !are_enough(tally, tally->founders - tally->refused))
+        return FOUNDING_FAILS;
+    return FOUNDING_IS_OPEN;
+}

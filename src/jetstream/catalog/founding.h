@@ -1,8 +1,8 @@
 /* Founding: when servers that share a cluster's name make a meta group of their own, and who is in
- * it. Each server promises itself to one cluster, once, before it says so to anybody; whoever has
- * promised asks the others that are named in it. A cluster is founded by more than half of the
- * servers that its founder was told of, so that no two can come about side by side. Who comes later
- * joins. Pure: no clock, no I/O. */
+ * it. A server promises itself to one cluster at a time, durably, before it says so to anybody;
+ * whoever has promised asks the others that are named in it. The meta group begins when more than
+ * half of the configured servers have promised, so no two begin side by side. A server whose
+ * cluster cannot begin any more is free again. Who comes later joins. Pure: no clock, no I/O. */
 #pragma once
 
 #include <stdbool.h>
@@ -34,3 +34,15 @@ typedef enum FoundingStep {
  * stands for own; the founder first. With streams the founder is alone: others join it. */
 FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *others, size_t count,
                              bool is_settled, size_t *out_members, size_t *out_count);
+
+/* What a server knows of the cluster that it has promised itself to. */
+typedef struct FoundingTally {
+    uint32_t founders, named;
+    uint32_t promised;               /* founders, itself included */
+    uint32_t refused;                /* founders that have another cluster, or another store */
+    bool has_begun, has_other_begun; /* some server has a replica of this meta group; of another */
+} FoundingTally;
+
+typedef enum FoundingFate { FOUNDING_IS_OPEN, FOUNDING_BEGINS, FOUNDING_FAILS } FoundingFate;
+
+FoundingFate founding_judge(const FoundingTally *tally);

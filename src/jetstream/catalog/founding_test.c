@@ -51,9 +51,30 @@ static void one_server_founds_with_most_of_those_it_was_told_of(void **state) {
     }
 }
 
+static void a_cluster_begins_with_the_promises_of_most_servers(void **state) {
+    const struct {
+        FoundingTally tally;
+        FoundingFate want;
+    } cases[] = {
+        {{.founders = 3, .named = 3, .promised = 1}, FOUNDING_IS_OPEN},
+        {{.founders = 3, .named = 3, .promised = 2}, FOUNDING_BEGINS},
+        {{.founders = 3, .named = 5, .promised = 2}, FOUNDING_IS_OPEN},
+        {{.founders = 3, .named = 1, .promised = 1}, FOUNDING_IS_OPEN},
+        {{.founders = 2, .named = 5, .promised = 2}, FOUNDING_BEGINS},
+        {{.founders = 3, .named = 3, .promised = 1, .has_begun = true}, FOUNDING_BEGINS},
+        {{.founders = 3, .named = 3, .promised = 1, .has_other_begun = true}, FOUNDING_FAILS},
+        {{.founders = 3, .named = 3, .promised = 1, .refused = 1}, FOUNDING_IS_OPEN},
+        {{.founders = 3, .named = 5, .promised = 2, .refused = 1}, FOUNDING_FAILS},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+        if (founding_judge(&cases[i].tally) != cases[i].want)
+            fail_msg("case %zu", i);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_server_founds_with_most_of_those_it_was_told_of),
+        cmocka_unit_test(a_cluster_begins_with_the_promises_of_most_servers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
