@@ -221,7 +221,7 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
                     const ProposalContext *context, bool is_small) {
     ASSERT_HOME(journal);
     if (__builtin_expect(group->pause != NULL, 0)) {
-        journal_keep_held(group, draft, context, is_small, false);
+        journal_keep_held(journal, group, draft, context, is_small, false);
         return;
     }
     Status why = refusal(journal, group, draft, is_small);
@@ -246,7 +246,7 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
 void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
                   const ProposalContext *context, bool is_small) {
     if (group->pause != NULL) { /* it may be a replica when it is released */
-        journal_keep_held(group, draft, context, is_small, true);
+        journal_keep_held(journal, group, draft, context, is_small, true);
         return;
     }
     if (group->replica == NULL) {

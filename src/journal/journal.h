@@ -153,8 +153,8 @@ struct JournalGroup {
     struct Replica *replica; /* NULL: the only copy */
     /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
     uint64_t fill_index, fill_term;
-    GroupPause *pause;     /* not NULL: held */
-    uint64_t held;         /* entries that wait for the release; in_flight counts them too */
+    GroupPause *pause;     /* not NULL: what is appended waits */
+    uint64_t held;         /* those entries, and reserved places; in_flight counts them too */
     GroupBacklog *backlog; /* not NULL: an entry is being applied in steps, others wait for it */
     Link link;             /* in the journal's list of groups */
     /* Recovery, set by the group: not 0: its records count from the birth of that replica on. */
@@ -254,8 +254,8 @@ void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
 void journal_apply_again(Journal *journal, JournalGroup *group);
 
 /* Holds group, which is not held: entries appended from now on wait, in their order, until
- * journal_release. Calls drained once, maybe at once, when nothing else is in flight, nor waits at
- * a gate since before. */
+ * journal_release. Calls drained once, maybe at once, when nothing else is in flight, and no place
+ * is reserved since before. */
 void journal_pause(Journal *journal, JournalGroup *group,
                    void (*drained)(JournalGroup *group, void *cookie), void *cookie);
 void journal_release(Journal *journal, JournalGroup *group);
@@ -264,14 +264,16 @@ bool journal_is_held(const JournalGroup *group);
 void journal_append_held(Journal *journal, JournalGroup *group, const Record *draft,
                          const ProposalContext *context, bool is_small);
 
-/* What becomes of a draft takes longer to find out: it waits, and with it what is appended later.
- * decide is called by journal_ungate (or journal_release), and appends what the draft stands for;
- * false: not yet. */
-typedef bool GroupDecide(JournalGroup *group, const Record *draft, const ProposalContext *context);
-void journal_gate(Journal *journal, JournalGroup *group, const Record *draft,
-                  const ProposalContext *context, GroupDecide *decide);
-/* Asks again. */
-void journal_ungate(Journal *journal, JournalGroup *group);
+/* Reserves a place in the order of group for entries that the caller does not know yet: entries
+ * appended from now on wait behind it. When the place is first, the caller fills it with
+ * journal_append_held and leaves it. at_front runs when the end of a hold has made it first. */
+void journal_reserve_place(Journal *journal, JournalGroup *group, Task *at_front);
+bool journal_is_reserved_first(const JournalGroup *group);
+void journal_leave_place(Journal *journal, JournalGroup *group);
+
+/* For callers that keep a proposal: copies what it borrows to proposal_bytes at to. */
+size_t proposal_bytes(const Record *draft, const ProposalContext *context);
+void proposal_keep(Record *draft, ProposalContext *context, char *to);
 
 /* Reads for this worker; see store/log/log.h. */
 LogReader *journal_reader(Journal *journal);

@@ -1,67 +1,142 @@
-/* Groups that are held, or gated: what is appended meanwhile waits. */
+/* Groups whose entries wait before they are appended: behind a hold, or behind a reserved place. */
 #include <string.h>
 
 #include "base/mem.h"
 #include "journal/journal_private.h"
 
-/* What waits: an entry; one that is to be decided on; or where a hold begins. */
+typedef enum HeldKind { HELD_ENTRY, HELD_NOTE, HELD_RESERVED, HELD_HOLD } HeldKind;
+
 typedef struct HeldEntry {
-    struct HeldEntry *next;
+    Link link; /* in GroupPause.waiting */
+    HeldKind kind;
+    Task *at_front; /* HELD_RESERVED */
     Record record;
     ProposalContext context;
-    GroupDecide *decide; /* NULL: it is appended as it is */
-    bool is_small, is_note;
-    bool is_hold;
-    void (*drained)(JournalGroup *group, void *cookie); /* of a hold */
-    void *cookie;
+    bool is_small;
     char bytes[];
 } HeldEntry;
 
-static GroupPause *begin(Journal *journal, JournalGroup *group) {
-    GroupPause *pause = mem_zalloc(sizeof *pause);
-    pause->group = group;
-    list_push_back(&journal->holds, &pause->link);
-    group->pause = pause;
-    return pause;
+/* NULL: nothing waits. */
+static HeldEntry *first_of(const JournalGroup *group) {
+    const GroupPause *pause = group->pause;
+    return pause && !list_is_empty(&pause->waiting)
+               ? CONTAINER_OF(pause->waiting.next, HeldEntry, link)
+               : NULL;
 }
 
-static void push(GroupPause *pause, HeldEntry *entry) {
-    if (pause->last)
-        pause->last->next = entry;
-    else
-        pause->first = entry;
-    pause->last = entry;
+static HeldEntry *push(Journal *journal, JournalGroup *group, HeldKind kind, size_t bytes) {
+    if (!group->pause) {
+        group->pause = mem_zalloc(sizeof *group->pause);
+        group->pause->group = group;
+        list_init(&group->pause->waiting);
+        list_push_back(&journal->holds, &group->pause->link);
+    }
+    HeldEntry *entry = mem_alloc(sizeof *entry + bytes);
+    *entry = (HeldEntry){.kind = kind};
+    list_push_back(&group->pause->waiting, &entry->link);
+    group->held += kind != HELD_HOLD;
+    group->in_flight += kind != HELD_HOLD;
+    return entry;
 }
+
+static void take_out(JournalGroup *group, HeldEntry *entry) {
+    list_remove(&entry->link);
+    group->held -= entry->kind != HELD_HOLD;
+    group->in_flight -= entry->kind != HELD_HOLD;
+}
+
+static void end(JournalGroup *group) {
+    list_remove(&group->pause->link);
+    mem_free(group->pause);
+    group->pause = NULL;
+}
+
+void journal_keep_held(Journal *journal, JournalGroup *group, const Record *draft,
+                       const ProposalContext *context, bool is_small, bool is_note) {
+    ProposalContext given = context ? *context : (ProposalContext){0};
+    HeldEntry *entry =
+        push(journal, group, is_note ? HELD_NOTE : HELD_ENTRY, proposal_bytes(draft, &given));
+    entry->record = *draft;
+    entry->context = given;
+    entry->is_small = is_small;
+    proposal_keep(&entry->record, &entry->context, entry->bytes);
+}
+
+size_t proposal_bytes(const Record *draft, const ProposalContext *context) {
+    return draft->subject.len + draft->headers.len + draft->payload.len + context->data.len;
+}
+
+void proposal_keep(Record *draft, ProposalContext *context, char *to) {
+    Slice *const parts[] = {&draft->subject, &draft->headers, &draft->payload, &context->data};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        if (parts[i]->len)
+            memcpy(to, parts[i]->ptr, parts[i]->len);
+        parts[i]->ptr = to;
+        to += parts[i]->len;
+    }
+}
+
+void journal_append_held(Journal *journal, JournalGroup *group, const Record *draft,
+                         const ProposalContext *context, bool is_small) {
+    GroupPause *pause = group->pause;
+    group->pause = NULL;
+    journal_append(journal, group, draft, context, is_small);
+    group->pause = pause;
+}
+
+/* Removes obstacle, and appends what waits up to the next one. */
+static void go_on_without(Journal *journal, JournalGroup *group, HeldEntry *obstacle) {
+    GroupPause *pause = group->pause;
+    HeldEntry *entry;
+    take_out(group, obstacle);
+    mem_free(obstacle);
+    while ((entry = first_of(group)) && (entry->kind == HELD_ENTRY || entry->kind == HELD_NOTE)) {
+        take_out(group, entry);
+        group->pause = NULL;
+        if (entry->kind == HELD_NOTE)
+            journal_note(journal, group, &entry->record, &entry->context, entry->is_small);
+        else
+            journal_append(journal, group, &entry->record, &entry->context, entry->is_small);
+        group->pause = pause;
+        mem_free(entry);
+    }
+    if (!entry)
+        end(group);
+    else if (entry->kind == HELD_HOLD)
+        journal_check_holds(journal);
+}
+
+void journal_drop_pause(JournalGroup *group) {
+    for (HeldEntry *entry; (entry = first_of(group)); mem_free(entry)) {
+        take_out(group, entry);
+        if (entry->kind == HELD_ENTRY || entry->kind == HELD_NOTE)
+            group->ops->refused(group, &entry->record, &entry->context, ERR_CLOSED);
+    }
+    end(group);
+}
+
+/* --- holds --- */
 
 void journal_pause(Journal *journal, JournalGroup *group,
                    void (*drained)(JournalGroup *group, void *cookie), void *cookie) {
     ASSERT_HOME(journal);
     ASSERT(!journal_is_held(group));
-    GroupPause *pause = group->pause;
-    if (pause) { /* gated: behind what waits already */
-        HeldEntry *entry = mem_zalloc(sizeof *entry);
-        entry->is_hold = true;
-        entry->drained = drained;
-        entry->cookie = cookie;
-        push(pause, entry);
-        pause->is_held = true;
-        return;
-    }
-    pause = begin(journal, group);
-    pause->is_held = true;
-    pause->drained = drained;
-    pause->cookie = cookie;
+    HeldEntry *hold = push(journal, group, HELD_HOLD, 0);
+    group->pause->hold = hold;
+    group->pause->drained = drained;
+    group->pause->cookie = cookie;
     journal_check_holds(journal);
 }
 
 bool journal_is_held(const JournalGroup *group) {
-    return group->pause && group->pause->is_held;
+    return group->pause && group->pause->hold;
 }
 
 static GroupPause *next_drained(Journal *journal) {
     LIST_FOR_EACH(link, &journal->holds) {
         GroupPause *pause = CONTAINER_OF(link, GroupPause, link);
-        if (pause->drained && pause->group->in_flight == pause->group->held)
+        const JournalGroup *group = pause->group;
+        if (pause->drained && first_of(group) == pause->hold && group->in_flight == group->held)
             return pause;
     }
     return NULL;
@@ -76,138 +151,31 @@ void journal_check_holds(Journal *journal) {
     }
 }
 
-static HeldEntry *keep(JournalGroup *group, const Record *draft, const ProposalContext *context,
-                       bool is_small) {
-    Slice data = context ? context->data : (Slice){0};
-    HeldEntry *entry = mem_alloc(sizeof *entry + draft->subject.len + draft->headers.len +
-                                 draft->payload.len + data.len);
-    *entry = (HeldEntry){.record = *draft, .is_small = is_small};
-    if (context)
-        entry->context = *context;
-    Slice *const parts[] = {&entry->record.subject, &entry->record.headers, &entry->record.payload,
-                            &entry->context.data};
-    char *to = entry->bytes;
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        if (parts[i]->len)
-            memcpy(to, parts[i]->ptr, parts[i]->len);
-        parts[i]->ptr = to;
-        to += parts[i]->len;
-    }
-    push(group->pause, entry);
-    group->held++;
-    group->in_flight++;
-    return entry;
-}
-
-void journal_keep_held(JournalGroup *group, const Record *draft, const ProposalContext *context,
-                       bool is_small, bool is_note) {
-    keep(group, draft, context, is_small)->is_note = is_note;
-}
-
-void journal_gate(Journal *journal, JournalGroup *group, const Record *draft,
-                  const ProposalContext *context, GroupDecide *decide) {
-    ASSERT_HOME(journal);
-    if (!group->pause)
-        begin(journal, group)->is_gated = true;
-    keep(group, draft, context, false)->decide = decide;
-}
-
-static HeldEntry *end(JournalGroup *group) {
-    GroupPause *pause = group->pause;
-    HeldEntry *first = pause->first;
-    list_remove(&pause->link);
-    mem_free(pause);
-    group->pause = NULL;
-    group->in_flight -= group->held;
-    group->held = 0;
-    return first;
-}
-
-/* The rest of what waited waits on. */
-static GroupPause *begin_again(Journal *journal, JournalGroup *group, HeldEntry *rest) {
-    GroupPause *pause = begin(journal, group);
-    pause->first = rest;
-    for (HeldEntry *entry = rest; entry; entry = entry->next) {
-        pause->last = entry;
-        pause->is_held |= entry->is_hold;
-        group->held += !entry->is_hold;
-    }
-    group->in_flight += group->held;
-    return pause;
-}
-
-static void hold_now(Journal *journal, JournalGroup *group, HeldEntry *entry) {
-    GroupPause *pause = begin_again(journal, group, entry->next);
-    pause->is_held = true;
-    pause->drained = entry->drained;
-    pause->cookie = entry->cookie;
-    mem_free(entry);
-    journal_check_holds(journal);
-}
-
-/* Appends what waits, up to what cannot be decided yet, or where a hold begins. */
-static void go_on(Journal *journal, JournalGroup *group) {
-    for (HeldEntry *entry = end(group), *next; entry; entry = next) {
-        next = entry->next;
-        if (entry->is_hold) {
-            hold_now(journal, group, entry);
-            return;
-        }
-        if (entry->is_note) {
-            journal_note(journal, group, &entry->record, &entry->context, entry->is_small);
-        } else if (!entry->decide) {
-            journal_append(journal, group, &entry->record, &entry->context, entry->is_small);
-        } else if (!entry->decide(group, &entry->record, &entry->context)) {
-            begin_again(journal, group, entry)->is_gated = true;
-            return;
-        }
-        mem_free(entry);
-    }
-}
-
-/* It never came to be: what it waited for goes on alone. */
-static void cancel_hold(GroupPause *pause) {
-    HeldEntry *before = NULL, *entry = pause->first;
-    for (; !entry->is_hold; entry = entry->next)
-        before = entry;
-    if (before)
-        before->next = entry->next;
-    else
-        pause->first = entry->next;
-    if (pause->last == entry)
-        pause->last = before;
-    pause->is_held = false;
-    mem_free(entry);
-}
-
 void journal_release(Journal *journal, JournalGroup *group) {
     ASSERT_HOME(journal);
     ASSERT(journal_is_held(group));
-    if (group->pause->is_gated)
-        cancel_hold(group->pause);
-    else
-        go_on(journal, group);
+    HeldEntry *hold = group->pause->hold;
+    group->pause->hold = NULL;
+    group->pause->drained = NULL;
+    go_on_without(journal, group, hold);
+    if (journal_is_reserved_first(group))
+        worker_run_next_turn(journal->home, first_of(group)->at_front);
 }
 
-void journal_ungate(Journal *journal, JournalGroup *group) {
+/* --- reserved places --- */
+
+void journal_reserve_place(Journal *journal, JournalGroup *group, Task *at_front) {
     ASSERT_HOME(journal);
-    if (group->pause && group->pause->is_gated)
-        go_on(journal, group);
+    push(journal, group, HELD_RESERVED, 0)->at_front = at_front;
 }
 
-void journal_drop_pause(JournalGroup *group) {
-    for (HeldEntry *entry = end(group), *next; entry; entry = next) {
-        next = entry->next;
-        if (!entry->is_hold)
-            group->ops->refused(group, &entry->record, &entry->context, ERR_CLOSED);
-        mem_free(entry);
-    }
+bool journal_is_reserved_first(const JournalGroup *group) {
+    const HeldEntry *first = first_of(group);
+    return first && first->kind == HELD_RESERVED;
 }
 
-void journal_append_held(Journal *journal, JournalGroup *group, const Record *draft,
-                         const ProposalContext *context, bool is_small) {
-    GroupPause *pause = group->pause;
-    group->pause = NULL;
-    journal_append(journal, group, draft, context, is_small);
-    group->pause = pause;
+void journal_leave_place(Journal *journal, JournalGroup *group) {
+    ASSERT_HOME(journal);
+    ASSERT(journal_is_reserved_first(group));
+    go_on_without(journal, group, first_of(group));
 }

@@ -226,19 +226,17 @@ char *journal_reserve(Journal *journal, JournalGroup *group, size_t bytes, uint3
 /* The open batch of the log goes to it. */
 void journal_hand_over(Journal *journal);
 
-/* journal_pause.c */
+/* journal_hold.c */
 struct GroupPause {
     Link link; /* in Journal.holds */
     JournalGroup *group;
-    void (*drained)(JournalGroup *group,
-                    void *cookie); /* NULL: was called, or the hold has not begun */
+    List waiting;           /* HeldEntry */
+    struct HeldEntry *hold; /* among them, where journal_pause holds the group; NULL: it does not */
+    void (*drained)(JournalGroup *group, void *cookie); /* of the hold; NULL: it was called */
     void *cookie;
-    struct HeldEntry *first, *last;
-    bool is_held;  /* by journal_pause, even if it has not begun */
-    bool is_gated; /* the first entry is to be decided on */
 };
-void journal_keep_held(JournalGroup *group, const Record *draft, const ProposalContext *context,
-                       bool is_small, bool is_note);
+void journal_keep_held(Journal *journal, JournalGroup *group, const Record *draft,
+                       const ProposalContext *context, bool is_small, bool is_note);
 /* After entries were delivered. */
 void journal_check_holds(Journal *journal);
 /* The group leaves: what waits is refused. */

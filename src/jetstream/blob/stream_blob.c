@@ -252,7 +252,7 @@ void stream_blobs_give_back(Stream *stream) {
 void stream_blobs_new(Stream *stream) {
     stream->blobs = mem_zalloc(sizeof *stream->blobs);
     stream->blobs->stream = stream;
-    stream_blob_gate_init(stream);
+    stream_blob_put_init(stream);
     stream_blobs_configure(stream);
 }
 
@@ -260,7 +260,7 @@ void stream_blobs_free(Stream *stream) {
     StreamBlobs *blobs = stream->blobs;
     uint64_t seq;
     void *use;
-    stream_blob_gate_done(stream);
+    stream_blob_put_done(stream);
     stream->usage->blob_messages -= stream->blob_uses.len;
     stream->usage->blob_bytes -= blobs->bytes;
     for (size_t at = 0; map64_next(&stream->blob_uses, &at, &seq, &use);)

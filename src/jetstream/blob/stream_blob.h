@@ -1,4 +1,4 @@
-/* Chunks: large payloads of a file stream lie in the log once for each account, whichever streams
+/* Blobs: large payloads of a file stream lie in the log once for each account, whichever streams
  * and messages have them (store/log/blob_table.h). A publish of one becomes two entries, the blob
  * and behind it a small message that refers to it; or, when the account has that content already,
  * byte for byte, the message alone.
@@ -34,19 +34,15 @@ typedef struct StreamBlobs {
     FreshBlob fresh;
     Map64 kept; /* index -> Shared: whole messages on their way whose blob was known, for consumers
                    that wait for them */
-    Map64 flying;     /* first bytes of the hash -> Chunk on its way to the log */
-    uint64_t awaited; /* of these, what the first draft at the gate waits for, if is_awaiting */
+    Map64 flying;     /* first bytes of the hash -> Blob on its way to the log */
+    uint64_t awaited; /* of these, what the first of the waiting drafts waits for, if is_awaiting */
     bool is_awaiting;
     unsigned fetch_tries;           /* for the draft that is being decided on */
     struct FingerprintFetch *fetch; /* what it waits for otherwise; NULL: nothing */
-    size_t gate_bytes_left;         /* to be compared in this turn */
-    Task gate_task;
+    List waiting;                   /* drafts, each with a reserved place in the journal */
+    Task put_task;
     uint64_t lost_index; /* recovery: of the entry that the disk lost last */
 } StreamBlobs;
-
-/* stream_blob_put.c: what waits to be decided on. */
-void stream_blob_gate_init(Stream *stream);
-void stream_blob_gate_done(Stream *stream);
 
 void stream_blobs_new(Stream *stream);
 /* From the config and the options. */
@@ -67,6 +63,10 @@ static inline bool stream_may_blob(const Stream *stream, size_t payload_len) {
 bool stream_blob_submit(Stream *stream, const Record *draft, const ProposalContext *context);
 /* A blob that it appended, applied or refused. */
 void stream_blob_completed(Stream *stream, const Record *blob);
+/* The stream leaves its journal. */
+void stream_blob_refuse_waiting(Stream *stream);
+void stream_blob_put_init(Stream *stream);
+void stream_blob_put_done(Stream *stream);
 
 /* ---- stream_blob.c ---- */
 

@@ -1,6 +1,7 @@
 /* A large payload on its way to the journal: is it known? The fingerprint says what may be like it,
- * and then the bytes are compared. Those of a blob that has to be read first, or is on its way
- * itself, hold the group's gate until they are here, so that everything stays in its order. */
+ * and then the bytes are compared. When the other blob has to be read first, or is on its way
+ * itself, the draft waits here. It reserves its place in the journal, so that all keep their order.
+ */
 #include <string.h>
 
 #include "base/mem.h"
@@ -9,8 +10,8 @@
 #include "jetstream/message/copy_entry.h"
 
 enum {
-    /* Compared in one turn, of what waited at the gate. */
-    GATE_BYTES_PER_TURN = 2 * 1024 * 1024,
+    /* Compared in one turn, of the drafts that waited. */
+    WAITED_BYTES_PER_TURN = 2 * 1024 * 1024,
     /* What was read may be gone again when it is looked at; then the payload is written anew. */
     FETCH_TRIES_MAX = 2,
 };
@@ -20,7 +21,17 @@ struct FingerprintFetch {
     Stream *stream; /* NULL: it is gone */
     Blob *blob;     /* a reference */
     LogPosition place;
+    bool is_awaited; /* log_reader_fetch has returned, and a draft waits */
 };
+
+typedef struct WaitingDraft {
+    Link link; /* in StreamBlobs.waiting */
+    Record record;
+    ProposalContext context;
+    char bytes[];
+} WaitingDraft;
+
+static void put_waiting(Stream *stream);
 
 static BlobTable *table_of(const Stream *stream) {
     return stream->js->blobs;
@@ -36,44 +47,7 @@ static uint64_t key_of(const uint8_t *hash) {
     return key;
 }
 
-/* ---- the gate ---- */
-
-static void pump(Stream *stream) {
-    StreamBlobs *blobs = stream->blobs;
-    blobs->gate_bytes_left = GATE_BYTES_PER_TURN;
-    if (!blobs->fetch)
-        journal_ungate(stream->js->journal, &stream->group);
-}
-
-static void on_gate(Task *task) {
-    pump(CONTAINER_OF(task, StreamBlobs, gate_task)->stream);
-}
-
-void stream_blob_gate_init(Stream *stream) {
-    task_init(&stream->blobs->gate_task, on_gate);
-}
-
-void stream_blob_gate_done(Stream *stream) {
-    StreamBlobs *blobs = stream->blobs;
-    task_cancel(&blobs->gate_task);
-    map64_done(&blobs->flying);
-    if (!blobs->fetch)
-        return;
-    blob_unref(table_of(stream), blobs->fetch->blob);
-    blobs->fetch->stream = NULL;
-}
-
-void stream_blob_completed(Stream *stream, const Record *blob) {
-    StreamBlobs *blobs = stream->blobs;
-    if (blob->headers.len != RECORD_BLOB_ID_BYTES)
-        return; /* too large to be appended */
-    uint64_t key = key_of((const uint8_t *)blob->headers.ptr);
-    (void)map64_remove(&blobs->flying, key);
-    if (blobs->is_awaiting && blobs->awaited == key) {
-        blobs->is_awaiting = false;
-        pump(stream);
-    }
-}
+/* ---- reading a blob ---- */
 
 static void on_fetched(void *cookie, Status status) {
     struct FingerprintFetch *fetch = cookie;
@@ -86,17 +60,21 @@ static void on_fetched(void *cookie, Status status) {
             blob_mark_damaged(table, fetch->blob, fetch->place);
         blobs->fetch_tries = status == OK ? blobs->fetch_tries + 1 : FETCH_TRIES_MAX;
         blob_unref(table, fetch->blob);
-        pump(stream);
+        if (fetch->is_awaited)
+            put_waiting(stream);
     }
     mem_free(fetch);
 }
 
 static void fetch(Stream *stream, Blob *blob, const BlobPart *part) {
-    struct FingerprintFetch *fetch = mem_alloc(sizeof *fetch);
-    *fetch = (struct FingerprintFetch){stream, blob_ref(table_of(stream), blob), part->place};
-    stream->blobs->fetch = fetch;
+    StreamBlobs *blobs = stream->blobs;
+    blobs->fetch = mem_alloc(sizeof *blobs->fetch);
+    *blobs->fetch = (struct FingerprintFetch){
+        .stream = stream, .blob = blob_ref(table_of(stream), blob), .place = part->place};
     log_reader_fetch(journal_reader(stream->js->journal), part->place, part->bytes, on_fetched,
-                     fetch);
+                     blobs->fetch);
+    if (blobs->fetch)
+        blobs->fetch->is_awaited = true;
 }
 
 /* ---- the comparison ---- */
@@ -110,8 +88,7 @@ static Status compare(Stream *stream, Blob *blob, Slice payload) {
     Status status;
     while ((status = blob_read(stream, blob, &bytes, &owner, &part)) == ERR_AGAIN &&
            blobs->fetch_tries < FETCH_TRIES_MAX) {
-        if (!blobs->fetch)
-            fetch(stream, blob, &part);
+        fetch(stream, blob, &part);
         if (blobs->fetch) /* it may be back already */
             return ERR_AGAIN;
     }
@@ -124,7 +101,7 @@ static Status compare(Stream *stream, Blob *blob, Slice payload) {
 
 /* OK: *out_blob, a reference, has that content. ERR_NOT_FOUND: none has. ERR_AGAIN: it cannot be
  * told yet. */
-static Status sift(Stream *stream, const uint8_t *hash, Slice payload, Blob **out_blob) {
+static Status find_equal(Stream *stream, const uint8_t *hash, Slice payload, Blob **out_blob) {
     BlobTable *table = table_of(stream);
     Blob *candidates[BLOB_CANDIDATES_MAX];
     unsigned count =
@@ -158,11 +135,11 @@ static void append_blob(Stream *stream, const Record *draft, const Blob *blob) {
                      .time_ns = draft->time_ns,
                      .headers = slice_from(id, sizeof id),
                      .payload = content_of(draft)};
-    journal_append(stream->js->journal, &stream->group, &record,
-                   &(ProposalContext){.kind = PROPOSED_BLOB}, false);
+    journal_append_held(stream->js->journal, &stream->group, &record,
+                        &(ProposalContext){.kind = PROPOSED_BLOB}, false);
 }
 
-/* Who waits for it shall not have to read what is here now. */
+/* Consumers that wait for the message shall not have to read what is here now. */
 static void keep(Stream *stream, uint64_t index, const Record *draft) {
     const Slice parts[] = {draft->subject, draft->headers, content_of(draft)};
     Shared *kept = shared_new(draft->subject.len + draft->headers.len + parts[2].len);
@@ -189,7 +166,7 @@ static void append_message(Stream *stream, const Record *draft, const ProposalCo
     message.flags |= RECORD_REF;
     message.payload = slice_from(payload, prefix_len + RECORD_REF_BYTES);
     uint64_t before = stream->group.index_last;
-    journal_append(stream->js->journal, &stream->group, &message, context, false);
+    journal_append_held(stream->js->journal, &stream->group, &message, context, false);
     bool is_appended = stream->group.index_last == before + 1; /* not refused */
     if (is_appended && spot.place && consumer_set_wants(stream->consumers, draft->subject))
         keep(stream, before + 1, draft);
@@ -208,7 +185,7 @@ static bool put(Stream *stream, const Record *draft, const ProposalContext *cont
         blobs->awaited = key_of(hash);
         return false;
     }
-    Status status = sift(stream, hash, content, &blob);
+    Status status = find_equal(stream, hash, content, &blob);
     if (status == ERR_AGAIN)
         return false;
     blobs->fetch_tries = 0;
@@ -225,19 +202,14 @@ static bool put(Stream *stream, const Record *draft, const ProposalContext *cont
     return true;
 }
 
-/* GroupDecide. */
-static bool decide(JournalGroup *group, const Record *draft, const ProposalContext *context) {
-    Stream *stream = (Stream *)group;
-    StreamBlobs *blobs = stream->blobs;
-    if (blobs->fetch)
-        return false;
-    if (blobs->gate_bytes_left == 0) {
-        worker_run_next_turn(group->home, &blobs->gate_task);
-        return false;
-    }
-    size_t len = draft->payload.len;
-    blobs->gate_bytes_left -= len < blobs->gate_bytes_left ? len : blobs->gate_bytes_left;
-    return put(stream, draft, context);
+/* ---- drafts that wait ---- */
+
+static void wait_in_line(Stream *stream, const Record *draft, const ProposalContext *context) {
+    WaitingDraft *waiting = mem_alloc(sizeof *waiting + proposal_bytes(draft, context));
+    *waiting = (WaitingDraft){.record = *draft, .context = *context};
+    proposal_keep(&waiting->record, &waiting->context, waiting->bytes);
+    list_push_back(&stream->blobs->waiting, &waiting->link);
+    journal_reserve_place(stream->js->journal, &stream->group, &stream->blobs->put_task);
 }
 
 bool stream_blob_submit(Stream *stream, const Record *draft, const ProposalContext *context) {
@@ -246,6 +218,62 @@ bool stream_blob_submit(Stream *stream, const Record *draft, const ProposalConte
     if ((!is_publish && !is_copy) || content_of(draft).len < stream->blobs->bytes_min)
         return false;
     if (stream->group.pause || !put(stream, draft, context))
-        journal_gate(stream->js->journal, &stream->group, draft, context, decide);
+        wait_in_line(stream, draft, context);
     return true;
+}
+
+static void put_waiting(Stream *stream) {
+    StreamBlobs *blobs = stream->blobs;
+    size_t bytes = 0;
+    while (!blobs->fetch && journal_is_reserved_first(&stream->group)) {
+        if (bytes >= WAITED_BYTES_PER_TURN) {
+            worker_run_next_turn(stream->group.home, &blobs->put_task);
+            return;
+        }
+        WaitingDraft *first = CONTAINER_OF(blobs->waiting.next, WaitingDraft, link);
+        if (!put(stream, &first->record, &first->context))
+            return;
+        bytes += first->record.payload.len;
+        mem_free(CONTAINER_OF(list_pop_front(&blobs->waiting), WaitingDraft, link));
+        journal_leave_place(stream->js->journal, &stream->group);
+    }
+}
+
+void stream_blob_completed(Stream *stream, const Record *blob) {
+    StreamBlobs *blobs = stream->blobs;
+    if (blob->headers.len != RECORD_BLOB_ID_BYTES)
+        return; /* too large to be appended */
+    uint64_t key = key_of((const uint8_t *)blob->headers.ptr);
+    (void)map64_remove(&blobs->flying, key);
+    if (blobs->is_awaiting && blobs->awaited == key) {
+        blobs->is_awaiting = false;
+        put_waiting(stream);
+    }
+}
+
+static void on_put_task(Task *task) {
+    put_waiting(CONTAINER_OF(task, StreamBlobs, put_task)->stream);
+}
+
+void stream_blob_put_init(Stream *stream) {
+    list_init(&stream->blobs->waiting);
+    task_init(&stream->blobs->put_task, on_put_task);
+}
+
+void stream_blob_refuse_waiting(Stream *stream) {
+    for (Link *link; (link = list_pop_front(&stream->blobs->waiting));) {
+        WaitingDraft *waiting = CONTAINER_OF(link, WaitingDraft, link);
+        stream->group.ops->refused(&stream->group, &waiting->record, &waiting->context, ERR_CLOSED);
+        mem_free(waiting);
+    }
+}
+
+void stream_blob_put_done(Stream *stream) {
+    StreamBlobs *blobs = stream->blobs;
+    task_cancel(&blobs->put_task);
+    map64_done(&blobs->flying);
+    if (!blobs->fetch)
+        return;
+    blob_unref(table_of(stream), blobs->fetch->blob);
+    blobs->fetch->stream = NULL;
 }

@@ -205,6 +205,7 @@ void stream_free(Stream *stream) {
     stream_parts_leave(stream);
     if (stream->move)
         stream_move_leave(stream);
+    stream_blob_refuse_waiting(stream);
     journal_remove_group(stream->js->journal, &stream->group);
     map64_remove(&stream->js->streams, stream->group.id);
     stream_assignment_free(stream);
