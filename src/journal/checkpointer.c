@@ -47,7 +47,8 @@ typedef struct Saving {
     Mail mail; /* first */
     Checkpointer *checkpointer;
     unsigned worker;
-    Link marker; /* in that worker's list of groups: those before it are saved */
+    uint64_t entries_durable; /* of the worker's journal: the states must have these */
+    Link marker;              /* in that worker's list of groups: those before it are saved */
     Task task;
     Buf states;   /* StateHead and state, one after the other */
     Buf replicas; /* their notes (replica_save) */
@@ -321,6 +322,10 @@ static void save_some(Task *task) {
     Journal *journal = &store->journals[saving->worker];
     size_t start = saving->states.len;
     Link *next;
+    if (journal->entries_delivered < saving->entries_durable) {
+        worker_run_next_turn(journal->home, &saving->task);
+        return;
+    }
     for (int saved = 0; (next = saving->marker.next) != &journal->groups; saved++) {
         if (saved == JOURNAL_SAVES_PER_TURN ||
             saving->states.len - start > JOURNAL_SAVE_BYTES_PER_TURN) {
@@ -350,6 +355,7 @@ static void on_asked(Worker *here, Mail *mail) {
     Saving *saving = (Saving *)mail;
     Journal *journal = &saving->checkpointer->store->journals[saving->worker];
     witness_check(journal);
+    saving->entries_durable = journal->entries_durable;
     list_push_front(&journal->groups, &saving->marker);
     journal->marker = &saving->marker;
     task_init(&saving->task, save_some);

@@ -19,11 +19,11 @@ typedef struct ProposalHead {
 static void on_turn(TurnHook *hook);
 static void on_more(Task *task);
 static void hand_over(Journal *journal, BatchKind kind);
-static void deliver(JournalBatch *batch);
+static void on_written(JournalBatch *batch);
 static void recycle(JournalBatch *batch);
 
 void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t cache_bytes) {
-    *journal = (Journal){.home = home, .store = store};
+    *journal = (Journal){.home = home, .store = store, .deliver_upto = JOURNAL_ENTRIES_PER_TURN};
     journal->batch_bytes_max = log_segment_bytes(store->log) / 2;
     if (journal->batch_bytes_max > JOURNAL_BATCH_BYTES_MAX)
         journal->batch_bytes_max = JOURNAL_BATCH_BYTES_MAX;
@@ -313,9 +313,7 @@ static void on_committed(Worker *home, WriteBatch *write_batch) {
         recycle(batch);
         return;
     }
-    if (write_batch->status == OK)
-        log_reader_keep(batch->journal->reader, write_batch);
-    deliver(batch);
+    on_written(batch);
 }
 
 static void hand_over(Journal *journal, BatchKind kind) {
@@ -339,8 +337,8 @@ void journal_hand_over(Journal *journal) {
 }
 
 /* Writes the open batch in this very turn, where the log takes that, and delivers it; else hands it
- * over. Returns the entries delivered. Only in the submit step: between the write and the delivery
- * no mail may be taken. */
+ * over. Returns the entries written. Only in the submit step: between the write and on_written no
+ * mail may be taken. */
 static uint64_t write_or_hand_over(Journal *journal) {
     JournalBatch *batch = journal->open[BATCH_LOG];
     if (batch == NULL)
@@ -353,9 +351,7 @@ static uint64_t write_or_hand_over(Journal *journal) {
     close_batch(journal, batch);
     uint64_t count = batch->log.record_count;
     list_push_back(&journal->in_flight, &batch->link);
-    if (batch->log.status == OK)
-        log_reader_keep(journal->reader, &batch->log);
-    deliver(batch);
+    on_written(batch);
     return count;
 }
 
@@ -395,14 +391,15 @@ static void recycle(JournalBatch *batch) {
 }
 
 /* The callbacks may append, and may remove groups, even the one that is called. why: of all entries
- * of a batch for the log. */
-static void deliver_entries(JournalBatch *batch, Status why_all) {
+ * of a batch for the log. Returns what is left of max. */
+static uint64_t deliver_entries(JournalBatch *batch, Status why_all, uint64_t max) {
     Record record;
     ProposalHead *head;
     ProposalContext context;
     size_t at = batch->record_at;
-    for (; next_entry(batch, &batch->record_at, &batch->context_at, &record, &head, &context);
-         at = batch->record_at) {
+    for (;
+         max && next_entry(batch, &batch->record_at, &batch->context_at, &record, &head, &context);
+         at = batch->record_at, max--) {
         JournalGroup *group = head->group;
         if (group == NULL)
             continue;
@@ -423,6 +420,7 @@ static void deliver_entries(JournalBatch *batch, Status why_all) {
         journal_deliver(batch->journal, group,
                         &(DurableEntry){&record, place, batch->log.bytes, &context});
     }
+    return max;
 }
 
 static Status why_refused(const JournalBatch *batch, Status why) {
@@ -450,22 +448,53 @@ static void deliver_refusal(JournalBatch *batch) {
         JournalBatch *later = CONTAINER_OF(link, JournalBatch, link);
         later->is_void = later != batch && later->kind == BATCH_LOG;
     }
-    deliver_entries(batch, why_refused(batch, why));
+    (void)deliver_entries(batch, why_refused(batch, why), UINT64_MAX);
     for (JournalBatch *later; (later = first_untold(journal)) != NULL;)
-        deliver_entries(later, why_refused(later, why));
+        (void)deliver_entries(later, why_refused(later, why), UINT64_MAX);
     journal->is_refusing = false;
 }
 
 /* Takes batch. */
-static void deliver(JournalBatch *batch) {
+static void finish(JournalBatch *batch) {
     Journal *journal = batch->journal;
-    if (batch->kind == BATCH_LOG && batch->log.status != OK)
-        deliver_refusal(batch);
-    else
-        deliver_entries(batch, OK);
     recycle(batch);
     if (!list_is_empty(&journal->holds))
         journal_check_holds(journal);
+}
+
+/* Delivers durable entries until entries_delivered has reached upto. */
+static void deliver_durable(Journal *journal, uint64_t upto) {
+    while (journal->entries_delivered < journal->entries_durable &&
+           journal->entries_delivered < upto) {
+        JournalBatch *batch = CONTAINER_OF(journal->in_flight.next, JournalBatch, link);
+        uint64_t left = deliver_entries(batch, OK, upto - journal->entries_delivered);
+        journal->entries_delivered = upto - left;
+        if (batch->record_at >= batch->log.len)
+            finish(batch);
+    }
+}
+
+/* Takes batch, which the log has written or refused. */
+static void on_written(JournalBatch *batch) {
+    Journal *journal = batch->journal;
+    if (batch->log.status != OK) {
+        deliver_durable(journal, UINT64_MAX);
+        deliver_refusal(batch);
+        finish(batch);
+        return;
+    }
+    log_reader_keep(journal->reader, &batch->log);
+    journal->entries_durable += batch->log.record_count;
+    deliver_durable(journal, journal->deliver_upto);
+}
+
+/* At the end of a turn: how many durable entries the next one delivers. */
+static void allow_next_turn(Journal *journal) {
+    uint64_t waiting = journal->entries_durable - journal->entries_delivered;
+    journal->deliver_upto =
+        journal->entries_delivered + JOURNAL_ENTRIES_PER_TURN + waiting / JOURNAL_WAITING_SHARE;
+    if (waiting)
+        worker_run_next_turn(journal->home, &journal->more);
 }
 
 static void refuse_all_of(JournalBatch *batch, JournalGroup *group) {
@@ -560,6 +589,7 @@ bool journal_has_checkpoint(const Journal *journal, uint64_t number) {
 static void on_turn(TurnHook *hook) {
     Journal *journal = CONTAINER_OF(hook, Journal, hook);
     uint64_t delivered = 0, count = 1;
+    deliver_durable(journal, journal->deliver_upto);
     /* What is applied here may append again. */
     while (delivered < JOURNAL_ENTRIES_PER_TURN && count != 0) {
         if (!list_is_empty(&journal->due))
@@ -570,7 +600,8 @@ static void on_turn(TurnHook *hook) {
         } else {
             count = batch->log.record_count;
             list_push_back(&journal->in_flight, &batch->link);
-            deliver(batch);
+            (void)deliver_entries(batch, OK, UINT64_MAX);
+            finish(batch);
         }
         delivered += count;
     }
@@ -579,6 +610,7 @@ static void on_turn(TurnHook *hook) {
         replicas_end_turn(journal);
     if (delivered >= JOURNAL_ENTRIES_PER_TURN || !list_is_empty(&journal->due))
         worker_run_next_turn(journal->home, &journal->more);
+    allow_next_turn(journal);
     if (journal->home->index == 0) {
         cleaner_consider(journal->store->cleaner);
         checkpointer_consider(journal->store->checkpointer);

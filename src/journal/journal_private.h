@@ -15,9 +15,11 @@ enum {
     JOURNAL_BATCH_BYTES_MAX = 1024 * 1024,
     /* Messages of memory streams keep their whole batch alive, so these are smaller. */
     JOURNAL_MEMORY_BATCH_BYTES_MAX = 64 * 1024,
-    /* Entries of memory groups (and refusals) that one turn delivers; the rest comes in the next
-       one. */
-    JOURNAL_ENTRIES_PER_TURN = 8192,
+    /* Entries of memory groups (and refusals) that one turn delivers, and as many of the log's; the
+       rest comes in the next one. */
+    JOURNAL_ENTRIES_PER_TURN = 2048,
+    /* When very many of the log's wait, a turn takes this share of them, so that it keeps up. */
+    JOURNAL_WAITING_SHARE = 16,
     /* A checkpoint is made when the log has grown by this: a start reads no more than about that.
      */
     JOURNAL_CHECKPOINT_LOG_BYTES = 256 * 1024 * 1024,
@@ -85,7 +87,11 @@ struct Journal {
     uint64_t refused;       /* entries that the log never saw, as it had failed; not yet told */
     List in_flight;         /* with the log, or being delivered */
     unsigned submitted;     /* of these, with the log */
-    List ready;             /* memory batches and refusals, to be delivered at the submit step */
+    /* Entries that the log has made durable, and that were delivered, since the start. Those in
+     * between are in the first batches of in_flight. */
+    uint64_t entries_durable, entries_delivered;
+    uint64_t deliver_upto; /* entries_delivered goes no further in this turn */
+    List ready;            /* memory batches and refusals, to be delivered at the submit step */
     List unused;
     Mail nudge; /* to all[0], which may sleep while others fill the log */
     LogPosition nudged_at;
