@@ -104,6 +104,8 @@ void conn_append_uncoded(Conn *conn, Slice bytes);
 int conn_detach(Conn *conn, ConnCodec **out_codec);
 /* After conn_open of a detached socket: input that its former owner has read and not used. */
 void conn_unread(Conn *conn, Slice plain);
+/* From on_data: what it leaves unused now comes again in a later turn. False: it would not. */
+bool conn_yield(Conn *conn);
 
 /* Room for n bytes at the end of the outbox; borrowed until the next call on conn. After a close
  * the bytes go nowhere. */

@@ -63,6 +63,16 @@ void conn_unread(Conn *conn, Slice plain) {
     conn_read_later(conn);
 }
 
+/* A codec may have seen the end of input behind these bytes, and would close without them. */
+bool conn_yield(Conn *conn) {
+    ASSERT_HOME(conn);
+    if (conn->codec)
+        return false;
+    conn->is_kept_due = true;
+    conn_read_later(conn);
+    return true;
+}
+
 void conn_read_later(Conn *conn) {
     WorkerLoop *loop = conn->home->loop;
     if (!link_is_listed(&conn->read_link))

@@ -25,6 +25,9 @@ enum {
 
     LOOP_TIMERS_PER_TURN = 4096,
 
+    /* A longer turn may have freed much. */
+    LOOP_BUSY_TURN_NS = 100 * 1000,
+
     /* Soon-tasks that soon-tasks make are run in the same turn up to this count. */
     LOOP_SOON_TASKS_PER_TURN = 64 * 1024,
 };
@@ -54,6 +57,8 @@ struct WorkerLoop {
 
     TimerHeap timers;
     List ready, soon, hooks;
+    List chores; /* chore.h */
+    Task chore_task;
 
     List readable; /* connections that may have more input */
     List opening;  /* connections whose handshake can go on */
@@ -80,6 +85,7 @@ void loop_post_mail(WorkerLoop *loop);
 /* Forgets events already fetched for a watch that is about to go. */
 void loop_forget_events(WorkerLoop *loop, const Watch *watch);
 void loop_free_lent(WorkerLoop *loop);
+void chores_init(WorkerLoop *loop);
 /* Any thread: makes it run a turn. */
 void loop_nudge(WorkerLoop *loop);
 

@@ -65,6 +65,7 @@ static Worker *worker_new(Worker **all, unsigned index, unsigned count) {
                      &loop->blocked,  &loop->closing, &loop->lingering.all};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
         list_init(lists[i]);
+    chores_init(loop);
 
     loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     if (loop->epoll_fd < 0 || mailbox_open(&loop->box) != OK)
@@ -402,6 +403,14 @@ static void submit(WorkerLoop *loop) {
     loop_post_mail(loop);
 }
 
+/* The allocator puts off merging small free blocks until somebody asks for a larger one. That turn
+ * would pay for all steps of a long job at once. */
+static void merge_free_blocks(void) {
+    enum { LARGER_BYTES = 4096 };
+    void *volatile block = mem_alloc(LARGER_BYTES);
+    mem_free(block);
+}
+
 void worker_turn(Worker *worker, bool may_wait) {
     ASSERT(worker_is_current(worker));
     WorkerLoop *loop = worker->loop;
@@ -424,6 +433,8 @@ void worker_turn(Worker *worker, bool may_wait) {
     if (__builtin_expect(out_is_over_limit(), 0))
         conns_relieve(loop);
     uint64_t took_ns = clock_mono_ns() - began_ns;
+    if (took_ns > LOOP_BUSY_TURN_NS)
+        merge_free_blocks();
     if (took_ns > loop->longest_ns)
         loop->longest_ns = took_ns;
 }

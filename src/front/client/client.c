@@ -11,7 +11,6 @@ static size_t on_data(Conn *conn, char *data, size_t len);
 static void on_drained(Conn *conn);
 static void on_closed(Conn *conn, ConnEnd end);
 static void on_hung_up(Conn *conn);
-static void free_client(Client *client);
 
 static const ConnOps CONN_OPS = {on_data, on_drained, on_closed, on_hung_up, client_on_handshake};
 
@@ -38,7 +37,7 @@ bool client_settle(Client *client, Clients *clients, int fd, ConnCodec *codec) {
     Worker *home = clients->home;
 
     if (conn_open(&client->conn, home, fd, &CONN_OPS) != OK) {
-        free_client(client);
+        client_free(client);
         conn_codec_free(codec);
         closed_client_send_gone(clients);
         return false;
@@ -94,8 +93,14 @@ void client_begin(Client *client) {
     client_start_timer(client);
 }
 
+/* A few bytes of SUB or UNSUB make much work, so a long row of them takes several turns. */
+static bool may_change_more_subs(Client *client, unsigned *sub_changes) {
+    return client_is_open(client) && !client->conn.is_reading_paused &&
+           (++*sub_changes != CLIENT_SUBS_PER_TURN || !conn_yield(&client->conn));
+}
+
 /* False when nothing more is to be read now. */
-static bool act(Client *client, const NatsOp *op) {
+static bool act(Client *client, const NatsOp *op, unsigned *sub_changes) {
     switch (op->verb) {
     case NATS_PUB:
     case NATS_HPUB:
@@ -109,10 +114,10 @@ static bool act(Client *client, const NatsOp *op) {
         break;
     case NATS_SUB:
         client_subscribe(client, op);
-        break;
+        return may_change_more_subs(client, sub_changes);
     case NATS_UNSUB:
         client_unsubscribe(client, op);
-        break;
+        return may_change_more_subs(client, sub_changes);
     case NATS_CONNECT:
         client_connect(client, op->args);
         break;
@@ -166,6 +171,7 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
                          client->payload_max};
     const bool is_traced = log_wants(LOG_TRACE_LEVEL);
     size_t at = 0;
+    unsigned sub_changes = 0;
 
     client->last_ns = conn->home->now_ns;
     if (!client_is_open(client) || client->is_waiting)
@@ -187,7 +193,7 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
             at += used;
             if (__builtin_expect(is_traced, 0))
                 client_trace_in(client, &op);
-            if (!act(client, &op))
+            if (!act(client, &op, &sub_changes))
                 break;
             parser.payload_max = client->payload_max; /* CONNECT may have changed it */
             continue;
@@ -234,7 +240,7 @@ static void end(Client *client, CloseReason reason) {
     CLIENT_LOG(client, LOG_DEBUG_LEVEL, "Client connection closed: %s", close_reason_text(reason));
     timer_cancel(client->clients->home, &client->timer);
     list_remove(&client->stall_link);
-    client_remove_subs(client);
+    client_leave(client);
     if (client->dialect)
         client->dialect->ops->on_close(client, reason);
     client_end_presence(client);
@@ -275,7 +281,7 @@ void client_close(Client *client, CloseReason reason, const char *error) {
         conn_close_after_flush(&client->conn);
 }
 
-static void free_client(Client *client) {
+void client_free(Client *client) {
     if (client->dialect)
         client->dialect->ops->free(client->dialect);
     mem_free(client->move);
@@ -297,7 +303,7 @@ void client_discard(Client *client) {
     client->user = NULL;
     client_limit_stay(client);
     closed_client_free(client->closed);
-    free_client(client);
+    client_free(client);
 }
 
 static CloseReason reason_of(ConnEnd end) {
@@ -347,7 +353,7 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
     }
     closed_client_send(clients, client->closed);
     map64_remove(&clients->by_cid, client->cid);
-    free_client(client);
+    client_free_when_left(client);
 }
 
 void client_send_error(Client *client, const char *format, ...) {

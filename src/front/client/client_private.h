@@ -18,6 +18,9 @@
 #include "tls/tls_codec.h"
 
 enum {
+    /* Subscriptions that a client makes or ends in one turn. */
+    CLIENT_SUBS_PER_TURN = 1024,
+
     /* Payloads from here on are shared with receivers instead of copied for each. */
     CLIENT_SHARED_PAYLOAD_BYTES = 4096,
     /* Outbox from which a client counts as congested: those who can wait, wait. */
@@ -38,6 +41,7 @@ enum {
 typedef struct HeldConnect HeldConnect;
 typedef struct ClientStay ClientStay;
 typedef struct ClientMove ClientMove;
+typedef struct ClientLeave ClientLeave;
 typedef struct CalloutCall CalloutCall;
 
 struct Client {
@@ -60,6 +64,7 @@ struct Client {
     char *proxy;            /* key of the trusted proxy that it came through; NULL = none */
     ClientDialect *dialect; /* NULL: it speaks NATS */
     ClientMove *move;       /* NULL: it stays on this worker */
+    ClientLeave *leave;     /* NULL, or: it is closed, and some of its subscriptions are left */
     ClosedClient *closed;   /* what will be remembered, once it is closing */
     char *texts;            /* ip, name, lang, version, claimed user */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
@@ -81,6 +86,7 @@ struct Client {
     bool is_announced : 1; /* on_connect was called */
     bool is_congested_counted : 1;
     bool is_websocket : 1;
+    bool had_queue : 1; /* it has subscribed with a queue group */
     bool awaits_proxy_header : 1;
     bool is_opening : 1;   /* with TLS: the handshake is not done */
     bool is_info_due : 1;  /* until it is */
@@ -185,6 +191,7 @@ static inline bool client_may_be(const Client *client, const AuthUser *user) {
 void client_close(Client *client, CloseReason reason, const char *error);
 /* After workers_join: frees it, without telling anyone. */
 void client_discard(Client *client);
+void client_free(Client *client);
 static inline bool client_is_open(const Client *client) {
     return client->reason == CLOSE_NONE;
 }
@@ -400,3 +407,9 @@ static inline Slice client_user_name(const Client *client) {
                           client->version_len,
                       client->claim_len);
 }
+
+/* client_leave.c */
+/* Its subscriptions get nothing any more, and go. */
+void client_leave(Client *client);
+/* Takes client, which is closed. */
+void client_free_when_left(Client *client);

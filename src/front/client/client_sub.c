@@ -62,6 +62,7 @@ Sub *client_add_sub(Client *client, Slice subject, Slice queue, Slice sid) {
         use_denials(client);
     Sub *sub = sub_add(client->account, &client->port, subject, queue, sid, false);
     sub_table_add(&client->subs, sub);
+    client->had_queue |= queue.len > 0;
     client->clients->stats.subscriptions++;
     return sub;
 }

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
+#include "io/chore.h"
 
 /* A new connection on its way to its worker. */
 typedef struct AcceptMail {
@@ -73,6 +74,7 @@ void clients_free(Clients *clients) {
 
     if (!clients)
         return;
+    chores_abandon(clients->home, clients);
     for (size_t i = 0; map64_next(&clients->by_cid, &i, &cid, &client);) {
         client_discard(client);
     }

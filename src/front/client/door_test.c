@@ -3,10 +3,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "bus/bus.h"
 #include "front/client/door_rig.h"
 #include "io/clock.h"
 
@@ -475,6 +477,54 @@ static void a_fast_producer_waits_for_a_slow_consumer_but_not_for_ever(void **st
     rig_close(&rig);
 }
 
+static uint64_t subs_in_bus(const DoorRig *rig) {
+    uint64_t count = 0;
+    for (unsigned i = 0; i < RIG_WORKERS; i++) {
+        BusStats stats;
+        bus_stats(rig->all[i]->bus, &stats);
+        count += stats.subscriptions;
+    }
+    return count;
+}
+
+/* Since the last call, which was one step ago. */
+static bool has_come_to(const DoorRig *rig, uint64_t *count, uint64_t wanted) {
+    uint64_t before = *count;
+    *count = subs_in_bus(rig);
+    assert_in_range(*count > before ? *count - before : before - *count, 0, 2100);
+    return *count == wanted;
+}
+
+static void very_many_subscriptions_come_and_go_in_steps(void **state) {
+    (void)state;
+    enum { SUBS = 20000 };
+    DoorRig rig;
+    Buf lines = {0};
+    rig_prepare(&rig);
+    rig_open(&rig);
+    Peer *many = plain_peer(&rig), *other = plain_peer(&rig);
+    peer_send(other, "SUB work q 1\r\n");
+    peer_expect_before_pong(other, "");
+    uint64_t few = subs_in_bus(&rig), count = few;
+    buf_append_lit(&lines, "SUB work q 0\r\n");
+    for (unsigned i = 1; i < SUBS; i++)
+        buf_printf(&lines, "SUB s %u\r\n", i);
+    for (Slice rest = buf_slice(&lines); !has_come_to(&rig, &count, few + SUBS); rig_step(&rig)) {
+        ssize_t sent = send(many->fd, rest.ptr, rest.len, MSG_DONTWAIT);
+        rest = slice_from_at(rest, sent > 0 ? (size_t)sent : 0);
+    }
+    peer_close(many);
+    RIG_UNTIL(&rig, !has_come_to(&rig, &count, few + SUBS));
+
+    /* Meanwhile its share of the queue goes to the other member. */
+    peer_send(other, "PUB s 0\r\n\r\nPUB work 0\r\n\r\nPUB work 0\r\n\r\nPUB work 0\r\n\r\n");
+    RIG_UNTIL(&rig, has_come_to(&rig, &count, few));
+    peer_expect(other, "MSG work 1 0\r\n\r\nMSG work 1 0\r\n\r\nMSG work 1 0\r\n\r\n");
+    peer_close(other);
+    buf_done(&lines);
+    rig_close(&rig);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(info_comes_first_and_again_after_the_first_ping),
@@ -487,6 +537,7 @@ int main(void) {
         cmocka_unit_test(large_payloads_reach_all_workers_unharmed),
         cmocka_unit_test(unsub_counts_since_the_subscription),
         cmocka_unit_test(requesters_learn_that_nobody_answers),
+        cmocka_unit_test(very_many_subscriptions_come_and_go_in_steps),
         cmocka_unit_test(a_second_connect_drops_subscriptions),
         cmocka_unit_test(the_connection_limit_counts_all_workers),
         cmocka_unit_test(clients_are_spread_over_workers),

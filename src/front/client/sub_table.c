@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
-enum { CAP_MIN = 4 };
+enum { CAP_MIN = 4, PREFETCH_AHEAD = 16 };
 
 void sub_table_done(SubTable *table) {
     mem_free(table->slots);
@@ -36,6 +36,8 @@ static void resize(SubTable *table, uint32_t cap) {
     table->slots = mem_zalloc(cap * sizeof(Sub *));
     table->cap = cap;
     for (uint32_t i = 0; i < old.cap; i++) {
+        if (i + PREFETCH_AHEAD < old.cap && old.slots[i + PREFETCH_AHEAD])
+            __builtin_prefetch(old.slots[i + PREFETCH_AHEAD]->text);
         if (old.slots[i])
             place(table, old.slots[i]);
     }
@@ -77,4 +79,8 @@ Sub *sub_table_next(const SubTable *table, uint32_t *at) {
             return sub;
     }
     return NULL;
+}
+
+void sub_table_skip(SubTable *table, uint32_t at) {
+    table->slots[at - 1] = NULL;
 }

@@ -24,3 +24,6 @@ void sub_table_remove(SubTable *table, Sub *sub);
 
 /* for (uint32_t i = 0; (sub = sub_table_next(&table, &i));)  No changes while iterating. */
 Sub *sub_table_next(const SubTable *table, uint32_t *at);
+/* Later walks pass over what sub_table_next has just given. Only walks and sub_table_done may
+ * follow. */
+void sub_table_skip(SubTable *table, uint32_t at);

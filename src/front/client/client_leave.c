@@ -1,0 +1,78 @@
+/* Removes the subscriptions of a client that is closed. Very many go in steps: they get nothing
+ * meanwhile, and the client is freed after the last of them. */
+#include "base/log.h"
+#include "base/mem.h"
+#include "front/client/client_private.h"
+#include "io/chore.h"
+
+struct ClientLeave {
+    Chore chore; /* first */
+    Client *client;
+    SubTable subs;
+    uint32_t at;
+    bool owns_client;
+};
+
+static void deliver_nothing(Port *port, Sub *sub, const Message *message) {
+    (void)port;
+    (void)sub;
+    (void)message;
+}
+
+static const PortOps left_port_ops = {.kind = PORT_CLIENT, .deliver = deliver_nothing};
+
+static bool step(Chore *chore) {
+    ClientLeave *leave = (ClientLeave *)chore;
+    for (unsigned i = 0; i < CLIENT_SUBS_PER_TURN; i++) {
+        Sub *sub = sub_table_next(&leave->subs, &leave->at);
+        if (!sub)
+            return true;
+        sub_remove(sub);
+    }
+    return false;
+}
+
+/* The bus frees the subscriptions that are left. */
+static void end(Chore *chore) {
+    ClientLeave *leave = (ClientLeave *)chore;
+    leave->client->leave = NULL;
+    if (leave->owns_client)
+        client_free(leave->client);
+    sub_table_done(&leave->subs);
+    mem_free(leave);
+}
+
+/* Their share goes to the other members from now on. */
+static void leave_queue_groups(SubTable *subs) {
+    Sub *sub;
+    for (uint32_t at = 0; (sub = sub_table_next(subs, &at));) {
+        if (!sub->queue_len)
+            continue;
+        sub_table_skip(subs, at);
+        sub_remove(sub);
+    }
+}
+
+void client_leave(Client *client) {
+    if (client->subs.len <= CLIENT_SUBS_PER_TURN || client->dialect || log_wants(LOG_TRACE_LEVEL)) {
+        client_remove_subs(client);
+        return;
+    }
+    ClientLeave *leave = client->leave = mem_alloc(sizeof *leave);
+    *leave = (ClientLeave){.chore = {.owner = client->clients, .step = step, .end = end},
+                           .client = client,
+                           .subs = client->subs};
+    client->clients->stats.subscriptions -= client->subs.len;
+    client->subs = (SubTable){0};
+    client->port.ops = &left_port_ops;
+    if (client->had_queue)
+        leave_queue_groups(&leave->subs);
+    chore_begin(client->clients->home, &leave->chore);
+}
+
+void client_free_when_left(Client *client) {
+    if (client->leave)
+        client->leave->owns_client = true;
+    else
+        client_free(client);
+}
