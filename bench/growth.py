@@ -19,7 +19,12 @@ bounded  consumers of a stream with max_consumers, all created at once
 streams  streams, at most 10,000
 purges   n messages of as many subjects, purged by pattern, by pattern but for some, by sequence, wholly
 pages    stream info with subjects of n, page by page
-lists    one stream of n subjects, one consumer of n filters, n metadata keys (per subject, filter, key)"""
+lists    one stream of n subjects, one consumer of n filters, n metadata keys (per subject, filter, key)
+removals what else takes n messages at once: lower limits, a rollup, their age, deleting their consumer or stream
+reads    of n keys: batches, last of many subjects, a watcher's start, a snapshot
+crowd    a stream with n consumers is updated, purged, shown on monitoring pages, deleted
+subs     a client makes n subscriptions, is shown on monitoring pages, leaves
+flood    n messages that are sent without waiting for anything"""
 import argparse, os, re, shutil, signal, socket, subprocess, tempfile, time, urllib.request
 
 WINDOW = 256
@@ -59,6 +64,15 @@ class Server:
         """Since it was last asked."""
         with urllib.request.urlopen(f"http://127.0.0.1:{self.monitor}/metrics?streams=0&consumers=0", timeout=60) as page:
             return 1000 * max(map(float, re.findall(r"^holdwater_worker_longest_turn_seconds\{.*\} (\S+)$", page.read().decode(), re.M)))
+    def page(self, path):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.monitor}/{path}", timeout=60) as page:
+            return page.read()
+    def until_idle(self):
+        """What is left to do after an answer counts too."""
+        before = 0
+        while self.cpu_us() - before > 1000:
+            before = self.cpu_us()
+            time.sleep(0.2)
     def rss(self):
         with open(f"/proc/{self.process.pid}/smaps_rollup") as f:
             return next(int(line.split()[1]) * 1024 for line in f if line.startswith("Rss:"))
@@ -426,6 +440,93 @@ def queue(server, n):
     table.measure("delete", n, lambda: client.many((f"$JS.API.CONSUMER.DELETE.Q.c{i}", b"") for i in range(n)))
     table.show()
 
+def ask(client, subject, **body):
+    import json
+    answer = client.request(subject, json.dumps(body).encode() if body else b"")
+    client.check(answer)
+    return answer
+
+def until_empty(client, stream):
+    while b'"messages":0,' not in client.request(f"$JS.API.STREAM.INFO.{stream}"):
+        time.sleep(0.05)
+
+def removals(server, n):
+    client, table = Client(server.port), Table("removals", server, n)
+    for storage in ("file", "memory"):
+        config = dict(name="P", subjects=["P.>"], storage=storage, allow_rollup_hdrs=True)
+        def update(**more):
+            ask(client, "$JS.API.STREAM.UPDATE.P", **config, **more)
+        def roll_up():
+            headers = b"NATS/1.0\r\nNats-Rollup: all\r\n\r\n"
+            client.send(b"HPUB P.x %s.r %d %d\r\n%s\r\n" % (client.inbox.encode(), len(headers), len(headers), headers))
+            client.check(client.next()[1])
+        for what, run in (("max_msgs", lambda: update(max_msgs=10)), ("per subject", lambda: update(max_msgs_per_subject=1)), ("rollup", roll_up),
+                          ("max_age", lambda: (update(max_age=100_000_000), until_empty(client, "P"))),
+                          ("consumer", lambda: (ask(client, "$JS.API.CONSUMER.DELETE.P.c"), until_empty(client, "P"))), ("delete", lambda: None)):
+            ask(client, "$JS.API.STREAM.CREATE.P", **config, retention="interest" if what == "consumer" else "limits")
+            client.many([create("P", "c", durable_name="c", ack_policy="explicit")])
+            client.many(((f"P.{i % 100}.{i // 200}", b"v") for i in range(n)), 20000)
+            if what == "delete":
+                table.measure(f"{what}, {storage}", n, lambda: (ask(client, "$JS.API.STREAM.DELETE.P"), server.until_idle()))
+            else:
+                table.measure(f"{what}, {storage}", n, run)
+                ask(client, "$JS.API.STREAM.DELETE.P")
+    table.show()
+
+def reads(server, n):
+    client, table = Client(server.port), Table("reads", server, n)
+    fill(client, "P", n, allow_direct=True, max_msgs_per_subject=5)
+    def batch(body):
+        client.send(b"PUB $JS.API.DIRECT.GET.P %s.r %d\r\n%s\r\n" % (client.inbox.encode(), len(body), body))
+        while not client.next()[1].startswith(b"NATS/1.0 "):
+            pass
+    table.measure("batch", n, lambda: batch(b'{"seq":1,"batch":%d,"next_by_subj":"P.*.*"}' % n))
+    table.measure("last of all", 1, lambda: batch(b'{"multi_last":["P.>"]}'))
+    table.measure("last of few", 1, lambda: batch(b'{"multi_last":["P.*.7"]}'))
+    table.measure("last by pattern", 1, lambda: client.request("$JS.API.DIRECT.GET.P", b'{"last_by_subj":"P.*.7"}'))
+    for i, (what, pattern, policy) in enumerate((("watch all", "P.>", "last_per_subject"), ("watch some", "P.7.*", "last_per_subject"), ("consume some", "P.7.*", "all"))):
+        table.measure(what, 1, lambda: client.many([create("P", f"w{i}", deliver_subject="nobody", deliver_policy=policy, ack_policy="none", filter_subject=pattern)]))
+    def snapshot():
+        ask(client, "$JS.API.STREAM.SNAPSHOT.P", deliver_subject=f"{client.inbox}.s")
+        while (piece := client.next())[0]:
+            client.send(b"PUB %s 0\r\n\r\n" % piece[0])
+    table.measure("snapshot", n, snapshot)
+    table.show()
+
+def crowd(server, n):
+    client, table = Client(server.port), Table("crowd", server, n)
+    config = dict(name="C", subjects=["c.>"], storage="file")
+    ask(client, "$JS.API.STREAM.CREATE.C", **config)
+    table.measure("create", n, lambda: client.many(create("C", f"c{i}", durable_name=f"c{i}", ack_policy="explicit", filter_subject="c.>") for i in range(n)))
+    table.measure("put", n, lambda: client.many([("c.x", b"v")]))
+    table.measure("names", 1, lambda: ask(client, "$JS.API.CONSUMER.NAMES.C"))
+    table.measure("update", n, lambda: ask(client, "$JS.API.STREAM.UPDATE.C", description="other", **config))
+    table.measure("purge", n, lambda: ask(client, "$JS.API.STREAM.PURGE.C"))
+    for page in ("jsz", "jsz?consumers=1", "metrics", "healthz"):
+        table.measure(page, n, lambda: server.page(page))
+    table.measure("delete", n, lambda: (ask(client, "$JS.API.STREAM.DELETE.C"), server.until_idle()))
+    table.show()
+
+def subs(server, n):
+    client, table = Client(server.port), Table("subs", server, n)
+    def subscribe():
+        client.send(b"".join(b"SUB s.%d.%s %d\r\n" % (i, b"*" if i % 2 else b"x", i + 10) for i in range(n)))
+        client.request("$JS.API.INFO")
+    table.measure("subscribe", n, subscribe)
+    for page in ("subsz", "subsz?subs=1", "subsz?subs=1&test=s.1.x", "connz?subs=1", "connz?subs=detail", "varz", "metrics"):
+        table.measure(page, n, lambda: server.page(page))
+    table.measure("leave", n, lambda: (client.close(), server.until_idle()))
+    table.show()
+
+def flood(server, n):
+    client, table = Client(server.port), Table("flood", server, n)
+    for storage in ("file", "memory"):
+        ask(client, "$JS.API.STREAM.CREATE.F", name="F", subjects=["f.>"], storage=storage)
+        messages = b"".join(b"PUB f.%d 1\r\nv\r\n" % i for i in range(n))
+        table.measure(storage, n, lambda: (client.send(messages), client.many([("f.end", b"v")]), server.until_idle()))
+        ask(client, "$JS.API.STREAM.DELETE.F")
+    table.show()
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--binary", required=True)
@@ -433,7 +534,8 @@ def main():
     parser.add_argument("--max", type=int, default=100000)
     parser.add_argument("--only", default="")
     args = parser.parse_args()
-    for run in (watch, fanout, durable, queue, shared, interest, pulls, waiting, keys, bounded, streams, purges, pages_of_subjects, lists):
+    for run in (watch, fanout, durable, queue, shared, interest, pulls, waiting, keys, bounded, streams, purges, pages_of_subjects, lists,
+                removals, reads, crowd, subs, flood):
         if args.only and run.__name__.split("_")[0] not in args.only.split(","):
             continue
         n = args.start

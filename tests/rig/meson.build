@@ -53,7 +53,7 @@ foreach source : world_tests
       name == 'stream_blob_test' ? mutant_blob_table : [],
       include_directories: test_inc,
       link_whole: world_lib,
-      link_args: world_wraps,
+      link_args: world_wraps + (name == 'turns_test' ? ['-Wl,--wrap=mem_free'] : []),
       dependencies: [jetstream_dep, cmocka],
     ),
     suite: 'unit',

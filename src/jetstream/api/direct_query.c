@@ -42,9 +42,10 @@ static void get_multi(Api *api, Stream *stream, const MsgQuery *request, Slice r
         upto = request->up_to_seq;
     if (request->has_up_to_time)
         upto = stream_seq_at_time(stream, request->up_to_time_ns) - 1;
-    size_t count = upto == 0 || upto > last || filters.count == 0
-                       ? 0
-                       : stream_last_per_subject(stream, &filters, upto, &seqs);
+    size_t count =
+        upto == 0 || upto > last || filters.count == 0
+            ? 0
+            : stream_few_last_per_subject(stream, &filters, upto, from, MULTI_LAST_MAX, &seqs);
     size_t skip = 0;
     while (skip < count && seqs[skip] < from)
         skip++;

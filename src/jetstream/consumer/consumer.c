@@ -213,17 +213,25 @@ static void forget_acks(Consumer *consumer) {
     *consumer->acks = (Acks){0};
 }
 
+void consumer_quiet(Consumer *consumer) {
+    stop_waiting(consumer);
+    if (consumer->push)
+        push_stop(consumer);
+    if (consumer->pull && (consumer->pull->is_draining || !list_is_empty(&consumer->pull->waiting)))
+        pull_free(consumer);
+    consumer_delta_free(consumer);
+}
+
 void consumer_free(Consumer *consumer) {
     if (consumer == NULL)
         return;
     if (!consumer->is_gone)
         leave_set(consumer);
-    stop_waiting(consumer);
+    consumer_quiet(consumer);
     push_free(consumer);
     pull_free(consumer);
     pacing_free(consumer);
     priority_free(consumer);
-    consumer_delta_free(consumer);
     initial_free(consumer);
     forget_acks(consumer);
     mem_free(consumer->acks);
@@ -232,12 +240,16 @@ void consumer_free(Consumer *consumer) {
     mem_free(consumer);
 }
 
-void consumer_remove(Consumer *consumer) {
-    ConsumerSet *set = consumer->set;
-    ASSERT(!consumer->is_gone);
+void consumer_tell_deleted(Consumer *consumer) {
     if (consumer->pull)
         pull_end_all(consumer, LIT("409 Consumer Deleted"));
     consumer_advise_action(consumer, false);
+}
+
+void consumer_remove(Consumer *consumer) {
+    ConsumerSet *set = consumer->set;
+    ASSERT(!consumer->is_gone);
+    consumer_tell_deleted(consumer);
     leave_set(consumer);
     consumer->is_gone = true;
     stop_waiting(consumer);

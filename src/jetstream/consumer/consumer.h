@@ -221,6 +221,10 @@ void consumer_start(Consumer *consumer);
 void consumer_free(Consumer *consumer);
 /* The consumer is over: answers requests, advisory, leaves the set; freed later. */
 void consumer_remove(Consumer *consumer);
+/* Ends its pull requests and sends the advisory. */
+void consumer_tell_deleted(Consumer *consumer);
+/* Ends all that it waits for. Then it can only be freed, which needs no stream. */
+void consumer_quiet(Consumer *consumer);
 /* Takes the new config over (already allowed), counts anew. */
 void consumer_change(Consumer *consumer, const ConsumerConfig *config);
 void consumer_reset(Consumer *consumer, uint64_t seq);

@@ -2,11 +2,14 @@
 
 #include <stdlib.h>
 
+#include "io/chore.h"
 #include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
+
+enum { FREES_PER_STEP = 512 };
 
 static void sweep(ConsumerSet *set) {
     for (size_t i = 0; i < set->gone.len; i++)
@@ -31,12 +34,15 @@ ConsumerSet *consumer_set_new(Stream *stream) {
     return set;
 }
 
-void consumer_set_free(ConsumerSet *set) {
-    if (set == NULL)
-        return;
-    consumer_set_drop_drafts(set, false);
-    while (set->all.len > 0)
+/* True when none is left. */
+static bool free_consumers(ConsumerSet *set, size_t max) {
+    for (; max && set->all.len; max--)
         consumer_free(set->all.at[set->all.len - 1]);
+    return set->all.len == 0;
+}
+
+static void free_rest(ConsumerSet *set) {
+    (void)free_consumers(set, SIZE_MAX);
     task_cancel(&set->sweep);
     sweep(set);
     vec_done(&set->all);
@@ -46,6 +52,38 @@ void consumer_set_free(ConsumerSet *set) {
     filter_index_done(&set->index);
     filter_index_done(&set->in_flight);
     mem_free(set);
+}
+
+/* Frees a large set, which may outlive its stream. */
+typedef struct Freeing {
+    Chore chore; /* first */
+    ConsumerSet *set;
+} Freeing;
+
+static bool freeing_step(Chore *chore) {
+    return free_consumers(((Freeing *)chore)->set, FREES_PER_STEP);
+}
+
+static void freeing_end(Chore *chore) {
+    free_rest(((Freeing *)chore)->set);
+    mem_free(chore);
+}
+
+void consumer_set_free(ConsumerSet *set) {
+    if (set == NULL)
+        return;
+    consumer_set_drop_drafts(set, false);
+    if (set->all.len <= FREES_PER_STEP) {
+        free_rest(set);
+        return;
+    }
+    sweep(set);
+    for (size_t i = 0; i < set->all.len; i++)
+        consumer_quiet(set->all.at[i]);
+    Freeing *freeing = mem_alloc(sizeof *freeing);
+    *freeing = (Freeing){{.owner = set->stream->js, .step = freeing_step, .end = freeing_end}, set};
+    set->stream = NULL;
+    chore_begin(set->home, &freeing->chore);
 }
 
 void consumer_set_note_time(ConsumerSet *set) {
@@ -142,8 +180,9 @@ void consumer_set_hand_over(ConsumerSet *set) {
 
 void consumer_set_stop(ConsumerSet *set) {
     ASSERT_HOME(set);
-    while (set->all.len > 0)
-        consumer_remove(set->all.at[set->all.len - 1]);
+    map_done(&set->by_name);
+    for (size_t i = set->all.len; i-- > 0;)
+        consumer_tell_deleted(set->all.at[i]);
     consumer_set_drop_drafts(set, true);
     set->is_started = false;
 }

@@ -81,7 +81,7 @@ static void slots_remove(DupWindow *window, uint64_t slot) {
 }
 
 void dup_window_done(DupWindow *window) {
-    for (size_t i = window->chunk_head; i < window->blob_len; i++)
+    for (size_t i = window->chunk_head; i < window->chunk_len; i++)
         mem_free(window->chunks[i]);
     mem_free(window->chunks);
     mem_free(window->slots);
@@ -91,10 +91,10 @@ void dup_window_done(DupWindow *window) {
 static void drop_front_chunk(DupWindow *window) {
     mem_free(window->chunks[window->chunk_head++]);
     window->first_chunk++;
-    if (window->chunk_head > 16 && window->chunk_head > window->blob_len / 2) {
+    if (window->chunk_head > 16 && window->chunk_head > window->chunk_len / 2) {
         memmove(window->chunks, window->chunks + window->chunk_head,
-                (window->blob_len - window->chunk_head) * sizeof *window->chunks);
-        window->blob_len -= window->chunk_head;
+                (window->chunk_len - window->chunk_head) * sizeof *window->chunks);
+        window->chunk_len -= window->chunk_head;
         window->chunk_head = 0;
     }
 }
@@ -106,12 +106,12 @@ static void settle_begin(DupWindow *window) {
         (left < sizeof(DupId) || id_at(window, window->begin)->len == END))
         window->begin += left;
     while (window->first_chunk < window->begin / CHUNK_BYTES &&
-           window->chunk_head < window->blob_len)
+           window->chunk_head < window->chunk_len)
         drop_front_chunk(window);
 }
 
 void dup_window_expire(DupWindow *window, int64_t oldest_ns) {
-    while (window->len) {
+    while (window->len && window->newest_ns >= oldest_ns) {
         DupId *id = id_at(window, window->begin);
         if (id->time_ns >= oldest_ns)
             return;
@@ -156,12 +156,12 @@ void dup_window_add(DupWindow *window, Slice id, uint64_t seq, int64_t time_ns) 
         is_fresh = true;
     }
     if (is_fresh) {
-        if (window->blob_len == window->chunk_cap) {
+        if (window->chunk_len == window->chunk_cap) {
             window->chunk_cap = window->chunk_cap ? window->chunk_cap * 2 : 4;
             window->chunks =
                 mem_realloc(window->chunks, window->chunk_cap * sizeof *window->chunks);
         }
-        window->chunks[window->blob_len++] = mem_alloc(CHUNK_BYTES);
+        window->chunks[window->chunk_len++] = mem_alloc(CHUNK_BYTES);
     }
     DupId *entry = id_at(window, window->end);
     *entry = (DupId){.seq = seq, .time_ns = time_ns, .hash = hash_of(id), .len = (uint32_t)id.len};
@@ -170,6 +170,8 @@ void dup_window_add(DupWindow *window, Slice id, uint64_t seq, int64_t time_ns) 
         slots_grow(window);
     slots_put(window, slot_of(entry->hash, window->end));
     window->end += need;
+    if (time_ns > window->newest_ns)
+        window->newest_ns = time_ns;
     window->len++;
 }
 

@@ -13,17 +13,18 @@
 
 /* Zero-initialised is empty. */
 typedef struct DupWindow {
-    char **chunks; /* [chunk_head, blob_len) */
-    size_t chunk_head, blob_len, chunk_cap;
+    char **chunks; /* [chunk_head, chunk_len) */
+    size_t chunk_head, chunk_len, chunk_cap;
     uint64_t first_chunk; /* absolute number of chunks[chunk_head] */
     uint64_t begin, end;  /* absolute positions of the oldest id and behind the newest */
     uint64_t *slots;      /* hash << 32 | low bits of the position in units; 0 = free */
     size_t slot_cap, len;
+    int64_t newest_ns; /* no id is younger */
 } DupWindow;
 
 void dup_window_done(DupWindow *window);
 
-/* Forgets ids older than oldest_ns. Amortised O(1). */
+/* Forgets ids older than oldest_ns. Amortised O(1); all of them go at once. */
 void dup_window_expire(DupWindow *window, int64_t oldest_ns);
 
 /* True when the id is there; one of several equal ones is the newest. */

@@ -12,4 +12,5 @@ jetstream_sources += files(
 world_tests += files(
   'stream_lead_test.c',
   'stream_replica_test.c',
+  'turns_test.c',
 )

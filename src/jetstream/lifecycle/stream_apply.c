@@ -11,6 +11,7 @@
 #include "jetstream/stream/counters.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/puback.h"
+#include "jetstream/stream/removal.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_batch.h"
 #include "jetstream/stream/stream_fast.h"
@@ -38,11 +39,13 @@ static void apply_config(Stream *stream, const Record *record, const ProposalCon
         stream->is_unpackable = false;
         journal_ask_pack(stream->js->journal, true);
     }
-    if (!stream_has_markers(stream))
-        stream_expire(stream, record->time_ns, UINT64_MAX, context != NULL);
-    stream_trim(stream);
-    consumer_set_on_config(stream->serving);
+    removal_add_trim(stream, old, record->time_ns);
     stream_config_free(old);
+}
+
+/* The stream is within its new limits. */
+static void finish_config(Stream *stream, ApiCall *call) {
+    consumer_set_on_config(stream->serving);
     if (!call)
         return;
     Buf out = {0};
@@ -63,7 +66,7 @@ static void apply_copy(Stream *stream, const Entry *entry) {
         source_apply(stream, entry);
 }
 
-/* Its chunk did not become durable. */
+/* Its blob did not become durable. */
 static void refuse_unbacked(Stream *stream, const Entry *entry) {
     if (entry->record->type == RECORD_PUBLISH)
         stream_refuse_unbacked(stream, entry);
@@ -73,7 +76,7 @@ static void refuse_unbacked(Stream *stream, const Entry *entry) {
         source_refused(stream, entry->record);
 }
 
-/* A message whose payload is a chunk. */
+/* A message whose payload is a blob. */
 static void apply_ref(Stream *stream, const Entry *entry) {
     bool is_live = entry->context != NULL;
     BlobRef ref;
@@ -93,7 +96,7 @@ static void apply_ref(Stream *stream, const Entry *entry) {
     blob_ref_close(stream, &ref, is_live);
 }
 
-static void apply_chunk(Stream *stream, const Entry *entry) {
+static void apply_blob(Stream *stream, const Entry *entry) {
     const ProposalContext *context = entry->context;
     stream_apply_blob(stream, entry->record, entry->place, entry->owner, context);
     if (!context || context->kind != PROPOSED_MOVED)
@@ -137,7 +140,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
             apply_copy(stream, entry);
         break;
     case RECORD_BLOB:
-        apply_chunk(stream, entry);
+        apply_blob(stream, entry);
         break;
     case RECORD_SKIP:
         stream_apply_skip(stream, record);
@@ -207,6 +210,43 @@ static bool expire_before(Stream *stream, const Record *record, bool is_live) {
     return stream_expire(stream, record->time_ns, max, is_live);
 }
 
+/* False: some are left for later turns. */
+static bool remove_some(Stream *stream, const Entry *entry) {
+    while (!removals_go_on(stream))
+        if (may_take_steps(entry, stream))
+            return false;
+    return true;
+}
+
+/* The entry is applied but for its removals. False: some are left for later turns. */
+static bool finish_removals(Stream *stream, const Entry *entry) {
+    const ProposalContext *context = entry->context;
+    removals_bind(stream, entry->record->index);
+    if (!remove_some(stream, entry))
+        return false;
+    if (entry->record->type == RECORD_STREAM_CONFIG)
+        finish_config(stream, context ? context->pointer : NULL);
+    else if (context && context->kind == PROPOSED_PUBLISH)
+        puback_send(stream, context->data, stream->state.last_seq, false);
+    return true;
+}
+
+/* False: the entry is to be applied again. */
+static bool apply_step(Stream *stream, const Entry *entry) {
+    const Record *record = entry->record;
+    if (__builtin_expect(stream->removals != NULL, 0)) {
+        if (removals_are_of(stream, record->index))
+            return finish_removals(stream, entry);
+        if (!remove_some(stream, entry))
+            return false;
+    }
+    if (!expire_before(stream, record, may_take_steps(entry, stream)))
+        return false;
+    if (!(record->flags & RECORD_REF))
+        stream_blob_forget_fresh(stream);
+    return apply_by_type(stream, entry) && (!stream->removals || finish_removals(stream, entry));
+}
+
 static void on_apply(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
                      const ProposalContext *context) {
     Stream *stream = (Stream *)group;
@@ -221,13 +261,7 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
     if (!context && record->time_ns > stream->clock_ns)
         stream->clock_ns = record->time_ns;
     clock_step_on_entry(stream, record->time_ns);
-    if (!expire_before(stream, record, may_take_steps(&entry, stream))) {
-        journal_apply_again(stream->js->journal, group);
-        return;
-    }
-    if (!(record->flags & RECORD_REF))
-        stream_blob_forget_fresh(stream);
-    if (!apply_by_type(stream, &entry)) {
+    if (!apply_step(stream, &entry)) {
         journal_apply_again(stream->js->journal, group);
         return;
     }
@@ -293,6 +327,9 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
                        Status why) {
     Stream *stream = (Stream *)group;
     Record whole;
+    if (stream->removals && removals_are_of(stream, record->index) &&
+        record->type != RECORD_STREAM_CONFIG)
+        return; /* it is applied, and its context is spent */
     stream->failed_writes += is_told(why);
     switch (context->kind) {
     case PROPOSED_PUBLISH:

@@ -312,6 +312,8 @@ uint64_t stream_count(Stream *stream, const Filters *filters, uint64_t from) {
 typedef struct Lasts {
     Stream *stream;
     uint64_t upto;
+    uint64_t from;
+    size_t left; /* of those at or above from */
     uint64_t *at;
     size_t len, cap;
 } Lasts;
@@ -328,7 +330,7 @@ static bool add_last(void *cookie, SubjectId id, SubjectEntry *entry) {
         lasts->at = mem_realloc(lasts->at, lasts->cap * sizeof *lasts->at);
     }
     lasts->at[lasts->len++] = seq;
-    return true;
+    return seq < lasts->from || lasts->left-- > 0;
 }
 
 static int by_seq(const void *a, const void *b) {
@@ -367,7 +369,12 @@ static void radix_sort(uint64_t *seqs, size_t len) {
 
 size_t stream_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
                                uint64_t **out_seqs) {
-    Lasts lasts = {.stream = stream, .upto = upto ? upto : UINT64_MAX};
+    return stream_few_last_per_subject(stream, filters, upto, 0, SIZE_MAX, out_seqs);
+}
+
+size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
+                                   uint64_t from, size_t max, uint64_t **out_seqs) {
+    Lasts lasts = {.stream = stream, .upto = upto ? upto : UINT64_MAX, .from = from, .left = max};
     each_match(stream, filters, add_last, &lasts);
     if (lasts.len >= RADIX_MIN)
         radix_sort(lasts.at, lasts.len);

@@ -67,6 +67,7 @@ struct Stream {
                                              while a replicated stream leads */
     struct StreamBlobs *blobs;            /* blob/ */
     struct StreamParts *parts;            /* stream/ */
+    struct Removals *removals;            /* likewise; NULL: none are under way */
     struct StreamMove *move;              /* compact/; NULL: none under way */
     bool is_unpackable;                   /* likewise: compression was tried, and saved nothing */
     struct Sources *copies;               /* source/; NULL: takes nothing from other streams */
@@ -123,6 +124,9 @@ uint64_t stream_count(Stream *stream, const Filters *filters, uint64_t from);
  * mem_free, NULL when there is none. */
 size_t stream_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
                                uint64_t **out_seqs);
+/* The same, but it gives up as soon as more than max of them are at or above from. */
+size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
+                                   uint64_t from, size_t max, uint64_t **out_seqs);
 /* Live messages of one subject. */
 typedef struct SubjectState {
     Slice subject;

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "io/chore.h"
 #include "jetstream/api/api.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog.h"
@@ -234,6 +235,7 @@ static void free_on_worker(Worker *worker) {
     while (js->streams.len) /* each leaves the map, so a pass may miss some */
         for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);)
             stream_free(value);
+    chores_abandon(worker, js);
     damage_watch_free(js->damage);
     catalog_free(js->catalog);
     step_downs_done(js);

@@ -16,6 +16,7 @@ jetstream_sources += files(
   'puback_current.c',
   'purge_walk.c',
   'remains.c',
+  'removal.c',
   'schedules.c',
   'stream_batch.c',
   'stream_batch_apply.c',

@@ -1,28 +1,30 @@
 #include "jetstream/stream/remains.h"
 
 #include "base/mem.h"
+#include "io/chore.h"
 #include "jetstream/stream/stream_parts.h"
 
-enum { MESSAGES_PER_TURN = 8192 };
+enum { MESSAGES_PER_STEP = 4096 };
 
 typedef struct Remains {
-    Link link; /* in StreamParts.remains */
-    Task task;
-    Stream *stream;
+    Chore chore; /* first */
+    Link link;   /* in StreamParts.remains */
+    JetStream *js;
+    Stream *stream;     /* NULL: it is gone */
+    StreamBuild *build; /* a reference, as it owns a part of the indexes; NULL: none does */
     MsgIndex index;
     SubjectIndex subjects;
-    uint64_t at; /* sequence of the next one */
+    uint64_t at;  /* sequence of the next one */
+    bool is_over; /* by its last step */
 } Remains;
 
-static void give_back(const Remains *remains, const MsgSlot *slot, bool has_log) {
-    if (slot->place & MSG_IN_HEAP) {
-        shared_unref(slot_heap(slot));
-    } else if (has_log && !(slot->size & MSG_UNSEEN)) {
-        size_t len =
-            slot->subject ? subject_index_entry(&remains->subjects, slot->subject)->len : 0;
-        stream_note_drop(remains->stream, slot->place & ~MSG_REF,
-                         stream_live_bytes(len, slot->place, slot->size));
-    }
+static void give_back(const Remains *remains, const MsgSlot *slot) {
+    size_t len = slot->subject ? subject_index_entry(&remains->subjects, slot->subject)->len : 0;
+    uint64_t bytes = stream_live_bytes(len, slot->place, slot->size);
+    if (remains->stream)
+        stream_note_drop(remains->stream, slot->place & ~MSG_REF, bytes);
+    else
+        log_drop_live(journal_log(remains->js->journal), slot->place & ~MSG_REF, bytes);
 }
 
 /* True when nothing is left. */
@@ -32,53 +34,54 @@ static bool take_some(Remains *remains, uint64_t max, bool has_log) {
     const MsgSlot *slot;
     msg_scan_up(&scan, &remains->index, remains->at);
     for (; max && (slot = msg_scan_next_up(&scan, &seq)); max--) {
-        give_back(remains, slot, has_log);
+        if (slot->place & MSG_IN_HEAP)
+            shared_unref(slot_heap(slot));
+        else if (has_log && !(slot->size & MSG_UNSEEN))
+            give_back(remains, slot);
         remains->at = seq + 1;
     }
     return max > 0;
 }
 
-static void end(Remains *remains) {
-    task_cancel(&remains->task);
+static bool step(Chore *chore) {
+    Remains *remains = (Remains *)chore;
+    remains->is_over = take_some(remains, MESSAGES_PER_STEP, true);
+    return remains->is_over;
+}
+
+/* Before the last step only when JetStream closes, which has no offload threads any more. */
+static void end(Chore *chore) {
+    Remains *remains = (Remains *)chore;
+    JetStream *js = remains->js;
+    (void)take_some(remains, UINT64_MAX, false);
     list_remove(&remains->link);
     msg_index_done(&remains->index);
     subject_index_done(&remains->subjects);
+    if (remains->build)
+        stream_build_unref(remains->build, js->home,
+                           remains->is_over ? journal_offload(js->journal) : NULL);
     mem_free(remains);
 }
 
-static void on_task(Task *task) {
-    Remains *remains = CONTAINER_OF(task, Remains, task);
-    if (take_some(remains, MESSAGES_PER_TURN, true))
-        end(remains);
-    else
-        worker_run_next_turn(remains->stream->group.home, task);
-}
-
 void remains_new(Stream *stream) {
+    StreamBuild *build = stream->parts->build;
     Remains *remains = mem_alloc(sizeof *remains);
-    *remains = (Remains){.stream = stream,
+    *remains = (Remains){.chore = {.owner = stream->js, .step = step, .end = end},
+                         .js = stream->js,
+                         .stream = stream,
+                         .build = build ? stream_build_ref(build) : NULL,
                          .index = *stream->index,
                          .subjects = stream->subjects,
                          .at = msg_index_base_end(stream->index)};
+    if (remains->index.aside)
+        remains->index.aside->subjects = &remains->subjects;
     *stream->index = (MsgIndex){0};
     stream->subjects = (SubjectIndex){0};
-    task_init(&remains->task, on_task);
     list_push_back(&stream->parts->remains, &remains->link);
-    worker_run_next_turn(stream->group.home, &remains->task);
+    chore_begin(stream->group.home, &remains->chore);
 }
 
-static void end_all(Stream *stream, bool has_log) {
-    while (!list_is_empty(&stream->parts->remains)) {
-        Remains *remains = CONTAINER_OF(stream->parts->remains.next, Remains, link);
-        (void)take_some(remains, UINT64_MAX, has_log);
-        end(remains);
-    }
-}
-
-void remains_finish(Stream *stream) {
-    end_all(stream, true);
-}
-
-void remains_free(Stream *stream) {
-    end_all(stream, false);
+void remains_orphan(Stream *stream) {
+    for (Link *link; (link = list_pop_front(&stream->parts->remains));)
+        CONTAINER_OF(link, Remains, link)->stream = NULL;
 }

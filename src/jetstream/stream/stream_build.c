@@ -28,6 +28,7 @@ struct StreamBuild {
     Stream *stream; /* NULL: it went */
     GroupFreeze *freeze;
     const StateSaver *saver;
+    unsigned refs; /* the stream's or the writer's, and those of remains */
     Phase phase;
     Status status;
     Task task;
@@ -110,15 +111,21 @@ static void free_done(Worker *here, OffloadJob *job) {
     mem_free(job);
 }
 
-/* Much may have to be freed. */
-static void free_elsewhere(StreamBuild *build, Worker *home, Offload *offload) {
+StreamBuild *stream_build_ref(StreamBuild *build) {
+    build->refs++;
+    return build;
+}
+
+void stream_build_unref(StreamBuild *build, Worker *home, Offload *offload) {
+    if (--build->refs)
+        return;
     build->job = (OffloadJob){.run = free_run, .done = free_done, .home = home};
     if (offload) {
         offload_submit(offload, &build->job);
         return;
     }
-    free_run(&build->job);
-    free_done(home, &build->job);
+    build_free(build);
+    mem_free(build);
 }
 
 /* The build is over for the stream. */
@@ -135,7 +142,7 @@ static void finish_and_free(StreamBuild *build, Status status) {
     Worker *home = build->stream->group.home;
     Offload *offload = journal_offload(build->stream->js->journal);
     finish(build, status);
-    free_elsewhere(build, home, offload);
+    stream_build_unref(build, home, offload);
 }
 
 /* ---- the moment ---- */
@@ -202,6 +209,7 @@ static void keep_subjects_above(Stream *stream, uint64_t cut) {
 static StreamBuild *build_new(Stream *stream, GroupFreeze *freeze) {
     StreamBuild *build = mem_zalloc(sizeof *build);
     build->stream = stream;
+    build->refs = 1;
     build->freeze = freeze;
     freeze->index = stream->group.index_applied;
     stream->parts->build = build;
@@ -386,8 +394,7 @@ static void on_written(Worker *here, OffloadJob *job) {
     StreamBuild *build = (StreamBuild *)job;
     Stream *stream = build->stream;
     if (!stream) {
-        build_free(build);
-        mem_free(build);
+        stream_build_unref(build, here, NULL);
         return;
     }
     if (build->status)
@@ -645,10 +652,8 @@ void stream_build_leave(Stream *stream) {
     }
     finish(build, ERR_CLOSED);
     build->stream = NULL;
-    if (!is_writing) {
-        build_free(build);
-        mem_free(build);
-    }
+    if (!is_writing)
+        stream_build_unref(build, stream->group.home, NULL);
 }
 
 /* ---- helpers of others ---- */

@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "base/slice.h"
+#include "io/offload.h"
 #include "jetstream/index/msg_index.h"
 
 typedef struct Stream Stream;
@@ -20,5 +21,8 @@ typedef struct StreamBuild StreamBuild;
 
 /* While there is a build: all messages are about to be removed. */
 void stream_build_on_drop_all(Stream *stream);
+/* Keeps what was set aside. The last reference frees it: on an offload thread, if there is one. */
+StreamBuild *stream_build_ref(StreamBuild *build);
+void stream_build_unref(StreamBuild *build, Worker *home, Offload *offload);
 /* The stream goes. */
 void stream_build_leave(Stream *stream);

@@ -1,5 +1,6 @@
 /* What consumers ask of their stream. */
 #include "jetstream/consumer/consumer_stream.h"
+#include "jetstream/stream/removal.h"
 #include "jetstream/stream/stream_write.h"
 
 void stream_propose_consumer(Stream *stream, const ConsumerProposal *proposal) {
@@ -29,12 +30,6 @@ void stream_on_consumed(Stream *stream, Consumer *consumer, uint64_t seq) {
 }
 
 void stream_on_consumer_gone(Stream *stream, const Filters *filters, uint64_t from) {
-    if (stream->config->retention != RETENTION_INTEREST)
-        return;
-    Slice subject;
-    for (uint64_t seq = stream_next(stream, filters, from); seq;
-         seq = stream_next(stream, filters, seq + 1))
-        if (stream_subject_of(stream, seq, &subject) == OK &&
-            !consumer_set_needs(stream->consumers, seq, subject))
-            stream_drop(stream, seq, false);
+    if (stream->config->retention == RETENTION_INTEREST)
+        removal_add_unwanted(stream, filters, from);
 }

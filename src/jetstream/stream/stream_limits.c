@@ -115,24 +115,6 @@ void stream_set_totals(Stream *stream, uint64_t messages, uint64_t bytes) {
     stream->state.bytes = bytes;
 }
 
-void stream_drop_log_bytes(Stream *stream) {
-    MsgScan scan;
-    uint64_t seq;
-    const MsgSlot *slot;
-    const MsgBase *base = stream->index->base;
-    remains_finish(stream);
-    for (size_t i = 0; base && i < base->segment_count; i++)
-        stream_note_drop(stream, log_position_of(base->segments[i].segment, 0),
-                         base->segments[i].bytes);
-    msg_scan_up(&scan, stream->index, msg_index_base_end(stream->index));
-    while ((slot = msg_scan_next_up(&scan, &seq)))
-        if (!(slot->place & MSG_IN_HEAP))
-            drop_bytes(stream, slot, stream_slot_subject(stream, slot).len);
-    for (unsigned i = 0; i < DROP_AGES; i++)
-        give_back(stream, &stream->parts->drops[i]);
-    stream_blobs_give_back(stream);
-}
-
 static void update_first(Stream *stream) {
     StreamState *state = &stream->state;
     uint64_t first = msg_index_next(stream->index, state->first_seq);
@@ -204,23 +186,20 @@ void stream_drop(Stream *stream, uint64_t seq, bool has_advisory) {
     drop_one(stream, seq, has_advisory, false);
 }
 
-void stream_drop_all(Stream *stream, uint64_t next_seq) {
+/* Consumers are not told. */
+static void drop_messages(Stream *stream, uint64_t next_seq) {
     StreamParts *parts = stream->parts;
     StreamState *state = &stream->state;
     MsgScan scan;
     uint64_t seq;
     const MsgSlot *slot;
 
-    consumer_set_on_purged_all(stream->consumers, next_seq - 1);
-    if (stream->serving != stream->consumers)
-        consumer_set_on_purged_all(stream->serving, next_seq - 1);
     if (!list_is_empty(&stream->watches)) {
         msg_scan_up(&scan, stream->index, 0);
         while ((slot = msg_scan_next_up(&scan, &seq)))
             tell_watches(stream, seq, slot, stream_slot_subject(stream, slot).len);
     }
-    /* What is being written to an index file is not ours to take. */
-    bool is_put_off = state->messages >= REMAINS_MIN && !parts->build;
+    bool is_put_off = state->messages >= REMAINS_MIN;
     if (!is_put_off) {
         msg_scan_up(&scan, stream->index, msg_index_base_end(stream->index));
         while ((slot = msg_scan_next_up(&scan, &seq)))
@@ -255,6 +234,20 @@ void stream_drop_all(Stream *stream, uint64_t next_seq) {
     state->first_time_ns = TIME_ZERO;
 }
 
+void stream_drop_all(Stream *stream, uint64_t next_seq) {
+    consumer_set_on_purged_all(stream->consumers, next_seq - 1);
+    if (stream->serving != stream->consumers)
+        consumer_set_on_purged_all(stream->serving, next_seq - 1);
+    drop_messages(stream, next_seq);
+}
+
+void stream_drop_log_bytes(Stream *stream) {
+    drop_messages(stream, stream->state.last_seq + 1);
+    for (unsigned i = 0; i < DROP_AGES; i++)
+        give_back(stream, &stream->parts->drops[i]);
+    stream_blobs_give_back(stream);
+}
+
 static void enforce_subject(Stream *stream, SubjectId id) {
     int64_t max = stream->config->max_msgs_per_subject;
     if (max <= 0 || subject_index_entry(&stream->subjects, id)->count <= (uint64_t)max)
@@ -265,27 +258,31 @@ static void enforce_subject(Stream *stream, SubjectId id) {
         drop_one(stream, entry->first, true, true);
 }
 
-void stream_enforce_limits(Stream *stream, SubjectId just_stored) {
+void stream_trim_subject(Stream *stream, uint64_t seq) {
+    SubjectId id = msg_index_get(stream->index, seq)->subject;
+    if (id && subject_index_entry(&stream->subjects, id)->count >
+                  (uint64_t)stream->config->max_msgs_per_subject)
+        drop_one(stream, seq, true, true);
+}
+
+static inline bool is_over_limits(const Stream *stream) {
     const StreamConfig *config = stream->config;
     const StreamState *state = &stream->state;
+    return config->discard == DISCARD_OLD &&
+           ((config->max_msgs > 0 && state->messages > (uint64_t)config->max_msgs) ||
+            (config->max_bytes > 0 && state->bytes > (uint64_t)config->max_bytes &&
+             state->messages));
+}
+
+void stream_enforce_limits(Stream *stream, SubjectId just_stored) {
     if (just_stored)
         enforce_subject(stream, just_stored);
-    if (config->discard != DISCARD_OLD)
-        return;
-    while (config->max_msgs > 0 && state->messages > (uint64_t)config->max_msgs)
-        stream_drop(stream, state->first_seq, true);
-    while (config->max_bytes > 0 && state->bytes > (uint64_t)config->max_bytes && state->messages)
-        stream_drop(stream, state->first_seq, true);
+    while (is_over_limits(stream))
+        stream_drop(stream, stream->state.first_seq, true);
 }
 
-static bool trim_subject(void *cookie, SubjectId id, SubjectEntry *entry) {
-    (void)entry;
-    enforce_subject(cookie, id);
-    return true;
-}
-
-void stream_trim(Stream *stream) {
-    if (stream->config->max_msgs_per_subject > 0)
-        subject_index_scan(&stream->subjects, LIT(">"), trim_subject, stream);
-    stream_enforce_limits(stream, 0);
+bool stream_trim(Stream *stream, uint64_t max) {
+    for (; max && is_over_limits(stream); max--)
+        stream_drop(stream, stream->state.first_seq, true);
+    return !is_over_limits(stream);
 }

@@ -157,7 +157,7 @@ void stream_parts_free(Stream *stream) {
     stream_fast_free(stream);
     schedules_free(parts->schedules);
     free_heap_messages(stream);
-    remains_free(stream);
+    remains_orphan(stream);
     stream_repair_free(stream);
     purge_walk_free(parts->purge);
     update_race_free(parts->race);

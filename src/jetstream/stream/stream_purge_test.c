@@ -117,6 +117,8 @@ static void what_very_many_messages_took_is_given_back(void **state) {
         world_flush(stream);
         assert_int_equal(stream->state.messages, 1);
         stream_delete(stream);
+        while (world_run_ready()) {
+        }
         for (size_t i = 0; i < script.entry_count; i++)
             assert_int_equal(script.entries[i].live, 0);
         script_teardown(NULL);

@@ -3,6 +3,7 @@
 #include "bus/trace.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/puback.h"
+#include "jetstream/stream/removal.h"
 #include "jetstream/stream/stream_fast.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/update_race.h"
@@ -101,21 +102,23 @@ static void roll_up_pattern(Stream *stream, Slice pattern, uint64_t seq) {
         stream_drop(stream, found, false);
 }
 
-static void roll_up(Stream *stream, const PubHeaders *ask, Slice subject, uint64_t seq) {
-    if (!slice_equal_ignoring_case(ask->rollup, LIT("sub"))) {
-        uint64_t first;
+static void roll_up(Stream *stream, const StoreMsg *store, uint64_t seq) {
+    bool is_of_all = !slice_equal_ignoring_case(store->ask->rollup, LIT("sub"));
+    bool is_of_one = !is_of_all && subject_is_literal(store->subject);
+    SubjectId id = is_of_one ? subject_index_find(&stream->subjects, store->subject) : 0;
+    const SubjectEntry *entry = id ? subject_index_entry(&stream->subjects, id) : NULL;
+    uint64_t first;
+
+    if (store->is_alone && (entry ? entry->count : stream->state.messages) > STREAM_DROPS_PER_TURN)
+        removal_add_rollup(stream, is_of_all ? (Slice){0} : store->subject, seq);
+    else if (is_of_all)
         while ((first = msg_index_next(stream->index, 0)) && first < seq)
             stream_drop(stream, first, false);
-        return;
-    }
-    if (!subject_is_literal(subject)) {
-        roll_up_pattern(stream, subject, seq);
-        return;
-    }
-    SubjectId id = subject_index_find(&stream->subjects, subject);
-    SubjectEntry *entry = id ? subject_index_entry(&stream->subjects, id) : NULL;
-    while (entry && entry->count && entry->first < seq)
-        stream_drop(stream, entry->first, false);
+    else if (!is_of_one)
+        roll_up_pattern(stream, store->subject, seq);
+    else
+        while (entry && entry->count && entry->first < seq)
+            stream_drop(stream, entry->first, false);
 }
 
 /* Messages lie under the subjects that they were published to: republished there, those of a copy
@@ -180,6 +183,8 @@ static void end_schedule(Stream *stream, const PubHeaders *ask) {
 static void notify(Stream *stream, const StoreMsg *store, const StoredMsg *msg, uint64_t before,
                    const ProposalContext *context) {
     uint64_t seq = stream->state.last_seq;
+    Slice reply =
+        stream->removals ? (Slice){0} : context->data; /* a rollup is answered at its end */
     if (stream->parts->republish && !store->is_unwanted) {
         StoredMsg gone = {.seq = seq, /* the bytes of the entry, as a copy of it may be gone */
                           .time_ns = store->time_ns,
@@ -194,8 +199,8 @@ static void notify(Stream *stream, const StoreMsg *store, const StoredMsg *msg, 
         !store->is_unwanted)
         puback_send_counted(stream, context->data, seq, store->payload);
     else if (context->kind == PROPOSED_PUBLISH &&
-             !update_race_on_won(stream, store->subject, context->data, seq))
-        puback_send(stream, context->data, seq, false);
+             !update_race_on_won(stream, store->subject, reply, seq))
+        puback_send(stream, reply, seq, false);
     if (msg)
         consumer_set_on_stored(stream->serving, msg);
 }
@@ -216,7 +221,7 @@ void stream_store_and_notify(Stream *stream, const StoreMsg *store,
     else
         is_live = stream_store(stream, store, &msg);
     if (is_live && ask && ask->rollup.len)
-        roll_up(stream, ask, store->subject, seq);
+        roll_up(stream, store, seq);
     stream_remember_msg_id(stream, ask, seq, store->time_ns);
     if (context)
         notify(stream, store, is_live ? &msg : NULL, before, context);
@@ -296,6 +301,7 @@ void stream_apply_publish(Stream *stream, const Entry *entry) {
             answer_decided(stream, record, ask, &verdict, context);
         if (is_stored) {
             StoreMsg msg = stream_msg_of(entry, ask, verdict.is_unwanted);
+            msg.is_alone = !context || context->kind == PROPOSED_PUBLISH;
             stream_store_and_notify(stream, &msg, context);
         }
     }

@@ -100,6 +100,7 @@ typedef struct StoreMsg {
     Blob *blob;       /* of its payload, when place has MSG_REF */
     bool is_copy;     /* the record at place is a RECORD_COPY */
     bool is_unwanted; /* it takes the sequence, and is not stored */
+    bool is_alone;    /* in its entry: a large rollup may go on in steps (removal.h) */
 } StoreMsg;
 /* The message of a publish that was decided on. */
 StoreMsg stream_msg_of(const Entry *entry, const PubHeaders *ask, bool is_unwanted);
@@ -145,8 +146,10 @@ void stream_drop(Stream *stream, uint64_t seq, bool has_advisory);
 /* Everything, at once; the next message gets next_seq. */
 void stream_drop_all(Stream *stream, uint64_t next_seq);
 void stream_enforce_limits(Stream *stream, SubjectId just_stored);
-/* A config took effect: trims as nats-server does. */
-void stream_trim(Stream *stream);
+/* Removes seq, the first of its subject, if that has more than max_msgs_per_subject. */
+void stream_trim_subject(Stream *stream, uint64_t seq);
+/* Removes up to max of the oldest, for max_msgs and max_bytes. True: the stream is within them. */
+bool stream_trim(Stream *stream, uint64_t max);
 /* Bytes of a record that are not needed any more. */
 void stream_note_drop(Stream *stream, LogPosition place, uint64_t bytes);
 

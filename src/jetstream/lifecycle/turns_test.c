@@ -1,0 +1,284 @@
+/* Long work leaves room for other clients: each turn of a worker does a bounded part of it. The
+ * tests count messages, bytes and freed blocks, so the speed of the machine does not matter. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/mem.h"
+#include "jetstream/stream/stream_parts.h"
+#include "rig/world.h"
+#include "rig/wrap.h"
+
+enum {
+    MESSAGES = 30000,
+    CONSUMERS = 4000,
+    MOST_PER_TURN = 5000, /* of the work that is counted */
+    STEPS = 120,          /* any of the jobs is over by then */
+};
+
+static uint64_t frees;
+
+WRAP(void, mem_free, void *ptr) {
+    frees += ptr != NULL;
+    __real_mem_free(ptr);
+}
+
+static Stream *stream_here(void) {
+    for (unsigned i = 0; i < WORLD_WORKERS; i++) {
+        JetStream *js = world.all[i]->jetstream;
+        StreamRef *ref = jetstream_find(js, bus_account(world.all[i]->bus, 0), LIT("S"));
+        if (ref && ref->stream)
+            return ref->stream;
+    }
+    return NULL;
+}
+
+static uint64_t count_messages(void) {
+    return stream_here()->state.messages;
+}
+
+static uint64_t count_frees(void) {
+    return frees;
+}
+
+/* In messages of fill. */
+static uint64_t count_in_log(void) {
+    JournalSpace space;
+    journal_store_space(world.store, &space);
+    return space.live_bytes / (RECORD_HEADER_BYTES + strlen("s.00000x"));
+}
+
+/* Returns the count at the end. When an answer comes, *out_answered_at is the count then. */
+static uint64_t step_and_watch(uint64_t (*count)(void), uint64_t *out_answered_at) {
+    uint64_t before = count();
+    for (unsigned i = 0; i < STEPS; i++) {
+        size_t got = world.got_count;
+        world_step(1);
+        uint64_t now = count();
+        assert_in_range(now > before ? now - before : before - now, 0, MOST_PER_TURN);
+        if (out_answered_at && world.got_count > got)
+            *out_answered_at = now;
+        before = now;
+    }
+    return before;
+}
+
+static const char *config(const char *more) {
+    static char json[256];
+    (void)snprintf(json, sizeof json,
+                   "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_rollup_hdrs\":true%s}", more);
+    return json;
+}
+
+static void succeed(const char *subject, const char *body) {
+    const char *answer = world_ask(subject, body);
+    assert_true(answer[0] == '{' && !strstr(answer, "\"error\""));
+}
+
+static void flood(unsigned subjects) {
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        char subject[16];
+        (void)snprintf(subject, sizeof subject, "s.%05u", i % subjects);
+        world_tell(subject, "", "x");
+    }
+}
+
+static void fill(const char *more, unsigned subjects) {
+    succeed("$JS.API.STREAM.CREATE.S", config(more));
+    flood(subjects);
+    world_step(STEPS);
+}
+
+static void expect_after_restart(uint64_t messages) {
+    world_close();
+    world_open();
+    assert_int_equal(count_messages(), messages);
+}
+
+static void a_flood_is_stored_in_steps(void **state) {
+    static const char *const storages[] = {"", ",\"storage\":\"memory\""};
+    for (unsigned i = 0; i < 2; i++) {
+        succeed("$JS.API.STREAM.CREATE.S", config(storages[i]));
+        flood(100);
+        assert_int_equal(step_and_watch(count_messages, NULL), MESSAGES);
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
+static void a_checkpoint_has_what_waited_for_its_turn(void **state) {
+    succeed("$JS.API.STREAM.CREATE.S", config(""));
+    flood(100);
+    while (count_messages() == 0)
+        world_step(1);
+    uint64_t number = journal_want_checkpoint(world.all[0]->journal);
+    while (!journal_has_checkpoint(world.all[0]->journal, number))
+        world_step(1);
+    world_step(STEPS);
+    expect_after_restart(MESSAGES);
+}
+
+static void lower_limits_remove_in_steps_and_answer_after_them(void **state) {
+    static const struct {
+        const char *limit;
+        uint64_t left;
+    } cases[] = {
+        {",\"max_msgs\":10", 10},
+        {",\"max_bytes\":380", 10},
+        {",\"max_msgs_per_subject\":2", 200},
+        {",\"max_age\":100000000", 0},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        uint64_t answered_at = MESSAGES;
+        fill("", 100);
+        world_tell("$JS.API.STREAM.UPDATE.S", "_INBOX.x", config(cases[i].limit));
+        assert_int_equal(step_and_watch(count_messages, &answered_at), cases[i].left);
+        assert_int_equal(answered_at, cases[i].left);
+        expect_after_restart(cases[i].left);
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
+static void publish_rollup(const char *headers) {
+    Message message = {
+        .subject = LIT("s.00000"), .reply = LIT("_INBOX.x"), .headers = slice_of_text(headers)};
+    world.got_seen = world.got_count;
+    (void)bus_publish(bus_account(world.all[0]->bus, 0), message.subject, &message, &world.port);
+}
+
+static void a_rollup_removes_in_steps_and_is_acknowledged_after_them(void **state) {
+    static const char *const headers[] = {"NATS/1.0\r\nNats-Rollup: all\r\n\r\n",
+                                          "NATS/1.0\r\nNats-Rollup: sub\r\n\r\n"};
+    for (unsigned i = 0; i < 2; i++) {
+        uint64_t answered_at = MESSAGES, left = (i ? MESSAGES / 2 : 0) + 2;
+        fill("", 2);
+        publish_rollup(headers[i]);
+        world_tell("s.00000", "", "behind it");
+        assert_int_equal(step_and_watch(count_messages, &answered_at), left);
+        assert_in_range(answered_at, left - 1, left);
+        assert_string_equal(world_next(), "_INBOX.x {\"stream\":\"S\",\"seq\":30001}");
+        assert_string_equal(world_next(), "silence");
+        expect_after_restart(left);
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
+static void create_consumer(const char *name, const char *more) {
+    char subject[64], body[256];
+    (void)snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S.%s", name);
+    (void)snprintf(
+        body, sizeof body,
+        "{\"stream_name\":\"S\",\"config\":{\"name\":\"%s\",\"ack_policy\":\"explicit\"%s}}", name,
+        more);
+    world_tell(subject, "_INBOX.x", body);
+}
+
+static void fill_for_two(const char *first) {
+    succeed("$JS.API.STREAM.CREATE.S", config(",\"retention\":\"interest\""));
+    create_consumer("a", first);
+    create_consumer("b", ",\"durable_name\":\"b\",\"filter_subject\":\"s.00007\"");
+    world_step(STEPS);
+    flood(100);
+    world_step(STEPS);
+    assert_int_equal(count_messages(), MESSAGES);
+}
+
+static void what_only_a_deleted_consumer_wanted_goes_in_steps(void **state) {
+    static const char *const kinds[] = {",\"durable_name\":\"a\",\"filter_subject\":\"s.*\"",
+                                        ",\"mem_storage\":true"};
+    for (unsigned i = 0; i < 2; i++) {
+        fill_for_two(kinds[i]);
+        world_tell("$JS.API.CONSUMER.DELETE.S.a", "_INBOX.x", "");
+        assert_int_equal(step_and_watch(count_messages, NULL), MESSAGES / 100);
+        if (i == 0)
+            expect_after_restart(MESSAGES / 100);
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
+static void a_stream_may_go_between_the_steps(void **state) {
+    for (unsigned way = 0; way < 3; way++) {
+        fill_for_two(",\"durable_name\":\"a\"");
+        world.got_seen = world.got_count;
+        if (way == 0)
+            world_tell("$JS.API.CONSUMER.DELETE.S.a", "_INBOX.x", "");
+        else if (way == 1)
+            world_tell("$JS.API.STREAM.UPDATE.S", "_INBOX.x",
+                       config(",\"retention\":\"interest\",\"max_msgs\":1"));
+        else
+            publish_rollup("NATS/1.0\r\nNats-Rollup: all\r\n\r\n");
+        while (count_messages() >= MESSAGES)
+            world_step(1);
+        world_tell("$JS.API.STREAM.DELETE.S", "_INBOX.x", "");
+        world_step(STEPS);
+        assert_int_equal(world.got_count - world.got_seen, way < 2 ? 2 : 1);
+        assert_int_equal(count_in_log(), 0);
+    }
+}
+
+/* Until world.holds_jobs is cleared. */
+static void begin_index_file(void) {
+    world.holds_jobs = true;
+    (void)journal_want_checkpoint(world.all[0]->journal);
+    world_step(STEPS);
+    assert_non_null(stream_here()->parts->build);
+}
+
+static void all_messages_give_their_space_back_in_steps(void **state) {
+    for (unsigned way = 0; way < 6; way++) {
+        bool is_deleted = way % 2;
+        fill("", MESSAGES);
+        if (way >= 2)
+            begin_index_file();
+        assert_int_equal(count_in_log(), MESSAGES);
+        world_tell(is_deleted ? "$JS.API.STREAM.DELETE.S" : "$JS.API.STREAM.PURGE.S", "_INBOX.x",
+                   "");
+        while (way >= 4 && count_in_log() >= MESSAGES)
+            world_step(1);
+        world.holds_jobs &= way < 4; /* else the file is finished between the steps */
+        assert_int_equal(step_and_watch(count_in_log, NULL), 0);
+        world.holds_jobs = false;
+        world_step(STEPS);
+        if (is_deleted)
+            continue;
+        expect_after_restart(0);
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
+static void many_consumers_are_freed_in_steps(void **state) {
+    for (unsigned way = 0; way < 2; way++) {
+        succeed("$JS.API.STREAM.CREATE.S", config(""));
+        for (unsigned i = 0; i < CONSUMERS; i++) {
+            char name[16];
+            (void)snprintf(name, sizeof name, "c%u", i);
+            create_consumer(name, ",\"filter_subject\":\"s.x\"");
+        }
+        world_step(STEPS);
+        assert_int_equal(consumer_set_count(stream_here()->consumers), CONSUMERS);
+        if (way == 1)
+            break; /* JetStream closes with them */
+        uint64_t before = frees;
+        world_tell("$JS.API.STREAM.DELETE.S", "_INBOX.x", "");
+        assert_true(step_and_watch(count_frees, NULL) - before >= 2 * CONSUMERS);
+    }
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_flood_is_stored_in_steps),
+        TEST(a_checkpoint_has_what_waited_for_its_turn),
+        TEST(lower_limits_remove_in_steps_and_answer_after_them),
+        TEST(a_rollup_removes_in_steps_and_is_acknowledged_after_them),
+        TEST(what_only_a_deleted_consumer_wanted_goes_in_steps),
+        TEST(a_stream_may_go_between_the_steps),
+        TEST(all_messages_give_their_space_back_in_steps),
+        TEST(many_consumers_are_freed_in_steps),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,158 @@
+#include "jetstream/stream/removal.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "jetstream/stream/purge_walk.h"
+#include "jetstream/stream/stream_parts.h"
+
+typedef struct Removal Removal;
+struct Removal {
+    Link link;
+    bool (*step)(Stream *stream, Removal *removal); /* true: it is over */
+    uint64_t at;     /* the next sequence to look at; 0 = none is to be */
+    int64_t now_ns;  /* of a trim */
+    PurgeWalk *walk; /* of a rollup */
+    size_t filter_count;
+    Slice filters[]; /* their texts follow */
+};
+
+struct Removals {
+    Stream *stream;
+    List all;
+    Task task;
+    uint64_t index; /* of the entry that takes the steps; 0 = none does */
+};
+
+static void on_task(Task *task) {
+    Stream *stream = CONTAINER_OF(task, struct Removals, task)->stream;
+    if (!removals_go_on(stream))
+        worker_run_next_turn(stream->group.home, task);
+}
+
+static Removal *add(Stream *stream, bool (*step)(Stream *stream, Removal *removal), size_t more) {
+    if (!stream->removals) {
+        stream->removals = mem_alloc(sizeof *stream->removals);
+        *stream->removals = (struct Removals){.stream = stream};
+        list_init(&stream->removals->all);
+        task_init(&stream->removals->task, on_task);
+        worker_run_next_turn(stream->group.home, &stream->removals->task);
+    }
+    Removal *removal = mem_zalloc(sizeof *removal + more);
+    removal->step = step;
+    list_push_back(&stream->removals->all, &removal->link);
+    return removal;
+}
+
+static void removal_free(Removal *removal) {
+    list_remove(&removal->link);
+    purge_walk_free(removal->walk);
+    mem_free(removal);
+}
+
+void removals_free(Stream *stream) {
+    LIST_FOR_EACH(link, &stream->removals->all)
+    removal_free(CONTAINER_OF(link, Removal, link));
+    task_cancel(&stream->removals->task);
+    mem_free(stream->removals);
+    stream->removals = NULL;
+}
+
+bool removals_go_on(Stream *stream) {
+    List *all = &stream->removals->all;
+    Removal *first = CONTAINER_OF(all->next, Removal, link);
+    if (!first->step(stream, first))
+        return false;
+    removal_free(first);
+    if (!list_is_empty(all))
+        return false;
+    removals_free(stream);
+    return true;
+}
+
+void removals_bind(Stream *stream, uint64_t index) {
+    stream->removals->index = index;
+    task_cancel(&stream->removals->task);
+}
+
+bool removals_are_of(const Stream *stream, uint64_t index) {
+    return index && stream->removals->index == index;
+}
+
+/* ---- lower limits ---- */
+
+/* From the oldest on, so each message that goes is the first of its subject. */
+static bool trim_subjects(Stream *stream, uint64_t *at) {
+    const StreamState *state = &stream->state;
+    for (unsigned looks = 0; *at && (*at = msg_index_next(stream->index, *at)); ++*at) {
+        if (state->messages == state->num_subjects)
+            break;
+        if (looks++ == STREAM_DROPS_PER_TURN)
+            return false;
+        stream_trim_subject(stream, *at);
+    }
+    *at = 0;
+    return true;
+}
+
+static bool trim(Stream *stream, Removal *removal) {
+    return (stream_has_markers(stream) ||
+            stream_expire(stream, removal->now_ns, STREAM_DROPS_PER_TURN, false)) &&
+           trim_subjects(stream, &removal->at) && stream_trim(stream, STREAM_DROPS_PER_TURN);
+}
+
+void removal_add_trim(Stream *stream, const StreamConfig *before, int64_t now_ns) {
+    int64_t max = stream->config->max_msgs_per_subject, max_before = before->max_msgs_per_subject;
+    Removal *removal = add(stream, trim, 0);
+    removal->now_ns = now_ns;
+    removal->at = max > 0 && (max_before <= 0 || max < max_before);
+}
+
+/* ---- rollups ---- */
+
+static bool roll_up(Stream *stream, Removal *removal) {
+    return purge_walk_go_on(removal->walk, stream, STREAM_DROPS_PER_TURN);
+}
+
+void removal_add_rollup(Stream *stream, Slice filter, uint64_t seq) {
+    add(stream, roll_up, 0)->walk = purge_walk_new(filter, seq, 0);
+}
+
+/* ---- what no consumer wants any more ---- */
+
+/* Returns where to go on; 0 at the end. */
+static uint64_t drop_some_unwanted(Stream *stream, const Filters *filters, uint64_t from) {
+    Slice subject;
+    uint64_t seq = stream_next(stream, filters, from);
+    for (unsigned looks = 0; seq && looks < STREAM_DROPS_PER_TURN; looks++) {
+        if (stream_subject_of(stream, seq, &subject) == OK &&
+            !consumer_set_needs(stream->consumers, seq, subject))
+            stream_drop(stream, seq, false);
+        seq = stream_next(stream, filters, seq + 1);
+    }
+    return seq;
+}
+
+static bool drop_unwanted(Stream *stream, Removal *removal) {
+    const Filters filters = {removal->filters, removal->filter_count};
+    removal->at = drop_some_unwanted(stream, &filters, removal->at);
+    return removal->at == 0;
+}
+
+void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from) {
+    uint64_t at = drop_some_unwanted(stream, filters, from);
+    size_t bytes = filters->count * sizeof(Slice);
+    if (!at)
+        return;
+    for (size_t i = 0; i < filters->count; i++)
+        bytes += filters->patterns[i].len;
+    Removal *removal = add(stream, drop_unwanted, bytes);
+    char *text = (char *)&removal->filters[filters->count];
+    removal->at = at;
+    removal->filter_count = filters->count;
+    for (size_t i = 0; i < filters->count; i++) {
+        Slice pattern = filters->patterns[i];
+        removal->filters[i] = slice_from(memcpy(text, pattern.ptr, pattern.len), pattern.len);
+        text += pattern.len;
+    }
+}

@@ -1,0 +1,21 @@
+/* Removals: messages that an entry takes away as a side effect, when they are more than one turn
+ * should remove. The stream's later entries wait until they are gone (lifecycle/stream_apply.c). */
+#pragma once
+
+#include "jetstream/message/stream_read.h"
+
+/* A config took effect at now_ns: what its limits no longer allow goes, as in nats-server. */
+void removal_add_trim(Stream *stream, const StreamConfig *before, int64_t now_ns);
+/* What filter covers (empty: all) below seq. */
+void removal_add_rollup(Stream *stream, Slice filter, uint64_t seq);
+/* What filters cover from that sequence on, unless a consumer needs it. Few go at once. */
+void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from);
+
+/* The following need stream->removals, which is NULL when there are none. */
+
+/* Takes a step. True: all are over. */
+bool removals_go_on(Stream *stream);
+/* The entry with that index has made them, and takes their steps. Else a task does. */
+void removals_bind(Stream *stream, uint64_t index);
+bool removals_are_of(const Stream *stream, uint64_t index);
+void removals_free(Stream *stream);
