@@ -115,6 +115,35 @@ static void a_map64_agrees_with_a_plain_array_whenever_it_grows(void **state) {
     mem_free(model);
 }
 
+static void a_large_map_has_everything_while_it_grows_in_steps(void **state) {
+    (void)state;
+    enum { KEYS = 60000 };
+    uint32_t *keys = mem_alloc(KEYS * sizeof *keys);
+    Map map = {0};
+    size_t growing = 0;
+    for (uint32_t i = 0; i < KEYS; i++) {
+        keys[i] = i;
+        assert_null(map_put(&map, slice_from(&keys[i], sizeof *keys), &keys[i]));
+        uint32_t *half = &keys[i / 2]; /* those that are no multiples of three stay */
+        Slice key = slice_from(half, sizeof *half);
+        if (*half % 3)
+            assert_ptr_equal(map_put(&map, key, half), half);
+        else
+            assert_ptr_equal(map_remove(&map, key), i % 2 ? NULL : half);
+        if (!map.old || growing++ % 500)
+            continue;
+        size_t met = 0;
+        void *value;
+        for (size_t at = 0; map_next(&map, &at, &key, &value); met++)
+            assert_ptr_equal(map_get(&map, key), value);
+        assert_int_equal(met, i - i / 6);
+        assert_int_equal(map.len, met);
+    }
+    assert_true(growing > 5000);
+    map_done(&map);
+    mem_free(keys);
+}
+
 static void pieces_are_cut_at_the_separator(void **state) {
     (void)state;
     Slice rest = LIT("a..b"), piece;
@@ -251,6 +280,7 @@ int main(void) {
         cmocka_unit_test(a_buf_keeps_what_is_left_after_consuming),
         cmocka_unit_test(a_map_agrees_with_a_plain_array),
         cmocka_unit_test(a_map64_agrees_with_a_plain_array_whenever_it_grows),
+        cmocka_unit_test(a_large_map_has_everything_while_it_grows_in_steps),
         cmocka_unit_test(pieces_are_cut_at_the_separator),
         cmocka_unit_test(numbers_are_parsed_exactly_or_refused),
         cmocka_unit_test(the_checksum_is_castagnolis),

@@ -4,9 +4,31 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
-enum { FREE = 0, REMOVED = 1, CAP_MIN = 8 };
+enum {
+    FREE = 0,
+    REMOVED = 1,
+    CAP_MIN = 8,
+    /* A table of so many slots is moved at once: that takes a tenth of a millisecond. */
+    AT_ONCE_SLOTS = 4096,
+    /* Slots moved with each put: the new table is not full before all are. */
+    MOVE_STEP = 8,
+};
+
+/* What was moved is marked as removed. Map.len and Map.used count the rest already. */
+typedef struct MapOld {
+    MapSlot *slots;
+    size_t cap, moved;
+} MapOld;
+
+static void forget_old(Map *map) {
+    if (map->old)
+        mem_free(map->old->slots);
+    mem_free(map->old);
+    map->old = NULL;
+}
 
 void map_done(Map *map) {
+    forget_old(map);
     mem_free(map->slots);
     *map = (Map){0};
 }
@@ -16,11 +38,9 @@ static uint64_t key_hash(Slice key) {
     return hash > REMOVED ? hash : hash + 2;
 }
 
-static MapSlot *find(const Map *map, uint64_t hash, Slice key) {
-    if (map->cap == 0)
-        return NULL;
-    for (size_t i = hash & (map->cap - 1);; i = (i + 1) & (map->cap - 1)) {
-        MapSlot *slot = &map->slots[i];
+static inline MapSlot *find_in(MapSlot *slots, size_t cap, uint64_t hash, Slice key) {
+    for (size_t i = hash & (cap - 1);; i = (i + 1) & (cap - 1)) {
+        MapSlot *slot = &slots[i];
         if (slot->hash == FREE)
             return NULL;
         if (slot->hash == hash && slice_equal(slot->key, key))
@@ -28,26 +48,55 @@ static MapSlot *find(const Map *map, uint64_t hash, Slice key) {
     }
 }
 
-static void insert_new(Map *map, uint64_t hash, Slice key, void *value) {
-    size_t i = hash & (map->cap - 1);
+__attribute__((noinline)) static MapSlot *find_unmoved(const Map *map, uint64_t hash, Slice key) {
+    return find_in(map->old->slots, map->old->cap, hash, key);
+}
+
+static inline MapSlot *find(const Map *map, uint64_t hash, Slice key) {
+    if (map->cap == 0)
+        return NULL;
+    MapSlot *slot = find_in(map->slots, map->cap, hash, key);
+    return slot || __builtin_expect(!map->old, 1) ? slot : find_unmoved(map, hash, key);
+}
+
+/* True: it took a slot that was never used. */
+static bool place(Map *map, MapSlot entry) {
+    size_t i = entry.hash & (map->cap - 1);
     while (map->slots[i].hash > REMOVED)
         i = (i + 1) & (map->cap - 1);
-    if (map->slots[i].hash == FREE)
-        map->used++;
-    map->slots[i] = (MapSlot){hash, key, value};
-    map->len++;
+    bool was_free = map->slots[i].hash == FREE;
+    map->slots[i] = entry;
+    return was_free;
+}
+
+static void move_slots(Map *map, size_t n) {
+    MapOld *old = map->old;
+    for (; n && old->moved < old->cap; n--, old->moved++) {
+        MapSlot *slot = &old->slots[old->moved];
+        if (slot->hash <= REMOVED)
+            continue;
+        (void)place(map, *slot);
+        slot->hash = REMOVED;
+    }
+    if (old->moved == old->cap)
+        forget_old(map);
 }
 
 static void grow(Map *map) {
-    Map old = *map;
     size_t cap = CAP_MIN;
-    while (cap * 3 < (old.len + 1) * 5) /* at most 60 % full afterwards */
+    while (cap * 3 < (map->len + 1) * 5) /* at most 60 % full afterwards */
         cap += cap;
-    *map = (Map){.slots = mem_zalloc(cap * sizeof *map->slots), .cap = cap};
-    for (size_t i = 0; i < old.cap; i++)
-        if (old.slots[i].hash > REMOVED)
-            insert_new(map, old.slots[i].hash, old.slots[i].key, old.slots[i].value);
-    mem_free(old.slots);
+    if (map->old)
+        move_slots(map, SIZE_MAX);
+    if (map->cap) {
+        map->old = mem_alloc(sizeof *map->old);
+        *map->old = (MapOld){.slots = map->slots, .cap = map->cap};
+    }
+    map->slots = mem_zalloc(cap * sizeof *map->slots);
+    map->cap = cap;
+    map->used = map->len;
+    if (map->old && cap <= 2 * AT_ONCE_SLOTS)
+        move_slots(map, SIZE_MAX);
 }
 
 void *map_get(const Map *map, Slice key) {
@@ -67,7 +116,10 @@ void *map_put(Map *map, Slice key, void *value) {
     }
     if ((map->used + 1) * 4 > map->cap * 3)
         grow(map);
-    insert_new(map, hash, key, value);
+    if (map->old)
+        move_slots(map, MOVE_STEP);
+    map->used += place(map, (MapSlot){hash, key, value});
+    map->len++;
     return NULL;
 }
 
@@ -82,8 +134,8 @@ void *map_remove(Map *map, Slice key) {
 }
 
 bool map_next(const Map *map, size_t *at, Slice *out_key, void **out_value) {
-    for (; *at < map->cap; (*at)++) {
-        const MapSlot *slot = &map->slots[*at];
+    for (size_t end = map->cap + (map->old ? map->old->cap : 0); *at < end; (*at)++) {
+        const MapSlot *slot = *at < map->cap ? &map->slots[*at] : &map->old->slots[*at - map->cap];
         if (slot->hash <= REMOVED)
             continue;
         *out_key = slot->key;
@@ -95,13 +147,6 @@ bool map_next(const Map *map, size_t *at, Slice *out_key, void **out_value) {
 }
 
 /* --- Map64 --- */
-
-enum {
-    /* A table of so many slots is moved at once: that takes a tenth of a millisecond. */
-    AT_ONCE_SLOTS = 4096,
-    /* Slots moved with each put: the larger table is far from full when all are. */
-    MOVE_STEP = 8,
-};
 
 /* Its slots stay as they are, so that each is still found from its home; what was removed, or put
  * anew, is marked as gone. */

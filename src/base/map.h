@@ -1,7 +1,7 @@
 /* Map: bytes -> pointer, open addressing. Keys are borrowed: they must live, unchanged, as long as
  * their entry (mostly inside the value). Zero-initialised is an empty Map; map_done frees the table
  * only. Not ordered. Do not add or remove while iterating, except map_remove of the current entry's
- * key. */
+ * key. A large one grows a little with each put, so that none takes long. */
 #pragma once
 
 #include <stdbool.h>
@@ -19,6 +19,7 @@ typedef struct MapSlot {
 typedef struct Map {
     MapSlot *slots;
     size_t len, used, cap; /* used counts removed ones too; cap is a power of two or 0 */
+    struct MapOld *old;    /* the former table, while it is moved here; NULL = none */
 } Map;
 
 void map_done(Map *map);
@@ -36,8 +37,7 @@ void *map_remove(Map *map, Slice key);
 /* for (size_t i = 0; map_next(&map, &i, &key, &value);) */
 bool map_next(const Map *map, size_t *at, Slice *out_key, void **out_value);
 
-/* Map64: u64 -> pointer, same rules; the key 0 is allowed. A large one grows a little with each
- * put, so that none takes long. */
+/* Map64: u64 -> pointer, same rules; the key 0 is allowed. */
 typedef struct Map64Slot {
     uint64_t key;
     void *value; /* NULL = free */
