@@ -3,7 +3,7 @@
  *
  * JournalStore is the process-wide part (log, checkpoints); each worker has a Journal with its open
  * batch. Entries of memory groups never touch the log: they are applied at the submit step of the
- * same turn. Groups with copies on other servers: replica.h. */
+ * same turn. Groups with replicas on other servers: replica.h. */
 #pragma once
 
 #include <stdbool.h>
@@ -86,7 +86,7 @@ typedef struct GroupOps {
     /* Replicated groups (replica.h). true: it leads, and all before is applied: it may append.
      * false: it does not any more; before anything else is said or applied. */
     void (*lead)(JournalGroup *group, bool leads);
-    /* NULL: a copy that lacks more than the log has cannot be filled. Else what its entries have
+    /* NULL: a replica that lacks more than the log has cannot be filled. Else what its entries have
      * made of the group, without what is this store's own (places); and the reverse, instead of all
      * that the group had, in recovery too. ERR_CORRUPT, ERR_VERSION. */
     void (*give)(JournalGroup *group, Buf *out);
@@ -150,7 +150,7 @@ struct JournalGroup {
     bool wants_run;   /* set by the group: its next freeze writes a file anew, whatever changed */
     bool needs_log;   /* set by ops->load: place wants the records up to index_loaded, from wherever
                          they lie in the log */
-    struct Replica *replica; /* NULL: the only copy */
+    struct Replica *replica; /* NULL: not replicated */
     /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
     uint64_t fill_index, fill_term;
     GroupPause *pause;     /* not NULL: what is appended waits */
@@ -244,7 +244,7 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
                     const ProposalContext *context, bool is_small);
 
 /* What concerns this store alone, as where its records lie. It commutes with entries: it says what
- * it changes, and changes nothing else. In a group with one copy it is an entry like any other. */
+ * it changes, and changes nothing else. Without replication it is an entry like any other. */
 void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
                   const ProposalContext *context, bool is_small);
 

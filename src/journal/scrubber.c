@@ -58,7 +58,7 @@ struct Scrubber {
     ScrubFiles files; /* of this pass, but for the segments */
     size_t file_at;
     uint64_t segment_next;
-    uint64_t pass_began_mono_ns, owed_at_ns; /* owed: when the next piece may be read */
+    uint64_t pass_began_mono_ns, next_read_ns; /* next: when the next piece may be read */
     uint64_t looked_ns, cpu_ns, saved_ns;
     ScrubStatus status;
     VEC(KnownDamage) known;
@@ -135,10 +135,10 @@ static uint64_t rate_now(Scrubber *scrubber, uint64_t now_ns) {
 static void wait_for_turn(Scrubber *scrubber, uint64_t bytes) {
     uint64_t now_ns = clock_mono_ns(), rate = rate_now(scrubber, now_ns);
     uint64_t cost_ns = rate ? bytes * NS_PER_S / rate : 0;
-    if (scrubber->owed_at_ns < now_ns)
-        scrubber->owed_at_ns = now_ns;
-    scrubber->owed_at_ns += cost_ns;
-    timer_set(scrubber->home, &scrubber->timer, scrubber->owed_at_ns);
+    if (scrubber->next_read_ns < now_ns)
+        scrubber->next_read_ns = now_ns;
+    scrubber->next_read_ns += cost_ns;
+    timer_set(scrubber->home, &scrubber->timer, scrubber->next_read_ns);
 }
 
 /* ---- a pass ---- */
@@ -418,7 +418,7 @@ bool journal_scrub_now(JournalStore *store) {
     if (store->offload == NULL || !store->is_started || scrubber->is_asked_for)
         return false;
     scrubber->is_asked_for = true;
-    scrubber->owed_at_ns = 0;
+    scrubber->next_read_ns = 0;
     scrubber->is_anew = true;
     if (scrubber->is_job_out)
         return true;

@@ -18,8 +18,8 @@ static bool is_record_of(const Stream *stream, const MsgSlot *slot, Slice subjec
            member->bytes == blob_msg_bytes(subject.len, use->headers_len, slot->size);
 }
 
-static void land(Stream *stream, uint64_t seq, const MsgSlot *slot, size_t subject_len,
-                 uint64_t to) {
+static void take_new_place(Stream *stream, uint64_t seq, const MsgSlot *slot, size_t subject_len,
+                           uint64_t to) {
     const uint64_t bytes_from = stream_live_bytes(subject_len, slot->place, slot->size);
     const uint64_t bytes_to = stream_live_bytes(subject_len, to, slot->size);
     msg_index_move(stream->index, seq, to, bytes_from, bytes_to);
@@ -29,7 +29,7 @@ static void land(Stream *stream, uint64_t seq, const MsgSlot *slot, size_t subje
 
 static void move(Stream *stream, const MsgSlot *slot, Slice subject, const MovedMember *member) {
     const uint64_t ref = slot->place & MSG_REF;
-    land(stream, member->seq, slot, subject.len, member->place | ref);
+    take_new_place(stream, member->seq, slot, subject.len, member->place | ref);
 }
 
 void stream_apply_moved(Stream *stream, const Record *record, LogPosition place) {
@@ -59,6 +59,6 @@ void stream_apply_frame(Stream *stream, const Record *record, LogPosition place)
         const MsgSlot slot = *found;
         size_t subject_len = subject_of(stream, &slot).len;
         if (member.bytes == stream_record_bytes(subject_len, slot.size))
-            land(stream, member.seq, &slot, subject_len, member.place);
+            take_new_place(stream, member.seq, &slot, subject_len, member.place);
     }
 }

@@ -37,7 +37,7 @@ static void pack_run(OffloadJob *job) {
     packing->is_smaller = blob_packer_make(&packing->packer, &packing->plain, &packing->packed);
 }
 
-static void land(StreamMove *self, const BlobPacking *packing) {
+static void append_packed(StreamMove *self, const BlobPacking *packing) {
     GroupMove *move = self->move;
     Blob *blob = find(self, &packing->one);
     if (!blob)
@@ -106,7 +106,7 @@ void stream_move_leave_blob(StreamMove *self) {
 bool stream_move_blob(StreamMove *self, const Candidate *one) {
     Stream *stream = self->stream;
     if (self->packed) {
-        land(self, self->packed);
+        append_packed(self, self->packed);
         stream_move_leave_blob(self);
         return true;
     }

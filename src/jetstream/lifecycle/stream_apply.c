@@ -368,7 +368,7 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
         if (context->pointer)
             refuse_call(stream, record, context->pointer, why);
         if (record->type == RECORD_STREAM_CONFIG && is_told(why))
-            stream_owe_config(stream, record->payload);
+            stream_retry_config(stream, record->payload);
         break;
     case PROPOSED_CONSUMER:
         consumer_set_refused(stream->serving, record, context->pointer, why);

@@ -3,7 +3,7 @@
 
 #include "jetstream/message/stream_read.h"
 
-/* Ticket.kind of a stream's entries. */
+/* ProposalContext.kind of a stream's entries. */
 enum {
     PROPOSED_PUBLISH = 1, /* data: reply; pointer: its trace or NULL */
     PROPOSED_CALL,        /* pointer: ApiCall or NULL */

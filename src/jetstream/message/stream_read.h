@@ -46,7 +46,7 @@ struct Stream {
     bool is_hidden;     /* being restored: not started, in no directory, nobody sees it */
     bool is_repairing;  /* other replicas are asked for damaged messages: readers wait */
     int64_t led_ns;     /* wall: since then it leads; of replicated streams */
-    bool is_replicated; /* other servers have copies of it: nothing changes without an entry */
+    bool is_replicated; /* other servers have replicas: nothing changes without an entry */
     int64_t unled_ns;   /* of a replicated stream: since when nobody leads it, as far as is known
                            here; 0 = somebody does */
     StreamState state;  /* bytes as nats-server counts them (22 + ... per message) */

@@ -1,7 +1,7 @@
 /* Age and TTL. Without markers expiry follows from time: each entry first removes what was due at
  * its time, and a timer does the same in between, when nothing is in flight. With markers
  * (subject_delete_marker_ttl) new messages are made, so it takes an entry; and so it does where
- * other servers have copies, whose clocks may differ. */
+ * other servers have replicas, whose clocks may differ. */
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/stream/stream_parts.h"

@@ -33,9 +33,9 @@ void stream_apply_batch(Stream *stream, const Entry *entry);
 void stream_apply_delete(Stream *stream, const Record *record, ApiCall *call);
 /* False: it is to be applied again, as there is more to remove (never unless is_live). */
 bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, bool is_live);
-/* stream_owed.c: proposes a config; its entry was refused, or applied. */
+/* config_retry.c: proposes a config; its entry was refused, or applied. */
 void stream_append_config(Stream *stream, Slice json, ApiCall *call);
-void stream_owe_config(Stream *stream, Slice json);
+void stream_retry_config(Stream *stream, Slice json);
 void stream_config_completed(Stream *stream);
 /* stream_lost.c, GroupOps.lost. */
 void stream_lost(JournalGroup *group, const Record *record, LogPosition place);

@@ -50,7 +50,7 @@ void stream_parts_new(Stream *stream) {
     stream_keys_init(stream);
     list_init(&parts->remains);
     stream_expiry_init(stream);
-    stream_owed_init(stream);
+    config_retry_init(stream);
     piece_sweep_init(stream);
     make_transforms(stream);
 }
@@ -120,13 +120,13 @@ void stream_parts_abandon(Stream *stream) {
     stream_fast_abandon(stream);
     counters_abandon(stream);
     schedules_stop(parts->schedules);
-    stream_owed_done(stream);
+    config_retry_done(stream);
     piece_sweep_done(stream);
 }
 
 void stream_parts_leave(Stream *stream) {
     stream_keys_done(stream);
-    stream_owed_done(stream);
+    config_retry_done(stream);
     piece_sweep_done(stream);
     stream_placing_free(stream);
     if (stream->parts->build)

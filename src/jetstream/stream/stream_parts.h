@@ -80,12 +80,12 @@ typedef struct DropList {
     size_t len, cap;
 } DropList;
 
-/* A config that could not be stored (stream_owed.c). */
-typedef struct OwedConfig {
+/* A config that could not be stored (config_retry.c). */
+typedef struct ConfigRetry {
     Buf json; /* empty: none */
     Timer timer;
     unsigned in_flight; /* of all configs */
-} OwedConfig;
+} ConfigRetry;
 
 /* The subjects in order (stream_keys.c). */
 typedef struct KeyOrder {
@@ -114,7 +114,7 @@ struct StreamParts {
     ObjectSize *objects;         /* [OBJECT_SIZES]; NULL until the first */
     unsigned object_at;
     DropList drops[DROP_AGES];
-    OwedConfig owed;
+    ConfigRetry config_retry;
     KeyOrder keys;
     PieceSweep piece_sweep;
     struct UpdateRace *race;     /* NULL: nobody expects a last sequence */
@@ -155,8 +155,8 @@ bool stream_is_congested(Port *port);
 void stream_expiry_init(Stream *stream);
 /* Stream.on_clock_back. */
 void stream_set_clock_back(Stream *stream, int64_t now_ns);
-void stream_owed_init(Stream *stream);
-void stream_owed_done(Stream *stream);
+void config_retry_init(Stream *stream);
+void config_retry_done(Stream *stream);
 
 /* ---- stream_trace.c: events of a traced message (bus/trace.h) ---- */
 

@@ -27,9 +27,9 @@ void stream_note_flight(Stream *stream, const Record *record) {
 
 void stream_note_completed(Stream *stream, const Record *record) {
     stream->parts->intake.bytes -= record_bytes(record);
-    usage_land(stream, record);
+    usage_complete(stream, record);
     if (stream->parts->race)
-        update_race_on_landed(stream, record);
+        update_race_on_completed(stream, record);
 }
 
 uint64_t stream_in_flight_bytes(const Stream *stream) {

@@ -57,7 +57,7 @@ void update_race_on_flight(Stream *stream, const Record *record) {
     map64_put(&race_of(stream)->flying, hash, (void *)(count + 1));
 }
 
-void update_race_on_landed(Stream *stream, const Record *record) {
+void update_race_on_completed(Stream *stream, const Record *record) {
     if (record->index && record->index <= race_of(stream)->since)
         return;
     uint64_t hash = hash_slice(record->subject);

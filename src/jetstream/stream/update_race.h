@@ -27,7 +27,7 @@ void update_race_follow(Stream *stream, const Record *draft, const PubHeaders *a
  * before it), was applied or refused. */
 void update_race_on_flight(Stream *stream, const Record *record);
 void update_race_on_appended(Stream *stream, const Record *draft, uint64_t index_before);
-void update_race_on_landed(Stream *stream, const Record *record);
+void update_race_on_completed(Stream *stream, const Record *record);
 /* The entry that is being applied was stored as seq: who waited for it is answered. True: its own
  * publisher is, too, a little later (update_line.h). Harmless when there is no race, as below. */
 bool update_race_on_won(Stream *stream, Slice subject, Slice reply, uint64_t seq);

@@ -87,7 +87,7 @@ void usage_propose(Stream *stream, const Record *record) {
     note(stream, usage_of_record(stream, record));
 }
 
-void usage_land(Stream *stream, const Record *record) {
+void usage_complete(Stream *stream, const Record *record) {
     note(stream, 0 - usage_of_record(stream, record));
 }
 

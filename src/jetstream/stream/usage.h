@@ -22,7 +22,7 @@ uint64_t usage_of_record(const Stream *stream, const Record *record);
 void usage_count(Stream *stream, int64_t bytes);
 /* An entry with a message was proposed; it was applied or refused. */
 void usage_propose(Stream *stream, const Record *record);
-void usage_land(Stream *stream, const Record *record);
+void usage_complete(Stream *stream, const Record *record);
 
 /* What an account holds on this server in streams with `tier` replicas; tier 0: in all. */
 uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, Storage storage);

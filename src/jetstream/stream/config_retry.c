@@ -8,52 +8,52 @@ enum { RETRY_NS = 1000 * 1000 * 1000 };
 
 static void arm(Stream *stream) {
     StreamParts *parts = stream->parts;
-    timer_set(stream->group.home, &parts->owed.timer, clock_mono_ns() + RETRY_NS);
+    timer_set(stream->group.home, &parts->config_retry.timer, clock_mono_ns() + RETRY_NS);
 }
 
 void stream_append_config(Stream *stream, Slice json, ApiCall *call) {
     Record draft = {.type = RECORD_STREAM_CONFIG, .time_ns = stream_clock(stream), .payload = json};
     ProposalContext context = {.kind = PROPOSED_CALL, .pointer = call};
-    stream->parts->owed.in_flight++;
+    stream->parts->config_retry.in_flight++;
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);
 }
 
 /* A newer one on its way takes its place. */
 static void on_timer(Timer *timer) {
-    StreamParts *parts = CONTAINER_OF(timer, StreamParts, owed.timer);
+    StreamParts *parts = CONTAINER_OF(timer, StreamParts, config_retry.timer);
     Stream *stream = parts->stream;
-    if (!parts->owed.json.len)
+    if (!parts->config_retry.json.len)
         return;
-    if (parts->owed.in_flight == 0 && journal_health(stream->js->journal) == OK)
-        stream_append_config(stream, buf_slice(&parts->owed.json), NULL);
+    if (parts->config_retry.in_flight == 0 && journal_health(stream->js->journal) == OK)
+        stream_append_config(stream, buf_slice(&parts->config_retry.json), NULL);
     else
         arm(stream);
 }
 
-void stream_owed_init(Stream *stream) {
-    timer_init(&stream->parts->owed.timer, on_timer);
+void config_retry_init(Stream *stream) {
+    timer_init(&stream->parts->config_retry.timer, on_timer);
 }
 
-void stream_owe_config(Stream *stream, Slice json) {
+void stream_retry_config(Stream *stream, Slice json) {
     StreamParts *parts = stream->parts;
-    parts->owed.in_flight--;
-    if (parts->owed.in_flight) /* another one came later */
+    parts->config_retry.in_flight--;
+    if (parts->config_retry.in_flight) /* another one came later */
         return;
-    Buf owed = {0};
-    buf_append(&owed, json);
-    buf_done(&parts->owed.json);
-    parts->owed.json = owed;
+    Buf kept = {0};
+    buf_append(&kept, json);
+    buf_done(&parts->config_retry.json);
+    parts->config_retry.json = kept;
     if (stream->is_started)
         arm(stream);
 }
 
 void stream_config_completed(Stream *stream) {
     StreamParts *parts = stream->parts;
-    parts->owed.in_flight--;
-    buf_clear(&parts->owed.json);
+    parts->config_retry.in_flight--;
+    buf_clear(&parts->config_retry.json);
 }
 
-void stream_owed_done(Stream *stream) {
-    timer_cancel(stream->group.home, &stream->parts->owed.timer);
-    buf_done(&stream->parts->owed.json);
+void config_retry_done(Stream *stream) {
+    timer_cancel(stream->group.home, &stream->parts->config_retry.timer);
+    buf_done(&stream->parts->config_retry.json);
 }
