@@ -43,14 +43,14 @@ static bool may_publish(Port *port, Slice subject, bool is_told) {
     return may;
 }
 
-static const PortOps ops = {.kind = PORT_IMPORT,
-                            .identify = identify,
-                            .rtt_ns = rtt_ns,
-                            .is_restricted = is_restricted,
-                            .may_publish = may_publish};
+const PortOps CROSSING_OPS = {.kind = PORT_IMPORT,
+                              .identify = identify,
+                              .rtt_ns = rtt_ns,
+                              .is_restricted = is_restricted,
+                              .may_publish = may_publish};
 
 static const Crossing *crossing_of(Port *port) {
-    return port && port->ops == &ops ? CONTAINER_OF(port, Crossing, port) : NULL;
+    return port_is_crossing(port) ? CONTAINER_OF(port, Crossing, port) : NULL;
 }
 
 static bool add_descendant(Crossing *first) {
@@ -62,28 +62,18 @@ static bool add_descendant(Crossing *first) {
     return first->descendants <= DESCENDANTS_MAX;
 }
 
-bool crossing_init(Crossing *crossing, Import *import, Account *source, Account *target,
-                   Port *from) {
-    const Crossing *previous = crossing_of(from);
-    *crossing = (Crossing){.port = {.ops = &ops, .home = source->bus->home},
-                           .import = import,
-                           .source = source,
-                           .target = target,
-                           .from = from,
-                           .previous = previous,
-                           .first = previous ? previous->first : crossing,
-                           .depth = previous ? previous->depth + 1 : 1};
-    if (previous && !add_descendant(crossing->first))
+bool crossing_join_chain(Crossing *crossing) {
+    const Import *import = crossing->import;
+    const Crossing *previous = crossing->previous = crossing_of(crossing->from);
+    crossing->first = previous->first;
+    crossing->depth = previous->depth + 1;
+    if (!add_descendant(crossing->first))
         return false;
     for (; previous; previous = previous->previous)
         if (previous->import->exporter == import->exporter &&
             slice_equal(previous->import->spec.export, import->spec.export))
             return false;
     return crossing->depth <= IMPORT_CHAIN_MAX;
-}
-
-uint64_t port_rtt_ns(Port *port) {
-    return port && port->ops->rtt_ns ? port->ops->rtt_ns(port) : 0;
 }
 
 /* ---- who sent it ---- */
@@ -130,23 +120,15 @@ static void write_info(Port *port, const Account *account, Slice service, Detail
     scratch_return(&account->bus->imports, all);
 }
 
-static bool names_server(const Crossing *crossing) {
-    return crossing->import->spec.is_shared || crossing->target->index == BUS_SYSTEM_ACCOUNT;
-}
-
 /* Only the sender's own account decides whether its details are shared. */
 void crossing_write_info(const Crossing *crossing, Buf *out) {
     const Crossing *first = crossing->first;
     Detail detail = first->import->spec.is_shared ? DETAIL_ALL : DETAIL_ACCOUNT;
     for (const Crossing *at = crossing; at && detail == DETAIL_ACCOUNT; at = at->previous)
-        if (names_server(at))
+        if (at->import->spec.is_shared || at->target->index == BUS_SYSTEM_ACCOUNT)
             detail = DETAIL_SERVER;
     write_info(first->from, first->source,
                crossing->previous ? account_name(crossing->source) : (Slice){0}, detail, out);
-}
-
-bool crossing_has_plain_info(const Crossing *crossing) {
-    return !crossing->previous && !names_server(crossing);
 }
 
 /* Of a responder behind another import, only the account is told. */

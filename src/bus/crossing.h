@@ -2,7 +2,7 @@
  * the crossing is the port that sent it. It lives on the stack, as long as the publish. */
 #pragma once
 
-#include "bus/import_private.h"
+#include "bus/bus_private.h"
 
 typedef struct Crossing Crossing;
 struct Crossing {
@@ -16,17 +16,48 @@ struct Crossing {
     unsigned descendants; /* of the first: the crossings that it has led to */
 };
 
+extern const PortOps CROSSING_OPS;
+
+static inline bool port_is_crossing(const Port *port) {
+    return port && port->ops == &CROSSING_OPS;
+}
+
+/* Makes it the first of a chain. */
+static inline void crossing_init_first(Crossing *crossing, Import *import, Account *source,
+                                       Account *target, Port *from) {
+    crossing->port = (Port){.ops = &CROSSING_OPS, .home = source->bus->home};
+    crossing->import = import;
+    crossing->source = source;
+    crossing->target = target;
+    crossing->from = from;
+    crossing->previous = NULL;
+    crossing->first = crossing;
+    crossing->depth = 1;
+    crossing->descendants = 0;
+}
+
+/* Puts it behind its sender, which is a crossing. Returns what crossing_init does. */
+bool crossing_join_chain(Crossing *crossing);
+
 /* False: the message has passed that export before, or too many, and goes no further. */
-bool crossing_init(Crossing *crossing, Import *import, Account *source, Account *target,
-                   Port *from);
+static inline bool crossing_init(Crossing *crossing, Import *import, Account *source,
+                                 Account *target, Port *from) {
+    crossing_init_first(crossing, import, source, target, from);
+    return !port_is_crossing(from) || crossing_join_chain(crossing);
+}
 
 /* Appends the JSON object that tells who sent the message, as far as the import shares it. */
 void crossing_write_info(const Crossing *crossing, Buf *out);
 
-/* Whether that is only the account and the round trip time. */
-bool crossing_has_plain_info(const Crossing *crossing);
+/* Whether the exporter learns more of a request than the sender's account and round trip time. */
+static inline bool import_names_server(const Import *import) {
+    return import->spec.is_shared || import->exporter->index == BUS_SYSTEM_ACCOUNT;
+}
 
-/* The same, with all details, of a port in an account; port NULL: the server. */
+/* What crossing_write_info does, with all details, for a port in an account; port NULL: the server.
+ */
 void port_write_info(Port *port, const Account *account, Buf *out);
 /* 0 = not known. */
-uint64_t port_rtt_ns(Port *port);
+static inline uint64_t port_rtt_ns(Port *port) {
+    return port && port->ops->rtt_ns ? port->ops->rtt_ns(port) : 0;
+}

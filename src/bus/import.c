@@ -10,6 +10,7 @@ Import *import_new(const ImportSpec *spec) {
     Import *import = mem_zalloc(sizeof *import);
     import->spec = *spec;
     import->refs = 1;
+    import->is_renamed = !slice_equal(spec->remote, spec->local);
     Slice *const texts[] = {&import->spec.remote, &import->spec.local, &import->spec.export,
                             &import->spec.terms.latency_subject};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {

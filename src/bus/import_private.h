@@ -12,7 +12,9 @@ struct Import {
     Account *importer, *exporter;
     Sub *sub; /* of a service, in the importer's account */
     uint32_t refs;
-    bool is_active;
+    bool is_active, is_renamed;
+    bool is_plain; /* a service that is not tracked and tells only the sender's account and rtt */
+    bool is_info_in_use;  /* a request with info is being delivered */
     uint64_t search;      /* for congestion: the last one that came here */
     Buf info;             /* headers of the last request that had none of its own */
     uint64_t info_rtt_ns; /* of its sender */

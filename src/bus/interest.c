@@ -240,16 +240,6 @@ static void match_hashed(Interest *interest, uint64_t hash, Slice literal, Match
         match_cache_offer(&interest->cache, hash, literal, out->at, out->len);
 }
 
-static bool match_last(const LastMatch *last, Slice literal, Matched *out) {
-    if (last->subject_len != literal.len || literal.len == 0 ||
-        memcmp(last->subject, literal.ptr, literal.len) != 0)
-        return false;
-    for (unsigned i = 0; i < last->ref_count; i++)
-        out->own[i] = last->refs[i];
-    out->len = last->ref_count;
-    return true;
-}
-
 static void remember(LastMatch *last, uint32_t hash, Slice literal, const Matched *matched) {
     if (last->seen != hash) {
         last->seen = hash;
@@ -265,15 +255,7 @@ static void remember(LastMatch *last, uint32_t hash, Slice literal, const Matche
         last->refs[i] = matched->at[i];
 }
 
-void interest_match(Interest *interest, Slice literal, Matched *out) {
-    out->at = out->own;
-    out->len = 0;
-    out->cap = MATCHED_AT_HAND;
-    interest->matches++;
-    if (match_last(&interest->last, literal, out)) {
-        interest->cache_hits++;
-        return;
-    }
+void interest_look_up(Interest *interest, Slice literal, Matched *out) {
     uint64_t hash = hash_slice(literal);
     match_hashed(interest, hash, literal, out);
     remember(&interest->last, ref_hash(hash), literal, out);

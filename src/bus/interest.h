@@ -85,8 +85,25 @@ void interest_remove(Interest *interest, Sub *sub);
 void interest_change_remote(Interest *interest, Slice subject, Slice queue, unsigned worker,
                             Shared *denials, int64_t delta);
 
+/* The part of interest_match for a subject that is not the last one. */
+void interest_look_up(Interest *interest, Slice literal, Matched *out);
+
 /* Refs stay good while busy->depth > 0, or until interest changes. matched_done afterwards. */
-void interest_match(Interest *interest, Slice literal, Matched *out);
+static inline void interest_match(Interest *interest, Slice literal, Matched *out) {
+    const LastMatch *last = &interest->last;
+    out->at = out->own;
+    out->cap = MATCHED_AT_HAND;
+    interest->matches++;
+    if (last->subject_len == literal.len && literal.len > 0 &&
+        memcmp(last->subject, literal.ptr, literal.len) == 0) {
+        interest->cache_hits++;
+        memcpy(out->own, last->refs, sizeof last->refs);
+        out->len = last->ref_count;
+    } else {
+        out->len = 0;
+        interest_look_up(interest, literal, out);
+    }
+}
 static inline void matched_done(Matched *matched) {
     if (matched->at != matched->own)
         mem_free(matched->at);

@@ -38,13 +38,64 @@ typedef struct Directions {
 } Directions;
 
 static size_t fan_out(Account *account, Slice to, const Message *message, Port *from,
-                      const Directions *directions);
+                      const Directions *directions, Matched *matched);
+
+static inline size_t count_receivers(Bus *bus, size_t receivers) {
+    bus->stats.fanout_count++;
+    bus->stats.fanout_sum += receivers;
+    if (receivers > bus->stats.fanout_max)
+        bus->stats.fanout_max = receivers;
+    return receivers;
+}
+
+/* The one subscription of this worker that gets the message without a fan-out, or NULL. */
+static inline Sub *only_receiver(const Matched *matched, const Message *message, const Port *from) {
+    if (matched->len != 1 || ref_kind(matched->own[0]) != REF_SUB || message->trace ||
+        message->many)
+        return NULL;
+    Sub *sub = ref_ptr(matched->own[0]);
+    return sub->queue_len || (sub->flags & (SUB_GONE | SUB_SERVER)) ||
+                   (sub->port == from && from->no_echo)
+               ? NULL
+               : sub;
+}
+
+/* False: sub is denied the message, or is an import with nobody behind it. */
+static inline bool deliver_alone(Sub *sub, Slice to, const Message *message) {
+    if (sub->flags & SUB_IMPORT) {
+        sub->delivered++;
+        return service_deliver(sub, to, message);
+    }
+    if (!sub_may_have(sub, to, message, NULL))
+        return false;
+    sub->delivered++;
+    if (sub->flags & SUB_SHADOW)
+        shadow_deliver(sub, to, message);
+    else
+        sub->port->ops->deliver(sub->port, sub, message);
+    return true;
+}
+
+static inline __attribute__((always_inline)) size_t route(Account *account, Slice to,
+                                                          const Message *message, Port *from,
+                                                          const Directions *directions) {
+    Matched matched;
+    interest_match(&account->interest, to, &matched);
+    Sub *sub = only_receiver(&matched, message, from);
+    if (sub == NULL)
+        return matched.len ? fan_out(account, to, message, from, directions, &matched) : 0;
+    Bus *bus = account->bus;
+    busy_enter(bus);
+    const size_t receivers = deliver_alone(sub, to, message);
+    busy_leave(bus);
+    return count_receivers(bus, receivers);
+}
 
 size_t bus_publish(Account *account, Slice to, const Message *message, Port *from) {
     ASSERT_HOME(account->bus);
     if (__builtin_expect(account->tracked_imports > 0, 0))
         latency_note_responder(account, to, from);
-    return fan_out(account, to, message, from, NULL);
+    return route(account, to, message, from, NULL);
 }
 
 size_t bus_publish_directed(Account *account, Slice to, const Message *message, Port *from,
@@ -59,12 +110,12 @@ size_t bus_publish_directed(Account *account, Slice to, const Message *message, 
     if (account->tracked_imports > 0 && kind != PORT_PEER)
         latency_note_responder(account, to, from);
     Slice mapped = kind == PORT_PEER ? to : account_map_subject(account, to);
-    if (mapped.ptr == to.ptr)
-        return fan_out(account, to, &arrived, from, &directions);
-    arrived.subject = mapped;
-    if (message->trace)
+    const bool is_mapped = mapped.ptr != to.ptr;
+    if (is_mapped)
+        arrived.subject = mapped;
+    if (is_mapped && message->trace)
         trace_mapping(message->trace, mapped);
-    return fan_out(account, mapped, &arrived, from, queue_count ? &directions : NULL);
+    return route(account, mapped, &arrived, from, is_mapped && !queue_count ? NULL : &directions);
 }
 
 const Message *message_with_hold(const Message *message, Message *room) {
@@ -329,19 +380,16 @@ static void mail_workers(Fanout *fanout, Slice to) {
                                   fanout->pick_count);
 }
 
+/* Takes matched, which is not empty. */
 static size_t fan_out(Account *account, Slice to, const Message *message, Port *from,
-                      const Directions *directions) {
+                      const Directions *directions, Matched *matched) {
     Bus *bus = account->bus;
-    Matched matched;
     Message anew;
     if (__builtin_expect(message->many != 0, 0)) { /* by one of those who got it, maybe changed */
         anew = *message;
         anew.many = 0;
         message = &anew;
     }
-    interest_match(&account->interest, to, &matched);
-    if (matched.len == 0)
-        return 0;
 
     Fanout fanout;
     fanout.account = account;
@@ -362,10 +410,10 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
 
     busy_enter(bus);
     size_t refs_with_groups = 0;
-    for (size_t i = 0; i < matched.len; i++)
-        refs_with_groups += deliver_plain(&fanout, matched.at[i]);
+    for (size_t i = 0; i < matched->len; i++)
+        refs_with_groups += deliver_plain(&fanout, matched->at[i]);
     if (refs_with_groups)
-        deliver_groups(&fanout, &matched, refs_with_groups);
+        deliver_groups(&fanout, matched, refs_with_groups);
     if (fanout.has_workers)
         mail_workers(&fanout, to);
     if (__builtin_expect(fanout.forwards.len > 0, 0))
@@ -373,13 +421,8 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
     if (fanout.picks != fanout.own)
         mem_free(fanout.picks);
     busy_leave(bus);
-    matched_done(&matched);
-
-    bus->stats.fanout_count++;
-    bus->stats.fanout_sum += fanout.receivers;
-    if (fanout.receivers > bus->stats.fanout_max)
-        bus->stats.fanout_max = fanout.receivers;
-    return fanout.receivers;
+    matched_done(matched);
+    return count_receivers(bus, fanout.receivers);
 }
 
 /* What other workers sent: delivered, never sent on. */

@@ -25,6 +25,7 @@ void service_start(Import *import) {
     import->sub = sub_add_linked(import->importer, &bus->imports.port,
                                  renaming_local_pattern(import->renaming), (Slice){0},
                                  SUB_IMPORT | SUB_LOCAL, &(SubLink){.import = import});
+    import->is_plain = import->spec.terms.latency_subject.len == 0 && !import_names_server(import);
     if (import->spec.terms.latency_subject.len) {
         import->exporter->tracked_imports++;
         latency_listen(bus);
@@ -138,18 +139,24 @@ static Slice write_headers(Crossing *crossing, Slice headers, Buf *out) {
     return buf_slice(out);
 }
 
-/* Requests mostly come in runs from one client, and without headers. */
-static Slice request_headers(Crossing *crossing, Slice headers, Buf *out) {
+/* Requests come in runs from one client, so the import keeps the headers of the last one that had
+ * none of its own. */
+static inline Slice kept_headers(Crossing *crossing) {
     Import *import = crossing->import;
-    if (headers.len || !crossing_has_plain_info(crossing))
-        return write_headers(crossing, headers, out);
-    uint64_t rtt_ns = port_rtt_ns(crossing->from);
+    const uint64_t rtt_ns = port_rtt_ns(crossing->from);
     if (import->info.len == 0 || import->info_rtt_ns != rtt_ns) {
         buf_clear(&import->info);
-        (void)write_headers(crossing, headers, &import->info);
+        (void)write_headers(crossing, (Slice){0}, &import->info);
         import->info_rtt_ns = rtt_ns;
     }
-    buf_append(out, buf_slice(&import->info));
+    return buf_slice(&import->info);
+}
+
+static Slice request_headers(Crossing *crossing, Slice headers, Buf *out) {
+    if (headers.len || crossing->previous || import_names_server(crossing->import) ||
+        crossing->import->is_info_in_use)
+        return write_headers(crossing, headers, out);
+    buf_append(out, kept_headers(crossing));
     return buf_slice(out);
 }
 
@@ -180,7 +187,13 @@ static Response *expect_response(Crossing *crossing, Slice target, const Message
     return response;
 }
 
-static bool pass_request(Import *import, Slice to, const Message *request) {
+static inline void tell_sender(Port *sender, const Import *import, const Message *crossed) {
+    if (sender && sender->ops->on_crossing)
+        sender->ops->on_crossing(sender, import->exporter, crossed);
+}
+
+static __attribute__((noinline)) bool pass_request(Import *import, Slice to,
+                                                   const Message *request) {
     Imports *imports = &import->importer->bus->imports;
     Crossing crossing;
     if ((request->via & VIA_PEER) || /* that server has passed it on */
@@ -194,17 +207,62 @@ static bool pass_request(Import *import, Slice to, const Message *request) {
         (!next.trace ||
          cross_with_trace(&crossing, import->spec.allows_trace, to, target, &next)) &&
         publish(&crossing, target, &next, expect_response(&crossing, target, request));
-    Port *sender = crossing.first->from;
-    if (sender && sender->ops->on_crossing && target.len)
-        sender->ops->on_crossing(sender, import->exporter, &next);
+    if (target.len)
+        tell_sender(crossing.first->from, import, &next);
     scratch_return(imports, headers);
+    scratch_return(imports, name);
+    return is_delivered;
+}
+
+/* Most requests come straight from a client, without headers, and the server adds nothing but who
+ * sent them. */
+static inline bool is_plain(const Import *import, Slice to, const Message *request) {
+    return import->is_plain && !import->is_info_in_use && request->headers.len == 0 &&
+           !request->trace && !request->via && request->subject.ptr == to.ptr &&
+           request->payload.len < EXCHANGE_SHARE_BYTES && import->exporter->mapping_count == 0 &&
+           !port_is_crossing(request->from);
+}
+
+/* Does what pass_request does, for a request that is_plain. */
+static inline __attribute__((always_inline)) bool pass_plain_request(Import *import, Slice target,
+                                                                     const Message *request) {
+    Crossing crossing;
+    crossing_init_first(&crossing, import, import->importer, import->exporter, request->from);
+    const Slice headers = kept_headers(&crossing);
+    Message next = {.subject = target,
+                    .reply = request->reply,
+                    .headers = headers,
+                    .payload = request->payload,
+                    .from = &crossing.port,
+                    .origin = request->origin,
+                    .via = VIA_SERVICE};
+    import->is_info_in_use = true;
+    const bool is_delivered =
+        next.reply.len
+            ? publish(&crossing, target, &next, expect_response(&crossing, target, request))
+            : bus_publish(import->exporter, target, &next, &crossing.port) > 0;
+    tell_sender(request->from, import, &next);
+    import->is_info_in_use = false;
+    return is_delivered;
+}
+
+static __attribute__((noinline)) bool pass_renamed_request(Import *import, Slice to,
+                                                           const Message *request) {
+    Imports *imports = &import->importer->bus->imports;
+    Buf name = scratch_take(imports);
+    const Slice target = renaming_to_remote(import->renaming, to, &name);
+    const bool is_delivered = target.len && pass_plain_request(import, target, request);
     scratch_return(imports, name);
     return is_delivered;
 }
 
 /* ---- responses ---- */
 
-static bool pass_response(Response *response, Slice to, const Message *message) {
+static __attribute__((noinline)) bool pass_response(Account *account, Slice to,
+                                                    const Message *message) {
+    Response *response = response_find(account, to);
+    if (response == NULL)
+        return false;
     Import *import = response->import;
     Crossing crossing;
     if (!crossing_init(&crossing, import, response->responder, response->requester, message->from))
@@ -227,10 +285,12 @@ static bool pass_response(Response *response, Slice to, const Message *message) 
 
 bool service_deliver(Sub *sub, Slice to, const Message *message) {
     Import *import = sub_link(sub)->import;
-    if (import)
+    if (import == NULL)
+        return pass_response(sub_account(sub), to, message);
+    if (!is_plain(import, to, message))
         return pass_request(import, to, message);
-    Response *response = response_find(sub_account(sub), to);
-    return response && pass_response(response, to, message);
+    return import->is_renamed ? pass_renamed_request(import, to, message)
+                              : pass_plain_request(import, to, message);
 }
 
 /* ---- questions ---- */
