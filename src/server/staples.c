@@ -13,9 +13,11 @@
 
 enum {
     RESPONDER_WAIT_S = 5, /* a server that ends waits for it */
+    RELOAD_WAIT_S = 1,    /* nobody is accepted meanwhile */
     CLOCK_SKEW_S = 300,
     RETRY_S = 30,              /* after a failure */
     RENEWAL_S_MAX = 24 * 3600, /* else when half of a response's time is left */
+    RENEWAL_MS_MIN = 250,
 };
 
 /* Of one certificate of one door. */
@@ -90,11 +92,11 @@ static const char *find_fault(const Staple *staple, Slice der, TlsOcspResponse *
     return tls_ocsp_is_current(out, CLOCK_SKEW_S, INFINITY) ? NULL : "the response is out of date";
 }
 
-static Status fetch(Staple *staple) {
+static Status fetch(Staple *staple, int wait_s) {
     const char *fault = "the certificate of its authority is neither behind it nor in ca_file";
     if (staple->own.link.issuer) {
-        if (tls_ocsp_fetch(staple->own.link, staple->urls, staple->url_count, RESPONDER_WAIT_S,
-                           &staple->why, &staple->fetched) != OK)
+        if (tls_ocsp_fetch(staple->own.link, staple->urls, staple->url_count, wait_s, &staple->why,
+                           &staple->fetched) != OK)
             return ERR_IO;
         fault = find_fault(staple, buf_slice(&staple->fetched), &staple->response);
     }
@@ -102,15 +104,18 @@ static Status fetch(Staple *staple) {
     return fault ? ERR_SYNTAX : OK;
 }
 
-static void run(OffloadJob *job) {
-    Staple *staple = CONTAINER_OF(job, Staple, job);
+static void ask(Staple *staple, int wait_s) {
     buf_clear(&staple->why);
     buf_clear(&staple->fetched);
-    staple->status = fetch(staple);
+    staple->status = fetch(staple, wait_s);
     if (staple->status == OK && staple->path.len &&
         (disk_make_dirs(buf_text(&staple->dir)) != OK ||
          disk_write_file(buf_text(&staple->path), buf_slice(&staple->fetched), 0600) != OK))
         LOG_WARNING("Could not store the OCSP status in", "%s", buf_text(&staple->path));
+}
+
+static void run(OffloadJob *job) {
+    ask(CONTAINER_OF(job, Staple, job), RESPONDER_WAIT_S);
 }
 
 static void show(Staple *staple, Slice der) {
@@ -134,16 +139,19 @@ static bool show_stored(Staple *staple) {
     return is_good;
 }
 
-static int64_t seconds_until_next(const Staple *staple) {
-    const int64_t left_s = staple->response.next_update_s - clock_wall_ns() / NS_PER_S;
-    if (staple->status == OK && (staple->response.next_update_s == 0 || left_s / 2 > RENEWAL_S_MAX))
-        return RENEWAL_S_MAX;
-    return staple->status == OK && left_s > 0 ? (left_s + 1) / 2 : RETRY_S;
+static int64_t ms_until_next(const Staple *staple) {
+    const int64_t next_s = staple->response.next_update_s;
+    const int64_t half_ms = (next_s * 1000 - clock_wall_ns() / NS_PER_MS) / 2;
+    if (staple->status == OK && (next_s == 0 || half_ms / 1000 >= RENEWAL_S_MAX))
+        return (int64_t)RENEWAL_S_MAX * 1000;
+    if (staple->status != OK || half_ms <= 0)
+        return (int64_t)RETRY_S * 1000;
+    return half_ms < RENEWAL_MS_MIN ? RENEWAL_MS_MIN : half_ms;
 }
 
 /* Shows and logs what run has got, and plans the next. False: the server is to end. */
 static bool take_result(Staple *staple) {
-    const int64_t again_ns = seconds_until_next(staple) * NS_PER_S;
+    const int64_t again_ns = ms_until_next(staple) * NS_PER_MS;
     const TlsOcspStatus status = staple->response.status;
     Buf again = {0};
     duration_write(&again, again_ns);
@@ -275,19 +283,32 @@ Status staples_start(Staples *staples, const Options *options) {
             on_timer(&staple->timer);
             continue;
         }
-        run(&staple->job);
+        ask(staple, RESPONDER_WAIT_S);
         if (!take_result(staple))
             return ERR_DENIED;
     }
     return OK;
 }
 
+/* Clients refuse a certificate that promises a staple and has none. So the reload asks for it
+ * before the workers get the certificate, but it waits only briefly, and for one silent responder
+ * at most. */
 void staples_configure(Staples *staples, const Options *options) {
     const size_t before = staples->all.len;
     add_all(staples, options);
+    bool may_wait = true;
     for (size_t i = before; i < staples->all.len; i++) {
-        (void)inherit(staples, staples->all.at[i]);
-        on_timer(&staples->all.at[i]->timer);
+        Staple *staple = staples->all.at[i];
+        if (!inherit(staples, staple) && !show_stored(staple) && may_wait) {
+            ask(staple, RELOAD_WAIT_S);
+            may_wait = staple->status == OK;
+            if (may_wait)
+                show(staple, buf_slice(&staple->fetched));
+            else
+                LOG_WARNING("The reload goes on without an OCSP staple for", "'%s': %s",
+                            staple->own.file, buf_text(&staple->why));
+        }
+        on_timer(&staple->timer);
     }
     leave_all(staples, before);
 }

@@ -16,7 +16,8 @@ Staples *staples_new(Worker *main, Offload *offload, void (*on_revoked)(void *co
 /* Before anybody is served; blocks for the responders unless store_dir has current staples.
  * ERR_DENIED in place of on_revoked. */
 MUST_CHECK Status staples_start(Staples *staples, const Options *options);
-/* After a reload. A certificate that stays keeps its staple. */
+/* In the turn of a reload. A certificate that stays keeps its staple; for a new one it blocks
+ * briefly. */
 void staples_configure(Staples *staples, const Options *options);
 /* Whether any certificate of that context, which may be NULL, gets one. */
 bool staples_are_wanted(const OcspOptions *options, const TlsContext *context);

@@ -144,6 +144,28 @@ static Status refuse(TlsCodec *tls, const char *why) {
 
 /* ---- the verdict on the peer ---- */
 
+/* The verdict comes after the handshake, and OpenSSL has no call that sends an alert. But it sends
+ * the alert of an extension that fails, and with TLS 1.3 a ticket can have one at any time. */
+static int fail_ticket(SSL *ssl, unsigned type, unsigned where, const unsigned char **out,
+                       size_t *out_len, X509 *cert, size_t cert_index, int *alert, void *cookie) {
+    *alert = SSL_AD_BAD_CERTIFICATE;
+    return -1;
+}
+
+void tls_codec_prepare_verdicts(SSL_CTX *ssl) {
+    enum { PRIVATE_EXTENSION = 0xff80 };
+    (void)SSL_CTX_set_options(ssl, SSL_OP_NO_TICKET); /* a resumed session would have no chain */
+    (void)SSL_CTX_set_num_tickets(ssl, 0);
+    (void)SSL_CTX_add_custom_ext(ssl, PRIVATE_EXTENSION, SSL_EXT_TLS1_3_NEW_SESSION_TICKET,
+                                 fail_ticket, NULL, NULL, NULL, NULL);
+}
+
+static Status refuse_certificate(TlsCodec *tls) {
+    if (SSL_new_session_ticket(tls->ssl) == 1)
+        (void)SSL_do_handshake(tls->ssl);
+    return refuse(tls, tls->refusal);
+}
+
 void tls_peer_check_free(TlsPeerCheck *check) {
     if (check->codec)
         of(check->codec)->check = NULL;
@@ -204,7 +226,7 @@ static Status shake_hands(TlsCodec *tls) {
     if (tls->context->judge.home && !tls->is_judged)
         return ask_judge(tls);
     if (tls->refusal)
-        return refuse(tls, tls->refusal);
+        return refuse_certificate(tls);
     tls->codec.is_opening = false;
     return OK;
 }
@@ -352,20 +374,25 @@ bool tls_host_is_address(Slice host) {
     return is_address;
 }
 
+bool tls_expect_host(SSL *ssl, Slice host) {
+    char *name = slice_to_text(host);
+    SSL_set_hostflags(ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    const bool is_set =
+        tls_host_is_address(host)
+            ? X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1
+            : host.len && SSL_set1_host(ssl, name) == 1 && SSL_set_tlsext_host_name(ssl, name) == 1;
+    mem_free(name);
+    return is_set;
+}
+
 ConnCodec *tls_codec_connect(TlsContext *context, Slice host, bool is_later) {
     TlsCodec *tls = codec_new(context);
-    char *name = slice_to_text(host);
     SSL_set_connect_state(tls->ssl);
-    SSL_set_hostflags(tls->ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
-    if (tls_host_is_address(host))
-        (void)X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls->ssl), name);
-    else if (host.len && SSL_set1_host(tls->ssl, name) == 1)
-        (void)SSL_set_tlsext_host_name(tls->ssl, name);
+    (void)tls_expect_host(tls->ssl, host);
     if (context->is_insecure)
         SSL_set_verify(tls->ssl, SSL_VERIFY_NONE, NULL);
     else
         SSL_set_verify(tls->ssl, SSL_VERIFY_PEER, on_verified);
-    mem_free(name);
     if (!is_later)
         tls_codec_begin(&tls->codec);
     return &tls->codec;

@@ -185,8 +185,7 @@ Status tls_context_without_verify(const TlsOptions *options, Buf *out_error,
 
 void tls_context_set_judge(TlsContext *context, const TlsPeerJudge *judge) {
     context->judge = *judge;
-    (void)SSL_CTX_set_options(context->ssl, SSL_OP_NO_TICKET);
-    (void)SSL_CTX_set_num_tickets(context->ssl, 0);
+    tls_codec_prepare_verdicts(context->ssl);
 }
 
 TlsContext *tls_context_ref(TlsContext *context) {

@@ -36,6 +36,10 @@ int64_t tls_unix_time(const ASN1_TIME *time);
 
 /* tls_codec.c: what all codecs share. */
 void tls_codec_prepare(void);
+/* Sets up a context whose peers are judged after their handshake. */
+void tls_codec_prepare_verdicts(SSL_CTX *ssl);
+/* The server's certificate has to have this name or address. False: host is neither. */
+bool tls_expect_host(SSL *ssl, Slice host);
 
 /* tls_staple.c: cookie is the context. */
 int tls_on_status_request(SSL *ssl, void *cookie);

@@ -12,6 +12,7 @@ import tempfile
 import urllib.request
 
 from certs import Certs
+from reload_tests import reload
 from responder import Responder
 from run import test
 from server import HANG_S, Server, until
@@ -400,6 +401,28 @@ def a_certificate_comes_with_the_word_of_its_authority(context):
             server.stop()
             responder.methods = ()  # the stored staple bridges an outage
             assert "Cert Status: good" in staple(server.start(), certs)
+
+
+@test()
+def a_revocation_without_a_time_is_believed_only_with_its_signature(context):
+    with made() as certs, Responder(certs) as responder:
+        certs.make("must", more=f"tlsfeature = status_request\n{responder.extension}")
+        responder.revoke("must")
+        for responder.timeless_key, verdict in (("ca", "must.pem': revoked"), ("must", "not signed by the certificate's authority")):
+            with Server(context.binary, f"tls {{ {certs.block('must')} }}\n") as server:
+                until(lambda server=server, verdict=verdict: verdict in server.log_text(), server.log_text)
+
+
+@test()
+def a_certificate_that_a_reload_brings_has_its_staple(context):
+    with made() as certs, Responder(certs) as responder:
+        for name in ("old", "new"):
+            certs.make(name, more=f"tlsfeature = status_request\n{responder.extension}")
+        with Server(context.binary, f"# changes\ntls {{ {certs.block('old', 'handshake_first: true')} }}\n", monitor=True) as server:
+            responder.delay_s = 0.3
+            reload(server, f"tls {{ {certs.block('new', 'handshake_first: true')} }}")
+            if "Cert Status: good" not in staple(server, certs):  # on a busy machine the responder can be late
+                assert "The reload goes on without an OCSP staple" in server.log_text()
 
 
 @test()

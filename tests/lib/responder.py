@@ -1,9 +1,45 @@
 """An OCSP responder on loopback, for the certificates of a Certs."""
 import base64
 import http.server
+import ssl
 import subprocess
 import threading
+import time
 import urllib.parse
+
+
+def values(der):
+    """The DER values in it, each as [tag, content]."""
+    found = []
+    while der:
+        begin = 2 + (der[1] & 0x7F if der[1] > 0x7F else 0)
+        end = begin + (int.from_bytes(der[2:begin], "big") if begin > 2 else der[1])
+        found.append([der[0], der[begin:end]])
+        der = der[end:]
+    return found
+
+
+def encode(found):
+    return b"".join(bytes([tag]) + (bytes([len(content)]) if len(content) < 128 else bytes([0x81, len(content)]) if len(content) < 256 else b"\x82" + len(content).to_bytes(2, "big")) + content for tag, content in found)
+
+
+def edit(der, path, change):
+    """Changes the list of values that the path of positions leads to."""
+    found = values(der)
+    if path:
+        found[path[0]][1] = edit(found[path[0]][1], path[1:], change)
+    return encode(found if path else change(found))
+
+
+def without_revocation(response, key):
+    """What Go's library makes of a revocation without a time: it leaves the status out."""
+
+    def sign_anew(basic):
+        basic[0][1] = edit(basic[0][1], (2, 0), lambda single: [one for one in single if one[0] != 0xA1])
+        basic[2][1] = b"\0" + subprocess.run(["openssl", "dgst", "-sha256", "-sign", key], input=encode(basic[:1]), capture_output=True, check=True).stdout
+        return basic
+
+    return edit(response, (0, 1, 0, 1, 0), sign_anew)
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -20,6 +56,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         response = subprocess.run(["openssl", "ocsp", "-index", certs["ca.index"], "-CA", certs["ca.pem"], "-rsigner", certs[signer + ".pem"], "-rkey", certs[signer + ".key"],
                                    "-reqin", "-", "-respout", "-", "-noverify", *self.server.term], input=request, capture_output=True, check=True).stdout  # fmt: skip
+        if self.server.timeless_key:
+            response = without_revocation(response, certs[self.server.timeless_key + ".key"])
+        time.sleep(self.server.delay_s)
         self.send_response(200)
         self.send_header("Content-Length", str(len(response)))
         self.end_headers()
@@ -30,12 +69,18 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Responder(http.server.HTTPServer):
-    """A test may change who signs, which methods are served, and how long responses hold."""
+    """A test may change who signs, which methods are served, and how long responses take and hold.
+    timeless_key: revocations have no time, and this key signs. https: the name of its own certificate."""
 
-    def __init__(self, certs):
+    def __init__(self, certs, https=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.certs, self.signer, self.methods, self.term = certs, "ca", ("GET", "POST"), ("-ndays", "1")
-        self.url = f"http://127.0.0.1:{self.server_port}/"
+        self.timeless_key, self.delay_s = None, 0
+        if https:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(certs[https + ".pem"], certs[https + ".key"])
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.url = f"{'https' if https else 'http'}://127.0.0.1:{self.server_port}/"
         self.extension = f"authorityInfoAccess = OCSP;URI:{self.url}"
 
     def revoke(self, name):

@@ -1,11 +1,13 @@
 """ocsp_peer: who is refused, what the system account hears, and what the cache keeps."""
 import json
+import os
+import socket
 import ssl
 
 from certs import Certs
-from oracle import table
+from oracle import scenario, table
 from responder import Responder
-from server import Server
+from server import HANG_S, Server, until
 from wire import Closed, Msg, Wire
 
 USERS = "accounts { SYS { users: [ {user: sys, password: p} ] } }\nsystem_account: SYS\n"
@@ -56,3 +58,51 @@ def judge_peers(trial, _, peer, cache):
 
 table("ocsp peers", [("defaults", "", ""), ("no cache", "unknown_is_good: true", "type: none"), ("warn only", "warn_only: true", ""),
                      ("an outage is forgiven", "allow_when_ca_unreachable: true", "preserve_revoked: true")], judge_peers, jetstream=False, fresh=True)
+
+
+def checking(trial, certs, cache="type: none", **options):
+    block = certs.block(more="verify: true, timeout: 30, ocsp_peer { verify: true, ca_timeout: 20 }")
+    return Server(trial.server.binary, USERS + f"tls {{ {block} }}\nocsp_cache {{ {cache} }}", jetstream=False, monitor=True, **options)
+
+
+@scenario(jetstream=False, fresh=True)
+def a_revoked_peer_hears_that_its_certificate_is_bad(trial):
+    certs = Certs(trial.server.dir + "/certs").make("server")
+    with Responder(certs) as responder, checking(trial, certs, f'local_store: "{certs["cache"]}", save_interval: 1') as server:
+        certs.make("revoked", more=responder.extension)
+        responder.revoke("revoked")
+        tls = ssl.create_default_context(cafile=certs["ca.pem"])
+        tls.load_cert_chain(certs["revoked.pem"], certs["revoked.key"])
+        with socket.create_connection(("127.0.0.1", server.port), HANG_S) as plain:
+            plain.makefile("rb").readline()
+            try:
+                with tls.wrap_socket(plain, server_hostname="localhost") as secure:
+                    trial.note(secure.recv(100))
+            except ssl.SSLError as error:
+                trial.note(error.reason)
+        until(lambda: os.path.exists(certs["cache/cache.json"]))
+
+
+@scenario(jetstream=False, fresh=True)
+def a_revocation_without_a_time_counts(trial):
+    certs = Certs(trial.server.dir + "/certs").make("server").make("deputy", more="extendedKeyUsage = OCSPSigning")
+    with Responder(certs) as responder, checking(trial, certs) as server:
+        certs.make("revoked", more=responder.extension)
+        responder.revoke("revoked")
+        for responder.signer in ("ca", "deputy"):
+            responder.timeless_key = responder.signer
+            try_names(trial, server, certs, "revoked")
+
+
+def ask_by_https(trial, _, names, trusted):
+    certs = Certs(trial.server.dir + "/certs").make("server").make("web", names=names)
+    env = {"SSL_CERT_FILE": certs[trusted + ".pem"], "SSL_CERT_DIR": certs["none"]}
+    with Responder(certs, https="web") as responder, checking(trial, certs, env=env) as server:
+        for name in ("good", "revoked"):
+            certs.make(name, more=responder.extension)
+        responder.revoke("revoked")
+        try_names(trial, server, certs, "good", "revoked")
+
+
+table("ocsp responder with https", [("trusted", "IP:127.0.0.1", "ca"), ("of another name", "DNS:other.example", "ca"), ("not trusted", "IP:127.0.0.1", "server")],
+      ask_by_https, jetstream=False, fresh=True)
