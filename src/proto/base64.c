@@ -28,14 +28,17 @@ void base64_write_url(Buf *out, Slice bytes) {
     write_with(out, bytes, url);
 }
 
-static int value_of(char c) {
-    if (c >= 'A' && c <= 'Z')
-        return c - 'A';
-    if (c >= 'a' && c <= 'z')
-        return c - 'a' + 26;
-    if (c >= '0' && c <= '9')
-        return c - '0' + 52;
-    return c == '+' ? 62 : c == '/' ? 63 : -1;
+/* The value of each digit from '+' to 'z'. NO: it is no digit. */
+enum { NO = 0x80, URL = 0x40 }; /* URL is added to the digits that only the URL alphabet has */
+static const unsigned char values['z' - '+' + 1] = {
+    62, NO, URL + 62, NO, 63, 52, 53, 54, 55, 56, 57, 58, 59,       60, 61, NO, NO, NO, NO, NO,
+    NO, NO, 0,        1,  2,  3,  4,  5,  6,  7,  8,  9,  10,       11, 12, 13, 14, 15, 16, 17,
+    18, 19, 20,       21, 22, 23, 24, 25, NO, NO, NO, NO, URL + 63, NO, 26, 27, 28, 29, 30, 31,
+    32, 33, 34,       35, 36, 37, 38, 39, 40, 41, 42, 43, 44,       45, 46, 47, 48, 49, 50, 51};
+
+static inline unsigned value_of(char c) {
+    const unsigned index = (unsigned char)c - (unsigned)'+';
+    return index < sizeof values ? values[index] : NO;
 }
 
 static Status read_with(Buf *out, Slice text, bool is_url) {
@@ -43,21 +46,25 @@ static Status read_with(Buf *out, Slice text, bool is_url) {
         text.len--;
     if (text.len % 4 == 1)
         return ERR_SYNTAX;
-    unsigned bits = 0, held = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        char c = text.ptr[i];
-        int value = value_of(is_url && c == '-' ? '+' : is_url && c == '_' ? '/' : c);
-        if (value < 0)
-            return ERR_SYNTAX;
-        held = held << 6 | (unsigned)value;
-        bits += 6;
-        if (bits < 8)
-            continue;
-        bits -= 8;
-        buf_append_char(out, (char)(held >> bits & 0xff));
-        held &= (1u << bits) - 1;
+    char *start = buf_reserve(out, text.len / 4 * 3 + 3), *to = start;
+    unsigned seen = 0, unused_bits = 0;
+    for (size_t i = 0; i < text.len; i += 4) {
+        const size_t left = text.len - i;
+        const unsigned a = value_of(text.ptr[i]), b = value_of(text.ptr[i + 1]),
+                       c = left > 2 ? value_of(text.ptr[i + 2]) : 0,
+                       d = left > 3 ? value_of(text.ptr[i + 3]) : 0;
+        const unsigned group = (a & 63) << 18 | (b & 63) << 12 | (c & 63) << 6 | (d & 63);
+        seen |= a | b | c | d;
+        to[0] = (char)(group >> 16);
+        to[1] = (char)(group >> 8);
+        to[2] = (char)group;
+        unused_bits = left == 2 ? group & 0xffff : left == 3 ? group & 0xff : 0;
+        to += left > 3 ? 3 : left - 1;
     }
-    return held ? ERR_SYNTAX : OK;
+    if (unused_bits || (seen & (is_url ? NO : NO | URL)))
+        return ERR_SYNTAX;
+    out->len += (size_t)(to - start);
+    return OK;
 }
 
 Status base64_read(Buf *out, Slice text) {

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "proto/json_plain.h"
+
 /* Go's scanner: which byte is refused, and in which words. */
 
 enum { DEPTH_MAX = 10000 };
@@ -120,6 +122,7 @@ static Status scan_escape(Scanner *scan) {
 static Status scan_string(Scanner *scan) {
     scan->at++;
     for (;;) {
+        scan->at += json_plain_len(slice_from_at(scan->text, scan->at));
         int c = peek(scan);
         if (c < ' ')
             return refuse(scan, "in string");
@@ -297,10 +300,14 @@ static size_t after_blanks(Slice text, size_t at) {
 }
 
 static size_t after_string(Slice text, size_t at) {
-    for (at++; at < text.len && text.ptr[at] != '"'; at++)
-        if (text.ptr[at] == '\\')
+    for (at++; at < text.len; at += 2) { /* the step skips an escape */
+        at += json_plain_len(slice_from_at(text, at));
+        while (at < text.len && text.ptr[at] != '"' && text.ptr[at] != '\\')
             at++;
-    return at < text.len ? at + 1 : text.len;
+        if (at < text.len && text.ptr[at] == '"')
+            return at + 1;
+    }
+    return text.len;
 }
 
 static size_t after_value(Slice text, size_t at) {

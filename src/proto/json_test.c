@@ -245,6 +245,36 @@ static void members_are_parted_by_commas(void **state) {
     buf_done(&out);
 }
 
+/* Strings are walked eight bytes at a time. */
+static void special_bytes_are_found_anywhere_in_a_string(void **state) {
+    static const char *const cases[][2] = {{"\\\"", "\""},
+                                           {"\\\\", "\\"},
+                                           {"\xc3\xbc", "\xc3\xbc"},
+                                           {"\xff", "\xef\xbf\xbd"},
+                                           {"\x1f", NULL}};
+    const char *plain = "abcdefghijklmnopq";
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+        for (int before = 0; before <= 17; before++) {
+            Arena *arena = arena_new();
+            Buf text = {0}, wanted = {0};
+            Slice string;
+            size_t checked = 0, at = 0;
+            buf_printf(&text, "[\"%.*s%s%s\",\"x\"]", before, plain, cases[i][0], plain + before);
+            assert_int_equal(json_check(buf_slice(&text), &checked, false, NULL),
+                             cases[i][1] ? OK : ERR_SYNTAX);
+            if (cases[i][1]) {
+                buf_printf(&wanted, "%.*s%s%s", before, plain, cases[i][1], plain + before);
+                assert_true(json_next_element(buf_slice(&text), &at, &string));
+                assert_string_equal(
+                    json_unescape(slice_from(string.ptr + 1, string.len - 2), arena).ptr,
+                    buf_text(&wanted));
+            }
+            buf_done(&text);
+            buf_done(&wanted);
+            arena_free(arena);
+        }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_read_is_written_in_the_order_of_the_table),
@@ -252,6 +282,7 @@ int main(void) {
         cmocka_unit_test(nesting_is_bounded),
         cmocka_unit_test(only_objects_without_members_are_empty),
         cmocka_unit_test(members_are_parted_by_commas),
+        cmocka_unit_test(special_bytes_are_found_anywhere_in_a_string),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

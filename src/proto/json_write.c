@@ -3,6 +3,7 @@
 
 #include "base/utf8.h"
 #include "proto/json.h"
+#include "proto/json_plain.h"
 #include "proto/timefmt.h"
 
 static bool is_plain(unsigned char c) {
@@ -148,7 +149,13 @@ Slice json_unescape(Slice raw, Arena *arena) {
 
     while (raw.len) {
         uint32_t rune = 0;
-        size_t len;
+        size_t len = json_plain_len(raw);
+        if (len > 0) {
+            memcpy(to, raw.ptr, len);
+            to += len;
+            raw = slice_from_at(raw, len);
+            continue;
+        }
         if (raw.ptr[0] == '\\' && raw.len >= 2) {
             rune = (unsigned char)raw.ptr[1];
             len = 2;
