@@ -18,7 +18,7 @@ from mqtt_wire import MqttWire, Publish, connect_packet, device, mqtt_block, mqt
 from reload_tests import reload
 from run import test
 from server import HANG_S, Server, until
-from wire import Wire
+from wire import Msg, Wire
 
 PATIENT = 'ack_wait: "1h"\n'
 HASH_OF_P = "$2a$04$abcdefghijklmnopqrstuudMegMbPN37MbpdEfAtP66w1z0RBCtLG"
@@ -216,6 +216,26 @@ def mqtt_uses_the_streams_of_a_hub(context):
 
 
 @test()
+def allow_lists_of_a_leafnode_need_not_name_the_subjects_of_mqtt(context):
+    rights = '{publish: [a, "$JS.hub.API.>", "$JS.ACK.>"], subscribe: {allow: [a], deny: "$MQTT.msgs.secret"}}'
+    door = f'leafnodes {{ listen: "127.0.0.1:-1" }}\nno_auth_user: all\naccounts {{ A {{ jetstream: true, users: [{{user: all, password: p}}, {{user: edge, password: p, permissions: {rights}}}] }} }}\n'
+    for above, below in ((context.binary, context.binary), (context.binary, genuine()), (genuine(), context.binary)):
+        with Server(above, conf=door + mqtt_block(), jetstream="domain: hub\n", monitor=True) as hub:
+            remote = 'leafnodes { remotes: [{url: "nats://edge:p@127.0.0.1:%d"}] }' % hub.get("/varz")["leaf"]["port"]
+            with Server(below, conf=f'server_name: edge\ndefault_js_domain {{ "$G": hub }}\n{mqtt_block(PATIENT)}{remote}', jetstream=False) as leaf, Wire(leaf.port) as spy:
+                until(lambda hub=hub: hub.get("/leafz")["leafnodes"])
+                sender = device(hub)
+                spy.sub("$MQTT.msgs.*")
+                spy.flush()
+                receiver = device(leaf)
+                assert receiver.subscribe(("a", 1)) == [1]
+                for topic in ("secret", "a"):
+                    sender.publish(topic, "down", 1)
+                assert receiver.receive()[:2] == ("a", b"down")
+                assert "$MQTT.msgs.secret" not in [op.subject for op in spy.flush() if isinstance(op, Msg)]
+
+
+@test()
 def clean_mqtt_sessions_leave_nothing_behind(context):
     with broker(context) as server:
         for end in (lambda: one.drop(), lambda: (server.kill(), device(server.start()).disconnect())):
@@ -274,6 +294,19 @@ def retained_mqtt_messages_beyond_max_pending_reach_their_subscriber(context):
         got = [one.next() for _ in range(101)]
         assert sorted(got[:100]) == [Publish(f"r/{at:03}", bytes([at]) * 100_000, retain=True) for at in range(100)]
         assert got[100] == Publish("r/099", b"live")
+
+
+@test()
+def retained_mqtt_messages_come_whole_over_many_pages(context):
+    kept = [Publish(f"r/{at:03}/ü", bytes(range(at % 256 + 1)), retain=True) for at in range(600)]
+    with broker(context) as server:
+        one = device(server)
+        one.send(b"".join(publish_packet(message.topic, message.payload, retain=True) for message in kept))
+        one.publish("r/300/other", "x", retain=True)
+        one.publish(kept.pop(256).topic, "", retain=True)
+        one.flush()
+        one.subscribe(("r/+/ü", 0))
+        assert sorted(one.flush()) == kept
 
 
 @test()

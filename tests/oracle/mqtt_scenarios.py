@@ -2,7 +2,9 @@
 
 import base64
 import json
+import pathlib
 import re
+import signal
 
 import mqtt_wire as mq
 from mqtt_wire import MqttWire, connect_packet, mqtt_block, mqtt_port, number, packet, publish_packet, string
@@ -372,3 +374,14 @@ def mqtt_between_accounts(trial):
         b.publish("ask", "question", qos)
         a.publish("news", "story", qos)
         trial.note(a.receive(), b.receive())
+
+
+@scenario(**mqtt(conf="no_auth_user: all\nauthorization { users: [{user: all, password: p}, {user: gone, password: p}] }"))
+def mqtt_the_will_of_a_user_who_is_removed(trial):
+    ear = device(trial)
+    ear.subscribe(("w", 0))
+    gone = device(trial, user="gone", will=("w", "last words", 1, False))
+    conf = pathlib.Path(trial.server.dir, "server.conf")
+    conf.write_text(conf.read_text().replace(", {user: gone, password: p}", ""))
+    trial.server.signal(signal.SIGHUP)
+    trial.note(str(gone.until_closed()), str(ear.receive()))

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/nuid.h"
 #include "io/clock.h"
+#include "jetstream/call/jetstream_root.h"
 #include "proto/base64.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
@@ -42,15 +43,23 @@ static const JsonField MESSAGE_FIELDS[] = {
     JSON_ROW(Answer, headers, "hdrs", JSON_STRING),
     JSON_ROW(Answer, payload, "data", JSON_STRING),
 };
+static const JsonField KEY_FIELDS[] = {
+    JSON_ROW(Answer, subject, "key", JSON_STRING),  JSON_ROW(Answer, seq, "seq", JSON_UINT),
+    JSON_ROW(Answer, headers, "hdrs", JSON_STRING), JSON_ROW(Answer, payload, "value", JSON_STRING),
+    JSON_ROW(Answer, error, "damaged", JSON_RAW),
+};
 static const JsonField STATE_FIELDS[] = {JSON_ROW(Answer, subjects, "subjects", JSON_RAW)};
 static const JsonSchema ERROR_SCHEMA = JSON_SCHEMA("ApiError", ERROR_FIELDS),
                         MESSAGE_SCHEMA = JSON_SCHEMA("StoredMsg", MESSAGE_FIELDS),
+                        KEY_SCHEMA = JSON_SCHEMA("Key", KEY_FIELDS),
                         STATE_SCHEMA = JSON_SCHEMA("StreamState", STATE_FIELDS);
 static const JsonField ANSWER_FIELDS[] = {
     JSON_ROW(Answer, seq, "seq", JSON_UINT),
     JSON_ROW(Answer, domain, "domain", JSON_STRING),
     JSON_ROW(Answer, total, "total", JSON_UINT),
     JSON_ROW(Answer, config, "config", JSON_RAW),
+    JSON_ROW(Answer, keys, "keys", JSON_RAW),
+    JSON_ROW(Answer, last_key, "last", JSON_STRING),
     JSON_OBJECT_ROW("error", &ERROR_SCHEMA, JSON_NONE),
     JSON_OBJECT_ROW("message", &MESSAGE_SCHEMA, JSON_NONE),
     JSON_OBJECT_ROW("state", &STATE_SCHEMA, JSON_NONE),
@@ -72,6 +81,12 @@ void answer_parse(Slice json, Arena *arena, Answer *out) {
     if (json_read(json, &ANSWER_SCHEMA, JSON_LOOSE, arena, out, NULL) != OK ||
         !decode(&out->headers, arena) || !decode(&out->payload, arena))
         *out = (Answer){.error = LIT("invalid answer from JetStream")};
+}
+
+bool answer_parse_key(Slice json, Arena *arena, Answer *out) {
+    *out = (Answer){0};
+    return json_read(json, &KEY_SCHEMA, JSON_LOOSE, arena, out, NULL) == OK &&
+           out->error.len == 0 && decode(&out->headers, arena) && decode(&out->payload, arena);
 }
 
 /* $JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<count>.<seq>.<consumer seq>.<time>.<pending> */
@@ -119,6 +134,14 @@ static bool publish(Requests *requests, Message message) {
     size_t receivers = bus_publish(requests->account, message.subject, &message, NULL);
     requests->is_sending = false;
     return receivers > 0;
+}
+
+bool requests_reach_own_stream(const Requests *requests, const char *stream) {
+    Worker *home = requests->port.home;
+    const Slice call = turn_printf(home, "$JS.API.STREAM.INFO.%s", stream);
+    return requests->domain.len == 0 && home->jetstream &&
+           jetstream_find(home->jetstream, requests->account, slice_of_text(stream)) &&
+           slice_equal(account_map_subject(requests->account, call), call);
 }
 
 void requests_tell(Requests *requests, Slice subject, Slice payload) {

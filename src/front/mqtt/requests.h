@@ -59,6 +59,8 @@ typedef struct Answer {
     Slice config;                    /* of a stream: JSON */
     Slice subjects;                  /* of a stream: one page, a JSON object */
     uint64_t total;                  /* of subjects on all pages */
+    Slice keys;                      /* of HW.KEYS: one page, a JSON array */
+    Slice last_key;                  /* of that page; empty = no page follows */
 } Answer;
 
 /* May be NULL wherever one is passed. */
@@ -69,10 +71,15 @@ void requests_init(Requests *requests, Worker *home, Account *account, Slice dom
                    uint64_t timeout_ns);
 /* After workers_join: open requests are dropped. */
 void requests_done(Requests *requests);
+/* Whether this server or its cluster has the stream and answers for it, so that the extensions of
+ * the API can be used. */
+bool requests_reach_own_stream(const Requests *requests, const char *stream);
 /* Publishes without waiting for anything. */
 void requests_tell(Requests *requests, Slice subject, Slice payload);
 
 void answer_parse(Slice json, Arena *arena, Answer *out);
+/* An element of Answer.keys as a loaded message. False: only its subject is known. */
+bool answer_parse_key(Slice json, Arena *arena, Answer *out);
 /* How often a consumer has delivered a message, and its sequence in the stream. */
 bool ack_subject_parse(Slice ack, uint64_t *out_count, uint64_t *out_seq);
 /* The member of a JSON object that was checked; empty = none. */

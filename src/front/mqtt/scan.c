@@ -1,22 +1,25 @@
 #include "front/mqtt/scan.h"
 
+#include "jetstream/index/subject_order.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
 
-enum { BATCH_MESSAGES = 32 };
+enum { BATCH_MESSAGES = 32, PAGE_MESSAGES = 256 };
 
 void scan_begin(Scan *scan, Job *job, const char *stream, Slice filter, OnAnswer *each,
                 void *cookie) {
     scan_done(scan);
     *scan = (Scan){.job = job, .stream = stream, .each = each, .cookie = cookie};
     scan->has_pages = subject_has_wildcard(filter);
+    scan->pages_have_messages = scan->has_pages && requests_reach_own_stream(job->requests, stream);
     buf_append(scan->has_pages ? &scan->filter : &scan->subjects, filter);
 }
 
 void scan_done(Scan *scan) {
     buf_done(&scan->filter);
     buf_done(&scan->subjects);
+    buf_done(&scan->last_key);
     scan->has_pages = false;
 }
 
@@ -55,6 +58,39 @@ static void list_page(Scan *scan) {
     buf_done(&body);
 }
 
+static void on_page_of_messages(void *cookie, const Answer *answer) {
+    Scan *scan = cookie;
+    Answer loaded;
+    Slice key;
+
+    /* JSON changes a subject that is no UTF-8, so a page might lead back to an earlier one. */
+    scan->has_pages = subject_order_compare(answer->last_key, buf_slice(&scan->last_key)) > 0;
+    buf_clear(&scan->last_key);
+    buf_append(&scan->last_key, answer->last_key);
+    for (size_t i = 0; answer->keys.len && json_next_element(answer->keys, &i, &key);) {
+        const bool is_whole = answer_parse_key(key, job_home(scan->job)->turn, &loaded);
+        if (subject_has_wildcard(loaded.subject))
+            continue;
+        if (is_whole)
+            scan->each(scan->cookie, &loaded);
+        else /* the answer to this names the damage */
+            job_load(scan->job, on_message, scan, scan->stream, loaded.subject);
+    }
+    if (answer->error.len)
+        on_message(scan, answer);
+}
+
+static void load_page(Scan *scan) {
+    Buf body = {0};
+    buf_append_char(&body, '{');
+    json_add_text(&body, "filter", buf_slice(&scan->filter));
+    json_add_text(&body, "after", buf_slice(&scan->last_key));
+    json_add_u64(&body, "limit", PAGE_MESSAGES);
+    buf_append_lit(&body, ",\"values\":true,\"deleted\":true}");
+    job_call(scan->job, on_page_of_messages, scan, buf_slice(&body), "HW.KEYS.%s", scan->stream);
+    buf_done(&body);
+}
+
 bool scan_next(Scan *scan) {
     unsigned count = 0;
     while (count < BATCH_MESSAGES && scan->at < scan->subjects.len) {
@@ -67,6 +103,6 @@ bool scan_next(Scan *scan) {
         count++;
     }
     if (count == 0 && scan->has_pages)
-        list_page(scan);
+        (scan->pages_have_messages ? load_page : list_page)(scan);
     return count > 0 || scan->has_pages;
 }

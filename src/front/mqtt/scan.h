@@ -13,7 +13,9 @@ typedef struct Scan {
     Buf subjects; /* of the current page, a line each */
     size_t at;    /* in subjects */
     uint64_t listed;
+    Buf last_key; /* of the page before */
     bool has_pages;
+    bool pages_have_messages; /* they come from HW.KEYS, which nats-server lacks */
 } Scan;
 
 /* each gets the messages, and errors: an error ends the scan. */
