@@ -80,6 +80,7 @@ void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Re
     char *to = journal_reserve(replica->journal, replica->group, bytes, &at);
     if (raw.len) {
         memcpy(to, raw.ptr, raw.len);
+        replica->journal->open[BATCH_LOG]->log.unread_count += !replica_has_readers(replica);
     } else {
         Record record = *draft;
         record.group = replica->group->id;

@@ -83,8 +83,9 @@ struct WriteBatch {
     Shared *bytes; /* whole records; the chunk holds a reference */
     size_t len;    /* used part of bytes */
     uint32_t record_count;
-    bool needs_sync;   /* with sync_interval too, it comes back after a sync */
-    LogPosition place; /* out: of its first record; the others follow in order */
+    uint32_t unread_count; /* of those, records that nobody is expected to read soon */
+    bool needs_sync;       /* with sync_interval too, it comes back after a sync */
+    LogPosition place;     /* out: of its first record; the others follow in order */
     Status status; /* out: OK = durable (or written, with sync_interval); ERR_FULL, ERR_IO: nothing
                       of it counts */
     void (*done)(Worker *home, WriteBatch *chunk); /* on home; takes chunk */
@@ -206,7 +207,8 @@ LogReader *log_reader_new(Log *log, Worker *home, size_t cache_bytes);
 /* After offload was stopped; calls of done that did not happen never will. */
 void log_reader_free(LogReader *reader);
 
-/* Puts a durable chunk into the cache (takes a reference of its own). */
+/* Puts a durable chunk into the cache (takes a reference of its own). For a chunk that has only
+ * unread records the cache does not grow beyond an eighth of its size. */
 void log_reader_keep(LogReader *reader, const WriteBatch *chunk);
 
 /* A record whose length is not known takes no more than this. */

@@ -189,7 +189,10 @@ void log_reader_keep(LogReader *reader, const WriteBatch *chunk) {
     size_t len = shared_len(chunk->bytes);
     if (reader->ring_len && chunk->place < ring_at(reader, reader->ring_len - 1)->end)
         return; /* out of order: it stays readable from disk */
-    while (reader->ring_len && reader->ring_bytes + len > reader->cache_bytes)
+    size_t max = reader->cache_bytes;
+    if (chunk->unread_count == chunk->record_count)
+        max = reader->ring_bytes > max / 8 ? reader->ring_bytes : max / 8;
+    while (reader->ring_len && reader->ring_bytes + len > max)
         ring_drop_oldest(reader);
     if (reader->ring_len == reader->ring_cap)
         ring_grow(reader);

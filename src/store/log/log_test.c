@@ -596,6 +596,43 @@ static Log *open_with_offload(Offload **out_offload) {
     return open_log(&opts, &seen);
 }
 
+/* Of 100 chunks, which together fit into the cache. */
+static unsigned count_cached(Log *log, bool is_unread) {
+    enum { COUNT = 100 };
+    LogReader *reader = log_reader_new(log, all[0], 256 * 1024);
+    LogPosition places[COUNT];
+    unsigned cached = 0, before = done_count;
+    for (unsigned n = 0; n < COUNT; n++) {
+        submit(log, 2000, 1);
+        wait_for(before + n + 1);
+        places[n] = last_done->place;
+        last_done->unread_count = is_unread;
+        log_reader_keep(reader, last_done);
+    }
+    for (unsigned n = 0; n < COUNT; n++) {
+        Record record;
+        Shared *owner = NULL;
+        cached += log_reader_peek(reader, places[n], last_done->len, &record, &owner) == OK;
+        shared_unref(owner);
+    }
+    log_reader_free(reader);
+    return cached;
+}
+
+static void the_cache_stays_small_for_records_that_nobody_reads(void **state) {
+    (void)state;
+    begin();
+    Offload *offload;
+    Log *log = open_with_offload(&offload);
+    assert_int_equal(log_start(log), OK);
+    assert_int_equal(count_cached(log, false), 100);
+    assert_in_range(count_cached(log, true), 10, 20);
+    forget_last();
+    log_stop(log);
+    offload_stop(offload);
+    log_close(log);
+}
+
 static void the_reader_finds_new_records_in_memory_and_old_ones_on_disk(void **state) {
     (void)state;
     begin();
@@ -735,6 +772,7 @@ int main(void) {
         TEST(a_segment_cut_to_nothing_is_reported_as_damage),
         TEST(a_flipped_bit_costs_nothing),
         TEST(reading_ahead_tells_the_same_as_reading_in_turn),
+        TEST(the_cache_stays_small_for_records_that_nobody_reads),
         TEST(the_reader_finds_new_records_in_memory_and_old_ones_on_disk),
         TEST(a_log_that_memory_has_room_for_is_brought_there_after_many_misses),
         TEST(who_reads_a_flipped_bit_sets_it_right),
