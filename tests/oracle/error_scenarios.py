@@ -78,6 +78,9 @@ def error_consumer_rules_pedantic(trial):
     trial.stream(consumer_limits={"max_ack_pending": 50, "inactive_threshold": 60 * SECOND})
     for title, config in FAULTS + [("negative deliver", {"max_deliver": -5}), ("zero", {"max_deliver": 0}), ("pending negative", {"max_ack_pending": -5}), ("no threshold", {"durable_name": "C"})]:
         put(trial, title, config, pedantic=True), put(trial, title, {"ack_policy": "explicit", **config}, pedantic=True)
+    trial.stream("T")
+    for config in ({}, {"flow_control": True}):
+        put(trial, "flow acks", {**PUSH, "ack_policy": "flow_control", **config}, "CONSUMER.CREATE.T.C", "T", pedantic=True)
 
 
 BATCHED = "limits { max_request_batch: 10, max_ack_pending: 20, max_ha_assets: 5, duplicate_window: 60s }\n"
@@ -179,7 +182,7 @@ def error_unpin_and_reset(trial):
     trial.stream(), trial.publish("s.a", *"12345"), trial.consumer(), trial.consumer(name="P", priority_policy="pinned_client", priority_groups=["A"]), trial.consumer(name="O", priority_policy="overflow", priority_groups=["A"]), trial.consumer(name="N", deliver_policy="new"), trial.consumer(name="Q", deliver_policy="by_start_sequence", opt_start_seq=3)
     trial.consumer(name="X", deliver_policy="last"), trial.consumer(name="Y", ack_policy="none"), trial.consumer(name="Z", deliver_policy="by_start_time", opt_start_time="2020-01-01T00:00:00Z"), trial.consumer(name="W", deliver_policy="last_per_subject", filter_subject=">")
     for consumer in "CPON":
-        for body in ('{"group":"A"}', '{"group":"B"}', '{"group":""}', "{}", "", '{"group":7}', '{"group":"A","x":1}', "x"):
+        for body in ('{"group":"A"}', '{"group":"B"}', '{"group":"a b"}', '{"group":""}', "{}", "", '{"group":7}', '{"group":"A","x":1}', "x"):
             trial.api(f"CONSUMER.UNPIN.S.{consumer}", body)
     for consumer in "CNQPXYZW":
         for body in ('{"seq":1}', '{"seq":3}', '{"seq":5}', '{"seq":6}', '{"seq":7}', '{"seq":0}', '{"seq":-1}', '{"seq":"x"}', '{"x":1}', "", "{}", "x", "[]"):

@@ -16,7 +16,7 @@ WITHOUT = {
     10064: "only when a disk fails; here also the 65th snapshot of a stream at a time", 10132: "the subject's name takes the place of the body's before the two are compared", 10228: "shown by a source whose origin's consumer waits for a flow control answer that was lost on the way: never on one server",
     10061: GONE, 10063: GONE, 10066: GONE, 10067: GONE, 10068: GONE, 10072: GONE, 10073: GONE, 10075: CLUSTER, 10076: "without JetStream nobody subscribes, so there is 503 No Responders", 10078: JSON, 10085: GONE, 10087: CONFIG, 10092: GONE, 10093: GONE, 10096: "requests to a stream that is about to go",
     10103: "a name with dots is another subject", 10104: DISK, 10105: CLUSTER, 10106: CLUSTER, 10114: CONFIG, 10117: GONE, 10118: CLUSTER, 10119: CLUSTER, 10123: CLUSTER, 10124: CLUSTER, 10126: "10074 is said before", 10129: CLUSTER, 10134: "10074 is said before",
-    10158: "replicated streams", 10163: GONE, 10180: "a status of DIRECT.GET on replicated streams", 10181: JSON, 10182: JSON, 10194: "an asset of a later version in the store", 10195: "an asset of a later version in the store", 10202: CLUSTER, 10219: CONFIG, 10224: CLUSTER, 10226: CLUSTER,
+    10158: "replicated streams", 10163: GONE, 10180: "a status of DIRECT.GET on replicated streams", 10181: JSON, 10182: JSON, 10194: "an asset of a later version in the store", 10195: "an asset of a later version in the store", 10202: CLUSTER, 10224: CLUSTER, 10226: CLUSTER,
 }
 
 

@@ -215,6 +215,10 @@ void api_on_consumer_unpin(ApiCall *call) {
                                              LIT("consumer group not specified")));
         return;
     }
+    if (!consumer_group_name_is_valid(request.group)) {
+        api_reply_error(call, api_error(JSConsumerInvalidGroupNameErr));
+        return;
+    }
     Stream *stream = need_stream(call);
     if (stream)
         consumer_set_unpin(stream->serving, call->consumer, request.group, call);

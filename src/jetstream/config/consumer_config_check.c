@@ -146,6 +146,11 @@ static ApiError check_flow_control_acks(Check *check) {
         return API_OK;
     if (is_pull(config))
         return api_error(JSConsumerAckFCRequiresPushErr);
+    if (check->is_pedantic && !config->flow_control)
+        return api_error(JSConsumerAckFCRequiresFCErr);
+    if (check->is_pedantic && config->idle_heartbeat_ns != flow_heartbeat_ns)
+        return api_error_with(check->arena, JSStreamInvalidConfigF,
+                              LIT("flow control ack policy heartbeat needs to be 1s"));
     if (config->max_ack_pending <= 0)
         return api_error(JSConsumerAckFCRequiresMaxAckPendingErr);
     if (config->ack_wait_ns != 0 || config->backoff_count)
@@ -379,7 +384,7 @@ static ApiError check_rest(Check *check) {
     return API_OK;
 }
 
-static bool is_group_name(Slice name) {
+bool consumer_group_name_is_valid(Slice name) {
     for (size_t i = 0; i < name.len; i++) {
         char c = name.ptr[i], lower = (char)(c | 0x20);
         if (!(lower >= 'a' && lower <= 'z') && !(c >= '0' && c <= '9') && !memchr("/_=-", c, 4))
@@ -405,7 +410,7 @@ static ApiError check_priority(Check *check) {
     for (size_t i = 0; i < config->priority_group_count; i++) {
         if (config->priority_groups[i].len == 0)
             return api_error(JSConsumerEmptyGroupName);
-        if (!is_group_name(config->priority_groups[i]))
+        if (!consumer_group_name_is_valid(config->priority_groups[i]))
             return api_error(JSConsumerInvalidGroupNameErr);
     }
     return API_OK;

@@ -295,12 +295,13 @@ static bool advance(Stream *stream, FastBatch *batch, uint64_t seq) {
 
 static void answer_message(Stream *stream, FastEvent *event) {
     FastBatch *batch = event->batch;
+    bool is_first = event->is_start || (event->is_commit && event->seq == 1);
     batch->is_unsure |= event->error.is_unsure;
     if (event->is_stored)
         batch->stored_seq = event->stored_seq;
     if (event->is_start)
         send_ack(stream, batch, reply_of(event));
-    if (api_failed(event->error) && event->is_start && !batch->goes_on) {
+    if (api_failed(event->error) && is_first && !batch->goes_on) {
         batch->is_closed = true;
         leave_door(stream, batch);
         puback_refuse(stream, reply_of(event), event->error);
