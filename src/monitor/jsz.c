@@ -257,7 +257,7 @@ static void finish(Gather *gather) {
     write_count(out, "consumers", all->sum.consumers, all->raft ? all->sum.consumers_led : 0);
     buf_printf(out, ",\"messages\":%llu,\"bytes\":%llu", (unsigned long long)all->sum.messages,
                (unsigned long long)all->sum.bytes);
-    meta_view_write(out, "meta_cluster", &all->meta);
+    meta_view_write_with_peers(out, "meta_cluster", &all->meta);
     if (all->servers)
         meta_view_write_servers(out, "hw_servers", &all->meta);
     write_chunks(all, out);

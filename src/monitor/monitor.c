@@ -65,7 +65,7 @@ void monitor_write_js_limits(Buf *out, const MonitorFacts *facts) {
 static void add_stream(JetStreamUsage *sum, const Stream *stream) {
     size_t consumers = consumer_set_visible_count(stream->serving);
     sum->consumers += consumers;
-    sum->groups += stream->is_replicated;
+    sum->groups += stream->is_replicated && stream->config->num_replicas > 1;
     sum->streams_led += stream->is_started;
     sum->consumers_led += stream->is_started ? consumers : 0;
 }

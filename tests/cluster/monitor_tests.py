@@ -81,6 +81,7 @@ def every_answer_says_where_the_replicas_are(context):
             for meta in (jsz["meta_cluster"], member.get("/varz")["jetstream"]["meta"]):
                 assert (meta["name"], meta["cluster_size"], meta["quorum_needed"]) == ("C1", 3, 2), meta
                 assert meta["leader"] in NAMES and len(meta["peer"]) == 8, meta
+            assert {peer["name"] for peer in jsz["meta_cluster"]["replicas"]} == NAMES - {member.name}
             (stream,) = jsz["account_details"][0]["stream_detail"]
             raft = member.get("/raftz?acc=A")["A"][stream["stream_raft_group"]]
             assert (raft["state"] == "LEADER") == (stream["cluster"]["leader"] == member.name), raft

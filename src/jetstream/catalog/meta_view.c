@@ -75,7 +75,7 @@ const char *meta_view_trouble(const MetaView *view) {
     return view->group.status.keeps_up ? NULL : "JetStream is not current with the meta leader";
 }
 
-void meta_view_write(Buf *out, const char *member, const MetaView *view) {
+static void write_group(Buf *out, const char *member, const MetaView *view, bool always_lists) {
     const GroupView *group = &view->group;
     const ReplicaStatus *status = &group->status;
 
@@ -86,10 +86,10 @@ void meta_view_write(Buf *out, const char *member, const MetaView *view) {
     json_add_text(out, "name", view->cluster);
     json_add_text_unless_empty(out, "leader", group->leader);
     json_add_peer_id(out, "peer", group->leader);
-    if (group_view_leads(group)) /* a follower does not know how far the others are */
-        group_view_write_peers(out, group, false);
-    else if (group->leader.len == 0)
+    if (group->leader.len == 0)
         group_view_write_peers(out, group, true);
+    else if (always_lists || group_view_leads(group))
+        group_view_write_peers(out, group, false);
     json_add_u64(out, "cluster_size", group->count);
     json_add_u64(out, "quorum_needed",
                  view->rescue_quorum ? view->rescue_quorum : group_view_quorum(group));
@@ -100,6 +100,14 @@ void meta_view_write(Buf *out, const char *member, const MetaView *view) {
     json_add_u64(out, "pending_entries", status->last ? status->last + 1 - status->first : 0);
     json_add_u64(out, "pending_size", view->log_bytes);
     buf_append_lit(out, "}}");
+}
+
+void meta_view_write(Buf *out, const char *member, const MetaView *view) {
+    write_group(out, member, view, false);
+}
+
+void meta_view_write_with_peers(Buf *out, const char *member, const MetaView *view) {
+    write_group(out, member, view, true);
 }
 
 void meta_view_write_servers(Buf *out, const char *member, const MetaView *view) {

@@ -27,6 +27,8 @@ const char *meta_view_trouble(const MetaView *view);
 
 /* A member of that name; nothing outside of clusters. */
 void meta_view_write(Buf *out, const char *member, const MetaView *view);
+/* Likewise, but a follower lists its peers too, though it does not know how far they are. */
+void meta_view_write_with_peers(Buf *out, const char *member, const MetaView *view);
 /* Likewise, the leader and all servers with their lag. A follower goes by their reports, which are
  * up to a second old. */
 void meta_view_write_servers(Buf *out, const char *member, const MetaView *view);

@@ -10,6 +10,15 @@ static uint64_t num_deleted(const StreamState *state) {
     return state->messages ? state->last_seq + 1 - state->first_seq - state->messages : 0;
 }
 
+/* The state has it once the stream has started, which a follower does not. */
+static int64_t first_time(const Stream *stream) {
+    const StreamState *state = &stream->state;
+    const MsgSlot *slot = stream->is_started || !state->messages
+                              ? NULL
+                              : msg_index_get(stream->index, state->first_seq);
+    return slot ? slot->time_ns : state->first_time_ns;
+}
+
 static void write_deleted(Buf *out, Stream *stream) {
     uint64_t count = num_deleted(&stream->state);
     size_t max = count < DELETED_LISTED_MAX ? count : DELETED_LISTED_MAX;
@@ -53,7 +62,7 @@ void stream_state_write(Buf *out, Stream *stream, const StateInfoOptions *option
     buf_printf(out, "{\"messages\":%llu,\"bytes\":%llu,\"first_seq\":%llu",
                (unsigned long long)state->messages, (unsigned long long)state->bytes,
                (unsigned long long)state->first_seq);
-    json_add_time(out, "first_ts", state->first_time_ns);
+    json_add_time(out, "first_ts", first_time(stream));
     json_add_u64(out, "last_seq", state->last_seq);
     json_add_time(out, "last_ts", state->last_time_ns);
     if (state->num_subjects)
