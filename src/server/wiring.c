@@ -216,6 +216,7 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     out->tags = copy_texts(&options->tags, arena);
     out->tag_count = options->tags.count;
     out->unique_tag = arena_copy(arena, js->unique_tag);
+    out->max_ha_assets = js->limits.max_ha_assets;
     out->server_name = facts->name;
     out->server_id = facts->id;
     out->version = LIT(VERSION_PROTOCOL);

@@ -48,7 +48,8 @@ static ApiPort *port_new(Api *api, size_t index) {
     return port;
 }
 
-/* What only accounts with JetStream listen to. */
+/* What only accounts with JetStream listen to. The system account has the domain too, by which an
+ * operator reaches this cluster from behind a leafnode. */
 static void set_enabled(ApiPort *port, bool is_enabled) {
     const struct {
         uint16_t cookie;
@@ -57,15 +58,17 @@ static void set_enabled(ApiPort *port, bool is_enabled) {
                  {ON_FLOW, API_FLOW_PREFIX},
                  {ON_DOMAIN, buf_slice(&port->api->domain)}};
 
-    if (port->is_enabled == is_enabled)
-        return;
     port->is_enabled = is_enabled;
     for (size_t i = 0; i < sizeof doors / sizeof doors[0]; i++) {
         Sub **sub = &port->subs[doors[i].cookie];
-        if (*sub)
+        bool is_open = doors[i].prefix.len > 0 &&
+                       (is_enabled || (port->index == 1 && doors[i].cookie == ON_DOMAIN));
+        if (is_open && !*sub) {
+            *sub = subscribe(port, doors[i].prefix, doors[i].cookie);
+        } else if (!is_open && *sub) {
             sub_remove(*sub);
-        *sub = is_enabled && doors[i].prefix.len ? subscribe(port, doors[i].prefix, doors[i].cookie)
-                                                 : NULL;
+            *sub = NULL;
+        }
     }
 }
 

@@ -317,7 +317,8 @@ static void on_config(JetStream *js, Account *account, News *news) {
         stream_config_free(news->config);
         return;
     }
-    api_advise_stream(js, account, slice_from(news->name, news->name_len), LIT("modify"));
+    if (news->call) /* in a cluster the news comes twice: with the entry, and with the request */
+        api_advise_stream(js, account, slice_from(news->name, news->name_len), LIT("modify"));
     stream_propose_config(stream, news->config, news->call);
 }
 

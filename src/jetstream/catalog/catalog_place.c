@@ -15,6 +15,7 @@ void catalog_count_copies(Catalog *catalog, const Asset *asset, int change) {
             map64_put(&catalog->loads, server, load);
         }
         load->copies += (uint32_t)change;
+        load->ha_assets += asset->config->num_replicas > 1 ? (uint32_t)change : 0;
         *reserve_of(load, asset->config->storage) +=
             change * (int64_t)stream_config_reserves(asset->config);
     }
@@ -40,6 +41,7 @@ ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server) {
             if (proposal->servers[i] != server)
                 continue;
             load.copies++;
+            load.ha_assets += proposal->replicas > 1;
             *reserve_of(&load, proposal->storage) += proposal->replica_reserve;
         }
     }
@@ -64,6 +66,7 @@ static Servers list_servers(const Catalog *catalog, Storage storage) {
         ServerLoad load = catalog_load_of(catalog, servers.numbers[i]);
         uint64_t reserved = (uint64_t)*reserve_of(&load, storage);
         server->copies = load.copies;
+        server->ha_assets = load.ha_assets;
         server->free_bytes = server->free_bytes > reserved ? server->free_bytes - reserved : 0;
     }
     return servers;
@@ -107,6 +110,8 @@ ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, cons
         .keeps_all = wish->keeps_all,
         .avoided = &avoided,
         .avoided_count = find_servers(&servers, &wish->avoided, 1, &avoided),
+        .takes_offline = wish->takes_offline,
+        .ha_assets_max = config->num_replicas > 1 ? catalog->js->options->max_ha_assets : 0,
     };
 
     if (wish->count > STREAM_COPIES_MAX ||
@@ -121,16 +126,30 @@ ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, cons
     return API_OK;
 }
 
+/* The first replica leads a new stream. The online servers take turns, or one would lead all
+ * streams that have a replica on each server. */
+static void put_leader_first(const Catalog *catalog, uint32_t *servers, size_t count) {
+    size_t at = catalog->group_last % count;
+
+    while (at > 0 && !catalog_is_online(catalog, servers[at]))
+        at--;
+    uint32_t leader = servers[at];
+    servers[at] = servers[0];
+    servers[0] = leader;
+}
+
 ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
-    const PlaceWish wish = {.count = (size_t)config->num_replicas};
+    const PlaceWish wish = {.count = (size_t)config->num_replicas, .takes_offline = true};
     uint32_t servers[STREAM_COPIES_MAX];
 
     if (!call->js->catalog->members)
         return API_OK;
     ApiError error = catalog_choose(call->js->catalog, config, &wish, servers);
-    if (!api_failed(error))
-        (void)assignment_want(&facts->assignment, servers, wish.count);
-    return error;
+    if (api_failed(error))
+        return error;
+    put_leader_first(call->js->catalog, servers, wish.count);
+    (void)assignment_want(&facts->assignment, servers, wish.count);
+    return API_OK;
 }
 
 bool catalog_server_has_tags(const Catalog *catalog, uint32_t server, const Slice *tags,

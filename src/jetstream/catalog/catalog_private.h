@@ -218,15 +218,16 @@ typedef struct PlaceWish {
     size_t count;
     uint32_t kept[ASSIGNED_MAX]; /* servers that are chosen first, if they suit */
     size_t kept_count;
-    bool keeps_all;   /* or not */
-    uint32_t avoided; /* 0: none */
+    bool keeps_all;     /* or not */
+    uint32_t avoided;   /* 0: none */
+    bool takes_offline; /* as in PlacementAsk */
 } PlaceWish;
 /* wish->count servers for replicas of a stream. The error's text is in the turn's arena. */
 ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, const PlaceWish *wish,
                         uint32_t *out_servers);
 /* What the catalog has placed on a server, and is about to. */
 typedef struct ServerLoad {
-    uint32_t copies;
+    uint32_t copies, ha_assets; /* of all streams, and of those with several replicas */
     Reserves reserves;
 } ServerLoad;
 ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server);

@@ -225,6 +225,7 @@ size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Are
             .tag_count = member->tag_count,
             .is_online = is_heard,
             .free_bytes = is_memory ? member->max_memory : member->max_file,
+            .has_reported = member->state == MEMBER_ACTIVE && member->status.level != 0,
         };
         (*out_numbers)[count++] = member->server->number;
     }

@@ -6,7 +6,7 @@
 
 /* Why servers were ruled out. */
 typedef struct Reasons {
-    bool is_offline, has_excluded, lacks_room, is_not_unique;
+    bool is_offline, has_excluded, lacks_room, is_not_unique, is_at_limit;
     bool *is_missing; /* by tag that was asked for: some server lacks it, or has the excluded one */
 } Reasons;
 
@@ -60,10 +60,15 @@ static bool suits(const PlacementServer *servers, size_t at, const PlacementAsk 
         return false;
     if (!server->is_online && !is_kept) {
         reasons->is_offline = true;
-        return false;
+        if (!ask->takes_offline || !server->has_reported)
+            return false;
     }
     if (!is_kept && server->free_bytes < ask->bytes) {
         reasons->lacks_room = true;
+        return false;
+    }
+    if (!is_kept && ask->ha_assets_max > 0 && server->ha_assets >= ask->ha_assets_max) {
+        reasons->is_at_limit = true;
         return false;
     }
     return true;
@@ -87,8 +92,16 @@ static bool is_unique(const PlacementServer *servers, size_t at, const size_t *c
     return true;
 }
 
+/* A stream that asks for a tag with the prefix wants its copies together. */
+static Slice unique_prefix(const PlacementAsk *ask) {
+    const PlacementServer wanted = {.tags = ask->tags, .tag_count = ask->tag_count};
+    return unique_tag_of(&wanted, ask->unique_tag).len ? (Slice){0} : ask->unique_tag;
+}
+
 /* a is the better place for one more copy. */
 static bool is_better(const PlacementServer *a, const PlacementServer *b) {
+    if (a->is_online != b->is_online)
+        return a->is_online;
     if (a->copies != b->copies)
         return a->copies < b->copies;
     return a->free_bytes > b->free_bytes;
@@ -118,6 +131,8 @@ static void write_why(Buf *out, const PlacementAsk *ask, const Reasons *reasons)
         buf_append_lit(out, ", insufficient storage");
     if (reasons->is_not_unique)
         buf_append_lit(out, ", server tag not unique");
+    if (reasons->is_at_limit)
+        buf_append_lit(out, ", miscellaneous issue");
     write_tags(out, ", tags not matched [", ask, reasons, false);
     write_tags(out, ", tags excluded [", ask, reasons, true);
 }
@@ -141,14 +156,16 @@ Status placement_choose(const PlacementServer *servers, size_t count, const Plac
         for (size_t i = 0; i < count; i++) {
             if (!is_open[i])
                 continue;
-            if (!is_unique(servers, i, out, chosen, ask->unique_tag)) {
+            if (!is_unique(servers, i, out, chosen, unique_prefix(ask))) {
                 reasons.is_not_unique = true;
                 is_open[i] = false;
             } else if (best == count || is_better(&servers[i], &servers[best])) {
                 best = i;
             }
         }
-        if (best == count)
+        /* Offline servers come last, so all that were chosen before the first one are a majority.
+         */
+        if (best == count || (!servers[best].is_online && chosen <= ask->copies / 2))
             break;
         out[chosen++] = best;
         is_open[best] = false;

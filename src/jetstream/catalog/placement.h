@@ -18,6 +18,8 @@ typedef struct PlacementServer {
     bool is_online;
     uint64_t free_bytes; /* that no stream has reserved, of the storage that is asked for */
     uint32_t copies;     /* that it has of all streams */
+    bool has_reported;   /* its tags and its room are known, also if it is offline now */
+    uint32_t ha_assets;  /* its copies of streams that have several */
 } PlacementServer;
 
 typedef struct PlacementAsk {
@@ -32,6 +34,8 @@ typedef struct PlacementAsk {
     bool keeps_all;        /* also those that do not */
     const size_t *avoided; /* servers that shall have none */
     size_t avoided_count;
+    bool takes_offline;    /* a minority may go to offline servers, if no others suit */
+    int64_t ha_assets_max; /* a server with so many gets no further one; <= 0: no limit */
 } PlacementAsk;
 
 /* out: room for ask->copies indexes into servers, kept ones first, then those with the fewest

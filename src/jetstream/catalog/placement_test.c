@@ -10,14 +10,16 @@ static const Slice east[] = {LIT("az:1"), LIT("ssd")}, west[] = {LIT("az:2"), LI
                    far[] = {LIT("az:2")}, closed[] = {LIT("!jetstream")};
 
 static const PlacementServer servers[] = {
-    {LIT("n1"), LIT("C"), east, 2, true, 1000, 5},   {LIT("n2"), LIT("C"), west, 2, true, 900, 2},
-    {LIT("n3"), LIT("C"), far, 1, true, 10, 2},      {LIT("n4"), LIT("C"), NULL, 0, false, 1000, 0},
-    {LIT("n5"), LIT("C"), closed, 1, true, 1000, 0},
+    {LIT("n1"), LIT("C"), east, 2, true, 1000, 5, true, 0},
+    {LIT("n2"), LIT("C"), west, 2, true, 900, 2, true, 0},
+    {LIT("n3"), LIT("C"), far, 1, true, 10, 2, true, 0},
+    {LIT("n4"), LIT("C"), NULL, 0, false, 1000, 0, true, 0},
+    {LIT("n5"), LIT("C"), closed, 1, true, 1000, 0, true, 0},
 };
 enum { SERVERS = sizeof servers / sizeof servers[0] };
 
 static void the_least_full_servers_that_suit_are_chosen(void **state) {
-    static const Slice ssd = LIT("ssd"), no_ssd = LIT("!ssd");
+    static const Slice ssd = LIT("ssd"), no_ssd = LIT("!ssd"), zone = LIT("az:2");
     static const size_t kept[] = {0}, avoided[] = {1};
     const struct {
         PlacementAsk ask;
@@ -31,6 +33,9 @@ static void the_least_full_servers_that_suit_are_chosen(void **state) {
         {{.copies = 2, .unique_tag = LIT("az:")}, {1, 0}},
         {{.copies = 2, .kept = kept, .kept_count = 1}, {0, 1}},
         {{.copies = 2, .avoided = avoided, .avoided_count = 1}, {2, 0}},
+        {{.copies = 2, .unique_tag = LIT("az:"), .tags = &zone, .tag_count = 1}, {1, 2}},
+        {{.copies = 3, .takes_offline = true}, {1, 2, 0}},
+        {{.copies = 3, .takes_offline = true, .bytes = 11}, {1, 0, 3}},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         size_t chosen[3] = {0};
@@ -48,6 +53,8 @@ static void what_stood_in_the_way_is_told(void **state) {
         const char *want;
     } cases[] = {
         {{.copies = 1, .cluster = LIT("D")}, "no suitable peers for placement"},
+        {{.copies = 2, .takes_offline = true, .bytes = 950},
+         "no suitable peers for placement, peer offline, exclude tag set, insufficient storage"},
         {{.copies = 4}, "no suitable peers for placement, peer offline, exclude tag set"},
         {{.copies = 3, .unique_tag = LIT("az:"), .bytes = 11},
          "no suitable peers for placement, peer offline, exclude tag set, insufficient storage"},

@@ -76,6 +76,13 @@ static bool has_same_placement(const StreamConfig *a, const StreamConfig *b) {
     return true;
 }
 
+static bool is_offline(const Catalog *catalog, const Assignment *assignment) {
+    for (size_t i = 0; i < assignment->count; i++)
+        if (catalog_is_online(catalog, replica_server(assignment->replicas[i])))
+            return false;
+    return true;
+}
+
 ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const StreamConfig *config,
                              Assignment *out_next) {
     const Assignment *now = &asset->assignment;
@@ -85,6 +92,8 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
     *out_next = *now;
     if (!catalog->members)
         return API_OK;
+    if (is_offline(catalog, now))
+        return api_error(JSStreamOfflineErr);
     if (is_move && is_scale)
         return api_error(JSStreamMoveAndScaleErr);
     if ((is_move && now->change != CHANGE_NONE) || (is_scale && now->change == CHANGE_MOVE))
@@ -99,7 +108,7 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
     PlaceWish wish = wish_to_keep(catalog, asset, 0);
     Assignment next = assignment_next(now, is_move ? CHANGE_MOVE : CHANGE_SCALE, clock_wall_ns());
     wish.count = (size_t)config->num_replicas;
-    wish.keeps_all = is_scale;
+    wish.keeps_all = wish.takes_offline = is_scale;
     ApiError error = place(catalog, config, &wish, &next);
     if (api_failed(error) || (is_move && next.count == now->count)) /* its servers suit */
         return error;

@@ -53,6 +53,7 @@ typedef struct JetStreamOptions {
     const Slice *tags; /* of this server */
     size_t tag_count;
     Slice unique_tag; /* "az:": copies of a stream go to servers with different tags of that kind */
+    int64_t max_ha_assets; /* streams with several replicas that a server gets; <= 0 = any number */
     bool has_long_acks;    /* acks and flow control name domain and account */
     bool has_long_replies; /* what copies ask is answered on subjects that name the origin */
     Slice server_name, server_id;
