@@ -390,7 +390,6 @@ static void on_saved(Worker *here, Mail *mail) {
         return;
     }
     checkpointer->retained = saving->retained;
-    witness_save(checkpointer->store, &saving->replicas);
     if (saving->replicas.len)
         checkpoint_add(checkpointer->writer, CHECKPOINT_REPLICAS, 0, buf_slice(&saving->replicas));
     buf_done(&saving->replicas);

@@ -151,5 +151,4 @@ void witness_check(Journal *journal);
 void witness_set_catalog_damaged(Witness *witness, bool is_damaged);
 bool witness_is_catalog_damaged(const Witness *witness);
 /* REPLICA_PEER_BLOCKS of a checkpoint. */
-void witness_save(JournalStore *store, Buf *out);
 MUST_CHECK Status witness_load(Witness *witness, Slice payload);

@@ -271,22 +271,6 @@ void witness_free(Witness *witness) {
     mem_free(witness);
 }
 
-void witness_save(JournalStore *store, Buf *out) {
-    Witness *witness = store->witness;
-    Buf peers = {0};
-    lock_take(&witness->lock);
-    for (size_t i = 0; store->syncs_always && i < witness->peers.len; i++)
-        buf_append_bytes(&peers, &witness->peers.at[i].last, sizeof(PeerBlock));
-    lock_give(&witness->lock);
-    const Record record = {
-        .type = RECORD_REPLICA, .flags = REPLICA_PEER_BLOCKS, .payload = buf_slice(&peers)};
-    if (peers.len) {
-        record_write(&record, buf_reserve(out, record_bytes(&record)));
-        out->len += record_bytes(&record);
-    }
-    buf_done(&peers);
-}
-
 Status witness_load(Witness *witness, Slice payload) {
     PeerBlock peer;
     for (; payload.len >= sizeof peer; payload = slice_from_at(payload, sizeof peer)) {

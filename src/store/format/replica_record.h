@@ -54,8 +54,8 @@ enum {
     REPLICA_FILL_PART = 2, /* of a large state; subject: u64 offset in it */
 };
 
-/* Record.flags of a RECORD_REPLICA that only checkpoints have. The payload is
- * the WITNESS file's list of peers (witness_file.h). */
+/* Record.flags of a RECORD_REPLICA in checkpoints of releases that had no WITNESS file. The payload
+ * is that file's list of peers (witness_file.h). */
 enum { REPLICA_PEER_BLOCKS = 16 };
 
 /* Whether a record of types RECORD_REPLICA to RECORD_FILL is as this version writes it; true for
