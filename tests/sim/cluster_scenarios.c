@@ -267,6 +267,20 @@ static void deposed_meta_leader_misses_a_stream(void) {
     cluster_finish();
 }
 
+/* C still has the old stream of that name. */
+static void read_waits_on_a_deleted_stream(void) {
+    begin(3);
+    c = leads_catalog(c) ? b : c;
+    world.servers[c].is_disk_stalled = true;
+    must(client_delete(a, book), "a delete");
+    book = client_new_book(BOOK_LOG, 3);
+    must(client_create(a, book), "a create");
+    publish(a, book, 12);
+    (void)client_read(c, book);
+    world_run(RETRY_MS);
+    cluster_finish();
+}
+
 static void memory_stream_waits_for_its_commit(void) {
     begin(3);
     book = client_new_book(BOOK_LOG, 3);
@@ -418,6 +432,20 @@ static void snapshot_outlives_its_commit(void) {
     cluster_finish();
 }
 
+static void on_paused(JournalGroup *group, void *cookie) {
+}
+
+/* The group is paused as during a step-down, which can outlast the lead. */
+static void snapshot_meets_a_pause(void) {
+    leave_behind();
+    Stream *stream = server_stream(c, book->name);
+    journal_pause(stream->js->journal, &stream->group, on_paused, NULL);
+    world_run(FAILOVER_MS);
+    stream = server_stream(c, book->name);
+    journal_release(stream->js->journal, &stream->group);
+    cluster_finish();
+}
+
 static void replica_diverges(void) {
     begin(3);
     unsigned odd = pick(3);
@@ -513,6 +541,21 @@ static void members_change_in_a_partition(void) {
         (void)client_publish(pick(4), book);
         world_run(100);
     }
+    cluster_finish();
+}
+
+/* The stream's server learns of both updates at once, and no request reaches it. */
+static void update_is_taken_back(void) {
+    begin(3);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    b = (a + 1) % 3;
+    fault_isolate(a);
+    world_run(FAILOVER_MS);
+    for (unsigned replicas = 2; replicas > 0; replicas--) {
+        (void)client_scale(b, book, replicas);
+        world_run(RETRY_MS);
+    }
+    unplug(a);
     cluster_finish();
 }
 
@@ -842,6 +885,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(voter_loses_power),
     SCENARIO(old_entry_reaches_a_majority),
     SCENARIO(deposed_meta_leader_misses_a_stream),
+    SCENARIO(read_waits_on_a_deleted_stream),
     SCENARIO(memory_stream_waits_for_its_commit),
     SCENARIO(overwritten_tail_is_read_again),
     SCENARIO(put_then_get),
@@ -852,6 +896,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(snapshot_is_interrupted),
     SCENARIO(snapshot_is_forgotten),
     SCENARIO(snapshot_outlives_its_commit),
+    SCENARIO(snapshot_meets_a_pause),
     SCENARIO(replica_diverges),
     SCENARIO(payload_diverges),
     SCENARIO(other_release_has_other_digests),
@@ -859,6 +904,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(majority_is_full),
     SCENARIO(one_three_one_three),
     SCENARIO(members_change_in_a_partition),
+    SCENARIO(update_is_taken_back),
     SCENARIO(founder_is_cut_off),
     SCENARIO(founders_are_split),
     SCENARIO(wiped_store_votes),

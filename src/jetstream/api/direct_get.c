@@ -231,7 +231,10 @@ static void direct_ended(StateWait *wait, WaitEnd end) {
         mem_free(waiting);
         return;
     }
-    if (end == WAIT_GONE)
+    /* A replica may learn of the delete so late that another stream has the name by now. */
+    if (end == WAIT_GONE && stream->is_replicated)
+        api_send_status(waiting->api, stream->account, waiting->message.reply, LIT("503"));
+    else if (end == WAIT_GONE)
         api_send_status(waiting->api, stream->account, waiting->message.reply, not_found);
     else if (end == WAIT_READY || !get_options_must_wait(&waiting->options))
         direct_query(waiting->api, stream, waiting->rest, &waiting->message, &waiting->options);

@@ -10,6 +10,7 @@
 #include "jetstream/catalog/create_barrier.h"
 #include "jetstream/consumer/consumer_limits.h"
 #include "jetstream/lifecycle/stream_assignment.h"
+#include "jetstream/stream/stream_group.h"
 
 /* What the catalog decided, on its way to the workers. All others are told before the home, which
  * answers the client: posted at once and in that order, the news is known everywhere before the
@@ -313,7 +314,10 @@ static void on_config(JetStream *js, Account *account, News *news) {
     Stream *stream = map64_get(&js->streams, news->group);
 
     ASSERT(stream != NULL); /* the catalog's news comes in its order */
-    if (!news->call && (!stream->is_started || stream_config_equal(stream->config, news->config))) {
+    /* An equal config still has to replace another one that is on its way. */
+    bool is_known =
+        stream_config_equal(stream->config, news->config) && !stream_awaits_config(stream);
+    if (!news->call && (!stream->is_started || is_known)) {
         stream_config_free(news->config);
         return;
     }

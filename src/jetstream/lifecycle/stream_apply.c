@@ -369,6 +369,8 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
             refuse_call(stream, record, context->pointer, why);
         if (record->type == RECORD_STREAM_CONFIG && is_told(why))
             stream_retry_config(stream, record->payload);
+        else if (record->type == RECORD_STREAM_CONFIG) /* the next leader asks the catalog */
+            stream_config_completed(stream);
         break;
     case PROPOSED_CONSUMER:
         consumer_set_refused(stream->serving, record, context->pointer, why);

@@ -53,6 +53,10 @@ void stream_config_completed(Stream *stream) {
     buf_clear(&parts->config_retry.json);
 }
 
+bool stream_awaits_config(const Stream *stream) {
+    return stream->parts->config_retry.in_flight || stream->parts->config_retry.json.len;
+}
+
 void config_retry_done(Stream *stream) {
     timer_cancel(stream->group.home, &stream->parts->config_retry.timer);
     buf_done(&stream->parts->config_retry.json);

@@ -67,7 +67,8 @@ Status stream_fill_write(JournalGroup *group, const Record *chunk) {
                                                : ERR_CORRUPT;
     if (chunk->type != RECORD_MOVED || chunk->subject.len != sizeof(uint64_t))
         return ERR_CORRUPT;
-    if (journal_health(stream->js->journal) != OK)
+    /* A note that is held back would come after the rest of the snapshot. */
+    if (journal_health(stream->js->journal) != OK || journal_is_held(group))
         return ERR_BUSY;
     journal_note(stream->js->journal, group, chunk, &(ProposalContext){.kind = PROPOSED_FILL},
                  false);

@@ -37,6 +37,8 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
 void stream_append_config(Stream *stream, Slice json, ApiCall *call);
 void stream_retry_config(Stream *stream, Slice json);
 void stream_config_completed(Stream *stream);
+/* One is in flight, or will be proposed again. */
+bool stream_awaits_config(const Stream *stream);
 /* stream_lost.c, GroupOps.lost. */
 void stream_lost(JournalGroup *group, const Record *record, LogPosition place);
 /* The members of a batch, or of a part of a transaction. */
