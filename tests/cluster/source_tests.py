@@ -152,3 +152,19 @@ def a_mirror_follows_a_named_consumer_that_always_has_messages(context):
         numbers = itertools.count(1)
         until(lambda: store(wire, "s", str(next(numbers))) and ask(wire, "STREAM.INFO.M")["state"]["messages"])
         until_copied(wire, "M", next(numbers))
+
+
+@test(only_ours=True)
+def a_source_that_changes_to_a_named_consumer_deletes_its_own(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        make(wire, "Q", subjects=["q"], retention="workqueue")
+        make(wire, "S", sources=[{"name": "Q"}])
+        fill(wire, "q", 0, 3), until_copied(wire, "S", 3)
+        ask(wire, "STREAM.INFO.Q", wanted=lambda info: info.get("state", {}).get("messages") == 0)
+        config = {"durable_name": "C", "deliver_subject": "to", "ack_policy": "flow_control"}
+        ask(wire, "CONSUMER.CREATE.Q.C", {"stream_name": "Q", "config": config})
+        source = {"name": "Q", "consumer": {"name": "C", "deliver_subject": "to"}}
+        ask(wire, "STREAM.UPDATE.S", {"name": "S", "num_replicas": 3, "sources": [source]})
+        ask(wire, "CONSUMER.NAMES.Q", wanted=lambda names: names.get("consumers") == ["C"])
+        fill(wire, "q", 3, 6), until_copied(wire, "S", 6)
+        ask(wire, "STREAM.INFO.Q", wanted=lambda info: info.get("state", {}).get("messages") == 0)

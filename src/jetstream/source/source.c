@@ -15,9 +15,16 @@ static SourceOrigin *take(SourceOrigin **from, size_t len, uint64_t key, bool is
     return NULL;
 }
 
+static bool has_same_consumer(const SourceConfig *a, const SourceConfig *b) {
+    return a->has_consumer == b->has_consumer && slice_equal(a->consumer_name, b->consumer_name) &&
+           slice_equal(a->consumer_deliver, b->consumer_deliver);
+}
+
 static void put(Sources *copies, SourceOrigin **old, size_t old_len, const SourceConfig *config,
                 bool is_mirror) {
     SourceOrigin *source = take(old, old_len, source_key(config), is_mirror);
+    if (source && !has_same_consumer(source->config, config))
+        source_origin_stop(source); /* a consumer that it leaves behind would hold a work queue */
     if (source)
         source->config = config;
     else
