@@ -30,3 +30,26 @@ def the_times_of_the_last_delivery_and_ack_outlive_the_leader(context):
             lead_from(wire, "S", member.name)
             info = ask(wire, "CONSUMER.INFO.S.C")
             assert "last_active" in info["delivered"] and "last_active" in info["ack_floor"], info
+
+
+@test()
+def an_update_keeps_the_open_request_of_flow_control(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "Q", 3, retention="workqueue")
+        store(wire, "Q", "one")
+        wire.sub("to")
+        config = {"durable_name": "C", "deliver_subject": "to", "ack_policy": "flow_control"}
+        create(wire, "Q", "C", **config)
+        request = wire.take(lambda op: (getattr(op, "reply", None) or "").startswith("$JS.FC."))
+        create(wire, "Q", "C", **config, description="changed")
+        wire.pub(request.reply, headers={"Nats-Last-Consumer": "1", "Nats-Last-Stream": "1"})
+        ask(wire, "STREAM.INFO.Q", wanted=lambda info: info.get("state", {}).get("messages") == 0)
+
+
+@test()
+def a_consumer_of_one_replica_gets_all_when_its_stream_keeps_by_interest(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        create(wire, "S", "C", durable_name="C", ack_policy="explicit", num_replicas=1)
+        configure(wire, "UPDATE", "S", 3, retention="interest")
+        ask(wire, "CONSUMER.INFO.S.C", wanted=lambda info: len(info.get("cluster", {}).get("replicas", [])) == 2)

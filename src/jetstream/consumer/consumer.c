@@ -143,9 +143,9 @@ static void make_parts(Consumer *consumer, const ConsumerConfig *config) {
     consumer->ack_policy = (uint8_t)config->ack_policy;
     consumer->is_durable = config->durable_name.len > 0;
     consumer->has_given_name = config->name.len > 0;
-    if (config->deliver_subject.len)
+    if (config->deliver_subject.len && consumer->push == NULL)
         push_new(consumer, config->deliver_subject, config->deliver_group);
-    else if (consumer->pull == NULL)
+    else if (config->deliver_subject.len == 0 && consumer->pull == NULL)
         pull_new(consumer);
     pacing_refresh(consumer);
     priority_refresh(consumer);
@@ -395,12 +395,16 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
     bool was_active = consumer->push && push_is_active(consumer);
     bool has_moved =
         consumer->push && !slice_equal(push_subject(consumer), config->deliver_subject);
+    /* Its receiver may have yet to answer a request of flow control. A copier begins anew. */
+    bool keeps_push = consumer->push && !has_moved && !config->sourcing &&
+                      slice_equal(consumer->push->watch.queue, config->deliver_group);
     set->direct_count += (uint32_t)config->direct - (uint32_t)old->config.direct;
     if (config->direct && !old->config.direct)
         consumer_set_note_hidden(set, consumer);
     else if (!config->direct && old->config.direct)
         consumer_set_note_shown(set, consumer);
-    push_free(consumer);
+    if (!keeps_push)
+        push_free(consumer);
     ConsumerFilters *old_filters = NULL;
     Filters before = consumer_filters(consumer);
     if (has_new_filters) {
@@ -425,7 +429,7 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
     if (!consumer->is_started)
         return;
     consumer_refresh_pause(consumer);
-    if (consumer->push)
+    if (consumer->push && !keeps_push)
         push_start(consumer);
     if (was_active != (consumer->push && push_is_active(consumer)) || consumer->inactive_ns)
         consumer_set_active(consumer, consumer->push && push_is_active(consumer));

@@ -112,6 +112,7 @@ size_t consumer_shown_replicas(const Consumer *consumer) {
     if (config.num_replicas == 0)
         return config.durable_name.len || stream->config->retention != RETENTION_LIMITS ? SIZE_MAX
                                                                                         : 1;
+    config.num_replicas = replicas_now(&config, stream->config);
     return config.num_replicas == 1 || config.num_replicas < stream->config->num_replicas
                ? (size_t)config.num_replicas
                : SIZE_MAX;
