@@ -205,7 +205,8 @@ def a_limit_on_leafnodes_holds_for_the_cluster(context):
 def each_tier_has_its_own_limits(context):
     operator, system, account, user = Key("O"), Key("A"), Key("A"), Key("U")
     tiers = {
-        name: {"disk_storage": size, "streams": 1} for name, size in (("R1", 1000), ("R3", 3000))
+        "R1": {"disk_storage": 1000, "streams": 1, "consumer": 2},
+        "R3": {"disk_storage": 3000, "streams": 1, "consumer": 1},
     }
     conf = f"""operator: {operator.operator()}
       system_account: {system.public}
@@ -230,6 +231,12 @@ def each_tier_has_its_own_limits(context):
         assert (info["tiers"]["R3"]["storage"], info["tiers"]["R1"]["storage"]) == (3 * 2032, 0)
         assert b"error" not in until(lambda: wire.request("R1", bytes(900)).data)
         assert b"10002" in wire.request("R3", bytes(2900)).data
+        for i, (replicas, code) in enumerate([(1, 0), (3, 0), (1, 0), (1, 10026), (3, 10026)]):
+            config = {"durable_name": f"c{i}", "ack_policy": "explicit", "num_replicas": replicas}
+            answer = wire.api(f"CONSUMER.CREATE.R3.c{i}", {"stream_name": "R3", "config": config})
+            assert answer.get("error", {}).get("err_code", 0) == code, answer
+        info = ask(wire, "INFO", wanted=lambda info: info.get("consumers") == 3)
+        assert [info["tiers"][name]["consumers"] for name in tiers] == [2, 1]
 
 
 @test()

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "jetstream/consumer/consumer_set.h"
+#include "jetstream/consumer/consumer_tier.h"
 
 /* A question: u64 its number | u8 kind | u16 account_len | account | u32 groups. An answer: u64
  * number | of SURVEY_STREAMS for each stream u32 group, u32 len, JSON | of SURVEY_ACCOUNT
@@ -53,6 +54,7 @@ static void visit_for_streams(Survey *survey, JetStream *js) {
 static void visit_for_account(Survey *survey, JetStream *js) {
     const JetStreamUsage *usage = &js->usage[survey->account];
     JetStreamUsage *sum = &survey->sum;
+    const bool has_tiers = jetstream_limits(js->options, survey->account)->tiers != NULL;
     uint64_t group;
     void *value;
 
@@ -70,7 +72,10 @@ static void visit_for_account(Survey *survey, JetStream *js) {
         TierUsage *tier = &survey->tiers[jetstream_tier_of(stream->config->num_replicas) - 1];
         size_t consumers = stream->is_started ? consumer_set_visible_count(stream->serving) : 0;
         sum->consumers += consumers;
-        tier->consumers += consumers;
+        for (size_t i = 0; has_tiers && consumers > 0 && i < stream->serving->all.len; i++) {
+            const Consumer *one = stream->serving->all.at[i];
+            survey->tiers[consumer_tier(one) - 1].consumers += !consumer_config(one)->direct;
+        }
         *(stream->config->storage == STORAGE_MEMORY ? &tier->memory : &tier->storage) +=
             stream->state.bytes;
     }

@@ -9,6 +9,7 @@
 #include "base/nuid.h"
 #include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_tier.h"
 #include "proto/json.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
@@ -124,28 +125,43 @@ static ApiError check_unique(ConsumerSet *set, Consumer *self, const ConsumerCon
     return API_OK;
 }
 
-/* How many the stream may have, 0 = any number: the smaller of its own limit (or the server's for
- * streams without) and the account's, which counts by stream too. */
-static int64_t consumers_max(const Stream *stream) {
+/* How many more like config the stream may have. Exact only near a limit, where it takes
+ * O(consumers). Its own limit (or the server's, where there is no other) counts all of its
+ * consumers, the account's those of one tier. */
+static int64_t places_left(const ConsumerSet *set, const ConsumerConfig *config) {
+    const Stream *stream = set->stream;
     const JetStreamOptions *options = stream->js->options;
-    int64_t own = stream->config->max_consumers;
     const JetStreamAccountLimits *limits =
         jetstream_limits(options, account_index(stream->account));
-    int64_t account = jetstream_tier(limits, stream->config->num_replicas)->max_consumers;
+    unsigned tier = consumer_tier_for(stream, config->num_replicas, config->durable_name.len > 0);
+    int64_t account = jetstream_tier(limits, tier)->max_consumers;
+    int64_t own = stream->config->max_consumers;
+    int64_t all = (int64_t)consumer_set_visible_count(set), in_tier = all;
 
-    if (own <= 0 || (account > 0 && account < own))
-        own = account > 0 ? account : options->max_consumers_default;
-    return own > 0 ? own : 0;
+    if (own <= 0)
+        own = account <= 0 && options->max_consumers_default > 0 ? options->max_consumers_default
+                                                                 : INT64_MAX;
+    if (account <= 0)
+        account = INT64_MAX;
+    int64_t at_most = all + (int64_t)set->creating.len;
+    for (size_t i = 0; (at_most >= own || at_most >= account) && i < set->all.len; i++) {
+        const Consumer *other = set->all.at[i];
+        if (consumer_config(other)->direct)
+            continue;
+        bool counts = is_counted(consumer_config(other));
+        all -= !counts;
+        in_tier -= !counts || (limits->tiers && consumer_tier(other) != tier);
+    }
+    return own - all < account - in_tier ? own - all : account - in_tier;
 }
 
 static ApiError check_new(ConsumerSet *set, const ConsumerDraft *draft) {
     const StreamConfig *stream = set->stream->config;
-    int64_t max = consumers_max(set->stream);
     if (draft->action == CONSUMER_UPDATE)
         return api_error(JSConsumerDoesNotExist);
     if (!is_counted(draft->config))
         return API_OK;
-    if (max > 0 && has_at_least(set, (size_t)max))
+    if (places_left(set, draft->config) <= 0)
         return api_error(JSMaximumConsumersLimitErr);
     return stream->retention == RETENTION_WORKQUEUE ? check_unique(set, NULL, draft->config)
                                                     : API_OK;
@@ -285,10 +301,9 @@ static bool overlaps_one_in_flight(ConsumerSet *set, const ConsumerConfig *confi
 }
 
 /* The limit on consumers is not reached, but would be with those in flight. */
-static bool is_on_the_brink(const ConsumerSet *set) {
-    int64_t max = consumers_max(set->stream);
-    size_t count = consumer_set_visible_count(set);
-    return max > 0 && count + set->creating.len >= (size_t)max && !has_at_least(set, (size_t)max);
+static bool is_on_the_brink(const ConsumerSet *set, const ConsumerConfig *config) {
+    int64_t left = places_left(set, config);
+    return left > 0 && (int64_t)set->creating.len >= left;
 }
 
 /* Whether what is in flight may change what to say to the draft. */
@@ -298,7 +313,7 @@ static bool must_wait(ConsumerSet *set, const ConsumerDraft *draft, const Consum
         return existing->is_deleting;
     if (set->creating.len == 0)
         return false;
-    return map_get(&set->creating, draft_name(draft)) || is_on_the_brink(set) ||
+    return map_get(&set->creating, draft_name(draft)) || is_on_the_brink(set, draft->config) ||
            (stream->retention == RETENTION_WORKQUEUE && overlaps_one_in_flight(set, draft->config));
 }
 
