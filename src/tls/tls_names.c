@@ -15,12 +15,12 @@ static const struct {
     const char *name;
 } KINDS[] = {
     {NID_countryName, "C"},
-    {NID_organizationName, "O"},
-    {NID_organizationalUnitName, "OU"},
-    {NID_localityName, "L"},
     {NID_stateOrProvinceName, "ST"},
+    {NID_localityName, "L"},
     {NID_streetAddress, "STREET"},
     {NID_postalCode, "POSTALCODE"},
+    {NID_organizationName, "O"},
+    {NID_organizationalUnitName, "OU"},
     {NID_commonName, "CN"},
     {NID_serialNumber, "SERIALNUMBER"},
 };

@@ -21,6 +21,7 @@ PEOPLE = {
     "several units": ("/O=Here/OU=A/OU=B/CN=dora", ""),
     "units in one": ("/O=Here/OU=A+OU=B/CN=eve", ""),
     "domain": ("/DC=com/DC=example/O=Here/CN=fred", ""),
+    "place, other domain": ("/C=US/ST=CA/L=Town/O=Here/OU=Ops/CN=jan/DC=x", ""),
     "comma": ("/O=Here, There/CN=gina", ""),
     "unknown part": ("/O=Here/CN=hugo/emailAddress=hugo@here.example", ""),
     "with a password": ("/CN=ivy", ""),
@@ -30,6 +31,7 @@ PEOPLE = {
 USERS = [
     "ann@here.example", "box.example", "spiffe://here.example/svc", "CN=bob,OU=Ops,O=Here", "CN=carl, OU=Ops, O=Here",
     "CN=dora,OU=B,OU=A,O=Here", "CN=eve,OU=A+OU=B,O=Here", "CN=fred,O=Here,DC=example,DC=com", "CN=gina,O=Here\\, There", "CN=hugo,O=Here",
+    "CN=jan,OU=Ops,O=Here,L=Town,ST=CA,C=US",
 ]  # fmt: skip
 
 

@@ -30,7 +30,7 @@ static void write_info(const Client *client, InfoKind kind, Buf *out) {
     bool is_optional = options->is_tls_optional && !is_websocket;
     json_add_true_if(out, "tls_required", tls->is_on && (!is_optional || client->is_info_due));
     json_add_true_if(out, "tls_verify", tls->is_on && tls->verifies);
-    json_add_true_if(out, "tls_available", tls->is_on && is_optional);
+    json_add_true_if(out, "tls_available", tls->is_on && (is_optional || is_websocket));
     json_add_u64(out, "max_payload", client->payload_max);
     json_add_true_if(out, "jetstream", options->jetstream);
     json_add_u64(out, "client_id", client->cid);
