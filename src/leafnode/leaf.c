@@ -169,7 +169,7 @@ void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *
     if (!open_conn(leaf, fd, first_codec(target), target->write_deadline_ns,
                    target->retries_writes)) {
         leaf_target_free(target);
-        leaf_remotes_tell_end(leafnodes, remote, 0);
+        leaf_remotes_tell_end(leafnodes, remote, 0, true);
         return;
     }
     uint64_t info_ns = target->options.first_info_timeout_ns > 0
@@ -292,7 +292,8 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
         end(leaf, reason_of(leaf, conn_end));
     }
     if (leaf->target)
-        leaf_remotes_tell_end(leafnodes, leaf->target->remote, leaf->reconnect_delay_ns);
+        leaf_remotes_tell_end(leafnodes, leaf->target->remote, leaf->reconnect_delay_ns,
+                              !leaf->has_agreed_compression && leaf->first_info.len == 0);
     else
         leaf_guests_tell_end(leafnodes, leaf->id);
     (void)map64_remove(&leafnodes->by_id, leaf->id);

@@ -275,8 +275,8 @@ void leaf_remotes_start(LeafRemotes *remotes);
 void leaf_remotes_stop(LeafRemotes *remotes);
 size_t leaf_remotes_count(const LeafRemotes *remotes);
 const Slice *leaf_copy_list(Arena *arena, const Slice *from, size_t count);
-/* From a home: the connection of that remote has ended. */
-void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns);
+/* From a home: the connection of that remote has ended. is_unreached: no INFO had come. */
+void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, bool is_unreached);
 /* From a home: where else the remote may be found. */
 void leaf_remotes_tell_urls(Leafnodes *home, uint64_t remote, const Slice *urls, size_t count);
 

@@ -17,7 +17,8 @@ typedef struct LeafRemote {
     VEC(LeafUrl) urls;         /* configured, then those it told of */
     Arena *told;               /* texts of the latter */
     size_t next_url;
-    char *print; /* all that matters of its options */
+    size_t next_address, addresses_left; /* of the host that is being dialled */
+    char *print;                         /* all that matters of its options */
     size_t print_len;
     Timer timer;       /* until the next attempt */
     bool is_under_way; /* looked up, dialled or connected */
@@ -312,16 +313,23 @@ typedef struct DialMail {
     LeafTarget *target;
 } DialMail;
 
-static void retry(LeafRemote *remote, uint64_t delay_ns) {
+/* The other addresses of a host are tried at once: "localhost" has two, and a hub may have one. */
+static void retry(LeafRemote *remote, uint64_t delay_ns, bool is_unreached) {
     LeafRemotes *remotes = remote->remotes;
     uint64_t usual = remotes->reconnect_ns;
     usual += rand_below(&remotes->main->home->rand, usual);
     remote->is_under_way = false;
+    if (is_unreached && remote->addresses_left > 0) {
+        remote->next_url--;
+        begin(remote, 0);
+        return;
+    }
+    remote->addresses_left = 0;
     begin(remote, delay_ns > usual ? delay_ns : usual);
 }
 
 /* Nothing is under way any more. */
-static void has_ended(LeafRemotes *remotes, uint64_t id, uint64_t delay_ns) {
+static void has_ended(LeafRemotes *remotes, uint64_t id, uint64_t delay_ns, bool is_unreached) {
     size_t at;
     LeafRemote *remote = find_id(remotes, id, &at);
     if (!remote)
@@ -332,7 +340,7 @@ static void has_ended(LeafRemotes *remotes, uint64_t id, uint64_t delay_ns) {
         vec_remove_ordered(&remotes->all, at);
         return;
     }
-    retry(remote, delay_ns);
+    retry(remote, delay_ns, is_unreached);
 }
 
 static void dial_arrives(Worker *here, Mail *mail) {
@@ -346,7 +354,7 @@ static void dial_arrives(Worker *here, Mail *mail) {
         LOG_ERR("Error trying to connect as leafnode to remote server", "\"%.*s:%u\": %s",
                 SLICE_ARG(target->options.urls[0].host), target->options.urls[0].port,
                 strerror_r(errno, why, sizeof why));
-        leaf_remotes_tell_end(here->leafnodes, target->remote, 0);
+        leaf_remotes_tell_end(here->leafnodes, target->remote, 0, true);
         leaf_target_free(target);
     }
     mem_free(dial);
@@ -410,7 +418,12 @@ static void lookup_done(Worker *here, OffloadJob *job) {
     if (is_wanted && lookup->status == OK) {
         const LeafFacts *facts = remotes->main->facts;
         DialMail *dial = mem_zalloc(sizeof *dial);
-        target->address = lookup->addresses[rand_below(&here->rand, lookup->count)];
+        if (remote->addresses_left == 0) {
+            remote->addresses_left = lookup->count;
+            remote->next_address = (size_t)rand_below(&here->rand, lookup->count);
+        }
+        remote->addresses_left--;
+        target->address = lookup->addresses[remote->next_address++ % lookup->count];
         dial_address_text(&target->address, target->ip);
         *dial = (DialMail){{.arrive = dial_arrives}, facts->next_id(facts->cookie), target};
         worker_post(here, leaf_home_of(remotes->main, target->options.account), &dial->mail);
@@ -418,7 +431,7 @@ static void lookup_done(Worker *here, OffloadJob *job) {
         if (is_wanted)
             log_failure(lookup, remote->attempts);
         leaf_target_free(target);
-        has_ended(remotes, lookup->remote, 0);
+        has_ended(remotes, lookup->remote, 0, false);
     }
     mem_free(lookup->host);
     mem_free(lookup);
@@ -472,19 +485,20 @@ static void on_timer(Timer *timer) {
 typedef struct EndMail {
     Mail mail; /* first */
     uint64_t remote, delay_ns;
+    bool is_unreached;
 } EndMail;
 
 static void end_arrives(Worker *here, Mail *mail) {
     EndMail *end = CONTAINER_OF(mail, EndMail, mail);
-    has_ended(here->leafnodes->main->remotes, end->remote, end->delay_ns);
+    has_ended(here->leafnodes->main->remotes, end->remote, end->delay_ns, end->is_unreached);
     mem_free(end);
 }
 
-void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns) {
+void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, bool is_unreached) {
     if (home->is_ending)
         return;
     EndMail *end = mem_zalloc(sizeof *end);
-    *end = (EndMail){{.arrive = end_arrives}, remote, delay_ns};
+    *end = (EndMail){{.arrive = end_arrives}, remote, delay_ns, is_unreached};
     worker_post(home->home, leaf_main_worker(home), &end->mail);
 }
 

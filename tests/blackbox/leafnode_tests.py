@@ -1,7 +1,7 @@
 """Leafnodes, from the wire."""
 import select, socket
 from run import test
-from server import HANG_S, Server
+from server import HANG_S, Server, until
 from wire import Wire
 
 
@@ -79,3 +79,16 @@ def a_leafnode_that_outruns_a_stream_is_slowed_and_loses_nothing(context, conf):
             while not leaf.bytes.partition(b"MSG done")[2].count(b"}"):
                 leaf.read()
         assert wire.api("STREAM.INFO.S")["state"]["messages"] == count
+
+
+@test()
+def a_remote_tries_each_address_of_its_hub_at_once(context):
+    """Where localhost has an address for each family, the hub listens on one of them."""
+    with Server(context.binary, conf='leafnodes { listen: "127.0.0.1:-1" }', jetstream=False) as hub:
+        port = hub.ports["leafnodes"][0].rsplit(":", 1)[1]
+        names = [f"A{i}" for i in range(8)]
+        remotes = ", ".join(f'{{ url: "nats://localhost:{port}", account: {name} }}' for name in names)
+        conf = f"""accounts {{ {", ".join(name + " {}" for name in names)} }}
+            leafnodes {{ reconnect: "1h", remotes: [{remotes}] }}"""
+        with Server(context.binary, conf=conf, jetstream=False) as leaf:
+            until(lambda: leaf.log_text().count("Leafnode connection created") == len(names))
