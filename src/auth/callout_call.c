@@ -7,6 +7,11 @@
 #include "io/process.h"
 #include "io/timer.h"
 
+/* A service that starts or reconnects subscribes a moment later: the call asks again for so long.
+ */
+#define ASK_AGAIN_NS ((uint64_t)20 * NS_PER_MS)
+enum { ASKS_MAX = 25 };
+
 struct CalloutCall {
     Port port;   /* has a home while the call waits */
     Sub *sub;    /* to the response */
@@ -15,8 +20,8 @@ struct CalloutCall {
     void *cookie;
     const ServerKeys *keys;
     size_t account;
-    uint64_t timeout_ns;
-    unsigned way;
+    uint64_t timeout_ns, until_ns;
+    unsigned way, asks;
     bool is_proxied, is_sealed, is_heard, is_answered;
     char user_key[NKEY_TEXT_LEN + 1];
     Buf user, key; /* who the client says it is */
@@ -68,8 +73,30 @@ static void stop_waiting(CalloutCall *call) {
     call->port.home = NULL;
 }
 
+static void publish_request(CalloutCall *call) {
+    Worker *here = call->port.home;
+    Buf headers = {0};
+    if (call->is_sealed)
+        buf_printf(&headers, "NATS/1.0\r\nNats-Server-Xkey: %s\r\n\r\n", call->keys->curve_id);
+    const Message message = {.subject = LIT("$SYS.REQ.USER.AUTH"),
+                             .reply = sub_subject(call->sub),
+                             .headers = buf_slice(&headers),
+                             .payload = buf_slice(&call->request)};
+    call->asks++;
+    timer_set(here, &call->timer, call->until_ns);
+    call->is_heard =
+        bus_publish(bus_account(here->bus, call->account), message.subject, &message, NULL) > 0;
+    if (!call->is_heard && here->now_ns + ASK_AGAIN_NS < call->until_ns)
+        timer_set(here, &call->timer, here->now_ns + ASK_AGAIN_NS);
+    buf_done(&headers);
+}
+
 static void on_timer(Timer *timer) {
     CalloutCall *call = CONTAINER_OF(timer, CalloutCall, timer);
+    if (!call->is_heard && call->asks < ASKS_MAX && call->port.home->now_ns < call->until_ns) {
+        publish_request(call);
+        return;
+    }
     stop_waiting(call);
     call->done(call->cookie);
 }
@@ -87,26 +114,17 @@ void callout_call_send(CalloutCall *call, Worker *here, void (*done)(void *cooki
     static const PortOps ops = {.kind = PORT_SYSTEM, .deliver = on_response};
     Account *account = bus_account(here->bus, call->account);
     char id[NUID_LEN];
-    Buf reply = {0}, headers = {0};
+    Buf reply = {0};
     call->port = (Port){.ops = &ops, .home = here};
     call->done = done;
     call->cookie = cookie;
+    call->until_ns = here->now_ns + call->timeout_ns;
     timer_init(&call->timer, on_timer);
-    timer_set(here, &call->timer, here->now_ns + call->timeout_ns);
     nuid_write(&here->rand, id, sizeof id);
     buf_printf(&reply, "$SYS._INBOX.%.*s", NUID_LEN, id);
-    if (call->is_sealed)
-        buf_printf(&headers, "NATS/1.0\r\nNats-Server-Xkey: %s\r\n\r\n", call->keys->curve_id);
     call->sub = sub_add(account, &call->port, buf_slice(&reply), (Slice){0}, (Slice){0}, false);
-    const Message message = {.subject = LIT("$SYS.REQ.USER.AUTH"),
-                             .reply = buf_slice(&reply),
-                             .headers = buf_slice(&headers),
-                             .payload = buf_slice(&call->request)};
-    call->is_heard = bus_publish(account, message.subject, &message, NULL) > 0;
-    if (!call->is_heard)
-        timer_set(here, &call->timer, here->now_ns);
     buf_done(&reply);
-    buf_done(&headers);
+    publish_request(call);
 }
 
 static size_t find_account(void *cookie, Slice name) {

@@ -11,7 +11,7 @@ typedef struct CalloutCall CalloutCall;
 CalloutCall *callout_call_new(Worker *here, const Credentials *credentials, Slice issuer,
                               const CalloutAsk *ask, uint64_t timeout_ns);
 /* On a worker with a bus. done runs there in a later turn: when the response is there, when nobody
- * listens, or at the timeout. */
+ * has listened for half a second, or at the timeout. */
 void callout_call_send(CalloutCall *call, Worker *here, void (*done)(void *cookie), void *cookie);
 /* After done: the user that the service granted, as by auth_check with AUTH_GRANTED. NULL: out_why
  * says why there is none. */

@@ -321,8 +321,8 @@ static Status read_signing_key(Slice json, Arena *arena, Buf *error, SigningKey 
         out->key = parts.key;
         out->role = parts.role;
         out->has_scope = true;
-        status = read_grant(parts.template.len ? parts.template : LIT("{}"), 0, true, arena, error,
-                            &out->scope);
+        out->scope_text = parts.template.len ? parts.template : LIT("{}");
+        status = read_grant(out->scope_text, 0, true, arena, error, &out->scope);
         if (status != OK)
             return status;
     }

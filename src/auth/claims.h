@@ -52,8 +52,9 @@ typedef struct UserClaims {
 /* A key of an account or operator that signs in its name. */
 typedef struct SigningKey {
     Slice key, role;
-    bool has_scope;  /* users that it issues get the template, and no rights of their own */
-    UserGrant scope; /* texts may have {{functions}}: template.h */
+    bool has_scope;   /* users that it issues get the template, and no rights of their own */
+    Slice scope_text; /* as it stands in the token */
+    UserGrant scope;  /* texts may have {{functions}}: template.h */
 } SigningKey;
 
 typedef struct ClaimMapping {

@@ -51,6 +51,7 @@ static Status apply_scope(const SigningKey *key, const AccountClaims *account, T
                       &grant.permissions) != OK)
         return ERR_DENIED;
     user->claims.grant = grant;
+    user->scope_text = arena_copy(user->arena, key->scope_text);
     return OK;
 }
 
@@ -171,6 +172,8 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
         buf_append_lit(why, "User authentication revoked");
         return ERR_CLOSED;
     }
+    if (claim->before && !slice_equal(claim->before->scope_text, user->scope_text))
+        return ERR_EXISTS; /* only a new login shows whether it may come from where it is */
     if (claims->grant.is_bearer && account->claims.no_bearers)
         return deny(why, "Account does not allow bearer tokens");
     if (claim->before)

@@ -10,6 +10,7 @@ typedef struct TokenUser {
     Arena *arena;
     UserClaims claims; /* the grant as it holds: a scope's, if there is one */
     Slice text;        /* the token */
+    Slice scope_text;  /* of its signing key; empty = that has no scope */
     Slice account_name;
     int64_t payload_max, subs_max; /* -1 = none of his own */
     int64_t until_s;               /* the connection ends then; 0 = never */
@@ -33,8 +34,9 @@ typedef struct TokenClaim {
 
 /* ERR_BUSY: he is his account's, but others are to be asked who he is; out_account as below.
  * ERR_NOT_FOUND: his account is not known, or not valid any more; out_account has its key, in
- * arena. ERR_CLOSED: he was revoked. ERR_UNSUPPORTED: he needs a trusted proxy. ERR_SYNTAX,
- * ERR_DENIED: he may not come in. out_why says why, for the log; it shows no secret. About 0.3 ms.
+ * arena. ERR_CLOSED: he was revoked. ERR_EXISTS: the scope of his key is another than before.
+ * ERR_UNSUPPORTED: he needs a trusted proxy. ERR_SYNTAX, ERR_DENIED: he may not come in. out_why
+ * says why, for the log; it shows no secret. About 0.3 ms.
  */
 MUST_CHECK Status token_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena,
                                  Buf *out_why, Slice *out_account, TokenUser **out_user);

@@ -47,7 +47,7 @@ static bool is_listed(const TextList *list, Slice text) {
     return false;
 }
 
-static bool is_pinned_out(const OperatorOptions *operator, Slice account) {
+bool account_book_is_pinned_out(const OperatorOptions *operator, Slice account) {
     return operator->pinned.count && !is_listed(&operator->pinned, account);
 }
 
@@ -71,7 +71,7 @@ static Status check(const OperatorOptions *operator, const AccountClaims * claim
         why = "subject does not match jwt content";
     else if (!is_listed(&operator->keys, claims->jwt.issuer))
         why = "not signed by a trusted operator";
-    else if (is_pinned_out(operator, claims->jwt.subject))
+    else if (account_book_is_pinned_out(operator, claims->jwt.subject))
         why = "not listed as operator pinned account";
     if (why) {
         buf_printf(error, "%s", why);
@@ -296,7 +296,8 @@ bool account_book_apply(AccountBook *book, Options *options) {
     AccountToken **tokens = mem_zalloc((options->accounts.len + 1) * sizeof *tokens);
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
         const Entry *entry = value;
-        tokens[entry->index] = is_pinned_out(operator, key) ? NULL : entry->token; /* by a reload */
+        tokens[entry->index] =
+            account_book_is_pinned_out(operator, key) ? NULL : entry->token; /* by a reload */
     }
     AccountToken *stand_in = NULL;
     if (account_book_awaits_system(book, options))

@@ -17,6 +17,8 @@ void account_book_free(AccountBook *book);
 MUST_CHECK Status account_book_read(const OperatorOptions *operator, Slice token, Slice subject,
                                     Buf *out_error, AccountToken **out_token);
 
+bool account_book_is_pinned_out(const OperatorOptions *operator, Slice account);
+
 /* Takes token, in the place of the one before. False when that was the same. */
 bool account_book_put(AccountBook *book, AccountToken *token);
 /* The account has no token any more: nobody comes in. Its place stays. False: there was none. */

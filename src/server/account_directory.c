@@ -47,6 +47,7 @@ struct AccountDirectory {
     AccountBook *book;
     VEC(Errand *) finished; /* wait for the settling */
     size_t under_way;
+    uint64_t pinned_refusals;
     bool is_changed;
     Timer settling;
     Timer sync;      /* with other servers */
@@ -438,7 +439,7 @@ static Errand *new_errand(AccountDirectory *directory, ErrandKind kind, Slice ke
     memcpy(errand->key, key.ptr, key.len < NKEY_TEXT_LEN ? key.len : NKEY_TEXT_LEN);
     errand->resolver = resolver->kind;
     errand->dir = resolver->dir.len ? slice_to_text(resolver->dir) : NULL;
-    errand->is_hard = resolver->hard_delete;
+    errand->is_hard = resolver->hard_delete || resolver->kind == RESOLVER_CACHE;
     errand->timeout_s =
         resolver->timeout_ns > 0 ? (int)(resolver->timeout_ns / NS_PER_S) + 1 : FETCH_TIMEOUT_S;
     if (kind == ERRAND_FIND && has_url(operator)) {
@@ -469,12 +470,20 @@ static void refuse_errand(Errand *errand, const char *why) {
 void account_directory_find(AccountDirectory *directory, Slice key, AccountDone *done,
                             void *cookie) {
     Errand *errand = new_errand(directory, ERRAND_FIND, key, done, cookie);
-    if (!errand->dir && !errand->url)
+    if (account_book_is_pinned_out(&(*directory->facts->options)->operator, key)) {
+        directory->pinned_refusals++;
+        refuse_errand(errand, "not listed as operator pinned account");
+    } else if (!errand->dir && !errand->url) {
         finish(errand);
-    else if (directory->under_way >= ERRANDS_MAX)
+    } else if (directory->under_way >= ERRANDS_MAX) {
         refuse_errand(errand, "too many accounts are looked for");
-    else
+    } else {
         send_errand(errand);
+    }
+}
+
+uint64_t account_directory_pinned_refusals(const AccountDirectory *directory) {
+    return directory->pinned_refusals;
 }
 
 static size_t count_accounts(const AccountBook *book);
@@ -662,8 +671,12 @@ void account_directory_start(AccountDirectory *directory) {
     const AccountDirectoryFacts *facts = directory->facts;
     watch_imports(directory);
     timer_set(facts->main, &directory->bootstrap, facts->main->now_ns + BOOTSTRAP_NS);
+    uint64_t interval_ns = (uint64_t)(*facts->options)->operator.resolver.interval_ns;
     if (facts->ask)
-        timer_set(facts->main, &directory->sync, facts->main->now_ns + FIRST_SYNC_NS);
+        timer_set(facts->main, &directory->sync,
+                  facts->main->now_ns + (interval_ns > 0 && interval_ns < FIRST_SYNC_NS
+                                             ? interval_ns
+                                             : FIRST_SYNC_NS));
 }
 
 static void count_one(void *cookie, const AccountToken *token) {

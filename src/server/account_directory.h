@@ -54,3 +54,6 @@ void account_directory_update(AccountDirectory *directory, Slice token, Slice su
 void account_directory_remove(AccountDirectory *directory, Slice key, AccountDone *done,
                               void *cookie);
 const AccountBook *account_directory_book(const AccountDirectory *directory);
+
+/* How many logins named an account that resolver_pinned_accounts leaves out. */
+uint64_t account_directory_pinned_refusals(const AccountDirectory *directory);

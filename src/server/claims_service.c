@@ -183,14 +183,14 @@ static void delete_accounts(ClaimsCall *call) {
     call->issuer = jwt.issuer;
     for (size_t i = 0; i < operator->keys.count; i++)
         is_trusted |= slice_equal(operator->keys.at[i], jwt.issuer);
-    if (!operator->resolver.allow_delete)
+    if (!operator->resolver.allow_delete && operator->resolver.kind != RESOLVER_CACHE)
         buf_append_lit(&call->error, "delete must be enabled in server config");
     else if (!slice_equal(jwt.subject, jwt.issuer))
         buf_append_lit(&call->error, "not self signed");
     else if (!is_trusted)
         buf_append_lit(&call->error, "not trusted");
     else if (json_read(jwt.nats, &delete_schema, JSON_LOOSE, call->arena, &claims, NULL) != OK ||
-             claims.count == 0)
+             claims.accounts == NULL)
         buf_append_lit(&call->error, "malformed request");
     for (size_t i = 0; i < claims.count && call->error.len == 0; i++) {
         if (!nkey_is_public(claims.accounts[i], NKEY_ACCOUNT))
@@ -198,7 +198,7 @@ static void delete_accounts(ClaimsCall *call) {
         else if (slice_equal(claims.accounts[i], options->system_account))
             buf_append_lit(&call->error, "not allowed to delete system account");
     }
-    if (call->error.len) {
+    if (call->error.len || claims.count == 0) {
         finish_delete(call);
         return;
     }

@@ -335,6 +335,7 @@ static Status open_monitoring(Server *server) {
                                .options = options,
                                .clients = &server->client_options,
                                .pages = server->pages,
+                               .directory = server->directory,
                                .start_ns = clock_wall_ns()};
     monitor_add_pages(server->pages, &server->monitor);
     connz_add_page(server->pages, &server->monitor);

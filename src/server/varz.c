@@ -390,6 +390,9 @@ static void finish(Gather *gather) {
     varz_write_labels(out, facts->options);
     write_operators(out, &facts->options->operator);
     json_add_text_unless_empty(out, "system_account", facts->monitor->system_account);
+    if (account_directory_pinned_refusals(facts->directory) > 0)
+        json_add_u64(out, "pinned_account_fails",
+                     account_directory_pinned_refusals(facts->directory));
     ocsp_peers_write_varz(facts->ocsp_peers, out);
     write_slow(out, &varz->sum);
     write_stale(out, &varz->sum);

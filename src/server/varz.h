@@ -9,6 +9,7 @@
 #include "front/client/clients.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/metrics.h"
+#include "server/account_directory.h"
 #include "server/config/options.h"
 #include "server/ocsp_peers.h"
 
@@ -19,6 +20,7 @@ typedef struct VarzFacts { /* owned by the server; immutable but for what a relo
     const ClientOptions *clients; /* as in use: what INFO says */
     const Pages *pages;
     const OcspPeers *ocsp_peers;
+    const AccountDirectory *directory;
     int64_t start_ns;                                  /* wall */
     uint16_t port, http_port, leaf_port, cluster_port; /* as bound */
 } VarzFacts;

@@ -1,7 +1,7 @@
 """A reload applies all that can change while the server runs, and names the rest."""
 import json, re, signal
 from run import test
-from server import Server, until
+from server import HANG_S, Server, until
 from wire import Msg, Wire
 
 ACCOUNT = "  %s { jetstream { max_file: %s }, users: [ { user: %s, password: pw } ] }\n"
@@ -161,3 +161,12 @@ def a_reload_changes_what_subscriptions_are_denied(context, conf):
         assert counts() == [16, 4, 0, 0]
         reload(server, users("x.b q"))
         assert counts() == [16, 4, 16, 0]
+
+
+@test()
+def a_limit_of_no_connections_closes_all(context):
+    with Server(context.binary, conf="# changes\n", monitor=True, jetstream=False) as server:
+        with Wire(server.port) as wire:
+            wire.flush()
+            reload(server, "max_connections: 0")
+            assert "maximum connections exceeded" in str(wire.until_closed(HANG_S))

@@ -7,6 +7,7 @@ import time
 from identity_scenarios import (
     Desk,
     app,
+    app_claims,
     called_out,
     come_and_note,
     in_app,
@@ -65,10 +66,15 @@ def a_strict_operator_wants_signing_keys_for_accounts_and_users(trial):
         come_and_note(trial, f"{name}, signing key", ann, signed)
 
 
-@scenario(conf=lambda: operated() + f"resolver_pinned_accounts: {key('two', 'A').public}", **ALONE)
+def pinned():
+    return operated() + f"resolver_pinned_accounts: {key('two', 'A').public}"
+
+
+@scenario(conf=pinned, monitor=True, **ALONE)
 def a_preloaded_account_that_is_not_pinned_stays_out(trial):
     system_user(trial)
     come_and_note(trial, "not pinned", key("ann"), app().user(key("ann")))
+    trial.note(trial.server.get("/varz")["pinned_account_fails"])
 
 
 @scenario(conf=lambda: operated(FULL), **ALONE)
@@ -78,6 +84,28 @@ def an_account_that_forbids_bearers_closes_them(trial):
     signer = come_and_note(trial, "signer", ann, app().user(ann))
     push(trial, root, operator().account(app(), limits={"disallow_bearer": True, "payload": 5000}))
     trial.closed(bearer), trial.quiet(signer)
+
+
+@scenario(conf=lambda: operated(FULL), **ALONE)
+def users_of_a_scope_that_changes_log_in_anew(trial):
+    root, ann, claims = system_user(trial), key("ann"), app_claims()
+    bare = key("scoped").token(ann, "user", "ann", {"issuer_account": app().public})
+    scoped = come_and_note(trial, "scoped", ann, bare)
+    plain = come_and_note(trial, "plain", ann, app().user(ann))
+    push(trial, root, operator().account(app(), "same scope", **app_claims()))
+    trial.quiet(scoped)
+    claims["signing_keys"][1]["template"]["allowed_connection_types"] = ["WEBSOCKET"]
+    push(trial, root, operator().account(app(), **claims))
+    trial.closed(scoped), trial.quiet(plain)
+
+
+@scenario(conf=lambda: operated("{ type: cache, dir: $HW_TEST_DIR }"), **ALONE)
+def a_cache_deletes_accounts_and_an_empty_list_deletes_none(trial):
+    root = system_user(trial)
+    for accounts in ([], [app().public]):
+        token = operator().token(operator(), "generic", "", {"accounts": accounts})
+        trial.note(noted(root.request("$SYS.REQ.CLAIMS.DELETE", token)))
+    trial.note(app().public in root.request("$SYS.REQ.CLAIMS.LIST").data.decode())
 
 
 @scenario(conf=called_out(), **ALONE)

@@ -52,6 +52,8 @@ static void close_for_loss(Client *client, Status why) {
         client_close(client, CLOSE_AUTH_EXPIRED, "Account Authentication Expired");
     else if (why == ERR_CLOSED)
         client_close(client, CLOSE_REVOKED, "User Authentication Revoked");
+    else if (why == ERR_EXISTS) /* without an error, which would keep it from coming back */
+        client_close(client, CLOSE_AUTH_FAILURE, NULL);
     else
         client_refuse(client);
 }
@@ -145,7 +147,7 @@ static void close_excess(Clients *main, uint64_t *open, uint64_t max) {
 
     for (unsigned i = 0; i < count; i++)
         sum += open[i];
-    for (; max > 0 && sum > max;) {
+    while (sum > max) {
         unsigned most = 0;
         uint64_t second = 0;
         for (unsigned i = 1; i < count; i++)
