@@ -85,7 +85,7 @@ static void a_reload_closes_who_is_too_many(void **state) {
     } cases[] = {
         {5, 0, 1, "-ERR 'maximum connections exceeded'\r\n"},
         {1, 0, 5, "-ERR 'maximum connections exceeded'\r\n"},
-        {0, 3, 2, "-ERR 'maximum account active connections exceeded'\r\n"},
+        {COUNT, 3, 2, "-ERR 'maximum account active connections exceeded'\r\n"},
     };
     for (size_t c = 0; c < sizeof cases / sizeof cases[0]; c++) {
         DoorRig rig;
