@@ -242,6 +242,11 @@ const AuthUser *auth_anonymous(const Credentials *credentials, AuthConnection wa
     return auth_is_required(credentials, way) ? NULL : &credentials->anonymous;
 }
 
+bool auth_asks_about_anonymous(const Credentials *credentials, AuthConnection way) {
+    const AuthUser *user = login_of(credentials, way)->no_auth_user;
+    return user && !user->needs_proxy && !auth_anonymous(credentials, way);
+}
+
 const AuthUser *auth_find(const Credentials *credentials, Slice name) {
     const AuthUser *user = map_get(&credentials->users, name);
     return user ? user : map_get(&credentials->keys, name);

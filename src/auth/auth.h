@@ -107,6 +107,9 @@ bool auth_wants_signatures(const Credentials *credentials);
 /* The user of clients that give no credentials; NULL when they are refused. Borrowed. */
 const AuthUser *auth_anonymous(const Credentials *credentials, AuthConnection way);
 
+/* The callout decides about clients without credentials, which claim to be the no_auth_user. */
+bool auth_asks_about_anonymous(const Credentials *credentials, AuthConnection way);
+
 /* By name, else by public key; NULL when there is none. Borrowed. */
 const AuthUser *auth_find(const Credentials *credentials, Slice name);
 

@@ -4,6 +4,7 @@ import functools
 import json
 import time
 
+from identity import answer, body
 from identity_scenarios import (
     Desk,
     app,
@@ -20,6 +21,7 @@ from identity_scenarios import (
     user_info,
 )
 from oracle import scenario
+from wire import Wire
 
 FULL = "{ type: full, dir: $HW_TEST_DIR }"
 ALONE = {"jetstream": False, "fresh": True}
@@ -140,3 +142,17 @@ def a_callout_hears_why_its_answer_did_not_let_in(trial):
         desk.decide(user, in_app(top={"aud": "APP", **top}), user=user)
         event = json.loads(ear.take(lambda op: not isinstance(op, str)).data)
         trial.note(words in event["reason"])
+
+
+@scenario(conf=lambda: called_out()() + "no_auth_user: known", **ALONE)
+def a_callout_decides_about_a_client_without_connect(trial):
+    desk = Desk(trial)
+    for make in (in_app(), lambda request: answer(request, key("issuer"), error="no")):
+        comer = Wire(trial.server.port, None)
+        trial.wires.append(comer)
+        comer.send("PING\r\n")
+        asked = desk.wire.take(lambda op: not isinstance(op, str))
+        request = body(asked.data.decode())
+        desk.wire.pub(asked.reply, make(request))
+        first = comer.take(lambda op: op == "PONG" or op.startswith("-ERR"))
+        trial.note(request["nats"]["connect_opts"]["user"], first)

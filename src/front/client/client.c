@@ -187,7 +187,7 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
         NatsOp op;
         size_t used;
         if (__builtin_expect(!client->user, 0) && !may_begin_with(client, data[at]))
-            return len;
+            return client->is_waiting ? at : len;
         NatsParse parse = nats_parse(&parser, data + at, len - at, &op, &used);
         if (__builtin_expect(parse == NATS_PARSE_OP, 1)) {
             at += used;

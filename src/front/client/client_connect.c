@@ -201,6 +201,13 @@ static void authenticate(Client *client, Slice json, const AuthClaim *claim) {
 
 bool client_connect_anonymously(Client *client) {
     const AuthUser *user = auth_anonymous(client->clients->credentials, client_way(client));
+    if (auth_asks_about_anonymous(client->clients->credentials, client_way(client))) {
+        const AuthClaim claim = {.address = client_ip(client),
+                                 .way = client_way(client),
+                                 .arena = client->clients->home->turn};
+        authenticate(client, (Slice){0}, &claim);
+        return false;
+    }
     if (!user || !client_may_be(client, user)) {
         CLIENT_LOG(client, LOG_ERROR, "authentication error");
         client_refuse(client);
@@ -434,7 +441,7 @@ static void finish_connect(Client *client) {
                      "no responders requires headers support");
         return;
     }
-    if (client->is_verbose)
+    if (client->is_verbose && client->is_connect_received)
         client_send_ok(client);
     client_start_pings(client);
 }

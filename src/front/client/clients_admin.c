@@ -86,7 +86,10 @@ static void keep_or_close(Client *client, const AuthUser *user, Status why) {
     client_recheck_subs(client);
     if (client->subs_max < subs_max && client->subs.len > client->subs_max)
         client_close(client, CLOSE_MAX_SUBSCRIPTIONS, "maximum subscriptions exceeded");
-    if (client->payload_max != payload_max)
+    /* As in nats-server, a client is not told that the server's own limit has fallen. */
+    if (client->payload_max > payload_max ||
+        (client->payload_max < payload_max &&
+         client->payload_max < client->clients->options->max_payload))
         send_info_update(client);
 }
 
