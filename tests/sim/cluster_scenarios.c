@@ -544,6 +544,29 @@ static void members_change_in_a_partition(void) {
     cluster_finish();
 }
 
+/* A still has a request in flight when it hears that its replica is gone. */
+static void deposed_leader_is_removed(void) {
+    begin(5);
+    unsigned meta = 0;
+    while (server_stream(meta, book->name))
+        meta++;
+    while (!leads_catalog(meta)) {
+        (void)client_step_down(a, NULL);
+        world_run(FAILOVER_MS);
+    }
+    fault_isolate(a);
+    (void)client_add_consumer(a, book);
+    world_run(RETRY_MS);
+    world.servers[a].is_paused = true;
+    world_run(ELECTIONS_MS);
+    must(client_scale(b, book, 1), "scaling");
+    world_run(ELECTIONS_MS);
+    world.servers[a].is_paused = false;
+    rejoin(a, meta);
+    world_run(FAILOVER_MS);
+    cluster_finish();
+}
+
 /* The stream's server learns of both updates at once, and no request reaches it. */
 static void update_is_taken_back(void) {
     begin(3);
@@ -904,6 +927,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(majority_is_full),
     SCENARIO(one_three_one_three),
     SCENARIO(members_change_in_a_partition),
+    SCENARIO(deposed_leader_is_removed),
     SCENARIO(update_is_taken_back),
     SCENARIO(founder_is_cut_off),
     SCENARIO(founders_are_split),

@@ -187,6 +187,7 @@ void stream_delete(Stream *stream) {
 }
 
 void stream_delete_replica(Stream *stream) {
+    stream->is_leaving = true;
     if (stream->is_started && stream->is_replicated)
         stream_stop(stream);
     stream_end_waits(stream, WAIT_ABANDONED);

@@ -330,6 +330,9 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
     if (stream->removals && removals_are_of(stream, record->index) &&
         record->type != RECORD_STREAM_CONFIG)
         return; /* it is applied, and its context is spent */
+    if (why == ERR_CLOSED && stream->is_leaving && context->pointer &&
+        (context->kind == PROPOSED_CALL || context->kind == PROPOSED_CONSUMER))
+        why = ERR_LEAD_LOST; /* the caller must not hear that the stream is gone */
     stream->failed_writes += is_told(why);
     switch (context->kind) {
     case PROPOSED_PUBLISH:
