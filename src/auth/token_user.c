@@ -153,6 +153,8 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     if (!nkey_is_public(key, NKEY_ACCOUNT))
         return deny(why, "User JWT was issued by no account");
     const AccountToken *account = trust_find_account(trust, key, &index);
+    if (!account && claim->before && trust_is_configured(trust))
+        return deny(why, "Account was removed from the configuration");
     if (!account || check_time("Account", &account->claims.jwt, claim->now_s, why) != OK) {
         *out_account = arena_copy(arena, key);
         if (!account)

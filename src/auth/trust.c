@@ -14,6 +14,7 @@ struct Trust {
     Arena *arena;
     ClaimList issuers, strict_issuers;
     Slice sentinel;
+    bool is_configured;
     Known *known;
     size_t known_count;
     Map by_key; /* -> Known */
@@ -61,6 +62,7 @@ Trust *trust_new(const TrustOptions *options) {
     Trust *trust = mem_zalloc(sizeof *trust);
     Arena *arena = trust->arena = arena_new_small();
     atomic_count_set(&trust->refs, 1);
+    trust->is_configured = options->is_configured;
     trust->sentinel = arena_copy(arena, options->sentinel);
     trust->issuers = claim_list_copy(arena, options->issuers, options->issuer_count);
     trust->strict_issuers =
@@ -110,4 +112,8 @@ const AccountToken *trust_find_account(const Trust *trust, Slice key, size_t *ou
 
 Slice trust_sentinel(const Trust *trust) {
     return trust->sentinel;
+}
+
+bool trust_is_configured(const Trust *trust) {
+    return trust->is_configured;
 }

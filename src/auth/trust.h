@@ -36,7 +36,8 @@ typedef struct TrustOptions {
     size_t strict_issuer_count;
     AccountToken *const *accounts; /* by index in the bus; NULL = not known by a token */
     size_t account_count;
-    Slice sentinel; /* the token of those who show none; empty = they are refused */
+    bool is_configured; /* the configuration has all accounts; no resolver deletes one */
+    Slice sentinel;     /* the token of those who show none; empty = they are refused */
 } TrustOptions;
 
 typedef struct Trust Trust;
@@ -52,3 +53,4 @@ bool trust_takes_own_key(const Trust *trust, const AccountToken *account);
 /* By public key; NULL when it is not known. Borrowed. */
 const AccountToken *trust_find_account(const Trust *trust, Slice key, size_t *out_index);
 Slice trust_sentinel(const Trust *trust);
+bool trust_is_configured(const Trust *trust);

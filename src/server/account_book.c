@@ -309,6 +309,7 @@ bool account_book_apply(AccountBook *book, Options *options) {
                                 .strict_issuer_count = operator->strict_keys.count,
                                 .accounts = tokens,
                                 .account_count = options->accounts.len,
+                                .is_configured = operator->resolver.kind == RESOLVER_MEMORY,
                                 .sentinel = operator->sentinel };
     Trust *before = options->trust;
     options->trust = trust_new(&trust);

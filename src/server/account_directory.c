@@ -180,6 +180,24 @@ static Status take_preload(AccountDirectory *directory, const OperatorOptions *o
     return status;
 }
 
+typedef struct Unlisted {
+    AccountBook *book;
+    const Options *options;
+} Unlisted;
+
+/* The system account stays: without it there is no server. */
+static void remove_unless_preloaded(void *cookie, const AccountToken *token) {
+    const Unlisted *all = cookie;
+    const TextPairs *pairs = &all->options->operator.preload;
+    Slice key = token->claims.jwt.subject;
+    for (size_t i = 0; i + 1 < pairs->count; i += 2)
+        if (slice_equal(pairs->at[i], key) &&
+            slice_equal(slice_trim(pairs->at[i + 1]), token->text))
+            return;
+    if (!slice_equal(key, all->options->system_account))
+        (void)account_book_remove(all->book, key);
+}
+
 static void append_url(const OperatorOptions *operator, Slice key, Buf *out) {
     Slice base = operator->resolver.url;
     if (base.len == 0) {
@@ -286,6 +304,9 @@ Status account_directory_fill(AccountDirectory *directory, Options *now, bool is
         buf_append_lit(out_error, "error resolving system account: account missing");
         status = ERR_NOT_FOUND;
     }
+    if (status == OK && !is_start && operator->resolver.kind == RESOLVER_MEMORY)
+        account_book_each(directory->book, remove_unless_preloaded,
+                          &(Unlisted){directory->book, now});
     if (status == OK)
         (void)account_book_apply(directory->book, now);
     if (status == OK && !is_start)

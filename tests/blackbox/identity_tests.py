@@ -354,6 +354,11 @@ def a_reload_keeps_who_may_stay_and_takes_new_accounts(context, conf):
         assert b'"seq":1' in stays.request("s", b"x").data
         reload('listen: "127.0.0.1:-1"\n', "TrustedOperators")
         reload(before.replace(world.token()[:40], "eyJ"), "Failed to reload")
+        with world.enter(late) as wire:
+            wire.flush()
+            reload(before, "Reloaded server configuration")
+            assert "Authorization Violation" in str(wire.until_closed(30))
+        assert not comes_in(server, user := Key("U"), late.user(user))
         assert b'"seq":2' in stays.request("s", b"x").data
 
 
