@@ -385,3 +385,47 @@ def mqtt_the_will_of_a_user_who_is_removed(trial):
     conf.write_text(conf.read_text().replace(", {user: gone, password: p}", ""))
     trial.server.signal(signal.SIGHUP)
     trial.note(str(gone.until_closed()), str(ear.receive()))
+
+
+def end_filter(trial, _, end):
+    one, sender = device(trial, "one", clean=False), device(trial)
+    sender.publish("a", "kept", 1, retain=True)
+    sender.flush()
+    one.subscribe(("a", 1))
+    trial.note(str(one.next()._replace(id=0)))
+    sender.publish("a", "open", 1)
+    trial.note(str(one.next()._replace(id=0)))
+    end(one)
+    one.subscribe(("b", 1))
+    for payload in ("first", "second"):
+        sender.publish("b", payload, 1)
+    while (got := one.next()).payload != b"second":
+        trial.note(str(got._replace(id=0)))
+
+
+table("mqtt unacknowledged messages leave the window", [("with their filter", lambda one: one.unsubscribe("a")), ("with their QoS", lambda one: one.subscribe(("a", 0)))],
+      end_filter, **mqtt('max_ack_pending: 2, ack_wait: "1h"'))
+
+
+@scenario(**mqtt("max_ack_pending: 20000"))
+def mqtt_a_filter_that_ends_makes_room_for_others(trial):
+    one = device(trial, "one", clean=False)
+    trial.note([one.subscribe((topic, 1)) for topic in ("a", "b/#", "c", "a")])
+    one.unsubscribe("b/#")
+    trial.note([one.subscribe((topic, 1)) for topic in "cde"])
+
+
+@scenario(**mqtt())
+def mqtt_a_held_message_is_retained_when_a_resumed_session_releases_it(trial):
+    ear, sender = device(trial), device(trial, "sender", clean=False)
+    trial.note(ear.subscribe(("a", 0), ("a", 1)))
+    sender.send(publish_packet("a", "held", 2, 7, retain=True))
+    sender.answer(mq.PUBREC)
+    sender.disconnect()
+    sender = device(trial, "sender", clean=False, present=True)
+    for _ in range(2):
+        sender.ack(mq.PUBREL, 7)
+        sender.answer(mq.PUBCOMP)
+    sender.publish("a", "next", 1)
+    trial.note(str([ear.receive()._replace(id=0) for _ in range(2)]))
+    retained(trial, "a", 1, 1)
