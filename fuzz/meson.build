@@ -25,6 +25,7 @@ foreach name : [
   'mqtt_fuzz',
   'nats_parser_fuzz',
   'nkey_fuzz',
+  'ocsp_fuzz',
   'proxy_header_fuzz',
   'record_fuzz',
   'renaming_fuzz',
