@@ -396,6 +396,15 @@ async def leafs_reach_each_other_through_the_hub(pair):
     assert plain.pending_msgs == 0 and len(count) == 1
 
 
+@test()
+async def connz_lists_leafnodes(pair):
+    await pair.both()
+    for node in (pair.hub, pair.leaf):
+        for query in ("", "?acc=$G&subs=1"):
+            rows = node.page("/connz" + query)["connections"]
+            assert sorted(row["kind"] for row in rows) == ["Client", "Leafnode"], rows
+
+
 @test(remote="hub: true")
 async def who_connects_may_be_the_hub(pair):
     a, b = await pair.both()

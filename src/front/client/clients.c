@@ -123,7 +123,10 @@ static bool is_too_quick(Clients *main) {
         own->rate_began_ns = main->home->now_ns;
         own->handshakes = 0;
     }
-    return ++own->handshakes > options->tls_rate_limit;
+    if (++own->handshakes == options->tls_rate_limit + 1)
+        LOG_WARNING("Rejected connections due to TLS rate limiting:", "more than %llu in a second",
+                    (unsigned long long)options->tls_rate_limit);
+    return own->handshakes > options->tls_rate_limit;
 }
 
 static const char *refusal_of(Clients *main, bool is_of_client_port) {

@@ -5,6 +5,7 @@
 #include "base/vec.h"
 #include "front/client/clients.h"
 #include "io/clock.h"
+#include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
@@ -101,12 +102,15 @@ static void write_certs(Buf *out, const Client *client) {
         buf_append_char(out, ']');
 }
 
-/* client: NULL once it is closed. */
+/* client: NULL once it is closed, and for a leafnode, whose info has no type. */
 static void write_conn(const Connz *all, Buf *out, const ClientInfo *info, const Client *client) {
     int64_t until = info->stop_ns ? info->stop_ns : all->now;
-    buf_printf(out, "{\"cid\":%llu,\"kind\":\"Client\",\"type\":\"%s\",\"ip\":",
-               (unsigned long long)info->cid, info->type);
-    json_write_string(out, info->ip);
+    buf_append_char(out, '{');
+    json_add_u64(out, "cid", info->cid);
+    json_add_text(out, "kind", info->type ? LIT("Client") : LIT("Leafnode"));
+    if (info->type)
+        json_add_text(out, "type", slice_of_text(info->type));
+    json_add_text(out, "ip", info->ip);
     buf_printf(out, ",\"port\":%u", info->port);
     json_add_time(out, "start", info->start_ns);
     json_add_time(out, "last_activity", info->last_activity_ns);
@@ -219,10 +223,50 @@ static void add_closed(void *cookie, const ClientInfo *info, const ClosedClient 
     add_row(cookie, info, NULL, closed, closed_subs);
 }
 
+typedef struct LeafSubWalk {
+    void (*each)(void *cookie, const ClientSubInfo *sub);
+    void *cookie;
+} LeafSubWalk;
+
+static void on_leaf_sub(void *cookie, Slice subject) {
+    const LeafSubWalk *walk = cookie;
+    walk->each(walk->cookie, &(ClientSubInfo){.subject = subject, .sid = subject});
+}
+
+static void leaf_subs(const void *of, void (*each)(void *cookie, const ClientSubInfo *sub),
+                      void *cookie) {
+    leaf_each_sub(of, on_leaf_sub, &(LeafSubWalk){each, cookie});
+}
+
+/* A leafnode keeps no time of its last message: it is shown as active now. */
+static void add_leaf(void *cookie, const LeafInfo *leaf, const LeafConn *conn) {
+    Connz *all = cookie;
+    const ClientInfo info = {.cid = leaf->id,
+                             .ip = leaf->ip,
+                             .port = leaf->port,
+                             .start_ns = leaf->start_ns,
+                             .last_activity_ns = all->now,
+                             .rtt_ns = leaf->rtt_ns,
+                             .in_msgs = leaf->in_msgs,
+                             .out_msgs = leaf->out_msgs,
+                             .in_bytes = leaf->in_bytes,
+                             .out_bytes = leaf->out_bytes,
+                             .subscriptions = leaf->subscriptions,
+                             .name = leaf->is_dialled ? (Slice){0} : leaf->name,
+                             .version = leaf->version,
+                             .proxy = leaf->proxy,
+                             .user = leaf->user,
+                             .account = leaf->account,
+                             .account_index = leaf->account_index};
+    add_row(all, &info, NULL, conn, leaf_subs);
+}
+
 static void visit(Gather *gather, Worker *here) {
     Connz *all = CONTAINER_OF(gather, Connz, gather);
     if (all->wants_open)
         clients_each(here->clients, add_open, all);
+    if (all->wants_open && here->leafnodes)
+        leafnodes_each(here->leafnodes, add_leaf, all);
 }
 
 #define COMPARE(name, field, sign)                                                                 \
