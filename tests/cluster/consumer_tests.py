@@ -53,3 +53,13 @@ def a_consumer_of_one_replica_gets_all_when_its_stream_keeps_by_interest(context
         create(wire, "S", "C", durable_name="C", ack_policy="explicit", num_replicas=1)
         configure(wire, "UPDATE", "S", 3, retention="interest")
         ask(wire, "CONSUMER.INFO.S.C", wanted=lambda info: len(info.get("cluster", {}).get("replicas", [])) == 2)
+
+
+@test(only_ours=True)
+def an_ephemeral_consumer_in_memory_with_replicas_outlives_the_leader(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        made = create(wire, "S", "C", mem_storage=True, num_replicas=3, inactive_threshold=3600 * 10**9)
+        for member in cluster:
+            lead_from(wire, "S", member.name)
+            assert wire.api("CONSUMER.INFO.S.C").get("created") == made["created"]

@@ -58,7 +58,8 @@ bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config) {
     if (stream->config->retention != RETENTION_LIMITS)
         return !stream->group.is_memory || stream->is_replicated;
     if (stream->is_replicated) /* others end with the server that leads, and are made anew */
-        return !config->direct && (!config->mem_storage || config->durable_name.len > 0);
+        return !config->direct &&
+               (!config->mem_storage || config->durable_name.len > 0 || config->num_replicas > 1);
     return !stream->group.is_memory && !config->direct && !config->mem_storage;
 }
 
