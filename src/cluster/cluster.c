@@ -108,6 +108,7 @@ void cluster_configure(Cluster *cluster, const ClusterOptions *options) {
         main->name =
             slice_to_text(options->name.len ? options->name : slice_from(made_up, sizeof made_up));
     }
+    members_check_pins(cluster);
     routes_configure(cluster);
     members_tell_news(cluster);
 }

@@ -152,6 +152,7 @@ typedef struct Member {
     Arena *arena; /* id, name, ip, and the url */
     Slice id, name, ip;
     uint16_t port; /* of the socket */
+    char key[65];  /* of its certificate: tls_peer_key */
     bool is_dialled, is_configured, is_leaving;
     /* Dialled: how it was reached. */
     ClusterUrl url;
@@ -208,6 +209,8 @@ void member_leave(Member *member, const char *reason);
 /* A link of it has ended, or (not was_open) a lane did not come about. */
 void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was_open,
                         const char *reason);
+/* After a reload: members whose key is not in pinned_certs leave. */
+void members_check_pins(Cluster *main);
 /* Tells all members what changed, at the end of the turn. */
 void members_tell_news(Cluster *main);
 void members_init(Cluster *main);

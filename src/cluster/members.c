@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cluster/cluster_private.h"
+#include "tls/tls_names.h"
 
 static void on_timer(Timer *timer);
 static void tell_all(Task *task);
@@ -69,6 +70,7 @@ Member *member_new(Cluster *main, LinkBirth *birth, const ClusterUrl *url,
                                    arena_copy(arena, url->password), url->port};
         member->dialled = *dialled;
     }
+    tls_peer_key(birth->codec, member->key);
     timer_init(&member->timer, on_timer);
     vec_push(&main->main->members, member);
     return member;
@@ -324,4 +326,13 @@ void members_init(Cluster *main) {
     const LinkHandler handler = {.cookie = main, .frame = on_news};
     task_init(&main->main->news, tell_all);
     cluster_handle(main, FRAME_NEWS, FRAME_LINK_LAST, &handler);
+}
+
+void members_check_pins(Cluster *main) {
+    const TlsContext *tls = main->main->options.tls.context;
+    for (size_t i = main->main->members.len; i-- > 0;) {
+        Member *member = main->main->members.at[i];
+        if (!member->is_leaving && !tls_context_accepts_hash(tls, member->key))
+            member_leave(member, "TLS Handshake Failure");
+    }
 }

@@ -1,5 +1,6 @@
 """Links between servers by TLS."""
 
+import pathlib
 import shutil
 import signal
 import tempfile
@@ -65,3 +66,15 @@ def only_certificates_that_name_a_route_or_the_user_join(context):
                 assert seed.get("/varz")["remotes"] == 0
                 with member("server", -1):
                     until(lambda: seed.get("/varz")["remotes"] == 1, seed.log_text)
+
+
+@test()
+def a_reload_closes_routes_whose_key_is_not_pinned(context):
+    with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder:
+        block = f"tls {{ {Certs(folder).make('server').block()}\n# pins\n}}"
+        with Cluster(context.binary, block=block) as cluster:
+            cluster.until_whole()
+            path = pathlib.Path(cluster["n1"].dir, "server.conf")
+            path.write_text(path.read_text().replace("# pins", f'pinned_certs: ["{"a" * 64}"]'))
+            cluster["n1"].signal(signal.SIGHUP)
+            until(lambda: [member.remotes() for member in cluster] == [0, 1, 1])
