@@ -259,6 +259,9 @@ static bool map_certificate(LeafGuest *guest) {
         return false;
     const AuthUser *user =
         auth_find_certified(guests->credentials, &names, guest->way, guest->arena);
+    if (user && guest->hello.user.len && !slice_equal(guest->hello.user, user->name))
+        LOG_WARNING("User", "\"%.*s\" found in connect proto, but user required from cert",
+                    SLICE_ARG(guest->hello.user));
     if (user)
         guest->hello.user = keep(guest->arena, user->name); /* a reload frees user */
     guest->is_certified = user != NULL;

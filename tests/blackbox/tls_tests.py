@@ -275,8 +275,12 @@ def browsers_and_monitoring_come_by_tls(context):
             with urllib.request.urlopen(server.ports["monitoring"][0] + "/varz", context=trusting(certs), timeout=HANG_S) as page:
                 varz = json.loads(page.read())
                 assert varz["https_port"] and not varz["http_port"] and varz["tls_verify"]
+            with socket.create_connection(("127.0.0.1", web_port(server)), HANG_S) as plain:
+                plain.sendall(b"GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                              b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n")
+                assert plain.makefile("rb").read().startswith(b"HTTP/1.1 400 ")
             with WebWire(web_port(server), tls=trusting(certs)) as wire:
-                assert wire.info["tls_required"]
+                assert wire.info["tls_required"] and wire.info["tls_available"]
                 wire.sub("a")
                 data = os.urandom(400_000)
                 wire.pub("a", data)

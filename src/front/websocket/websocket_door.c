@@ -1,6 +1,7 @@
 #include "front/websocket/websocket_door.h"
 
 #include <llhttp/llhttp.h>
+#include <stdio.h>
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -59,6 +60,7 @@ typedef struct Handshake {
     Timer timer;
     llhttp_t parser;
     size_t bytes;
+    bool wants_tls; /* its codec lets plain bytes through only to have them refused */
     Buf url, name;
     Buf values[HEADER_COUNT];
     Buf *value; /* where the value being read goes; NULL: nowhere */
@@ -188,7 +190,9 @@ static void refuse(Handshake *handshake, unsigned status, const char *text, cons
     char ip[46] = "";
     uint16_t port = 0;
     (void)(conn_peer(&handshake->conn, ip, &port) == OK);
-    LOG_ERR("websocket handshake error:", "%s:%u - %s", ip, port, why);
+    char peer[64];
+    (void)snprintf(peer, sizeof peer, strchr(ip, ':') ? "[%s]:%u" : "%s:%u", ip, port);
+    LOG_ERR(peer, "- websocket handshake error: %s", why);
     Buf answer = {0};
     buf_printf(&answer,
                "HTTP/1.1 %u %s\r\nContent-Type: text/plain; charset=utf-8\r\n"
@@ -280,6 +284,12 @@ static void answer(Handshake *handshake, bool has_more) {
 
 static size_t on_data(Conn *conn, char *data, size_t len) {
     Handshake *handshake = CONTAINER_OF(conn, Handshake, conn);
+    TlsSession session;
+    if (handshake->wants_tls && !tls_session(conn->codec, &session)) {
+        refuse(handshake, 400, "Bad Request",
+               "tls: first record does not look like a TLS handshake");
+        return len;
+    }
     handshake->bytes += len;
     llhttp_errno_t result = llhttp_execute(&handshake->parser, data, len);
     if (result == HPE_OK && handshake->bytes <= REQUEST_BYTES_MAX)
@@ -333,8 +343,9 @@ static void on_accept(Listener *listener, int fd) {
         mem_free(handshake);
         return;
     }
+    handshake->wants_tls = door->tls != NULL;
     if (door->tls)
-        conn_set_codec(&handshake->conn, tls_codec_accept(door->tls, false));
+        conn_set_codec(&handshake->conn, tls_codec_accept(door->tls, true));
     timer_init(&handshake->timer, on_timeout);
     timer_set(door->home, &handshake->timer,
               door->home->now_ns + door->options.handshake_timeout_ns);
