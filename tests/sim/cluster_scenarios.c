@@ -527,6 +527,31 @@ static void one_three_one_three(void) {
     cluster_finish();
 }
 
+/* The cleaner moves a blob from the time when the stream had one copy. A start reads the
+ * note of that, and saves the stream before any entry follows. */
+static void blob_moves_in_a_replica(void) {
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    Book *busy = book;
+    book = client_new_book(BOOK_LOG, 1);
+    book->storage = "\"compression\":\"s2\"";
+    must(client_create(a, book), "a create");
+    a = watch_leader_of(book);
+    publish(a, book, 14);
+    must(client_scale(a, book, 3), "scaling");
+    for (unsigned i = 0; i < 6; i++) {
+        publish(a, busy, 10);
+        checkpoint(a);
+        world_run(FAILOVER_MS);
+        restart(a, END_KILL);
+        checkpoint(a);
+        checkpoint(a);
+        restart(a, END_STOP);
+        watch_until_settled(SETTLE_MS);
+    }
+    cluster_finish();
+}
+
 static void members_change_in_a_partition(void) {
     begin(4);
     fault_isolate(b);
@@ -926,6 +951,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(rolling_restart),
     SCENARIO(majority_is_full),
     SCENARIO(one_three_one_three),
+    SCENARIO(blob_moves_in_a_replica),
     SCENARIO(members_change_in_a_partition),
     SCENARIO(deposed_leader_is_removed),
     SCENARIO(update_is_taken_back),

@@ -37,11 +37,13 @@ void stream_blobs_save(Stream *stream, Buf *out) {
     const FreshBlob *fresh = &blobs->fresh;
     uint64_t seq;
     void *value;
-    if (!stream->blob_uses.len && !fresh->blob)
+    bool has_fresh =
+        fresh->blob && fresh->index; /* a replica's note has no index, and no message */
+    if (!stream->blob_uses.len && !has_fresh)
         return;
     packed_write_u64(out, VERSION);
-    packed_write_u64(out, fresh->blob ? fresh->index : 0);
-    if (fresh->blob)
+    packed_write_u64(out, has_fresh ? fresh->index : 0);
+    if (has_fresh)
         save_blob(stream, fresh->blob, out);
     packed_write_u64(out, stream->blob_uses.len);
     for (size_t at = 0; map64_next(&stream->blob_uses, &at, &seq, &value);) {
@@ -92,6 +94,24 @@ static void add_use(Stream *stream, uint64_t seq, uint64_t headers_len, Blob *bl
     blob_unref(stream->js->blobs, blob);
 }
 
+/* Whether bytes are exactly a count and so many uses. */
+static bool are_uses(Slice bytes) {
+    uint64_t count, flags, other;
+    if (!packed_read_u64(&bytes, &count))
+        return false;
+    for (; count; count--) {
+        if (!packed_read_u64(&bytes, &other) || !packed_read_u64(&bytes, &other) ||
+            bytes.len < RECORD_BLOB_ID_BYTES)
+            return false;
+        bytes = slice_from_at(bytes, RECORD_BLOB_ID_BYTES);
+        if (!packed_read_u64(&bytes, &other) || !packed_read_u64(&bytes, &other) ||
+            !packed_read_u64(&bytes, &flags) ||
+            (flags & BLOB_PACKED && !packed_read_u64(&bytes, &other)))
+            return false;
+    }
+    return bytes.len == 0;
+}
+
 Status stream_blobs_load(Stream *stream, Slice bytes) {
     FreshBlob *fresh = &stream->blobs->fresh;
     uint64_t version, index, count, headers_len, seq;
@@ -101,7 +121,8 @@ Status stream_blobs_load(Stream *stream, Slice bytes) {
         return ERR_VERSION;
     if (!packed_read_u64(&bytes, &index))
         return ERR_CORRUPT;
-    if (index) {
+    if (index ||
+        !are_uses(bytes)) { /* an earlier release wrote the blob of a note behind index 0 */
         Blob *blob = load_blob(stream, &bytes);
         if (!blob)
             return ERR_CORRUPT;
