@@ -170,6 +170,7 @@ Status server_open_cluster(Server *server) {
         .version = LIT(VERSION_PROTOCOL),
         .port = server->facts.cluster_port,
         .refusal = is_bound_to_be_alone(options) ? LIT(NO_ENGINE) : (Slice){0},
+        .has_jetstream = options->jetstream.is_enabled, /* others link while the store is read */
         .max_pending = (size_t)options->max_pending,
         .write_deadline_ns = (uint64_t)options->write_deadline_ns,
         .next_id = next_id,
