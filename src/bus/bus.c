@@ -127,8 +127,9 @@ static inline Sub *sub_new(Account *account, Port *port, Slice subject, Slice qu
 
 /* See account_unrouted. */
 static bool is_unrouted(const Sub *sub) {
-    return (sub->flags & SUB_LINKED) &&
-           ((sub->flags & SUB_LOCAL) || sub->port->ops->kind == PORT_HUB);
+    if (!(sub->flags & SUB_LINKED))
+        return sub->port->ops->is_unrouted;
+    return (sub->flags & SUB_LOCAL) || sub->port->ops->kind == PORT_HUB;
 }
 
 /* Tells other workers, watches and taps that its members change. */

@@ -120,6 +120,7 @@ typedef struct PortOps {
     /* May be NULL. With forward: the cluster of leafnodes that what it publishes now comes from,
      * and where it is known already; empty = none. */
     Slice (*origin)(const Port *port);
+    bool is_unrouted; /* the other servers of the cluster are not told of its subscriptions */
 } PortOps;
 
 struct Port {

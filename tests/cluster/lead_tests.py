@@ -6,7 +6,7 @@ import json
 import nats
 from nats.js.api import ConsumerConfig
 from replicas import create_filled, error_of, peers_of
-from rig import ask, healthy_cluster
+from rig import ask, healthy_cluster, store
 from run import test
 from server import HANG_S
 from stream_tests import clustered, connect
@@ -122,3 +122,16 @@ def a_consumer_with_fewer_replicas_is_shown_on_so_many_and_leaves_a_server(conte
                 assert error_of(wire, f"CONSUMER.PEER.{verb}.S.C", {"peer": leaving}) == 10040
             assert ask(wire, "CONSUMER.INFO.S.C")["num_pending"] == 10
             ask(wire, "CONSUMER.DELETE.S.C")
+
+
+@test(only_ours=True)
+def a_step_down_answers_the_publishes_that_are_on_their_way(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as wire:
+            create_filled(wire, "S", 3)
+            leader = ask(wire, "STREAM.INFO.S")["cluster"]["leader"]
+        with next(member for member in cluster if member.name != leader).wire() as wire:
+            store(wire, "S", "this server knows the leader")
+            inbox = wire.new_inbox()
+            wire.send(f"PUB $JS.API.STREAM.LEADER.STEPDOWN.S {wire.new_inbox()} 0\r\n\r\nPUB S {inbox} 1\r\nx\r\n")
+            assert json.loads(wire.take(lambda op: getattr(op, "subject", "") == inbox).data)["seq"] == 12

@@ -19,6 +19,7 @@ typedef struct StepDown {
     JetStream *js;
     uint32_t group;
     uint64_t from, to, until_ns;
+    bool has_paused;
 } StepDown;
 
 /* NULL: it is gone. */
@@ -41,6 +42,18 @@ static void take_publishes(JournalGroup *group, bool takes) {
         stream_subscribe(stream);
 }
 
+static void on_drained(JournalGroup *group, void *cookie) {
+    StepDown *down = cookie;
+    bool has_begun = journal_transfer(down->js->journal, group, down->to) == OK;
+    down->until_ns = has_begun ? down->js->home->now_ns + HAND_OVER_NS : 0;
+}
+
+static void pause_group(StepDown *down, JournalGroup *group) {
+    down->has_paused = true;
+    take_publishes(group, false);
+    journal_pause(down->js->journal, group, on_drained, down);
+}
+
 static void on_timer(Timer *timer) {
     StepDown *down = CONTAINER_OF(timer, StepDown, timer);
     JournalGroup *group = find_group(down);
@@ -49,20 +62,18 @@ static void on_timer(Timer *timer) {
 
     if (is_open && home->now_ns < down->until_ns) {
         timer_set(home, timer, home->now_ns + LOOK_NS);
+        if (!down->has_paused && !journal_is_held(group))
+            pause_group(down, group);
         return;
     }
     map64_remove(&down->js->step_downs, down->group);
-    if (group && journal_is_held(group))
+    if (group && down->has_paused && journal_is_held(group))
         journal_release(down->js->journal, group);
+    if (group && !down->has_paused)
+        take_publishes(group, false); /* it is withdrawn */
     if (group)
         take_publishes(group, true);
     mem_free(down);
-}
-
-static void on_drained(JournalGroup *group, void *cookie) {
-    StepDown *down = cookie;
-    bool has_begun = journal_transfer(down->js->journal, group, down->to) == OK;
-    down->until_ns = has_begun ? down->js->home->now_ns + HAND_OVER_NS : 0;
 }
 
 /* The voter on the preferred server, or one of those that lack least. 0: none is online. */
@@ -101,8 +112,10 @@ Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
     map64_put(&js->step_downs, group->id, down);
     timer_init(&down->timer, on_timer);
     timer_set(js->home, &down->timer, js->home->now_ns + LOOK_NS);
-    take_publishes(group, false);
-    journal_pause(js->journal, group, on_drained, down);
+    if (group->id == 0)
+        pause_group(down, group);
+    else /* until the first look it stores the publishes that other servers have sent already */
+        stream_withdraw(CONTAINER_OF(group, Stream, group));
     return OK;
 }
 

@@ -14,6 +14,9 @@ void stream_parts_configure(Stream *stream);
 /* Brings the subscriptions to what the config says; those that stay are not touched. */
 void stream_subscribe(Stream *stream);
 void stream_unsubscribe(Stream *stream);
+/* Until it unsubscribes, the other servers send it no more publishes. It takes those on their way.
+ */
+void stream_withdraw(Stream *stream);
 /* Sets timers for what is due first. Cheap when nothing changed. */
 void stream_arm(Stream *stream);
 /* An entry was applied or refused: publishers that wait go on when few are left. */

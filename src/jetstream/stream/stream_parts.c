@@ -16,6 +16,10 @@
 
 static const PortOps port_ops = {
     .kind = PORT_STREAM, .deliver = stream_on_publish, .is_congested = stream_is_congested};
+static const PortOps withdrawn_ops = {.kind = PORT_STREAM,
+                                      .deliver = stream_on_publish,
+                                      .is_congested = stream_is_congested,
+                                      .is_unrouted = true};
 
 static void make_transforms(Stream *stream) {
     StreamParts *parts = stream->parts;
@@ -102,6 +106,18 @@ void stream_unsubscribe(Stream *stream) {
     for (size_t i = 0; i < intake->sub_count; i++)
         sub_remove(intake->subs[i]);
     intake->sub_count = 0;
+    intake->port.ops = &port_ops;
+}
+
+void stream_withdraw(Stream *stream) {
+    Intake *intake = &stream->parts->intake;
+    uint64_t lead_ns = intake->lead_ns;
+    if (intake->sub_count == 0)
+        return;
+    stream_unsubscribe(stream);
+    intake->port.ops = &withdrawn_ops;
+    stream_subscribe(stream);
+    intake->lead_ns = lead_ns; /* it is the same lead */
 }
 
 void stream_parts_stop(Stream *stream) {
