@@ -60,13 +60,19 @@ static inline Sub *only_receiver(const Matched *matched, const Message *message,
                : sub;
 }
 
+/* It is denied only what has crossed a service import. */
+static inline bool is_unfiltered_shadow(const Sub *sub) {
+    return (sub->flags & SUB_SHADOW) && !(sub_link(sub)->original->flags & SUB_FILTERED);
+}
+
 /* False: sub is denied the message, or is an import with nobody behind it. */
 static inline bool deliver_alone(Sub *sub, Slice to, const Message *message) {
     if (sub->flags & SUB_IMPORT) {
         sub->delivered++;
         return service_deliver(sub, to, message);
     }
-    if (!sub_may_have(sub, to, message, NULL))
+    if (is_unfiltered_shadow(sub) ? message->via & VIA_SERVICE
+                                  : !sub_may_have(sub, to, message, NULL))
         return false;
     sub->delivered++;
     if (sub->flags & SUB_SHADOW)
@@ -192,7 +198,7 @@ bool sub_is_denied(const Sub *sub, Slice to, const Message *message) {
 bool sub_may_have_filtered(const Sub *sub, Slice to, const Message *message, const Port *from) {
     if (sub_is_of_server(sub))
         return forward_objection(sub, to, message, from) == NULL;
-    if ((sub->flags & SUB_SHADOW) && !(sub_link(sub)->original->flags & SUB_FILTERED))
+    if (is_unfiltered_shadow(sub))
         return !(message->via & VIA_SERVICE);
     if (!sub_is_denied(sub, to, message))
         return true;

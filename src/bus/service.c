@@ -217,9 +217,10 @@ static __attribute__((noinline)) bool pass_request(Import *import, Slice to,
 /* Most requests come straight from a client, without headers, and the server adds nothing but who
  * sent them. */
 static inline bool is_plain(const Import *import, Slice to, const Message *request) {
-    return import->is_plain && !import->is_info_in_use && request->headers.len == 0 &&
-           !request->trace && !request->via && request->subject.ptr == to.ptr &&
-           request->payload.len < EXCHANGE_SHARE_BYTES && import->exporter->mapping_count == 0 &&
+    const size_t extras = request->headers.len | request->via | (uintptr_t)request->trace |
+                          import->exporter->mapping_count;
+    return extras == 0 && import->is_plain && !import->is_info_in_use &&
+           request->subject.ptr == to.ptr && request->payload.len < EXCHANGE_SHARE_BYTES &&
            !port_is_crossing(request->from);
 }
 

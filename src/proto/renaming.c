@@ -129,8 +129,11 @@ static inline Slice rename_subject(const Renaming *renaming, const Side *from, c
     if (to->transform) {
         (void)transform_apply(to->transform, subject, NULL, room);
     } else {
-        buf_append_bytes(room, to->pattern.ptr, to->prefix_len);
-        buf_append(room, slice_from_at(subject, from->prefix_len));
+        const Slice rest = slice_from_at(subject, from->prefix_len);
+        char *name = buf_reserve(room, to->prefix_len + rest.len);
+        room->len = to->prefix_len + rest.len;
+        memcpy(name, to->pattern.ptr, to->prefix_len);
+        memcpy(name + to->prefix_len, rest.ptr, rest.len);
     }
     return buf_slice(room);
 }

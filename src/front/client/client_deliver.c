@@ -61,12 +61,14 @@ static inline char *put_short(char *to, Slice text) {
 static inline char *put_u64(char *to, uint64_t value) {
     if (value >= 1000)
         return to + u64_to_decimal(value, to);
-    unsigned small = (unsigned)value;
-    if (small >= 100)
-        *to++ = (char)('0' + small / 100);
-    if (small >= 10)
-        *to++ = (char)('0' + small / 10 % 10);
-    *to++ = (char)('0' + small % 10);
+    /* Below 1000 these products are exact, and shorter than what the compiler makes of a division.
+     */
+    const unsigned small = (unsigned)value, tens = small * 205 >> 11, hundreds = small * 41 >> 12;
+    if (hundreds)
+        *to++ = (char)('0' + hundreds);
+    if (tens)
+        *to++ = (char)('0' + tens - 10 * hundreds);
+    *to++ = (char)('0' + small - 10 * tens);
     return to;
 }
 
