@@ -79,6 +79,9 @@ func main() {
 		pass(config, count, 1000, "PUB load 128\r\n"+payload, "")
 	case "request":
 		pass(config, count, 64, "PUB load reply 128\r\n"+payload, "PUB reply 128\r\n"+payload)
+	case "connect-any": // Go's client then prefers X25519MLKEM768, which OpenSSL 3.0 lacks
+		config.CurvePreferences = nil
+		fallthrough
 	case "connect":
 		for range count {
 			connect(config, "").Close()
