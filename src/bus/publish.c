@@ -54,6 +54,8 @@ static inline Sub *only_receiver(const Matched *matched, const Message *message,
         message->many)
         return NULL;
     Sub *sub = ref_ptr(matched->own[0]);
+    if ((sub->flags & SUB_SHADOW) && sub_is_of_server(sub))
+        return NULL; /* a leafnode's port takes only what a fan-out forwards */
     return sub->queue_len || (sub->flags & (SUB_GONE | SUB_SERVER)) ||
                    (sub->port == from && from->no_echo)
                ? NULL

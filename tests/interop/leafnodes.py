@@ -405,6 +405,26 @@ async def connz_lists_leafnodes(pair):
             assert sorted(row["kind"] for row in rows) == ["Client", "Leafnode"], rows
 
 
+IMPORTING = """accounts {
+  A { users: [{user: a, password: a}], exports: [{stream: ">"}] }
+  B { imports: [{stream: {account: A, subject: ">"}}] }
+}
+"""
+
+
+@test(leaf=IMPORTING, remote="account: B")
+async def an_imported_stream_reaches_a_hub_that_alone_wants_it(pair):
+    news = await (await pair.client(pair.hub)).subscribe("news")
+    senders = [await pair.client(pair.leaf, user="a", password="a") for _ in range(8)]  # one shares the link's worker
+
+    async def arrived():
+        for sender in senders:
+            await sender.publish("news", b"")
+            await sender.flush()
+        return news.pending_msgs >= 2 * len(senders)
+    await until(arrived, "the import")
+
+
 @test(remote="hub: true")
 async def who_connects_may_be_the_hub(pair):
     a, b = await pair.both()
