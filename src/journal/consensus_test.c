@@ -163,6 +163,28 @@ static void a_vote_is_given_when_it_is_durable(void **state) {
     consensus_close(consensus);
 }
 
+static void a_replica_without_a_vote_forgets_a_silent_leader(void **state) {
+    (void)state;
+    Consensus *consensus = NULL;
+    ConsensusBirth birth = founder(3);
+    ConsensusView view;
+    birth.state.members = (ConsensusMembers){members + 1, 2};
+    assert_int_equal(consensus_open(&birth, &ops, NULL, &consensus), OK);
+    const ConsensusMessage heartbeat = {
+        .type = CONSENSUS_HEARTBEAT, .from = 8, .to = SELF, .term = CONSENSUS_FOUNDING_TERM + 1};
+    for (int i = 0; i < TICKS; i++) {
+        assert_int_equal(consensus_receive(consensus, &heartbeat), OK);
+        assert_int_equal(consensus_tick(consensus), OK);
+        consensus_view(consensus, &view);
+        assert_int_equal(view.leader, 8);
+    }
+    for (int i = 0; i < TICKS; i++)
+        assert_int_equal(consensus_tick(consensus), OK);
+    consensus_view(consensus, &view);
+    assert_int_equal(view.leader, 0);
+    consensus_close(consensus);
+}
+
 static void what_no_replica_sends_is_refused(void **state) {
     (void)state;
     Consensus *consensus = open_group(3);
@@ -205,6 +227,7 @@ int main(void) {
         cmocka_unit_test(both_sides_mean_the_same),
         cmocka_unit_test(a_lone_voter_commits_what_is_durable),
         cmocka_unit_test(a_vote_is_given_when_it_is_durable),
+        cmocka_unit_test(a_replica_without_a_vote_forgets_a_silent_leader),
         cmocka_unit_test(what_no_replica_sends_is_refused),
         cmocka_unit_test(what_is_lost_ends_the_replica_and_is_told),
     };

@@ -159,6 +159,11 @@ impl Engine {
             self.raw.raft.maybe_free_inflight_buffers(); // of a quiet group
         }
         self.raw.tick();
+        let raft = &mut self.raw.raft;
+        // A replica without a vote never stands, so the crate would keep its silent leader for ever.
+        if raft.state == StateRole::Follower && raft.pass_election_timeout() && !raft.promotable() {
+            raft.leader_id = 0;
+        }
         self.settle();
     }
 
