@@ -136,3 +136,16 @@ size_t name_order_page(const NameOrder *order, size_t from, size_t max, void **o
     }
     return count;
 }
+
+size_t name_order_place_after(const NameOrder *order, Slice name) {
+    if (order->len == 0)
+        return 0;
+    size_t at = find_chunk(order, name);
+    const NameChunk *chunk = order->chunks.at[at];
+    size_t place = find_place(order, chunk, name);
+    if (place < chunk->len && slice_equal(order->name(chunk->items[place]), name))
+        place++;
+    for (size_t i = 0; i < at; i++)
+        place += order->chunks.at[i]->len;
+    return place;
+}

@@ -25,3 +25,5 @@ void name_order_remove(NameOrder *order, const void *item);
 
 /* Copies up to max items from a place on; how many. O(n / 128 + what is copied). */
 size_t name_order_page(const NameOrder *order, size_t from, size_t max, void **out_items);
+/* The place of the first item whose name comes after name. O(n / 128). */
+size_t name_order_place_after(const NameOrder *order, Slice name);

@@ -341,6 +341,10 @@ typedef struct BusStats {
 void bus_stats(const Bus *bus, BusStats *out);
 /* Own subscriptions, without those that imports make; each must not add or remove any. */
 void account_each_sub(Account *account, void (*each)(void *cookie, Sub *sub), void *cookie);
+/* The same in parts of some 200 subjects, from *at = 0 until it returns true, when *at is 0 again.
+ * A subscription that stays from the first part to the last comes exactly once. */
+bool account_each_sub_part(Account *account, uint32_t *at, void (*each)(void *cookie, Sub *sub),
+                           void *cookie);
 /* Those that cover literal; returns how many. */
 size_t bus_test_subject(Account *account, Slice literal, void (*each)(void *cookie, Sub *sub),
                         void *cookie);

@@ -308,7 +308,8 @@ typedef struct Tour {
     void *cookie;
 } Tour;
 
-static void visit(const Tour *tour, Ref ref) {
+static void visit(void *cookie, Ref ref) {
+    const Tour *tour = cookie;
     Receivers receivers;
     if (tour->each) {
         ref_each_sub(ref, tour->each, tour->cookie);
@@ -319,31 +320,40 @@ static void visit(const Tour *tour, Ref ref) {
 }
 
 /* A node and its chain of stars; their other children are edges of their own. */
-static void visit_nodes(const Tour *tour, const TrieNode *node) {
-    for (; node; node = node->star) {
+static void visit_nodes(void *tour, Ref edge) {
+    for (const TrieNode *node = ref_ptr(edge); node; node = node->star) {
         visit(tour, node->here);
         visit(tour, node->tail);
     }
 }
 
-static void visit_all(Interest *interest, const Tour *tour) {
-    for (uint32_t i = 0; i < interest->literals.cap; i++)
-        if (interest->literals.slots[i].hash)
-            visit(tour, ref_table_get_at(&interest->literals, i));
-    for (uint32_t i = 0; i < interest->edges.cap; i++)
-        if (interest->edges.slots[i].hash)
-            visit_nodes(tour, ref_ptr(ref_table_get_at(&interest->edges, i)));
-    visit_nodes(tour, interest->root);
+static void visit_between(Interest *interest, uint32_t first, uint32_t last, Tour *tour) {
+    ref_table_each_between(&interest->literals, first, last, visit, tour);
+    ref_table_each_between(&interest->edges, first, last, visit_nodes, tour);
+    if (last == UINT32_MAX)
+        visit_nodes(tour, ref_make(interest->root, 0));
 }
 
 void interest_each(Interest *interest, void (*each)(void *cookie, Sub *sub), void *cookie) {
-    visit_all(interest, &(Tour){each, NULL, cookie});
+    visit_between(interest, 0, UINT32_MAX, &(Tour){each, NULL, cookie});
+}
+
+/* The place is a hash, which keeps its meaning when the tables change. */
+bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *cookie, Sub *sub),
+                        void *cookie) {
+    enum { PART_SLOTS = 256 };
+    uint64_t parts = ((uint64_t)interest->literals.cap + interest->edges.cap) / PART_SLOTS + 1;
+    uint32_t span = (uint32_t)(UINT32_MAX / parts);
+    uint32_t last = span < UINT32_MAX - *at ? *at + span : UINT32_MAX;
+    visit_between(interest, *at, last, &(Tour){each, NULL, cookie});
+    *at = last + 1;
+    return last == UINT32_MAX;
 }
 
 void interest_each_count(Interest *interest,
                          void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
                          void *cookie) {
-    visit_all(interest, &(Tour){NULL, each, cookie});
+    visit_between(interest, 0, UINT32_MAX, &(Tour){NULL, each, cookie});
 }
 
 void busy_settle(Busy *busy) {

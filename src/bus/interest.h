@@ -119,6 +119,9 @@ uint64_t interest_count(Interest *interest, Slice subject, Slice queue);
 uint64_t interest_count_near(Interest *interest, Slice subject, Slice queue);
 
 void interest_each(Interest *interest, void (*each)(void *cookie, Sub *sub), void *cookie);
+/* See account_each_sub_part. */
+bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *cookie, Sub *sub),
+                        void *cookie);
 /* Each subject and queue once, with interest_count_near. */
 void interest_each_count(Interest *interest,
                          void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),

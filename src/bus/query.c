@@ -173,6 +173,12 @@ void account_each_sub(Account *account, void (*each)(void *cookie, Sub *sub), vo
     interest_each(&account->interest, count_one, &(Counted){each, cookie, 0});
 }
 
+bool account_each_sub_part(Account *account, uint32_t *at, void (*each)(void *cookie, Sub *sub),
+                           void *cookie) {
+    ASSERT_HOME(account->bus);
+    return interest_each_part(&account->interest, at, count_one, &(Counted){each, cookie, 0});
+}
+
 size_t bus_test_subject(Account *account, Slice literal, void (*each)(void *cookie, Sub *sub),
                         void *cookie) {
     ASSERT_HOME(account->bus);

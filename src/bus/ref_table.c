@@ -55,3 +55,16 @@ void ref_table_remove_at(RefTable *table, uint32_t at) {
     if (cap > 64 && table->len < cap / 8)
         resize(table, cap / 4);
 }
+
+/* A Ref lies at its home or later in the same run, so the scan ends with the run of last. */
+void ref_table_each_between(const RefTable *table, uint32_t first, uint32_t last,
+                            void (*each)(void *cookie, Ref ref), void *cookie) {
+    uint32_t at = ref_table_home(table, first), homes = ref_table_home(table, last) - at + 1;
+    for (uint32_t i = 0; i < table->cap; i++, at = ref_table_after(table, at)) {
+        uint32_t hash = table->slots[at].hash;
+        if (hash == 0 && i >= homes)
+            return;
+        if (hash != 0 && hash >= first && hash <= last)
+            each(cookie, ref_table_get_at(table, at));
+    }
+}

@@ -44,6 +44,9 @@ void ref_table_done(RefTable *table);
 /* hash is not 0. Does not look whether it is there. */
 void ref_table_add(RefTable *table, uint32_t hash, Ref ref);
 void ref_table_remove_at(RefTable *table, uint32_t at);
+/* Visits the Refs whose hashes lie from first to last, both included. each changes no table. */
+void ref_table_each_between(const RefTable *table, uint32_t first, uint32_t last,
+                            void (*each)(void *cookie, Ref ref), void *cookie);
 
 static inline Ref ref_table_get_at(const RefTable *table, uint32_t at) {
     Ref ref;

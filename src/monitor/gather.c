@@ -8,9 +8,14 @@ static void arrive(Worker *here, Mail *mail) {
         gather->finish(gather);
         return;
     }
+    gather->is_repeated = false;
     gather->visit(gather, here);
-    unsigned next = ++gather->next;
-    worker_post(here, here->all[next], &gather->mail); /* all[count] is the main worker */
+    gather->next += !gather->is_repeated;
+    worker_post(here, here->all[gather->next], &gather->mail); /* all[count] is the main worker */
+}
+
+void gather_visit_again(Gather *gather) {
+    gather->is_repeated = true;
 }
 
 void gather_start(Gather *gather, Worker *main) {

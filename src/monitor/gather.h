@@ -9,9 +9,13 @@ struct Gather {
     Mail mail;
     Worker *main;
     unsigned next;
+    bool is_repeated;
     void (*visit)(Gather *gather, Worker *here); /* on each working worker, in order of index */
     void (*finish)(Gather *gather);              /* on the main worker; takes gather */
 };
 
 /* On the main worker. */
 void gather_start(Gather *gather, Worker *main);
+/* In visit: the same worker gets another visit in a later turn, so long work can go in steps.
+ * Whatever the worker owns may go between two visits, so the visitor keeps keys, not pointers. */
+void gather_visit_again(Gather *gather);

@@ -15,11 +15,21 @@
 #include "proto/json_members.h"
 #include "store/log/blob_table.h"
 
+enum { ITEMS_PER_STEP = 200 }; /* streams and consumers */
+
 typedef struct StreamText {
     size_t account;
     char *name;
+    VEC(Buf) earlier; /* what earlier steps wrote: one buffer would be copied whenever it grows */
     Buf json;
 } StreamText;
+
+/* The stream that is being written: its consumers may take many steps. */
+typedef struct Draft {
+    StreamText text;   /* name is NULL before it begins */
+    Buf last_consumer; /* its name; empty before the first */
+    Buf groups;        /* the members of consumer_raft_groups */
+} Draft;
 
 typedef struct Jsz {
     Gather gather;
@@ -35,43 +45,46 @@ typedef struct Jsz {
     size_t account_count;
     VEC(StreamText) texts;
     ScrubStatus scrub;
+    VEC(uint64_t) left; /* the groups of this worker's streams that are still to be written */
+    Draft draft;
 } Jsz;
 
-static void write_consumers(Stream *stream, Buf *out) {
-    Consumer **list;
-    size_t n = consumer_set_page(stream->serving, 0, SIZE_MAX, &list);
-    bool is_first = true;
-    for (size_t i = 0; i < n; i++) {
-        buf_append(out, is_first ? LIT(",\"consumer_detail\":[{") : LIT(",{"));
-        is_first = false;
-        consumer_info_write(out, list[i], false);
-        buf_append_char(out, '}');
-    }
-    if (!is_first)
-        buf_append_char(out, ']');
+static bool shows_groups(const Jsz *all) {
+    return all->raft && all->meta.is_clustered;
 }
 
-/* Consumers are part of their stream's group. */
-static void write_groups(const Jsz *all, Stream *stream, Buf *out) {
+/* Writes up to max of those that follow the last one; how many. Consumers are part of their
+ * stream's group. */
+static size_t write_consumers(Jsz *all, Stream *stream, size_t max) {
+    Draft *draft = &all->draft;
+    Buf *out = &draft->text.json, *last = &draft->last_consumer;
     Consumer **list;
-    size_t n = all->consumers ? consumer_set_page(stream->serving, 0, SIZE_MAX, &list) : 0;
-    stream_add_group_name(out, "stream_raft_group", stream);
+    size_t from = consumer_set_place_after(stream->serving, buf_slice(last));
+    size_t n = consumer_set_page(stream->serving, from, max, &list);
     for (size_t i = 0; i < n; i++) {
-        buf_append(out, i == 0 ? LIT(",\"consumer_raft_groups\":[{") : LIT(",{"));
-        json_add_text(out, "name", consumer_name(list[i]));
-        stream_add_group_name(out, "raft_group", stream);
-        buf_append(out, i + 1 == n ? LIT("}]") : LIT("}"));
+        buf_append(out, last->len ? LIT(",{") : LIT(",\"consumer_detail\":[{"));
+        consumer_info_write(out, list[i], false);
+        buf_append_char(out, '}');
+        buf_clear(last);
+        buf_append(last, consumer_name(list[i]));
+        if (!shows_groups(all))
+            continue;
+        buf_append(&draft->groups, draft->groups.len ? LIT(",{") : LIT("{"));
+        json_add_text(&draft->groups, "name", consumer_name(list[i]));
+        stream_add_group_name(&draft->groups, "raft_group", stream);
+        buf_append_char(&draft->groups, '}');
     }
+    return n;
 }
 
 static bool is_shown(const Jsz *all, const Stream *stream) {
     return !stream->is_hidden && (stream->is_started || !all->stream_leader_only);
 }
 
-static void add_stream(Jsz *all, Worker *here, Stream *stream) {
-    StreamText text = {.account = account_index(stream->account),
-                       .name = slice_to_text(stream_name(stream))};
-    Buf *out = &text.json;
+static void begin_stream(Jsz *all, Stream *stream) {
+    all->draft.text = (StreamText){.account = account_index(stream->account),
+                                   .name = slice_to_text(stream_name(stream))};
+    Buf *out = &all->draft.text.json;
     buf_append_char(out, '{');
     json_add_text(out, "name", stream_name(stream));
     json_add_time(out, "created", stream->created_ns);
@@ -83,20 +96,63 @@ static void add_stream(Jsz *all, Worker *here, Stream *stream) {
     }
     buf_append_lit(out, ",\"state\":");
     stream_state_write(out, stream, NULL);
-    if (all->consumers)
-        write_consumers(stream, out);
-    sources_info_write(out, stream);
-    if (all->raft && all->meta.is_clustered)
-        write_groups(all, stream, out);
-    buf_append_char(out, '}');
-    vec_push(&all->texts, text);
 }
 
-static void visit(Gather *gather, Worker *here) {
-    Jsz *all = CONTAINER_OF(gather, Jsz, gather);
+static void end_stream(Jsz *all, Stream *stream) {
+    Draft *draft = &all->draft;
+    Buf *out = &draft->text.json;
+    if (draft->last_consumer.len)
+        buf_append_char(out, ']');
+    sources_info_write(out, stream);
+    if (shows_groups(all))
+        stream_add_group_name(out, "stream_raft_group", stream);
+    if (draft->groups.len) {
+        buf_append_lit(out, ",\"consumer_raft_groups\":[");
+        buf_append(out, buf_slice(&draft->groups));
+        buf_append_char(out, ']');
+    }
+    buf_append_char(out, '}');
+    vec_push(&all->texts, draft->text);
+    draft->text = (StreamText){0};
+}
+
+static void text_done(StreamText *text) {
+    mem_free(text->name);
+    for (size_t i = 0; i < text->earlier.len; i++)
+        buf_done(&text->earlier.at[i]);
+    vec_done(&text->earlier);
+    buf_done(&text->json);
+}
+
+static void clear_draft(Draft *draft) {
+    text_done(&draft->text);
+    buf_done(&draft->last_consumer);
+    buf_done(&draft->groups);
+    *draft = (Draft){0};
+}
+
+/* A stream that has gone since the first step is left out, and so are all if js has gone. */
+static void add_some_streams(Jsz *all, JetStream *js) {
+    for (size_t room = ITEMS_PER_STEP; room > 0 && all->left.len > 0; room--) {
+        Stream *stream = js ? map64_get(&js->streams, all->left.at[all->left.len - 1]) : NULL;
+        if (stream && is_shown(all, stream)) {
+            if (!all->draft.text.name)
+                begin_stream(all, stream);
+            room -= all->consumers ? write_consumers(all, stream, room) : 0;
+            if (room == 0) {
+                vec_push(&all->draft.text.earlier, all->draft.text.json);
+                all->draft.text.json = (Buf){0};
+                return;
+            }
+            end_stream(all, stream);
+        }
+        clear_draft(&all->draft);
+        all->left.len--;
+    }
+}
+
+static void begin_worker(Jsz *all, Worker *here) {
     JetStream *js = here->jetstream;
-    if (js == NULL)
-        return;
     monitor_add_usage(here, &all->sum);
     if (here->index == 0) {
         journal_scrub_status(js->store, &all->scrub);
@@ -112,8 +168,16 @@ static void visit(Gather *gather, Worker *here) {
     void *value;
     uint64_t group;
     for (size_t at = 0; all->streams && map64_next(&js->streams, &at, &group, &value);)
-        if (is_shown(all, value))
-            add_stream(all, here, value);
+        vec_push(&all->left, group);
+}
+
+static void visit(Gather *gather, Worker *here) {
+    Jsz *all = CONTAINER_OF(gather, Jsz, gather);
+    if (all->left.len == 0 && here->jetstream)
+        begin_worker(all, here);
+    add_some_streams(all, here->jetstream);
+    if (all->left.len > 0)
+        gather_visit_again(gather);
 }
 
 static int by_name(const void *a, const void *b) {
@@ -146,6 +210,8 @@ static void write_account(Jsz *all, Buf *out, size_t index, Slice name) {
             continue;
         buf_append(out, is_first ? LIT(",\"stream_detail\":[") : LIT(","));
         is_first = false;
+        for (size_t k = 0; k < text->earlier.len; k++)
+            buf_append(out, buf_slice(&text->earlier.at[k]));
         buf_append(out, buf_slice(&text->json));
     }
     buf_append(out, is_first ? LIT("}") : LIT("]}"));
@@ -176,11 +242,10 @@ static uint64_t enabled_accounts(const Jsz *all) {
 }
 
 static void jsz_free(Jsz *all) {
-    for (size_t i = 0; i < all->texts.len; i++) {
-        mem_free(all->texts.at[i].name);
-        buf_done(&all->texts.at[i].json);
-    }
+    for (size_t i = 0; i < all->texts.len; i++)
+        text_done(&all->texts.at[i]);
     vec_done(&all->texts);
+    vec_done(&all->left);
     buf_done(&all->only);
     mem_free(all->by_account);
     mem_free(all);

@@ -10,3 +10,4 @@ monitor_tests = [
 foreach name : monitor_tests
   test(name, executable(name, name + '.c', dependencies: [monitor_dep, cmocka]), suite: 'unit')
 endforeach
+world_tests += files('jsz_test.c')

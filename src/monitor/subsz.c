@@ -1,4 +1,5 @@
-/* /subsz: stats of the interest structures, and the subscriptions themselves. */
+/* /subsz: stats of the interest structures, and the subscriptions themselves. The workers copy
+ * them in steps; the main worker picks those of the page and writes only them. */
 #include <stdlib.h>
 
 #include "base/vec.h"
@@ -9,9 +10,11 @@
 #include "proto/json_members.h"
 #include "proto/subject.h"
 
+enum { PARTS_PER_STEP = 8, SUBS_PER_STEP = 2000 };
+
 typedef struct Item {
-    char *json;
-    Slice subject; /* inside json's copy, for sorting */
+    Slice account, subject, queue, sid;
+    uint64_t msgs, max, cid;
 } Item;
 
 typedef struct Subsz {
@@ -22,33 +25,47 @@ typedef struct Subsz {
     int64_t offset, limit;
     Buf test, account;
     BusStats sum;
-    VEC(Item) items;
+    size_t account_at;
+    uint32_t sub_at;
+    Slice account_name; /* of account_at, in arena */
+    size_t looks;       /* at subscriptions, in this step */
+    Arena *arena;       /* of the items */
+    VEC(Item *) items;
 } Subsz;
 
 static void add_sub(void *cookie, Sub *sub) {
     Subsz *all = cookie;
     Slice test = buf_slice(&all->test);
+    all->looks++;
     if (test.len && !subject_matches(sub_subject(sub), test))
         return;
-    Buf out = {0};
-    buf_append_char(&out, '{');
-    json_add_text(&out, "account", account_name(sub_account(sub)));
-    json_add_text(&out, "account_tag", account_name(sub_account(sub)));
-    json_add_text(&out, "subject", sub_subject(sub));
-    json_add_text_unless_empty(&out, "qgroup", queue_name(sub_queue(sub)));
-    json_add_text(&out, "sid", sub_sid(sub));
-    json_add_u64(&out, "msgs", sub->delivered);
-    if (sub->max && !sub_is_of_server(sub))
-        json_add_u64(&out, "max", sub->max);
-    if (sub->port->id)
-        json_add_u64(&out, "cid", sub->port->id);
-    buf_append_char(&out, '}');
-    (void)buf_text(&out);
-    vec_push(&all->items, ((Item){out.ptr, {0}}));
+    Item *item = arena_alloc(all->arena, sizeof *item);
+    *item = (Item){.account = all->account_name,
+                   .subject = arena_copy(all->arena, sub_subject(sub)),
+                   .queue = arena_copy(all->arena, queue_name(sub_queue(sub))),
+                   .sid = arena_copy(all->arena, sub_sid(sub)),
+                   .msgs = sub->delivered,
+                   .max = sub_is_of_server(sub) ? 0 : sub->max,
+                   .cid = sub->port->id};
+    vec_push(&all->items, item);
 }
 
-static void visit(Gather *gather, Worker *here) {
-    Subsz *all = CONTAINER_OF(gather, Subsz, gather);
+static void write_item(Buf *out, const Item *item) {
+    buf_append_char(out, '{');
+    json_add_text(out, "account", item->account);
+    json_add_text(out, "account_tag", item->account);
+    json_add_text(out, "subject", item->subject);
+    json_add_text_unless_empty(out, "qgroup", item->queue);
+    json_add_text(out, "sid", item->sid);
+    json_add_u64(out, "msgs", item->msgs);
+    if (item->max)
+        json_add_u64(out, "max", item->max);
+    if (item->cid)
+        json_add_u64(out, "cid", item->cid);
+    buf_append_char(out, '}');
+}
+
+static void add_stats(Subsz *all, const Worker *here) {
     BusStats stats;
     bus_stats(here->bus, &stats);
     all->sum.subscriptions += stats.subscriptions;
@@ -61,15 +78,64 @@ static void visit(Gather *gather, Worker *here) {
     all->sum.fanout_count += stats.fanout_count;
     if (stats.fanout_max > all->sum.fanout_max)
         all->sum.fanout_max = stats.fanout_max;
-    for (size_t i = 0; all->is_listing && i < bus_account_count(here->bus); i++) {
-        Account *account = bus_account(here->bus, i);
-        if (all->account.len == 0 || slice_equal(account_name(account), buf_slice(&all->account)))
-            account_each_sub(account, add_sub, all);
-    }
 }
 
-static int by_text(const void *a, const void *b) {
-    return strcmp(((const Item *)a)->json, ((const Item *)b)->json);
+/* True: the worker has no more. */
+static bool add_some_subs(Subsz *all, Bus *bus) {
+    size_t parts = 0;
+    all->looks = 0;
+    while (all->account_at < bus_account_count(bus)) {
+        Account *account = bus_account(bus, all->account_at);
+        if (all->account.len && !slice_equal(account_name(account), buf_slice(&all->account))) {
+            all->account_at++;
+            continue;
+        }
+        if (parts == PARTS_PER_STEP || all->looks >= SUBS_PER_STEP)
+            return false;
+        if (all->sub_at == 0)
+            all->account_name = arena_copy(all->arena, account_name(account));
+        if (account_each_sub_part(account, &all->sub_at, add_sub, all))
+            all->account_at++;
+        else
+            parts++;
+    }
+    all->account_at = 0;
+    return true;
+}
+
+static void visit(Gather *gather, Worker *here) {
+    Subsz *all = CONTAINER_OF(gather, Subsz, gather);
+    if (all->is_listing && !add_some_subs(all, here->bus))
+        gather_visit_again(gather);
+    else
+        add_stats(all, here);
+}
+
+static int in_order(const void *a, const void *b) {
+    const Item *x = *(Item *const *)a, *y = *(Item *const *)b;
+    int order = x->account.ptr == y->account.ptr ? 0 : slice_compare(x->account, y->account);
+    order = order ? order : slice_compare(x->subject, y->subject);
+    order = order ? order : slice_compare(x->queue, y->queue);
+    order = order ? order : slice_compare(x->sid, y->sid);
+    return order ? order : (x->cid > y->cid) - (x->cid < y->cid);
+}
+
+/* Puts the lowest wanted (at least 1) of the items first, in order, and overwrites others. Most
+ * items of a long list cost one comparison, with the highest that is still wanted. */
+static void sort_lowest(Item **items, size_t count, size_t wanted) {
+    size_t kept = 0;
+    const Item *highest = NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (highest && in_order(&items[i], &highest) >= 0)
+            continue;
+        items[kept++] = items[i];
+        if (kept < 2 * wanted)
+            continue;
+        qsort(items, kept, sizeof(Item *), in_order);
+        kept = wanted;
+        highest = items[kept - 1];
+    }
+    qsort(items, kept, sizeof(Item *), in_order);
 }
 
 static void write_ratio(Buf *out, uint64_t part, uint64_t whole) {
@@ -99,18 +165,17 @@ static void finish(Gather *gather) {
     buf_printf(out, ",\"total\":%zu,\"offset\":%lld,\"limit\":%lld", total, (long long)all->offset,
                (long long)all->limit);
     if (total) {
-        qsort(all->items.at, total, sizeof all->items.at[0], by_text);
+        sort_lowest(all->items.at, total, to);
         buf_append_lit(out, ",\"subscriptions_list\":[");
         for (size_t i = from; i < to; i++) {
             if (i > from)
                 buf_append_char(out, ',');
-            buf_append(out, slice_of_text(all->items.at[i].json));
+            write_item(out, all->items.at[i]);
         }
         buf_append_char(out, ']');
     }
     buf_append_char(out, '}');
-    for (size_t i = 0; i < total; i++)
-        mem_free(all->items.at[i].json);
+    arena_free(all->arena);
     vec_done(&all->items);
     buf_done(&all->test);
     buf_done(&all->account);
@@ -135,6 +200,7 @@ void subsz_page(Page *page, void *cookie) {
     all->gather.visit = visit;
     all->gather.finish = finish;
     all->page = page;
+    all->arena = arena_new_small();
     all->facts = cookie;
     all->is_listing = is_listing;
     all->offset = offset < 0 ? 0 : offset;

@@ -43,6 +43,10 @@ world_lib = static_library(
   include_directories: test_inc,
   dependencies: [jetstream_dep, cmocka],
 )
+own_wraps = {
+  'jsz_test': ['-Wl,--wrap=consumer_info_write'],
+  'turns_test': ['-Wl,--wrap=mem_free'],
+}
 foreach source : world_tests
   name = fs.stem(source)
   test(
@@ -53,8 +57,8 @@ foreach source : world_tests
       name == 'stream_blob_test' ? mutant_blob_table : [],
       include_directories: test_inc,
       link_whole: world_lib,
-      link_args: world_wraps + (name == 'turns_test' ? ['-Wl,--wrap=mem_free'] : []),
-      dependencies: [jetstream_dep, cmocka],
+      link_args: world_wraps + own_wraps.get(name, []),
+      dependencies: [name == 'jsz_test' ? monitor_dep : jetstream_dep, cmocka],
     ),
     suite: 'unit',
   )

@@ -16,6 +16,7 @@
 #include "base/slice.h"
 #include "front/client/client_cookies.h"
 #include "front/client/client_options.h"
+#include "front/client/sub_table.h"
 #include "io/conn_codec.h"
 #include "io/worker.h"
 #include "tls/tls_codec.h"
@@ -112,12 +113,11 @@ typedef struct ClientSubInfo {
     uint64_t msgs, max;
 } ClientSubInfo;
 
-/* On clients' worker. In no order. client may be asked by client_each_sub during the call. */
-void clients_each(Clients *clients,
-                  void (*each)(void *cookie, const ClientInfo *info, const Client *client),
-                  void *cookie);
-void client_each_sub(const Client *client, void (*each)(void *cookie, const ClientSubInfo *sub),
-                     void *cookie);
+/* On clients' worker. The cids for clients_find, in no order; how many. The caller frees them. */
+size_t clients_list(const Clients *clients, uint64_t **out_cids);
+/* Visits some hundred of its subscriptions. True: those were the last. */
+bool client_each_sub_part(const Client *client, SubCursor *cursor,
+                          void (*each)(void *cookie, const ClientSubInfo *sub), void *cookie);
 /* What the client has shown of itself. */
 void client_each_cert(const Client *client, void (*each)(void *cookie, const TlsPeerCert *cert),
                       void *cookie);

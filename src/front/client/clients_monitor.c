@@ -52,21 +52,16 @@ void client_info(const Client *client, ClientInfo *out) {
         add_token(client->user->token, out);
 }
 
-void clients_each(Clients *clients,
-                  void (*each)(void *cookie, const ClientInfo *info, const Client *client),
-                  void *cookie) {
+size_t clients_list(const Clients *clients, uint64_t **out_cids) {
     ASSERT_HOME(clients);
-    uint64_t cid;
-    void *at;
+    uint64_t *cids = mem_alloc((clients->by_cid.len + 1) * sizeof *cids);
+    size_t count = 0;
+    void *client;
 
-    for (size_t i = 0; map64_next(&clients->by_cid, &i, &cid, &at);) {
-        const Client *client = at;
-        ClientInfo info;
-        if (!client_is_open(client))
-            continue;
-        client_info(client, &info);
-        each(cookie, &info, client);
-    }
+    for (size_t i = 0; map64_next(&clients->by_cid, &i, &cids[count], &client);)
+        count++;
+    *out_cids = cids;
+    return count;
 }
 
 void client_each_cert(const Client *client, void (*each)(void *cookie, const TlsPeerCert *cert),
@@ -74,14 +69,20 @@ void client_each_cert(const Client *client, void (*each)(void *cookie, const Tls
     tls_each_peer_cert(client->conn.codec, each, cookie);
 }
 
-void client_each_sub(const Client *client, void (*each)(void *cookie, const ClientSubInfo *sub),
-                     void *cookie) {
-    const Sub *sub;
-    for (uint32_t i = 0; (sub = sub_table_next(&client->subs, &i));) {
-        ClientSubInfo info = {sub_subject(sub), sub_queue(sub), sub_sid(sub), sub->delivered,
-                              sub->max};
-        each(cookie, &info);
-    }
+typedef struct SubVisitor {
+    void (*each)(void *cookie, const ClientSubInfo *sub);
+    void *cookie;
+} SubVisitor;
+
+static void visit_sub(void *cookie, const Sub *sub) {
+    const SubVisitor *visitor = cookie;
+    ClientSubInfo info = {sub_subject(sub), sub_queue(sub), sub_sid(sub), sub->delivered, sub->max};
+    visitor->each(visitor->cookie, &info);
+}
+
+bool client_each_sub_part(const Client *client, SubCursor *cursor,
+                          void (*each)(void *cookie, const ClientSubInfo *sub), void *cookie) {
+    return sub_table_each_part(&client->subs, cursor, visit_sub, &(SubVisitor){each, cookie});
 }
 
 const Client *clients_find(const Clients *clients, uint64_t cid) {

@@ -12,12 +12,24 @@
 #include "proto/subject.h"
 #include "proto/timefmt.h"
 
+/* Work is counted in subscriptions; a connection's own fields count as several. */
+enum { WORK_PER_STEP = 2000, WORK_OF_ROW = 10 };
+
 typedef struct ConnRow {
     uint64_t cid, subs, pending, msgs_to, msgs_from, bytes_to, bytes_from, rtt;
     int64_t start, stop, last, uptime;
     char *reason; /* borrowed, static */
     char *json;
 } ConnRow;
+
+/* The row that is being written: the subscriptions of an open client may take many steps. */
+typedef struct Draft {
+    bool is_begun;
+    ConnRow row;
+    Buf json;
+    SubCursor cursor;
+    bool has_subs, matches;
+} Draft;
 
 typedef int Comparer(const void *a, const void *b);
 
@@ -32,42 +44,40 @@ typedef struct Connz {
     Comparer *compare;
     int64_t now;
     VEC(ConnRow) rows;
+    uint64_t *cids; /* of the worker that is being visited; NULL between workers */
+    size_t cid_count, cid_at;
+    Draft draft;
+    size_t work; /* of this step */
 } Connz;
 
-/* How a connection's subscriptions are walked: open and closed ones differ. */
-typedef struct SubWalk {
-    Connz *all;
-    const ClientInfo *info;
-    Buf *out;
-    bool is_first, matches;
-} SubWalk;
-
-static void write_sub(void *cookie, const ClientSubInfo *sub) {
-    SubWalk *walk = cookie;
-    if (!walk->is_first)
-        buf_append_char(walk->out, ',');
-    walk->is_first = false;
-    if (!walk->all->subs_detail) {
-        json_write_string(walk->out, sub->subject);
-        return;
-    }
-    buf_append_lit(walk->out, "{\"subject\":");
-    json_write_string(walk->out, sub->subject);
-    if (sub->queue.len) {
-        buf_append_lit(walk->out, ",\"qgroup\":");
-        json_write_string(walk->out, sub->queue);
-    }
-    buf_append_lit(walk->out, ",\"sid\":");
-    json_write_string(walk->out, sub->sid);
-    buf_printf(walk->out, ",\"msgs\":%llu", (unsigned long long)sub->msgs);
+static void write_sub(Buf *out, const ClientSubInfo *sub, uint64_t cid) {
+    buf_append_lit(out, "{\"subject\":");
+    json_write_string(out, sub->subject);
+    json_add_text_unless_empty(out, "qgroup", sub->queue);
+    json_add_text(out, "sid", sub->sid);
+    json_add_u64(out, "msgs", sub->msgs);
     if (sub->max)
-        buf_printf(walk->out, ",\"max\":%llu", (unsigned long long)sub->max);
-    buf_printf(walk->out, ",\"cid\":%llu}", (unsigned long long)walk->info->cid);
+        json_add_u64(out, "max", sub->max);
+    json_add_u64(out, "cid", cid);
+    buf_append_char(out, '}');
 }
 
-static void match_sub(void *cookie, const ClientSubInfo *sub) {
-    SubWalk *walk = cookie;
-    walk->matches |= subject_overlaps(sub->subject, buf_slice(&walk->all->filter_subject));
+static void add_sub(void *cookie, const ClientSubInfo *sub) {
+    Connz *all = cookie;
+    Draft *draft = &all->draft;
+    all->work++;
+    if (!draft->matches)
+        draft->matches = subject_overlaps(sub->subject, buf_slice(&all->filter_subject));
+    if (!all->subs)
+        return;
+    buf_append(&draft->json, draft->has_subs    ? LIT(",")
+                             : all->subs_detail ? LIT(",\"subscriptions_list_detail\":[")
+                                                : LIT(",\"subscriptions_list\":["));
+    draft->has_subs = true;
+    if (all->subs_detail)
+        write_sub(&draft->json, sub, draft->row.cid);
+    else
+        json_write_string(&draft->json, sub->subject);
 }
 
 static void write_span(Buf *out, const char *name, int64_t ns) {
@@ -153,43 +163,19 @@ static void write_conn(const Connz *all, Buf *out, const ClientInfo *info, const
     }
 }
 
-typedef void SubEach(const void *of, void (*each)(void *cookie, const ClientSubInfo *sub),
-                     void *cookie);
-
-static void add_row(Connz *all, const ClientInfo *info, const Client *client, const void *of,
-                    SubEach *each_sub) {
+/* False: the request leaves that connection out. */
+static bool begin_row(Connz *all, const ClientInfo *info, const Client *client) {
     bool is_of_user = all->user.len == 0 || slice_equal(info->user, buf_slice(&all->user));
     bool is_of_account =
         all->account.len == 0 || slice_equal(info->account, buf_slice(&all->account));
     if (all->mqtt_id.len && !slice_equal(info->mqtt_id, buf_slice(&all->mqtt_id)))
-        return;
+        return false;
     if (all->cid ? info->cid != all->cid : !is_of_user || !is_of_account)
-        return;
-    Buf out = {0};
-    SubWalk walk = {.all = all, .info = info, .out = &out, .is_first = true};
-    if (all->filter_subject.len) {
-        each_sub(of, match_sub, &walk);
-        if (!walk.matches)
-            return;
-    }
-    write_conn(all, &out, info, client);
-    if (all->subs && info->subscriptions) {
-        buf_append(&out, all->subs_detail ? LIT(",\"subscriptions_list_detail\":[")
-                                          : LIT(",\"subscriptions_list\":["));
-        each_sub(of, write_sub, &walk);
-        buf_append_char(&out, ']');
-    }
-    if (all->auth && !(info->stop_ns && is_global(info)))
-        json_add_text_unless_empty(&out, "name_tag", info->account_name);
-    if (all->auth && info->tag_count)
-        json_add_list(&out, "tags", info->tags, info->tag_count);
-    json_add_text_unless_empty(&out, "mqtt_client", info->mqtt_id);
-    if (info->proxy.len)
-        json_add_map(&out, "proxy", (Slice[]){LIT("key"), info->proxy}, 2);
-    buf_append_char(&out, '}');
-    (void)buf_text(&out);
-    vec_push(&all->rows,
-             ((ConnRow){.cid = info->cid,
+        return false;
+    all->draft =
+        (Draft){.is_begun = true,
+                .matches = all->filter_subject.len == 0,
+                .row = {.cid = info->cid,
                         .subs = info->subscriptions,
                         .pending = info->pending_bytes,
                         .msgs_to = info->out_msgs,
@@ -201,41 +187,72 @@ static void add_row(Connz *all, const ClientInfo *info, const Client *client, co
                         .stop = info->stop_ns,
                         .last = info->last_activity_ns,
                         .uptime = (info->stop_ns ? info->stop_ns : all->now) - info->start_ns,
-                        .reason = (char *)(uintptr_t)info->reason,
-                        .json = out.ptr}));
+                        .reason = (char *)(uintptr_t)info->reason}};
+    write_conn(all, &all->draft.json, info, client);
+    return true;
 }
 
-static void open_subs(const void *of, void (*each)(void *cookie, const ClientSubInfo *sub),
-                      void *cookie) {
-    client_each_sub(of, each, cookie);
+static bool row_wants_subs(const Connz *all) {
+    return all->subs || !all->draft.matches;
 }
 
-static void closed_subs(const void *of, void (*each)(void *cookie, const ClientSubInfo *sub),
-                        void *cookie) {
-    closed_client_each_sub(of, each, cookie);
+static void drop_row(Connz *all) {
+    buf_done(&all->draft.json);
+    all->draft = (Draft){0};
 }
 
-static void add_open(void *cookie, const ClientInfo *info, const Client *client) {
-    add_row(cookie, info, client, client, open_subs);
+static void end_row(Connz *all, const ClientInfo *info) {
+    Draft *draft = &all->draft;
+    Buf *out = &draft->json;
+    if (!draft->matches) {
+        drop_row(all);
+        return;
+    }
+    if (draft->has_subs)
+        buf_append_char(out, ']');
+    if (all->auth && !(info->stop_ns && is_global(info)))
+        json_add_text_unless_empty(out, "name_tag", info->account_name);
+    if (all->auth && info->tag_count)
+        json_add_list(out, "tags", info->tags, info->tag_count);
+    json_add_text_unless_empty(out, "mqtt_client", info->mqtt_id);
+    if (info->proxy.len)
+        json_add_map(out, "proxy", (Slice[]){LIT("key"), info->proxy}, 2);
+    buf_append_char(out, '}');
+    (void)buf_text(out);
+    draft->row.json = out->ptr;
+    vec_push(&all->rows, draft->row);
+    *draft = (Draft){0};
+}
+
+/* False: the step is over before the row. client: NULL when it has gone since the first step. */
+static bool add_open(Connz *all, const Client *client) {
+    ClientInfo info;
+    all->work += WORK_OF_ROW;
+    if (!client) {
+        drop_row(all);
+        return true;
+    }
+    client_info(client, &info);
+    if (!all->draft.is_begun && !begin_row(all, &info, client))
+        return true;
+    while (row_wants_subs(all) && !client_each_sub_part(client, &all->draft.cursor, add_sub, all))
+        if (all->work >= WORK_PER_STEP)
+            return false;
+    end_row(all, &info);
+    return true;
 }
 
 static void add_closed(void *cookie, const ClientInfo *info, const ClosedClient *closed) {
-    add_row(cookie, info, NULL, closed, closed_subs);
+    Connz *all = cookie;
+    if (!begin_row(all, info, NULL))
+        return;
+    if (row_wants_subs(all))
+        closed_client_each_sub(closed, add_sub, all);
+    end_row(all, info);
 }
 
-typedef struct LeafSubWalk {
-    void (*each)(void *cookie, const ClientSubInfo *sub);
-    void *cookie;
-} LeafSubWalk;
-
-static void on_leaf_sub(void *cookie, Slice subject) {
-    const LeafSubWalk *walk = cookie;
-    walk->each(walk->cookie, &(ClientSubInfo){.subject = subject, .sid = subject});
-}
-
-static void leaf_subs(const void *of, void (*each)(void *cookie, const ClientSubInfo *sub),
-                      void *cookie) {
-    leaf_each_sub(of, on_leaf_sub, &(LeafSubWalk){each, cookie});
+static void add_leaf_sub(void *cookie, Slice subject) {
+    add_sub(cookie, &(ClientSubInfo){.subject = subject, .sid = subject});
 }
 
 /* A leafnode keeps no time of its last message: it is shown as active now. */
@@ -258,14 +275,38 @@ static void add_leaf(void *cookie, const LeafInfo *leaf, const LeafConn *conn) {
                              .user = leaf->user,
                              .account = leaf->account,
                              .account_index = leaf->account_index};
-    add_row(all, &info, NULL, conn, leaf_subs);
+    if (!begin_row(all, &info, NULL))
+        return;
+    if (row_wants_subs(all))
+        leaf_each_sub(conn, add_leaf_sub, all);
+    end_row(all, &info);
+}
+
+static void list_cids(Connz *all, const Clients *clients) {
+    all->cid_at = 0;
+    all->cid_count = 1;
+    if (all->cid)
+        all->cids = (uint64_t *)(void *)mem_copy(&all->cid, sizeof all->cid);
+    else
+        all->cid_count = clients_list(clients, &all->cids);
 }
 
 static void visit(Gather *gather, Worker *here) {
     Connz *all = CONTAINER_OF(gather, Connz, gather);
-    if (all->wants_open)
-        clients_each(here->clients, add_open, all);
-    if (all->wants_open && here->leafnodes)
+    if (!all->wants_open)
+        return;
+    if (!all->cids)
+        list_cids(all, here->clients);
+    for (all->work = 0; all->cid_at < all->cid_count; all->cid_at++) {
+        if (all->work >= WORK_PER_STEP ||
+            !add_open(all, clients_find(here->clients, all->cids[all->cid_at]))) {
+            gather_visit_again(gather);
+            return;
+        }
+    }
+    mem_free(all->cids);
+    all->cids = NULL;
+    if (here->leafnodes)
         leafnodes_each(here->leafnodes, add_leaf, all);
 }
 

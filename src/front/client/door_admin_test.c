@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/mem.h"
 #include "front/client/door_rig.h"
 #include "io/clock.h"
 
@@ -238,13 +239,17 @@ static void see_sub(void *cookie, const ClientSubInfo *sub) {
              SLICE_ARG(sub->queue), SLICE_ARG(sub->sid), (int)sub->msgs);
 }
 
-static void see(void *cookie, const ClientInfo *info, const Client *client) {
-    Seen *seen = cookie;
-    seen->count++;
-    seen->info = *info;
-    snprintf(seen->name, sizeof seen->name, "%.*s/%.*s", SLICE_ARG(info->name),
-             SLICE_ARG(info->account));
-    client_each_sub(client, see_sub, cookie);
+static void see_open(Seen *seen, const Clients *clients) {
+    uint64_t *cids;
+    for (size_t left = clients_list(clients, &cids); left > 0; left--) {
+        const Client *client = clients_find(clients, cids[left - 1]);
+        seen->count++;
+        client_info(client, &seen->info);
+        snprintf(seen->name, sizeof seen->name, "%.*s/%.*s", SLICE_ARG(seen->info.name),
+                 SLICE_ARG(seen->info.account));
+        assert_true(client_each_sub_part(client, &(SubCursor){0}, see_sub, seen));
+    }
+    mem_free(cids);
 }
 
 static void see_closed(void *cookie, const ClientInfo *info, const ClosedClient *closed) {
@@ -269,7 +274,7 @@ static void monitoring_sees_open_and_closed_clients(void **state) {
 
     Seen seen = {0};
     for (int i = 0; i < RIG_WORKERS; i++)
-        clients_each(rig.all[i]->clients, see, &seen);
+        see_open(&seen, rig.all[i]->clients);
     assert_int_equal(seen.count, 1);
     assert_int_equal(seen.info.cid, 1);
     assert_string_equal(seen.name, "n/$G");

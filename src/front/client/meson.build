@@ -47,3 +47,7 @@ door_tests = [
 foreach name : door_tests
   test(name, executable(name, name + '.c', 'door_rig.c', dependencies: [client_dep, cmocka]), suite: 'unit')
 endforeach
+test('listing_test', executable('listing_test', 'listing_test.c', 'door_rig.c',
+  include_directories: include_directories('../../../tests'),
+  link_args: ['-Wl,--wrap=subject_matches', '-Wl,--wrap=json_write_string', '-Wl,--wrap=worker_post'],
+  dependencies: [client_dep, cmocka]), suite: 'unit')

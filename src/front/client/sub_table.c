@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
-enum { CAP_MIN = 4, PREFETCH_AHEAD = 16 };
+enum { CAP_MIN = 4, PREFETCH_AHEAD = 16, PART_CLASSES = 256 };
 
 void sub_table_done(SubTable *table) {
     mem_free(table->slots);
@@ -83,4 +83,26 @@ Sub *sub_table_next(const SubTable *table, uint32_t *at) {
 
 void sub_table_skip(SubTable *table, uint32_t at) {
     table->slots[at - 1] = NULL;
+}
+
+/* A table that has grown meanwhile has each class in several stretches. In one that has shrunk,
+ * classes share their homes. */
+bool sub_table_each_part(const SubTable *table, SubCursor *cursor,
+                         void (*each)(void *cookie, const Sub *sub), void *cookie) {
+    if (table->len == 0)
+        return true;
+    if (cursor->classes == 0)
+        cursor->classes = table->cap < PART_CLASSES ? PART_CLASSES : table->cap;
+    uint32_t mask = table->cap - 1, wide_mask = mask | (cursor->classes - 1);
+    for (uint32_t first = cursor->at; first <= wide_mask; first += cursor->classes) {
+        for (uint32_t i = 0; i < table->cap; i++) {
+            const Sub *sub = table->slots[(first + i) & mask];
+            if (!sub && i >= PART_CLASSES)
+                break;
+            if (sub && ((uint32_t)hash_slice(sub_sid(sub)) & wide_mask) - first < PART_CLASSES)
+                each(cookie, sub);
+        }
+    }
+    cursor->at += PART_CLASSES;
+    return cursor->at == cursor->classes;
 }

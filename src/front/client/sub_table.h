@@ -27,3 +27,12 @@ Sub *sub_table_next(const SubTable *table, uint32_t *at);
 /* Later walks pass over what sub_table_next has just given. Only walks and sub_table_done may
  * follow. */
 void sub_table_skip(SubTable *table, uint32_t at);
+
+/* A walk in parts, between which the table may change: a sub that stays comes exactly once. The
+ * hashes fall into classes by their low bits, and a part is a range of classes. */
+typedef struct SubCursor {
+    uint32_t classes, at; /* zero-initialised is the start */
+} SubCursor;
+/* Visits some hundred subs. True: that was the last part. */
+bool sub_table_each_part(const SubTable *table, SubCursor *cursor,
+                         void (*each)(void *cookie, const Sub *sub), void *cookie);

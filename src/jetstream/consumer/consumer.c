@@ -174,6 +174,7 @@ Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
     set->direct_count += config->direct;
     if (!config->direct)
         consumer_set_note_shown(set, consumer);
+    consumer_set_order_if_large(set);
     if (consumer->ack_policy == ACK_NONE &&
         (consumer->is_logged || set->stream->config->retention != RETENTION_LIMITS))
         consumer_need_delta(consumer);

@@ -147,7 +147,7 @@ struct ConsumerSet {
     List behind; /* consumers with something undelivered, pending or given up, and quiet ones that
                     nobody has looked at since */
     size_t lagging_count, outside_filters_count;
-    NameOrder order; /* without direct ones; kept from the first page on */
+    NameOrder order; /* without direct ones; kept from the first page on, or once it is large */
     bool is_ordered;
     FilterIndex index;
     Map64 options;       /* hash -> ConsumerOptions */
@@ -251,6 +251,8 @@ uint64_t consumer_first_needed(const Consumer *consumer);
 /* One comes that pages show, or goes. */
 void consumer_set_note_shown(ConsumerSet *set, Consumer *consumer);
 void consumer_set_note_hidden(ConsumerSet *set, const Consumer *consumer);
+/* A large set keeps its order before anybody asks, as sorting it at once would take too long. */
+void consumer_set_order_if_large(ConsumerSet *set);
 Acks *consumer_need_acks(Consumer *consumer);
 /* Frees memory; later when the consumer is sending from it. */
 void consumer_retire(Consumer *consumer, void *memory);

@@ -134,6 +134,18 @@ static void make_order(ConsumerSet *set) {
             name_order_add(&set->order, set->all.at[i]);
 }
 
+void consumer_set_order_if_large(ConsumerSet *set) {
+    enum { UNORDERED_MAX = 1024 };
+    if (!set->is_ordered && set->all.len > UNORDERED_MAX)
+        make_order(set);
+}
+
+size_t consumer_set_place_after(ConsumerSet *set, Slice name) {
+    if (!set->is_ordered)
+        make_order(set);
+    return name_order_place_after(&set->order, name);
+}
+
 size_t consumer_set_page(ConsumerSet *set, size_t from, size_t max, Consumer ***out_consumers) {
     size_t count = consumer_set_visible_count(set);
     if (!set->is_ordered)

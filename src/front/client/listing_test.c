@@ -1,0 +1,185 @@
+/* /subsz and /connz list very many subscriptions in steps, whatever changes between the steps. The
+ * tests count texts written and subjects compared, so the speed of the machine does not matter. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "front/client/connz.h"
+#include "front/client/door_rig.h"
+#include "proto/json.h"
+#include "proto/subject.h"
+#include "rig/wrap.h"
+
+enum { SUBS = 12000, MOST_PER_TURN = 3000 };
+
+static uint64_t work;
+
+WRAP(bool, subject_matches, Slice pattern, Slice literal) {
+    work++;
+    return __real_subject_matches(pattern, literal);
+}
+
+WRAP(void, json_write_string, Buf *out, Slice text) {
+    work++;
+    __real_json_write_string(out, text);
+}
+
+static DoorRig rig;
+static Peer *peer;
+static Pages *pages;
+static Page page;
+static bool is_done;
+
+/* Odd numbers subscribe to patterns. */
+static void change_subs(bool adds, unsigned from, unsigned to) {
+    Buf lines = {0};
+    for (unsigned i = from; i < to; i++) {
+        if (adds)
+            buf_printf(&lines, "SUB s.%05u.%c %u\r\n", i, i % 2 ? '*' : 'x', i);
+        else
+            buf_printf(&lines, "UNSUB %u\r\n", i);
+    }
+    peer_send(peer, buf_text(&lines));
+    peer_expect_before_pong(peer, "");
+    buf_done(&lines);
+}
+
+static int set_up(void **state) {
+    static const MonitorFacts facts = {.server_id = LIT("ID")};
+    rig_prepare(&rig);
+    rig_open(&rig);
+    pages = pages_new();
+    monitor_add_pages(pages, &facts);
+    connz_add_page(pages, &facts);
+    peer = peer_open(&rig, NULL);
+    peer_send(peer, "CONNECT {\"verbose\":false}\r\n");
+    change_subs(true, 0, SUBS);
+    return 0;
+}
+
+static int tear_down(void **state) {
+    peer_close(peer);
+    rig_close(&rig);
+    pages_free(pages);
+    buf_done(&page.body);
+    return 0;
+}
+
+static void on_done(Page *done) {
+    is_done = true;
+}
+
+static void ask(const char *path, const char *query) {
+    buf_done(&page.body);
+    page = (Page){.home = rig.all[RIG_WORKERS], .query = slice_of_text(query), .done = on_done};
+    is_done = false;
+    assert_true(pages_serve(pages, slice_of_text(path), &page));
+}
+
+static const char *answer(void) {
+    while (!is_done) {
+        for (unsigned i = 0; i < RIG_WORKERS; i++) {
+            work = 0;
+            worker_turn(rig.all[i], false);
+            assert_in_range(work, 0, MOST_PER_TURN);
+        }
+        worker_turn(rig.all[RIG_WORKERS], false);
+    }
+    return buf_text(&page.body);
+}
+
+/* The subjects below that number are listed once, and no other is listed twice. */
+static void expect_once_below(const char *text, unsigned number) {
+    uint8_t seen[SUBS] = {0};
+    for (; *text; text++) {
+        unsigned long i = strncmp(text, "\"s.", 3) ? SUBS : strtoul(text + 3, NULL, 10);
+        if (i < SUBS)
+            assert_int_equal(seen[i]++, 0);
+    }
+    for (unsigned i = 0; i < number; i++)
+        assert_int_equal(seen[i], 1);
+}
+
+static void subsz_goes_in_steps(void **state) {
+    ask("/subsz", "subs=1&test=s.00007.x");
+    assert_non_null(strstr(answer(), "\"total\":1,"));
+    ask("/subsz", "subs=1&limit=100000");
+    expect_once_below(answer(), SUBS);
+}
+
+static void a_page_of_subsz_is_in_order(void **state) {
+    ask("/subsz", "subs=1&offset=100&limit=50");
+    const char *text = answer();
+    for (unsigned i = 100; i < 150; i++) {
+        assert_non_null(text = strstr(text, "\"s."));
+        assert_int_equal(strtoul(text += 3, NULL, 10), i);
+    }
+    assert_null(strstr(text, "\"s."));
+}
+
+static void connz_goes_in_steps(void **state) {
+    ask("/connz", "subs=1");
+    expect_once_below(answer(), SUBS);
+    ask("/connz", "filter_subject=s.00007.y");
+    assert_non_null(strstr(answer(), "\"total\":1,"));
+    ask("/connz", "filter_subject=s.00008.y");
+    assert_non_null(strstr(answer(), "\"total\":0,"));
+}
+
+/* The test keeps the listing's mail for a while, so that much can change between two steps. */
+static Mail *held;
+static Worker *held_for;
+static bool holds;
+
+WRAP(void, worker_post, Worker *from, Worker *to, Mail *mail) {
+    if (holds && from == to) {
+        holds = false;
+        held = mail;
+        held_for = to;
+    } else {
+        __real_worker_post(from, to, mail);
+    }
+}
+
+static void hold_after_first_step(void) {
+    holds = true;
+    RIG_UNTIL(&rig, !holds);
+}
+
+static void tables_may_grow_and_shrink_between_steps(void **state) {
+    enum { STAYING = 300 };
+    for (unsigned way = 0; way < 4; way++) {
+        bool grows = way >= 2;
+        ask(way % 2 ? "/connz" : "/subsz", "subs=1&limit=100000");
+        hold_after_first_step();
+        change_subs(grows, grows ? SUBS : STAYING, grows ? SUBS * 5 / 2 : SUBS);
+        worker_post_now(held_for, held);
+        RIG_UNTIL(&rig, is_done);
+        expect_once_below(answer(), grows ? SUBS : STAYING);
+        change_subs(!grows, grows ? SUBS : STAYING, grows ? SUBS * 5 / 2 : SUBS);
+    }
+}
+
+static void a_client_may_go_between_steps(void **state) {
+    ask("/connz", "subs=detail");
+    hold_after_first_step();
+    peer_close(peer);
+    RIG_UNTIL(&rig, rig_stats(&rig).open == 0);
+    worker_post_now(held_for, held);
+    assert_non_null(strstr(answer(), "\"connections\":[]}"));
+    peer = peer_open(&rig, NULL);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(subsz_goes_in_steps),           TEST(a_page_of_subsz_is_in_order),
+        TEST(connz_goes_in_steps),           TEST(tables_may_grow_and_shrink_between_steps),
+        TEST(a_client_may_go_between_steps),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
