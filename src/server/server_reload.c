@@ -60,6 +60,7 @@ void server_send_accounts(Server *server) {
         worker_post(server->main, server->all[i], &news->mail);
     }
     server_limit_all_leafnodes(server);
+    worker_fence(server->main); /* every worker has it before any answers that it is done */
 }
 
 static void log_lines(LogLevel level, const char *event, Buf *lines) {
