@@ -78,6 +78,16 @@ static void numbers_and_flags_may_stand_in_quotes(void **state) {
     options_free(options);
 }
 
+static void a_websocket_handshake_may_be_given_in_seconds(void **state) {
+    Buf errors = {0}, warnings = {0};
+    Options *options = NULL;
+    const char *text = "websocket { port: 8080, no_tls: true, handshake_timeout: 3 }";
+    assert_int_equal(load(text, NULL, NULL, &errors, &warnings, &options), OK);
+    assert_int_equal(warnings.len, 0);
+    assert_int_equal(options->websocket.handshake_timeout_ns, INT64_C(3000000000));
+    options_free(options);
+}
+
 static void values_that_look_otherwise_than_they_are_are_noted(void **state) {
     static const char *const cases[][2] = {
         {"server_name: caf\xE9", "f.conf:1:1: \"server_name\" holds bytes that are no UTF-8"},
@@ -885,6 +895,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_configured_gives_the_defaults),
         cmocka_unit_test(numbers_and_flags_may_stand_in_quotes),
+        cmocka_unit_test(a_websocket_handshake_may_be_given_in_seconds),
         cmocka_unit_test(values_that_look_otherwise_than_they_are_are_noted),
         cmocka_unit_test(scrubbing_is_set_in_several_ways),
         cmocka_unit_test(storing_equal_payloads_once_can_be_switched_off),

@@ -4,7 +4,7 @@
 #define ROW(name, kind, member, field)                                                             \
     { name, DIRECTIVE_##kind, offsetof(WebSocketServerOptions, member), 0, 0, NULL, field, 0 }
 
-static DirectiveHandler read_listen, read_headers;
+static DirectiveHandler read_listen, read_headers, read_seconds;
 
 static const Directive rows[] = {
     {"listen", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(WebSocketServerOptions, host), 0, 0,
@@ -17,7 +17,9 @@ static const Directive rows[] = {
     ROW("same_origin", BOOL, is_same_origin, "Websocket.SameOrigin"),
     ROW("allowed_origins|allowed_origin|allow_origins|allow_origin|origins|origin", TEXTS,
         allowed_origins, "Websocket.AllowedOrigins"),
-    ROW("handshake_timeout", DURATION, handshake_timeout_ns, "Websocket.HandshakeTimeout"),
+    {"handshake_timeout", DIRECTIVE_WHAT_HANDLER_SAYS,
+     offsetof(WebSocketServerOptions, handshake_timeout_ns), 0, 0, read_seconds,
+     "Websocket.HandshakeTimeout", DIRECTIVE_DURATION},
     ROW("compress|compression", BOOL, is_compressed, "Websocket.Compression"),
     {"headers", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(WebSocketServerOptions, headers), 0, 0,
      read_headers, "Websocket.Headers", DIRECTIVE_TEXTS},
@@ -35,6 +37,13 @@ static const Directive rows[] = {
 
 DirectiveTable options_websocket_table(void) {
     return DIRECTIVE_TABLE(rows);
+}
+
+/* A duration, or a number of seconds without the warning that other durations get for it. */
+static void read_seconds(OptionsReader *reader, const ConfValue *value, void *target) {
+    if (value->type != CONF_INT || value->factored.len ||
+        __builtin_mul_overflow(value->integer, INT64_C(1000000000), (int64_t *)target))
+        (void)reader_duration(reader, value, true, target);
 }
 
 static void read_listen(OptionsReader *reader, const ConfValue *value, void *target) {
