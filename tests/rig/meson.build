@@ -45,7 +45,7 @@ world_lib = static_library(
 )
 own_wraps = {
   'jsz_test': ['-Wl,--wrap=consumer_info_write'],
-  'turns_test': ['-Wl,--wrap=mem_free'],
+  'turns_test': ['-Wl,--wrap=mem_free,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject'],
 }
 foreach source : world_tests
   name = fs.stem(source)

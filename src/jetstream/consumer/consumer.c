@@ -1,5 +1,7 @@
 #include "jetstream/consumer/consumer.h"
 
+#include "jetstream/consumer/initial_list.h"
+
 #include "base/limits.h"
 #include "base/log.h"
 #include "io/clock.h"
@@ -88,14 +90,20 @@ static void initial_build(Consumer *consumer) {
 }
 
 /* With one message per subject at most, the last of each subject are all there are. */
-static uint64_t start_at_last_per_subject(Consumer *consumer) {
+static uint64_t start_at_last_per_subject(Consumer *consumer, InitialList *list) {
     Stream *stream = consumer_stream(consumer);
     if (stream->config->max_msgs_per_subject == 1)
         return stream->state.first_seq;
-    consumer->initial_upto = stream->state.last_seq;
-    initial_build(consumer);
+    if (list) {
+        consumer->initial = initial_list_take(list, &consumer->initial_upto);
+        if (stream->state.damaged)
+            leave_out_damaged(stream, consumer->initial);
+    } else {
+        consumer->initial_upto = stream->state.last_seq;
+        initial_build(consumer);
+    }
     Initial *initial = consumer->initial;
-    uint64_t start = initial->len ? initial->seqs[0] : stream->state.last_seq + 1;
+    uint64_t start = initial->len ? initial->seqs[0] : consumer->initial_upto + 1;
     consumer->is_initial = initial->len > 0;
     if (!consumer->is_initial || !consumer->set->is_started)
         initial_free(consumer);
@@ -107,7 +115,7 @@ static uint64_t first_match(Stream *stream, const Filters *filters, uint64_t fro
     return seq ? seq : from;
 }
 
-static uint64_t start_sequence(Consumer *consumer) {
+static uint64_t start_sequence(Consumer *consumer, InitialList *list) {
     Stream *stream = consumer_stream(consumer);
     const ConsumerConfig *config = consumer_config(consumer);
     Filters filters = consumer_filters(consumer);
@@ -121,15 +129,15 @@ static uint64_t start_sequence(Consumer *consumer) {
     case DELIVER_BY_START_TIME:
         return first_match(stream, &filters, stream_seq_at_time(stream, config->opt_start_time_ns));
     case DELIVER_LAST_PER_SUBJECT:
-        return start_at_last_per_subject(consumer);
+        return start_at_last_per_subject(consumer, list);
     case DELIVER_ALL:
         break;
     }
     return stream->state.first_seq;
 }
 
-static void place_at_start(Consumer *consumer) {
-    uint64_t start = start_sequence(consumer);
+static void place_at_start(Consumer *consumer, InitialList *list) {
+    uint64_t start = start_sequence(consumer, list);
     if (start < consumer_stream(consumer)->state.first_seq)
         start = consumer_stream(consumer)->state.first_seq;
     if (start == 0)
@@ -165,7 +173,7 @@ Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
     consumer->options = consumer_options_take(&set->options, config);
     consumer->filters = consumer_filters_new(config);
     make_parts(consumer, config);
-    place_at_start(consumer);
+    place_at_start(consumer, creation->initial);
     index_filters(consumer);
     consumer->set_at = (uint32_t)set->all.len;
     consumer->saved_in = set->save_round; /* what is being saved knows nothing of it */

@@ -51,6 +51,7 @@ typedef struct Initial {
     uint64_t *seqs; /* ascending */
     size_t at, len;
 } Initial;
+typedef struct InitialList InitialList;
 
 /* Rate limit and replay with the original gaps. */
 typedef struct Pacing {
@@ -144,6 +145,7 @@ struct ConsumerSet {
     Map creating;          /* name -> ConsumerDraft whose entry is on its way */
     FilterIndex in_flight; /* of a work queue: what those want; owners are Creating */
     List drafts;           /* ConsumerDraft that wait for those */
+    List initial_lists;    /* of drafts that wait for them */
     List behind; /* consumers with something undelivered, pending or given up, and quiet ones that
                     nobody has looked at since */
     size_t lagging_count, outside_filters_count;
@@ -211,6 +213,7 @@ typedef struct ConsumerCreation {
     Slice name;
     bool is_logged;
     int64_t created_ns;
+    InitialList *initial; /* whole, and emptied by the consumer; NULL = none was made */
 } ConsumerCreation;
 /* config is borrowed. At the start position that the config asks for. Not started. */
 Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,

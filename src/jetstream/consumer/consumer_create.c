@@ -10,6 +10,7 @@
 #include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_tier.h"
+#include "jetstream/consumer/initial_list.h"
 #include "proto/json.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
@@ -22,6 +23,7 @@ typedef struct ConsumerDraft {
     ConsumerConfig *config;
     ConsumerAction action;
     ApiCall *call;
+    InitialList *initial; /* NULL = it needs none */
     uint16_t name_len;
     char name[];
 } ConsumerDraft;
@@ -42,6 +44,7 @@ static Slice draft_name(const ConsumerDraft *draft) {
 }
 
 static void draft_free(ConsumerDraft *draft) {
+    initial_list_free(draft->initial);
     consumer_config_free(draft->config);
     mem_free(draft);
 }
@@ -276,7 +279,7 @@ static void put_new(ConsumerSet *set, ConsumerDraft *draft) {
     }
     set_threshold(draft->config, draft->config->durable_name.len > 0);
     ConsumerCreation creation = {draft_name(draft), consumer_set_logs(set, draft->config),
-                                 clock_wall_ns()};
+                                 clock_wall_ns(), draft->initial};
     if (!creation.is_logged) {
         install(set, draft->config, &creation, draft->call);
     } else {
@@ -321,7 +324,10 @@ static bool must_wait(ConsumerSet *set, const ConsumerDraft *draft, const Consum
 /* Takes draft. */
 static void decide(ConsumerSet *set, ConsumerDraft *draft) {
     Consumer *existing = consumer_set_find(set, draft_name(draft));
-    if (must_wait(set, draft, existing))
+    if (!existing && !draft->initial)
+        draft->initial = initial_list_begin(set, draft->config);
+    if (must_wait(set, draft, existing) ||
+        (draft->initial && !initial_list_is_whole(draft->initial)))
         list_push_back(&set->drafts, &draft->link);
     else if (existing)
         put_existing(set, existing, draft);
@@ -507,7 +513,8 @@ static void apply_put(ConsumerSet *set, Slice name, const Put *put, ApiCall *cal
                       bool is_recovery) {
     Consumer *consumer = consumer_set_find(set, name);
     if (put->kind == PUT_CREATE) {
-        ConsumerCreation creation = {name, consumer_set_logs(set, put->config), put->created_ns};
+        ConsumerCreation creation = {name, consumer_set_logs(set, put->config), put->created_ns,
+                                     NULL};
         if (consumer == NULL && (creation.is_logged || !is_recovery))
             install(set, put->config, &creation, call);
         else if (call && consumer)

@@ -5,6 +5,7 @@
 #include "io/chore.h"
 #include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
@@ -30,6 +31,7 @@ ConsumerSet *consumer_set_new(Stream *stream) {
     set->stream = stream;
     list_init(&set->behind);
     list_init(&set->drafts);
+    list_init(&set->initial_lists);
     task_init(&set->sweep, run_sweep);
     return set;
 }
@@ -298,6 +300,8 @@ static bool pass_removed_to_node(void *cookie, FilterNode *node) {
 /* To those that are behind, or to those whose filters cover the subject: whichever are fewer. */
 void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, bool has_advisory) {
     ASSERT_HOME(set);
+    if (!list_is_empty(&set->initial_lists))
+        initial_lists_on_removed(set, seq);
     if (list_is_empty(&set->behind))
         return;
     if (set->is_started)
@@ -350,6 +354,7 @@ void consumer_set_on_purged(ConsumerSet *set, Slice filter) {
 
 void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq) {
     ASSERT_HOME(set);
+    initial_lists_on_purged_all(set);
     if (set->is_started)
         consumer_set_note_time(set);
     for (size_t i = 0; i < set->all.len; i++)

@@ -336,7 +336,7 @@ static Status load_one(ConsumerSet *set, Slice *rest, int version, bool is_resto
         return OK;
     }
     Consumer *consumer =
-        consumer_new(set, config, &(ConsumerCreation){name, is_logged, (int64_t)created});
+        consumer_new(set, config, &(ConsumerCreation){name, is_logged, (int64_t)created, NULL});
     consumer_config_free(config);
     status = load_numbers(consumer, rest, version);
     if (status != OK && is_restore)

@@ -17,6 +17,7 @@ jetstream_sources += files(
   'consumer_set.c',
   'consumer_state.c',
   'consumer_timer.c',
+  'initial_list.c',
   'pacing.c',
   'pending.c',
   'priority.c',

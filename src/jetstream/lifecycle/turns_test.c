@@ -27,6 +27,24 @@ WRAP(void, mem_free, void *ptr) {
     __real_mem_free(ptr);
 }
 
+static uint64_t looks; /* at messages or subjects */
+
+WRAP(MsgSlot *, msg_scan_next_up, MsgScan *scan, uint64_t *out_seq) {
+    looks++;
+    return __real_msg_scan_next_up(scan, out_seq);
+}
+
+WRAP(size_t, stream_last_per_subject, Stream *stream, const Filters *filters, uint64_t upto,
+     uint64_t **out_seqs) {
+    size_t len = __real_stream_last_per_subject(stream, filters, upto, out_seqs);
+    looks += len;
+    return len;
+}
+
+static uint64_t count_looks(void) {
+    return looks;
+}
+
 static Stream *stream_here(void) {
     for (unsigned i = 0; i < WORLD_WORKERS; i++) {
         JetStream *js = world.all[i]->jetstream;
@@ -267,6 +285,62 @@ static void many_consumers_are_freed_in_steps(void **state) {
     }
 }
 
+enum { KEYS = 20000 }; /* the last messages of these begin at MESSAGES - KEYS + 1 */
+
+static void create_watcher(const char *name) {
+    create_consumer(name, ",\"mem_storage\":true,\"filter_subject\":\"s.>\","
+                          "\"deliver_policy\":\"last_per_subject\"");
+}
+
+static void expect_watcher(const char *name, uint64_t first, uint64_t pending) {
+    ConsumerStats stats;
+    Consumer *consumer = consumer_set_find(stream_here()->serving, slice_of_text(name));
+    assert_non_null(consumer);
+    consumer_stats(consumer, &stats);
+    assert_int_equal(stats.delivered_sseq + 1, first);
+    assert_int_equal(stats.pending, pending);
+}
+
+static void watchers_of_many_keys_start_in_steps(void **state) {
+    fill("", KEYS);
+    for (unsigned way = 0; way < 2; way++) {
+        create_watcher("a");
+        create_watcher("b");
+        (void)step_and_watch(count_looks, NULL);
+        expect_watcher("a", MESSAGES - KEYS + 1, KEYS);
+        expect_watcher("b", MESSAGES - KEYS + 1, KEYS);
+        (void)journal_want_checkpoint(world.all[0]->journal);
+        world_step(STEPS);
+        expect_after_restart(MESSAGES); /* then from the index file */
+    }
+}
+
+static void messages_may_come_and_go_while_a_watcher_starts(void **state) {
+    for (unsigned way = 0; way < 3; way++) {
+        fill(",\"storage\":\"memory\"", KEYS);
+        world.got_seen = world.got_count;
+        looks = 0;
+        create_watcher("a");
+        while (looks <= MESSAGES - KEYS)
+            world_step(1);
+        if (way == 0) {
+            world_tell("$JS.API.STREAM.MSG.DELETE.S", "_INBOX.x", "{\"seq\":10001}");
+            world_tell("$JS.API.STREAM.MSG.DELETE.S", "_INBOX.x", "{\"seq\":19999}");
+        } else {
+            world_tell(way == 1 ? "$JS.API.STREAM.PURGE.S" : "$JS.API.STREAM.DELETE.S", "_INBOX.x",
+                       "");
+        }
+        world_tell("s.09999", "", "newer");
+        world_step(STEPS);
+        assert_int_equal(world.got_count - world.got_seen, way == 0 ? 3 : 2);
+        if (way == 2)
+            break;
+        expect_watcher("a", way == 0 ? 10002 : MESSAGES + 1, way == 0 ? KEYS - 2 + 1 : 1);
+        world.got_seen = world.got_count;
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -279,6 +353,8 @@ int main(void) {
         TEST(a_stream_may_go_between_the_steps),
         TEST(all_messages_give_their_space_back_in_steps),
         TEST(many_consumers_are_freed_in_steps),
+        TEST(watchers_of_many_keys_start_in_steps),
+        TEST(messages_may_come_and_go_while_a_watcher_starts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

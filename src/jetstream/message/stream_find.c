@@ -384,6 +384,28 @@ size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint6
     return lasts.len;
 }
 
+size_t stream_some_lasts(const Stream *stream, uint64_t *at, uint64_t upto, size_t max,
+                         uint64_t *out_seqs) {
+    MsgScan scan;
+    const MsgSlot *slot;
+    uint64_t seq;
+    size_t len = 0;
+    msg_scan_up(&scan, stream->index, *at);
+    while ((slot = msg_scan_next_up(&scan, &seq)) && seq <= upto) {
+        if (max-- == 0) {
+            *at = seq;
+            return len;
+        }
+        if (!slot->subject)
+            continue;
+        uint64_t next = subject_chain_next(stream->index, seq, slot);
+        if (next == 0 || next > upto)
+            out_seqs[len++] = seq;
+    }
+    *at = 0;
+    return len;
+}
+
 void stream_subject_state(Stream *stream, Slice subject, SubjectState *out_state) {
     SubjectIndex *subjects = &stream->subjects;
     SubjectId id = subject_index_find(subjects, subject);

@@ -1,0 +1,119 @@
+#include "jetstream/consumer/initial_list.h"
+
+#include <stdlib.h>
+
+enum {
+    SLOTS_PER_STEP = 4096,
+    AT_ONCE_SUBJECTS = 16384,
+    /* The walk visits every message, so a longer history makes it too dear. */
+    MESSAGES_PER_SUBJECT_MAX = 16,
+};
+
+struct InitialList {
+    Link link; /* in set->initial_lists */
+    ConsumerSet *set;
+    Task task;
+    uint64_t upto;
+    uint64_t at; /* the next sequence to look at; 0 = the list is whole */
+    VEC(uint64_t) seqs;
+    VEC(bool) is_gone; /* parallel to seqs */
+    bool has_gone;
+};
+
+static void wake_first(ConsumerSet *set) {
+    LIST_FOR_EACH(link, &set->initial_lists) {
+        InitialList *list = CONTAINER_OF(link, InitialList, link);
+        if (list->at) {
+            worker_run_next_turn(set->home, &list->task);
+            return;
+        }
+    }
+}
+
+static void step(Task *task) {
+    InitialList *list = CONTAINER_OF(task, InitialList, task);
+    ConsumerSet *set = list->set;
+    vec_reserve(&list->seqs, SLOTS_PER_STEP);
+    list->seqs.len += stream_some_lasts(set->stream, &list->at, list->upto, SLOTS_PER_STEP,
+                                        list->seqs.at + list->seqs.len);
+    while (list->is_gone.len < list->seqs.len)
+        vec_push(&list->is_gone, false);
+    wake_first(set);
+    if (list->at)
+        return;
+    consumer_set_note_time(set);
+    consumer_set_run_drafts(set); /* may free list */
+}
+
+InitialList *initial_list_begin(ConsumerSet *set, const ConsumerConfig *config) {
+    Stream *stream = set->stream;
+    const StreamState *state = &stream->state;
+    if (config->deliver_policy != DELIVER_LAST_PER_SUBJECT ||
+        stream->config->max_msgs_per_subject == 1 ||
+        stream->config->retention != RETENTION_LIMITS || consumer_set_logs(set, config) ||
+        state->num_subjects <= AT_ONCE_SUBJECTS ||
+        state->messages / MESSAGES_PER_SUBJECT_MAX > state->num_subjects ||
+        !stream_covers_all(stream, &(Filters){config->filters, config->filter_count}))
+        return NULL;
+    InitialList *list = mem_alloc(sizeof *list);
+    *list = (InitialList){.set = set, .upto = state->last_seq, .at = state->first_seq};
+    vec_reserve(&list->seqs, state->num_subjects + SLOTS_PER_STEP);
+    task_init(&list->task, step);
+    list_push_back(&set->initial_lists, &list->link);
+    wake_first(set);
+    return list;
+}
+
+void initial_list_free(InitialList *list) {
+    if (list == NULL)
+        return;
+    list_remove(&list->link);
+    task_cancel(&list->task);
+    wake_first(list->set);
+    vec_done(&list->seqs);
+    vec_done(&list->is_gone);
+    mem_free(list);
+}
+
+bool initial_list_is_whole(const InitialList *list) {
+    return list->at == 0;
+}
+
+Initial *initial_list_take(InitialList *list, uint64_t *out_upto) {
+    ASSERT(initial_list_is_whole(list));
+    uint64_t *seqs = list->seqs.at;
+    size_t len = list->has_gone ? 0 : list->seqs.len;
+    for (size_t i = 0; list->has_gone && i < list->seqs.len; i++)
+        if (!list->is_gone.at[i])
+            seqs[len++] = seqs[i];
+    Initial *initial = mem_alloc(sizeof *initial);
+    *initial = (Initial){.seqs = seqs, .len = len};
+    list->seqs.at = NULL;
+    vec_done(&list->seqs);
+    *out_upto = list->upto;
+    return initial;
+}
+
+static int by_seq(const void *a, const void *b) {
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+void initial_lists_on_removed(ConsumerSet *set, uint64_t seq) {
+    LIST_FOR_EACH(link, &set->initial_lists) {
+        InitialList *list = CONTAINER_OF(link, InitialList, link);
+        const uint64_t *found =
+            list->seqs.len ? bsearch(&seq, list->seqs.at, list->seqs.len, sizeof seq, by_seq)
+                           : NULL;
+        if (found)
+            list->has_gone = list->is_gone.at[found - list->seqs.at] = true;
+    }
+}
+
+void initial_lists_on_purged_all(ConsumerSet *set) {
+    LIST_FOR_EACH(link, &set->initial_lists) {
+        InitialList *list = CONTAINER_OF(link, InitialList, link);
+        vec_clear(&list->seqs);
+        vec_clear(&list->is_gone);
+    }
+}
