@@ -37,8 +37,8 @@ void stream_blobs_save(Stream *stream, Buf *out) {
     const FreshBlob *fresh = &blobs->fresh;
     uint64_t seq;
     void *value;
-    bool has_fresh =
-        fresh->blob && fresh->index; /* a replica's note has no index, and no message */
+    /* A replica's note has no index, and no message follows it. */
+    bool has_fresh = fresh->blob && fresh->index;
     if (!stream->blob_uses.len && !has_fresh)
         return;
     packed_write_u64(out, VERSION);
@@ -94,22 +94,33 @@ static void add_use(Stream *stream, uint64_t seq, uint64_t headers_len, Blob *bl
     blob_unref(stream->js->blobs, blob);
 }
 
+static bool skip_blob(Slice *from, uint64_t *out_place) {
+    uint64_t flags, other;
+    if (from->len < RECORD_BLOB_ID_BYTES)
+        return false;
+    *from = slice_from_at(*from, RECORD_BLOB_ID_BYTES);
+    return packed_read_u64(from, &other) && packed_read_u64(from, out_place) &&
+           packed_read_u64(from, &flags) && flags < 2 * BLOB_PACKED &&
+           (!(flags & BLOB_PACKED) || packed_read_u64(from, &other));
+}
+
 /* Whether bytes are exactly a count and so many uses. */
 static bool are_uses(Slice bytes) {
-    uint64_t count, flags, other;
+    uint64_t count, other;
     if (!packed_read_u64(&bytes, &count))
         return false;
-    for (; count; count--) {
+    for (; count; count--)
         if (!packed_read_u64(&bytes, &other) || !packed_read_u64(&bytes, &other) ||
-            bytes.len < RECORD_BLOB_ID_BYTES)
+            !skip_blob(&bytes, &other))
             return false;
-        bytes = slice_from_at(bytes, RECORD_BLOB_ID_BYTES);
-        if (!packed_read_u64(&bytes, &other) || !packed_read_u64(&bytes, &other) ||
-            !packed_read_u64(&bytes, &flags) ||
-            (flags & BLOB_PACKED && !packed_read_u64(&bytes, &other)))
-            return false;
-    }
     return bytes.len == 0;
+}
+
+/* An earlier release wrote a blob that a note had moved behind the index 0, which says "none". */
+static bool has_stray_blob(Slice bytes) {
+    uint64_t place;
+    return !are_uses(bytes) && skip_blob(&bytes, &place) && log_position_segment(place) != 0 &&
+           are_uses(bytes);
 }
 
 Status stream_blobs_load(Stream *stream, Slice bytes) {
@@ -121,8 +132,7 @@ Status stream_blobs_load(Stream *stream, Slice bytes) {
         return ERR_VERSION;
     if (!packed_read_u64(&bytes, &index))
         return ERR_CORRUPT;
-    if (index ||
-        !are_uses(bytes)) { /* an earlier release wrote the blob of a note behind index 0 */
+    if (index || has_stray_blob(bytes)) {
         Blob *blob = load_blob(stream, &bytes);
         if (!blob)
             return ERR_CORRUPT;

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "jetstream/index/packed.h"
 #include "rig/world_stream.h"
 #include "sim/mutants.h"
 
@@ -653,6 +654,22 @@ static void a_damaged_checkpoint_is_not_believed(void **state) {
     stream_free(stream);
 }
 
+static void a_checkpoint_with_a_stray_blob_of_an_earlier_release_is_read(void **state) {
+    (void)state;
+    Stream *stream = world_stream(PLAIN);
+    Buf saved = {0};
+    packed_write_u64(&saved, 3); /* version */
+    packed_write_u64(&saved, 0); /* no blob follows, */
+    buf_append_lit(&saved, "and yet here is one's id");
+    packed_write_u64(&saved, BIG);
+    packed_write_u64(&saved, log_position_of(1, 4096));
+    packed_write_u64(&saved, 0); /* flags */
+    packed_write_u64(&saved, 0); /* uses */
+    assert_int_equal(stream_blobs_load(stream, buf_slice(&saved)), OK);
+    buf_done(&saved);
+    stream_free(stream);
+}
+
 static unsigned ready_count;
 static void on_ready(Wait *wait, WaitEnd end) {
     (void)wait;
@@ -788,6 +805,7 @@ int main(void) {
         TEST(a_checkpoint_knows_a_blob_whose_message_comes_next),
         TEST(a_message_names_the_place_of_its_blob),
         TEST(a_damaged_checkpoint_is_not_believed),
+        TEST(a_checkpoint_with_a_stray_blob_of_an_earlier_release_is_read),
         TEST(a_blob_that_moves_is_found_where_it_went),
         TEST(a_blob_without_its_message_is_let_go),
         TEST(both_parts_are_fetched_when_they_are_cold),
