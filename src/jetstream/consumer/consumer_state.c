@@ -170,9 +170,9 @@ bool consumer_set_log_more(ConsumerSet *set) {
     for (size_t i = 0; i < set->all.len; i++) {
         Consumer *consumer = set->all.at[i];
         const ConsumerConfig config = consumer_whole_config(consumer);
+        consumer_log_flush(consumer); /* a copy of the set must have nothing that no entry tells */
         if (consumer->is_logged || !consumer_set_logs(set, &config))
             continue;
-        consumer_log_flush(consumer);
         consumer->is_logged = has_more = true;
         if (consumer->ack_policy == ACK_NONE)
             consumer_need_delta(consumer);
