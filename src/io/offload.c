@@ -43,7 +43,10 @@ static void on_done_mail(Worker *here, Mail *mail) {
 
 static void thread_run(void *cookie) {
     for (OffloadJob *job; (job = take_job(cookie));) {
+        bool comes_back = job->done != NULL;
         job->run(job);
+        if (!comes_back)
+            continue;
         job->mail.arrive = on_done_mail;
         worker_post_now(job->home, &job->mail);
     }

@@ -9,7 +9,7 @@ typedef struct OffloadJob OffloadJob;
 struct OffloadJob {
     Mail mail;                                   /* private: how it comes and goes */
     void (*run)(OffloadJob *job);                /* on a pool thread */
-    void (*done)(Worker *here, OffloadJob *job); /* on the home worker; takes job */
+    void (*done)(Worker *here, OffloadJob *job); /* on home; takes job. NULL: run takes it */
     Worker *home;
 };
 

@@ -38,7 +38,10 @@ bool offload_sim_run(Offload *offload) {
     offload->oldest = job->mail.next ? CONTAINER_OF(job->mail.next, OffloadJob, mail) : NULL;
     if (offload->oldest == NULL)
         offload->newest = NULL;
+    bool comes_back = job->done != NULL;
     job->run(job);
+    if (!comes_back)
+        return true;
     job->mail.arrive = on_done_mail;
     worker_post_now(job->home, &job->mail);
     return true;

@@ -103,12 +103,8 @@ static void build_free(StreamBuild *build) {
 
 static void free_run(OffloadJob *job) {
     build_free((StreamBuild *)job);
-    process_trim_memory();
-}
-
-static void free_done(Worker *here, OffloadJob *job) {
-    (void)here;
     mem_free(job);
+    process_trim_memory();
 }
 
 StreamBuild *stream_build_ref(StreamBuild *build) {
@@ -119,7 +115,7 @@ StreamBuild *stream_build_ref(StreamBuild *build) {
 void stream_build_unref(StreamBuild *build, Worker *home, Offload *offload) {
     if (--build->refs)
         return;
-    build->job = (OffloadJob){.run = free_run, .done = free_done, .home = home};
+    build->job = (OffloadJob){.run = free_run, .home = home};
     if (offload) {
         offload_submit(offload, &build->job);
         return;
