@@ -53,7 +53,8 @@ def read_replica(nodes, node, stream):
 
 def verify(nodes, workload):
     stream = workload.config["name"]
-    nodes.ask(f"STREAM.UPDATE.{stream}", config_of(nodes, workload, subjects=[f"closed.{stream}"]))  # to late writes
+    # Requests that clients gave up may still wait for a leader.
+    nodes.ask(f"STREAM.UPDATE.{stream}", config_of(nodes, workload, subjects=[f"closed.{stream}"], deny_delete=True))
     first, *others = (read_replica(nodes, node, stream) for node in nodes.group(stream))
     for other in others:
         assert other == first, f"replicas of {stream} differ at {sorted(dict(first.items() ^ other.items()))}"
