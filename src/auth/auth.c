@@ -571,14 +571,14 @@ const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, Auth
         return renew(now, old->token, out_why);
     if (now->trust)
         return NULL;
-    if (!auth_is_required(now, way))
-        return old->account == now->anonymous.account ? &now->anonymous : NULL;
     if (replaces_table(now, login))
         found = slice_equal(old->name, login->own.name) ? &login->own : NULL;
     else if (old->name.len)
         found = map_get(old->has_key ? &now->keys : &now->users, old->name);
     else if (old->password.len)
         found = has_own(login) ? &login->own : NULL;
+    else if (!now->is_required)
+        found = &now->anonymous;
     bool is_same = may_come_by(found, way) && found->account == old->account &&
                    (old->needs_certificate || !found->needs_certificate) &&
                    equal_in_constant_time(found->password, old->password);

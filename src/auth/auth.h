@@ -181,10 +181,10 @@ bool auth_hash_matches(Slice hash, Slice secret);
 MUST_CHECK Status auth_hash(Slice secret, Slice setting, Buf *out_hash);
 
 /* The user of `now` that has the same name, secret and account as `old`: it may stay connected
- * after a reload. Where no login is required any more, users of the global account stay as the
- * anonymous one. One with a token is made anew, for the same owner. NULL = none; out_why is then
- * ERR_NOT_FOUND when the account of its token is gone, ERR_CLOSED when it was revoked, ERR_EXISTS
- * when it has to log in anew, else ERR_DENIED. */
+ * after a reload. One with a token is made anew, for the same owner.
+ *
+ * NULL = none; out_why is then ERR_NOT_FOUND when the account of its token is gone, ERR_CLOSED when
+ * it was revoked, ERR_EXISTS when it has to log in anew, else ERR_DENIED. */
 const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, AuthConnection way,
                                Status *out_why);
 

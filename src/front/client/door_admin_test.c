@@ -118,7 +118,7 @@ static void a_reload_closes_who_is_too_many(void **state) {
     }
 }
 
-static void authorization_switched_on_closes_and_off_keeps(void **state) {
+static void authorization_switched_on_or_off_is_told(void **state) {
     UserOptions ann = {.name = LIT("ann"), .password = LIT("pw"), .account = 0};
     for (size_t had_users = 0; had_users < 2; had_users++) {
         DoorRig rig;
@@ -129,10 +129,7 @@ static void authorization_switched_on_closes_and_off_keeps(void **state) {
         Peer *peer = login(&rig, LOGIN("ann", "pw"));
         rig.auth.user_count = !had_users;
         assert_int_equal(clients_reload(rig.main, &rig.options, &rig.auth, NULL), OK);
-        if (had_users)
-            peer_expect_before_pong(peer, "");
-        else
-            peer_expect_end(peer, "-ERR 'Authorization Violation'\r\n");
+        peer_expect_end(peer, "-ERR 'Authorization Violation'\r\n");
         peer_close(peer);
         rig_close(&rig);
     }
@@ -320,7 +317,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_reload_closes_and_restricts),
         cmocka_unit_test(a_reload_closes_who_is_too_many),
-        cmocka_unit_test(authorization_switched_on_closes_and_off_keeps),
+        cmocka_unit_test(authorization_switched_on_or_off_is_told),
         cmocka_unit_test(a_bad_reload_changes_nothing),
         cmocka_unit_test(a_kicked_client_is_closed_without_words),
         cmocka_unit_test(a_lame_duck_says_so_and_closes_everyone),
