@@ -127,7 +127,7 @@ def who_has_another_password_stays_outside(context):
         bad = cluster.add("n9", routes=[seed.route.replace("right", "wrong")]).start()
         bad.until_logged("Authorization Violation")
         seed.until_logged('authentication error - User "route"')
-        assert bad.knows() == set()
+        until(lambda: bad.knows() == set())  # nats-server lists a route until it is refused
         cluster.until_whole(whole)
 
 
