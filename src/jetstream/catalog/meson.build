@@ -16,6 +16,7 @@ jetstream_sources += files(
   'catalog_restore.c',
   'catalog_settle.c',
   'catalog_take.c',
+  'census.c',
   'cluster_usage.c',
   'create_barrier.c',
   'far_ask.c',
@@ -41,6 +42,7 @@ jetstream_sources += files(
   'unfit.c',
 )
 jetstream_tests += files(
+  'census_test.c',
   'founding_test.c',
   'membership_step_test.c',
   'placement_test.c',

@@ -6,13 +6,14 @@
  * 3. While a change is under way each server probes its replica (reconciler.c, replica_probe.c).
  *    One that leads takes the next step (membership_step.h), and reports to the meta leader.
  * 4. From the reports the meta leader drops removed replicas and ends the change, or rescues a
- *    stream that has no quorum (repair.c).
+ *    stream that has no quorum (repair.c, census.h).
  *
  * Nothing but the assignment and the group's members is remembered, so any server may fail at any
  * point. On the catalog's worker, unless said otherwise. */
 #pragma once
 
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/census.h"
 
 /* Further servers follow the meta group without a vote. */
 enum { META_VOTERS = 5 };
@@ -32,21 +33,7 @@ void reconciler_stop(Catalog *catalog);
 /* There may be something to do: for that asset, or with NULL for the meta group. */
 void reconciler_wake(Catalog *catalog, Asset *asset);
 
-/* replica_probe.c. What a replica tells the meta leader; on the wire, little-endian. Sets of
- * replicas are bits, by their position in the assignment of that epoch. */
-typedef struct __attribute__((packed)) VoterSet {
-    uint16_t bits;
-    uint8_t count; /* with those that are not assigned */
-} VoterSet;
-typedef struct __attribute__((packed)) ReplicaReport {
-    uint32_t group, epoch;
-    uint64_t replica, term, last_term, last_index;
-    VoterSet voters, last_voters; /* as applied; as of its last entry */
-    uint16_t removed;             /* a leader's: leaving, and no members any more */
-
-    uint8_t leads, is_done;
-    uint8_t damage; /* ReplicaDamage */
-} ReplicaReport;
+/* replica_probe.c */
 /* Asks the stream's home. term: the replica may change members if it leads in it; 0: in none. */
 void replica_probe(Catalog *catalog, Asset *asset, uint64_t term);
 /* Has all replicas of this server report that are damaged. */

@@ -12,14 +12,6 @@
 
 /* An entry that is not applied by then is proposed again. */
 #define PROPOSE_AGAIN_NS ((uint64_t)2 * NS_PER_S)
-/* Longer than a server with very many streams needs to probe them all. */
-#define REPORT_VALID_NS ((uint64_t)15 * NS_PER_S)
-
-/* The last reports of an asset's replicas that know no leader, by position. */
-typedef struct ReplicaReports {
-    ReplicaReport at[ASSIGNED_MAX];
-    uint64_t heard_ns[ASSIGNED_MAX];
-} ReplicaReports;
 
 static bool may_propose(const Catalog *catalog, const Asset *asset) {
     return (!asset->proposed_ns ||
@@ -105,94 +97,6 @@ void repair_placement(Catalog *catalog, Asset *asset) {
 
 /* ---- rescue ---- */
 
-typedef struct Census {
-    const ReplicaReport *best; /* NULL: nobody reports a log */
-    unsigned unable;           /* bits: lost or damaged */
-    unsigned silent;           /* healthy, as far as is known, and not reporting */
-    unsigned absent;           /* bits: lost with a store that may come back */
-    unsigned reporting;        /* bits: have reported a log */
-    uint64_t term;
-} Census;
-
-static bool is_better(const ReplicaReport *a, const ReplicaReport *b) {
-    int order = last_entry_compare((LastEntry){a->last_term, a->last_index},
-                                   (LastEntry){b->last_term, b->last_index});
-    return order != 0 ? order > 0 : a->damage < b->damage;
-}
-
-static Census take_census(const Catalog *catalog, const Asset *asset) {
-    const Assignment *assignment = &asset->assignment;
-    const ReplicaReports *reports = asset->reports;
-    Census census = {.term = leads_term(&catalog->leads, asset->group)};
-
-    for (int i = 0; i < assignment->count; i++) {
-        unsigned marks = assignment->marks[i];
-        bool is_heard = reports && reports->heard_ns[i] &&
-                        catalog->js->home->now_ns - reports->heard_ns[i] < REPORT_VALID_NS;
-        if (marks & MARK_LOST || (is_heard && reports->at[i].damage))
-            census.unable |= 1u << i;
-        if (assignment_find(assignment, replica_server(assignment->replicas[i])) != i)
-            continue; /* it does not exist yet */
-        if (!is_heard) {
-            census.silent += !(marks & MARK_LOST);
-            if ((marks & (MARK_LOST | MARK_ABANDONED)) == MARK_LOST)
-                census.absent |= 1u << i;
-            continue;
-        }
-        const ReplicaReport *report = &reports->at[i];
-        if (report->last_index > 0)
-            census.reporting |= 1u << i;
-        uint64_t term = report->term > report->last_term ? report->term : report->last_term;
-        census.term = term > census.term ? term : census.term;
-        if (report->last_index > 0 && (!census.best || is_better(report, census.best)))
-            census.best = report;
-    }
-    return census;
-}
-
-static int count_among(VoterSet voters, unsigned bits) {
-    return __builtin_popcount(voters.bits & bits);
-}
-
-static bool has_quorum(const Census *census) {
-    return census->best &&
-           count_among(census->best->voters, ~census->unable) * 2 > census->best->voters.count;
-}
-
-static bool meets_each_quorum(VoterSet voters, unsigned bits) {
-    return count_among(voters, bits) * 2 >= voters.count;
-}
-
-/* Absent replicas are waited for if they may have acknowledged what nobody else has. */
-static bool is_complete(const Census *census) {
-    const ReplicaReport *best = census->best;
-
-    if (census->silent > 0)
-        return false;
-    return !census->absent || (best && meets_each_quorum(best->voters, census->reporting) &&
-                               meets_each_quorum(best->last_voters, census->reporting));
-}
-
-/* The replicas without damage have all that was acknowledged if they meet each quorum. A damaged
- * one may then have a longer log, and yet lack messages. */
-static uint64_t choose_seed(const Asset *asset, const Census *census) {
-    const ReplicaReport *best = census->best, *best_whole = NULL;
-    unsigned whole = 0;
-
-    for (int i = 0; i < asset->assignment.count; i++) {
-        const ReplicaReport *report = &asset->reports->at[i];
-        if (!(census->reporting >> i & 1) || report->damage)
-            continue;
-        whole |= 1u << i;
-        if (!best_whole || is_better(report, best_whole))
-            best_whole = report;
-    }
-    bool has_all = best_whole && meets_each_quorum(best_whole->voters, whole) &&
-                   meets_each_quorum(best->voters, whole) &&
-                   meets_each_quorum(best->last_voters, whole);
-    return has_all ? best_whole->replica : best->replica;
-}
-
 static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, bool is_empty) {
     Slice server = member_name(members_find(catalog->members, replica_server(seed)));
     Buf tail = {0}, fields = {0};
@@ -215,16 +119,18 @@ static void advise_rescue(Catalog *catalog, const Asset *asset, uint64_t seed, b
 
 static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
     Assignment next = next_of(asset);
-    uint64_t term = census->term > next.rescue_term ? census->term : next.rescue_term;
+    uint64_t term = leads_term(&catalog->leads, asset->group);
     uint32_t server;
 
+    term = census->term > term ? census->term : term;
+    term = next.rescue_term > term ? next.rescue_term : term;
     if (!census->best) {
         if (api_failed(catalog_choose(catalog, asset->config, &(PlaceWish){.count = 1}, &server)))
             return;
         next.count = 0;
         (void)assignment_want(&next, &server, 1);
     }
-    uint64_t seed = census->best ? choose_seed(asset, census) : next.replicas[0];
+    uint64_t seed = census->best ? census_seed(census) : next.replicas[0];
     assignment_seed(&next, seed, (uint32_t)(term + RESCUE_TERM_GAP));
     advise_rescue(catalog, asset, seed, !census->best);
     reassign_propose(catalog, asset, &next, NULL, NULL);
@@ -240,17 +146,17 @@ static bool has_working_seed(const Assignment *assignment) {
 /* Three entries: all replicas report; all stand still; the one with the latest log is the seed. */
 static void consider_rescue(Catalog *catalog, Asset *asset) {
     const Assignment *assignment = &asset->assignment;
-    Census census = take_census(catalog, asset);
+    Census census = census_take(assignment, asset->reports, catalog->js->home->now_ns);
     Assignment next = next_of(asset);
 
     if (assignment->rescue == RESCUE_FROZEN) {
-        if (is_complete(&census))
+        if (census_is_complete(&census))
             propose_seed(catalog, asset, &census);
         return;
     }
-    if (has_quorum(&census) || !census.unable || has_working_seed(assignment))
+    if (census_has_quorum(&census) || !census.unable || has_working_seed(assignment))
         return;
-    if (is_complete(&census))
+    if (census_is_complete(&census))
         next.rescue = RESCUE_FROZEN;
     else if (assignment->change != CHANGE_NONE ||
              __builtin_popcount(census.unable) * 2 < assignment->count)
