@@ -323,7 +323,7 @@ static void damage_entry(uint64_t index) {
 }
 
 /* It may have forgotten a vote, also when checkpoints have what came later. */
-static void a_damaged_copy_stays_damaged(void **state) {
+static void a_damaged_replica_stays_damaged(void **state) {
     (void)state;
     begin(7);
     receive_entries(FOUNDING + 1, FOUNDING + 1);
@@ -342,7 +342,7 @@ static void a_damaged_copy_stays_damaged(void **state) {
 }
 
 /* The start finds no replica, and is asked for one again. */
-static void a_copy_whose_birth_is_lost_does_not_vote_anew(void **state) {
+static void a_replica_whose_first_note_is_lost_does_not_vote_anew(void **state) {
     (void)state;
     ReplicaBirth birth = {.replica = 0x51f0b3d7a9c2e684, .members = {members, 3}};
     disk_sim_reset(1, 0);
@@ -455,8 +455,8 @@ static void a_start_keeps_no_state_that_the_checkpoint_has(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_damaged_copy_stays_damaged),
-        cmocka_unit_test(a_copy_whose_birth_is_lost_does_not_vote_anew),
+        cmocka_unit_test(a_damaged_replica_stays_damaged),
+        cmocka_unit_test(a_replica_whose_first_note_is_lost_does_not_vote_anew),
         cmocka_unit_test(a_commit_whose_note_was_refused_is_applied),
         cmocka_unit_test(a_state_that_was_refused_is_durable_before_it_counts),
         cmocka_unit_test(an_older_note_does_not_stand_for_a_state),

@@ -558,14 +558,14 @@ static bool run_seed(uint64_t seed, bool is_telling, char *out_problem, size_t p
     return is_good;
 }
 
-static void copies_have_the_same_entries(void **state) {
+static void replicas_have_the_same_entries(void **state) {
     (void)state;
     seeds_check(run_seed);
 }
 
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(copies_have_the_same_entries),
+        cmocka_unit_test(replicas_have_the_same_entries),
     };
     seeds_read(argc, argv, SEEDS);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,7 +35,7 @@ static const JsonSchema schema = JSON_SCHEMA("Asset", rows);
 
 void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *config) {
     const Assignment *assignment = &facts->assignment;
-    int64_t replicas[ASSIGNED_MAX], marks[ASSIGNED_MAX], origin[STREAM_COPIES_MAX];
+    int64_t replicas[ASSIGNED_MAX], marks[ASSIGNED_MAX], origin[STREAM_REPLICAS_MAX];
     Buf json = {0};
     Stored stored = {
         .facts = *facts,
@@ -67,7 +67,7 @@ void asset_facts_write(Buf *out, const AssetFacts *facts, const StreamConfig *co
 
 static bool read_assignment(const Stored *stored, Assignment *assignment) {
     if (stored->count > ASSIGNED_MAX || stored->mark_count > stored->count ||
-        stored->origin_count > STREAM_COPIES_MAX || stored->change > CHANGE_REPLACE ||
+        stored->origin_count > STREAM_REPLICAS_MAX || stored->change > CHANGE_REPLACE ||
         stored->rescue > RESCUE_SEEDED || (stored->epoch > 0 && stored->count == 0) ||
         (stored->epoch | stored->rescue_epoch | stored->rescue_term | stored->evacuated) >> 32)
         return false;

@@ -196,7 +196,7 @@ static Stream *make_empty(const Catalog *catalog, const Asset *asset) {
 }
 
 Stream *catalog_make_stream(Catalog *catalog, const Asset *asset) {
-    uint64_t own = catalog_own_copy(catalog, asset);
+    uint64_t own = catalog_own_replica(catalog, asset);
 
     if (!catalog_is_here(catalog, asset) || (asset->config->storage == STORAGE_MEMORY && !own))
         return NULL;
@@ -610,7 +610,7 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
     if (!stream) /* in memory: it begins anew */
         stream = make_empty(catalog, asset);
     jetstream_find(stream->js, stream->account, asset->config->name)->stream = stream;
-    uint64_t own = catalog_own_copy(catalog, asset);
+    uint64_t own = catalog_own_replica(catalog, asset);
     if (own)
         stream_assign(stream, &asset->assignment, own, asset->origin, true);
     if (catalog->js->options->archives || stream->group.replica) /* it starts when it leads */

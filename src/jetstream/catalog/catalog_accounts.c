@@ -106,7 +106,7 @@ static void index_config(Catalog *catalog, Asset *asset) {
         filter_index_add(&asset->shelf->subjects, config->subjects[i], asset, &asset->links[i]);
     reserve(&asset->shelf->reserves, config, 1);
     reserve(&catalog->reserves, config, 1);
-    catalog_count_copies(catalog, asset, 1);
+    catalog_count_replicas(catalog, asset, 1);
     alternates_note(catalog, asset_account(asset), config, true);
 }
 
@@ -117,7 +117,7 @@ static void unindex_config(Catalog *catalog, Asset *asset) {
     asset->links = NULL;
     reserve(&asset->shelf->reserves, asset->config, -1);
     reserve(&catalog->reserves, asset->config, -1);
-    catalog_count_copies(catalog, asset, -1);
+    catalog_count_replicas(catalog, asset, -1);
     alternates_note(catalog, asset_account(asset), asset->config, false);
 }
 

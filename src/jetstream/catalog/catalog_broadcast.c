@@ -141,7 +141,7 @@ static void tell_all(Catalog *catalog, NewsKind kind, const Asset *asset, ApiCal
         news->config = kind == NEWS_ADDED ? stream_config_copy(asset->config) : NULL;
         news->far = catalog_far_of(catalog, asset);
         news->is_led = catalog_is_led(catalog, asset);
-        news->replica = catalog_own_copy(catalog, asset);
+        news->replica = catalog_own_replica(catalog, asset);
         news->assignment = asset->assignment;
         tell_home(catalog, news, is_answered ? call : NULL);
     }

@@ -18,7 +18,7 @@ bool catalog_is_here(const Catalog *catalog, const Asset *asset) {
            assignment_find(&asset->assignment, members_own_number(catalog->members)) >= 0;
 }
 
-uint64_t catalog_own_copy(const Catalog *catalog, const Asset *asset) {
+uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset) {
     if (!catalog->members || !assignment_is_replicated(&asset->assignment))
         return 0;
     return assignment_replica_on(&asset->assignment, members_own_number(catalog->members));
@@ -145,7 +145,7 @@ static void run_here(ApiCall *call) {
 }
 
 /* Nobody leads the stream, and its copy here can say how it was last. */
-static bool answer_by_own_copy(Catalog *catalog, ApiCall *call) {
+static bool answer_by_own_replica(Catalog *catalog, ApiCall *call) {
     const Asset *asset = asset_of_call(call);
     /* Reads of messages promise the newest state, which only a leader has. */
     bool is_read = call->endpoint->place == API_STREAM &&
@@ -188,7 +188,7 @@ void catalog_on_held_timer(Timer *timer) {
         if (call->held_until_ns > now_ns)
             continue;
         (void)end_held(held);
-        if (!answer_by_own_copy(catalog, call))
+        if (!answer_by_own_replica(catalog, call))
             refuse_held(catalog, call);
     }
     set_timer(catalog);

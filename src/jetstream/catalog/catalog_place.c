@@ -6,7 +6,7 @@ static int64_t *reserve_of(ServerLoad *load, Storage storage) {
     return storage == STORAGE_MEMORY ? &load->reserves.memory : &load->reserves.file;
 }
 
-void catalog_count_copies(Catalog *catalog, const Asset *asset, int change) {
+void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change) {
     for (size_t i = 0; i < asset->assignment.count; i++) {
         uint32_t server = replica_server(asset->assignment.replicas[i]);
         ServerLoad *load = map64_get(&catalog->loads, server);
@@ -14,7 +14,7 @@ void catalog_count_copies(Catalog *catalog, const Asset *asset, int change) {
             load = mem_zalloc(sizeof *load);
             map64_put(&catalog->loads, server, load);
         }
-        load->copies += (uint32_t)change;
+        load->replicas += (uint32_t)change;
         load->ha_assets += asset->config->num_replicas > 1 ? (uint32_t)change : 0;
         *reserve_of(load, asset->config->storage) +=
             change * (int64_t)stream_config_reserves(asset->config);
@@ -40,7 +40,7 @@ ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server) {
         for (size_t i = 0; i < proposal->server_count; i++) {
             if (proposal->servers[i] != server)
                 continue;
-            load.copies++;
+            load.replicas++;
             load.ha_assets += proposal->replicas > 1;
             *reserve_of(&load, proposal->storage) += proposal->replica_reserve;
         }
@@ -65,7 +65,7 @@ static Servers list_servers(const Catalog *catalog, Storage storage) {
         PlacementServer *server = &servers.at[i];
         ServerLoad load = catalog_load_of(catalog, servers.numbers[i]);
         uint64_t reserved = (uint64_t)*reserve_of(&load, storage);
-        server->copies = load.copies;
+        server->replicas = load.replicas;
         server->ha_assets = load.ha_assets;
         server->free_bytes = server->free_bytes > reserved ? server->free_bytes - reserved : 0;
     }
@@ -96,14 +96,14 @@ bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes)
 ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, const PlaceWish *wish,
                         uint32_t *out_servers) {
     Servers servers = list_servers(catalog, config->storage);
-    size_t kept[ASSIGNED_MAX], avoided, chosen[STREAM_COPIES_MAX];
+    size_t kept[ASSIGNED_MAX], avoided, chosen[STREAM_REPLICAS_MAX];
     Buf why = {0};
     const PlacementAsk ask = {
         .cluster = config->placement_cluster,
         .tags = config->placement_tags,
         .tag_count = config->placement_tag_count,
         .unique_tag = catalog->js->options->unique_tag,
-        .copies = wish->count,
+        .replicas = wish->count,
         .bytes = stream_config_reserves(config),
         .kept = kept,
         .kept_count = find_servers(&servers, wish->kept, wish->kept_count, kept),
@@ -114,7 +114,7 @@ ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, cons
         .ha_assets_max = config->num_replicas > 1 ? catalog->js->options->max_ha_assets : 0,
     };
 
-    if (wish->count > STREAM_COPIES_MAX ||
+    if (wish->count > STREAM_REPLICAS_MAX ||
         placement_choose(servers.at, servers.count, &ask, chosen, &why) != OK) {
         ApiError error =
             api_error_with(catalog->js->home->turn, JSClusterNoPeersErrF, buf_slice(&why));
@@ -140,7 +140,7 @@ static void put_leader_first(const Catalog *catalog, uint32_t *servers, size_t c
 
 ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
     const PlaceWish wish = {.count = (size_t)config->num_replicas, .takes_offline = true};
-    uint32_t servers[STREAM_COPIES_MAX];
+    uint32_t servers[STREAM_REPLICAS_MAX];
 
     if (!call->js->catalog->members)
         return API_OK;

@@ -227,7 +227,7 @@ ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, cons
                         uint32_t *out_servers);
 /* What the catalog has placed on a server, and is about to. */
 typedef struct ServerLoad {
-    uint32_t copies, ha_assets; /* of all streams, and of those with several replicas */
+    uint32_t replicas, ha_assets; /* of all streams, and of those with several replicas */
     Reserves reserves;
 } ServerLoad;
 ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server);
@@ -235,7 +235,7 @@ ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server);
 bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes);
 void catalog_free_loads(Catalog *catalog);
 /* After it came (1) or before it goes (-1). */
-void catalog_count_copies(Catalog *catalog, const Asset *asset, int change);
+void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change);
 
 /* catalog_lead.c. Somebody is known to lead it. */
 bool catalog_is_led(const Catalog *catalog, const Asset *asset);
@@ -249,7 +249,7 @@ void catalog_tell_own_leads(const Catalog *catalog, Slice server);
 /* catalog_far.c. A copy of it is on this server. */
 bool catalog_is_here(const Catalog *catalog, const Asset *asset);
 /* That copy; 0: there is none here, or it is the only one of all. */
-uint64_t catalog_own_copy(const Catalog *catalog, const Asset *asset);
+uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset);
 /* The server that leads it; NULL: this one. */
 const FarServer *catalog_far_of(const Catalog *catalog, const Asset *asset);
 bool catalog_is_online(const Catalog *catalog, uint32_t server);

@@ -75,7 +75,7 @@ static size_t count_coming(const Catalog *catalog) {
 /* Of a cluster's stream there is one copy where there is one server. */
 static void fit_replicas(const ApiCall *call, StreamConfig *config) {
     if (call->js->catalog->members || call->js->options->are_streams_replicated ||
-        config->num_replicas <= 1 || config->num_replicas > STREAM_COPIES_MAX)
+        config->num_replicas <= 1 || config->num_replicas > STREAM_REPLICAS_MAX)
         return;
     LOG_WARNING("stream is restored with one copy, as there is one server",
                 "account=%.*s stream=%.*s replicas=%d", SLICE_ARG(account_name(call->account)),

@@ -29,7 +29,7 @@ static const ConsensusProgress *seat_of(const Seats *seats, const Member *member
 static bool needs_seat(const Catalog *catalog, const Member *member) {
     return member->state == MEMBER_ACTIVE ||
            (member->state == MEMBER_LEAVING &&
-            catalog_load_of(catalog, member->server->number).copies > 0);
+            catalog_load_of(catalog, member->server->number).replicas > 0);
 }
 
 static Rank rank_of(const Catalog *catalog, const Seats *seats, const Member *member) {

@@ -102,8 +102,8 @@ static Slice unique_prefix(const PlacementAsk *ask) {
 static bool is_better(const PlacementServer *a, const PlacementServer *b) {
     if (a->is_online != b->is_online)
         return a->is_online;
-    if (a->copies != b->copies)
-        return a->copies < b->copies;
+    if (a->replicas != b->replicas)
+        return a->replicas < b->replicas;
     return a->free_bytes > b->free_bytes;
 }
 
@@ -145,13 +145,13 @@ Status placement_choose(const PlacementServer *servers, size_t count, const Plac
 
     for (size_t i = 0; i < count; i++)
         is_open[i] = suits(servers, i, ask, &reasons);
-    for (size_t i = 0; i < ask->kept_count && chosen < ask->copies; i++) {
+    for (size_t i = 0; i < ask->kept_count && chosen < ask->replicas; i++) {
         if (!is_open[ask->kept[i]])
             continue;
         out[chosen++] = ask->kept[i];
         is_open[ask->kept[i]] = false;
     }
-    while (chosen < ask->copies) {
+    while (chosen < ask->replicas) {
         size_t best = count;
         for (size_t i = 0; i < count; i++) {
             if (!is_open[i])
@@ -165,14 +165,14 @@ Status placement_choose(const PlacementServer *servers, size_t count, const Plac
         }
         /* Offline servers come last, so all that were chosen before the first one are a majority.
          */
-        if (best == count || (!servers[best].is_online && chosen <= ask->copies / 2))
+        if (best == count || (!servers[best].is_online && chosen <= ask->replicas / 2))
             break;
         out[chosen++] = best;
         is_open[best] = false;
     }
-    if (chosen < ask->copies)
+    if (chosen < ask->replicas)
         write_why(out_why, ask, &reasons);
     mem_free(reasons.is_missing);
     mem_free(is_open);
-    return chosen == ask->copies ? OK : ERR_NOT_FOUND;
+    return chosen == ask->replicas ? OK : ERR_NOT_FOUND;
 }

@@ -17,7 +17,7 @@ typedef struct PlacementServer {
     size_t tag_count;
     bool is_online;
     uint64_t free_bytes; /* that no stream has reserved, of the storage that is asked for */
-    uint32_t copies;     /* that it has of all streams */
+    uint32_t replicas;   /* that it has of all streams */
     bool has_reported;   /* its tags and its room are known, also if it is offline now */
     uint32_t ha_assets;  /* its copies of streams that have several */
 } PlacementServer;
@@ -27,7 +27,7 @@ typedef struct PlacementAsk {
     const Slice *tags; /* all of them; "!tag": without that one */
     size_t tag_count;
     Slice unique_tag; /* "az:": no two copies on servers with the same tag of that prefix */
-    size_t copies;
+    size_t replicas;
     uint64_t bytes;     /* that each copy reserves */
     const size_t *kept; /* servers that have one and keep it while they suit */
     size_t kept_count;

@@ -25,17 +25,17 @@ static void the_least_full_servers_that_suit_are_chosen(void **state) {
         PlacementAsk ask;
         size_t want[3];
     } cases[] = {
-        {{.copies = 1}, {1}},
-        {{.copies = 3}, {1, 2, 0}},
-        {{.copies = 1, .cluster = LIT("C"), .bytes = 950}, {0}},
-        {{.copies = 2, .tags = &ssd, .tag_count = 1}, {1, 0}},
-        {{.copies = 1, .tags = &no_ssd, .tag_count = 1}, {2}},
-        {{.copies = 2, .unique_tag = LIT("az:")}, {1, 0}},
-        {{.copies = 2, .kept = kept, .kept_count = 1}, {0, 1}},
-        {{.copies = 2, .avoided = avoided, .avoided_count = 1}, {2, 0}},
-        {{.copies = 2, .unique_tag = LIT("az:"), .tags = &zone, .tag_count = 1}, {1, 2}},
-        {{.copies = 3, .takes_offline = true}, {1, 2, 0}},
-        {{.copies = 3, .takes_offline = true, .bytes = 11}, {1, 0, 3}},
+        {{.replicas = 1}, {1}},
+        {{.replicas = 3}, {1, 2, 0}},
+        {{.replicas = 1, .cluster = LIT("C"), .bytes = 950}, {0}},
+        {{.replicas = 2, .tags = &ssd, .tag_count = 1}, {1, 0}},
+        {{.replicas = 1, .tags = &no_ssd, .tag_count = 1}, {2}},
+        {{.replicas = 2, .unique_tag = LIT("az:")}, {1, 0}},
+        {{.replicas = 2, .kept = kept, .kept_count = 1}, {0, 1}},
+        {{.replicas = 2, .avoided = avoided, .avoided_count = 1}, {2, 0}},
+        {{.replicas = 2, .unique_tag = LIT("az:"), .tags = &zone, .tag_count = 1}, {1, 2}},
+        {{.replicas = 3, .takes_offline = true}, {1, 2, 0}},
+        {{.replicas = 3, .takes_offline = true, .bytes = 11}, {1, 0, 3}},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         size_t chosen[3] = {0};
@@ -52,15 +52,15 @@ static void what_stood_in_the_way_is_told(void **state) {
         PlacementAsk ask;
         const char *want;
     } cases[] = {
-        {{.copies = 1, .cluster = LIT("D")}, "no suitable peers for placement"},
-        {{.copies = 2, .takes_offline = true, .bytes = 950},
+        {{.replicas = 1, .cluster = LIT("D")}, "no suitable peers for placement"},
+        {{.replicas = 2, .takes_offline = true, .bytes = 950},
          "no suitable peers for placement, peer offline, exclude tag set, insufficient storage"},
-        {{.copies = 4}, "no suitable peers for placement, peer offline, exclude tag set"},
-        {{.copies = 3, .unique_tag = LIT("az:"), .bytes = 11},
+        {{.replicas = 4}, "no suitable peers for placement, peer offline, exclude tag set"},
+        {{.replicas = 3, .unique_tag = LIT("az:"), .bytes = 11},
          "no suitable peers for placement, peer offline, exclude tag set, insufficient storage"},
-        {{.copies = 3, .unique_tag = LIT("AZ:")},
+        {{.replicas = 3, .unique_tag = LIT("AZ:")},
          "no suitable peers for placement, peer offline, exclude tag set, server tag not unique"},
-        {{.copies = 1, .tags = tags, .tag_count = 2},
+        {{.replicas = 1, .tags = tags, .tag_count = 2},
          "no suitable peers for placement, exclude tag set, tags not matched ['az:9'], tags "
          "excluded ['ssd']"},
     };

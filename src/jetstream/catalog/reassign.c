@@ -97,7 +97,7 @@ static void tell_home(Catalog *catalog, const Asset *asset, bool is_replaced) {
         .config = stream_config_copy(asset->config),
         .origin = asset->origin ? stream_config_copy(asset->origin) : NULL,
         .assignment = asset->assignment,
-        .own = catalog_own_copy(catalog, asset),
+        .own = catalog_own_replica(catalog, asset),
         .is_replaced = is_replaced,
         .is_parked = !asset->account,
     };
@@ -123,9 +123,9 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next) {
     if (!assignment_is_replicated(&asset->assignment) && catalog->is_started) /* it serves on */
         (void)leads_note(&catalog->leads, asset->group,
                          replica_server(asset->assignment.replicas[0]), 0);
-    catalog_count_copies(catalog, asset, -1);
+    catalog_count_replicas(catalog, asset, -1);
     asset->assignment = *next;
-    catalog_count_copies(catalog, asset, 1);
+    catalog_count_replicas(catalog, asset, 1);
     catalog->has_changed_members = true;
     asset->proposed_ns = 0;
     mem_free(asset->reports);

@@ -58,7 +58,7 @@ static bool has_survivor(const Assignment *assignment) {
 }
 
 bool repair_is_coming(const Catalog *catalog, const Asset *asset) {
-    uint32_t servers[STREAM_COPIES_MAX];
+    uint32_t servers[STREAM_REPLICAS_MAX];
     PlaceWish wish;
 
     (void)keep_wanted(catalog, asset, &wish);
@@ -70,7 +70,7 @@ bool repair_is_coming(const Catalog *catalog, const Asset *asset) {
 static void consider_rescue(Catalog *catalog, Asset *asset);
 
 void repair_placement(Catalog *catalog, Asset *asset) {
-    uint32_t servers[STREAM_COPIES_MAX];
+    uint32_t servers[STREAM_REPLICAS_MAX];
     PlaceWish wish;
 
     if (!may_propose(catalog, asset))

@@ -47,7 +47,7 @@ static PlaceWish wish_to_keep(const Catalog *catalog, const Asset *asset, uint32
 
 static ApiError place(const Catalog *catalog, const StreamConfig *config, const PlaceWish *wish,
                       Assignment *next) {
-    uint32_t servers[STREAM_COPIES_MAX];
+    uint32_t servers[STREAM_REPLICAS_MAX];
     ApiError error = catalog_choose(catalog, config, wish, servers);
 
     if (api_failed(error))

@@ -49,7 +49,7 @@ Assignment assignment_next(const Assignment *assignment, AssignmentChange change
     if (change == CHANGE_REPLACE)
         return next;
     size_t count = assignment_wanted(assignment, servers);
-    next.origin_count = (uint8_t)(count < STREAM_COPIES_MAX ? count : STREAM_COPIES_MAX);
+    next.origin_count = (uint8_t)(count < STREAM_REPLICAS_MAX ? count : STREAM_REPLICAS_MAX);
     memcpy(next.origin, servers, next.origin_count * sizeof *servers);
     next.evacuated = 0;
     return next;

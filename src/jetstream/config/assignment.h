@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 enum {
-    STREAM_COPIES_MAX = 5,
+    STREAM_REPLICAS_MAX = 5,
     /* Old and new replicas together; a change that needs more is refused. */
     ASSIGNED_MAX = 16,
 };
@@ -56,11 +56,11 @@ typedef struct Assignment {
     uint8_t count, origin_count;
     AssignmentChange change;
     RescuePhase rescue;
-    uint32_t epoch;                     /* counts the changes */
-    uint32_t rescue_epoch, rescue_term; /* of the last rescue; 0: there was none */
-    uint32_t evacuated;                 /* a server that repairs do not choose; 0: none */
-    uint32_t origin[STREAM_COPIES_MAX]; /* the servers that a cancel goes back to */
-    int64_t since_ns;                   /* when the change began */
+    uint32_t epoch;                       /* counts the changes */
+    uint32_t rescue_epoch, rescue_term;   /* of the last rescue; 0: there was none */
+    uint32_t evacuated;                   /* a server that repairs do not choose; 0: none */
+    uint32_t origin[STREAM_REPLICAS_MAX]; /* the servers that a cancel goes back to */
+    int64_t since_ns;                     /* when the change began */
 } Assignment;
 
 /* The stream has a consensus group. One that goes back to one replica keeps it. */
