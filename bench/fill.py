@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""How fast a server that missed a whole stream gets its copy, and what that costs both sides.
+"""How fast a server that missed a whole stream gets its replica, and what that costs both sides.
 
   fill.py --binary PATH [--megabytes 3000] [--size 16384] [--checkpoint 256MB]
 

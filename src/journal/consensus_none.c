@@ -1,4 +1,4 @@
-/* The engine's place in a build without Rust: no group has copies elsewhere. */
+/* The engine's place in a build without Rust: no group is replicated. */
 #include "journal/consensus.h"
 
 #include <string.h>

@@ -174,7 +174,7 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
         recovery->damaged(recovery->cookie, at, bytes);
     JournalGroup *group = record ? recovery->find(recovery->cookie, record->group) : NULL;
     if (group && (group->replica || group->awaited_replica) && record->index > group->index_loaded)
-        return; /* not passed over: the copy is damaged (replicas_check) */
+        return; /* not passed over: the replica is damaged (replicas_check) */
     if (group && !group->is_memory && record->index > group->index_loaded &&
         record->index == group->index_last + 1) {
         lose(replay, group, record, at);

@@ -191,7 +191,7 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaBir
     if (birth->is_repeat && journal->has_damage)
         replica_forgot(replica, "the log has damage: what it had may be lost");
     else if (birth->has_forgotten || witness_is_catalog_damaged(journal->store->witness))
-        replica_forgot(replica, "the store has forgotten something: it may have had this copy");
+        replica_forgot(replica, "the store has forgotten something: it may have had this replica");
     Status status = replica->is_damaged ? OK : replica_open(replica);
     if (status != OK) {
         replica_leave(group);

@@ -6,7 +6,7 @@
  * (ERR_LEAD_LOST), and so is what the leader had under way when it lost the lead. A refused
  * record with index 0 was never written, so it may be tried again elsewhere.
  *
- * A copy that lacks more than the log of the others still has gets a snapshot, and so does
+ * A replica that lacks more than the log of the others still has gets a snapshot, and so does
  * a damaged one (fill.h).
  *
  * All on the group's home. */
@@ -15,7 +15,7 @@
 #include "journal/consensus.h"
 #include "journal/journal.h"
 
-/* How a copy begins. Ids of replicas are never 0 and never used again. */
+/* How a replica begins. Ids of replicas are never 0 and never used again. */
 typedef struct ReplicaBirth {
     uint64_t replica;
     /* Those that begin with the same state, this one among them; none: the others know of this one
@@ -31,9 +31,9 @@ typedef struct ReplicaBirth {
     uint64_t term;      /* of a group that is founded anew; else 0 */
 } ReplicaBirth;
 
-/* From now on the group has copies: entries follow its state as it is. Nothing of it is in flight
- * (journal_pause), and it is registered. It leads when ops->lead says so, also when it is its only
- * member. ERR_UNSUPPORTED: a build without the engine, or a group in memory.
+/* From now on the group is replicated: entries follow its state as it is. Nothing of it is in
+ * flight (journal_pause), and it is registered. It leads when ops->lead says so, also when it is
+ * its only member. ERR_UNSUPPORTED: a build without the engine, or a group in memory.
  *
  * It is durable some time later. A start that finds the group without (journal_replica is 0) asks
  * once more in the same way: then nothing of the replica was durable, and nobody has heard of it.
@@ -41,9 +41,9 @@ typedef struct ReplicaBirth {
 MUST_CHECK Status journal_replicate(Journal *journal, JournalGroup *group,
                                     const ReplicaBirth *birth);
 
-/* The replica that leads as far as is known here; 0: none, or the group has one copy. */
+/* The replica that leads as far as is known here; 0: none, or the group has one replica. */
 uint64_t journal_leader(const JournalGroup *group);
-/* Of whoever leads, or of the last election that is known here; 0 with one copy. */
+/* Of whoever leads, or of the last election that is known here; 0 with one replica. */
 uint64_t journal_term(const JournalGroup *group);
 /* Its leader has announced commits that are not applied here. */
 bool journal_is_behind(const JournalGroup *group);
@@ -76,8 +76,8 @@ struct JournalRead {
     void (*ready)(JournalRead *read); /* what was committed when this was asked is applied */
     uint64_t request, index;          /* private */
 };
-/* With one copy ready is called at once. Else when a majority has answered: asked again as long as
- * nobody does; list_remove(&read->link) gives it up. */
+/* With one replica ready is called at once. Else when a majority has answered: asked again as long
+ * as nobody does; list_remove(&read->link) gives it up. */
 void journal_confirm(Journal *journal, JournalGroup *group, JournalRead *read);
 
 /* Whole records, one behind the other; bytes lie in owner. */

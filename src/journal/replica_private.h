@@ -1,4 +1,5 @@
-/* Replica: one copy of a replicated group. What replica*.c, journal.c and journal_store.c share.
+/* Replica: this server's member of a replicated group. What replica*.c, journal.c and
+ * journal_store.c share.
  *
  * replica.c          its life, and what others ask of it
  * replica_engine.c   what the consensus engine asks and says, and when it runs
@@ -33,7 +34,7 @@ enum {
     REPLICA_SEND_BYTES = 1024 * 1024,
 };
 
-/* A note's commit: no tail is whole up to there, so each start finds the copy damaged. */
+/* A note's commit: no tail is whole up to there, so each start finds the replica damaged. */
 #define NEVER_REACHED UINT64_MAX
 
 /* Where an entry lies, from the tail's first on. */

@@ -26,8 +26,8 @@ typedef struct ReplicaStatus {
     ReplicaPeer peers[REPLICA_PEERS_MAX]; /* all members, this one too */
 } ReplicaStatus;
 
-/* False: the group has one copy; *out_status is untouched. */
+/* False: the group has one replica; *out_status is untouched. */
 bool journal_replica_status(const JournalGroup *group, ReplicaStatus *out_status);
 
-/* Of the entries that the replica can still send; 0 with one copy. O(entries). */
+/* Of the entries that the replica can still send; 0 with one replica. O(entries). */
 uint64_t journal_replica_log_bytes(const JournalGroup *group);

@@ -1,4 +1,4 @@
-"""Clusters whose logs reach back half a megabyte, and what each copy of a stream holds."""
+"""Clusters whose logs reach back half a megabyte, and what each replica of a stream holds."""
 
 import contextlib
 import itertools
@@ -70,7 +70,7 @@ def lead(member, stream):
 
 
 def create(cluster, name, **config):
-    """Three copies, led by n1."""
+    """Three replicas, led by n1."""
     config = {"subjects": [f"{name}.>"], "num_replicas": 3, "allow_direct": True} | config
     with cluster["n1"].wire() as wire:
         call(wire, f"STREAM.CREATE.{name}", {"name": name} | config)
@@ -134,7 +134,7 @@ def store_of(member):
 
 
 def messages_of(wire, stream):
-    """(headers, data) of each, read where wire is connected if the copy there is whole."""
+    """(headers, data) of each, read where wire is connected if the replica there is whole."""
     found, seq = [], 1
     while True:
         inbox = wire.new_inbox()
@@ -151,7 +151,7 @@ def messages_of(wire, stream):
 
 
 def contents(member, stream):
-    """State and messages of that server's own copy, which leads from then on."""
+    """State and messages of that server's own replica, which leads from then on."""
     lead(member, stream)
     with member.wire() as wire:
         state = call(wire, f"STREAM.INFO.{stream}")["state"]

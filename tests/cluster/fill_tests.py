@@ -1,4 +1,4 @@
-"""A copy that lacks more than the leader's log holds gets a snapshot."""
+"""A replica that lacks more than the leader's log holds gets a snapshot."""
 
 import json
 import os
@@ -16,7 +16,7 @@ def fills(member):
 
 
 @test(only_ours=True)
-def a_late_copy_gets_only_what_it_lacks(context):
+def a_late_replica_gets_only_what_it_lacks(context):
     with three(context) as cluster, cluster["n1"].wire() as wire:
         late = cluster["n3"]
         create(cluster, "PAD", max_msgs=1)
@@ -119,7 +119,7 @@ def a_fill_goes_on_after_crashes_while_clients_write(context):
 
 
 @test(only_ours=True)
-def a_leader_fills_the_copy_that_it_needs_for_its_quorum(context):
+def a_leader_fills_the_replica_that_it_needs_for_its_quorum(context):
     with three(context) as cluster:
         leader, other, late = cluster
         create(cluster, "PAD", max_msgs=1)

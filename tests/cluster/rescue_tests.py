@@ -24,7 +24,7 @@ def until_stored(member, count):
 
 
 @test(only_ours=True)
-def an_empty_store_is_filled_and_an_only_copy_waits_for_its_own(context):
+def an_empty_store_is_filled_and_an_only_replica_waits_for_its_own(context):
     with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
         n1 = cluster["n1"]
         messages = create_filled(wire, "ALL", 3)

@@ -23,7 +23,7 @@ def clustered(context, size=3):
 
 
 def is_answered(wire):
-    """A bucket with a copy on each server can be made, and is gone again."""
+    """A bucket with a replica on each server can be made, and is gone again."""
     made = wire.api("STREAM.CREATE.TRY", {"name": "TRY", "subjects": ["try"], "num_replicas": 3})
     if "error" in made:
         return False
@@ -44,7 +44,7 @@ async def connect(*members):
 
 
 @test(only_ours=True)
-async def a_stream_of_one_copy_is_used_from_all_servers(context):
+async def a_stream_of_one_replica_is_used_from_all_servers(context):
     with clustered(context) as cluster:
         clients = [await connect(member) for member in cluster]
         for at, client in enumerate(clients):

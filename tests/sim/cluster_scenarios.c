@@ -527,7 +527,7 @@ static void one_three_one_three(void) {
     cluster_finish();
 }
 
-/* The cleaner moves a blob from the time when the stream had one copy. A start reads the
+/* The cleaner moves a blob from the time when the stream had one replica. A start reads the
  * note of that, and saves the stream before any entry follows. */
 static void blob_moves_in_a_replica(void) {
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;

@@ -1,5 +1,5 @@
-/* One copy of a group, on a simulated disk. The test is the consensus engine and the other servers:
- * it says what comes, and when. Scenarios that seeds of replica_sim_test seldom reach. */
+/* One replica of a group, on a simulated disk. The test is the consensus engine and the other
+ * servers: it says what comes, and when. Scenarios that seeds of replica_sim_test seldom reach. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
 /* Three journals in one process keep a group together, joined by a wire in memory that loses,
- * doubles and delays; a second group has one copy on each. Servers are killed with what they have
- * not synced, all lose power at once, disks fail for a while.
+ * doubles and delays; a second group has one replica on each. Servers are killed with what they
+ * have not synced, all lose power at once, disks fail for a while.
  *
  *     replica_sim_test [first_seed [seeds]]
  *

@@ -12,7 +12,7 @@ static struct {
     bool is_noted;
 } noted;
 
-/* With one copy messages go by time alone, so that a replay finds them again. */
+/* With one replica messages go by time alone, so that a replay finds them again. */
 static bool is_told_by_entries(const Stream *stream) {
     return stream->is_replicated ||
            (stream->config->max_age_ns <= 0 && !stream->config->allow_msg_ttl);

@@ -192,7 +192,7 @@ void api_on_consumer_peer_remove(ApiCall *call) {
         return;
     }
     size_t replicas = consumer_shown_replicas(consumer);
-    (void)group_view_take(call->js, &stream->group, &view); /* else the stream has one copy */
+    (void)group_view_take(call->js, &stream->group, &view); /* else the stream has one replica */
     if (!is_shown_on(view, here, replicas, peer))
         api_reply_error(call, api_error(JSClusterPeerNotMemberErr));
     else if (!lead_away(stream, &view, replicas, peer))

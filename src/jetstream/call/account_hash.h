@@ -1,4 +1,5 @@
-/* How acks and flow control of the second form, and replies to copies, name an account. */
+/* How acks and flow control of the second form, and replies to mirrors and sources, name an
+ * account. */
 #pragma once
 
 #include "base/buf.h"

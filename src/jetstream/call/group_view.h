@@ -21,7 +21,7 @@ typedef struct GroupView {
     PeerView peers[REPLICA_PEERS_MAX]; /* by name; this server too */
 } GroupView;
 
-/* False: the group has one copy; *out_view is untouched. */
+/* False: the group has one replica; *out_view is untouched. */
 bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *out_view);
 
 /* Adds a replica that is assigned to the group, unless its server is shown already. */

@@ -38,7 +38,7 @@ typedef struct News {
     ApiCall *call;        /* for the home; may be NULL */
     const FarServer *far; /* added, led: the server that leads it; NULL: this one, or nobody */
     bool is_led;
-    uint64_t replica; /* added, for the home: its copy, when there are others */
+    uint64_t replica; /* added, for the home: its replica, when there are others */
     Assignment assignment;
     size_t name_len;
     char name[];
@@ -127,7 +127,7 @@ static bool is_parked(Catalog *catalog, const Asset *asset, ApiCall *call) {
     return true;
 }
 
-/* All workers hear of it, its home last, with a copy of the config when there is a copy of the
+/* All workers hear of it, its home last, with a copy of the config when there is a replica of the
  * stream here. Takes call. */
 static void tell_all(Catalog *catalog, NewsKind kind, const Asset *asset, ApiCall *call) {
     if (is_parked(catalog, asset, call))

@@ -1,5 +1,5 @@
-/* Which server leads a stream with several copies: its home here says so when it does, and then all
- * others are told. */
+/* Which server leads a stream with several replicas: its home here says so when it does, and then
+ * all others are told. */
 #include <string.h>
 
 #include "base/log.h"

@@ -108,7 +108,7 @@ struct Catalog {
     MetaSeat seat;
     bool has_changed_members; /* its state needs a release of level 2 */
     Map64 by_group;           /* group -> Asset, of those in assets */
-    Leads leads;              /* of streams with several copies */
+    Leads leads;              /* of streams with several replicas */
     List asks;                /* FarAsk */
     uint64_t last_ask;        /* its number */
     List held;                /* calls that came while nobody led the catalog (catalog_far.c) */
@@ -212,7 +212,7 @@ MUST_CHECK Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFac
 /* Those whose group is not in kept were deleted. */
 void catalog_remove_others(Catalog *catalog, const Map64 *kept);
 
-/* catalog_place.c. In a cluster: where the copies of a new stream go. */
+/* catalog_place.c. In a cluster: where the replicas of a new stream go. */
 ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts);
 typedef struct PlaceWish {
     size_t count;
@@ -246,9 +246,9 @@ void catalog_on_leads(Catalog *catalog, Slice body);
 /* server has just come: those that this one leads. */
 void catalog_tell_own_leads(const Catalog *catalog, Slice server);
 
-/* catalog_far.c. A copy of it is on this server. */
+/* catalog_far.c. This server has a replica of it. */
 bool catalog_is_here(const Catalog *catalog, const Asset *asset);
-/* That copy; 0: there is none here, or it is the only one of all. */
+/* Its id; 0: there is none here, or the stream is not replicated. */
 uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset);
 /* The server that leads it; NULL: this one. */
 const FarServer *catalog_far_of(const Catalog *catalog, const Asset *asset);

@@ -72,7 +72,7 @@ static size_t count_coming(const Catalog *catalog) {
     return count;
 }
 
-/* Of a cluster's stream there is one copy where there is one server. */
+/* Of a cluster's stream there is one replica where there is one server. */
 static void fit_replicas(const ApiCall *call, StreamConfig *config) {
     if (call->js->catalog->members || call->js->options->are_streams_replicated ||
         config->num_replicas <= 1 || config->num_replicas > STREAM_REPLICAS_MAX)

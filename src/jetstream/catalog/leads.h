@@ -1,5 +1,5 @@
-/* Leads: which server leads each stream with several copies, as these servers say. On the catalog's
- * worker. */
+/* Leads: which server leads each stream with several replicas, as these servers say. On the
+ * catalog's worker. */
 #pragma once
 
 #include <stdbool.h>

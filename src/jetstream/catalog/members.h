@@ -121,7 +121,7 @@ void members_note_lost(Members *members, Slice name);
 /* It asks to be given no lead (unfit.h). */
 void members_note_unfit(Members *members, Slice name, uint64_t now_ns);
 bool members_has_tag(const Members *members, uint32_t number, Slice tag);
-/* Those heard of within the last seconds are online. The caller counts copies and takes
+/* Those heard of within the last seconds are online. The caller counts replicas and takes
  * reservations off free_bytes. *out is in arena and borrows from members; out_numbers: of each. */
 size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Arena *arena,
                     PlacementServer **out, uint32_t **out_numbers);

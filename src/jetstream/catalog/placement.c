@@ -92,13 +92,13 @@ static bool is_unique(const PlacementServer *servers, size_t at, const size_t *c
     return true;
 }
 
-/* A stream that asks for a tag with the prefix wants its copies together. */
+/* A stream that asks for a tag with the prefix wants its replicas together. */
 static Slice unique_prefix(const PlacementAsk *ask) {
     const PlacementServer wanted = {.tags = ask->tags, .tag_count = ask->tag_count};
     return unique_tag_of(&wanted, ask->unique_tag).len ? (Slice){0} : ask->unique_tag;
 }
 
-/* a is the better place for one more copy. */
+/* a is the better place for one more replica. */
 static bool is_better(const PlacementServer *a, const PlacementServer *b) {
     if (a->is_online != b->is_online)
         return a->is_online;

@@ -1,4 +1,4 @@
-/* Placement: which servers of the cluster get the copies of a stream. Decided by the meta leader
+/* Placement: which servers of the cluster get the replicas of a stream. Decided by the meta leader
  * from what the servers say of themselves, before the entry is written that holds the result. */
 #pragma once
 
@@ -19,16 +19,16 @@ typedef struct PlacementServer {
     uint64_t free_bytes; /* that no stream has reserved, of the storage that is asked for */
     uint32_t replicas;   /* that it has of all streams */
     bool has_reported;   /* its tags and its room are known, also if it is offline now */
-    uint32_t ha_assets;  /* its copies of streams that have several */
+    uint32_t ha_assets;  /* its replicas of streams that have several */
 } PlacementServer;
 
 typedef struct PlacementAsk {
     Slice cluster;     /* empty: any */
     const Slice *tags; /* all of them; "!tag": without that one */
     size_t tag_count;
-    Slice unique_tag; /* "az:": no two copies on servers with the same tag of that prefix */
+    Slice unique_tag; /* "az:": no two replicas on servers with the same tag of that prefix */
     size_t replicas;
-    uint64_t bytes;     /* that each copy reserves */
+    uint64_t bytes;     /* that each replica reserves */
     const size_t *kept; /* servers that have one and keep it while they suit */
     size_t kept_count;
     bool keeps_all;        /* also those that do not */
@@ -38,7 +38,7 @@ typedef struct PlacementAsk {
     int64_t ha_assets_max; /* a server with so many gets no further one; <= 0: no limit */
 } PlacementAsk;
 
-/* out: room for ask->copies indexes into servers, kept ones first, then those with the fewest
- * copies. ERR_NOT_FOUND: out_why has the words of error 10005. */
+/* out: room for ask->replicas indexes into servers, kept ones first, then those with the fewest
+ * replicas. ERR_NOT_FOUND: out_why has the words of error 10005. */
 MUST_CHECK Status placement_choose(const PlacementServer *servers, size_t count,
                                    const PlacementAsk *ask, size_t *out, Buf *out_why);

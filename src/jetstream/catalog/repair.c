@@ -27,7 +27,7 @@ static Assignment next_of(const Asset *asset) {
 
 static bool may_stay(const Catalog *catalog, const Asset *asset, uint32_t server) {
     const Member *member = members_find(catalog->members, server);
-    if (member && member->state == MEMBER_REPLACED) /* an only copy waits for its store */
+    if (member && member->state == MEMBER_REPLACED) /* an only replica waits for its store */
         return !assignment_is_replicated(&asset->assignment);
     return server != asset->assignment.evacuated && member && member_is_staying(member);
 }

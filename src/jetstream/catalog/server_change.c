@@ -30,7 +30,7 @@ static void change_assignment(Catalog *catalog, Asset *asset, const Member *memb
     else if (assignment_is_replicated(&asset->assignment))
         assignment_mark(&next, server, MARK_LEAVING | MARK_LOST);
     else
-        return; /* an only copy waits for its store */
+        return; /* an only replica waits for its store */
     reassign(catalog, asset, &next);
 }
 

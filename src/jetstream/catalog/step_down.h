@@ -1,10 +1,10 @@
-/* StepDown: a group's leader here gives the lead to another copy. Meanwhile its entries wait; they
- * go on here when nobody took it. */
+/* StepDown: a group's leader here gives the lead to another replica. Meanwhile its entries wait;
+ * they go on here when nobody took it. */
 #pragma once
 
 #include "jetstream/call/jetstream_root.h"
 
-/* preferred: the server that shall lead, or 0. ERR_NOT_FOUND: no other copy is there. ERR_BUSY:
+/* preferred: the server that shall lead, or 0. ERR_NOT_FOUND: no other replica is there. ERR_BUSY:
  * something else holds the group: ask again. */
 MUST_CHECK Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred);
 

@@ -68,7 +68,7 @@ typedef struct ConfigLimits {
     int64_t max_ack_pending, max_request_batch; /* consumers; 0 = none */
     bool is_strict;                             /* unknown JSON fields are errors (default true) */
     bool max_bytes_required;
-    bool is_clustered; /* streams may have several copies */
+    bool is_clustered; /* streams may have several replicas */
     /* The config of another stream of the account, NULL when there is none of that name: what a
      * mirror or source can be held against. NULL: no stream is known. */
     const StreamConfig *(*find)(const void *cookie, Slice name);

@@ -7,7 +7,7 @@
 /* Takes config. In set-up too. Does not subscribe yet. */
 Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig *config,
                    int64_t created_ns);
-/* Other servers have copies of it. Before it starts, and before anything of it is loaded or
+/* Other servers have replicas of it. Before it starts, and before anything of it is loaded or
  * applied. */
 void stream_replicate(Stream *stream);
 /* Subscribes its subjects, starts timers and consumers: after recovery, or at once for a new

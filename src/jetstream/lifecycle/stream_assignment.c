@@ -21,7 +21,7 @@ static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t
                           .is_repeat = is_start,
                           .is_later = replica_life(own) > 1};
     bool is_seed = assignment_marks(assignment, own) & MARK_SEED;
-    /* A backup from the time when the stream had one copy. */
+    /* A backup from the time when the stream had one replica. */
     bool is_outdated = assignment->epoch > 0 && !is_seed && stream->group.index_last > 0;
 
     if (assignment->epoch == 0) {
@@ -40,7 +40,7 @@ static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t
                 status_text(status));
 }
 
-/* ---- an only copy becomes the first replica, while it serves ---- */
+/* ---- an unreplicated stream becomes the first replica, while it serves ---- */
 
 /* Replicas of a memory stream go through the log, and count their messages like file streams. */
 static void leave_memory(Stream *stream) {

@@ -1,4 +1,4 @@
-/* What a stream's assignment means for its copy on this server: how the copy becomes a replica,
+/* What a stream's assignment means on this server: how the stream becomes a replica,
  * when it stops, and whose messages it takes. On the stream's home. */
 #pragma once
 
@@ -11,7 +11,8 @@ typedef struct StreamAssignment {
     Assignment assignment;
     uint64_t own;
     StreamConfig *origin; /* before the change; NULL: it cannot be cancelled */
-    /* An only copy becomes the first replica: it serves, and its entries wait until it leads. */
+    /* An unreplicated stream becomes the first replica: it serves, and its entries wait until it
+     * leads. */
     bool is_founding;
     /* The log lacks a part of that replica's state: a restart would change it. */
     bool needs_checkpoint;

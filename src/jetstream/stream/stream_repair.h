@@ -9,7 +9,7 @@
 
 #include "jetstream/message/stream_read.h"
 
-/* seq was found damaged; 0: any may be. Does nothing on a stream with one copy. */
+/* seq was found damaged; 0: any may be. Does nothing on a stream with one replica. */
 void stream_repair_start(Stream *stream, uint64_t seq);
 /* For the seed of a rescue, while the other survivors still have their data: reads all messages,
  * and fetches the damaged ones from these replicas. Ask again until it returns true. rescue: a
