@@ -14,7 +14,7 @@ from typing import Any
 
 TESTS = Path(__file__).resolve().parent.parent / "tests"
 sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "cluster")]
-from copies import create, three  # type: ignore[import-not-found]  # noqa: E402
+from replicated import create, three  # type: ignore[import-not-found]  # noqa: E402
 
 from server import until  # type: ignore[import-not-found]  # noqa: E402
 

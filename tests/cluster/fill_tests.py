@@ -5,7 +5,7 @@ import os
 import re
 import threading
 
-from copies import call, contents, create, fetch, generation, lead, outrun_logs, publish, publish_many, three
+from replicated import call, contents, create, fetch, generation, lead, outrun_logs, publish, publish_many, three
 from run import test
 from server import until
 

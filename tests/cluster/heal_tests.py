@@ -5,7 +5,7 @@ import re
 import shutil
 import subprocess
 
-from copies import call, contents, create, fetch, lead, outrun_logs, publish, publish_many, store_of, three
+from replicated import call, contents, create, fetch, lead, outrun_logs, publish, publish_many, store_of, three
 from run import test
 from server import until
 from stream_tests import leader_of

@@ -7,8 +7,8 @@ test('start_sim_test', start_sim_test, suite: 'sim')
 
 replica_sim_test = executable('replica_sim_test', 'replica_sim_test.c', '../rig/consensus_fake.c', 'disk_sim.c', 'clock_sim.c', 'poll_sim.c', 'random_sim.c', 'seeds_sim.c', include_directories: [sim_inc, test_inc], dependencies: [journal_dep, cmocka])
 test('replica_sim_test', replica_sim_test, suite: 'sim')
-copy_sim_test = executable('copy_sim_test', 'copy_sim_test.c', 'disk_sim.c', 'clock_sim.c', 'poll_sim.c', 'random_sim.c', include_directories: sim_inc, dependencies: [journal_dep, cmocka])
-test('copy_sim_test', copy_sim_test, suite: 'sim')
+one_replica_sim_test = executable('one_replica_sim_test', 'one_replica_sim_test.c', 'disk_sim.c', 'clock_sim.c', 'poll_sim.c', 'random_sim.c', include_directories: sim_inc, dependencies: [journal_dep, cmocka])
+test('one_replica_sim_test', one_replica_sim_test, suite: 'sim')
 if has_clusters
   replica_engine_sim_test = executable('replica_engine_sim_test', 'replica_sim_test.c', '../rig/consensus_real.c', 'disk_sim.c', 'clock_sim.c', 'poll_sim.c', 'random_sim.c', 'seeds_sim.c', include_directories: [sim_inc, test_inc], dependencies: [journal_dep, cmocka])
   test('replica_engine_sim_test', replica_engine_sim_test, suite: 'sim')

@@ -10,7 +10,7 @@ import tempfile
 import types
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-import copies
+import replicated
 from replicas import configure, until_on, wipe
 from rig import Cluster
 from server import until
@@ -99,24 +99,24 @@ def make_changed(binary, folder, steps, look):
 def make_filling(binary, folder, steps, look):
     """As make. n3 misses the second step, gets the catalog in parts, and is killed during a fill."""
     tiny = "checkpoint_bytes: 64KB, segment_bytes: 64KB"
-    with copies.three(types.SimpleNamespace(binary=binary), tiny) as cluster:
+    with replicated.three(types.SimpleNamespace(binary=binary), tiny) as cluster:
         late = cluster["n3"]
-        copies.create(cluster, "BULK")
+        replicated.create(cluster, "BULK")
         with cluster["n1"].wire() as wire:
             steps[0](wire)
             late.kill()
             until(lambda: all(is_done(wire, f"STREAM.INFO.{name}") for name in ("KV_all", "WQ")))
-            copies.call(wire, "CONSUMER.INFO.WQ.D")
+            replicated.call(wire, "CONSUMER.INFO.WQ.D")
             steps[1](wire)
             for name in ("NOTE1", "NOTE2"):
                 create(wire, name, [name], 2, metadata={"note": "x" * 20_000})
             for _ in range(150):
-                copies.publish(wire, "BULK.x", bytes(30_000))
+                replicated.publish(wire, "BULK.x", bytes(30_000))
             answers = look(wire)
         late.start()
         late.until_logged("replica is being filled group=2")
-        before = copies.generation(late)
-        until(lambda: copies.generation(late) > before + 1)
+        before = replicated.generation(late)
+        until(lambda: replicated.generation(late) > before + 1)
         for member in reversed(list(cluster)):
             member.kill()
         assert "replica is filled group=2" not in late.log_text(), "too late: try again"
