@@ -177,8 +177,8 @@ void conn_append_broadcast(Conn *conn, unsigned lane, Slice text) {
 static void set_deadline(Conn *conn) {
     if (conn->state != CONN_OPEN || conn->write_deadline_ns == 0)
         return;
-    size_t owed = conn->pending_bytes + conn->coded_bytes;
-    conn->deadline_bytes = owed < DEADLINE_BYTES ? owed : DEADLINE_BYTES;
+    size_t unsent = conn->pending_bytes + conn->coded_bytes;
+    conn->deadline_bytes = unsent < DEADLINE_BYTES ? unsent : DEADLINE_BYTES;
     timer_set(conn->home, &conn->write_timer, conn->home->now_ns + conn->write_deadline_ns);
 }
 

@@ -28,7 +28,7 @@ bool conn_is_opening(const Conn *conn) {
     return false;
 }
 
-static bool owes_last_words(const Conn *conn) {
+static bool has_unsent_close(const Conn *conn) {
     if (conn->state != CONN_FLUSHING)
         return false;
     for (const ConnCodec *codec = conn->codec; codec; codec = codec->under)
@@ -106,7 +106,7 @@ bool conn_has_coded_output(const Conn *conn) {
         return true;
     if (conn_is_opening(conn))
         return false;
-    return conn->pending_bytes != 0 || owes_last_words(conn);
+    return conn->pending_bytes != 0 || has_unsent_close(conn);
 }
 
 /* Replies of upper ones, which may have come of plain bytes, go down floor by floor. */
@@ -209,7 +209,7 @@ void conn_encode(Conn *conn) {
             out_consume(pool, conn, part.len);
             sink(codec);
         }
-        if (conn->pending_bytes == 0 && owes_last_words(conn))
+        if (conn->pending_bytes == 0 && has_unsent_close(conn))
             end(codec);
     }
     size_t coded = conn_coded(conn).len;

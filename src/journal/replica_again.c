@@ -25,7 +25,7 @@ void replica_consider_again(Replica *replica) {
         log_bytes_after(store->log, floor) <= HELD_CHECKPOINTS_MAX * store->checkpoint_bytes)
         return;
     replica->again_next = applied + 1;
-    if (replica->voids_owed) /* else a start looks for what stood between them and the tail */
+    if (replica->voids_pending) /* else a start looks for what stood between them and the tail */
         replica_write_void(replica);
 }
 

@@ -279,7 +279,7 @@ static void begin_anew(Replica *replica) {
     if (last < replica_tail_last(&replica->tail))
         replica_cut(replica, last + 1);
     for (size_t i = 0; i < replica->voids.len; i++)
-        replica->voids_owed += replica->voids.at[i];
+        replica->voids_pending += replica->voids.at[i];
     vec_clear(&replica->voids);
     vec_clear(&replica->tickets);
     replica->noted = replica->durable;

@@ -66,8 +66,8 @@ void replica_write_copy(Replica *replica, Slice raw) {
 void replica_write_void(Replica *replica) {
     uint64_t index = replica_tail_last(&replica->tail) + 1;
     replica_write_note(replica, &(ReplicaNote){.kind = REPLICA_NOTE_VOID, .index = index});
-    vec_push(&replica->voids, replica->voids_owed);
-    replica->voids_owed = 0;
+    vec_push(&replica->voids, replica->voids_pending);
+    replica->voids_pending = 0;
 }
 
 void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Record *draft,
@@ -151,7 +151,7 @@ void replica_cut(Replica *replica, uint64_t index) {
     replica_tell_places(replica);
     replica_drop_entries(replica, index);
     replica_tail_overwrite(&replica->tail, index);
-    replica->voids_owed++;
+    replica->voids_pending++;
 }
 
 /* --- durable --- */
@@ -210,7 +210,7 @@ static void on_own_note(Replica *replica, const Record *record) {
         return;
     replica->is_noted = true;
     replica->is_filled = false;
-    for (; replica->states_owed > 0; replica->states_owed--)
+    for (; replica->states_pending > 0; replica->states_pending--)
         replica_tail_noted(&replica->tail);
 }
 

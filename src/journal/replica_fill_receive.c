@@ -343,7 +343,7 @@ static Status install(FillReceiver *receiver) {
     if (replica->written != replica->returned || replica->has_failed ||
         journal_health(replica->journal) == ERR_IO)
         return ERR_BUSY;
-    if (replica->voids_owed) {
+    if (replica->voids_pending) {
         replica_write_void(replica);
         return ERR_BUSY;
     }

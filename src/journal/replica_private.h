@@ -137,7 +137,7 @@ typedef struct Replica {
     uint64_t log_last; /* no entry above it lies in the log, unless it is void */
     /* How many cuts each "void" note covers that is with the log, and how many no note yet. */
     VEC(uint32_t) voids;
-    uint32_t voids_owed;
+    uint32_t voids_pending;
     struct {
         uint64_t first, count, term;
         LogPosition place, last;
@@ -163,11 +163,11 @@ typedef struct Replica {
     uint64_t old_from;
 
     ReplicaFills fills;
-    Buf fill;             /* a state that came; ptr NULL: none */
-    bool is_filled;       /* the state that it stands on may not be durable yet */
-    unsigned states_owed; /* so many replaced the tail, and are not durable */
-    uint64_t state_index; /* of the last one that was written: older notes do not stand for it */
-    MemberList given;     /* of the state that the engine was told of */
+    Buf fill;                /* a state that came; ptr NULL: none */
+    bool is_filled;          /* the state that it stands on may not be durable yet */
+    unsigned states_pending; /* so many replaced the tail, and are not durable */
+    uint64_t state_index;    /* of the last one that was written: older notes do not stand for it */
+    MemberList given;        /* of the state that the engine was told of */
     VEC(Filling) filling;
 
     /* The message that is being received. */

@@ -118,8 +118,8 @@ void replica_write_state(Replica *replica, ReplicaFacts facts, Slice bytes) {
     if (bytes.ptr)
         write_parts(replica, bytes);
     replica->state_index = replica->group->index_applied;
-    replica->states_owed += replica->voids_owed; /* it stands for what was cut before, too */
-    replica->voids_owed = 0;
+    replica->states_pending += replica->voids_pending; /* it stands for what was cut before, too */
+    replica->voids_pending = 0;
     replica_write_note(replica, &(ReplicaNote){.kind = REPLICA_NOTE_STATE,
                                                .replica = replica->id,
                                                .term = facts.term,
@@ -135,7 +135,7 @@ void replica_install(Replica *replica, const ConsensusState *state) {
         return;
     }
     replica_tail_replace(&replica->tail, state->index, state->term);
-    replica->states_owed++;
+    replica->states_pending++;
     replica->is_noted = false;
     replica->is_filled = true;
     replica_write_state(replica, replica->noted, buf_slice(&replica->fill));

@@ -147,14 +147,14 @@ static bool op_update(unsigned s) {
     const char *answer = ask_catalog("STREAM.UPDATE", s, body);
     bool is_done = has_succeeded(answer);
     seed_tell("-> %s\n", is_done ? "done" : answer ? answer : "no answer");
-    whole.is_owed = !is_done;
+    whole.is_retry_pending = !is_done;
     if (stream->config.marker_ttl_s) { /* a timer's work, or that of a start */
         op_push_chain();
         if (is_done)
             clock_sim_move(TICK_MS * (uint64_t)NS_PER_MS);
         ledger_expire(stream, s, clock_wall_ns());
         sim_run();
-        whole.is_owed |= sim_is_failed(); /* the markers */
+        whole.is_retry_pending |= sim_is_failed(); /* the markers */
     }
     op_push_chain();
     return is_done && !life_is_over();
@@ -510,7 +510,7 @@ static bool op_some(unsigned s) {
 
 void op_begin(void) {
     whole.chain_len = 0;
-    whole.is_apart = whole.is_refused = whole.is_owed = false;
+    whole.is_apart = whole.is_refused = whole.is_retry_pending = false;
     op_push_chain();
 }
 

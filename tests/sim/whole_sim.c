@@ -104,7 +104,7 @@ static void go_on(void) {
     disk_sim_fail_for(0, 0);
     disk_sim_set_capacity(0);
     whole.has_fault = false;
-    for (unsigned i = 0; i < RESUME_S && (whole.is_owed || sim_is_failed()); i++) {
+    for (unsigned i = 0; i < RESUME_S && (whole.is_retry_pending || sim_is_failed()); i++) {
         clock_sim_move_mono(NS_PER_S);
         sim_run();
     }
@@ -117,8 +117,8 @@ static bool step(void) {
     bool is_done = op_any();
     if (life_is_over())
         return true;
-    if (sim_is_failed() || (!is_done && whole.is_owed)) {
-        if (pick(2) && !whole.is_owed)
+    if (sim_is_failed() || (!is_done && whole.is_retry_pending)) {
+        if (pick(2) && !whole.is_retry_pending)
             return true;
         go_on();
         look_resolve(false);

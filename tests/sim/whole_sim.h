@@ -31,10 +31,10 @@ typedef struct Whole {
     Ledger now;              /* after all that was done */
     Ledger chain[CHAIN_MAX]; /* what may be instead, when an operation is open: chain[0] before */
     unsigned chain_len;
-    bool is_refused;      /* the operation was answered with an error */
-    bool is_owed;         /* what was refused may come by itself when the disk works again */
-    bool is_apart;        /* streams may be at different steps of the chain */
-    bool is_copy_settled; /* the copying stream has nothing to wait for */
+    bool is_refused;       /* the operation was answered with an error */
+    bool is_retry_pending; /* what was refused may come by itself when the disk works again */
+    bool is_apart;         /* streams may be at different steps of the chain */
+    bool is_copy_settled;  /* the copying stream has nothing to wait for */
     uint32_t number_last;
     /* Which numbers were sent to a stream since it was made, accepted or not: bits of subjects. */
     uint8_t sent[LEDGER_STREAMS][NUMBERS_MAX];

@@ -13,7 +13,7 @@
 typedef struct Session Session;
 
 typedef struct Inbound {
-    List receipts; /* acknowledgements that are owed, oldest first */
+    List receipts; /* acknowledgements that are not sent yet, oldest first */
     size_t receipt_count, receipt_bytes;
     Map64 held; /* by packet identifier: those that this connection has named */
     size_t cached_bytes;
