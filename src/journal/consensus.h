@@ -125,13 +125,13 @@ typedef struct ConsensusOps {
     /* When it changed. Leading begins here, but entries may be applied and clients served as leader
      * only when the ENTRY_FIRST that follows is applied. leader 0: none is known. */
     void (*role)(void *cookie, ConsensusRole role, uint64_t leader, uint64_t term);
-    /* A note to be written, durable with the pump's ticket. For each new term or vote, and before
+    /* A note to be written, durable with the pump's sync id. For each new term or vote, and before
      * each change of members: commit tells a start which of the changes before it count. */
     void (*vote)(void *cookie, uint64_t term, uint64_t vote, uint64_t commit);
     /* Instead of all that was there, a state that the host has put in place: the message of
      * consensus_receive. To be noted; entries begin anew after it. */
     void (*install)(void *cookie, const ConsensusState *state);
-    /* Entries first and on, to be durable with the pump's ticket. When first is not above the last
+    /* Entries first and on, to be durable with the pump's sync id. When first is not above the last
      * one: a note before them that all from first on is void. is_received: their records are in the
      * message that consensus_receive was given last. Else this replica leads, or did until now:
      * those that are ENTRY_PLAIN are written already, the others have to be. */
@@ -195,13 +195,13 @@ MUST_CHECK Status consensus_receive(Consensus *consensus, const ConsensusMessage
  * entry exists (see `takes`). */
 MUST_CHECK Status consensus_propose(Consensus *consensus, size_t count);
 
-/* Hands out what the calls since the last pump led to. *out_ticket: not 0 when something has to be
+/* Hands out what the calls since the last pump led to. *out_sync_id: not 0 when something has to be
  * durable; then consensus_synced follows. Cheap when there is nothing. */
-MUST_CHECK Status consensus_pump(Consensus *consensus, uint64_t *out_ticket);
+MUST_CHECK Status consensus_pump(Consensus *consensus, uint64_t *out_sync_id);
 
 /* All that was written up to that pump is durable. To be pumped: answers were waiting for it. When
  * a write failed, the host closes the engine and opens it anew from what is durable. */
-MUST_CHECK Status consensus_synced(Consensus *consensus, uint64_t ticket);
+MUST_CHECK Status consensus_synced(Consensus *consensus, uint64_t sync_id);
 
 /* `at_hand` said 0, and now has more. */
 MUST_CHECK Status consensus_fetched(Consensus *consensus);

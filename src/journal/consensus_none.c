@@ -32,13 +32,13 @@ Status consensus_propose(Consensus *consensus, size_t count) {
     return ERR_UNSUPPORTED;
 }
 
-Status consensus_pump(Consensus *consensus, uint64_t *out_ticket) {
-    (void)consensus, (void)out_ticket;
+Status consensus_pump(Consensus *consensus, uint64_t *out_sync_id) {
+    (void)consensus, (void)out_sync_id;
     return ERR_UNSUPPORTED;
 }
 
-Status consensus_synced(Consensus *consensus, uint64_t ticket) {
-    (void)consensus, (void)ticket;
+Status consensus_synced(Consensus *consensus, uint64_t sync_id) {
+    (void)consensus, (void)sync_id;
     return ERR_UNSUPPORTED;
 }
 

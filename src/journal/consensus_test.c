@@ -105,9 +105,9 @@ static Consensus *open_group(size_t count) {
 }
 
 static uint64_t pump(Consensus *consensus) {
-    uint64_t ticket = 0;
-    assert_int_equal(consensus_pump(consensus, &ticket), OK);
-    return ticket;
+    uint64_t sync_id = 0;
+    assert_int_equal(consensus_pump(consensus, &sync_id), OK);
+    return sync_id;
 }
 
 static void both_sides_mean_the_same(void **state) {
@@ -125,15 +125,15 @@ static void a_lone_voter_commits_what_is_durable(void **state) {
     Consensus *consensus = open_group(1);
     for (int i = 0; i < TICKS; i++)
         assert_int_equal(consensus_tick(consensus), OK);
-    uint64_t ticket = pump(consensus);
+    uint64_t sync_id = pump(consensus);
     assert_int_equal(host.role, CONSENSUS_LEADER);
     assert_int_equal(host.voted, SELF);
     assert_int_equal(host.last, CONSENSUS_FOUNDING_INDEX + 1); /* how a leader begins */
     assert_int_equal(consensus_propose(consensus, 3), OK);
     uint64_t second = pump(consensus);
-    assert_true(second > ticket);
+    assert_true(second > sync_id);
     assert_int_equal(host.commit, 0);
-    assert_int_equal(consensus_synced(consensus, ticket), OK);
+    assert_int_equal(consensus_synced(consensus, sync_id), OK);
     assert_int_equal(pump(consensus), 0);
     assert_int_equal(host.commit, CONSENSUS_FOUNDING_INDEX + 1);
     assert_int_equal(consensus_synced(consensus, second), OK);
@@ -152,10 +152,10 @@ static void a_vote_is_given_when_it_is_durable(void **state) {
                             .index = CONSENSUS_FOUNDING_INDEX,
                             .index_term = CONSENSUS_FOUNDING_TERM};
     assert_int_equal(consensus_receive(consensus, &ask), OK);
-    uint64_t ticket = pump(consensus);
+    uint64_t sync_id = pump(consensus);
     assert_int_equal(host.voted, 8);
     assert_int_equal(host.sends, 0);
-    assert_int_equal(consensus_synced(consensus, ticket), OK);
+    assert_int_equal(consensus_synced(consensus, sync_id), OK);
     assert_int_equal(pump(consensus), 0);
     assert_int_equal(host.sends, 1);
     assert_int_equal(host.sent.type, CONSENSUS_VOTE_REPLY);

@@ -61,7 +61,7 @@ void replica_free(Replica *replica) {
     replica_tail_done(&replica->tail);
     vec_done(&replica->places);
     vec_done(&replica->entries);
-    vec_done(&replica->tickets);
+    vec_done(&replica->syncs);
     vec_done(&replica->contact.heard);
     vec_done(&replica->given);
     vec_done(&replica->filling);

@@ -281,7 +281,7 @@ static void begin_anew(Replica *replica) {
     for (size_t i = 0; i < replica->voids.len; i++)
         replica->voids_pending += replica->voids.at[i];
     vec_clear(&replica->voids);
-    vec_clear(&replica->tickets);
+    vec_clear(&replica->syncs);
     replica->noted = replica->durable;
     if (replica->notes_commits)
         forget_commits(replica);
@@ -302,27 +302,27 @@ bool replica_propose(Replica *replica) {
 
 static bool tell_synced(Replica *replica) {
     size_t told = 0;
-    while (told < replica->tickets.len && replica->tickets.at[told].written <= replica->returned)
+    while (told < replica->syncs.len && replica->syncs.at[told].written <= replica->returned)
         told++;
     if (told == 0)
         return false;
-    uint64_t ticket = replica->tickets.at[told - 1].ticket;
-    replica->tickets.len -= told;
-    memmove(replica->tickets.at, replica->tickets.at + told,
-            replica->tickets.len * sizeof *replica->tickets.at);
-    return replica_called(replica, consensus_synced(replica->engine, ticket));
+    uint64_t sync_id = replica->syncs.at[told - 1].sync_id;
+    replica->syncs.len -= told;
+    memmove(replica->syncs.at, replica->syncs.at + told,
+            replica->syncs.len * sizeof *replica->syncs.at);
+    return replica_called(replica, consensus_synced(replica->engine, sync_id));
 }
 
 /* What the engine says is written, and goes out. */
 void replica_pump(Replica *replica) {
     do {
-        uint64_t ticket = 0, committed = replica->committed;
-        if (!replica_called(replica, consensus_pump(replica->engine, &ticket)))
+        uint64_t sync_id = 0, committed = replica->committed;
+        if (!replica_called(replica, consensus_pump(replica->engine, &sync_id)))
             return;
         if (replica->is_leading && replica->committed > committed)
             replica_send_notices(replica);
-        if (ticket)
-            vec_push(&replica->tickets, ((SyncTicket){ticket, replica->written}));
+        if (sync_id)
+            vec_push(&replica->syncs, ((PendingSync){sync_id, replica->written}));
     } while (tell_synced(replica));
 }
 

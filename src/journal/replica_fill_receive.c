@@ -331,7 +331,7 @@ static void close_engine(FillReceiver *receiver) {
     consensus_close(replica->engine);
     replica->engine = NULL;
     replica->proposed = 0;
-    vec_clear(&replica->tickets);
+    vec_clear(&replica->syncs);
     replica_drop_fetch(&replica->fetch);
     replica_look(replica);
     if (replica_tail_last(&replica->tail) >= receiver->index)

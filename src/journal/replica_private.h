@@ -58,9 +58,9 @@ typedef struct ReplicaEntry {
 } ReplicaEntry;
 
 /* So many records had been written when the engine was pumped: durable, it is told. */
-typedef struct SyncTicket {
-    uint64_t ticket, written;
-} SyncTicket;
+typedef struct PendingSync {
+    uint64_t sync_id, written;
+} PendingSync;
 
 typedef VEC(ConsensusMember) MemberList;
 
@@ -146,7 +146,7 @@ typedef struct Replica {
     bool is_noted;               /* a start finds that there is a replica */
     ReplicaFacts noted, durable; /* the last note written; the last that is durable */
     uint64_t written, returned;  /* records with the log; back from it */
-    VEC(SyncTicket) tickets;
+    VEC(PendingSync) syncs;
     bool has_failed; /* the log refused some */
 
     uint64_t committed; /* may be applied */

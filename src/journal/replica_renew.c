@@ -181,7 +181,7 @@ Status journal_force_members(JournalGroup *group, const ForcedMembers *forced) {
     replica->engine = NULL;
     replica_look(replica);
     replica_forget_messages(replica, false);
-    vec_clear(&replica->tickets);
+    vec_clear(&replica->syncs);
     replica->proposed = 0;
     replica->is_stopped = replica->is_damaged = replica->has_forgotten = false;
     replica->fills.is_worthless = replica->fills.has_diverged = false;

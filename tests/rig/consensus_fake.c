@@ -14,13 +14,13 @@ typedef struct Peer {
     bool is_filling; /* a state was sent: it gets nothing else until consensus_filled */
 } Peer;
 
-typedef struct Waiting { /* goes when what the ticket covers is durable */
-    uint64_t ticket;
+typedef struct Waiting { /* goes when what the sync id covers is durable */
+    uint64_t sync_id;
     ConsensusMessage message;
 } Waiting;
 
 typedef struct Covered {
-    uint64_t ticket, last;
+    uint64_t sync_id, last;
 } Covered;
 
 struct Consensus {
@@ -35,7 +35,7 @@ struct Consensus {
     VEC(ConsensusEntry) entries;                 /* to be named */
     uint64_t entries_first;
     bool is_received;
-    uint64_t ticket;
+    uint64_t sync_id;
     VEC(Covered) covered;
     VEC(ConsensusMessage) messages; /* for the next pump */
     VEC(Waiting) waiting;
@@ -277,7 +277,7 @@ static void reply(Consensus *self, uint64_t to, uint64_t index, bool is_rejected
                                 .hint = is_rejected ? index : 0,
                                 .is_rejected = is_rejected};
     self->has_news = true;
-    vec_push(&self->waiting, ((Waiting){self->ticket + 1, message}));
+    vec_push(&self->waiting, ((Waiting){self->sync_id + 1, message}));
 }
 
 /* What is written from first on takes the place of others. */
@@ -426,7 +426,7 @@ static void say_role(Consensus *self) {
     self->has_vote_news = false;
 }
 
-Status consensus_pump(Consensus *self, uint64_t *out_ticket) {
+Status consensus_pump(Consensus *self, uint64_t *out_sync_id) {
     uint64_t named = self->entries.len ? self->entries_first : 0;
     say_role(self);
     if (self->state.index)
@@ -449,22 +449,22 @@ Status consensus_pump(Consensus *self, uint64_t *out_ticket) {
         self->ops->confirmed(self->cookie, self->confirm, self->commit);
         self->confirm = 0;
     }
-    *out_ticket = 0;
+    *out_sync_id = 0;
     if (self->has_news) {
-        *out_ticket = ++self->ticket;
-        vec_push(&self->covered, ((Covered){self->ticket, self->last}));
+        *out_sync_id = ++self->sync_id;
+        vec_push(&self->covered, ((Covered){self->sync_id, self->last}));
     }
     self->has_news = false;
     return OK;
 }
 
-Status consensus_synced(Consensus *self, uint64_t ticket) {
-    while (self->covered.len && self->covered.at[0].ticket <= ticket) {
+Status consensus_synced(Consensus *self, uint64_t sync_id) {
+    while (self->covered.len && self->covered.at[0].sync_id <= sync_id) {
         if (self->covered.at[0].last > self->durable)
             self->durable = self->covered.at[0].last;
         vec_remove_ordered(&self->covered, 0);
     }
-    while (self->waiting.len && self->waiting.at[0].ticket <= ticket) {
+    while (self->waiting.len && self->waiting.at[0].sync_id <= sync_id) {
         if (self->waiting.at[0].message.term == self->term)
             vec_push(&self->messages, self->waiting.at[0].message);
         vec_remove_ordered(&self->waiting, 0);

@@ -64,7 +64,7 @@ static void on_role(void *cookie, ConsensusRole role, uint64_t leader, uint64_t 
     host->leader = leader;
     host->term = term;
     host->serves = false;
-    vec_clear(&host->tickets); /* nobody is told what became of them */
+    vec_clear(&host->proposals); /* nobody is told what became of them */
     if (role == CONSENSUS_LEADER) {
         memset(host->filling_since, 0, sizeof host->filling_since);
         world_on_leader(host);
@@ -283,14 +283,14 @@ bool host_start(ConsensusHost *host) {
     host->term = host->facts.term;
     host->serves = host->is_asleep = false;
     host->received = NULL;
-    host->ticket = host->syncing = host->fetched_at = 0;
+    host->sync_id = host->syncing = host->fetched_at = 0;
     host->is_up = is_whole && open_engine(host);
     return host->is_up;
 }
 
 void host_crash(ConsensusHost *host, size_t kept) {
     consensus_disk_crash(&host->disk, kept);
-    vec_clear(&host->tickets);
+    vec_clear(&host->proposals);
     vec_clear(&host->reads);
     consensus_close(host->engine);
     host->engine = NULL;
@@ -302,7 +302,7 @@ void host_done(ConsensusHost *host) {
     replica_tail_done(&host->tail);
     consensus_disk_done(&host->disk);
     vec_done(&host->written);
-    vec_done(&host->tickets);
+    vec_done(&host->proposals);
     vec_done(&host->reads);
 }
 
@@ -317,7 +317,7 @@ void host_publish(ConsensusHost *host, unsigned count) {
                         .content = ++world.contents};
         write_item(host, &item);
         vec_push(&host->written, item);
-        vec_push(&host->tickets, item);
+        vec_push(&host->proposals, item);
         if (careless != PUBLISH_WHILE_GIVING_AWAY)
             host->unnamed++;
     }
@@ -325,7 +325,7 @@ void host_publish(ConsensusHost *host, unsigned count) {
     if (careless == PUBLISH_WHILE_GIVING_AWAY && status == ERR_CLOSED) {
         host->unnamed -= count; /* as if there were no such entries */
         host->written.len -= count;
-        host->tickets.len -= count;
+        host->proposals.len -= count;
         return;
     }
     host_expect(host, "propose", status);
@@ -344,18 +344,18 @@ void host_receive(ConsensusHost *host, const Packet *packet) {
 }
 
 void host_pump(ConsensusHost *host) {
-    uint64_t ticket = 0;
-    host_expect(host, "pump", consensus_pump(host->engine, &ticket));
+    uint64_t sync_id = 0;
+    host_expect(host, "pump", consensus_pump(host->engine, &sync_id));
     host->received = NULL;
     ConsensusView view;
     consensus_view(host->engine, &view);
     ASSERT(host->is_damaged || view.last == replica_tail_last(&host->tail));
     ASSERT(host->written_after + host->written.len == replica_tail_last(&host->tail));
-    if (!ticket)
+    if (!sync_id)
         return;
-    host->ticket = ticket;
+    host->sync_id = sync_id;
     if (careless == ANSWER_BEFORE_SYNC)
-        host_expect(host, "synced", consensus_synced(host->engine, ticket));
+        host_expect(host, "synced", consensus_synced(host->engine, sync_id));
 }
 
 /* What nobody must do. */
@@ -392,25 +392,25 @@ static void sync_some(ConsensusHost *host) {
         disk->durable = host->syncing;
         host->syncing = 0;
         become_durable(host, from, disk->durable);
-        if (host->syncing_ticket && careless != ANSWER_BEFORE_SYNC)
-            host_expect(host, "synced", consensus_synced(host->engine, host->syncing_ticket));
+        if (host->syncing_id && careless != ANSWER_BEFORE_SYNC)
+            host_expect(host, "synced", consensus_synced(host->engine, host->syncing_id));
     }
     if (!host->syncing && disk->items.len > disk->durable) {
         host->syncing = disk->items.len;
-        host->syncing_ticket = host->ticket;
-        host->ticket = 0;
+        host->syncing_id = host->sync_id;
+        host->sync_id = 0;
         host->sync_ends = world.now + 1 + chance(SYNC_STEPS_MAX);
     }
 }
 
 static void acknowledge(ConsensusHost *host, const LogItem *applied) {
-    for (size_t i = 0; i < host->tickets.len; i++) {
-        const LogItem *ticket = &host->tickets.at[i];
-        if (ticket->index != applied->index)
+    for (size_t i = 0; i < host->proposals.len; i++) {
+        const LogItem *proposal = &host->proposals.at[i];
+        if (proposal->index != applied->index)
             continue;
-        if (ticket->content == applied->content)
+        if (proposal->content == applied->content)
             world_on_acknowledged(host, applied->index);
-        vec_remove_ordered(&host->tickets, i);
+        vec_remove_ordered(&host->proposals, i);
         return;
     }
 }

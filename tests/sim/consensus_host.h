@@ -58,11 +58,11 @@ struct ConsensusHost {
     bool serves;
     const Packet *received; /* what `append` takes records from */
     GroupState filled;      /* what `install` takes */
-    VEC(LogItem) tickets;   /* entries that a client waits for */
+    VEC(LogItem) proposals; /* entries that a client waits for */
     VEC(Read) reads;
-    uint64_t ticket; /* newest of the engine's that is not synced */
-    size_t syncing;  /* items; 0: none */
-    uint64_t syncing_ticket, sync_ends;
+    uint64_t sync_id; /* newest of the engine's that is not synced */
+    size_t syncing;   /* items; 0: none */
+    uint64_t syncing_id, sync_ends;
     uint64_t copied, copied_to; /* the tail is appended again: up to here, as far as that */
     uint64_t fetched_at;
     uint64_t filling_since[64]; /* by replica id % 64: since when a state is under way */

@@ -16,7 +16,7 @@ static bool is_served(void) {
 
 static bool is_acknowledged(void) {
     const ConsensusHost *leader = world_leader();
-    return leader && !leader->tickets.len && leader->state.index == world.acknowledged;
+    return leader && !leader->proposals.len && leader->state.index == world.acknowledged;
 }
 
 static bool is_equal(void) {

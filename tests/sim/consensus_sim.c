@@ -231,7 +231,7 @@ static void calm_down(void) {
 
 static bool is_well(void) {
     const ConsensusHost *leader = world_leader();
-    if (!leader || plan.calm_publishes < CALM_PUBLISHES || leader->tickets.len)
+    if (!leader || plan.calm_publishes < CALM_PUBLISHES || leader->proposals.len)
         return false;
     for (unsigned i = 0; i < world.server_count; i++) {
         const ConsensusHost *host = &world.hosts[i];

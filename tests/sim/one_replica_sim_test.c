@@ -22,7 +22,7 @@ enum { TURN_NS = 100 * 1000 * 1000, ENTRIES_MAX = 16, FOUNDING = CONSENSUS_FOUND
 struct Consensus {
     const ConsensusOps *ops;
     void *cookie;
-    uint64_t told, ticket; /* commits up to `told` */
+    uint64_t told, sync_id; /* commits up to `told` */
     ConsensusEntry entries[ENTRIES_MAX];
     size_t count;         /* of them, to be named */
     uint64_t first;       /* of them */
@@ -63,9 +63,9 @@ Status consensus_receive(Consensus *self, const ConsensusMessage *message) {
     return OK;
 }
 
-Status consensus_pump(Consensus *self, uint64_t *out_ticket) {
+Status consensus_pump(Consensus *self, uint64_t *out_sync_id) {
     if (self->state.index || self->count)
-        *out_ticket = ++self->ticket;
+        *out_sync_id = ++self->sync_id;
     if (self->state.index) {
         self->told = self->state.index;
         self->ops->install(self->cookie, &self->state);
@@ -93,8 +93,8 @@ Status consensus_propose(Consensus *self, size_t count) {
     return ERR_CLOSED;
 }
 
-Status consensus_synced(Consensus *self, uint64_t ticket) {
-    (void)self, (void)ticket;
+Status consensus_synced(Consensus *self, uint64_t sync_id) {
+    (void)self, (void)sync_id;
     return OK;
 }
 

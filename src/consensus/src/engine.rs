@@ -20,7 +20,7 @@ pub type Damage = String;
 
 /// What a sync lets go.
 struct Wait {
-    ticket: u64,
+    sync_id: u64,
     ready: u64, // the last Ready that it stands for
     messages: Vec<Message>,
 }
@@ -34,7 +34,7 @@ pub struct Engine {
     told_role: (u32, u64, u64),
     told_commit: u64,
     noted: (u64, u64), // term and vote of the last note
-    term_ticket: u64,  // of that note
+    term_sync_id: u64, // of that note
     election_ticks: usize,
     time_out: usize,
     time_out_of: (u64, StateRole, u64),
@@ -92,7 +92,7 @@ impl Engine {
             told_role: (abi::FOLLOWER, 0, birth.term),
             told_commit: state.index,
             noted: (birth.term, birth.vote),
-            term_ticket: 0,
+            term_sync_id: 0,
             election_ticks,
             time_out: 0,
             time_out_of: (0, StateRole::Follower, 0),
@@ -259,8 +259,8 @@ impl Engine {
         self.propose_entries(vec![entry_from(&entry, 0)])
     }
 
-    pub fn synced(&mut self, ticket: u64) {
-        while self.waits.front().is_some_and(|wait| wait.ticket <= ticket) {
+    pub fn synced(&mut self, sync_id: u64) {
+        while self.waits.front().is_some_and(|wait| wait.sync_id <= sync_id) {
             let Some(wait) = self.waits.pop_front() else { break };
             self.raw.on_persist_ready(wait.ready);
             self.free.extend(wait.messages);

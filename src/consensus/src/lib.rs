@@ -120,16 +120,16 @@ pub extern "C" fn consensus_propose(consensus: &mut Consensus, count: usize) -> 
 }
 
 #[no_mangle]
-pub extern "C" fn consensus_pump(consensus: &mut Consensus, out_ticket: &mut u64) -> u32 {
+pub extern "C" fn consensus_pump(consensus: &mut Consensus, out_sync_id: &mut u64) -> u32 {
     consensus.call(|engine| {
-        *out_ticket = engine.pump();
+        *out_sync_id = engine.pump();
         Ok(OK)
     })
 }
 
 #[no_mangle]
-pub extern "C" fn consensus_synced(consensus: &mut Consensus, ticket: u64) -> u32 {
-    consensus.run(|engine| engine.synced(ticket))
+pub extern "C" fn consensus_synced(consensus: &mut Consensus, sync_id: u64) -> u32 {
+    consensus.run(|engine| engine.synced(sync_id))
 }
 
 #[no_mangle]

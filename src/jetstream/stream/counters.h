@@ -57,7 +57,7 @@ bool counters_fit_batch(Stream *stream, const Record *batch, bool is_live);
 void counters_again(Stream *stream, const Record *record, const ProposalContext *context);
 void counters_again_batch(Stream *stream, const Record *batch, const ProposalContext *context);
 
-/* The entry of counters_propose was applied or refused; ticketed entries only. */
+/* The entry of counters_propose was applied or refused; only entries with a context. */
 void counters_completed(Stream *stream, const Record *record);
 void counters_completed_batch(Stream *stream, const Record *batch);
 

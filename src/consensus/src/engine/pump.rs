@@ -86,7 +86,7 @@ impl Engine {
         let has_voted = (raft.term, raft.vote) != self.noted;
         if has_voted {
             self.noted = (raft.term, raft.vote);
-            self.term_ticket = ready.number();
+            self.term_sync_id = ready.number();
             let before = ready.entries().first().map_or(u64::MAX, |entry| entry.index - 1);
             let commit = raft.raft_log.committed.min(before).min(host.last.get());
             (host.ops.vote)(host.cookie, raft.term, raft.vote, commit);
@@ -104,10 +104,10 @@ impl Engine {
         let mut messages = ready.take_messages();
         messages.append(&mut ready.take_persisted_messages());
         if needs_sync {
-            self.waits.push_back(Wait { ticket: number, ready: number, messages: Vec::new() });
+            self.waits.push_back(Wait { sync_id: number, ready: number, messages: Vec::new() });
         }
         // A lone voter leads before its vote is durable.
-        let may_lead = self.waits.front().is_none_or(|wait| wait.ticket > self.term_ticket);
+        let may_lead = self.waits.front().is_none_or(|wait| wait.sync_id > self.term_sync_id);
         for mut message in messages {
             self.mend(&mut message);
             let kind = message.get_msg_type();
@@ -158,18 +158,18 @@ impl Engine {
         self.told_commit = commit;
     }
 
-    /// Returns the ticket.
+    /// Returns the sync id.
     pub fn pump(&mut self) -> u64 {
         for message in std::mem::take(&mut self.free) {
             self.send(&message);
         }
-        let (mut ticket, commit) = (0, self.told_commit);
+        let (mut sync_id, commit) = (0, self.told_commit);
         while self.raw.has_ready() {
             let mut ready = self.raw.ready();
             let reads = ready.take_read_states();
             let number = ready.number();
             if self.hand_out(ready) {
-                ticket = number;
+                sync_id = number;
             }
             for read in &reads {
                 self.answer_read(read);
@@ -181,6 +181,6 @@ impl Engine {
             let host = self.host();
             (host.ops.commit)(host.cookie, self.told_commit);
         }
-        ticket
+        sync_id
     }
 }
