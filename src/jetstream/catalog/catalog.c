@@ -305,7 +305,7 @@ static void apply_put(const Applied *applied) {
         status = ERR_CORRUPT;
     }
     if (status != OK) {
-        LOG_ERR("catalogue entry not understood", "index=%llu",
+        LOG_ERR("catalog entry not understood", "index=%llu",
                 (unsigned long long)applied->record->index);
         refuse(applied, JSStreamInvalidErr);
     } else {
