@@ -263,16 +263,16 @@ void cluster_each_lane(const Cluster *cluster, void (*each)(void *cookie, const 
     ASSERT_HOME(cluster);
     for (size_t i = 0; i < cluster->links.len; i++) {
         const PeerLink *link = cluster->links.at[i];
-        const LinkBirth *birth = link->birth;
+        const LinkSetup *setup = link->setup;
         const LinkInfo info = {
-            .id = birth->id,
+            .id = setup->id,
             .remote_id = link->peer->id,
             .remote_name = link->peer->name,
-            .ip = birth->ip,
-            .port = birth->port,
-            .lane = birth->lane,
-            .is_dialled = birth->is_dialled,
-            .is_configured = birth->is_configured,
+            .ip = setup->ip,
+            .port = setup->port,
+            .lane = setup->lane,
+            .is_dialled = setup->is_dialled,
+            .is_configured = setup->is_configured,
             .start_ns = link->start_ns,
             .last_activity_ns = link->conn.last_input_ns,
             .rtt_ns = link->rtt_ns,

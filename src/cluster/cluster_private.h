@@ -89,7 +89,7 @@ struct Peer {
 enum { LANE_CONTROL = CLUSTER_LANES };
 
 /* On its way to its home, which owns it. */
-typedef struct LinkBirth {
+typedef struct LinkSetup {
     Mail mail;    /* first */
     Arena *arena; /* owned; holds the texts */
     int fd;
@@ -104,13 +104,13 @@ typedef struct LinkBirth {
     unsigned ping_max;
     Slice greeting; /* sent first */
     Slice early;    /* what came behind the last line of the handshake */
-} LinkBirth;
+} LinkSetup;
 
 struct PeerLink {
     Conn conn; /* first: see io/conn.h */
     Cluster *cluster;
     Peer *peer;
-    LinkBirth *birth; /* what it came with */
+    LinkSetup *setup; /* what it came with */
     int64_t start_ns; /* wall */
     Timer timer;
     uint64_t rtt_ns, sent_after_ns;
@@ -123,8 +123,8 @@ struct PeerLink {
     LinkCounts counts;
 };
 
-/* Takes birth. Tells the main worker when it has ended, also when it did not begin. */
-void link_open(Cluster *cluster, LinkBirth *birth);
+/* Takes setup. Tells the main worker when it has ended, also when it did not begin. */
+void link_open(Cluster *cluster, LinkSetup *setup);
 /* What was sent still goes. `down` is called now, unless it was. */
 void link_close(PeerLink *link, const char *reason);
 /* There is reason to think that nobody is there any more: it is asked, and ends unless anything
@@ -194,14 +194,14 @@ struct ClusterMain {
 Member *member_by_id(const ClusterMain *main, Slice id);
 Member *member_by_name(const ClusterMain *main, Slice name);
 Member *member_by_session(const ClusterMain *main, uint64_t session);
-/* Of a control link that is agreed upon, whose birth has all but the session and the index, which
+/* Of a control link that is agreed upon, whose setup has all but the session and the index, which
  * it gets here. NULL: there are too many. url, dialled: NULL when the other side dialled. */
-Member *member_new(Cluster *main, LinkBirth *birth, const ClusterUrl *url,
+Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
                    const DialAddress *dialled);
 void member_free(Member *member);
-/* Takes birth, a link that both agreed upon, to its home. With the control link the member begins:
+/* Takes setup, a link that both agreed upon, to its home. With the control link the member begins:
  * who dialled that dials the lanes. */
-void member_take_link(Member *member, LinkBirth *birth);
+void member_take_link(Member *member, LinkSetup *setup);
 /* Another server has its name: it may be the one that took its place. */
 void member_doubt(Member *member);
 /* All its links end. It is no member from now on, and freed when they are down. */

@@ -265,8 +265,8 @@ bool greeting_is_under_way(const ClusterMain *main, Slice id) {
 
 /* ---- both have agreed ---- */
 
-static void birth_arrives(Worker *here, Mail *mail) {
-    link_open(here->cluster, CONTAINER_OF(mail, LinkBirth, mail));
+static void setup_arrives(Worker *here, Mail *mail) {
+    link_open(here->cluster, CONTAINER_OF(mail, LinkSetup, mail));
 }
 
 void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice early) {
@@ -274,9 +274,9 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
     const ClusterOptions *options = &cluster->main->options;
     const DialPurpose *purpose = greeting_is_dialled(greeting) ? &greeting->purpose : NULL;
     Arena *arena = greeting->arena;
-    LinkBirth *birth = arena_zalloc(arena, sizeof *birth);
-    *birth = (LinkBirth){
-        .mail.arrive = birth_arrives,
+    LinkSetup *setup = arena_zalloc(arena, sizeof *setup);
+    *setup = (LinkSetup){
+        .mail.arrive = setup_arrives,
         .arena = arena,
         .id = greeting->id,
         .lane = lane,
@@ -296,7 +296,7 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .early = arena_copy(arena, early),
     };
     Member *member = lane == LANE_CONTROL
-                         ? member_new(cluster, birth, purpose ? &purpose->url : NULL,
+                         ? member_new(cluster, setup, purpose ? &purpose->url : NULL,
                                       purpose ? &purpose->address : NULL)
                          : member_by_id(cluster->main, greeting->hello.server_id);
     if (!member) {
@@ -306,15 +306,15 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
             greeting_refuse(greeting, "too many servers");
         return;
     }
-    birth->session = member->session;
-    birth->index = member->index;
+    setup->session = member->session;
+    setup->index = member->index;
     timer_cancel(cluster->home, &greeting->timer);
     if (purpose && lane == LANE_CONTROL)
-        route_on_greeted(cluster, purpose->route, birth->peer_id, NULL);
+        route_on_greeted(cluster, purpose->route, setup->peer_id, NULL);
     greeting->phase = ENDED;
     greeting->arena = NULL;
-    birth->fd = conn_detach(&greeting->conn, &birth->codec);
-    member_take_link(member, birth);
+    setup->fd = conn_detach(&greeting->conn, &setup->codec);
+    member_take_link(member, setup);
 }
 
 /* ---- input ---- */

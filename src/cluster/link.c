@@ -29,7 +29,7 @@ static PeerLink *link_of(Conn *conn) {
 /* ---- what others ask ---- */
 
 uint64_t link_id(const PeerLink *link) {
-    return link->birth->id;
+    return link->setup->id;
 }
 
 Peer *link_peer(const PeerLink *link) {
@@ -37,12 +37,12 @@ Peer *link_peer(const PeerLink *link) {
 }
 
 bool link_is_control(const PeerLink *link) {
-    return link->birth->lane == LANE_CONTROL;
+    return link->setup->lane == LANE_CONTROL;
 }
 
 unsigned link_lane(const PeerLink *link) {
     ASSERT(!link_is_control(link));
-    return link->birth->lane;
+    return link->setup->lane;
 }
 
 LinkCounts *link_counts(PeerLink *link) {
@@ -130,22 +130,22 @@ static LogLevel level_of(const PeerLink *link) {
 }
 
 #define LINK_LOG(link, level, ...)                                                                 \
-    cluster_log_as((level), (link)->birth->ip, (link)->birth->port, (link)->birth->id, __VA_ARGS__)
+    cluster_log_as((level), (link)->setup->ip, (link)->setup->port, (link)->setup->id, __VA_ARGS__)
 
 /* ---- begin and end ---- */
 
-static Peer *find_peer(Cluster *cluster, const LinkBirth *birth) {
+static Peer *find_peer(Cluster *cluster, const LinkSetup *setup) {
     for (size_t i = 0; i < cluster->peers.len; i++)
-        if (cluster->peers.at[i]->session == birth->session)
+        if (cluster->peers.at[i]->session == setup->session)
             return cluster->peers.at[i];
-    Peer *peer = mem_zalloc(sizeof *peer + birth->peer_id.len + birth->peer_name.len);
+    Peer *peer = mem_zalloc(sizeof *peer + setup->peer_id.len + setup->peer_name.len);
     char *texts = (char *)(peer + 1);
-    memcpy(texts, birth->peer_id.ptr, birth->peer_id.len);
-    memcpy(texts + birth->peer_id.len, birth->peer_name.ptr, birth->peer_name.len);
-    peer->session = birth->session;
-    peer->index = birth->index;
-    peer->id = slice_from(texts, birth->peer_id.len);
-    peer->name = slice_from(texts + birth->peer_id.len, birth->peer_name.len);
+    memcpy(texts, setup->peer_id.ptr, setup->peer_id.len);
+    memcpy(texts + setup->peer_id.len, setup->peer_name.ptr, setup->peer_name.len);
+    peer->session = setup->session;
+    peer->index = setup->index;
+    peer->id = slice_from(texts, setup->peer_id.len);
+    peer->name = slice_from(texts + setup->peer_id.len, setup->peer_name.len);
     vec_push(&cluster->peers, peer);
     return peer;
 }
@@ -174,16 +174,16 @@ static void end_arrives(Worker *here, Mail *mail) {
     mem_free(end);
 }
 
-static void tell_end(Cluster *cluster, const LinkBirth *birth, const char *reason) {
+static void tell_end(Cluster *cluster, const LinkSetup *setup, const char *reason) {
     if (cluster->is_ending)
         return;
     EndMail *end = mem_zalloc(sizeof *end);
-    *end = (EndMail){{.arrive = end_arrives}, birth->session, birth->lane, reason};
+    *end = (EndMail){{.arrive = end_arrives}, setup->session, setup->lane, reason};
     worker_post(cluster->home, cluster_main_worker(cluster), &end->mail);
 }
 
 static PeerLink **place_of(PeerLink *link) {
-    return link_is_control(link) ? &link->peer->control : &link->peer->lanes[link->birth->lane];
+    return link_is_control(link) ? &link->peer->control : &link->peer->lanes[link->setup->lane];
 }
 
 static void begin(PeerLink *link) {
@@ -222,18 +222,18 @@ static void end(PeerLink *link, const char *reason) {
     cluster->ended.out_msgs += link->counts.out_msgs;
     cluster->ended.out_bytes += link->counts.out_bytes;
     link->counts = (LinkCounts){0};
-    tell_end(cluster, link->birth, reason);
+    tell_end(cluster, link->setup, reason);
 }
 
 static void free_link(PeerLink *link) {
     leave_peer(link->cluster, link->peer);
-    arena_free(link->birth->arena); /* birth lies in it */
+    arena_free(link->setup->arena); /* setup lies in it */
     mem_free(link);
 }
 
 /* What is complete is acted upon now, the rest with what follows. */
 static void take_early(PeerLink *link) {
-    Slice early = link->birth->early;
+    Slice early = link->setup->early;
     if (early.len == 0 || !link->is_up)
         return;
     char *bytes = mem_copy(early.ptr, early.len);
@@ -243,32 +243,32 @@ static void take_early(PeerLink *link) {
     mem_free(bytes);
 }
 
-void link_open(Cluster *cluster, LinkBirth *birth) {
+void link_open(Cluster *cluster, LinkSetup *setup) {
     const ClusterFacts *facts = cluster->facts;
     PeerLink *link = mem_zalloc(sizeof *link);
-    if (conn_open(&link->conn, cluster->home, birth->fd, &CONN_OPS) != OK) {
-        tell_end(cluster, birth, "Read Error");
-        conn_codec_free(birth->codec);
-        arena_free(birth->arena);
+    if (conn_open(&link->conn, cluster->home, setup->fd, &CONN_OPS) != OK) {
+        tell_end(cluster, setup, "Read Error");
+        conn_codec_free(setup->codec);
+        arena_free(setup->arena);
         mem_free(link);
         return;
     }
-    if (birth->codec)
-        conn_set_codec(&link->conn, birth->codec);
+    if (setup->codec)
+        conn_set_codec(&link->conn, setup->codec);
     link->conn.pending_max = facts->max_pending;
     link->conn.congested_bytes = facts->max_pending / 4;
-    link->conn.retries_writes = birth->retries_writes;
+    link->conn.retries_writes = setup->retries_writes;
     link->conn.write_deadline_ns =
-        birth->write_deadline_ns ? birth->write_deadline_ns : facts->write_deadline_ns;
+        setup->write_deadline_ns ? setup->write_deadline_ns : facts->write_deadline_ns;
     link->cluster = cluster;
-    link->birth = birth;
+    link->setup = setup;
     link->start_ns = clock_wall_ns();
-    link->peer = find_peer(cluster, birth);
+    link->peer = find_peer(cluster, setup);
     link->peer->link_count++;
     vec_push(&cluster->links, link);
     timer_init(&link->timer, on_timer);
     timer_set(cluster->home, &link->timer, cluster->home->now_ns + LINK_FIRST_PING_NS);
-    conn_append(&link->conn, birth->greeting);
+    conn_append(&link->conn, setup->greeting);
     begin(link);
     take_early(link);
 }
@@ -480,9 +480,9 @@ static bool is_stale(PeerLink *link) {
     link->doubted_ns = 0;
     if (doubted_ns)
         return last_ns <= doubted_ns;
-    if (link->cluster->home->now_ns - last_ns < link->birth->ping_interval_ns)
+    if (link->cluster->home->now_ns - last_ns < link->setup->ping_interval_ns)
         link->pings_out = 0; /* whatever it sends, it lives */
-    return link->pings_out >= link->birth->ping_max;
+    return link->pings_out >= link->setup->ping_max;
 }
 
 static void on_timer(Timer *timer) {
@@ -495,5 +495,5 @@ static void on_timer(Timer *timer) {
         return;
     }
     ping(link);
-    timer_set(home, timer, home->now_ns + link->birth->ping_interval_ns);
+    timer_set(home, timer, home->now_ns + link->setup->ping_interval_ns);
 }

@@ -72,8 +72,8 @@ static void open_rig(Rig *rig, Slice early) {
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
     rig->peer = ends[1];
     Arena *arena = arena_new_small();
-    LinkBirth *birth = arena_zalloc(arena, sizeof *birth);
-    *birth = (LinkBirth){.arena = arena,
+    LinkSetup *setup = arena_zalloc(arena, sizeof *setup);
+    *setup = (LinkSetup){.arena = arena,
                          .fd = ends[0],
                          .session = 1,
                          .lane = 3,
@@ -84,7 +84,7 @@ static void open_rig(Rig *rig, Slice early) {
                          .ping_max = 2,
                          .greeting = LIT("hello"),
                          .early = arena_copy(arena, early)};
-    link_open(rig->all[0]->cluster, birth);
+    link_open(rig->all[0]->cluster, setup);
 }
 
 static void close_rig(Rig *rig) {

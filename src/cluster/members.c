@@ -45,11 +45,11 @@ static unsigned free_index(const ClusterMain *main) {
     return index;
 }
 
-Member *member_new(Cluster *main, LinkBirth *birth, const ClusterUrl *url,
+Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
                    const DialAddress *dialled) {
     unsigned index = free_index(main->main);
     if (index == CLUSTER_PEERS_MAX) {
-        LOG_ERR("No room for another server in the cluster:", "%.*s", SLICE_ARG(birth->peer_name));
+        LOG_ERR("No room for another server in the cluster:", "%.*s", SLICE_ARG(setup->peer_name));
         return NULL;
     }
     Member *member = mem_zalloc(sizeof *member);
@@ -59,10 +59,10 @@ Member *member_new(Cluster *main, LinkBirth *birth, const ClusterUrl *url,
         .session = ++main->main->last_session,
         .index = index,
         .arena = arena,
-        .id = arena_copy(arena, birth->peer_id),
-        .name = arena_copy(arena, birth->peer_name),
-        .ip = arena_copy(arena, birth->ip),
-        .port = birth->port,
+        .id = arena_copy(arena, setup->peer_id),
+        .name = arena_copy(arena, setup->peer_name),
+        .ip = arena_copy(arena, setup->ip),
+        .port = setup->port,
         .is_dialled = url != NULL,
     };
     if (url) {
@@ -70,7 +70,7 @@ Member *member_new(Cluster *main, LinkBirth *birth, const ClusterUrl *url,
                                    arena_copy(arena, url->password), url->port};
         member->dialled = *dialled;
     }
-    tls_peer_key(birth->codec, member->key);
+    tls_peer_key(setup->codec, member->key);
     timer_init(&member->timer, on_timer);
     vec_push(&main->main->members, member);
     return member;
@@ -156,12 +156,12 @@ static void on_timer(Timer *timer) {
     dial_lanes(CONTAINER_OF(timer, Member, timer));
 }
 
-void member_take_link(Member *member, LinkBirth *birth) {
+void member_take_link(Member *member, LinkSetup *setup) {
     Cluster *cluster = member->main;
-    unsigned lane = birth->lane;
+    unsigned lane = setup->lane;
     member->open_links++;
     if (lane == LANE_CONTROL) {
-        link_open(cluster, birth);
+        link_open(cluster, setup);
         if (member->is_dialled)
             dial_lanes(member);
         members_tell_news(cluster);
@@ -169,7 +169,7 @@ void member_take_link(Member *member, LinkBirth *birth) {
     }
     member->is_dialling[lane] = false;
     member->open_lanes[lane]++;
-    worker_post(cluster->home, cluster->home->all[lane % cluster->home->count], &birth->mail);
+    worker_post(cluster->home, cluster->home->all[lane % cluster->home->count], &setup->mail);
 }
 
 void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was_open,

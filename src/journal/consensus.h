@@ -155,7 +155,7 @@ typedef struct ConsensusOps {
  * the index of its state, as the note may not have been durable; then notes of lower terms do not
  * count. A state that was sent may be of a newer term than the note: then term is the state's, and
  * vote 0. */
-typedef struct ConsensusBirth {
+typedef struct ConsensusSetup {
     uint64_t replica; /* this one */
     uint64_t term, vote, commit;
     uint64_t last;                  /* of the tail that is durable */
@@ -167,7 +167,7 @@ typedef struct ConsensusBirth {
     uint32_t election_ticks, heartbeat_ticks; /* without a leader for 1 to 2 times the first: an
                                                 election. 0: 10 and 1 */
     bool host_tells_commits; /* a leader sends no append that has nothing but a new commit */
-} ConsensusBirth;
+} ConsensusSetup;
 
 /* False: this server cannot replicate. */
 bool consensus_is_built(void);
@@ -175,7 +175,7 @@ bool consensus_is_built(void);
 /* As a follower, without a leader. ops and cookie are kept. ERR_UNSUPPORTED: built without.
  * ERR_CORRUPT: what is durable cannot have come about without loss (a commit above the last entry,
  * a term below its term): *out_consensus is set, for consensus_why. */
-MUST_CHECK Status consensus_open(const ConsensusBirth *birth, const ConsensusOps *ops, void *cookie,
+MUST_CHECK Status consensus_open(const ConsensusSetup *setup, const ConsensusOps *ops, void *cookie,
                                  Consensus **out_consensus);
 void consensus_close(Consensus *consensus); /* NULL is fine */
 

@@ -7,9 +7,9 @@ bool consensus_is_built(void) {
     return false;
 }
 
-Status consensus_open(const ConsensusBirth *birth, const ConsensusOps *ops, void *cookie,
+Status consensus_open(const ConsensusSetup *setup, const ConsensusOps *ops, void *cookie,
                       Consensus **out_consensus) {
-    (void)birth, (void)ops, (void)cookie, (void)out_consensus;
+    (void)setup, (void)ops, (void)cookie, (void)out_consensus;
     return ERR_UNSUPPORTED;
 }
 

@@ -85,11 +85,11 @@ static const ConsensusOps ops = {first,   term,   at_hand, snapshot, role,     v
 
 static const ConsensusMember members[] = {{.replica = SELF}, {.replica = 8}, {.replica = 9}};
 
-static ConsensusBirth founder(size_t count) {
+static ConsensusSetup founder(size_t count) {
     memset(&host, 0, sizeof host);
     host.first = CONSENSUS_FOUNDING_INDEX + 1;
     host.last = CONSENSUS_FOUNDING_INDEX;
-    return (ConsensusBirth){
+    return (ConsensusSetup){
         .replica = SELF,
         .term = CONSENSUS_FOUNDING_TERM,
         .commit = CONSENSUS_FOUNDING_INDEX,
@@ -99,8 +99,8 @@ static ConsensusBirth founder(size_t count) {
 
 static Consensus *open_group(size_t count) {
     Consensus *consensus = NULL;
-    ConsensusBirth birth = founder(count);
-    assert_int_equal(consensus_open(&birth, &ops, NULL, &consensus), OK);
+    ConsensusSetup setup = founder(count);
+    assert_int_equal(consensus_open(&setup, &ops, NULL, &consensus), OK);
     return consensus;
 }
 
@@ -115,7 +115,7 @@ static void both_sides_mean_the_same(void **state) {
     const size_t sizes[] = {
         sizeof(ConsensusMember), sizeof(ConsensusState),   sizeof(ConsensusEntry),
         sizeof(ConsensusChange), sizeof(ConsensusMessage), sizeof(ConsensusOps),
-        sizeof(ConsensusBirth),  sizeof(ConsensusView),    sizeof(ConsensusProgress),
+        sizeof(ConsensusSetup),  sizeof(ConsensusView),    sizeof(ConsensusProgress),
     };
     assert_memory_equal(sizes, CONSENSUS_SIZES, sizeof sizes);
 }
@@ -166,10 +166,10 @@ static void a_vote_is_given_when_it_is_durable(void **state) {
 static void a_replica_without_a_vote_forgets_a_silent_leader(void **state) {
     (void)state;
     Consensus *consensus = NULL;
-    ConsensusBirth birth = founder(3);
+    ConsensusSetup setup = founder(3);
     ConsensusView view;
-    birth.state.members = (ConsensusMembers){members + 1, 2};
-    assert_int_equal(consensus_open(&birth, &ops, NULL, &consensus), OK);
+    setup.state.members = (ConsensusMembers){members + 1, 2};
+    assert_int_equal(consensus_open(&setup, &ops, NULL, &consensus), OK);
     const ConsensusMessage heartbeat = {
         .type = CONSENSUS_HEARTBEAT, .from = 8, .to = SELF, .term = CONSENSUS_FOUNDING_TERM + 1};
     for (int i = 0; i < TICKS; i++) {
@@ -215,9 +215,9 @@ static void what_is_lost_ends_the_replica_and_is_told(void **state) {
     assert_int_equal(consensus_tick(consensus), ERR_CORRUPT);
     consensus_close(consensus);
 
-    ConsensusBirth birth = founder(3);
-    birth.commit += 2;
-    assert_int_equal(consensus_open(&birth, &ops, NULL, &consensus), ERR_CORRUPT);
+    ConsensusSetup setup = founder(3);
+    setup.commit += 2;
+    assert_int_equal(consensus_open(&setup, &ops, NULL, &consensus), ERR_CORRUPT);
     assert_string_equal(consensus_why(consensus), "entry 7 was committed, the last one is 5");
     consensus_close(consensus);
 }

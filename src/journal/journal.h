@@ -157,7 +157,7 @@ struct JournalGroup {
     uint64_t held;         /* those entries, and reserved places; in_flight counts them too */
     GroupBacklog *backlog; /* not NULL: an entry is being applied in steps, others wait for it */
     Link link;             /* in the journal's list of groups */
-    /* Recovery, set by the group: not 0: its records count from the birth of that replica on. */
+    /* Recovery, set by the group: not 0: its records count from the creation of that replica on. */
     uint64_t awaited_replica;
 };
 

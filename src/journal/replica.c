@@ -168,29 +168,29 @@ ConsensusEntry replica_entry_said(const Record *record) {
 
 /* --- for others --- */
 
-Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaBirth *birth) {
+Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaSetup *setup) {
     ASSERT_HOME(journal);
-    ASSERT(group->replica == NULL && group->in_flight == group->held && birth->replica != 0);
+    ASSERT(group->replica == NULL && group->in_flight == group->held && setup->replica != 0);
     if (group->is_memory || !consensus_is_built())
         return ERR_UNSUPPORTED;
     uint64_t index_before = group->index_last;
-    bool is_founder = birth->members.count != 0;
-    ReplicaNote state = {.kind = REPLICA_NOTE_STATE, .replica = birth->replica};
+    bool is_founder = setup->members.count != 0;
+    ReplicaNote state = {.kind = REPLICA_NOTE_STATE, .replica = setup->replica};
     if (is_founder) {
-        ASSERT(birth->index == 0 || birth->index >= index_before);
-        state.index = birth->index ? birth->index : index_before;
+        ASSERT(setup->index == 0 || setup->index >= index_before);
+        state.index = setup->index ? setup->index : index_before;
         if (state.index < CONSENSUS_FOUNDING_INDEX)
             state.index = CONSENSUS_FOUNDING_INDEX;
         state.commit = state.index;
-        state.term = state.index_term = birth->term ? birth->term : CONSENSUS_FOUNDING_TERM;
+        state.term = state.index_term = setup->term ? setup->term : CONSENSUS_FOUNDING_TERM;
     }
     Replica *replica = replica_new(journal, group, &state, false);
-    replica->born_at = birth->is_later ? BIRTH_NOT_DURABLE : 0;
-    for (size_t i = 0; i < birth->members.count; i++)
-        vec_push(&replica->members, birth->members.list[i]);
-    if (birth->is_repeat && journal->has_damage)
+    replica->created_at = setup->is_later ? CREATION_NOT_DURABLE : 0;
+    for (size_t i = 0; i < setup->members.count; i++)
+        vec_push(&replica->members, setup->members.list[i]);
+    if (setup->is_repeat && journal->has_damage)
         replica_forgot(replica, "the log has damage: what it had may be lost");
-    else if (birth->has_forgotten || witness_is_catalog_damaged(journal->store->witness))
+    else if (setup->has_forgotten || witness_is_catalog_damaged(journal->store->witness))
         replica_forgot(replica, "the store has forgotten something: it may have had this replica");
     Status status = replica->is_damaged ? OK : replica_open(replica);
     if (status != OK) {
@@ -198,8 +198,8 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaBir
         group->index_last = group->index_applied = index_before;
         return status;
     }
-    replica_note_birth(replica);
-    replica->stand_ticks = birth->stands_first ? REPLICA_STAND_TICKS : 0;
+    replica_note_creation(replica);
+    replica->stand_ticks = setup->stands_first ? REPLICA_STAND_TICKS : 0;
     replica_touch(replica);
     return OK;
 }

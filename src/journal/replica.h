@@ -16,7 +16,7 @@
 #include "journal/journal.h"
 
 /* How a replica begins. Ids of replicas are never 0 and never used again. */
-typedef struct ReplicaBirth {
+typedef struct ReplicaSetup {
     uint64_t replica;
     /* Those that begin with the same state, this one among them; none: the others know of this one
      * and tell it. */
@@ -29,7 +29,7 @@ typedef struct ReplicaBirth {
     bool has_forgotten; /* the store is known to have had this replica */
     bool is_later;      /* this store may hold records of an earlier replica of the group */
     uint64_t term;      /* of a group that is founded anew; else 0 */
-} ReplicaBirth;
+} ReplicaSetup;
 
 /* From now on the group is replicated: entries follow its state as it is. Nothing of it is in
  * flight (journal_pause), and it is registered. It leads when ops->lead says so, also when it is
@@ -39,7 +39,7 @@ typedef struct ReplicaBirth {
  * once more in the same way: then nothing of the replica was durable, and nobody has heard of it.
  */
 MUST_CHECK Status journal_replicate(Journal *journal, JournalGroup *group,
-                                    const ReplicaBirth *birth);
+                                    const ReplicaSetup *setup);
 
 /* The replica that leads as far as is known here; 0: none, or the group has one replica. */
 uint64_t journal_leader(const JournalGroup *group);

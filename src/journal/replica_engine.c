@@ -208,7 +208,7 @@ Status replica_open(Replica *replica) {
     if (commit < group->index_applied)
         commit = group->index_applied;
     bool is_behind = replica->durable.term < replica->applied_term; /* a state was sent */
-    ConsensusBirth birth = {
+    ConsensusSetup setup = {
         .replica = replica->id,
         .term = is_behind ? replica->applied_term : replica->durable.term,
         .vote = is_behind ? 0 : replica->durable.vote,
@@ -220,13 +220,13 @@ Status replica_open(Replica *replica) {
         .seed = replica->id * UINT64_C(0x9e3779b97f4a7c15) + group->id,
         .host_tells_commits = true,
     };
-    Status status = consensus_open(&birth, &engine_ops, replica, &replica->engine);
+    Status status = consensus_open(&setup, &engine_ops, replica, &replica->engine);
     vec_done(&members);
     return status;
 }
 
 /* Before all else that the log has of it. */
-void replica_note_birth(Replica *replica) {
+void replica_note_creation(Replica *replica) {
     if (replica->is_filled) {
         (void)buf_reserve(&replica->fill, 1); /* an empty state is one too */
         replica->group->ops->give(replica->group, &replica->fill);
@@ -245,7 +245,7 @@ static bool is_open(Replica *replica) {
         return false;
     replica->is_forced = false;
     if (!replica->is_noted && replica->written == replica->returned)
-        replica_note_birth(replica);
+        replica_note_creation(replica);
     if (replica->is_filled) /* the engine answers at once for all that it is opened with */
         return false;
     Status status = replica_open(replica);

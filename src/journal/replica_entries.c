@@ -263,8 +263,8 @@ void replica_on_written(JournalGroup *group, const Record *record, LogPosition p
         return;
     }
     replica->returned++;
-    if (replica->born_at == BIRTH_NOT_DURABLE && why == OK)
-        replica->born_at = place;
+    if (replica->created_at == CREATION_NOT_DURABLE && why == OK)
+        replica->created_at = place;
     replica_touch(replica);
     if (why != OK)
         replica->has_failed = true;

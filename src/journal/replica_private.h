@@ -110,9 +110,9 @@ typedef struct Replica {
     Link due;     /* in Journal.due: something is to be done for it */
     Link writing; /* in Journal.writing: it has entries in the open batch */
     uint64_t id;
-    LogPosition born_at; /* records of the group before it are an earlier replica's */
-    bool is_stopped;     /* is_damaged too, and does not heal: journal_stop_replica */
-    bool is_forced;      /* the engine opens when what journal_force_members wrote is durable */
+    LogPosition created_at; /* records of the group before it are an earlier replica's */
+    bool is_stopped;        /* is_damaged too, and does not heal: journal_stop_replica */
+    bool is_forced;         /* the engine opens when what journal_force_members wrote is durable */
     ReplicaQuiet quiet;
     struct {
         uint64_t term, index;
@@ -242,7 +242,7 @@ Status replica_open(Replica *replica);
 /* Entries before floor cannot be sent any more, unless a start needs them. */
 void replica_forget(Replica *replica, LogPosition floor);
 /* Before all else that the log has of it. */
-void replica_note_birth(Replica *replica);
+void replica_note_creation(Replica *replica);
 
 /* replica_entries.c */
 /* An entry or note of a replicated group is appended. */
@@ -352,13 +352,13 @@ bool replica_is_urgent(const Replica *replica, const ConsensusMessage *message);
 bool replica_notice_is_urgent(const Replica *replica, uint64_t to);
 
 /* replica_renew.c */
-#define BIRTH_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.born_at */
+#define CREATION_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.created_at */
 /* A stream went on without entries that this replica has committed: a majority has lost them. No
  * index goes back, so the replica stops and the cluster replaces it. */
 void replica_diverged(Replica *replica);
 /* A leader's message, with its entries, proves that. The engine would take it for a late one. */
 bool replica_is_contradicted(const Replica *replica, const ConsensusMessage *message);
-/* Recovery. True: the record is of an earlier replica, or the birth of a later one. */
+/* Recovery. True: the record is of an earlier replica, or the creation of a later one. */
 bool replica_skips(JournalGroup *group, const Record *record, LogPosition place);
 
 /* replica_start.c */

@@ -93,17 +93,17 @@ Status journal_renew(Journal *journal, JournalGroup *group, uint64_t replica) {
 
     journal_remove_group(journal, group);
     list_push_front(before, &group->link);
-    return journal_replicate(journal, group, &(ReplicaBirth){.replica = replica, .is_later = true});
+    return journal_replicate(journal, group, &(ReplicaSetup){.replica = replica, .is_later = true});
 }
 
-static bool is_birth(const Record *record, ReplicaNote *out_note) {
+static bool is_creation(const Record *record, ReplicaNote *out_note) {
     return replica_note_read(record, out_note) && out_note->kind == REPLICA_NOTE_STATE;
 }
 
-static void replay_birth(JournalGroup *group, const ReplicaNote *note, LogPosition place) {
+static void replay_creation(JournalGroup *group, const ReplicaNote *note, LogPosition place) {
     if (group->replica)
         replica_leave(group);
-    replica_new(group->home->journal, group, note, true)->born_at = place;
+    replica_new(group->home->journal, group, note, true)->created_at = place;
     group->index_loaded = group->index_read = 0;
 }
 
@@ -112,23 +112,23 @@ bool replica_skips(JournalGroup *group, const Record *record, LogPosition place)
     ReplicaNote note;
 
     if (!replica && group->awaited_replica) {
-        if (is_birth(record, &note) && note.replica == group->awaited_replica)
-            replay_birth(group, &note, place);
+        if (is_creation(record, &note) && note.replica == group->awaited_replica)
+            replay_creation(group, &note, place);
         return true;
     }
-    if (group->id == 0 && is_birth(record, &note) && note.index == 0 &&
+    if (group->id == 0 && is_creation(record, &note) && note.index == 0 &&
         note.replica > journal_replica(group)) {
-        replay_birth(group, &note, place);
+        replay_creation(group, &note, place);
         return true;
     }
     if (!replica)
         return false;
-    if (replica->born_at == BIRTH_NOT_DURABLE && is_birth(record, &note) &&
+    if (replica->created_at == CREATION_NOT_DURABLE && is_creation(record, &note) &&
         note.replica == replica->id) {
-        replica->born_at = place;
+        replica->created_at = place;
         replica->is_noted = true;
     }
-    return place < replica->born_at;
+    return place < replica->created_at;
 }
 
 /* --- without a quorum --- */

@@ -213,7 +213,7 @@ void replica_save(Replica *replica, uint64_t index, Buf *out) {
     const Record record = {.type = RECORD_REPLICA,
                            .flags = REPLICA_NOTE_STATE,
                            .group = replica->group->id,
-                           .time_ns = (int64_t)replica->born_at,
+                           .time_ns = (int64_t)replica->created_at,
                            .payload = buf_slice(&payload)};
     record_write(&record, buf_reserve(out, record_bytes(&record)));
     out->len += record_bytes(&record);
@@ -245,9 +245,9 @@ Status replicas_load(JournalStore *store, const JournalRecovery *recovery, Slice
             continue;
         if (group->replica || note.index != group->index_loaded)
             return ERR_CORRUPT;
-        LogPosition born_at = (LogPosition)record.time_ns;
-        replica_new(group->home->journal, group, &note, born_at != BIRTH_NOT_DURABLE)->born_at =
-            born_at;
+        LogPosition created_at = (LogPosition)record.time_ns;
+        replica_new(group->home->journal, group, &note, created_at != CREATION_NOT_DURABLE)
+            ->created_at = created_at;
     }
     return OK;
 }

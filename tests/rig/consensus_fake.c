@@ -98,29 +98,29 @@ static void advance(Consensus *self, uint64_t commit) {
     }
 }
 
-Status consensus_open(const ConsensusBirth *birth, const ConsensusOps *ops, void *cookie,
+Status consensus_open(const ConsensusSetup *setup, const ConsensusOps *ops, void *cookie,
                       Consensus **out_consensus) {
-    ASSERT(birth->replica < REPLICAS_MAX && !all.open[birth->replica]);
-    ASSERT(birth->commit <= birth->last && birth->state.index <= birth->commit);
+    ASSERT(setup->replica < REPLICAS_MAX && !all.open[setup->replica]);
+    ASSERT(setup->commit <= setup->last && setup->state.index <= setup->commit);
     Consensus *self = mem_zalloc(sizeof *self);
     *self = (Consensus){.ops = ops,
                         .cookie = cookie,
-                        .id = birth->replica,
-                        .term = birth->term,
-                        .vote = birth->vote,
-                        .last = birth->last,
-                        .durable = birth->last,
-                        .commit_told = birth->state.index};
+                        .id = setup->replica,
+                        .term = setup->term,
+                        .vote = setup->vote,
+                        .last = setup->last,
+                        .durable = setup->last,
+                        .commit_told = setup->state.index};
     if (self->term < all.promised[self->id])
         self->term = all.promised[self->id];
-    for (size_t i = 0; i < birth->state.members.count; i++)
+    for (size_t i = 0; i < setup->state.members.count; i++)
         self->peers[self->peer_count++] =
-            (Peer){.replica = birth->state.members.list[i].replica,
-                   .is_learner = birth->state.members.list[i].is_learner};
-    for (size_t i = 0; i < birth->change_count; i++)
-        if (birth->changes[i].index > birth->state.index)
-            vec_push(&self->changes, birth->changes[i]);
-    advance(self, birth->commit);
+            (Peer){.replica = setup->state.members.list[i].replica,
+                   .is_learner = setup->state.members.list[i].is_learner};
+    for (size_t i = 0; i < setup->change_count; i++)
+        if (setup->changes[i].index > setup->state.index)
+            vec_push(&self->changes, setup->changes[i]);
+    advance(self, setup->commit);
     all.open[self->id] = self;
     *out_consensus = self;
     return OK;

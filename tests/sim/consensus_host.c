@@ -226,7 +226,7 @@ static void read_item(ConsensusHost *host, const LogItem *item, size_t at) {
 static bool open_engine(ConsensusHost *host) {
     if (host->facts.term < host->state.term) /* which was sent */
         host->facts = (Facts){.term = host->state.term, .commit = host->facts.commit};
-    ConsensusBirth birth = {
+    ConsensusSetup setup = {
         .replica = host->replica,
         .term = host->facts.term,
         .vote = host->facts.vote,
@@ -238,7 +238,7 @@ static bool open_engine(ConsensusHost *host) {
         .seed = rand_u64(&world.rand),
     };
     host->is_damaged = false;
-    Status status = consensus_open(&birth, &ops, host, &host->engine);
+    Status status = consensus_open(&setup, &ops, host, &host->engine);
     if (status != OK)
         world_tell("%llu: damaged: %s", (unsigned long long)host->replica,
                    consensus_why(host->engine));

@@ -38,7 +38,7 @@ typedef struct Read {
 struct ConsensusHost {
     unsigned server;
     uint64_t replica; /* 0: none is here */
-    GroupState birth; /* index 0: it has to be filled */
+    GroupState setup; /* index 0: it has to be filled */
     bool is_up, is_damaged;
     uint64_t paused_until;
     bool is_asleep; /* not ticked */

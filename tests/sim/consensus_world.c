@@ -42,10 +42,10 @@ bool world_is_good(void) {
 
 /* ---- servers ---- */
 
-static void found(ConsensusHost *host, const GroupState *birth) {
-    host->birth = *birth;
-    host->disk.saved.state = *birth;
-    host->disk.saved.facts = (Facts){.term = birth->term, .commit = birth->index};
+static void found(ConsensusHost *host, const GroupState *setup) {
+    host->setup = *setup;
+    host->disk.saved.state = *setup;
+    host->disk.saved.facts = (Facts){.term = setup->term, .commit = setup->index};
     host->disk.saved.floor = host->disk.durable;
     if (!host_start(host))
         world_fail("replica %llu does not start", (unsigned long long)host->replica);
@@ -67,13 +67,13 @@ void world_begin(uint64_t seed, unsigned servers, unsigned founders) {
     rand_init(&world.rand, seed);
     world.server_count = servers;
     world.delay = 1;
-    GroupState birth = {.index = CONSENSUS_FOUNDING_INDEX, .term = CONSENSUS_FOUNDING_TERM};
+    GroupState setup = {.index = CONSENSUS_FOUNDING_INDEX, .term = CONSENSUS_FOUNDING_TERM};
     for (unsigned i = 0; i < servers; i++)
         world.hosts[i].server = i;
     for (unsigned i = 0; i < founders; i++)
-        birth.members[birth.member_count++].replica = give_home(i)->replica;
+        setup.members[setup.member_count++].replica = give_home(i)->replica;
     for (unsigned i = 0; i < founders; i++)
-        found(&world.hosts[i], &birth);
+        found(&world.hosts[i], &setup);
 }
 
 static void free_packet(Packet *packet) {
@@ -111,19 +111,19 @@ void world_remove_replica(ConsensusHost *host) {
 
 void world_wipe(ConsensusHost *host) {
     uint64_t replica = host->replica;
-    GroupState birth = host->birth;
+    GroupState setup = host->setup;
     world_remove_replica(host);
     host->replica = replica;
-    found(host, &birth);
+    found(host, &setup);
 }
 
 void world_found_anew(ConsensusHost *host) {
-    GroupState birth = host->state;
+    GroupState setup = host->state;
     uint64_t term = host->term;
     world_remove_replica(host);
-    birth.members[0] = (ConsensusMember){.replica = give_home(host->server)->replica};
-    birth.member_count = 1;
-    found(host, &birth);
+    setup.members[0] = (ConsensusMember){.replica = give_home(host->server)->replica};
+    setup.member_count = 1;
+    found(host, &setup);
     host_crash(host, 0);
     host->disk.saved.facts.term = term; /* of any vote that was given */
     if (!host_start(host))

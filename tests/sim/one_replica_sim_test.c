@@ -39,12 +39,12 @@ bool consensus_is_built(void) {
     return true;
 }
 
-Status consensus_open(const ConsensusBirth *birth, const ConsensusOps *ops, void *cookie,
+Status consensus_open(const ConsensusSetup *setup, const ConsensusOps *ops, void *cookie,
                       Consensus **out_consensus) {
     assert_false(is_open);
-    engine = (Consensus){.ops = ops, .cookie = cookie, .told = birth->state.index};
+    engine = (Consensus){.ops = ops, .cookie = cookie, .told = setup->state.index};
     is_open = true;
-    opened_last = birth->last;
+    opened_last = setup->last;
     *out_consensus = &engine;
     return OK;
 }
@@ -226,11 +226,11 @@ static void turns_without_disk(void) {
 }
 
 static void begin(uint32_t id) {
-    const ReplicaBirth birth = {.replica = 1, .members = {members, 3}};
+    const ReplicaSetup setup = {.replica = 1, .members = {members, 3}};
     disk_sim_reset(1, 0);
     clock_sim_reset();
     start(id);
-    assert_int_equal(journal_replicate(all[0]->journal, &group, &birth), OK);
+    assert_int_equal(journal_replicate(all[0]->journal, &group, &setup), OK);
     turns(3);
 }
 
@@ -344,19 +344,19 @@ static void a_damaged_replica_stays_damaged(void **state) {
 /* The start finds no replica, and is asked for one again. */
 static void a_replica_whose_first_note_is_lost_does_not_vote_anew(void **state) {
     (void)state;
-    ReplicaBirth birth = {.replica = 0x51f0b3d7a9c2e684, .members = {members, 3}};
+    ReplicaSetup setup = {.replica = 0x51f0b3d7a9c2e684, .members = {members, 3}};
     disk_sim_reset(1, 0);
     clock_sim_reset();
     start(7);
-    assert_int_equal(journal_replicate(all[0]->journal, &group, &birth), OK);
+    assert_int_equal(journal_replicate(all[0]->journal, &group, &setup), OK);
     turns(3);
     stop();
-    damage(&birth.replica, sizeof birth.replica);
-    birth.is_repeat = true;
+    damage(&setup.replica, sizeof setup.replica);
+    setup.is_repeat = true;
     for (unsigned i = 0; i < 3; i++) {
         start(7);
         if (!group.replica)
-            assert_int_equal(journal_replicate(all[0]->journal, &group, &birth), OK);
+            assert_int_equal(journal_replicate(all[0]->journal, &group, &setup), OK);
         turns(3);
         assert_false(is_open);
         save();

@@ -268,10 +268,10 @@ static void add_group(const Server *server, Book *book, uint32_t id) {
 /* Again, when the first time did not reach the disk: then nothing of it did. */
 static void found(Server *server) {
     static const ConsensusMember members[SERVERS] = {{1, false}, {2, false}, {3, false}};
-    const ReplicaBirth birth = {.replica = server->number,
+    const ReplicaSetup setup = {.replica = server->number,
                                 .members = {members, SERVERS},
                                 .stands_first = server->number == 2};
-    if (journal_replicate(server->all[0]->journal, &server->shared.group, &birth) != OK)
+    if (journal_replicate(server->all[0]->journal, &server->shared.group, &setup) != OK)
         fail_seed("not replicated");
 }
 

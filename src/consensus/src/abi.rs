@@ -138,7 +138,7 @@ pub struct Ops {
 }
 
 #[repr(C)]
-pub struct Birth {
+pub struct Setup {
     pub replica: u64,
     pub term: u64,
     pub vote: u64,
@@ -182,7 +182,7 @@ pub const SIZES: [usize; 9] = [
     size_of::<Change>(),
     size_of::<Message>(),
     size_of::<Ops>(),
-    size_of::<Birth>(),
+    size_of::<Setup>(),
     size_of::<View>(),
     size_of::<Progress>(),
 ];

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use raft::eraftpb::{Entry, HardState, Message, MessageType};
 use raft::{Config, RawNode, SnapshotStatus, StateRole};
 
-use crate::abi::{self, Birth, Status, OK};
+use crate::abi::{self, Setup, Status, OK};
 use crate::host::{members_of, Host};
 use crate::message::{entry_from, message_from};
 
@@ -43,41 +43,41 @@ pub struct Engine {
 
 impl Engine {
     pub fn open(
-        birth: &Birth,
+        setup: &Setup,
         ops: &abi::Ops,
         cookie: *mut std::ffi::c_void,
     ) -> Result<Engine, Damage> {
-        let state = &birth.state;
-        let commit = birth.commit.max(state.index);
-        if commit > birth.last {
-            return Err(format!("entry {commit} was committed, the last one is {}", birth.last));
+        let state = &setup.state;
+        let commit = setup.commit.max(state.index);
+        if commit > setup.last {
+            return Err(format!("entry {commit} was committed, the last one is {}", setup.last));
         }
         let last_term =
-            if birth.last == state.index { state.term } else { (ops.term)(cookie, birth.last) };
-        if last_term > birth.term {
+            if setup.last == state.index { state.term } else { (ops.term)(cookie, setup.last) };
+        if last_term > setup.term {
             return Err(format!(
                 "the last entry is of term {last_term}, the last vote of {}",
-                birth.term
+                setup.term
             ));
         }
-        let hard = HardState { term: birth.term, vote: birth.vote, commit, ..Default::default() };
+        let hard = HardState { term: setup.term, vote: setup.vote, commit, ..Default::default() };
         let members = members_of(unsafe { state.members.as_slice() });
-        let host = Host::new(*ops, cookie, birth.last, hard, members);
-        let changes = unsafe { abi::slice_of(birth.changes, birth.change_count) };
+        let host = Host::new(*ops, cookie, setup.last, hard, members);
+        let changes = unsafe { abi::slice_of(setup.changes, setup.change_count) };
         let waiting = changes.iter().copied().filter(|change| change.index > state.index);
         host.changes.replace(waiting.collect());
         let or = |ticks: u32, usual| if ticks == 0 { usual } else { ticks as usize };
-        let election_ticks = or(birth.election_ticks, 10);
+        let election_ticks = or(setup.election_ticks, 10);
         let config = Config {
-            id: birth.replica,
+            id: setup.replica,
             election_tick: election_ticks,
-            heartbeat_tick: or(birth.heartbeat_ticks, 1),
+            heartbeat_tick: or(setup.heartbeat_ticks, 1),
             applied: state.index,
             max_size_per_msg: raft::NO_LIMIT, // Host::entries decides
             max_inflight_msgs: IN_FLIGHT_MAX,
             check_quorum: true,
             pre_vote: true,
-            skip_bcast_commit: birth.host_tells_commits,
+            skip_bcast_commit: setup.host_tells_commits,
             batch_append: true, // a commit goes with the next entries, or alone when there are none
             ..Default::default()
         };
@@ -89,14 +89,14 @@ impl Engine {
             reads: reads::Reads::default(),
             free: Vec::new(),
             is_received: false,
-            told_role: (abi::FOLLOWER, 0, birth.term),
+            told_role: (abi::FOLLOWER, 0, setup.term),
             told_commit: state.index,
-            noted: (birth.term, birth.vote),
+            noted: (setup.term, setup.vote),
             term_sync_id: 0,
             election_ticks,
             time_out: 0,
             time_out_of: (0, StateRole::Follower, 0),
-            random: birth.seed,
+            random: setup.seed,
         };
         engine.settle();
         Ok(engine)

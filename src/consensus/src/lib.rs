@@ -12,7 +12,7 @@ use std::ffi::{c_char, c_void, CString};
 use std::panic::{catch_unwind, set_hook, AssertUnwindSafe};
 use std::sync::Once;
 
-use abi::{told, Birth, Message, Ops, Progress, Status, View, ERR_CORRUPT, OK};
+use abi::{told, Message, Ops, Progress, Setup, Status, View, ERR_CORRUPT, OK};
 use engine::{Damage, Engine};
 
 pub struct Consensus {
@@ -75,14 +75,14 @@ impl Consensus {
 /// As consensus.h says; so for all functions here. `out` is where a pointer is expected.
 #[no_mangle]
 pub unsafe extern "C" fn consensus_open(
-    birth: &Birth,
+    setup: &Setup,
     ops: &Ops,
     cookie: *mut c_void,
     out: &mut *mut Consensus,
 ) -> u32 {
     hear_panics();
     let mut made = Consensus { engine: None, why: CString::default() };
-    let status = match contain(|| Engine::open(birth, ops, cookie)) {
+    let status = match contain(|| Engine::open(setup, ops, cookie)) {
         Ok(engine) => {
             made.engine = Some(engine);
             OK

@@ -439,7 +439,7 @@ static void on_invite(CatalogCluster *cluster, Slice body) {
 }
 
 /* The log has entries of the meta group, and has lost the birth of its replica. */
-static bool has_lost_birth(const Catalog *catalog) {
+static bool has_lost_creation(const Catalog *catalog) {
     return catalog->group.index_last > catalog->founding_index &&
            catalog->group.index_last > CONSENSUS_FOUNDING_INDEX;
 }
@@ -450,7 +450,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
     ConsensusMember list[NEIGHBOURS_MAX];
     uint32_t own = members_own_number(catalog->members);
     size_t count = members_founders(catalog->members, catalog->founders, list, NEIGHBOURS_MAX);
-    ReplicaBirth birth = {
+    ReplicaSetup setup = {
         .replica = replica_of(own, 1),
         .members = {list, own <= catalog->founders ? count : 0}, /* else it gets a snapshot */
         .is_later = own > catalog->founders,
@@ -458,11 +458,11 @@ static void on_drained(JournalGroup *group, void *cookie) {
         .stands_first = own == 1,
         .is_repeat = catalog->cluster->is_repeating,
     };
-    if (!birth.is_later && group->index_last > birth.index) {
-        birth.index = group->index_last;
-        birth.has_forgotten = has_lost_birth(catalog);
+    if (!setup.is_later && group->index_last > setup.index) {
+        setup.index = group->index_last;
+        setup.has_forgotten = has_lost_creation(catalog);
     }
-    Status status = journal_replicate(catalog->js->journal, group, &birth);
+    Status status = journal_replicate(catalog->js->journal, group, &setup);
 
     (void)cookie;
     if (status != OK)
@@ -479,7 +479,7 @@ static FoundingTally count_promises(const CatalogCluster *cluster) {
     FoundingTally tally = {.founders = catalog->founders, .named = own.named, .promised = 1};
 
     tally.has_begun = members_own_number(catalog->members) > catalog->founders || own.has_streams ||
-                      has_lost_birth(catalog);
+                      has_lost_creation(catalog);
     for (size_t i = 0; i < cluster->count; i++) {
         const Neighbour *other = &cluster->all[i];
         const Member *member = members_find_peer(catalog->members, other->facts.name);

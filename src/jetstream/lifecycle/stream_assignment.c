@@ -16,7 +16,7 @@
 static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t own,
                           bool is_start) {
     ConsensusMember members[ASSIGNED_MAX] = {{.replica = own}};
-    ReplicaBirth birth = {.replica = own,
+    ReplicaSetup setup = {.replica = own,
                           .members = {members, 0},
                           .is_repeat = is_start,
                           .is_later = replica_life(own) > 1};
@@ -26,15 +26,15 @@ static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t
 
     if (assignment->epoch == 0) {
         for (size_t i = 0; i < assignment->count; i++)
-            members[birth.members.count++].replica = assignment->replicas[i];
-        birth.stands_first = own == assignment->replicas[0];
+            members[setup.members.count++].replica = assignment->replicas[i];
+        setup.stands_first = own == assignment->replicas[0];
     } else if (is_seed || is_outdated) {
-        birth.members.count = 1;
-        birth.stands_first = is_seed;
-        birth.has_forgotten = is_outdated;
-        birth.term = is_seed ? assignment->rescue_term : 0;
+        setup.members.count = 1;
+        setup.stands_first = is_seed;
+        setup.has_forgotten = is_outdated;
+        setup.term = is_seed ? assignment->rescue_term : 0;
     }
-    Status status = journal_replicate(stream->js->journal, &stream->group, &birth);
+    Status status = journal_replicate(stream->js->journal, &stream->group, &setup);
     if (status != OK)
         LOG_ERR("stream cannot be replicated", "name=%.*s why=%s", SLICE_ARG(stream_name(stream)),
                 status_text(status));
