@@ -104,7 +104,7 @@ void catalog_free(Catalog *catalog) {
     catalog_drop_held(catalog);
     catalog_leave_cluster(catalog);
     txns_free(catalog);
-    catalog_free_shelves(catalog);
+    catalog_free_accounts(catalog);
     catalog_free_loads(catalog);
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);)
         asset_free(value);
@@ -175,12 +175,12 @@ static Asset *add_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
                         StreamConfig *config) {
     Asset *asset = asset_new(catalog, key, facts, config);
 
-    catalog_shelve(catalog, asset);
+    catalog_insert(catalog, asset);
     return asset;
 }
 
 static void remove_asset(Catalog *catalog, Asset *asset) {
-    catalog_unshelve(catalog, asset);
+    catalog_erase(catalog, asset);
     asset_free(asset);
 }
 
@@ -436,8 +436,9 @@ static bool cut_u32(Slice *from, uint32_t *out_value) {
 }
 
 static void save_asset(const Catalog *catalog, const Asset *asset, Buf *facts, Buf *out) {
-    AssetFacts is = {
-        .group = asset->group, .created_ns = asset->created_ns, .is_hidden = !asset->shelf};
+    AssetFacts is = {.group = asset->group,
+                     .created_ns = asset->created_ns,
+                     .is_hidden = !asset->account_assets};
     Buf origin = {0};
 
     if (catalog->members)

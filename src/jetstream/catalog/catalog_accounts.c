@@ -24,10 +24,10 @@ static bool has_another(void *cookie, FilterNode *node) {
 }
 
 bool catalog_overlaps(const Catalog *catalog, Slice account, const StreamConfig *config) {
-    Shelf *shelf = map_get(&catalog->shelves, account);
+    AccountAssets *account_assets = map_get(&catalog->accounts, account);
     Search search = {.but = config->name};
-    for (size_t i = 0; shelf && i < config->subject_count; i++)
-        if (filter_index_visit_overlaps(&shelf->subjects, config->subjects[i], has_another,
+    for (size_t i = 0; account_assets && i < config->subject_count; i++)
+        if (filter_index_visit_overlaps(&account_assets->subjects, config->subjects[i], has_another,
                                         &search))
             return true;
     return false;
@@ -46,9 +46,9 @@ static int by_name(const void *a, const void *b) {
 }
 
 /* Those that overlap filter, each once. */
-static void find_overlapping(Shelf *shelf, Slice filter, Search *search) {
+static void find_overlapping(AccountAssets *account_assets, Slice filter, Search *search) {
     if (subject_is_valid(filter))
-        (void)filter_index_visit_overlaps(&shelf->subjects, filter, collect, search);
+        (void)filter_index_visit_overlaps(&account_assets->subjects, filter, collect, search);
     if (search->found.len == 0)
         return;
     qsort(search->found.at, search->found.len, sizeof(Asset *), by_name);
@@ -61,11 +61,11 @@ static void find_overlapping(Shelf *shelf, Slice filter, Search *search) {
 
 void catalog_page(const Catalog *catalog, const Account *account, Slice filter, size_t max,
                   Arena *arena, AssetPage *page) {
-    Shelf *shelf = map_get(&catalog->shelves, account_name(account));
+    AccountAssets *account_assets = map_get(&catalog->accounts, account_name(account));
     Search search = {0};
-    if (shelf && filter.len)
-        find_overlapping(shelf, filter, &search);
-    page->total = filter.len ? search.found.len : shelf ? shelf->order.len : 0;
+    if (account_assets && filter.len)
+        find_overlapping(account_assets, filter, &search);
+    page->total = filter.len ? search.found.len : account_assets ? account_assets->order.len : 0;
     page->offset = page->offset < page->total ? page->offset : page->total;
     max = max < page->total - page->offset ? max : page->total - page->offset;
     page->count = max;
@@ -73,7 +73,8 @@ void catalog_page(const Catalog *catalog, const Account *account, Slice filter, 
     if (max > 0 && filter.len)
         memcpy(page->assets, search.found.at + page->offset, max * sizeof *page->assets);
     else if (max > 0)
-        page->count = name_order_page(&shelf->order, page->offset, max, (void **)page->assets);
+        page->count =
+            name_order_page(&account_assets->order, page->offset, max, (void **)page->assets);
     vec_done(&search.found);
 }
 
@@ -81,16 +82,17 @@ static Slice asset_name(const void *asset) {
     return ((const Asset *)asset)->config->name;
 }
 
-static Shelf *need_shelf(Catalog *catalog, Slice account) {
-    Shelf *shelf = map_get(&catalog->shelves, account);
-    if (shelf)
-        return shelf;
-    shelf = mem_zalloc(sizeof *shelf + account.len);
-    name_order_init(&shelf->order, asset_name);
-    shelf->name_len = account.len;
-    memcpy(shelf->name, account.ptr, account.len);
-    map_put(&catalog->shelves, slice_from(shelf->name, shelf->name_len), shelf);
-    return shelf;
+static AccountAssets *need_account_assets(Catalog *catalog, Slice account) {
+    AccountAssets *account_assets = map_get(&catalog->accounts, account);
+    if (account_assets)
+        return account_assets;
+    account_assets = mem_zalloc(sizeof *account_assets + account.len);
+    name_order_init(&account_assets->order, asset_name);
+    account_assets->name_len = account.len;
+    memcpy(account_assets->name, account.ptr, account.len);
+    map_put(&catalog->accounts, slice_from(account_assets->name, account_assets->name_len),
+            account_assets);
+    return account_assets;
 }
 
 static void reserve(Reserves *reserves, const StreamConfig *config, int64_t sign) {
@@ -103,8 +105,9 @@ static void index_config(Catalog *catalog, Asset *asset) {
     const StreamConfig *config = asset->config;
     asset->links = mem_zalloc((config->subject_count + 1) * sizeof *asset->links);
     for (size_t i = 0; i < config->subject_count; i++)
-        filter_index_add(&asset->shelf->subjects, config->subjects[i], asset, &asset->links[i]);
-    reserve(&asset->shelf->reserves, config, 1);
+        filter_index_add(&asset->account_assets->subjects, config->subjects[i], asset,
+                         &asset->links[i]);
+    reserve(&asset->account_assets->reserves, config, 1);
     reserve(&catalog->reserves, config, 1);
     catalog_count_replicas(catalog, asset, 1);
     alternates_note(catalog, asset_account(asset), config, true);
@@ -112,20 +115,20 @@ static void index_config(Catalog *catalog, Asset *asset) {
 
 static void unindex_config(Catalog *catalog, Asset *asset) {
     for (size_t i = 0; i < asset->config->subject_count; i++)
-        filter_index_remove(&asset->shelf->subjects, &asset->links[i]);
+        filter_index_remove(&asset->account_assets->subjects, &asset->links[i]);
     mem_free(asset->links);
     asset->links = NULL;
-    reserve(&asset->shelf->reserves, asset->config, -1);
+    reserve(&asset->account_assets->reserves, asset->config, -1);
     reserve(&catalog->reserves, asset->config, -1);
     catalog_count_replicas(catalog, asset, -1);
     alternates_note(catalog, asset_account(asset), asset->config, false);
 }
 
-void catalog_shelve(Catalog *catalog, Asset *asset) {
+void catalog_insert(Catalog *catalog, Asset *asset) {
     map_put(&catalog->assets, asset_key(asset), asset);
     map64_put(&catalog->by_group, asset->group, asset);
-    asset->shelf = need_shelf(catalog, asset_account(asset));
-    name_order_add(&asset->shelf->order, asset);
+    asset->account_assets = need_account_assets(catalog, asset_account(asset));
+    name_order_add(&asset->account_assets->order, asset);
     index_config(catalog, asset);
     if (catalog->members &&
         (asset->assignment.change != CHANGE_NONE || repair_is_due(catalog, asset)))
@@ -134,11 +137,11 @@ void catalog_shelve(Catalog *catalog, Asset *asset) {
         journal_progress_expect(catalog->js->options->journal.progress, asset_key(asset));
 }
 
-void catalog_unshelve(Catalog *catalog, Asset *asset) {
+void catalog_erase(Catalog *catalog, Asset *asset) {
     list_remove(&asset->unsettled);
     unindex_config(catalog, asset);
-    name_order_remove(&asset->shelf->order, asset);
-    asset->shelf = NULL;
+    name_order_remove(&asset->account_assets->order, asset);
+    asset->account_assets = NULL;
     if (!catalog->is_started)
         journal_progress_drop(catalog->js->options->journal.progress, asset_key(asset));
     map_remove(&catalog->assets, asset_key(asset));
@@ -157,14 +160,14 @@ void catalog_change_config(Catalog *catalog, Asset *asset, StreamConfig *config)
     index_config(catalog, asset);
 }
 
-void catalog_free_shelves(Catalog *catalog) {
+void catalog_free_accounts(Catalog *catalog) {
     Slice key;
     void *value;
-    for (size_t at = 0; map_next(&catalog->shelves, &at, &key, &value);) {
-        Shelf *shelf = value;
-        name_order_done(&shelf->order);
-        filter_index_done(&shelf->subjects);
-        mem_free(shelf);
+    for (size_t at = 0; map_next(&catalog->accounts, &at, &key, &value);) {
+        AccountAssets *account_assets = value;
+        name_order_done(&account_assets->order);
+        filter_index_done(&account_assets->subjects);
+        mem_free(account_assets);
     }
-    map_done(&catalog->shelves);
+    map_done(&catalog->accounts);
 }

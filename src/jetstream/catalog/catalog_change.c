@@ -35,10 +35,12 @@ static void add_taken(Taken *taken, const Asset *asset, const Account *account, 
 }
 
 static Taken sum_taken(const Catalog *catalog, const Account *account, Storage storage) {
-    const Shelf *shelf = account ? map_get(&catalog->shelves, account_name(account)) : NULL;
-    const Reserves *reserves = account ? (shelf ? &shelf->reserves : NULL) : &catalog->reserves;
-    Taken taken = {.streams =
-                       (int64_t)(account ? (shelf ? shelf->order.len : 0) : catalog->assets.len)};
+    const AccountAssets *account_assets =
+        account ? map_get(&catalog->accounts, account_name(account)) : NULL;
+    const Reserves *reserves =
+        account ? (account_assets ? &account_assets->reserves : NULL) : &catalog->reserves;
+    Taken taken = {.streams = (int64_t)(account ? (account_assets ? account_assets->order.len : 0)
+                                                : catalog->assets.len)};
     uint64_t group;
     void *value;
 
@@ -329,7 +331,8 @@ static void propose_delete(Catalog *catalog, const Asset *asset, ApiCall *call) 
 }
 
 bool catalog_purge_goes_on(const Asset *asset, const ApiCall *call) {
-    return call && call->endpoint->run == catalog_on_account_purge && asset->shelf->order.len > 1;
+    return call && call->endpoint->run == catalog_on_account_purge &&
+           asset->account_assets->order.len > 1;
 }
 
 void catalog_on_account_purge(ApiCall *call) {

@@ -159,7 +159,8 @@ static void write_tiers(Buf *out, const Survey *survey, const ApiCall *call) {
 static void end_account(Survey *survey, ApiCall *call) {
     const JetStreamOptions *options = call->js->options;
     const JetStreamUsage *sum = &survey->sum;
-    const Shelf *shelf = map_get(&call->js->catalog->shelves, account_name(call->account));
+    const AccountAssets *account_assets =
+        map_get(&call->js->catalog->accounts, account_name(call->account));
     Buf out;
 
     api_begin(call, &out);
@@ -167,7 +168,7 @@ static void end_account(Survey *survey, ApiCall *call) {
     json_add_u64(&out, "storage", sum->storage);
     json_add_u64(&out, "reserved_memory", sum->reserved_memory);
     json_add_u64(&out, "reserved_storage", sum->reserved_storage);
-    json_add_u64(&out, "streams", shelf ? shelf->order.len : 0);
+    json_add_u64(&out, "streams", account_assets ? account_assets->order.len : 0);
     json_add_u64(&out, "consumers", sum->consumers);
     write_limits(&out, jetstream_limits(options, survey->account));
     json_add_text_unless_empty(&out, "domain", options->domain);

@@ -41,20 +41,20 @@ static inline int64_t reserved_by_replicas(const StreamConfig *config) {
 }
 
 /* The assets of one account. Made with its first, kept until the end. */
-typedef struct Shelf {
+typedef struct AccountAssets {
     NameOrder order;
     FilterIndex subjects; /* owners are Asset */
     Reserves reserves;
     size_t name_len;
     char name[]; /* of the account */
-} Shelf;
+} AccountAssets;
 
 /* A stream that exists. */
 typedef struct Asset {
-    Account *account;  /* of worker 0; NULL: an account that is not configured now, or has no
-                          JetStream: its stream is kept and not served */
-    Shelf *shelf;      /* NULL while it is hidden */
-    FilterLink *links; /* in shelf->subjects, one for each of config's */
+    Account *account; /* of worker 0; NULL: an account that is not configured now, or has no
+                         JetStream: its stream is kept and not served */
+    AccountAssets *account_assets; /* NULL while it is hidden */
+    FilterLink *links;             /* in account_assets->subjects, one for each of config's */
     uint32_t group;
     int64_t created_ns;
     StreamConfig *config; /* the catalog's own copy */
@@ -89,7 +89,7 @@ struct Catalog {
     JournalGroup group; /* first */
     JetStream *js;
     Map assets;          /* key -> Asset */
-    Map shelves;         /* account name -> Shelf */
+    Map accounts;        /* account name -> Shelf */
     Reserves reserves;   /* of all of them */
     Map64 hidden;        /* group -> Asset: being restored; their names are free */
     uint32_t group_last; /* newest group given to a stream */
@@ -278,14 +278,14 @@ void catalog_release(Catalog *catalog, const Asset *asset);
 
 /* catalog_accounts.c */
 /* Into the maps and out of them. */
-void catalog_shelve(Catalog *catalog, Asset *asset);
-void catalog_unshelve(Catalog *catalog, Asset *asset);
+void catalog_insert(Catalog *catalog, Asset *asset);
+void catalog_erase(Catalog *catalog, Asset *asset);
 /* At the start: its stream is ready. */
 void catalog_note_ready(Catalog *catalog, const Asset *asset);
 /* Takes config; frees the old one, which had the same name. */
 void catalog_change_config(Catalog *catalog, Asset *asset, StreamConfig *config);
 /* Before the assets are freed. */
-void catalog_free_shelves(Catalog *catalog);
+void catalog_free_accounts(Catalog *catalog);
 
 Asset *catalog_find(const Catalog *catalog, Slice account, Slice stream);
 /* Another stream of the account has a subject that overlaps one of config's. */

@@ -235,7 +235,7 @@ void catalog_apply_reveal(Catalog *catalog, Slice key, const AssetFacts *facts, 
     }
     map64_remove(&catalog->hidden, asset->group);
     asset->created_ns = facts->created_ns;
-    catalog_shelve(catalog, asset);
+    catalog_insert(catalog, asset);
     if (catalog->is_started && !catalog_is_here(catalog, asset)) {
         catalog_tell_added(catalog, asset, NULL);
         return;

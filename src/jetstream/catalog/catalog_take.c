@@ -15,14 +15,14 @@ static void remove_asset(Catalog *catalog, Asset *asset) {
         if (stream)
             stream_delete(stream);
     }
-    catalog_unshelve(catalog, asset);
+    catalog_erase(catalog, asset);
     asset_free(asset);
 }
 
 /* Takes config. */
 static void add_asset(Catalog *catalog, Slice key, const AssetFacts *facts, StreamConfig *config) {
     Asset *asset = asset_new(catalog, key, facts, config);
-    catalog_shelve(catalog, asset);
+    catalog_insert(catalog, asset);
     if (!catalog->is_started)
         (void)catalog_make_stream(catalog, asset);
     else if (asset->account)

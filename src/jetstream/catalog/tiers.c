@@ -16,11 +16,12 @@ static void add(TierStreams *sum, const Asset *asset, int64_t replicas) {
 
 TierStreams tiers_count(const ApiCall *call, int64_t replicas) {
     enum { PAGE = 256 };
-    const Shelf *shelf = map_get(&call->js->catalog->shelves, account_name(call->account));
+    const AccountAssets *account_assets =
+        map_get(&call->js->catalog->accounts, account_name(call->account));
     TierStreams sum = {0};
     void *assets[PAGE];
-    for (size_t from = 0; shelf && from < shelf->order.len; from += PAGE)
-        for (size_t i = name_order_page(&shelf->order, from, PAGE, assets); i-- > 0;)
+    for (size_t from = 0; account_assets && from < account_assets->order.len; from += PAGE)
+        for (size_t i = name_order_page(&account_assets->order, from, PAGE, assets); i-- > 0;)
             add(&sum, assets[i], replicas);
     return sum;
 }
