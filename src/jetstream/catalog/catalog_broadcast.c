@@ -16,21 +16,21 @@
  * answers the client: posted at once and in that order, the news is known everywhere before the
  * answer can be. */
 
-typedef enum NewsKind {
-    NEWS_ADDED,
-    NEWS_REMOVED,
-    NEWS_CONFIG,
-    NEWS_SHOWN,
-    NEWS_ASKED,
-    NEWS_HIDDEN,
-    NEWS_REVEALED,
-    NEWS_DROPPED,
-    NEWS_LED,
-} NewsKind;
+typedef enum BroadcastKind {
+    BROADCAST_ADDED,
+    BROADCAST_REMOVED,
+    BROADCAST_CONFIG,
+    BROADCAST_SHOWN,
+    BROADCAST_ASKED,
+    BROADCAST_HIDDEN,
+    BROADCAST_REVEALED,
+    BROADCAST_DROPPED,
+    BROADCAST_LED,
+} BroadcastKind;
 
-typedef struct News {
+typedef struct Broadcast {
     Mail mail;
-    NewsKind kind;
+    BroadcastKind kind;
     uint32_t account, group;
     unsigned code; /* dropped: why */
     int64_t created_ns;
@@ -42,73 +42,73 @@ typedef struct News {
     Assignment assignment;
     size_t name_len;
     char name[];
-} News;
+} Broadcast;
 
-static void news_arrived(Worker *here, Mail *mail);
+static void broadcast_arrived(Worker *here, Mail *mail);
 
-static News *new_news(NewsKind kind, const Asset *asset) {
+static Broadcast *new_broadcast(BroadcastKind kind, const Asset *asset) {
     Slice name = asset->config->name;
-    News *news = mem_zalloc(sizeof *news + name.len);
+    Broadcast *broadcast = mem_zalloc(sizeof *broadcast + name.len);
 
-    news->mail.arrive = news_arrived;
-    news->kind = kind;
-    news->account = (uint32_t)account_index(asset->account);
-    news->group = asset->group;
-    news->created_ns = asset->created_ns;
-    news->name_len = name.len;
-    memcpy(news->name, name.ptr, name.len);
-    return news;
+    broadcast->mail.arrive = broadcast_arrived;
+    broadcast->kind = kind;
+    broadcast->account = (uint32_t)account_index(asset->account);
+    broadcast->group = asset->group;
+    broadcast->created_ns = asset->created_ns;
+    broadcast->name_len = name.len;
+    memcpy(broadcast->name, name.ptr, name.len);
+    return broadcast;
 }
 
-static void tell_home(Catalog *catalog, News *news, ApiCall *call) {
+static void tell_home(Catalog *catalog, Broadcast *broadcast, ApiCall *call) {
     if (call) {
-        news->call = call;
+        broadcast->call = call;
         api_detach(call);
     }
     Worker *here = catalog->js->home;
-    worker_post(here, jetstream_home_of(here, news->group), &news->mail);
+    worker_post(here, jetstream_home_of(here, broadcast->group), &broadcast->mail);
 }
 
 /* but_home: that of the stream is told something else. */
-static void tell_others(Catalog *catalog, NewsKind kind, const Asset *asset, bool but_home) {
+static void tell_others(Catalog *catalog, BroadcastKind kind, const Asset *asset, bool but_home) {
     Worker *first = catalog->js->home;
     Worker *home = but_home ? jetstream_home_of(first, asset->group) : NULL;
 
     for (unsigned i = 0; i < first->count; i++) {
         if (first->all[i] == home)
             continue;
-        News *news = new_news(kind, asset);
-        news->far = catalog_far_of(catalog, asset);
-        news->is_led = catalog_is_led(catalog, asset);
-        worker_post(first, first->all[i], &news->mail);
+        Broadcast *broadcast = new_broadcast(kind, asset);
+        broadcast->far = catalog_far_of(catalog, asset);
+        broadcast->is_led = catalog_is_led(catalog, asset);
+        worker_post(first, first->all[i], &broadcast->mail);
     }
     worker_fence(first); /* who hears of it from the home finds it known everywhere */
 }
 
-typedef struct ServersNews {
+typedef struct ServersBroadcast {
     Mail mail;
     size_t count;
     const FarServer *list[CLUSTER_PEERS_MAX];
-} ServersNews;
+} ServersBroadcast;
 
 static void servers_arrived(Worker *here, Mail *mail) {
-    ServersNews *news = CONTAINER_OF(mail, ServersNews, mail);
-    for (size_t i = 0; i < news->count; i++)
-        map64_put(&here->jetstream->servers, news->list[i]->number,
-                  (void *)(uintptr_t)news->list[i]);
-    mem_free(news);
+    ServersBroadcast *broadcast = CONTAINER_OF(mail, ServersBroadcast, mail);
+    for (size_t i = 0; i < broadcast->count; i++)
+        map64_put(&here->jetstream->servers, broadcast->list[i]->number,
+                  (void *)(uintptr_t)broadcast->list[i]);
+    mem_free(broadcast);
 }
 
 void catalog_tell_servers(Catalog *catalog) {
     Worker *first = catalog->js->home;
     for (unsigned i = 0; i < first->count; i++) {
-        ServersNews *news = mem_zalloc(sizeof *news);
-        news->mail.arrive = servers_arrived;
-        news->count = members_each_far(catalog->members, news->list, CLUSTER_PEERS_MAX);
+        ServersBroadcast *broadcast = mem_zalloc(sizeof *broadcast);
+        broadcast->mail.arrive = servers_arrived;
+        broadcast->count = members_each_far(catalog->members, broadcast->list, CLUSTER_PEERS_MAX);
         if (catalog->is_started)
-            worker_post(first, first->all[i], &news->mail);
+            worker_post(first, first->all[i], &broadcast->mail);
         else
-            servers_arrived(first->all[i], &news->mail);
+            servers_arrived(first->all[i], &broadcast->mail);
     }
 }
 
@@ -129,7 +129,7 @@ static bool is_parked(Catalog *catalog, const Asset *asset, ApiCall *call) {
 
 /* All workers hear of it, its home last, with a copy of the config when there is a replica of the
  * stream here. Takes call. */
-static void tell_all(Catalog *catalog, NewsKind kind, const Asset *asset, ApiCall *call) {
+static void tell_all(Catalog *catalog, BroadcastKind kind, const Asset *asset, ApiCall *call) {
     if (is_parked(catalog, asset, call))
         return;
     bool is_here = catalog_is_here(catalog, asset);
@@ -137,28 +137,28 @@ static void tell_all(Catalog *catalog, NewsKind kind, const Asset *asset, ApiCal
 
     tell_others(catalog, kind, asset, is_here);
     if (is_here) {
-        News *news = new_news(kind, asset);
-        news->config = kind == NEWS_ADDED ? stream_config_copy(asset->config) : NULL;
-        news->far = catalog_far_of(catalog, asset);
-        news->is_led = catalog_is_led(catalog, asset);
-        news->replica = catalog_own_replica(catalog, asset);
-        news->assignment = asset->assignment;
-        tell_home(catalog, news, is_answered ? call : NULL);
+        Broadcast *broadcast = new_broadcast(kind, asset);
+        broadcast->config = kind == BROADCAST_ADDED ? stream_config_copy(asset->config) : NULL;
+        broadcast->far = catalog_far_of(catalog, asset);
+        broadcast->is_led = catalog_is_led(catalog, asset);
+        broadcast->replica = catalog_own_replica(catalog, asset);
+        broadcast->assignment = asset->assignment;
+        tell_home(catalog, broadcast, is_answered ? call : NULL);
     }
     if (call && !is_answered)
         catalog_let_answer(catalog, call);
 }
 
 void catalog_tell_added(Catalog *catalog, const Asset *asset, ApiCall *call) {
-    tell_all(catalog, NEWS_ADDED, asset, call);
+    tell_all(catalog, BROADCAST_ADDED, asset, call);
 }
 
 void catalog_tell_removed(Catalog *catalog, const Asset *asset, ApiCall *call) {
-    tell_all(catalog, NEWS_REMOVED, asset, call);
+    tell_all(catalog, BROADCAST_REMOVED, asset, call);
 }
 
 void catalog_tell_led(Catalog *catalog, const Asset *asset) {
-    tell_others(catalog, NEWS_LED, asset, false);
+    tell_others(catalog, BROADCAST_LED, asset, false);
     if (catalog_is_led(catalog, asset))
         catalog_release(catalog, asset);
 }
@@ -171,14 +171,14 @@ void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call) {
             catalog_let_answer(catalog, call);
         return;
     }
-    News *news = new_news(NEWS_CONFIG, asset);
-    news->config = stream_config_copy(asset->config);
-    tell_home(catalog, news, call);
+    Broadcast *broadcast = new_broadcast(BROADCAST_CONFIG, asset);
+    broadcast->config = stream_config_copy(asset->config);
+    tell_home(catalog, broadcast, call);
 }
 
 void catalog_tell_shown(Catalog *catalog, const Asset *asset, ApiCall *call) {
     if (is_answered_here(catalog, asset))
-        tell_home(catalog, new_news(NEWS_SHOWN, asset), call);
+        tell_home(catalog, new_broadcast(BROADCAST_SHOWN, asset), call);
     else
         catalog_let_answer(catalog, call);
 }
@@ -197,28 +197,28 @@ void catalog_ask_home(Catalog *catalog, const Asset *asset, StreamConfig *config
         catalog_hold(catalog, call);
         return;
     }
-    News *news = new_news(NEWS_ASKED, asset);
-    news->config = config;
-    tell_home(catalog, news, call);
+    Broadcast *broadcast = new_broadcast(BROADCAST_ASKED, asset);
+    broadcast->config = config;
+    tell_home(catalog, broadcast, call);
 }
 
 void catalog_tell_hidden(Catalog *catalog, const Asset *asset, ApiCall *call) {
-    News *news = new_news(NEWS_HIDDEN, asset);
+    Broadcast *broadcast = new_broadcast(BROADCAST_HIDDEN, asset);
 
-    news->config = stream_config_copy(asset->config);
-    tell_home(catalog, news, call);
+    broadcast->config = stream_config_copy(asset->config);
+    tell_home(catalog, broadcast, call);
 }
 
 void catalog_tell_revealed(Catalog *catalog, const Asset *asset, ApiCall *call) {
-    tell_others(catalog, NEWS_ADDED, asset, true);
-    tell_home(catalog, new_news(NEWS_REVEALED, asset), call);
+    tell_others(catalog, BROADCAST_ADDED, asset, true);
+    tell_home(catalog, new_broadcast(BROADCAST_REVEALED, asset), call);
 }
 
 void catalog_tell_dropped(Catalog *catalog, const Asset *asset, unsigned code, ApiCall *call) {
-    News *news = new_news(NEWS_DROPPED, asset);
+    Broadcast *broadcast = new_broadcast(BROADCAST_DROPPED, asset);
 
-    news->code = code;
-    tell_home(catalog, news, call);
+    broadcast->code = code;
+    tell_home(catalog, broadcast, call);
 }
 
 /* On the workers. */
@@ -237,31 +237,32 @@ static void answer_info(ApiCall *call, Stream *stream, bool is_create) {
     create_barrier_finish(call, &out);
 }
 
-static void on_added(JetStream *js, Account *account, News *news) {
-    Slice name = slice_from(news->name, news->name_len);
+static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
+    Slice name = slice_from(broadcast->name, broadcast->name_len);
 
-    jetstream_add_ref(js, account, name, news->group, news->far);
+    jetstream_add_ref(js, account, name, broadcast->group, broadcast->far);
     StreamRef *ref = jetstream_find(js, account, name);
-    ref->is_unled = !news->is_led;
-    if (!news->config)
+    ref->is_unled = !broadcast->is_led;
+    if (!broadcast->config)
         return;
-    Stream *stream = stream_new(js, account, news->group, news->config, news->created_ns);
+    Stream *stream =
+        stream_new(js, account, broadcast->group, broadcast->config, broadcast->created_ns);
     ref->stream = stream;
-    if (news->replica) {
-        stream_assign(stream, &news->assignment, news->replica, NULL, false);
-        if (news->assignment.epoch == 0 &&
-            news->replica == news->assignment.replicas[0]) /* one replica tells for all */
+    if (broadcast->replica) {
+        stream_assign(stream, &broadcast->assignment, broadcast->replica, NULL, false);
+        if (broadcast->assignment.epoch == 0 &&
+            broadcast->replica == broadcast->assignment.replicas[0]) /* one replica tells for all */
             api_advise_stream(js, account, name, LIT("create"));
         return;
     }
     stream_start(stream);
-    answer_info(news->call, stream, true);
+    answer_info(broadcast->call, stream, true);
     api_advise_stream(js, account, name, LIT("create"));
 }
 
-static void on_removed(JetStream *js, Account *account, News *news) {
-    Slice name = slice_from(news->name, news->name_len);
-    Stream *stream = map64_get(&js->streams, news->group);
+static void on_removed(JetStream *js, Account *account, Broadcast *broadcast) {
+    Slice name = slice_from(broadcast->name, broadcast->name_len);
+    Stream *stream = map64_get(&js->streams, broadcast->group);
 
     jetstream_remove_ref(js, account, name);
     if (!stream)
@@ -270,70 +271,73 @@ static void on_removed(JetStream *js, Account *account, News *news) {
     stream_delete(stream);
     if (!is_follower)
         api_advise_stream(js, account, name, LIT("delete"));
-    if (news->call)
-        api_reply_success(news->call);
+    if (broadcast->call)
+        api_reply_success(broadcast->call);
 }
 
-static void on_hidden(JetStream *js, Account *account, News *news) {
-    Stream *stream = stream_new(js, account, news->group, news->config, news->created_ns);
+static void on_hidden(JetStream *js, Account *account, Broadcast *broadcast) {
+    Stream *stream =
+        stream_new(js, account, broadcast->group, broadcast->config, broadcast->created_ns);
 
     stream_hide(stream);
-    restore_begin(stream, news->call);
+    restore_begin(stream, broadcast->call);
 }
 
-static void on_revealed(JetStream *js, Account *account, News *news) {
-    Slice name = slice_from(news->name, news->name_len);
-    Stream *stream = map64_get(&js->streams, news->group);
+static void on_revealed(JetStream *js, Account *account, Broadcast *broadcast) {
+    Slice name = slice_from(broadcast->name, broadcast->name_len);
+    Stream *stream = map64_get(&js->streams, broadcast->group);
 
     ASSERT(stream != NULL);
-    jetstream_add_ref(js, account, name, news->group, news->far);
+    jetstream_add_ref(js, account, name, broadcast->group, broadcast->far);
     jetstream_find(js, account, name)->stream = stream;
-    stream->created_ns = news->created_ns;
+    stream->created_ns = broadcast->created_ns;
     stream_reveal(stream);
     if (!js->options->archives)
         stream_start(stream);
-    answer_info(news->call, stream, false);
+    answer_info(broadcast->call, stream, false);
     restore_end(stream);
 }
 
-static void on_dropped(JetStream *js, News *news) {
-    Stream *stream = map64_get(&js->streams, news->group);
+static void on_dropped(JetStream *js, Broadcast *broadcast) {
+    Stream *stream = map64_get(&js->streams, broadcast->group);
 
     ASSERT(stream != NULL);
-    restore_drop(stream, news->code, news->call);
+    restore_drop(stream, broadcast->code, broadcast->call);
     stream_delete(stream);
 }
 
-static void on_led(JetStream *js, Account *account, const News *news) {
-    StreamRef *ref = jetstream_find(js, account, slice_from(news->name, news->name_len));
+static void on_led(JetStream *js, Account *account, const Broadcast *broadcast) {
+    StreamRef *ref = jetstream_find(js, account, slice_from(broadcast->name, broadcast->name_len));
     if (ref)
-        jetstream_lead_ref(js, ref, news->far, news->is_led);
+        jetstream_lead_ref(js, ref, broadcast->far, broadcast->is_led);
 }
 
-static void on_config(JetStream *js, Account *account, News *news) {
-    Stream *stream = map64_get(&js->streams, news->group);
+static void on_config(JetStream *js, Account *account, Broadcast *broadcast) {
+    Stream *stream = map64_get(&js->streams, broadcast->group);
 
     ASSERT(stream != NULL); /* the catalog's news comes in its order */
     /* An equal config still has to replace another one that is on its way. */
     bool is_known =
-        stream_config_equal(stream->config, news->config) && !stream_awaits_config(stream);
-    if (!news->call && (!stream->is_started || is_known)) {
-        stream_config_free(news->config);
+        stream_config_equal(stream->config, broadcast->config) && !stream_awaits_config(stream);
+    if (!broadcast->call && (!stream->is_started || is_known)) {
+        stream_config_free(broadcast->config);
         return;
     }
-    if (news->call) /* in a cluster the news comes twice: with the entry, and with the request */
-        api_advise_stream(js, account, slice_from(news->name, news->name_len), LIT("modify"));
-    stream_propose_config(stream, news->config, news->call);
+    if (broadcast
+            ->call) /* in a cluster the news comes twice: with the entry, and with the request */
+        api_advise_stream(js, account, slice_from(broadcast->name, broadcast->name_len),
+                          LIT("modify"));
+    stream_propose_config(stream, broadcast->config, broadcast->call);
 }
 
-static void on_asked(JetStream *js, News *news) {
-    Stream *stream = map64_get(&js->streams, news->group);
-    ApiCall *call = news->call;
+static void on_asked(JetStream *js, Broadcast *broadcast) {
+    Stream *stream = map64_get(&js->streams, broadcast->group);
+    ApiCall *call = broadcast->call;
     Buf names = {0}, text = {0};
 
     ASSERT(stream != NULL);
-    consumer_limits_find_above(stream->serving, news->config, &names);
-    stream_config_free(news->config);
+    consumer_limits_find_above(stream->serving, broadcast->config, &names);
+    stream_config_free(broadcast->config);
     if (names.len) {
         buf_append_lit(&text, "change to limits violates consumers: ");
         buf_append(&text, buf_slice(&names));
@@ -347,44 +351,44 @@ static void on_asked(JetStream *js, News *news) {
     buf_done(&text);
 }
 
-static void news_arrived(Worker *here, Mail *mail) {
-    News *news = CONTAINER_OF(mail, News, mail);
+static void broadcast_arrived(Worker *here, Mail *mail) {
+    Broadcast *broadcast = CONTAINER_OF(mail, Broadcast, mail);
     JetStream *js = here->jetstream;
-    Account *account = bus_account(here->bus, news->account);
+    Account *account = bus_account(here->bus, broadcast->account);
 
-    if (news->call)
-        api_attach(news->call, here);
-    switch (news->kind) {
-    case NEWS_ADDED:
-        on_added(js, account, news);
+    if (broadcast->call)
+        api_attach(broadcast->call, here);
+    switch (broadcast->kind) {
+    case BROADCAST_ADDED:
+        on_added(js, account, broadcast);
         break;
-    case NEWS_REMOVED:
-        on_removed(js, account, news);
+    case BROADCAST_REMOVED:
+        on_removed(js, account, broadcast);
         break;
-    case NEWS_CONFIG:
-        on_config(js, account, news);
+    case BROADCAST_CONFIG:
+        on_config(js, account, broadcast);
         break;
-    case NEWS_LED:
-        on_led(js, account, news);
+    case BROADCAST_LED:
+        on_led(js, account, broadcast);
         break;
-    case NEWS_ASKED:
-        on_asked(js, news);
+    case BROADCAST_ASKED:
+        on_asked(js, broadcast);
         break;
-    case NEWS_HIDDEN:
-        on_hidden(js, account, news);
+    case BROADCAST_HIDDEN:
+        on_hidden(js, account, broadcast);
         break;
-    case NEWS_REVEALED:
-        on_revealed(js, account, news);
+    case BROADCAST_REVEALED:
+        on_revealed(js, account, broadcast);
         break;
-    case NEWS_DROPPED:
-        on_dropped(js, news);
+    case BROADCAST_DROPPED:
+        on_dropped(js, broadcast);
         break;
-    case NEWS_SHOWN: {
-        Stream *stream = map64_get(&js->streams, news->group);
+    case BROADCAST_SHOWN: {
+        Stream *stream = map64_get(&js->streams, broadcast->group);
         ASSERT(stream != NULL);
-        answer_info(news->call, stream, true);
+        answer_info(broadcast->call, stream, true);
         break;
     }
     }
-    mem_free(news);
+    mem_free(broadcast);
 }

@@ -1,5 +1,5 @@
-/* The parts of the catalog's files: assets, proposals, and the news that goes to the workers.
- * Private to catalog*.c. */
+/* The parts of the catalog's files: assets, proposals, and what the catalog broadcasts to the
+ * workers. Private to catalog*.c. */
 #pragma once
 
 #include "base/list.h"
@@ -311,7 +311,7 @@ void catalog_settle(Catalog *catalog);
 /* Nobody is answered any more. */
 void catalog_settle_done(Catalog *catalog);
 
-/* News for the workers. Each takes call (may be NULL), which the stream's home answers. */
+/* Broadcasts to the workers. Each takes call (may be NULL), which the stream's home answers. */
 void catalog_tell_added(Catalog *catalog, const Asset *asset, ApiCall *call);
 void catalog_tell_removed(Catalog *catalog, const Asset *asset, ApiCall *call);
 void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call);
