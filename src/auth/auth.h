@@ -147,7 +147,7 @@ MUST_CHECK Status auth_find_proxy(const Credentials *credentials, Slice nonce, S
 bool auth_trusts_proxy(const Credentials *credentials, Slice key);
 
 /* Whether auth_check goes by the name of a user, so that a certificate can say who that is: not
- * with operators, and not for who shows a key where keys are known. */
+ * with operators, and not for a client that shows a key where keys are known. */
 bool auth_goes_by_name(const Credentials *credentials, const AuthClaim *claim);
 
 /* out_user is set when granted or to be checked; borrowed from credentials unless it has a token.

@@ -103,7 +103,7 @@ typedef struct LinkInfo {
 void cluster_each_lane(const Cluster *cluster, void (*each)(void *cookie, const LinkInfo *info),
                        void *cookie);
 
-/* Figures of one worker; adds them. */
+/* Stats of one worker; adds them. */
 typedef struct ClusterStats {
     uint64_t lanes;
     LinkCounts counts; /* since the start, of all lanes */

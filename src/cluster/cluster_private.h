@@ -24,15 +24,16 @@ enum {
     LINK_PINGS_MAX = 2,
 };
 
-#define CLUSTER_AUTH_TIMEOUT_NS  ((uint64_t)2 * NS_PER_S)
-#define CLUSTER_HELLO_TIMEOUT_NS ((uint64_t)5 * NS_PER_S) /* of who dials, connecting included */
-#define CLUSTER_RETRY_NS         ((uint64_t)1 * NS_PER_S)
-#define CLUSTER_RETRY_MAX_NS     ((uint64_t)30 * NS_PER_S) /* with connect_backoff */
-#define CLUSTER_LANE_RETRY_NS    ((uint64_t)250 * NS_PER_MS)
-#define CLUSTER_NEWS_NS          ((uint64_t)30 * NS_PER_S) /* told again, though nothing changed */
-#define LINK_FIRST_PING_NS       ((uint64_t)1 * NS_PER_S)
-#define LINK_DOUBT_NS            ((uint64_t)2 * NS_PER_S)
-#define LINK_PING_NS             ((uint64_t)5 * NS_PER_S)
+#define CLUSTER_AUTH_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
+#define CLUSTER_HELLO_TIMEOUT_NS                                                                   \
+    ((uint64_t)5 * NS_PER_S) /* of the dialling side, connecting included */
+#define CLUSTER_RETRY_NS      ((uint64_t)1 * NS_PER_S)
+#define CLUSTER_RETRY_MAX_NS  ((uint64_t)30 * NS_PER_S) /* with connect_backoff */
+#define CLUSTER_LANE_RETRY_NS ((uint64_t)250 * NS_PER_MS)
+#define CLUSTER_NEWS_NS       ((uint64_t)30 * NS_PER_S) /* told again, though nothing changed */
+#define LINK_FIRST_PING_NS    ((uint64_t)1 * NS_PER_S)
+#define LINK_DOUBT_NS         ((uint64_t)2 * NS_PER_S)
+#define LINK_PING_NS          ((uint64_t)5 * NS_PER_S)
 
 /* Frames of the links themselves. */
 enum {

@@ -41,7 +41,7 @@ MUST_CHECK Status hello_read(Slice json, Arena *arena, Hello *out);
 /* verb: "INFO" or "CONNECT". */
 void hello_write(Buf *out, const char *verb, const Hello *hello);
 
-/* The proof of server_id, who knows secret, for who made nonce. Text, appended. */
+/* The proof of server_id, who knows secret, for the server that made nonce. Text, appended. */
 void hello_prove(Buf *out, Slice secret, Slice nonce, Slice server_id);
 /* In a time that tells nothing. */
 bool hello_is_proof(Slice proof, Slice secret, Slice nonce, Slice server_id);

@@ -93,7 +93,7 @@ uint64_t link_sent_after_ns(const PeerLink *link);
  * (static text), and begins anew. `down` comes later. */
 void link_fail(PeerLink *link, const char *reason);
 
-/* What monitoring shows of a link: kept by who sends and takes messages on it. */
+/* What monitoring shows of a link: the code that sends and takes its messages counts. */
 typedef struct LinkCounts {
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     uint64_t subscriptions; /* that the other side has told of, and has still */

@@ -142,7 +142,7 @@ void leafnodes_set_events(Leafnodes *leafnodes, const LeafEvents *events) {
     leafnodes->events = *events;
 }
 
-/* Figures. */
+/* Stats. */
 
 void leaf_info(const LeafConn *leaf, LeafInfo *out) {
     *out = (LeafInfo){

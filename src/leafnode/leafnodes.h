@@ -139,7 +139,7 @@ void leafnodes_each(const Leafnodes *leafnodes,
                     void *cookie);
 void leaf_each_sub(const LeafConn *leaf, void (*each)(void *cookie, Slice subject), void *cookie);
 
-/* Figures of one worker; add them up over all. */
+/* Stats of one worker; add them up over all. */
 typedef struct LeafStats {
     uint64_t open;
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes; /* since start */

@@ -77,7 +77,7 @@ void archive_reader_feed(ArchiveReader *reader, Slice bytes);
 /* OK; ERR_AGAIN: feed more; ERR_CORRUPT: final, archive_reader_why says why. Memory is bounded by
  * what is fed and not taken, one entry and one S2 block. */
 MUST_CHECK Status archive_reader_next(ArchiveReader *reader, ArchiveItem *out_item);
-/* For who has no more to feed, or got ERR_CORRUPT; as nats-server puts it. */
+/* For a caller that has no more to feed, or got ERR_CORRUPT; as nats-server puts it. */
 Slice archive_reader_why(const ArchiveReader *reader);
 /* Bytes fed and not decoded yet. */
 size_t archive_reader_held(const ArchiveReader *reader);

@@ -21,10 +21,10 @@ typedef struct VarzMetrics {
     VEC(AccountStats) accounts;
 } VarzMetrics;
 
-typedef struct Figure {
+typedef struct Metric {
     const char *name;
     uint64_t value;
-} Figure;
+} Metric;
 
 static void *begin(void *cookie) {
     VarzMetrics *all = mem_zalloc(sizeof *all);
@@ -48,7 +48,7 @@ static void visit(void *state, Worker *here) {
 }
 
 /* Whoever made the names gave them no other help than their last part. */
-static void write_stats(const Figure *rows, size_t count, Slice labels, Buf *out) {
+static void write_stats(const Metric *rows, size_t count, Slice labels, Buf *out) {
     for (size_t i = 0; i < count; i++)
         metric_one(out, rows[i].name, METRIC_GAUGE, rows[i].name + sizeof "gnatsd_varz_" - 1,
                    labels, rows[i].value);
@@ -59,7 +59,7 @@ static void write_server(const VarzMetrics *all, Slice labels, Buf *out) {
     const LeafStats *leafs = &all->sum.leafs;
     const ServerFlow flow = server_stats_flow(&all->sum);
     const ClientOptions *options = all->facts->clients;
-    const Figure rows[] = {
+    const Metric rows[] = {
         {"gnatsd_varz_connections", clients->open},
         {"gnatsd_varz_total_connections", clients->total},
         {"gnatsd_varz_leafnodes", leafs->open},
@@ -87,7 +87,7 @@ static void write_server(const VarzMetrics *all, Slice labels, Buf *out) {
 static void write_jetstream(const VarzMetrics *all, Slice labels, Buf *out) {
     const JetStreamOptions *js = all->facts->monitor->jetstream;
     const JetStreamUsage *usage = &all->sum.usage;
-    const Figure rows[] = {
+    const Metric rows[] = {
         {"gnatsd_varz_jetstream_config_max_memory", (uint64_t)js->max_memory},
         {"gnatsd_varz_jetstream_config_max_storage", (uint64_t)js->max_file},
         {"gnatsd_varz_jetstream_stats_memory", usage->memory},

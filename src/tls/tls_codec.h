@@ -12,11 +12,11 @@
 #include "io/conn_codec.h"
 #include "tls/tls_context.h"
 
-/* For who accepts. takes_plain: a client that does not begin a handshake speaks without TLS, and
- * the codec goes. Takes a reference of context. */
+/* For the accepting side. takes_plain: a client that does not begin a handshake speaks without TLS,
+ * and the codec goes. Takes a reference of context. */
 ConnCodec *tls_codec_accept(TlsContext *context, bool takes_plain);
-/* For who connects: to host, a name or an address, which the other side's certificate must have.
- * The handshake begins at once, or with tls_codec_begin when it is_later. */
+/* For the connecting side: to host, a name or an address, which the other side's certificate must
+ * have. The handshake begins at once, or with tls_codec_begin when it is_later. */
 ConnCodec *tls_codec_connect(TlsContext *context, Slice host, bool is_later);
 void tls_codec_begin(ConnCodec *codec);
 

@@ -1,4 +1,4 @@
-/* A token says how long it holds: the connection of who showed it ends with it. */
+/* A token says how long it holds: the connection that showed it ends with it. */
 #include "auth/token_user.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"

@@ -102,7 +102,7 @@ typedef struct ClientInfo {
     Slice user;  /* empty = none; "[REDACTED]" for a token */
     Slice account;
     size_t account_index;
-    /* Of who showed a JWT; else empty. */
+    /* Of a client that showed a JWT; else empty. */
     Slice jwt, issuer, account_name;
     const Slice *tags;
     size_t tag_count;
@@ -135,7 +135,7 @@ void clients_each_closed(Clients *main,
 void closed_client_each_sub(const ClosedClient *closed,
                             void (*each)(void *cookie, const ClientSubInfo *sub), void *cookie);
 
-/* Figures of one worker; add them up over all (the main worker's are zero except total). */
+/* Stats of one worker; add them up over all (the main worker's are zero except total). */
 typedef struct ClientsStats {
     uint64_t open;  /* now */
     uint64_t total; /* ever; on the main worker only, others say 0 */

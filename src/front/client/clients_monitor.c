@@ -1,4 +1,4 @@
-/* Figures of clients, for monitoring. */
+/* Stats of clients, for monitoring. */
 #include "auth/token_user.h"
 #include "front/client/client_private.h"
 #include "front/client/clients.h"

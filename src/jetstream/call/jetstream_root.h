@@ -22,7 +22,7 @@ typedef struct ApiCall ApiCall;
 
 enum { JETSTREAM_SYSTEM_ACCOUNT = 1 }; /* its index in the bus */
 
-/* Figures per account and server, for account info and jsz; kept by the homes, added up when asked.
+/* Stats per account and server, for account info and jsz; kept by the homes, added up when asked.
  */
 typedef struct JetStreamUsage {
     uint64_t memory, storage, reserved_memory, reserved_storage;

@@ -143,9 +143,9 @@ static inline Slice subject_entry_text(const SubjectEntry *entry) {
 typedef bool SubjectEach(void *cookie, SubjectId id, SubjectEntry *entry);
 bool subject_index_scan(SubjectIndex *index, Slice pattern, SubjectEach *each, void *cookie);
 
-/* The same for who takes away what was found, in several goes: subjects of the run before *run_at
- * are passed over, and *run_at says how far it came. 0 to begin with, and when there is another
- * run. */
+/* The same for a caller that removes what it finds, in several goes: subjects of the run before
+ * *run_at are passed over, and *run_at says how far it came. 0 to begin with, and when there is
+ * another run. */
 bool subject_index_scan_rest(SubjectIndex *index, Slice pattern, uint32_t *run_at,
                              SubjectEach *each, void *cookie);
 

@@ -8,7 +8,7 @@
  * caller asks again when the wait ends. */
 bool stream_keys_are_ordered(Stream *stream, Wait *wait);
 
-/* Where a page of the subjects that filter covers has ended, for who asks for the next one. */
+/* Where a page of the subjects that filter covers has ended, for the request of the next page. */
 typedef struct KeyMark {
     Slice filter, after;
     uint64_t offset, total;
