@@ -115,7 +115,7 @@ typedef struct ConsensusOps {
     /* Up to which of [first, last] records can be sent now; about 1 MiB at a time. 0: they are
      * being read, and consensus_fetched will be called. Not asked for entries that the same pump
      * names first: those are sent whole. */
-    uint64_t (*at_hand)(void *cookie, uint64_t first, uint64_t last);
+    uint64_t (*sendable)(void *cookie, uint64_t first, uint64_t last);
     /* A replica needs a state. True: there is one, with everything up to out_state->index, which is
      * not below first() - 1; index, term, members as of it. False: not now; asked again. */
     bool (*snapshot)(void *cookie, uint64_t to, ConsensusState *out_state);
@@ -203,7 +203,7 @@ MUST_CHECK Status consensus_pump(Consensus *consensus, uint64_t *out_sync_id);
  * a write failed, the host closes the engine and opens it anew from what is durable. */
 MUST_CHECK Status consensus_synced(Consensus *consensus, uint64_t sync_id);
 
-/* `at_hand` said 0, and now has more. */
+/* `sendable` said 0, and now has more. */
 MUST_CHECK Status consensus_fetched(Consensus *consensus);
 
 /* Asks that reads be confirmed: one for all that wait in a turn. `confirmed` may never come (the

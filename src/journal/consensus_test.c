@@ -31,7 +31,7 @@ static uint64_t term(void *cookie, uint64_t index) {
     return index < host.first ? CONSENSUS_FOUNDING_TERM : host.last_term;
 }
 
-static uint64_t at_hand(void *cookie, uint64_t from, uint64_t to) {
+static uint64_t sendable(void *cookie, uint64_t from, uint64_t to) {
     (void)cookie, (void)from;
     return to;
 }
@@ -80,8 +80,8 @@ static void confirmed(void *cookie, uint64_t request, uint64_t index) {
     (void)cookie, (void)request, (void)index;
 }
 
-static const ConsensusOps ops = {first,   term,   at_hand, snapshot, role,     vote,
-                                 install, append, send,    commit,   confirmed};
+static const ConsensusOps ops = {first,   term,   sendable, snapshot, role,     vote,
+                                 install, append, send,     commit,   confirmed};
 
 static const ConsensusMember members[] = {{.replica = SELF}, {.replica = 8}, {.replica = 9}};
 

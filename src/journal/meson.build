@@ -9,7 +9,7 @@ journal_sources = files(
   'journal_store.c',
   'progress.c',
   'replica.c',
-  'replica_again.c',
+  'replica_reappend.c',
   'replica_digest.c',
   'replica_engine.c',
   'replica_entries.c',

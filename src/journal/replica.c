@@ -56,8 +56,8 @@ void replica_free(Replica *replica) {
     }
     replica_drop_fetch(&replica->fetch);
     replica_drop_fetch(&replica->send_fetch);
-    replica_drop_fetch(&replica->again_fetch);
-    vec_done(&replica->again.places);
+    replica_drop_fetch(&replica->reappend_fetch);
+    vec_done(&replica->reappended.places);
     replica_tail_done(&replica->tail);
     vec_done(&replica->places);
     vec_done(&replica->entries);
@@ -100,7 +100,7 @@ void replica_leave(JournalGroup *group) {
     list_remove(&replica->link);
     replica_drop_fetch(&replica->fetch);
     replica_drop_fetch(&replica->send_fetch);
-    replica_drop_fetch(&replica->again_fetch);
+    replica_drop_fetch(&replica->reappend_fetch);
     replica_forget_messages(replica, false);
     replica_quiet_done(replica);
     replica->is_gone = true;
@@ -121,7 +121,7 @@ void replicas_done(Journal *journal) {
     replicas_stop_ticks(journal);
 }
 
-void replica_touch(Replica *replica) {
+void replica_schedule(Replica *replica) {
     if (!link_is_listed(&replica->due))
         list_push_back(&replica->journal->due, &replica->due);
 }
@@ -200,7 +200,7 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaSet
     }
     replica_note_creation(replica);
     replica->stand_ticks = setup->stands_first ? REPLICA_STAND_TICKS : 0;
-    replica_touch(replica);
+    replica_schedule(replica);
     return OK;
 }
 
@@ -257,7 +257,7 @@ static Replica *ready_replica(const JournalGroup *group) {
     if (!replica || !replica->engine || replica->is_damaged || replica->has_failed ||
         !replica_propose(replica))
         return NULL;
-    replica_touch(replica);
+    replica_schedule(replica);
     return replica;
 }
 
@@ -298,7 +298,7 @@ void journal_confirm(Journal *journal, JournalGroup *group, JournalRead *read) {
     read->request = UINT64_MAX;
     list_push_back(&replica->reads, &read->link);
     replica->has_new_reads = true;
-    replica_touch(replica);
+    replica_schedule(replica);
 }
 
 void journal_set_wire(Journal *journal, const ReplicaWire *wire) {

@@ -83,8 +83,8 @@ static uint64_t on_term(void *cookie, uint64_t index) {
     return replica_tail_term(&replica->tail, index);
 }
 
-static uint64_t on_at_hand(void *cookie, uint64_t first, uint64_t last) {
-    return replica_at_hand(cookie, first, last);
+static uint64_t on_sendable(void *cookie, uint64_t first, uint64_t last) {
+    return replica_sendable(cookie, first, last);
 }
 
 static bool on_snapshot(void *cookie, uint64_t to, ConsensusState *out_state) {
@@ -187,7 +187,7 @@ static void on_confirmed(void *cookie, uint64_t request, uint64_t index) {
 static const ConsensusOps engine_ops = {
     .first = on_first,
     .term = on_term,
-    .at_hand = on_at_hand,
+    .sendable = on_sendable,
     .snapshot = on_snapshot,
     .role = on_role,
     .vote = on_vote,
@@ -286,7 +286,7 @@ static void begin_anew(Replica *replica) {
     if (replica->notes_commits)
         forget_commits(replica);
     replica->proposed = 0;
-    replica->again_next = 0;
+    replica->reappend_next = 0;
     replica->has_failed = false;
 }
 
@@ -346,7 +346,7 @@ static void let_old_go(Replica *replica) {
     replica->kept_ticks = 0;
     replica_let_go(replica, replica->kept_last < last ? replica->kept_last : last);
     replica->kept_last = last;
-    replica_consider_again(replica);
+    replica_consider_reappend(replica);
 }
 
 void replica_forget(Replica *replica, LogPosition floor) {
@@ -378,8 +378,8 @@ static void tick(Replica *replica) {
     replica->is_tick_due = false;
     let_old_go(replica);
     replica_forget(replica, log_floor(replica->journal->store->log));
-    if (replica->again_next)
-        replica_go_on_again(replica);
+    if (replica->reappend_next)
+        replica_continue_reappend(replica);
     if (!can_go_on(replica))
         return;
     if (!list_is_empty(&replica->reads) && ++replica->read_ticks >= REPLICA_READ_TICKS)

@@ -56,7 +56,7 @@ void replica_write_note(Replica *replica, const ReplicaNote *note) {
     note_writing(replica);
 }
 
-void replica_write_copy(Replica *replica, Slice raw) {
+void replica_write_raw(Replica *replica, Slice raw) {
     uint32_t at;
     char *to = journal_reserve(replica->journal, replica->group, raw.len, &at);
     memcpy(to, raw.ptr, raw.len);
@@ -90,7 +90,7 @@ void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Re
     }
     if (entry->kind != ENTRY_PLAIN || replica->group->id == 0)
         demand_sync(replica);
-    replica->again_next = 0; /* a copy of the tail would lack it */
+    replica->reappend_next = 0; /* a copy of the tail would lack it */
     replica_tail_append(&replica->tail, entry);
     vec_push(&replica->places, ((EntryPlace){0, bytes}));
     vec_push(&replica->entries, ((ReplicaEntry){.at = at, .is_open = true, .proposal = proposal}));
@@ -115,7 +115,7 @@ void replica_append(Replica *replica, const Record *draft, const ProposalContext
     replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, draft, (Slice){0},
                         keep_context(context));
     replica->proposed++;
-    replica_touch(replica);
+    replica_schedule(replica);
 }
 
 void replicas_on_batch_closed(Journal *journal, Shared *bytes) {
@@ -141,8 +141,8 @@ void replica_drop_entries(Replica *replica, uint64_t index) {
     if (replica->places.len > index - replica_tail_first(&replica->tail))
         replica->places.len = index - replica_tail_first(&replica->tail);
     replica->group->index_last = index - 1;
-    replica->again_next = 0;
-    vec_clear(&replica->again.places);
+    replica->reappend_next = 0;
+    vec_clear(&replica->reappended.places);
 }
 
 void replica_cut(Replica *replica, uint64_t index) {
@@ -181,7 +181,7 @@ static void on_durable(Replica *replica, const Record *record, LogPosition place
     EntryPlace *known = replica_place_of(replica, record->index);
     if (known->place) {
         replica_tell_places(replica);
-        replica_on_copy(replica, record, place);
+        replica_on_reappended(replica, record, place);
         return;
     }
     known->place = place;
@@ -265,7 +265,7 @@ void replica_on_written(JournalGroup *group, const Record *record, LogPosition p
     replica->returned++;
     if (replica->created_at == CREATION_NOT_DURABLE && why == OK)
         replica->created_at = place;
-    replica_touch(replica);
+    replica_schedule(replica);
     if (why != OK)
         replica->has_failed = true;
     else if (record->type == RECORD_REPLICA)
@@ -329,7 +329,7 @@ static void on_apply_fetched(Replica *replica, Status status) {
     if (status == ERR_CORRUPT)
         replica_damage(replica, "an entry cannot be read");
     else if (status == OK)
-        replica_touch(replica); /* else with the next tick */
+        replica_schedule(replica); /* else with the next tick */
 }
 
 static void give(Replica *replica, const Record *record, LogPosition place, Shared *owner,
@@ -344,7 +344,7 @@ static void give(Replica *replica, const Record *record, LogPosition place, Shar
 }
 
 static void on_step(Task *task) {
-    replica_touch(CONTAINER_OF(task, Replica, step));
+    replica_schedule(CONTAINER_OF(task, Replica, step));
 }
 
 /* The same once more, in the next turn. */
@@ -418,7 +418,7 @@ uint64_t replica_apply(Replica *replica, uint64_t max) {
            !task_is_listed(&replica->step) && group->index_applied < to && apply_next(replica))
         count++;
     if (count == max && !replica->is_gone)
-        replica_touch(replica);
+        replica_schedule(replica);
     return count;
 }
 

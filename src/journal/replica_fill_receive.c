@@ -116,7 +116,7 @@ static void end(FillReceiver *receiver) {
     fill_receiver_free(replica);
     if (needs_fill(replica))
         fill_receiver_want(replica);
-    replica_touch(replica);
+    replica_schedule(replica);
 }
 
 void journal_fill_failed(JournalGroup *group) {

@@ -183,7 +183,7 @@ static uint64_t append_barrier(Replica *replica) {
     replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, &barrier, (Slice){0},
                         NULL);
     replica->proposed++;
-    replica_touch(replica);
+    replica_schedule(replica);
     return replica->group->index_last;
 }
 

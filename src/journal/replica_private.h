@@ -5,7 +5,7 @@
  * replica_engine.c   what the consensus engine asks and says, and when it runs
  * replica_entries.c  its entries: written, durable, applied
  * replica_fetch.c    entries that are read back from the disk
- * replica_again.c    entries that hold the log's floor back are appended again
+ * replica_reappend.c    entries that hold the log's floor back are appended again
  * replica_notice.c   followers hear of a commit before clients do
  * replica_quiet.c    ticks, and the groups that need none
  * replica_send.c     messages to the others, with records
@@ -180,12 +180,12 @@ typedef struct Replica {
     uint64_t send_index; /* it is being read */
     bool is_send_fetched, is_send_rotten;
     /* The tail is appended again, as it holds the floor back. */
-    uint64_t again_next; /* the next entry to be written; 0: none */
+    uint64_t reappend_next; /* the next entry to be written; 0: none */
     struct {
         uint64_t first; /* of `places` */
         VEC(LogPosition) places;
-    } again; /* copies that are durable */
-    ReplicaFetch *again_fetch;
+    } reappended; /* copies that are durable */
+    ReplicaFetch *reappend_fetch;
     List reads; /* JournalRead */
     uint64_t request;
     bool has_new_reads, is_tick_due;
@@ -200,7 +200,7 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
 void replica_free(Replica *replica);
 void replicas_free(List *list);
 /* Something is to be done for it in this turn's submit step. */
-void replica_touch(Replica *replica);
+void replica_schedule(Replica *replica);
 /* It contradicts itself: it takes part in nothing until a fill has healed it. why: static. */
 void replica_damage(Replica *replica, const char *why);
 /* The same when it may have forgotten what the others count on: checkpoints say so. */
@@ -284,7 +284,7 @@ void replica_fetch(Replica *replica, uint64_t index, ReplicaFetch **slot,
 void replica_drop_fetch(ReplicaFetch **slot);
 
 /* A record of an entry that lies in the log already. */
-void replica_write_copy(Replica *replica, Slice raw);
+void replica_write_raw(Replica *replica, Slice raw);
 
 /* replica_notice.c */
 /* Leader: more is committed. They go at once. */
@@ -292,16 +292,16 @@ void replica_send_notices(const Replica *replica);
 /* Before the engine gets message: raises its commit as far as notices allow. */
 void replica_take_notice(Replica *replica, ConsensusMessage *message);
 
-/* replica_again.c */
+/* replica_reappend.c */
 /* Now and then: whether it is due. */
-void replica_consider_again(Replica *replica);
+void replica_consider_reappend(Replica *replica);
 /* With each tick: the next part. */
-void replica_go_on_again(Replica *replica);
+void replica_continue_reappend(Replica *replica);
 /* A copy is durable. */
-void replica_on_copy(Replica *replica, const Record *record, LogPosition place);
+void replica_on_reappended(Replica *replica, const Record *record, LogPosition place);
 
 /* replica_send.c */
-uint64_t replica_at_hand(Replica *replica, uint64_t first, uint64_t last);
+uint64_t replica_sendable(Replica *replica, uint64_t first, uint64_t last);
 /* What was to be sent was read: the engine may ask again. False: the replica is damaged. */
 bool replica_end_fetch(Replica *replica);
 void replica_send(Replica *replica, const ConsensusMessage *message);

@@ -277,7 +277,7 @@ static void on_timer(Timer *timer) {
     LIST_FOR_EACH(link, &journal->ticks.awake) {
         Replica *replica = CONTAINER_OF(link, Replica, quiet.awake);
         replica->is_tick_due = true;
-        replica_touch(replica);
+        replica_schedule(replica);
     }
     if (!list_is_empty(&journal->replicas))
         set_timer(journal);
@@ -289,7 +289,7 @@ void replicas_start_ticks(Journal *journal) {
     timer_init(&journal->ticks.timer, on_timer);
     set_timer(journal);
     LIST_FOR_EACH(link, &journal->replicas)
-    replica_touch(CONTAINER_OF(link, Replica, link));
+    replica_schedule(CONTAINER_OF(link, Replica, link));
 }
 
 void replicas_stop_ticks(Journal *journal) {

@@ -200,6 +200,6 @@ Status journal_force_members(JournalGroup *group, const ForcedMembers *forced) {
     write_vote(replica, term, replica_tail_last(&replica->tail));
     (void)journal_want_checkpoint(replica->journal); /* so that no start finds old damage again */
     replica_wake(replica);
-    replica_touch(replica);
+    replica_schedule(replica);
     return OK;
 }

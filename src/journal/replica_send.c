@@ -19,7 +19,7 @@ struct Outbox {
 static void on_fetched(Replica *replica, Status status) {
     replica->is_send_fetched = true;
     replica->is_send_rotten = status == ERR_CORRUPT;
-    replica_touch(replica);
+    replica_schedule(replica);
 }
 
 /* What was applied long ago may be gone, or rotten: then nobody gets it from here. */
@@ -49,7 +49,7 @@ static bool is_near(const Replica *replica, uint64_t index) {
     return true;
 }
 
-uint64_t replica_at_hand(Replica *replica, uint64_t first, uint64_t last) {
+uint64_t replica_sendable(Replica *replica, uint64_t first, uint64_t last) {
     uint64_t index = first;
     size_t bytes = 0;
     while (index <= last && bytes < REPLICA_SEND_BYTES && is_near(replica, index))

@@ -107,7 +107,7 @@ static void write_parts(Replica *replica, Slice bytes) {
             record.subject = slice_from(offset, sizeof offset);
         }
         Shared *raw = replica_encode(replica, &record);
-        replica_write_copy(replica, slice_from(shared_bytes(raw), shared_len(raw)));
+        replica_write_raw(replica, slice_from(shared_bytes(raw), shared_len(raw)));
         shared_unref(raw);
         at += record.payload.len;
     } while (at < bytes.len);

@@ -16,13 +16,13 @@ void replica_tail_begin(ReplicaTail *tail, uint64_t index, uint64_t term) {
     tail->contradicted = 0;
     vec_clear(&tail->spans);
     vec_clear(&tail->changes);
-    vec_clear(&tail->again);
+    vec_clear(&tail->reappended);
 }
 
 void replica_tail_done(ReplicaTail *tail) {
     vec_done(&tail->spans);
     vec_done(&tail->changes);
-    vec_done(&tail->again);
+    vec_done(&tail->reappended);
 }
 
 uint64_t replica_tail_last(const ReplicaTail *tail) {
@@ -99,7 +99,7 @@ bool replica_tail_is_whole(const ReplicaTail *tail, uint64_t commit) {
 }
 
 void replica_tail_append(ReplicaTail *tail, const ConsensusEntry *entry) {
-    vec_clear(&tail->again);
+    vec_clear(&tail->reappended);
     add_entry(tail, entry, 0);
 }
 
@@ -108,7 +108,7 @@ void replica_tail_cut(ReplicaTail *tail, uint64_t index) {
     tail->aside = index > replica_tail_last(tail) + 1 ? index - 1 : 0;
     if (tail->contradicted >= index)
         tail->contradicted = 0;
-    vec_clear(&tail->again);
+    vec_clear(&tail->reappended);
     while (tail->spans.len) {
         TailSpan *last = &tail->spans.at[tail->spans.len - 1];
         if (last->first < index) {
@@ -216,8 +216,8 @@ void replica_tail_forget(ReplicaTail *tail, LogPosition floor, uint64_t applied)
         vec_remove_ordered(&tail->changes, 0);
 }
 
-bool replica_tail_again(ReplicaTail *tail, uint64_t index, uint64_t term, LogPosition place) {
-    TailSpans *again = &tail->again;
+bool replica_tail_reappended(ReplicaTail *tail, uint64_t index, uint64_t term, LogPosition place) {
+    TailSpans *again = &tail->reappended;
     uint64_t last = replica_tail_last(tail);
     bool is_there = index > tail->before && index <= last && replica_tail_term(tail, index) == term;
     if (again->len && (!is_there || index != span_last(&again->at[again->len - 1]) + 1))

@@ -5,7 +5,7 @@
  * Nothing is cut off the shared log, so the same index may lie there several times. A start gives
  * all entries and notes of the group in the order of the log, and the tail says what counts:
  * - the next index is added;
- * - one that is known changes nothing: the tail was appended again (replica_tail_again);
+ * - one that is known changes nothing: the tail was appended again (replica_tail_reappended);
  * - one further on is left aside: those between may come again behind it;
  * - "void from i" drops what is there, and aside, from i on.
  * What is aside and was not reached in the end says that an entry is lost.
@@ -37,7 +37,7 @@ typedef struct ReplicaTail {
     uint64_t aside;        /* a start: up to this one entries were there; 0: up to the last */
     TailSpans spans;       /* by index, without gaps */
     VEC(ConsensusChange) changes; /* of members, among them */
-    TailSpans again;              /* where the newest entries lie a second time */
+    TailSpans reappended;         /* where the newest entries lie a second time */
     uint64_t notes;               /* that made entries void, and are not durable */
     LogPosition notes_cut;        /* the lowest place of those entries */
 } ReplicaTail;
@@ -94,4 +94,4 @@ void replica_tail_forget(ReplicaTail *tail, LogPosition floor, uint64_t applied)
  * order, a part at a time. Each that is durable is told. True: that was the last one, and the new
  * places count, all at once. What is appended or cut meanwhile makes the copies worthless: begin
  * again. */
-bool replica_tail_again(ReplicaTail *tail, uint64_t index, uint64_t term, LogPosition place);
+bool replica_tail_reappended(ReplicaTail *tail, uint64_t index, uint64_t term, LogPosition place);

@@ -157,14 +157,14 @@ static void a_tail_that_was_appended_again_lies_there_as_a_whole(void **state) {
     (void)state;
     for (uint64_t index = 10; index < 14; index++)
         read(index, 5, 64 * (index - 9));
-    assert_false(replica_tail_again(&tail, 11, 5, at(1024)));
-    assert_false(replica_tail_again(&tail, 12, 5, at(1088)));
+    assert_false(replica_tail_reappended(&tail, 11, 5, at(1024)));
+    assert_false(replica_tail_reappended(&tail, 12, 5, at(1088)));
     assert_int_equal(replica_tail_floor(&tail, 10), at(64)); /* not yet */
     append(5, ENTRY_PLAIN);                                  /* and now not at all */
-    assert_false(replica_tail_again(&tail, 13, 5, at(1152)));
+    assert_false(replica_tail_reappended(&tail, 13, 5, at(1152)));
     for (uint64_t index = 11; index < 14; index++)
-        assert_false(replica_tail_again(&tail, index, 5, at(1024 + 64 * index)));
-    assert_true(replica_tail_again(&tail, 14, 5, at(1024 + 64 * 14)));
+        assert_false(replica_tail_reappended(&tail, index, 5, at(1024 + 64 * index)));
+    assert_true(replica_tail_reappended(&tail, 14, 5, at(1024 + 64 * 14)));
     assert_int_equal(replica_tail_floor(&tail, 10), at(1024 + 64 * 11));
     assert_int_equal(replica_tail_find(&tail, 10), at(64));
     assert_int_equal(replica_tail_find(&tail, 13), at(1024 + 64 * 11));
@@ -200,9 +200,9 @@ static void what_was_forgotten_meanwhile_is_not_brought_back(void **state) {
     for (uint64_t index = 10; index < 14; index++)
         read(index, index, 64 * (index - 9));
     for (uint64_t index = 10; index < 13; index++)
-        assert_false(replica_tail_again(&tail, index, index, at(1024 + 64 * index)));
+        assert_false(replica_tail_reappended(&tail, index, index, at(1024 + 64 * index)));
     replica_tail_forget(&tail, at(192), 12);
-    assert_true(replica_tail_again(&tail, 13, 13, at(1024 + 64 * 13)));
+    assert_true(replica_tail_reappended(&tail, 13, 13, at(1024 + 64 * 13)));
     assert_int_equal(replica_tail_first(&tail), 12);
     assert_int_equal(replica_tail_find(&tail, 12), at(1024 + 64 * 12));
 }
@@ -213,7 +213,7 @@ static void a_copy_of_what_was_replaced_since_is_none(void **state) {
     replica_tail_cut(&tail, 10);
     append(6, ENTRY_FIRST);
     replica_tail_place(&tail, 10, 1, 6, at(256));
-    assert_false(replica_tail_again(&tail, 10, 5, at(128)));
+    assert_false(replica_tail_reappended(&tail, 10, 5, at(128)));
     assert_int_equal(replica_tail_find(&tail, 10), at(256));
 }
 

@@ -396,7 +396,7 @@ static void send_entries(Consensus *self, uint64_t named) {
         }
         uint64_t last = named && peer->next >= named
                             ? self->last
-                            : self->ops->at_hand(self->cookie, peer->next, self->last);
+                            : self->ops->sendable(self->cookie, peer->next, self->last);
         if (!last)
             continue;
         probe(self, peer);

@@ -54,9 +54,9 @@ static Slice garble(const Journal *journal, Slice records) {
     return slice_from(garbled, used);
 }
 
-WRAP(replica_at_hand);
-uint64_t mutant_replica_at_hand(Replica *replica, uint64_t first, uint64_t last) {
-    return real_replica_at_hand(replica, first, world.sends_entries_singly ? first : last);
+WRAP(replica_sendable);
+uint64_t mutant_replica_sendable(Replica *replica, uint64_t first, uint64_t last) {
+    return real_replica_sendable(replica, first, world.sends_entries_singly ? first : last);
 }
 
 WRAP(replica_write_note);

@@ -36,7 +36,7 @@ static uint64_t on_term(void *cookie, uint64_t index) {
     return replica_tail_term(&((ConsensusHost *)cookie)->tail, index);
 }
 
-static uint64_t on_at_hand(void *cookie, uint64_t first, uint64_t last) {
+static uint64_t on_sendable(void *cookie, uint64_t first, uint64_t last) {
     ConsensusHost *host = cookie;
     if (!chance(8)) {
         host->fetched_at = world.now + 1 + chance(8);
@@ -173,7 +173,7 @@ static void on_confirmed(void *cookie, uint64_t request, uint64_t index) {
 static const ConsensusOps ops = {
     .first = on_first,
     .term = on_term,
-    .at_hand = on_at_hand,
+    .sendable = on_sendable,
     .snapshot = on_snapshot,
     .role = on_role,
     .vote = on_vote,
@@ -379,8 +379,8 @@ static void become_durable(ConsensusHost *host, size_t from, size_t to) {
         if (item->kind == ITEM_COPY && careless == COPIES_COUNT_SINGLY) {
             move_entry(&host->tail, item->index, place_of_item(i));
         } else if (item->kind == ITEM_COPY) {
-            world.copies +=
-                replica_tail_again(&host->tail, item->index, item->entry.term, place_of_item(i));
+            world.copies += replica_tail_reappended(&host->tail, item->index, item->entry.term,
+                                                    place_of_item(i));
         }
     }
 }

@@ -126,7 +126,7 @@ type Cookie = *mut c_void;
 pub struct Ops {
     pub first: extern "C" fn(Cookie) -> u64,
     pub term: extern "C" fn(Cookie, u64) -> u64,
-    pub at_hand: extern "C" fn(Cookie, u64, u64) -> u64,
+    pub sendable: extern "C" fn(Cookie, u64, u64) -> u64,
     pub snapshot: extern "C" fn(Cookie, u64, *mut State) -> bool,
     pub role: extern "C" fn(Cookie, u32, u64, u64),
     pub vote: extern "C" fn(Cookie, u64, u64, u64),

@@ -16,7 +16,7 @@ pub struct Host {
     pub last: Cell<u64>,
     /// Those that are not applied.
     pub changes: RefCell<VecDeque<Change>>,
-    /// `at_hand` said 0.
+    /// `sendable` said 0.
     pub awaits: Cell<bool>,
     hard: HardState,
     members: ConfState,
@@ -89,7 +89,7 @@ impl Storage for Host {
         }
         if why.can_async() {
             // To be sent: the host decides how much.
-            let to = (self.ops.at_hand)(self.cookie, low, high - 1);
+            let to = (self.ops.sendable)(self.cookie, low, high - 1);
             if to < low {
                 self.awaits.set(true);
                 return Err(Error::Store(StorageError::LogTemporarilyUnavailable));

@@ -14,17 +14,17 @@ static bool is_durable(const Replica *replica) {
     return last > replica->group->index_applied && replica_place_of(replica, last)->place;
 }
 
-void replica_consider_again(Replica *replica) {
+void replica_consider_reappend(Replica *replica) {
     const JournalStore *store = replica->journal->store;
     uint64_t applied = replica->group->index_applied;
     bool is_applying = replica->committed > applied && !replica_is_being_filled(replica);
-    if (replica->again_next || is_applying || !is_durable(replica))
+    if (replica->reappend_next || is_applying || !is_durable(replica))
         return;
     LogPosition floor = replica_floor(replica, applied);
     if (!floor ||
         log_bytes_after(store->log, floor) <= HELD_CHECKPOINTS_MAX * store->checkpoint_bytes)
         return;
-    replica->again_next = applied + 1;
+    replica->reappend_next = applied + 1;
     if (replica->voids_pending) /* else a start looks for what stood between them and the tail */
         replica_write_void(replica);
 }
@@ -34,40 +34,40 @@ static void on_fetched(Replica *replica, Status status) {
         replica_damage(replica, "an entry cannot be read");
 }
 
-void replica_go_on_again(Replica *replica) {
+void replica_continue_reappend(Replica *replica) {
     size_t bytes = 0;
-    if (replica->again_next <= replica->group->index_applied)
-        replica->again_next = 0; /* it did not have to wait any longer */
-    while (replica->again_next && bytes < PIECE_BYTES && !replica->again_fetch) {
+    if (replica->reappend_next <= replica->group->index_applied)
+        replica->reappend_next = 0; /* it did not have to wait any longer */
+    while (replica->reappend_next && bytes < PIECE_BYTES && !replica->reappend_fetch) {
         Record record;
         Shared *owner;
-        uint64_t index = replica->again_next;
+        uint64_t index = replica->reappend_next;
         Status status = replica_read(replica, index, &record, &owner);
         if (status == ERR_AGAIN)
-            replica_fetch(replica, index, &replica->again_fetch, on_fetched);
+            replica_fetch(replica, index, &replica->reappend_fetch, on_fetched);
         else if (status != OK)
             replica_damage(replica, "an entry cannot be read");
         if (status != OK)
             return;
-        replica_write_copy(replica, record_raw(&record));
+        replica_write_raw(replica, record_raw(&record));
         shared_unref(owner);
         bytes += record_bytes(&record);
-        replica->again_next = index < replica_tail_last(&replica->tail) ? index + 1 : 0;
+        replica->reappend_next = index < replica_tail_last(&replica->tail) ? index + 1 : 0;
     }
 }
 
-void replica_on_copy(Replica *replica, const Record *record, LogPosition place) {
-    uint64_t next = replica->again.first + replica->again.places.len;
+void replica_on_reappended(Replica *replica, const Record *record, LogPosition place) {
+    uint64_t next = replica->reappended.first + replica->reappended.places.len;
     if (record->index != next)
-        vec_clear(&replica->again.places);
-    if (replica->again.places.len == 0)
-        replica->again.first = record->index;
-    vec_push(&replica->again.places, place);
-    if (!replica_tail_again(&replica->tail, record->index, record->term, place))
+        vec_clear(&replica->reappended.places);
+    if (replica->reappended.places.len == 0)
+        replica->reappended.first = record->index;
+    vec_push(&replica->reappended.places, place);
+    if (!replica_tail_reappended(&replica->tail, record->index, record->term, place))
         return;
-    for (size_t i = 0; i < replica->again.places.len; i++)
-        if (replica->again.first + i >= replica_tail_first(&replica->tail))
-            replica_place_of(replica, replica->again.first + i)->place =
-                replica->again.places.at[i];
-    vec_clear(&replica->again.places);
+    for (size_t i = 0; i < replica->reappended.places.len; i++)
+        if (replica->reappended.first + i >= replica_tail_first(&replica->tail))
+            replica_place_of(replica, replica->reappended.first + i)->place =
+                replica->reappended.places.at[i];
+    vec_clear(&replica->reappended.places);
 }
