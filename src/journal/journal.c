@@ -28,7 +28,7 @@ void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t 
     if (journal->batch_bytes_max > JOURNAL_BATCH_BYTES_MAX)
         journal->batch_bytes_max = JOURNAL_BATCH_BYTES_MAX;
     list_init(&journal->groups);
-    list_init(&journal->holds);
+    list_init(&journal->pauses);
     list_init(&journal->backlogs);
     list_init(&journal->in_flight);
     list_init(&journal->ready);
@@ -458,8 +458,8 @@ static void deliver_refusal(JournalBatch *batch) {
 static void finish(JournalBatch *batch) {
     Journal *journal = batch->journal;
     recycle(batch);
-    if (!list_is_empty(&journal->holds))
-        journal_check_holds(journal);
+    if (!list_is_empty(&journal->pauses))
+        journal_check_pauses(journal);
 }
 
 /* Delivers durable entries until entries_delivered has reached upto. */

@@ -254,22 +254,23 @@ void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
 void journal_apply_again(Journal *journal, JournalGroup *group);
 
 /* Holds group, which is not held: entries appended from now on wait, in their order, until
- * journal_release. Calls drained once, maybe at once, when nothing else is in flight, and no place
+ * journal_resume. Calls drained once, maybe at once, when nothing else is in flight, and no place
  * is reserved since before. */
 void journal_pause(Journal *journal, JournalGroup *group,
                    void (*drained)(JournalGroup *group, void *cookie), void *cookie);
-void journal_release(Journal *journal, JournalGroup *group);
-bool journal_is_held(const JournalGroup *group);
+void journal_resume(Journal *journal, JournalGroup *group);
+bool journal_is_paused(const JournalGroup *group);
 /* journal_append past the entries that wait. */
-void journal_append_held(Journal *journal, JournalGroup *group, const Record *draft,
-                         const ProposalContext *context, bool is_small);
+void journal_append_past_pause(Journal *journal, JournalGroup *group, const Record *draft,
+                               const ProposalContext *context, bool is_small);
 
 /* Reserves a place in the order of group for entries that the caller does not know yet: entries
  * appended from now on wait behind it. When the place is first, the caller fills it with
- * journal_append_held and leaves it. at_front runs when the end of a hold has made it first. */
-void journal_reserve_place(Journal *journal, JournalGroup *group, Task *at_front);
+ * journal_append_past_pause and leaves it. at_front runs when the end of a hold has made it first.
+ */
+void journal_reserve_slot(Journal *journal, JournalGroup *group, Task *at_front);
 bool journal_is_reserved_first(const JournalGroup *group);
-void journal_leave_place(Journal *journal, JournalGroup *group);
+void journal_leave_slot(Journal *journal, JournalGroup *group);
 
 /* For callers that keep a proposal: copies what it borrows to proposal_bytes at to. */
 size_t proposal_bytes(const Record *draft, const ProposalContext *context);

@@ -113,7 +113,7 @@ static void go_on(Task *task) {
     }
     backlog->group->backlog = NULL;
     end(backlog);
-    journal_check_holds(journal);
+    journal_check_pauses(journal);
 }
 
 void journal_deliver(Journal *journal, JournalGroup *group, const DurableEntry *entry) {

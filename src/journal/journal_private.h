@@ -73,7 +73,7 @@ struct Journal {
     Task more; /* a turn did not deliver everything */
     List groups;
     Link *marker;                    /* of a checkpoint, among groups; NULL = none */
-    List holds;                      /* GroupPause */
+    List pauses;                     /* GroupPause */
     List backlogs;                   /* GroupBacklog */
     JournalGroup *again;             /* whose entry is to be applied again */
     GroupBacklog *applying;          /* of the entry that is being applied, if it waited */
@@ -232,7 +232,7 @@ char *journal_reserve(Journal *journal, JournalGroup *group, size_t bytes, uint3
 /* The open batch of the log goes to it. */
 void journal_hand_over(Journal *journal);
 
-/* journal_hold.c */
+/* journal_pause.c */
 struct GroupPause {
     Link link; /* in Journal.holds */
     JournalGroup *group;
@@ -244,7 +244,7 @@ struct GroupPause {
 void journal_keep_held(Journal *journal, JournalGroup *group, const Record *draft,
                        const ProposalContext *context, bool is_small, bool is_note);
 /* After entries were delivered. */
-void journal_check_holds(Journal *journal);
+void journal_check_pauses(Journal *journal);
 /* The group leaves: what waits is refused. */
 void journal_drop_pause(JournalGroup *group);
 

@@ -346,11 +346,11 @@ static void entries_of_a_held_group_wait_in_order(void **state) {
     assert_true(one->sum == 1 && one->group.in_flight == 2 && one->group.held == 2);
     uint64_t value = 1000;
     Record draft = {.type = RECORD_PUBLISH, .payload = slice_from(&value, sizeof value)};
-    journal_append_held(journal, &one->group, &draft, &(ProposalContext){0}, false);
+    journal_append_past_pause(journal, &one->group, &draft, &(ProposalContext){0}, false);
     while (one->group.in_flight > 2)
         turns(1);
     assert_true(one->sum == 1001 && drained_count == 1);
-    journal_release(journal, &one->group);
+    journal_resume(journal, &one->group);
     turns_until_applied(one);
     assert_true(one->sum == 1111 && one->group.index_applied == 4);
     assert_string_equal(one->last_data, "reply.100");
@@ -374,7 +374,7 @@ static void on_front(Task *task) {
 }
 
 static void reserve_place(Tally *tally) {
-    journal_reserve_place(all[0]->journal, &tally->group, &at_front);
+    journal_reserve_slot(all[0]->journal, &tally->group, &at_front);
 }
 
 /* With two entries. */
@@ -382,9 +382,9 @@ static void fill_place(Tally *tally, uint64_t value) {
     Journal *journal = all[0]->journal;
     Record draft = {.type = RECORD_PUBLISH, .payload = slice_from(&value, sizeof value)};
     assert_true(journal_is_reserved_first(&tally->group));
-    journal_append_held(journal, &tally->group, &draft, NULL, false);
-    journal_append_held(journal, &tally->group, &draft, NULL, false);
-    journal_leave_place(journal, &tally->group);
+    journal_append_past_pause(journal, &tally->group, &draft, NULL, false);
+    journal_append_past_pause(journal, &tally->group, &draft, NULL, false);
+    journal_leave_slot(journal, &tally->group);
 }
 
 static void entries_wait_behind_a_reserved_place(void **state) {
@@ -398,7 +398,7 @@ static void entries_wait_behind_a_reserved_place(void **state) {
     append(one, 1000);
     turns(3);
     assert_true(one->sum == 0 && one->group.in_flight == 4 && one->group.held == 4);
-    assert_false(journal_is_held(&one->group));
+    assert_false(journal_is_paused(&one->group));
     fill_place(one, 1);
     assert_true(one->group.in_flight == 5 && one->group.held == 2);
     fill_place(one, 100);
@@ -425,25 +425,25 @@ static void a_hold_begins_behind_a_reserved_place(void **state) {
         one->sum = drained_count = fronts = 0;
         reserve_place(one);
         journal_pause(journal, &one->group, on_drained, NULL);
-        assert_true(journal_is_held(&one->group));
+        assert_true(journal_is_paused(&one->group));
         if (way < 2)
             append(one, 10);
         turns(3);
         assert_true(one->sum == 0 && drained_count == 0);
         if (way == 1) { /* it is given up before it began */
-            journal_release(journal, &one->group);
-            assert_false(journal_is_held(&one->group));
+            journal_resume(journal, &one->group);
+            assert_false(journal_is_paused(&one->group));
             append(one, 100);
         }
         fill_place(one, 1);
         if (way != 1) {
             while (!drained_count)
                 turns(1);
-            assert_true(one->sum == 2 && journal_is_held(&one->group));
+            assert_true(one->sum == 2 && journal_is_paused(&one->group));
             reserve_place(one);
             assert_false(journal_is_reserved_first(&one->group));
-            journal_release(journal, &one->group);
-            assert_false(journal_is_held(&one->group));
+            journal_resume(journal, &one->group);
+            assert_false(journal_is_paused(&one->group));
             while (one->group.in_flight > 1 || !fronts)
                 turns(1);
             assert_true(one->sum == (way ? 2 : 12) && one->group.held == 1);

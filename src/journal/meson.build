@@ -5,7 +5,7 @@ journal_sources = files(
   'cleaner.c',
   'journal.c',
   'journal_backlog.c',
-  'journal_hold.c',
+  'journal_pause.c',
   'journal_store.c',
   'progress.c',
   'replica.c',

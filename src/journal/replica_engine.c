@@ -444,7 +444,7 @@ uint64_t replicas_run(Journal *journal) {
             answer_reads(replica);
         replica_fill_wake(replica);
     }
-    journal_check_holds(journal); /* a paused replica drains here, not when the log answers */
+    journal_check_pauses(journal); /* a paused replica drains here, not when the log answers */
     return applied;
 }
 

@@ -442,7 +442,7 @@ static void snapshot_meets_a_pause(void) {
     journal_pause(stream->js->journal, &stream->group, on_paused, NULL);
     world_run(FAILOVER_MS);
     stream = server_stream(c, book->name);
-    journal_release(stream->js->journal, &stream->group);
+    journal_resume(stream->js->journal, &stream->group);
     cluster_finish();
 }
 

@@ -135,8 +135,8 @@ static void append_blob(Stream *stream, const Record *draft, const Blob *blob) {
                      .time_ns = draft->time_ns,
                      .headers = slice_from(id, sizeof id),
                      .payload = content_of(draft)};
-    journal_append_held(stream->js->journal, &stream->group, &record,
-                        &(ProposalContext){.kind = PROPOSED_BLOB}, false);
+    journal_append_past_pause(stream->js->journal, &stream->group, &record,
+                              &(ProposalContext){.kind = PROPOSED_BLOB}, false);
 }
 
 /* Consumers that wait for the message shall not have to read what is here now. */
@@ -166,7 +166,7 @@ static void append_message(Stream *stream, const Record *draft, const ProposalCo
     message.flags |= RECORD_REF;
     message.payload = slice_from(payload, prefix_len + RECORD_REF_BYTES);
     uint64_t before = stream->group.index_last;
-    journal_append_held(stream->js->journal, &stream->group, &message, context, false);
+    journal_append_past_pause(stream->js->journal, &stream->group, &message, context, false);
     bool is_appended = stream->group.index_last == before + 1; /* not refused */
     if (is_appended && spot.place && consumer_set_wants(stream->consumers, draft->subject))
         keep(stream, before + 1, draft);
@@ -209,7 +209,7 @@ static void wait_in_line(Stream *stream, const Record *draft, const ProposalCont
     *waiting = (WaitingDraft){.record = *draft, .context = *context};
     proposal_keep(&waiting->record, &waiting->context, waiting->bytes);
     list_push_back(&stream->blobs->waiting, &waiting->link);
-    journal_reserve_place(stream->js->journal, &stream->group, &stream->blobs->put_task);
+    journal_reserve_slot(stream->js->journal, &stream->group, &stream->blobs->put_task);
 }
 
 bool stream_blob_submit(Stream *stream, const Record *draft, const ProposalContext *context) {
@@ -235,7 +235,7 @@ static void put_waiting(Stream *stream) {
             return;
         bytes += first->record.payload.len;
         mem_free(CONTAINER_OF(list_pop_front(&blobs->waiting), WaitingDraft, link));
-        journal_leave_place(stream->js->journal, &stream->group);
+        journal_leave_slot(stream->js->journal, &stream->group);
     }
 }
 

@@ -470,7 +470,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
     else
         LOG_INFO("JetStream is part of a cluster", "servers=%zu", count);
     tell_report(catalog->cluster); /* placement knows of it from now on */
-    journal_release(catalog->js->journal, group);
+    journal_resume(catalog->js->journal, group);
 }
 
 static FoundingTally count_promises(const CatalogCluster *cluster) {

@@ -62,13 +62,13 @@ static void on_timer(Timer *timer) {
 
     if (is_open && home->now_ns < down->until_ns) {
         timer_set(home, timer, home->now_ns + LOOK_NS);
-        if (!down->has_paused && !journal_is_held(group))
+        if (!down->has_paused && !journal_is_paused(group))
             pause_group(down, group);
         return;
     }
     map64_remove(&down->js->step_downs, down->group);
-    if (group && down->has_paused && journal_is_held(group))
-        journal_release(down->js->journal, group);
+    if (group && down->has_paused && journal_is_paused(group))
+        journal_resume(down->js->journal, group);
     if (group && !down->has_paused)
         take_publishes(group, false); /* it is withdrawn */
     if (group)
@@ -101,7 +101,7 @@ Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
 
     if (to == 0)
         return ERR_NOT_FOUND;
-    if (journal_is_held(group) || map64_get(&js->step_downs, group->id))
+    if (journal_is_paused(group) || map64_get(&js->step_downs, group->id))
         return ERR_BUSY;
     StepDown *down = mem_alloc(sizeof *down);
     *down = (StepDown){.js = js,

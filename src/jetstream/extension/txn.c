@@ -93,7 +93,7 @@ static void answer(Txn *txn) {
 static void finish(Txn *txn) {
     Catalog *catalog = txn->catalog;
     catalog->txns->running = NULL;
-    journal_release(catalog->js->journal, &catalog->group);
+    journal_resume(catalog->js->journal, &catalog->group);
     answer(txn);
     txn_free(txn);
     start_next(catalog);
@@ -129,7 +129,7 @@ static void append_entry(Txn *txn) {
     Record draft = {
         .type = RECORD_TRANSACTION, .time_ns = clock_wall_ns(), .payload = buf_slice(&payload)};
     ProposalContext context = {.pointer = txn};
-    journal_append_held(catalog->js->journal, &catalog->group, &draft, &context, false);
+    journal_append_past_pause(catalog->js->journal, &catalog->group, &draft, &context, false);
     buf_done(&payload);
 }
 
@@ -280,7 +280,7 @@ static void on_catalog_held(JournalGroup *group, void *cookie) {
         ApiCall *call = txn->call;
         Catalog *catalog = txn->catalog;
         catalog->txns->running = NULL;
-        journal_release(catalog->js->journal, &catalog->group);
+        journal_resume(catalog->js->journal, &catalog->group);
         txn_refuse(call, number, api_error(JSStreamNotFoundErr), NULL);
         txn_free(txn);
         start_next(catalog);

@@ -113,7 +113,7 @@ static void agree(JournalGroup *group, void *cookie) {
 static void on_hold(Worker *here, Mail *mail) {
     TxnPart *part = (TxnPart *)mail;
     Stream *stream = stream_of(here, part);
-    if (!stream || journal_is_held(&stream->group) || !stream->is_started) {
+    if (!stream || journal_is_paused(&stream->group) || !stream->is_started) {
         fail(part, &part->ops[0], api_error(JSStreamNotFoundErr), 0);
         send_back(part);
         return;
@@ -135,7 +135,7 @@ static void release(Worker *here, TxnPart *part) {
     part->is_held = false;
     if (!stream)
         return;
-    journal_release(stream->js->journal, &stream->group);
+    journal_resume(stream->js->journal, &stream->group);
     stream_wake(stream);
     stream_expiry_arm(stream);
 }

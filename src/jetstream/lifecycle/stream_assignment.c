@@ -61,7 +61,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
     StreamAssignment *assigned = stream->assigned;
 
     if (journal_is_saving(stream->js->journal)) {
-        journal_release(stream->js->journal, group);
+        journal_resume(stream->js->journal, group);
         return;
     }
     if (group->is_memory)
@@ -73,7 +73,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
 }
 
 static void found(Stream *stream) {
-    if (journal_is_held(&stream->group) || journal_is_saving(stream->js->journal))
+    if (journal_is_paused(&stream->group) || journal_is_saving(stream->js->journal))
         return;
     if (!stream->is_replicated) { /* before the pause: no entry that waits may refer to a blob */
         stream->is_replicated = true;
@@ -91,7 +91,7 @@ bool stream_end_founding(Stream *stream, bool leads) {
     stream->assigned->is_founding = false;
     if (!leads)
         stream_stop(stream);
-    journal_release(stream->js->journal, &stream->group);
+    journal_resume(stream->js->journal, &stream->group);
     stream->js->on_lead(stream, leads);
     return true;
 }

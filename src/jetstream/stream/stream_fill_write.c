@@ -68,7 +68,7 @@ Status stream_fill_write(JournalGroup *group, const Record *chunk) {
     if (chunk->type != RECORD_MOVED || chunk->subject.len != sizeof(uint64_t))
         return ERR_CORRUPT;
     /* A note that is held back would come after the rest of the snapshot. */
-    if (journal_health(stream->js->journal) != OK || journal_is_held(group))
+    if (journal_health(stream->js->journal) != OK || journal_is_paused(group))
         return ERR_BUSY;
     journal_note(stream->js->journal, group, chunk, &(ProposalContext){.kind = PROPOSED_FILL},
                  false);

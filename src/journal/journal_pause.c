@@ -29,7 +29,7 @@ static HeldEntry *push(Journal *journal, JournalGroup *group, HeldKind kind, siz
         group->pause = mem_zalloc(sizeof *group->pause);
         group->pause->group = group;
         list_init(&group->pause->waiting);
-        list_push_back(&journal->holds, &group->pause->link);
+        list_push_back(&journal->pauses, &group->pause->link);
     }
     HeldEntry *entry = mem_alloc(sizeof *entry + bytes);
     *entry = (HeldEntry){.kind = kind};
@@ -76,8 +76,8 @@ void proposal_keep(Record *draft, ProposalContext *context, char *to) {
     }
 }
 
-void journal_append_held(Journal *journal, JournalGroup *group, const Record *draft,
-                         const ProposalContext *context, bool is_small) {
+void journal_append_past_pause(Journal *journal, JournalGroup *group, const Record *draft,
+                               const ProposalContext *context, bool is_small) {
     GroupPause *pause = group->pause;
     group->pause = NULL;
     journal_append(journal, group, draft, context, is_small);
@@ -103,7 +103,7 @@ static void go_on_without(Journal *journal, JournalGroup *group, HeldEntry *obst
     if (!entry)
         end(group);
     else if (entry->kind == HELD_HOLD)
-        journal_check_holds(journal);
+        journal_check_pauses(journal);
 }
 
 void journal_drop_pause(JournalGroup *group) {
@@ -120,20 +120,20 @@ void journal_drop_pause(JournalGroup *group) {
 void journal_pause(Journal *journal, JournalGroup *group,
                    void (*drained)(JournalGroup *group, void *cookie), void *cookie) {
     ASSERT_HOME(journal);
-    ASSERT(!journal_is_held(group));
+    ASSERT(!journal_is_paused(group));
     HeldEntry *hold = push(journal, group, HELD_HOLD, 0);
     group->pause->hold = hold;
     group->pause->drained = drained;
     group->pause->cookie = cookie;
-    journal_check_holds(journal);
+    journal_check_pauses(journal);
 }
 
-bool journal_is_held(const JournalGroup *group) {
+bool journal_is_paused(const JournalGroup *group) {
     return group->pause && group->pause->hold;
 }
 
 static GroupPause *next_drained(Journal *journal) {
-    LIST_FOR_EACH(link, &journal->holds) {
+    LIST_FOR_EACH(link, &journal->pauses) {
         GroupPause *pause = CONTAINER_OF(link, GroupPause, link);
         const JournalGroup *group = pause->group;
         if (pause->drained && first_of(group) == pause->hold && group->in_flight == group->held)
@@ -143,7 +143,7 @@ static GroupPause *next_drained(Journal *journal) {
 }
 
 /* From the start each time: a callback may change the list. */
-void journal_check_holds(Journal *journal) {
+void journal_check_pauses(Journal *journal) {
     for (GroupPause *pause; (pause = next_drained(journal));) {
         void (*drained)(JournalGroup * group, void *cookie) = pause->drained;
         pause->drained = NULL;
@@ -151,9 +151,9 @@ void journal_check_holds(Journal *journal) {
     }
 }
 
-void journal_release(Journal *journal, JournalGroup *group) {
+void journal_resume(Journal *journal, JournalGroup *group) {
     ASSERT_HOME(journal);
-    ASSERT(journal_is_held(group));
+    ASSERT(journal_is_paused(group));
     HeldEntry *hold = group->pause->hold;
     group->pause->hold = NULL;
     group->pause->drained = NULL;
@@ -164,7 +164,7 @@ void journal_release(Journal *journal, JournalGroup *group) {
 
 /* --- reserved places --- */
 
-void journal_reserve_place(Journal *journal, JournalGroup *group, Task *at_front) {
+void journal_reserve_slot(Journal *journal, JournalGroup *group, Task *at_front) {
     ASSERT_HOME(journal);
     push(journal, group, HELD_RESERVED, 0)->at_front = at_front;
 }
@@ -174,7 +174,7 @@ bool journal_is_reserved_first(const JournalGroup *group) {
     return first && first->kind == HELD_RESERVED;
 }
 
-void journal_leave_place(Journal *journal, JournalGroup *group) {
+void journal_leave_slot(Journal *journal, JournalGroup *group) {
     ASSERT_HOME(journal);
     ASSERT(journal_is_reserved_first(group));
     go_on_without(journal, group, first_of(group));
