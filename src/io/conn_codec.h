@@ -44,6 +44,8 @@ struct ConnCodec {
     /* For the last words of a WebSocket, the owner's to set; 0 = a normal end. */
     unsigned close_code;
     const char *close_reason; /* static */
+    /* The address that a proxy in front of a WebSocket names; only for the log. NULL = none. */
+    const char *forwarded_for;
 };
 
 /* Of one that no connection has taken. NULL-safe. */

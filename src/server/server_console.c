@@ -49,7 +49,7 @@ static ConsoleOptions options_now(void *cookie) {
 
 static void take_socket(void *cookie, int fd, ConnCodec *tls, Slice response) {
     Server *server = cookie;
-    ConnCodec *frames = websocket_codec_new(&(WebSocketOptions){0}, response);
+    ConnCodec *frames = websocket_codec_new(&(WebSocketOptions){0}, response, (Slice){0});
     clients_accept_websocket(server->main->clients, fd, conn_codec_stack(frames, tls), NULL);
 }
 

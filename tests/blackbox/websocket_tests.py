@@ -1,7 +1,7 @@
 """WebSockets: the same protocol in frames, with and without compression, and who may come in."""
 import os, re, socket, subprocess, zlib
 from run import test
-from server import HANG_S, Server
+from server import HANG_S, Server, until
 from web_wire import WebWire, web_port
 from wire import Closed, Wire
 
@@ -92,6 +92,21 @@ def handshakes_are_checked(context):
         with socket.create_connection(("127.0.0.1", web_port(server)), HANG_S) as other:
             other.sendall(b"POST / HTTP/1.1\r\nHost: x\r\n\r\n")
             assert b" 405 " in other.recv(4096)
+
+
+@test()
+def the_log_names_the_address_that_a_proxy_has_forwarded(context):
+    with Server(context.binary, conf=CONF + "debug: true\n") as server:
+        for said, shown in (("192.0.2.7", "192.0.2.7/"), ("2001:db8::7, 192.0.2.8", "[2001:db8::7]/"), ("192.0.2.7 - forged", ""), ("1" * 99, "")):
+            with WebWire(web_port(server), headers=f"X-Forwarded-For: {said}\r\n") as web:
+                line = f"[DBG] {shown}127.0.0.1:{web.real.getsockname()[1]} - wid:"
+                until(lambda line=line: line in server.log_text(), server.log_text)
+
+
+@test()
+def a_handshake_timeout_may_be_a_number_of_seconds(context):
+    with Server(context.binary, conf='websocket { listen: "127.0.0.1:-1", no_tls: true, handshake_timeout: 7 }', monitor=True) as server:
+        assert server.get("/varz")["websocket"]["handshake_timeout"] == 7 * 10**9
 
 
 @test()

@@ -15,7 +15,10 @@ static void append_prefix(Buf *out, const Client *client) {
     Slice ip = client_ip(client), name = client_name(client), lang = client_lang(client),
           version = client_version(client);
     bool is_v6 = slice_find(ip, ':') < ip.len;
+    const char *origin = client->conn.codec ? client->conn.codec->forwarded_for : NULL;
 
+    if (origin)
+        buf_printf(out, strchr(origin, ':') ? "[%s]/" : "%s/", origin);
     buf_printf(out, is_v6 ? "[%.*s]:%u - %s:%llu" : "%.*s:%u - %s:%llu", SLICE_ARG(ip),
                client->peer_port, id_name(client), (unsigned long long)client->cid);
     if (client_mqtt_id(client).len) {

@@ -1,5 +1,7 @@
 #include "front/websocket/websocket_codec.h"
 
+#include <arpa/inet.h>
+
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -7,6 +9,7 @@
 typedef struct WebSocketCodec {
     ConnCodec codec; /* first */
     WebSocket *socket;
+    char forwarded_for[INET6_ADDRSTRLEN];
 } WebSocketCodec;
 
 static WebSocketCodec *of(ConnCodec *codec) {
@@ -40,12 +43,25 @@ static void codec_free(ConnCodec *codec) {
     mem_free(of(codec));
 }
 
-ConnCodec *websocket_codec_new(const WebSocketOptions *options, Slice greeting) {
+static void keep_forwarded_for(WebSocketCodec *codec, Slice addresses) {
+    const Slice first = slice_trim(slice_first(addresses, slice_find(addresses, ',')));
+    char *text = codec->forwarded_for;
+    struct in6_addr parsed;
+    if (first.len == 0 || first.len >= sizeof codec->forwarded_for)
+        return;
+    memcpy(text, first.ptr, first.len);
+    if (inet_pton(strchr(text, ':') ? AF_INET6 : AF_INET, text, &parsed) == 1)
+        codec->codec.forwarded_for = text;
+}
+
+ConnCodec *websocket_codec_new(const WebSocketOptions *options, Slice greeting,
+                               Slice forwarded_for) {
     static const ConnCodecOps ops = {decode, encode, end, codec_free};
     WebSocketCodec *codec = mem_zalloc(sizeof *codec);
     codec->codec.ops = &ops;
     codec->codec.message_max = options->inflated_max;
     codec->socket = websocket_new(options);
     buf_append(&codec->codec.replies, greeting);
+    keep_forwarded_for(codec, forwarded_for);
     return &codec->codec;
 }

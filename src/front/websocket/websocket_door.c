@@ -29,6 +29,7 @@ enum {
     HEADER_ORIGIN,
     HEADER_NO_MASKING,
     HEADER_COOKIE,
+    HEADER_FORWARDED_FOR,
     HEADER_COUNT
 };
 static const char *const HEADER_NAMES[HEADER_COUNT] = {"Host",
@@ -39,7 +40,8 @@ static const char *const HEADER_NAMES[HEADER_COUNT] = {"Host",
                                                        "Sec-WebSocket-Extensions",
                                                        "Origin",
                                                        "Nats-No-Masking",
-                                                       "Cookie"};
+                                                       "Cookie",
+                                                       "X-Forwarded-For"};
 
 struct WebSocketDoor {
     Worker *home;
@@ -237,7 +239,8 @@ static void hand_over(Handshake *handshake, Slice accept) {
         buf_append_lit(&answer, "Sec-Websocket-Protocol: mqtt\r\n");
     append_more_headers(&door->options, &answer);
     buf_append_lit(&answer, "\r\n");
-    ConnCodec *codec = websocket_codec_new(&agreed, buf_slice(&answer));
+    ConnCodec *codec =
+        websocket_codec_new(&agreed, buf_slice(&answer), header(handshake, HEADER_FORWARDED_FOR));
     buf_done(&answer);
     const WebSocketRequest request = {.is_leafnode = is_leafnode(handshake),
                                       .is_mqtt = is_mqtt(handshake),
