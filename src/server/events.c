@@ -278,9 +278,16 @@ static void on_leaf_connect(void *cookie, Worker *here, const LeafInfo *leaf) {
     tell_connect(cookie, here, &info, KIND_LEAFNODE);
 }
 
+static void remember_leaf(void *cookie, Worker *here, const LeafInfo *leaf, const char *reason) {
+    ClientInfo info = info_of_leaf(leaf, reason);
+    info.proxy = leaf->proxy;
+    clients_remember_leafnode(here->clients, &info);
+}
+
 static void on_leaf_disconnect(void *cookie, Worker *here, const LeafInfo *leaf,
                                const char *reason) {
     const ClientInfo info = info_of_leaf(leaf, reason);
+    remember_leaf(cookie, here, leaf, reason);
     tell_disconnect(cookie, here, &info, KIND_LEAFNODE);
 }
 
@@ -408,17 +415,18 @@ Events *events_new(Worker *main, Services *services, const MonitorFacts *facts) 
     accstatz_add_page(events->pages, facts);
     timer_init(&events->pause, on_pause_over);
     timer_init(&events->interval, on_interval);
+    const LeafEvents told = {events, on_leaf_connect, on_leaf_disconnect, on_leaf_refused},
+                     untold = {.on_disconnect = remember_leaf};
+    for (unsigned i = 0; i <= main->count; i++)
+        if (main->all[i]->leafnodes)
+            leafnodes_set_events(main->all[i]->leafnodes, system ? &told : &untold);
     if (system == NULL)
         return events;
     events->system = account_index(system);
     timer_set(main, &events->interval, clock_mono_ns() + COUNT_INTERVAL_NS);
     const ClientsEvents of_clients = {events, on_connect, on_disconnect, on_auth_error};
-    const LeafEvents of_leafs = {events, on_leaf_connect, on_leaf_disconnect, on_leaf_refused};
     for (unsigned i = 0; i < main->count; i++)
         clients_set_events(main->all[i]->clients, &of_clients);
-    for (unsigned i = 0; i <= main->count; i++)
-        if (main->all[i]->leafnodes)
-            leafnodes_set_events(main->all[i]->leafnodes, &of_leafs);
     return events;
 }
 

@@ -403,6 +403,9 @@ async def connz_lists_leafnodes(pair):
         for query in ("", "?acc=$G&subs=1"):
             rows = node.page("/connz" + query)["connections"]
             assert sorted(row["kind"] for row in rows) == ["Client", "Leafnode"], rows
+    pair.leaf.stop()
+    closed = await until(lambda: pair.hub.page("/connz?state=closed")["connections"], "closed")
+    assert [(row["kind"], row["name"], bool(row["reason"]), "stop" in row) for row in closed] == [("Leafnode", "leaf", True, True)], closed
 
 
 IMPORTING = """accounts {

@@ -132,6 +132,9 @@ void clients_each_closed(Clients *main,
                          void (*each)(void *cookie, const ClientInfo *info,
                                       const ClosedClient *closed),
                          void *cookie);
+/* Any worker: a leafnode has ended, and is listed among the closed clients. Copies info, whose
+ * reason is static. */
+void clients_remember_leafnode(Clients *clients, const ClientInfo *info);
 void closed_client_each_sub(const ClosedClient *closed,
                             void (*each)(void *cookie, const ClientSubInfo *sub), void *cookie);
 

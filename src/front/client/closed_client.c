@@ -9,6 +9,7 @@ struct ClosedClient {
     Mail mail; /* first */
     unsigned worker;
     bool is_gone_only; /* a connection that never became a client */
+    bool is_leafnode;  /* it was not counted among the open clients */
     ClientInfo info;
     unsigned sub_count;
     ClientSubInfo subs[CLOSED_SUBS_MAX];
@@ -45,6 +46,29 @@ static unsigned choose_subs(const Client *client, Sub **out_subs, size_t *out_by
     return count;
 }
 
+/* bytes: room for subscriptions. */
+static ClosedClient *copy_info(const ClientInfo *info, size_t bytes) {
+    bytes += info->ip.len + info->proxy.len + cut_len(info->name) + cut_len(info->mqtt_id) +
+             cut_len(info->lang) + cut_len(info->version) + cut_len(info->user) +
+             cut_len(info->account) + cut_len(info->issuer) + cut_len(info->account_name);
+    ClosedClient *closed = mem_zalloc(sizeof *closed + bytes);
+    closed->info = *info;
+    closed->info.stop_ns = clock_wall_ns();
+    closed->info.ip = keep(closed, info->ip, info->ip.len);
+    closed->info.proxy = keep(closed, info->proxy, info->proxy.len);
+    closed->info.name = keep(closed, info->name, CLOSED_TEXT_BYTES_MAX);
+    closed->info.mqtt_id = keep(closed, info->mqtt_id, CLOSED_TEXT_BYTES_MAX);
+    closed->info.lang = keep(closed, info->lang, CLOSED_TEXT_BYTES_MAX);
+    closed->info.version = keep(closed, info->version, CLOSED_TEXT_BYTES_MAX);
+    closed->info.user = keep(closed, info->user, CLOSED_TEXT_BYTES_MAX);
+    closed->info.account = keep(closed, info->account, CLOSED_TEXT_BYTES_MAX);
+    closed->info.issuer = keep(closed, info->issuer, CLOSED_TEXT_BYTES_MAX);
+    closed->info.account_name = keep(closed, info->account_name, CLOSED_TEXT_BYTES_MAX);
+    closed->info.jwt = (Slice){0}; /* long, and of no use any more */
+    closed->info.tag_count = 0;
+    return closed;
+}
+
 ClosedClient *closed_client_new(const Client *client, CloseReason reason) {
     Sub *subs[CLOSED_SUBS_MAX];
     size_t bytes;
@@ -52,26 +76,9 @@ ClosedClient *closed_client_new(const Client *client, CloseReason reason) {
     ClientInfo info;
 
     client_info(client, &info);
-    bytes += info.ip.len + info.proxy.len + cut_len(info.name) + cut_len(info.mqtt_id) +
-             cut_len(info.lang) + cut_len(info.version) + cut_len(info.user) +
-             cut_len(info.account) + cut_len(info.issuer) + cut_len(info.account_name);
-    ClosedClient *closed = mem_zalloc(sizeof *closed + bytes);
+    info.reason = close_reason_text(reason);
+    ClosedClient *closed = copy_info(&info, bytes);
     closed->worker = client->clients->home->index;
-    closed->info = info;
-    closed->info.reason = close_reason_text(reason);
-    closed->info.stop_ns = clock_wall_ns();
-    closed->info.ip = keep(closed, info.ip, info.ip.len);
-    closed->info.proxy = keep(closed, info.proxy, info.proxy.len);
-    closed->info.name = keep(closed, info.name, CLOSED_TEXT_BYTES_MAX);
-    closed->info.mqtt_id = keep(closed, info.mqtt_id, CLOSED_TEXT_BYTES_MAX);
-    closed->info.lang = keep(closed, info.lang, CLOSED_TEXT_BYTES_MAX);
-    closed->info.version = keep(closed, info.version, CLOSED_TEXT_BYTES_MAX);
-    closed->info.user = keep(closed, info.user, CLOSED_TEXT_BYTES_MAX);
-    closed->info.account = keep(closed, info.account, CLOSED_TEXT_BYTES_MAX);
-    closed->info.issuer = keep(closed, info.issuer, CLOSED_TEXT_BYTES_MAX);
-    closed->info.account_name = keep(closed, info.account_name, CLOSED_TEXT_BYTES_MAX);
-    closed->info.jwt = (Slice){0}; /* long, and of no use any more */
-    closed->info.tag_count = 0;
     closed->sub_count = count;
     for (unsigned i = 0; i < count; i++) {
         closed->subs[i].subject = keep(closed, sub_subject(subs[i]), SIZE_MAX);
@@ -104,6 +111,13 @@ void closed_client_send_gone(Clients *clients) {
     post(clients, closed);
 }
 
+void clients_remember_leafnode(Clients *clients, const ClientInfo *info) {
+    ClosedClient *closed = copy_info(info, 0);
+    closed->info.last_activity_ns = closed->info.stop_ns;
+    closed->is_leafnode = true;
+    post(clients, closed);
+}
+
 /* The newest pushes the oldest out. */
 static void remember(ClientsMain *main, ClosedClient *closed) {
     if (main->ring_cap == 0) {
@@ -125,6 +139,10 @@ static void closed_arrives(Worker *here, Mail *mail) {
     Clients *clients = here->clients;
     ClientsMain *main = clients->main;
 
+    if (closed->is_leafnode) {
+        remember(main, closed);
+        return;
+    }
     main->open--;
     main->open_by_worker[closed->worker]--;
     if (closed->is_gone_only)
