@@ -13,6 +13,7 @@ typedef struct Entry {
     AccountToken *token;            /* NULL: it was removed */
     size_t index;                   /* in the accounts of the options; SIZE_MAX until it is there */
     size_t refused, refused_before; /* of its imports: the log tells when they become more */
+    unsigned age;                   /* calls of account_book_age since its token came */
 } Entry;
 
 struct AccountBook {
@@ -99,6 +100,8 @@ Status account_book_read(const OperatorOptions *operator, Slice token, Slice sub
 bool account_book_put(AccountBook *book, AccountToken *token) {
     Slice key = token->claims.jwt.subject;
     Entry *entry = map_get(&book->by_key, key);
+    if (entry)
+        entry->age = 0;
     if (entry && entry->token && slice_equal(entry->token->text, token->text)) {
         account_token_unref(token);
         return false;
@@ -143,6 +146,28 @@ void account_book_each(const AccountBook *book,
     }
 }
 
+static bool has_storage(const AccountJetStreamClaims *claims) {
+    return claims->memory != 0 || claims->disk != 0;
+}
+
+bool account_token_has_jetstream(const AccountToken *token) {
+    bool has_any = has_storage(&token->claims.jetstream);
+    for (size_t i = 0; i < CLAIM_TIERS; i++)
+        has_any |= has_storage(&token->claims.tiers[i]);
+    return has_any;
+}
+
+void account_book_age(AccountBook *book, void (*each)(void *cookie, const AccountToken *token),
+                      void *cookie) {
+    Slice key;
+    void *value;
+    for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
+        Entry *entry = value;
+        if (++entry->age == 2 && entry->token)
+            each(cookie, entry->token);
+    }
+}
+
 static void add_to_sum(void *cookie, const AccountToken *token) {
     uint8_t *sum = cookie;
     unsigned char hash[EVP_MAX_MD_SIZE];
@@ -177,21 +202,16 @@ static AccountJetStreamOptions jetstream_of(const AccountJetStreamClaims *claims
     };
 }
 
-static bool has_storage(const AccountJetStreamClaims *claims) {
-    return claims->memory != 0 || claims->disk != 0;
-}
-
 /* With tiers, the account as a whole has no limits. */
-static void fill_jetstream(AccountOptions *account, const AccountClaims *claims) {
+static void fill_jetstream(AccountOptions *account, const AccountToken *token) {
+    const AccountClaims *claims = &token->claims;
     static const AccountJetStreamClaims unlimited = {.memory = -1, .disk = -1};
     bool dedup = account->jetstream.dedup;
-    account->has_jetstream = has_storage(&claims->jetstream);
+    account->has_jetstream = account_token_has_jetstream(token);
     account->jetstream = jetstream_of(claims->tier_set ? &unlimited : &claims->jetstream, dedup);
     account->tier_set = claims->tier_set;
-    for (size_t i = 0; i < CLAIM_TIERS; i++) {
+    for (size_t i = 0; i < CLAIM_TIERS; i++)
         account->tiers[i] = jetstream_of(&claims->tiers[i], dedup);
-        account->has_jetstream |= has_storage(&claims->tiers[i]);
-    }
 }
 
 /* They stay the token's: the options hold it by their trust. */
@@ -215,7 +235,7 @@ static bool fill_account(AccountOptions *account, const AccountToken *token, siz
     account->max_payload = claims->payload;
     account->trace_dest = claims->trace_dest;
     account->trace_percent = claims->trace_percent;
-    fill_jetstream(account, claims);
+    fill_jetstream(account, token);
     account->has_jetstream &= index != ACCOUNT_SYSTEM;
     fill_mappings(&account->mappings, claims);
     account->exports = claims->exports;

@@ -28,6 +28,11 @@ bool account_book_remove(AccountBook *book, Slice key);
 const AccountToken *account_book_find(const AccountBook *book, Slice key);
 void account_book_each(const AccountBook *book,
                        void (*each)(void *cookie, const AccountToken *token), void *cookie);
+/* A period has ended. Calls each, once, for a token that was not put during this whole period. */
+void account_book_age(AccountBook *book, void (*each)(void *cookie, const AccountToken *token),
+                      void *cookie);
+
+bool account_token_has_jetstream(const AccountToken *token);
 
 /* The resolver has yet to get the system account's token. Meanwhile the trust has a stand-in. */
 bool account_book_awaits_system(const AccountBook *book, const Options *options);

@@ -668,6 +668,49 @@ static void refresh(void *cookie, const AccountToken *token) {
     buf_done(&subject);
 }
 
+/* Files of a cache whose ttl is over. The accounts stay known until the server ends. */
+typedef struct Eviction {
+    OffloadJob job;       /* first */
+    Slice system_account; /* only while the keys are collected */
+    char *dir;
+    Buf keys;
+} Eviction;
+
+/* A start needs the system account, and opens streams only for accounts that it knows. */
+static void add_unless_needed(void *cookie, const AccountToken *token) {
+    Eviction *eviction = cookie;
+    const Slice key = token->claims.jwt.subject;
+    if (!account_token_has_jetstream(token) && !slice_equal(key, eviction->system_account))
+        buf_append(&eviction->keys, key);
+}
+
+static void run_eviction(OffloadJob *job) {
+    const Eviction *eviction = CONTAINER_OF(job, Eviction, job);
+    for (size_t at = 0; at < eviction->keys.len; at += NKEY_TEXT_LEN) {
+        const Slice key = slice_from(eviction->keys.ptr + at, NKEY_TEXT_LEN);
+        if (account_folder_delete(eviction->dir, key, true) != OK)
+            LOG_WARNING("Account can not be removed from the cache:", "%.*s", SLICE_ARG(key));
+    }
+}
+
+static void eviction_done(Worker *here, OffloadJob *job) {
+    Eviction *eviction = CONTAINER_OF(job, Eviction, job);
+    buf_done(&eviction->keys);
+    mem_free(eviction->dir);
+    mem_free(eviction);
+}
+
+static void evict(AccountDirectory *directory) {
+    const AccountDirectoryFacts *facts = directory->facts;
+    const Options *options = *facts->options;
+    Eviction *eviction = mem_alloc(sizeof *eviction);
+    *eviction = (Eviction){.job = {.run = run_eviction, .done = eviction_done, .home = facts->main},
+                           .system_account = options->system_account,
+                           .dir = slice_to_text(options->operator.resolver.dir)};
+    account_book_age(directory->book, add_unless_needed, eviction);
+    offload_submit(facts->offload, &eviction->job);
+}
+
 static void synchronise(Timer *timer) {
     AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, sync);
     const AccountDirectoryFacts *facts = directory->facts;
@@ -681,6 +724,8 @@ static void synchronise(Timer *timer) {
     } else if (resolver->kind == RESOLVER_CACHE) {
         account_book_each(directory->book, refresh, directory);
         interval_ns = resolver->ttl_ns;
+        if (interval_ns > 0 && !facts->is_stopping(facts->cookie))
+            evict(directory);
     } else {
         return;
     }

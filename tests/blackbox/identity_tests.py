@@ -296,7 +296,8 @@ def have_each_others_accounts(context, of_second):
         world.server = first
         world.ask("$SYS.REQ.CLAIMS.UPDATE", world.operator.account(changed, "new"))
         until(lambda: comes_in(second, world.user, changed.user(world.user)), second.log_text)
-        until(lambda: sorted(os.listdir(folders[0])) == sorted(os.listdir(folders[1])), second.log_text)
+        if "cache" not in of_second:
+            until(lambda: sorted(os.listdir(folders[0])) == sorted(os.listdir(folders[1])), second.log_text)
         # What the second one did not hear of: it looks by itself.
         later = world.operator.account(only_one, "one", {"iat": int(time.time()) + 60}, revocations={"*": 2**40})
         with tempfile.NamedTemporaryFile("w", dir=folders[0], delete=False) as file:
@@ -317,6 +318,30 @@ def servers_of_a_cluster_have_each_others_accounts(context):
 @test()
 def a_cache_asks_other_servers_for_accounts_and_again_later(context):
     have_each_others_accounts(context, 'cache, ttl: "1s"')
+
+
+@test()
+def a_cache_removes_old_files_but_those_that_a_start_needs(context):
+    world = Operated(context, resolver='{ type: cache, ttl: "50ms", dir: $HW_ACCOUNTS }', more='leafnodes { listen: "127.0.0.1:-1" }\n')
+    folder = world.server.env["HW_ACCOUNTS"] = f"{world.server.dir}/accounts"
+    plain = Key("A")
+    with world.server as server:
+        for name in ("first", "second"):
+            assert b"updated" in world.ask("$SYS.REQ.CLAIMS.UPDATE", world.operator.account(plain, name)).data
+            until(lambda: not os.path.exists(f"{folder}/{plain.public}.jwt"))
+        assert sorted(os.listdir(folder)) == sorted(f"{key.public}.jwt" for key in (world.system, world.app))
+        assert comes_in(server, world.user, plain.user(world.user))
+
+
+@test()
+def an_account_keeps_its_streams_when_its_limits_exceed_the_servers(context):
+    world = Operated(context, jetstream="max_file_store: 10MB\n")
+    with world.server, world.enter() as wire:
+        assert "error" not in wire.api("STREAM.CREATE.S", {"name": "S"})
+        world.ask(f"$SYS.REQ.ACCOUNT.{world.app.public}.CLAIMS.UPDATE", world.token(limits={"disk_storage": 10**9}))
+        assert wire.api("INFO")["limits"]["max_storage"] == 10**9
+        assert b'"seq":1' in wire.request("S", b"x").data
+        assert wire.api("STREAM.CREATE.T", {"name": "T", "max_bytes": 10**8})["error"]["err_code"] == 10047
 
 
 @test()
