@@ -216,6 +216,26 @@ def the_exporter_is_fetched_with_the_account_that_imports(context):
 
 
 @test()
+def a_push_is_answered_when_all_workers_follow_its_imports(context):
+    """The main thread mails worker after worker, so with many of them the last ones hear it late."""
+    offer, buyers = {"subject": "help", "type": "service"}, [Key("A") for _ in range(4)]
+    world = Operated(context, more="workers: 32\n", resolver="{ type: full, dir: $HW_ACCOUNTS }", jetstream=False)
+    world.server.env["HW_ACCOUNTS"] = f"{world.server.dir}/accounts"
+    with world.server, world.enter(world.system) as system, world.enter() as seller:
+        for buyer in buyers:
+            system.request("$SYS.REQ.CLAIMS.UPDATE", world.operator.account(buyer, imports=[{**offer, "account": world.app.public}]))
+        askers = [world.enter(buyer) for buyer in buyers * 8]
+        seller.sub("help"), seller.flush()
+        for exports in ([offer], []) * 40:
+            assert b"updated" in system.request("$SYS.REQ.CLAIMS.UPDATE", world.token(exports=exports)).data
+            for asker in reversed(askers):
+                asker.pub("help")
+            for asker in askers:
+                asker.flush()
+            assert sum(isinstance(op, Msg) for op in seller.flush()) == len(askers) * len(exports)
+
+
+@test()
 def a_responder_may_still_answer_after_a_reload(context):
     users = "authorization { users: [{user: b, password: pw}\n {user: a, password: pw, permissions: {allow_responses: true}}] }"
     with Server(context.binary, f"{users}\n# changes\n", jetstream=False, monitor=True) as server:
