@@ -5,7 +5,7 @@ import contextlib
 import json
 import signal
 
-import nats
+from patient import nats
 from replicas import configure, error_of
 from rig import Cluster, ask, healthy_cluster
 from run import test
@@ -69,7 +69,7 @@ async def a_stream_of_one_replica_is_used_from_all_servers(context):
 async def what_was_acknowledged_outlives_the_leader(context):
     with clustered(context) as cluster:
         nc = await connect(*cluster)
-        js = nc.jetstream(timeout=2)
+        js = nc.jetstream()
         kv = await js.create_key_value(bucket="B", replicas=3, history=5)
         stored = {}
         for round_ in range(3):
@@ -88,7 +88,7 @@ async def answered(kv, stored):
     """Once another server leads, each key has what was stored last."""
     while True:
         try:
-            await kv.put("again", b"")
+            await asyncio.wait_for(kv.put("again", b""), 2)
             break
         except Exception:  # nobody leads yet
             await asyncio.sleep(0.05)
@@ -127,7 +127,7 @@ async def a_server_that_comes_later_gets_streams_too(context):
 async def the_lead_is_given_away_on_request(context):
     with clustered(context) as cluster:
         nc = await connect(cluster["n1"])
-        js = nc.jetstream(timeout=5)
+        js = nc.jetstream()
         await js.add_stream(name="R", subjects=["r"], num_replicas=3)
         before = (await js.stream_info("R")).cluster.leader
         with cluster["n2"].wire() as wire:
