@@ -12,12 +12,15 @@ A test that fails is run again when nothing else runs, and told either way. One 
 counted as passed, but depends on how busy the machine is: mend it. What the failed ones said is in
 build/failed. The last line is "N passed, N failed, N skipped"."""
 
+import contextlib
 import shutil
 import subprocess
 import sys
 import threading
 import time
 import traceback
+from collections import deque
+from collections.abc import Iterator
 
 from checking import changes
 from checking.build import builds
@@ -28,19 +31,29 @@ from checking.tally import KEPT, Tally
 STEPS = {**COMPUTING, **WAITING}
 
 
-def run_steps(context: Context, steps: dict[str, Step]) -> None:
-    for name, step in steps.items():
+def take_steps(own: deque[str], other: deque[str]) -> Iterator[str]:
+    """The steps of a lane in their order, then those that the other lane would reach last."""
+    for take in (own.popleft, other.pop):
+        with contextlib.suppress(IndexError):
+            while True:
+                yield take()
+
+
+def run_steps(context: Context, steps: dict[str, Step], names: Iterator[str]) -> None:
+    for name in names:
         began = time.monotonic()
         try:
-            step(context)
+            steps[name](context)
         except Exception:
             context.tally.fail(name, "the step itself", traceback.format_exc())
         print(f"== {name}: {time.monotonic() - began:.0f} s", flush=True)
 
 
 def run_side_by_side(context: Context, steps: dict[str, Step]) -> None:
-    lanes = [{n: s for n, s in steps.items() if (n in COMPUTING) == kind} for kind in (True, False)]
-    threads = [threading.Thread(target=run_steps, args=(context, lane)) for lane in lanes if lane]
+    computing = deque(name for name in steps if name in COMPUTING)
+    waiting = deque(name for name in steps if name not in COMPUTING)
+    lanes = take_steps(computing, waiting), take_steps(waiting, computing)
+    threads = [threading.Thread(target=run_steps, args=(context, steps, lane)) for lane in lanes]
     for thread in threads:
         thread.daemon = True
         thread.start()

@@ -4,7 +4,6 @@ import json
 import os
 import shutil
 import threading
-import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -28,6 +27,7 @@ SANITIZED = (
 # Meson finds ccache itself only for a compiler that it chose.
 CLANG = "ccache clang-14" if shutil.which("ccache") else "clang-14"
 SERVER = "src/server/holdwater"
+SERVER_WITHOUT_LTO = "tests/lib/holdwater"
 
 
 @dataclass
@@ -38,7 +38,7 @@ class Build:
     name: str
     options: tuple[str, ...]
     env: dict[str, str] = field(default_factory=dict)
-    seconds: float = 0
+    server_target: str = SERVER
     _done: dict[tuple[str, ...], bool] = field(default_factory=dict)
 
     turn = threading.Lock()
@@ -51,9 +51,7 @@ class Build:
         """All by default. What was made before is not looked at again; a failure is told once."""
         with Build.turn:
             if targets not in self._done:
-                began = time.monotonic()
                 self._done[targets] = self._set_up() and self._make(targets)
-                self.seconds += time.monotonic() - began
             return self._done[targets]
 
     def _run(self, what: str, command: list[str]) -> bool:
@@ -85,7 +83,7 @@ class Build:
 
     def server(self) -> str | None:
         """The binary, made when it is not there."""
-        return str(self.folder / SERVER) if self.make(SERVER) else None
+        return str(self.folder / self.server_target) if self.make(self.server_target) else None
 
 
 @dataclass

@@ -3,6 +3,7 @@ tests that would notice."""
 
 import re
 
+from checking.build import SERVER_WITHOUT_LTO
 from checking.command import run
 from checking.steps import COMPUTING, WAITING, Context, Step
 
@@ -13,32 +14,41 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r".*\.py", {"lint": ""}),
     (r".*\.rs|.*Cargo\.\w+", {"lint": ""}),
     (r".*\.[ch]", {"format": "", "analyse": ""}),
-    (r"(src|tests/sim)/.*|.*meson.build", {"unit": ""}),
+    (r"(src|tests/(sim|rig))/.*|.*meson.build", {"unit": ""}),
     (r"src/.*", {"blackbox": "process", "oracle": "core"}),
     (r"(src/(store|journal|jetstream|cluster|consensus)|tests/sim)/.*", {"sim": ""}),
     (r"src/(store|journal)/.*", {"blackbox": "scrub check recovery", "upgrade": ""}),
+    (r"src/(store|journal)/.*", {"crash": ""}),
+    (r"src/(journal|consensus)/.*", {"cluster": "stream lead heal"}),
+    (r"src/journal/.*fill.*|src/jetstream/stream/stream_(fill|repair).*", {"cluster": "fill heal"}),
     (r"src/jetstream/.*", {"oracle": "stream kv", "upgrade": ""}),
     (r"src/jetstream/(api|call|config|catalog)/.*", {"oracle": "config error"}),
+    (r"src/jetstream/(catalog|lifecycle)/.*", {"cluster": "catalog placement scale rescue"}),
     (r"src/jetstream/archive/.*", {"oracle": "snapshot", "blackbox": "backup"}),
     (r"src/jetstream/blob/.*", {"oracle": "chunk", "blackbox": "chunk"}),
     (r"src/jetstream/compact/.*", {"blackbox": "frame"}),
-    (r"src/jetstream/consumer/.*", {"oracle": "consumer restart"}),
+    (r"src/jetstream/consumer/.*", {"oracle": "consumer restart", "cluster": "consumer"}),
     (r"src/jetstream/extension/.*", {"blackbox": "extension"}),
-    (r"src/jetstream/source/.*", {"oracle": "copy"}),
+    (r"src/jetstream/source/.*", {"oracle": "copy", "cluster": "source"}),
+    (r"src/(jetstream/takeover/|proto/filestore).*", {"blackbox": "takeover"}),
+    (r"src/move/.*", {"cluster": "move"}),
     (r"src/jetstream/stream/.*", {"oracle": "batch counter schedule", "blackbox": "schedule"}),
     (r"src/(bus|auth|proto|front/client)/.*", {"oracle": "event trace", "blackbox": "delivery"}),
     (r"src/monitor/.*", {"oracle": "endpoint system", "blackbox": "monitor"}),
-    (r"src/(front|proto)/mqtt.*", {"oracle": "mqtt", "blackbox": "mqtt"}),
+    (r"src/(front|proto)/mqtt.*", {"oracle": "mqtt", "blackbox": "mqtt", "cluster": "mqtt"}),
     (r"src/front/websocket/.*", {"blackbox": "websocket"}),
     (r"console/.*", {"lint": ""}),
     (r"(console|src/front/http)/.*|src/.*console.*", {"console": "", "blackbox": "console http"}),
     (r"src/leafnode/.*", {"interop": ""}),
     (r"src/(auth|tls)/.*", {"oracle": "identity login ocsp tls", "blackbox": "door tls"}),
     (r"(src/(auth|tls)|tests/interop/logins)/.*", {"logins": ""}),
-    (r"src/(cluster|bus)/.*", {"cluster": ""}),
+    (r"src/bus/.*", {"oracle": "account rights", "blackbox": "account"}),
+    (r"src/bus/.*", {"cluster": "account message"}),
+    (r"src/cluster/.*", {"cluster": ""}),
     (r"src/server/.*", {"oracle": "config flag"}),
-    (r"tests/(blackbox|oracle)/(\w+)_(tests|scenarios)\.py", {r"\1": r"\2"}),
-    (r"tests/(interop|cluster|chaos|upgrade|faults|crash)/.*", {r"\1": ""}),
+    (r"tests/(blackbox|oracle|cluster)/(\w+)_(tests|scenarios)\.py", {r"\1": r"\2"}),
+    (r"tests/cluster/(?!\w+_tests\.py).*", {"cluster": ""}),
+    (r"tests/(interop|chaos|upgrade|faults|crash)/.*", {r"\1": ""}),
     (r"tests/(lib|blackbox|oracle)/.*", {"blackbox": "process", "oracle": "core"}),
     (r"fuzz/.*", {"fuzz": ""}),
 ]
@@ -69,6 +79,7 @@ def tests_of(changed: list[str]) -> dict[str, set[str]]:
 def select(context: Context) -> dict[str, Step]:
     """Steps that the change can have broken; context is told of the tests within them."""
     context.changed = files()
+    context.builds.release.server_target = SERVER_WITHOUT_LTO
     wanted = tests_of(context.changed)
     context.parts = {step: sorted(parts) for step, parts in wanted.items() if "" not in parts}
     steps = {name: step for name, step in {**COMPUTING, **WAITING}.items() if name in wanted}

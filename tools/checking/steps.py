@@ -168,7 +168,7 @@ def lint(context: Context) -> None:
 
 def analyse(context: Context) -> None:
     """clang-tidy on the product's files; .clang-tidy has the checks."""
-    if not context.builds.release.make(SERVER):
+    if not context.builds.release.server():
         return
     files = [file for file in _only_changed(context, c_files(".c")) if file.startswith("src/")]
     files = [file for file in files if not file.endswith("_test.c")]
@@ -186,8 +186,16 @@ def analyse(context: Context) -> None:
     commands(context, "analyse", named)
 
 
+def _make_tests(context: Context) -> bool:
+    """For a change only the test programs are built; else everything, benchmarks too."""
+    build = context.builds.release
+    if not context.changed:
+        return build.make()
+    return build.make("tests/sim/mutation_sim_test", *build.tests(lambda suites: True))
+
+
 def unit(context: Context) -> None:
-    if context.builds.release.make():
+    if _make_tests(context):
         meson(context, "unit", context.builds.release, ["--no-suite", "sim"])
 
 
@@ -206,7 +214,7 @@ def _seeds(build: Build, sims: Mapping[str, Sequence[tuple[int, int]]]) -> dict[
 
 def sim(context: Context) -> None:
     build = context.builds.release
-    if not build.make():
+    if not _make_tests(context):
         return
     meson(context, "sim", build, ["--suite", "sim"])
     if context.changed:  # the few hundred seeds of each program must do
@@ -258,7 +266,7 @@ def console(context: Context) -> None:
 def oracle(context: Context) -> None:
     binary = context.builds.release.server()
     if binary:
-        words = [PYTHON, "tests/oracle/oracle.py", "--ours", _as_genuine(binary)]
+        words = [PYTHON, "tests/oracle/oracle.py", "--jobs", "6", "--ours", _as_genuine(binary)]
         runner(context, "oracle", words)
 
 
@@ -404,6 +412,7 @@ def fuzz(context: Context) -> None:
 
 Step = Callable[[Context], None]
 # Those that mostly wait and those that mostly compute run side by side, each in this order.
+# The lane that ends first takes steps from the end of the other.
 WAITING: dict[str, Step] = {
     "quick": quick,
     "crash": crash,
