@@ -46,6 +46,7 @@ struct AccountDirectory {
     const AccountDirectoryFacts *facts;
     AccountBook *book;
     VEC(Errand *) finished; /* wait for the settling */
+    size_t applied;         /* the first of those: they only wait until the change has spread */
     size_t under_way;
     uint64_t pinned_refusals;
     bool is_changed;
@@ -338,6 +339,21 @@ static void finish(Errand *errand) {
         timer_set(directory->facts->main, &directory->settling, 0);
 }
 
+static void answer_applied(AccountDirectory *directory) {
+    const size_t count = directory->applied;
+    if (count == 0)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        Errand *errand = directory->finished.at[i];
+        errand->done(errand->cookie, key_of(errand), buf_slice(&errand->error));
+        free_errand(errand);
+    }
+    directory->applied = 0;
+    directory->finished.len -= count;
+    memmove(directory->finished.at, directory->finished.at + count,
+            directory->finished.len * sizeof(Errand *));
+}
+
 /* All that came until now is told to the workers together. */
 static void settle(Timer *timer) {
     AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, settling);
@@ -346,19 +362,23 @@ static void settle(Timer *timer) {
         timer_set(facts->main, timer, facts->main->now_ns + TRY_AGAIN_NS);
         return;
     }
+    if (facts->is_spreading(facts->cookie))
+        return;
+    answer_applied(directory);
+    directory->applied = directory->finished.len;
     if (directory->is_changed) {
         directory->is_changed = false;
         bool is_rearranged = account_book_apply(directory->book, *facts->options);
         facts->changed(facts->cookie, is_rearranged);
         watch_imports(directory);
     }
-    size_t count = directory->finished.len;
-    for (size_t i = 0; i < count; i++) {
-        Errand *errand = directory->finished.at[i];
-        errand->done(errand->cookie, key_of(errand), buf_slice(&errand->error));
-        free_errand(errand);
-    }
-    directory->finished.len = 0;
+    if (!facts->is_spreading(facts->cookie))
+        answer_applied(directory);
+}
+
+void account_directory_on_spread(AccountDirectory *directory) {
+    if (directory->finished.len > 0 || directory->is_changed)
+        timer_set(directory->facts->main, &directory->settling, 0);
 }
 
 static void take_found(Errand *errand) {

@@ -24,6 +24,8 @@ typedef struct AccountDirectoryFacts {
     bool (*is_stopping)(void *cookie);
     /* Options have other accounts, or other claims of them. */
     void (*changed)(void *cookie, bool is_rearranged);
+    /* A worker has yet to confirm the last change; account_directory_on_spread follows. */
+    bool (*is_spreading)(void *cookie);
 } AccountDirectoryFacts;
 
 /* facts must live on. */
@@ -40,6 +42,9 @@ MUST_CHECK Status account_directory_fill(AccountDirectory *directory, Options *n
 /* The workers run: from now on, what other servers have and this one lacks is taken over at each
  * interval of the resolver. */
 void account_directory_start(AccountDirectory *directory);
+
+/* All workers have the accounts, and know what each other's subscribers want of the imports. */
+void account_directory_on_spread(AccountDirectory *directory);
 
 /* What asked for something hears of its end, in a later turn. error: empty when all is well. */
 typedef void AccountDone(void *cookie, Slice account, Slice error);

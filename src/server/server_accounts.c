@@ -71,6 +71,11 @@ static bool is_stopping(void *cookie) {
     return server->is_stopping;
 }
 
+static bool is_spreading(void *cookie) {
+    const Server *server = cookie;
+    return server->account_mails > 0;
+}
+
 static void on_changed(void *cookie, bool is_rearranged) {
     Server *server = cookie;
     Buf error = {0};
@@ -103,7 +108,8 @@ Status server_find_accounts(Server *server) {
                                                       .cookie = server,
                                                       .may_change = may_change,
                                                       .is_stopping = is_stopping,
-                                                      .changed = on_changed};
+                                                      .changed = on_changed,
+                                                      .is_spreading = is_spreading};
     server->directory = account_directory_new(&server->directory_facts);
     Status status = account_directory_fill(server->directory, server->options, true, &error);
     if (status != OK)

@@ -83,6 +83,7 @@ struct Server {
     MetricsFacts metrics;
     Services *services;
     AccountDirectoryFacts directory_facts;
+    unsigned account_mails;      /* of server_send_accounts, that have not come back */
     AccountDirectory *directory; /* of accounts that operators vouch for */
     ClaimsService *claims;       /* NULL: there are no operators */
     Events *events;

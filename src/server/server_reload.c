@@ -10,6 +10,7 @@
 /* What can change of all accounts, on its way to a worker. */
 typedef struct AccountMail {
     Mail mail;
+    Server *server;
     size_t account_count;
     struct {
         Mapping **mappings; /* owned */
@@ -20,6 +21,13 @@ typedef struct AccountMail {
         AccountOptions trace; /* only what wiring_trace looks at */
     } accounts[];
 } AccountMail;
+
+static void accounts_return(Worker *main, Mail *mail) {
+    Server *server = CONTAINER_OF(mail, AccountMail, mail)->server;
+    mem_free(mail);
+    if (--server->account_mails == 0)
+        account_directory_on_spread(server->directory);
+}
 
 static void accounts_arrive(Worker *here, Mail *mail) {
     AccountMail *news = CONTAINER_OF(mail, AccountMail, mail);
@@ -34,7 +42,9 @@ static void accounts_arrive(Worker *here, Mail *mail) {
         wiring_trace(bus_account(here->bus, i), &news->accounts[i].trace);
         mem_free(news->accounts[i].trace_dest);
     }
-    mem_free(news);
+    worker_fence(here); /* the others learn first what its subscribers want of new imports */
+    news->mail.arrive = accounts_return;
+    worker_post(here, news->server->main, &news->mail);
 }
 
 void server_send_accounts(Server *server) {
@@ -44,7 +54,9 @@ void server_send_accounts(Server *server) {
         size_t count = options->accounts.len;
         AccountMail *news = mem_zalloc(sizeof *news + count * sizeof news->accounts[0]);
         news->mail.arrive = accounts_arrive;
+        news->server = server;
         news->account_count = count;
+        server->account_mails++;
         for (size_t a = 0; a < count; a++) {
             news->accounts[a].mappings =
                 wiring_mappings(&options->accounts.at[a], server->facts.cluster);

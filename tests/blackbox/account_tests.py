@@ -218,21 +218,23 @@ def the_exporter_is_fetched_with_the_account_that_imports(context):
 @test()
 def a_push_is_answered_when_all_workers_follow_its_imports(context):
     """The main thread mails worker after worker, so with many of them the last ones hear it late."""
-    offer, buyers = {"subject": "help", "type": "service"}, [Key("A") for _ in range(4)]
+    offers = [{"subject": "help", "type": "service"}, {"subject": "news", "type": "stream"}]
+    buyers = [Key("A") for _ in range(4)]
     world = Operated(context, more="workers: 32\n", resolver="{ type: full, dir: $HW_ACCOUNTS }", jetstream=False)
     world.server.env["HW_ACCOUNTS"] = f"{world.server.dir}/accounts"
     with world.server, world.enter(world.system) as system, world.enter() as seller:
         for buyer in buyers:
-            system.request("$SYS.REQ.CLAIMS.UPDATE", world.operator.account(buyer, imports=[{**offer, "account": world.app.public}]))
+            system.request("$SYS.REQ.CLAIMS.UPDATE", world.operator.account(buyer, imports=[{**offer, "account": world.app.public} for offer in offers]))
         askers = [world.enter(buyer) for buyer in buyers * 8]
-        seller.sub("help"), seller.flush()
-        for exports in ([offer], []) * 40:
+        for wire, subject in ((seller, "help"), *((asker, "news") for asker in askers)):
+            wire.sub(subject), wire.flush()
+        for exports in (offers, []) * 30:
             assert b"updated" in system.request("$SYS.REQ.CLAIMS.UPDATE", world.token(exports=exports)).data
+            seller.pub("news")
             for asker in reversed(askers):
                 asker.pub("help")
-            for asker in askers:
-                asker.flush()
-            assert sum(isinstance(op, Msg) for op in seller.flush()) == len(askers) * len(exports)
+            seen = [op for _ in range(2) for wire in (seller, *askers) for op in wire.flush()]
+            assert sum(isinstance(op, Msg) for op in seen) == len(askers) * len(exports)
 
 
 @test()
