@@ -295,6 +295,7 @@ static void on_leaf_disconnect(void *cookie, Worker *here, const LeafInfo *leaf,
 static void on_leaf_refused(void *cookie, Worker *main, const LeafInfo *leaf, const char *reason) {
     Events *events = cookie;
     const ClientInfo info = info_of_leaf(leaf, reason);
+    remember_leaf(cookie, main, leaf, reason);
     post_end(events, main, &info, KIND_LEAFNODE, events->system, auth_error_subject(events, main));
 }
 
@@ -416,7 +417,7 @@ Events *events_new(Worker *main, Services *services, const MonitorFacts *facts) 
     timer_init(&events->pause, on_pause_over);
     timer_init(&events->interval, on_interval);
     const LeafEvents told = {events, on_leaf_connect, on_leaf_disconnect, on_leaf_refused},
-                     untold = {.on_disconnect = remember_leaf};
+                     untold = {.on_disconnect = remember_leaf, .on_refuse = remember_leaf};
     for (unsigned i = 0; i <= main->count; i++)
         if (main->all[i]->leafnodes)
             leafnodes_set_events(main->all[i]->leafnodes, system ? &told : &untold);

@@ -88,7 +88,8 @@ def handshakes_are_checked(context):
         except Closed as why:
             assert " 403 " in str(why), why
         with socket.create_connection(("127.0.0.1", web_port(server)), HANG_S) as idle:
-            assert idle.recv(1) == b""  # it took too long
+            assert idle.recv(1) == b""
+            until(lambda: "no request within the handshake timeout" in server.log_text())
         with socket.create_connection(("127.0.0.1", web_port(server)), HANG_S) as other:
             other.sendall(b"POST / HTTP/1.1\r\nHost: x\r\n\r\n")
             assert b" 405 " in other.recv(4096)

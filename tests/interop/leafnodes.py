@@ -444,6 +444,24 @@ async def mappings_draw_messages_from_the_other_side(pair):
     assert (await subscription.next_msg()).subject == "to.x"
 
 
+@test(hub='mappings { "old": "to" }\n')
+async def a_reload_of_mappings_keeps_the_link(pair):
+    a, b = await pair.both()
+    subscription = await a.subscribe("to")
+    pair.hub.reload('"old"', '"new"')
+    await until(lambda: "Reloaded server configuration" in pair.hub.log_text(), "reloaded")
+    await pair.settle([a, b])
+    await b.publish("new", b"")
+    assert (await subscription.next_msg()).subject == "to"
+    assert "Leafnode connection closed" not in pair.hub.log_text()
+
+
+@test(block="authorization { user: edge, password: right }", user="edge:wrong@")
+async def connz_lists_refused_leafnodes(pair):
+    closed = await until(lambda: pair.hub.page("/connz?state=closed")["connections"], "closed")
+    assert (closed[0]["kind"], closed[0]["reason"]) == ("Leafnode", "Authentication Failure"), closed
+
+
 @test(block='min_version: "9.0.0"')
 async def older_versions_may_be_refused(pair):
     await until(lambda: "minimum version" in pair.leaf.log_text(), "refused")

@@ -332,7 +332,12 @@ static void on_tls_handshake(Conn *conn, const char *why) {
 }
 
 static void on_timeout(Timer *timer) {
-    conn_close(&CONTAINER_OF(timer, Handshake, timer)->conn, CONN_END_OURS);
+    Conn *conn = &CONTAINER_OF(timer, Handshake, timer)->conn;
+    char ip[46] = "";
+    uint16_t port = 0;
+    if (conn_peer(conn, ip, &port) == OK)
+        LOG_ERR("websocket:", "%s:%u - no request within the handshake timeout", ip, port);
+    conn_close(conn, CONN_END_OURS);
 }
 
 static void on_accept(Listener *listener, int fd) {
