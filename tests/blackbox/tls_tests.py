@@ -362,6 +362,16 @@ def flags_switch_tls_on_and_off(context):
 
 
 @test()
+def flags_open_the_monitoring_port_with_tls(context):
+    with made() as certs:
+        for flag in ("-ms", "--https_port"):
+            with Server(context.binary, f"tls {{ {certs.block()} }}\n", args=[flag, "-1"]) as server:
+                url = server.ports["monitoring"][0]
+                with urllib.request.urlopen(f"{url}/healthz", timeout=HANG_S, context=trusting(certs)) as page:
+                    assert url.startswith("https://") and json.load(page) == {"status": "ok"}
+
+
+@test()
 def certificates_that_end_are_told_of_in_time(context):
     with made() as certs:
         day = datetime.timedelta(days=1)

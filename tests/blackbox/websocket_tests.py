@@ -96,6 +96,18 @@ def handshakes_are_checked(context):
 
 
 @test()
+def same_origin_lets_in_only_pages_of_the_same_host_and_port(context):
+    with Server(context.binary, conf='websocket { listen: "127.0.0.1:-1", no_tls: true, same_origin: true }') as server:
+        port = web_port(server)
+        for origin, is_let_in in ((f"http://127.0.0.1:{port}", True), ("http://127.0.0.1:1", False), (f"http://other.example:{port}", False)):
+            try:
+                WebWire(port, headers=f"Origin: {origin}\r\n").close()
+                assert is_let_in, origin
+            except Closed as why:
+                assert not is_let_in and " 403 " in str(why), (origin, why)
+
+
+@test()
 def the_log_names_the_address_that_a_proxy_has_forwarded(context):
     with Server(context.binary, conf=CONF + "debug: true\n") as server:
         for said, shown in (("192.0.2.7", "192.0.2.7/"), ("2001:db8::7, 192.0.2.8", "[2001:db8::7]/"), ("192.0.2.7 - forged", ""), ("1" * 99, "")):

@@ -172,3 +172,20 @@ def weights_of_the_servers_own_cluster(trial):
     for subject in "ade":
         shares(trial, None, subject)
         trial.main.send("UNSUB 1\r\nUNSUB 2\r\nUNSUB 3\r\n")
+
+
+DEFAULTS = """accounts { A {
+  default_permissions { publish: { deny: secret }, subscribe: { deny: secret } }
+  users: [{user: plain, password: p}, {user: own, password: p, permissions: { publish: ">" }}]
+} }
+"""
+
+
+@scenario(conf=DEFAULTS, jetstream=False, fresh=True)
+def default_permissions_hold_for_users_without_their_own(trial):
+    for name in ("plain", "own"):
+        wire = trial.wire({"user": name, "pass": "p"})
+        wire.flush()
+        for subject in ("secret", "open"):
+            wire.sub(subject), wire.pub(subject)
+        trial.note(name, [trial.show(op) for op in wire.flush() if not str(op).startswith("INFO")])

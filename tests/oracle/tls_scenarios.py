@@ -93,6 +93,31 @@ def a_handshake_that_must_be_first(trial):
     come(trial, "without")
 
 
+def what_is_agreed(trial):
+    old, new = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
+    for version, cipher, curve in (
+        (old, "AES128-GCM-SHA256", "prime256v1"),
+        (old, "AES256-GCM-SHA384", "prime256v1"),
+        (new, None, "prime256v1"),
+        (new, None, "secp384r1"),
+    ):
+        context = client()
+        context.minimum_version = context.maximum_version = version
+        context.set_ecdh_curve(curve)
+        if cipher:
+            context.set_ciphers(f"ECDHE-ECDSA-{cipher}")
+        come(trial, f"{version.name} {cipher} {curve}", tls=context)
+
+
+for name, more in {
+    "defaults": "timeout: 60",
+    "a lowest version": 'timeout: 60, min_version: "1.3"',
+    "ciphers": 'timeout: 60, cipher_suites: ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"]',
+    "curves": 'timeout: 60, curve_preferences: ["CurveP384"]',
+}.items():
+    scenario(f"tls agreement: {name}", conf=door(more), jetstream=False, fresh=True)(what_is_agreed)
+
+
 def people():
     users = ", ".join('{user: "%s"}' % user.replace("\\", "\\\\") for user in USERS)
     return door("verify_and_map: true")() + f'authorization {{ users: [{users}, {{user: "CN=ivy", password: p}}] }}\n'
