@@ -226,7 +226,7 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
             limits->duplicate_window_ns > 0 ? limits->duplicate_window_ns : 0,
         .max_ack_pending = limits->max_ack_pending > 0 ? limits->max_ack_pending : 0,
         .max_request_batch = limits->max_request_batch > 0 ? limits->max_request_batch : 0,
-        .is_strict = !js->is_not_strict,
+        .is_strict = js->is_strict,
     };
     out->batch =
         (BatchLimits){limits->batch.max_inflight_per_stream, limits->batch.max_inflight_total,

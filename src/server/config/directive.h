@@ -122,7 +122,6 @@ DirectiveTable options_websocket_table(void);
 DirectiveTable options_mqtt_table(void);
 DirectiveTable options_leafnodes_table(void);
 DirectiveTable options_cluster_table(void);
-DirectiveTable options_tls_table(void);
 
 /* Handlers of the files that are named after the blocks. read_auth_timeout: a double, seconds. */
 DirectiveHandler read_websocket, read_mqtt, read_leafnodes, read_cluster, read_auth_timeout,

@@ -142,6 +142,7 @@ static Options *options_new(void) {
     options->jetstream.max_memory = options->jetstream.max_file = -1;
     options->jetstream.scrub_interval_ns = 7 * 24 * INT64_C(3600000000000);
     options->jetstream.cipher = CIPHER_NAME_CHACHA;
+    options->jetstream.is_strict = true;
     options->jetstream.dedup = true;
     options->jetstream.clean = true;
     options->jetstream.scrub_rate = 20 * 1024 * 1024;
@@ -280,7 +281,6 @@ static void resolve(Options *options) {
         UserOptions user = {.name = slice_of_text(anonymous_user), .account = ACCOUNT_GLOBAL};
         vec_push(&auth->users, user);
         options->no_auth_user = user.name;
-        options->is_system_only = true;
     }
     want_certificates(options);
     options_resolve_callout(options);

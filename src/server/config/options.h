@@ -162,7 +162,7 @@ typedef struct TlsFlags {
 #define CIPHER_NAME_AES    LIT("AES-GCM")
 
 typedef struct JetStreamServerOptions {
-    bool is_enabled, is_not_strict;
+    bool is_enabled, is_strict;
     bool is_open;    /* a store was opened with these: some of them cannot change any more */
     Slice store_dir; /* as configured; empty = the default */
     Slice domain, unique_tag;
@@ -251,7 +251,7 @@ typedef struct Options {
         max_closed_clients;
     int64_t ping_interval_ns, ping_max, write_deadline_ns;
     int64_t lame_duck_duration_ns, lame_duck_grace_ns;
-    bool no_header_support, no_fast_producer_stall, no_short_first_ping, no_sublist_cache;
+    bool no_header_support, no_fast_producer_stall, no_short_first_ping;
 
     TlsOptions tls;
     TlsFlags tls_flags;
@@ -271,7 +271,6 @@ typedef struct Options {
     TextPairs default_domain; /* account, domain: where JetStream of accounts without any is */
     bool has_accounts;        /* the file configures accounts beyond the global one's mappings */
     bool has_plain_passwords;
-    bool is_system_only; /* only the system account has users: others come in without any */
 
     JetStreamServerOptions jetstream;
     WebSocketServerOptions websocket;

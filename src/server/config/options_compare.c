@@ -194,7 +194,7 @@ static bool is_limits_same(const JetStreamLimitsOptions *a, const JetStreamLimit
 bool options_keep_jetstream(const Options *old, const Options *now) {
     const JetStreamServerOptions *a = &old->jetstream, *b = &now->jetstream;
     bool is_same = old->accounts.len == now->accounts.len && a->is_enabled == b->is_enabled &&
-                   a->is_not_strict == b->is_not_strict && a->dedup == b->dedup &&
+                   a->is_strict == b->is_strict && a->dedup == b->dedup &&
                    a->max_memory == b->max_memory && a->max_file == b->max_file &&
                    is_limits_same(&a->limits, &b->limits) && old->tags.count == now->tags.count;
     for (size_t i = 0; is_same && i < now->tags.count; i++)

@@ -23,7 +23,7 @@
 static DirectiveHandler read_listen, read_http, read_https, read_server_name, read_jetstream,
     read_lame_duck, read_grace, read_metadata, read_feature_flags, read_max_connections,
     read_store_dir, read_sync, read_upload_timeout, read_js_limits, read_js_batch,
-    read_default_domain, read_strict, read_scrub, read_days, read_cipher, read_key, read_takeover;
+    read_default_domain, read_scrub, read_days, read_cipher, read_key, read_takeover;
 
 static const Directive top_rows[] = {
     READ_FIXED("server_name", read_server_name, server_name, "ServerName", TEXT),
@@ -127,7 +127,7 @@ static const Directive top_rows[] = {
 
 static const Directive jetstream_rows[] = {
     ROW("enabled|enable", BOOL, is_enabled, 0, 0, NULL, NULL),
-    READ_FIXED("strict", read_strict, is_not_strict, NULL, BOOL),
+    ROW("strict", BOOL, is_strict, 0, 0, NULL, NULL),
     READ_FIXED("store_dir|store|storedir", read_store_dir, store_dir, "StoreDir", TEXT),
     READ_FIXED("sync_interval|sync", read_sync, sync_interval_ns, "SyncInterval", DURATION),
     ROW("checkpoint_bytes", SIZE, checkpoint_bytes, 0, 0, NULL, "CheckpointBytes"),
@@ -349,12 +349,6 @@ static void read_store_dir(OptionsReader *reader, const ConfValue *value, void *
         reader_fail(reader, value, "Duplicate 'store_dir' configuration");
     else
         *place = value->text;
-}
-
-static void read_strict(OptionsReader *reader, const ConfValue *value, void *target) {
-    bool is_strict;
-    if (reader_flag(reader, value, &is_strict))
-        *(bool *)target = !is_strict;
 }
 
 static void read_sync(OptionsReader *reader, const ConfValue *value, void *target) {

@@ -179,7 +179,7 @@ static void top_level_options_are_read(void **state) {
     assert_int_equal(options->metadata.count, 2);
     assert_slice(options->metadata.at[1], "v");
     assert_true(options->feature_flags.len == 1 && options->feature_flags.at[0].is_on);
-    assert_true(options->jetstream.is_enabled && options->jetstream.is_not_strict);
+    assert_true(options->jetstream.is_enabled && !options->jetstream.is_strict);
     assert_slice(options->jetstream.store_dir, "s");
     assert_slice(options->jetstream.domain, "hub");
     assert_int_equal(options->jetstream.max_memory, 1000000000);
@@ -254,7 +254,6 @@ static void authorization_gives_users_of_the_global_account(void **state) {
 
 static void users_of_the_system_account_alone_let_others_in_without_any(void **state) {
     Options *options = must_load("accounts { $SYS { users: [ {user: s, password: p} ] } }");
-    assert_true(options->is_system_only);
     assert_int_equal(options->authorization.users.len, 2);
     assert_true(slice_equal(options->no_auth_user, options->authorization.users.at[1].name));
     assert_int_equal(options->authorization.users.at[1].account, ACCOUNT_GLOBAL);
@@ -263,7 +262,7 @@ static void users_of_the_system_account_alone_let_others_in_without_any(void **s
     options =
         must_load("system_account: ADM\naccounts { ADM { users: [ {user: s, password: p} ] } }");
     assert_slice(options->accounts.at[ACCOUNT_SYSTEM].name, "ADM");
-    assert_true(options->is_system_only);
+    assert_true(slice_equal(options->no_auth_user, options->authorization.users.at[1].name));
     options_free(options);
 }
 

@@ -53,10 +53,6 @@ static const Directive rows[] = {
     OTHER("cert_match_skip_invalid", REFUSED),
 };
 
-DirectiveTable options_tls_table(void) {
-    return DIRECTIVE_TABLE(rows);
-}
-
 static void read_map(OptionsReader *reader, const ConfValue *value, void *target) {
     TlsOptions *options = (void *)((char *)target - offsetof(TlsOptions, map));
     if (!reader_want(reader, value, CONF_BOOL))
