@@ -30,7 +30,6 @@ typedef struct ClusterOptions {
     Slice user, password;           /* empty = none; password is plain or bcrypt */
     double auth_timeout_s;          /* 0 = default */
     PermissionsOptions permissions; /* publish: what goes to others; subscribe: what comes */
-    int64_t pool_size;
     int64_t ping_interval_ns, ping_max, write_deadline_ns; /* 0 = default */
     TlsOptions tls;
 } ClusterOptions;

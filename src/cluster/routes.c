@@ -148,26 +148,10 @@ void routes_free(Cluster *main) {
 
 /* ---- what members tell ---- */
 
-/* "host:port", "[::1]:6222" */
-static bool parse_address(Slice text, ClusterUrl *url) {
-    size_t colon = text.len;
-    uint64_t port;
-    while (colon > 0 && text.ptr[colon - 1] != ':')
-        colon--;
-    if (colon < 2 || slice_parse_u64(slice_from_at(text, colon), &port) != OK || port == 0 ||
-        port > UINT16_MAX)
-        return false;
-    Slice host = slice_first(text, colon - 1);
-    if (host.len > 2 && host.ptr[0] == '[' && host.ptr[host.len - 1] == ']')
-        host = slice_from(host.ptr + 1, host.len - 2);
-    *url = (ClusterUrl){.host = host, .port = (uint16_t)port};
-    return host.len > 0;
-}
-
 void routes_learn(Cluster *main, Slice address, Slice id) {
-    ClusterUrl url;
-    if (main->main->routes.len >= CLUSTER_ROUTES_MAX || !parse_address(address, &url) ||
-        find_place(main, &url))
+    ClusterUrl url = {0};
+    if (main->main->routes.len >= CLUSTER_ROUTES_MAX ||
+        !dial_parse_address(address, &url.host, &url.port) || find_place(main, &url))
         return;
     Route *route = add_route(main, &url, false);
     if (id.len)

@@ -75,8 +75,18 @@ void dial_address_text(const DialAddress *address, char *out) {
         out[0] = 0;
 }
 
-int dial_error(int fd) {
-    int why = 0;
-    socklen_t len = sizeof why;
-    return getsockopt(fd, SOL_SOCKET, SO_ERROR, &why, &len) == 0 ? why : errno;
+bool dial_parse_address(Slice text, Slice *out_host, uint16_t *out_port) {
+    size_t colon = text.len;
+    uint64_t port;
+    while (colon > 0 && text.ptr[colon - 1] != ':')
+        colon--;
+    if (colon < 2 || slice_parse_u64(slice_from_at(text, colon), &port) != OK || port == 0 ||
+        port > UINT16_MAX)
+        return false;
+    Slice host = slice_first(text, colon - 1);
+    if (host.len > 2 && host.ptr[0] == '[' && host.ptr[host.len - 1] == ']')
+        host = slice_from(host.ptr + 1, host.len - 2);
+    *out_host = host;
+    *out_port = (uint16_t)port;
+    return host.len > 0;
 }

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/slice.h"
 #include "base/status.h"
 
 enum { DIAL_ADDRESSES_MAX = 16 };
@@ -14,6 +15,9 @@ typedef struct DialAddress {
     uint32_t len;
     _Alignas(8) char bytes[28];
 } DialAddress;
+
+/* Splits "host:port" or "[::1]:6222". False: the host or the port is missing, or the port is 0. */
+bool dial_parse_address(Slice text, Slice *out_host, uint16_t *out_port);
 
 /* Blocks: for offload threads. host may be an address. At most DIAL_ADDRESSES_MAX of what there is.
  * ERR_NOT_FOUND: no such host; text of getaddrinfo in out_reason (may be NULL). */
@@ -26,6 +30,3 @@ MUST_CHECK Status dial_start(const DialAddress *address, int *out_fd);
 
 /* "127.0.0.1". out has 46 bytes. */
 void dial_address_text(const DialAddress *address, char *out);
-
-/* Of a socket that was dialled: 0, or why it did not connect. */
-int dial_error(int fd);

@@ -44,18 +44,6 @@ void mailbox_post(Mailbox *box, Mail *mail) {
     mailbox_post_reversed(box, mail, mail);
 }
 
-void mailbox_post_all(Mailbox *box, Mail *oldest, Mail *newest) {
-    newest->next = NULL;
-    Mail *reversed = NULL;
-    for (Mail *mail = oldest, *next; mail; mail = next) {
-        next = mail->next;
-        mail->next = reversed;
-        reversed = mail;
-    }
-    ASSERT(reversed == newest);
-    mailbox_post_reversed(box, newest, oldest);
-}
-
 /* Sequentially consistent on both sides: either the sender sees that the owner sleeps, or the
  * owner, which says so before it looks, sees the mail. */
 void mailbox_post_reversed(Mailbox *box, Mail *newest, Mail *oldest) {

@@ -30,10 +30,7 @@ void mailbox_close(Mailbox *box);
 /* Any thread. Takes mail. Never blocks, never fails: senders are bounded by their own credit. */
 void mailbox_post(Mailbox *box, Mail *mail);
 
-/* Any thread. Posts a whole chain (oldest first, linked by next) at once. */
-void mailbox_post_all(Mailbox *box, Mail *oldest, Mail *newest);
-
-/* The same for a chain linked from the newest to the oldest: as it is kept inside, so cheaper. */
+/* Any thread. Posts a whole chain at once, linked by next from the newest to the oldest. */
 void mailbox_post_reversed(Mailbox *box, Mail *newest, Mail *oldest);
 
 /* Owner only. Everything posted so far, oldest first; NULL when empty. One atomic load when empty.

@@ -31,12 +31,12 @@ static void take_returns_mail_oldest_first(void **state) {
     Mailbox *box;
     assert_int_equal(mailbox_open(&box), OK);
     Note notes[5] = {{.number = 0}, {.number = 1}, {.number = 2}, {.number = 3}, {.number = 4}};
-    notes[1].mail.next = &notes[2].mail;
+    notes[2].mail.next = &notes[1].mail;
     notes[4].mail.next = &notes[3].mail;
 
     assert_null(mailbox_take(box));
     mailbox_post(box, &notes[0].mail);
-    mailbox_post_all(box, &notes[1].mail, &notes[2].mail);
+    mailbox_post_reversed(box, &notes[2].mail, &notes[1].mail);
     mailbox_post_reversed(box, &notes[4].mail, &notes[3].mail);
 
     int want = 0;

@@ -510,26 +510,10 @@ typedef struct UrlsMail {
     size_t count;
 } UrlsMail;
 
-static bool parse_address(Slice text, Slice *out_host, uint16_t *out_port) {
-    size_t colon = text.len;
-    uint64_t port;
-    while (colon > 0 && text.ptr[colon - 1] != ':')
-        colon--;
-    if (colon < 2 || slice_parse_u64(slice_from_at(text, colon), &port) != OK || port == 0 ||
-        port > UINT16_MAX)
-        return false;
-    Slice host = slice_first(text, colon - 1);
-    if (host.len > 2 && host.ptr[0] == '[' && host.ptr[host.len - 1] == ']')
-        host = slice_from(host.ptr + 1, host.len - 2);
-    *out_host = host;
-    *out_port = (uint16_t)port;
-    return host.len > 0;
-}
-
 /* As the configured ones: the same credentials. */
 static void learn_url(LeafRemote *remote, Slice text) {
     LeafUrl url = with_login(&remote->options, remote->options.urls[0]);
-    if (remote->urls.len >= LEAF_URLS_MAX || !parse_address(text, &url.host, &url.port))
+    if (remote->urls.len >= LEAF_URLS_MAX || !dial_parse_address(text, &url.host, &url.port))
         return;
     for (size_t i = 0; i < remote->urls.len; i++)
         if (slice_equal(remote->urls.at[i].host, url.host) && remote->urls.at[i].port == url.port)

@@ -224,7 +224,3 @@ void leafnodes_stats(const Leafnodes *leafnodes, LeafStats *out) {
     out->slow_consumers += leafnodes->slow_consumers;
     out->stale_connections += leafnodes->stale_connections;
 }
-
-size_t leafnodes_remote_count(const Leafnodes *main) {
-    return leaf_remotes_count(main->main->remotes);
-}

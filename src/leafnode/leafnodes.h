@@ -150,5 +150,3 @@ void leafnodes_stats(const Leafnodes *leafnodes, LeafStats *out);
 void leaf_stats_add(LeafStats *sum, const LeafStats *more);
 /* The same for one account. */
 void leafnodes_account_stats(const Leafnodes *leafnodes, size_t account, LeafStats *out);
-/* How many remotes there are, connected or not; on the main worker. */
-size_t leafnodes_remote_count(const Leafnodes *main);

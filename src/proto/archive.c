@@ -62,10 +62,6 @@ size_t archive_reader_held(const ArchiveReader *reader) {
     return s2_reader_held(&reader->s2);
 }
 
-unsigned archive_reader_version(const ArchiveReader *reader) {
-    return reader->version;
-}
-
 Slice archive_reader_why(const ArchiveReader *reader) {
     if (reader->why)
         return slice_of_text(reader->why);

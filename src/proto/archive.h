@@ -81,5 +81,3 @@ MUST_CHECK Status archive_reader_next(ArchiveReader *reader, ArchiveItem *out_it
 Slice archive_reader_why(const ArchiveReader *reader);
 /* Bytes fed and not decoded yet. */
 size_t archive_reader_held(const ArchiveReader *reader);
-/* 1 or 2; 0 = not known yet. */
-unsigned archive_reader_version(const ArchiveReader *reader);

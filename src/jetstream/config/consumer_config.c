@@ -165,14 +165,6 @@ void consumer_config_free(ConsumerConfig *config) {
     mem_free(config);
 }
 
-ConsumerConfig *consumer_config_copy(const ConsumerConfig *config) {
-    Arena *owned = arena_new();
-    ConsumerJson json = json_of(config);
-
-    json_own(&config_schema, owned, &json);
-    return config_of(&json, owned);
-}
-
 bool consumer_config_equal(const ConsumerConfig *a, const ConsumerConfig *b) {
     Arena *arena = arena_new();
     ConsumerJson left = json_of(a), right = json_of(b);

@@ -96,7 +96,6 @@ bool consumer_group_name_is_valid(Slice name);
 
 /* NULL-safe. */
 void consumer_config_free(ConsumerConfig *config);
-ConsumerConfig *consumer_config_copy(const ConsumerConfig *config);
 
 /* Defaults and every check that needs only the stream's config, in nats-server's order. */
 ApiError consumer_config_check(ConsumerConfig *config, const StreamConfig *stream,

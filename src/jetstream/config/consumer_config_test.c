@@ -387,12 +387,9 @@ static void a_stored_config_is_read_back_equal(void **state) {
     consumer_config_write(&out, config, false);
     assert_int_equal(consumer_config_parse_stored(buf_slice(&out), &back), OK);
     assert_true(consumer_config_equal(config, back));
-    ConsumerConfig *copy = consumer_config_copy(back);
+    back->max_deliver = 7;
+    assert_false(consumer_config_equal(config, back));
     consumer_config_free(back);
-    assert_true(consumer_config_equal(config, copy));
-    copy->max_deliver = 7;
-    assert_false(consumer_config_equal(config, copy));
-    consumer_config_free(copy);
     consumer_config_free(config);
     assert_int_equal(consumer_config_parse_stored(LIT("{\"ack_policy\":7}"), &back), ERR_CORRUPT);
     buf_done(&out);

@@ -43,10 +43,6 @@ void pending_done(Pending *pending) {
     *pending = (Pending){0};
 }
 
-void pending_clear(Pending *pending) {
-    pending_done(pending);
-}
-
 /* Copies what is no hole into a ring of cap entries. */
 static void repack(Pending *pending, size_t cap) {
     PendingEntry *ring = mem_alloc(cap * sizeof *ring);

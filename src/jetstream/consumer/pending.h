@@ -36,8 +36,6 @@ typedef struct Pending {
 } Pending;
 
 void pending_done(Pending *pending);
-/* Forgets all entries and their memory. */
-void pending_clear(Pending *pending);
 
 /* sseq must be above all others. Amortised O(1). */
 PendingEntry *pending_add(Pending *pending, uint64_t sseq, uint64_t dseq, uint32_t deliveries,

@@ -22,7 +22,6 @@ typedef struct SegmentScrub {
 typedef struct RunScrub {
     IndexFileHead head;
     uint64_t *sums;
-    uint64_t places_end;
 } RunScrub;
 
 struct Scrub {
