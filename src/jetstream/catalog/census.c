@@ -47,7 +47,9 @@ Census census_take(const Assignment *assignment, const ReplicaReports *reports, 
             census.silent++;
         else if (!(marks & MARK_ABANDONED))
             census.absent |= bit;
+        census.misses_seed |= marks & MARK_SEED && census.absent & bit;
     }
+    census.misses_seed &= !census.best || census.best->last_term < assignment->rescue_term;
     return census;
 }
 
@@ -73,7 +75,7 @@ bool census_has_quorum(const Census *census) {
 bool census_is_complete(const Census *census) {
     const ReplicaReport *best = census->best;
 
-    if (census->silent > 0)
+    if (census->silent > 0 || census->misses_seed)
         return false;
     return !census->absent || (best && meets_each_quorum(best->voters, census->reporting) &&
                                meets_each_quorum(best->last_voters, census->reporting));

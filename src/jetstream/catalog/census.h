@@ -37,6 +37,9 @@ typedef struct Census {
     unsigned reporting; /* bits: have reported a log */
     unsigned whole;     /* bits: and no damage */
     uint64_t term;      /* the highest that was reported */
+    /* The seed of the last rescue is absent, and no reported log goes on from it. The seed may have
+     * acknowledged messages alone. */
+    bool misses_seed;
 } Census;
 
 /* reports may be NULL; the census points into it. */

@@ -85,6 +85,24 @@ static void a_rescue_waits_for_an_absent_majority_until_it_is_given_up(void **st
     assert_int_equal(census_seed(&census), group.assignment.replicas[2]);
 }
 
+/* A and B were the voters, until a rescue made A the only one. */
+static void a_second_rescue_waits_for_the_seed_of_the_first(void **state) {
+    (void)state;
+    Group group = group_with_lost(A | B | C);
+
+    group.assignment.marks[0] |= MARK_SEED;
+    group.assignment.rescue_term = 1000;
+    ReplicaReport *survivor = report(&group, B, 9, A | B);
+    survivor->last_voters = survivor->voters;
+    Census census = census_of(&group);
+    assert_false(census_is_complete(&census));
+
+    report(&group, A, 12, A)->last_term = 1000;
+    census = census_of(&group);
+    assert_true(census_is_complete(&census));
+    assert_int_equal(census_seed(&census), group.assignment.replicas[0]);
+}
+
 static void a_damaged_log_is_the_seed_only_if_the_whole_ones_may_lack_something(void **state) {
     (void)state;
     Group group = group_with_lost(0);
@@ -105,6 +123,7 @@ int main(void) {
         cmocka_unit_test(two_of_three_voters_need_no_rescue),
         cmocka_unit_test(a_promotion_that_only_a_lost_replica_knows_gives_no_quorum),
         cmocka_unit_test(a_rescue_waits_for_an_absent_majority_until_it_is_given_up),
+        cmocka_unit_test(a_second_rescue_waits_for_the_seed_of_the_first),
         cmocka_unit_test(a_damaged_log_is_the_seed_only_if_the_whole_ones_may_lack_something),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
