@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "jetstream/call/call.h"
+#include "jetstream/message/get_options.h"
 #include "jetstream/message/stream_read.h"
 
 struct MirrorDirect {
@@ -58,7 +59,17 @@ void mirror_direct_free(MirrorDirect *direct) {
     mem_free(direct);
 }
 
+/* Only the origin knows its last write. A get as of a time waits for the mirror's own writes. */
+static bool needs_origin(const Message *message) {
+    GetOptions options;
+    Slice bad;
+    return get_options_parse(message->headers, &options, &bad) == OK && options.is_linearizable &&
+           !options.has_as_of_time;
+}
+
 bool mirror_direct_pass(Account *account, Slice origin, const Message *message) {
+    if (needs_origin(message))
+        return false;
     Buf subject = {0};
     write_subject(origin, &subject);
     bool is_taken = origin.len && bus_has_interest(account, buf_slice(&subject)) &&

@@ -12,7 +12,7 @@ void mirror_direct_configure(Stream *stream);
 /* NULL-safe; its subscription goes with the bus. */
 void mirror_direct_free(MirrorDirect *direct);
 
-/* Hands a DIRECT.GET of that stream to a mirror; false: there is none. */
+/* Hands a DIRECT.GET of that stream to a mirror; false: there is none that can answer it. */
 bool mirror_direct_pass(Account *account, Slice origin, const Message *message);
 
 /* A mirror tells an origin on this server that it takes a share of its gets (direct_share.h). */

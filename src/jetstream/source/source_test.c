@@ -80,6 +80,17 @@ static void a_direct_mirror_shares_the_gets_of_messages_that_it_has(void **state
     assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 0);
 }
 
+static void a_mirror_answers_no_linearizable_get_in_place_of_its_origin(void **state) {
+    three_messages();
+    make("M", ",\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
+    await("M", "\"last_seq\":3");
+    (void)world_ask(API "STREAM.DELETE.O", "");
+    assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 10);
+    const char *got =
+        world_ask_with(API "DIRECT.GET.O.o.a", "NATS/1.0\r\nHW-Linearizable: 1\r\n\r\n", "");
+    assert_non_null(strstr(got, "NATS/1.0 503"));
+}
+
 static void a_mirror_has_sequence_time_and_bytes_of_its_origin(void **state) {
     (void)state;
     three_messages();
@@ -277,8 +288,8 @@ int main(void) {
         WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
         WORLD_TEST(another_incarnation_of_the_origin_is_refused),
         cmocka_unit_test(positions_come_back_as_they_were_saved),
-        cmocka_unit_test_setup_teardown(a_direct_mirror_shares_the_gets_of_messages_that_it_has,
-                                        world_setup, world_teardown),
+        WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_that_it_has),
+        WORLD_TEST(a_mirror_answers_no_linearizable_get_in_place_of_its_origin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
