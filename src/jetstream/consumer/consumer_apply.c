@@ -230,6 +230,17 @@ static void replay_delay(Consumer *consumer, const DeltaOp *op) {
     entry->flags |= PENDING_DELAYED;
 }
 
+/* Its message may be gone by now, and an update before it in the log may have changed the filters.
+ */
+static void settle_replayed(Consumer *consumer, uint64_t sseq) {
+    Filters filters = consumer_filters(consumer);
+    Slice subject = {0};
+    if (stream_subject_of(consumer_stream(consumer), sseq, &subject) == ERR_NOT_FOUND)
+        consumer_drop_removed(consumer, sseq);
+    else if (!filters_match(&filters, subject))
+        consumer_doubt_filters(consumer);
+}
+
 /* Recovery: a delivery as the log tells it, which may be later than the removal of its message.
  * time_ns: of the entry. */
 static void replay_delivery(Consumer *consumer, const DeltaOp *op, int64_t time_ns) {
@@ -250,8 +261,7 @@ static void replay_delivery(Consumer *consumer, const DeltaOp *op, int64_t time_
         return;
     pending_add(&consumer->acks->pending, op->sseq, op->dseq, 1, (uint64_t)time_ns);
     consumer_note_lagging(consumer);
-    if (!is_live(consumer, op->sseq))
-        consumer_drop_removed(consumer, op->sseq);
+    settle_replayed(consumer, op->sseq);
 }
 
 static void apply_op(Consumer *consumer, const DeltaOp *op, int64_t time_ns, bool is_recovery) {
