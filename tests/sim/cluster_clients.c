@@ -28,7 +28,8 @@ struct Request {
 };
 
 typedef struct Delivery {
-    Value *value;
+    Book *book;
+    Value *value; /* NULL: of a BOOK_MIXED, whose acks the ledger does not follow */
     char *ack_subject;
 } Delivery;
 
@@ -85,7 +86,8 @@ bool client_wait(const Request *request) {
 /* No request that is still under way could reach a new stream of that name. */
 static bool is_name_free(const char *name) {
     for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++)
-        if (strcmp(book->name, name) == 0 && (book->deleted != YES || book->unanswered))
+        if (strcmp(book->name, name) == 0 &&
+            (book->deleted != YES || book->unanswered || book->is_origin))
             return false;
     return true;
 }
@@ -106,14 +108,43 @@ Book *client_new_book(BookKind kind, unsigned replicas) {
     return book;
 }
 
+Book *client_new_follower(Book *origin, unsigned replicas) {
+    Book *book = client_new_book(BOOK_LOG, replicas);
+    book->origin = origin;
+    book->is_mirror = pick(2);
+    origin->is_origin = true;
+    return book;
+}
+
+#define ANY_OF(...)                                                                                \
+    ((const char *[]){__VA_ARGS__})[pick(sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *))]
+
+static const char *any_limits(void) {
+    return text("\"allow_msg_ttl\":true,\"allow_rollup_hdrs\":true,%s%s%s\"retention\":\"%s\"",
+                ANY_OF("", "\"max_msgs\":6,", "\"max_bytes\":6000,", "\"max_msgs_per_subject\":1,",
+                       "\"max_age\":1500000000,"),
+                ANY_OF("", "\"subject_delete_marker_ttl\":1000000000,"),
+                ANY_OF("\"allow_msg_schedules\":true,", "\"allow_msg_schedules\":true,",
+                       "\"discard\":\"new\","),
+                ANY_OF("limits", "limits", "interest"));
+}
+
 static const char *config_of(const Book *book, unsigned replicas) {
-    static const char *const kinds[BOOK_KINDS] = {[BOOK_LOG] = "\"duplicate_window\":3600000000000",
-                                                  [BOOK_BUCKET] = "\"max_msgs_per_subject\":2",
-                                                  [BOOK_QUEUE] = "\"retention\":\"workqueue\"",
-                                                  [BOOK_AGING] = "\"max_age\":2000000000"};
+    static const char *const kinds[BOOK_KINDS] = {
+        [BOOK_LOG] = "\"duplicate_window\":3600000000000,\"allow_atomic\":true",
+        [BOOK_BUCKET] = "\"max_msgs_per_subject\":2",
+        [BOOK_QUEUE] = "\"retention\":\"workqueue\"",
+        [BOOK_AGING] = "\"max_age\":2000000000"};
+    if (book->origin)
+        return text(book->is_mirror ? "{\"mirror\":{\"name\":\"%s\"}%s"
+                                    : "{\"sources\":[{\"name\":\"%s\"}]%s",
+                    book->origin->name,
+                    text(",\"num_replicas\":%u,%s,\"name\":\"%s\",\"description\":\"%u\"}",
+                         replicas, book->storage, book->name, book->number));
     return text("{\"num_replicas\":%u,%s,%s,\"name\":\"%s\",\"description\":\"%u\","
                 "\"subjects\":[\"s%u.*\"],\"allow_direct\":true}",
-                replicas, kinds[book->kind], book->storage, book->name, book->number, book->number);
+                replicas, book->kind == BOOK_MIXED ? any_limits() : kinds[book->kind],
+                book->storage, book->name, book->number, book->number);
 }
 
 Request *client_create(unsigned via, Book *book) {
@@ -140,6 +171,11 @@ Request *client_step_down(unsigned via, Book *book) {
 
 Request *client_remove_peer(unsigned via, Book *book, unsigned server) {
     return call(via, (Request){book}, "STREAM.PEER.REMOVE", text("{\"peer\":\"n%u\"}", server));
+}
+
+Request *client_remove_server(unsigned via, unsigned server) {
+    return ask(via, (Request){0}, pick(3) ? "$JS.API.SERVER.REMOVE" : "$JS.API.SERVER.EVACUATE", "",
+               text("{\"peer\":\"n%u\"}", server));
 }
 
 Request *client_move(unsigned via, Book *book) {
@@ -193,6 +229,25 @@ static void compare_and_swap(unsigned via, Book *book) {
     value->is_conditional = true;
     value->expected = book->last_of_key[value->key];
     (void)send_value(via, value);
+}
+
+static void on_committed(const Request *request, const Answer *answer) {
+    if (answer->is_success)
+        ledger_note_stored(request->value, number_after(answer->payload, "\"seq\":"));
+}
+
+static void publish_batch(unsigned via, Book *book) {
+    char payload[PAYLOAD_BYTES_MAX];
+    for (unsigned at = 1, count = 2 + pick(3), id = ledger.value_count; at <= count; at++) {
+        Value *value = new_value(book);
+        value->has_id = false;
+        value->follows = at > 1;
+        (void)ask(via, (Request){book, at == count ? on_committed : NULL, value},
+                  text("s%u.%u", book->number, value->key),
+                  text("Nats-Batch-Id: %u\r\nNats-Batch-Sequence: %u%s", id, at,
+                       at == count ? "\r\nNats-Batch-Commit: 1" : ""),
+                  ledger_payload(value, payload));
+    }
 }
 
 /* An earlier publish with an id, acknowledged or not. */
@@ -264,9 +319,13 @@ static void ack_some(unsigned via) {
         size_t at = pick_wide(unacked.len);
         Delivery one = unacked.at[at];
         vec_remove_unordered(&unacked, at);
-        if (one.value->book->deleted == NO)
-            (void)ask(via, (Request){one.value->book, .confirms = &one.value->acked},
-                      one.ack_subject, "", "+ACK");
+        if (!one.value)
+            (void)ask(
+                via, (Request){one.book}, one.ack_subject, "",
+                ANY_OF("+ACK", "+ACK", "-NAK", "-NAK {\"delay\":300000000}", "+TERM", "+WPI"));
+        else if (one.book->deleted == NO)
+            (void)ask(via, (Request){one.book, .confirms = &one.value->acked}, one.ack_subject, "",
+                      "+ACK");
         mem_free(one.ack_subject);
     }
 }
@@ -282,25 +341,89 @@ static uint64_t token_of(Slice subject, unsigned at) {
 }
 
 static void on_delivery(const Message *message) {
-    Value *value = ledger_value_of(message->payload);
     seed_tell("  delivered: %.*s\n", SLICE_ARG(message->reply));
+    if (message->payload.len == 0) /* the server has made it */
+        return;
+    Value *value = ledger_value_of(message->payload);
     ledger_note_stored(value, token_of(message->reply, 5));
     if (is_draining && value->acked == YES)
         seed_fail("%s delivers %" PRIu64 " after its ack", value->book->name, value->seq);
     value->is_drained = is_draining;
-    vec_push(&unacked, ((Delivery){value, slice_to_text(message->reply)}));
+    vec_push(&unacked, ((Delivery){value->book, value->book->kind == BOOK_MIXED ? NULL : value,
+                                   slice_to_text(message->reply)}));
 }
 
 void clients_begin_drain(void) {
     is_draining = true;
 }
 
+/* ---- BOOK_MIXED: the ledger knows little of it, but its replicas must agree ---- */
+
+static void publish_with_features(unsigned via, Book *book) {
+    char payload[PAYLOAD_BYTES_MAX];
+    Value *value = new_value(book);
+    const char *subject = text("s%u.%u", book->number, value->key);
+    if (pick(8) == 0)
+        (void)ask(
+            via, (Request){book}, text("s%u.schedule", book->number),
+            text("Nats-Schedule: @every 1s\r\nNats-Schedule-Target: %s\r\nNats-TTL: 3s", subject),
+            "");
+    else
+        (void)ask(via, (Request){book, on_published, value}, subject,
+                  ANY_OF("", "", "", "Nats-TTL: 1s", "Nats-TTL: 2s", "Nats-TTL: never",
+                         "Nats-Rollup: sub", "Nats-Rollup: all"),
+                  ledger_payload(value, payload));
+}
+
+static const char *any_consumer(const Book *book, unsigned number) {
+    return text(
+        "{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"D%u\",%s,%s,\"filter_subject\":\"s%"
+        "u.%s\"}}",
+        book->name, number,
+        (const char *[]){"\"ack_policy\":\"explicit\"", "\"ack_policy\":\"all\"",
+                         "\"ack_policy\":\"explicit\",\"deliver_policy\":\"last_per_subject\"",
+                         "\"ack_policy\":\"none\""}[number],
+        ANY_OF("\"ack_wait\":400000000", "\"ack_wait\":400000000,\"max_deliver\":2",
+               "\"inactive_threshold\":1000000000"),
+        book->number, ANY_OF("*", "*", "0"));
+}
+
+static void use_features(unsigned via, Book *book) {
+    unsigned what = pick(20), consumer = pick(4);
+    const char *endpoint = ANY_OF("DELETE", "RESET");
+    if (what < 2)
+        (void)ask(via, (Request){book},
+                  text("$JS.API.CONSUMER.CREATE.%s.D%u", book->name, consumer), "",
+                  any_consumer(book, consumer));
+    else if (what < 3)
+        (void)ask(via, (Request){book},
+                  text("$JS.API.CONSUMER.%s.%s.D%u", endpoint, book->name, consumer), "", "");
+    else if (what < 7)
+        (void)ask(via, (Request){book},
+                  text("$JS.API.CONSUMER.MSG.NEXT.%s.D%u", book->name, consumer), "",
+                  "{\"batch\":3,\"expires\":500000000}");
+    else if (what < 9)
+        ack_some(via);
+    else if (what < 10)
+        (void)call(via, (Request){book}, "STREAM.PURGE",
+                   ANY_OF("", "{\"keep\":2}", text("{\"filter\":\"s%u.1\"}", book->number)));
+    else if (what < 11)
+        (void)client_scale(via, book, book->replicas);
+    else
+        publish_with_features(via, book);
+}
+
 /* ---- all together ---- */
 
 void client_do_anything(unsigned via, Book *book) {
     unsigned what = pick(20);
+    book = book->origin && book_is_live(book->origin) ? book->origin : book;
+    if (book->origin)
+        return;
     Value *stored = book->at[pick_wide(book->last_seq + 1)];
-    if (what < 4)
+    if (book->kind == BOOK_MIXED)
+        use_features(via, book);
+    else if (what < 4)
         (void)client_read(via, book);
     else if (what < 6 && book->has_consumer != YES)
         (void)client_add_consumer(via, book);
@@ -316,6 +439,8 @@ void client_do_anything(unsigned via, Book *book) {
         (void)client_remove_message(via, stored);
     else if (what < 12 && book->kind == BOOK_LOG)
         retry(via, book);
+    else if (what < 14 && book->kind == BOOK_LOG)
+        publish_batch(via, book);
     else
         (void)client_publish(via, book);
 }
@@ -337,7 +462,8 @@ void clients_on_message(const Message *message) {
     request->is_success = answer.is_success;
     if (request->confirms && answer.is_success)
         *request->confirms = YES;
-    if (request->was_live && book_is_live(request->book) && strstr(payload, "stream not found"))
+    if (request->was_live && book_is_live(request->book) && !request->book->origin &&
+        strstr(payload, "stream not found"))
         seed_fail("%s is not found", request->book->name);
     if (request->on_answer)
         request->on_answer(request, &answer);

@@ -8,6 +8,8 @@ typedef struct Request Request;
 
 /* Not yet created. It may have the name of one that is deleted. */
 Book *client_new_book(BookKind kind, unsigned replicas);
+/* A mirror of origin, or a stream that sources it. Not yet created. */
+Book *client_new_follower(Book *origin, unsigned replicas);
 Request *client_create(unsigned via, Book *book);
 Request *client_scale(unsigned via, Book *book, unsigned replicas);
 Request *client_delete(unsigned via, Book *book);
@@ -15,6 +17,8 @@ Request *client_info(unsigned via, Book *book);
 /* book NULL: the catalog. */
 Request *client_step_down(unsigned via, Book *book);
 Request *client_remove_peer(unsigned via, Book *book, unsigned server);
+/* Removes it from the cluster, or only moves its replicas off it. */
+Request *client_remove_server(unsigned via, unsigned server);
 /* Moves one replica, evacuates one, or cancels what is under way. */
 Request *client_move(unsigned via, Book *book);
 Request *client_publish(unsigned via, Book *book);
@@ -26,7 +30,7 @@ Request *client_remove_message(unsigned via, Value *value);
 Request *client_purge(unsigned via, Book *book);
 Request *client_add_consumer(unsigned via, Book *book);
 Request *client_pull(unsigned via, Book *book, unsigned batch);
-/* A publish, a retry, a read, a removal, a pull or acks. */
+/* A publish, a batch, a retry, a read, a removal, a pull or acks. */
 void client_do_anything(unsigned via, Book *book);
 
 /* Runs the world until the answer comes. False: none within 5 s, or an error. */

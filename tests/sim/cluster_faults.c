@@ -87,6 +87,13 @@ static void fail_disk(unsigned n) {
     disk_sim_fail_for(after, 1 + pick(3));
 }
 
+static void fill_disk(unsigned n) {
+    if (!world.servers[n].is_up)
+        return;
+    seed_tell("the disk of n%u fills up\n", n);
+    disk_sim_set_capacity(disk_sim_used() + 1 + pick(2) * pick(4 * CHECKPOINT_BYTES_MIN));
+}
+
 typedef struct SavedFile {
     char *path, *bytes;
     uint64_t len, birth_ns;
@@ -156,8 +163,9 @@ void fault_rot(unsigned n) {
 
 void fault_any(unsigned n, unsigned kinds) {
     static void (*const faults[])(unsigned n) = {
-        end,      restart,     end_in_a_write, cut_all_power, pause_server, fault_isolate,
-        cut_pair, break_links, break_lanes,    stall_disk,    fail_disk,    server_checkpoint};
+        end,           restart,           end_in_a_write, cut_all_power, pause_server,
+        fault_isolate, cut_pair,          break_links,    break_lanes,   stall_disk,
+        fail_disk,     server_checkpoint, fill_disk};
     enum { KINDS = sizeof faults / sizeof faults[0] };
     unsigned kind = pick(KINDS);
     for (unsigned i = 0; i < KINDS && !(kinds & 1u << kind); i++)

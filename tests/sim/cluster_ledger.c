@@ -58,7 +58,7 @@ void ledger_forget(Book *book) {
     book->last_seq = 0;
 }
 
-void ledger_note_stored(Value *value, uint64_t seq) {
+static void note_one_stored(Value *value, uint64_t seq) {
     Book *book = value->book;
     ASSERT(seq < VALUES_MAX);
     if (value->is_refused || (value->seq && value->seq != seq))
@@ -74,13 +74,23 @@ void ledger_note_stored(Value *value, uint64_t seq) {
         book->last_of_key[value->key] = seq;
 }
 
+/* An atomic batch is stored as a whole. */
+void ledger_note_stored(Value *value, uint64_t seq) {
+    for (; value->follows; value--)
+        seq--;
+    do
+        note_one_stored(value++, seq++);
+    while (value < ledger.values + ledger.value_count && value->follows);
+}
+
 /* By anything but newer messages of its key. */
 static Certainty is_removed(const Book *book, uint64_t seq) {
     const Value *value = book->at[seq];
     Certainty asked = book->kind == BOOK_QUEUE ? value->acked : value->removed;
     if (seq < book->purge_confirmed || asked == YES)
         return YES;
-    return seq < book->purge_asked || book->kind == BOOK_AGING ? MAYBE : asked;
+    return seq < book->purge_asked || book->kind == BOOK_AGING || book->kind == BOOK_MIXED ? MAYBE
+                                                                                           : asked;
 }
 
 void ledger_note_read(const Book *book, unsigned key, uint64_t floor, uint64_t seq) {

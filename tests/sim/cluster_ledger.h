@@ -12,6 +12,7 @@ typedef enum BookKind {
     BOOK_BUCKET, /* HISTORY messages a subject */
     BOOK_QUEUE,  /* an ack removes the message */
     BOOK_AGING,  /* max_age */
+    BOOK_MIXED,  /* changing limits, times to live, rollups, schedules, several consumers */
     BOOK_KINDS
 } BookKind;
 
@@ -21,6 +22,7 @@ typedef struct Value {
     struct Book *book;
     unsigned key;
     bool is_conditional, has_id;
+    bool follows;      /* the value before it, in one atomic batch */
     uint64_t expected; /* last sequence of the key, if is_conditional */
     uint64_t seq;      /* 0: not known */
     bool is_refused;
@@ -35,6 +37,8 @@ typedef struct Book {
     BookKind kind;
     const char *storage; /* a member of its config */
     unsigned replicas;   /* when it is created */
+    struct Book *origin; /* it mirrors or sources that one, and takes no publishes; or NULL */
+    bool is_mirror, is_origin;
     Certainty created, deleted, has_consumer;
     unsigned unanswered;
     Value *at[VALUES_MAX]; /* by sequence */

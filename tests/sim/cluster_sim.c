@@ -20,9 +20,24 @@ enum {
 };
 
 /* What a seed has beside the faults that lose nothing. */
-typedef enum Theme { THEME_PLAIN, THEME_FOUNDING, THEME_MEMBERS, THEME_DAMAGE, THEMES } Theme;
+typedef struct Theme {
+    bool is_founding; /* the faults begin at once */
+    bool has_moves;   /* streams are scaled and moved, and their peers removed */
+    bool has_damage;  /* the victim's store loses data, once */
+    bool has_removal; /* the victim is removed from the cluster, and joins with an empty store */
+} Theme;
+
+static const Theme themes[] = {
+    {0},
+    {.is_founding = true},
+    {.has_moves = true},
+    {.has_damage = true},
+    {.has_moves = true, .has_damage = true},
+    {.has_moves = true, .has_removal = true},
+};
 
 static Theme theme;
+static unsigned victim; /* a server */
 
 Book *cluster_make_book(BookKind kind, unsigned replicas) {
     Book *book = client_new_book(kind, replicas);
@@ -33,14 +48,13 @@ Book *cluster_make_book(BookKind kind, unsigned replicas) {
 
 void cluster_finish(void) {
     fault_heal_all();
-    watch_until_settled(world.has_damage || theme == THEME_MEMBERS ? REPAIR_MS : SETTLE_MS);
+    watch_until_settled(world.has_damage || theme.has_moves ? REPAIR_MS : SETTLE_MS);
     watch_audit();
 }
 
 static unsigned any_replicas(void) {
-    if (theme == THEME_DAMAGE || pick(2))
-        return 3;
-    return 1 + pick(world.count);
+    unsigned least = theme.has_damage || theme.has_removal ? 3 : 1;
+    return pick(2) ? 3 : least + pick(world.count - theme.has_removal - least + 1);
 }
 
 /* NULL: there is none. */
@@ -53,12 +67,19 @@ static Book *any_book(void) {
     return NULL;
 }
 
+/* origin may be NULL. */
+static Book *any_new_book(Book *origin) {
+    unsigned replicas = any_replicas();
+    if (origin && origin->kind == BOOK_LOG && !origin->origin)
+        return client_new_follower(origin, replicas);
+    return client_new_book((BookKind)pick(BOOK_KINDS), replicas);
+}
+
 static void administer(unsigned via, Book *book) {
-    unsigned what = pick(theme == THEME_MEMBERS ? 14 : 7);
+    unsigned what = pick(theme.has_moves ? 14 : 7);
     if (what < 2 || !book) {
-        BookKind kind = (BookKind)pick(BOOK_KINDS);
         if (ledger.book_count < BOOKS_MAX)
-            (void)client_create(via, client_new_book(kind, any_replicas()));
+            (void)client_create(via, any_new_book(book));
     } else if (what < 3) {
         (void)client_delete(via, book);
     } else if (what < 7) {
@@ -68,6 +89,21 @@ static void administer(unsigned via, Book *book) {
     } else {
         (void)client_remove_peer(via, book, pick(world.count));
     }
+}
+
+static void join_anew(void) {
+    server_end(victim, END_STOP);
+    fault_wipe(victim);
+    server_start(victim);
+}
+
+/* A removal that was asked for ends when the cluster is whole again. */
+static void finish_removal(void) {
+    enum { LEAVE_MS = 20 * 1000 };
+    fault_heal_all();
+    world_run(LEAVE_MS);
+    if (server_is_removed(victim))
+        join_anew();
 }
 
 static void step(unsigned fault_kinds) {
@@ -82,8 +118,12 @@ static void step(unsigned fault_kinds) {
         fault_heal_all();
     } else if (what < 18) {
         administer(n, book);
-    } else if (book && theme == THEME_MEMBERS && what < 30) {
-        (void)(pick(4) ? client_move(n, book) : client_scale(n, book, 1 + pick(world.count)));
+    } else if (theme.has_removal && what < 20) {
+        (void)client_remove_server(n, victim);
+    } else if (theme.has_removal && what < 24 && server_is_removed(victim)) {
+        join_anew();
+    } else if (book && theme.has_moves && what < 30) {
+        (void)(pick(4) ? client_move(n, book) : client_scale(n, book, any_replicas()));
     } else if (book) {
         do
             client_do_anything(pick(world.count), book);
@@ -94,10 +134,10 @@ static void step(unsigned fault_kinds) {
 
 /* Only peers can tell a server that its disk was rolled back (docs/CLUSTER.md). They get the time
  * to save what they have heard, and they are up when it starts. */
-static void roll_back_with_witnesses(unsigned victim) {
+static void roll_back_with_witnesses(unsigned rolled_back) {
     enum { SAVE_MS = 1500, ANSWER_MS = 1000 };
     world_run(SAVE_MS);
-    fault_roll_back(victim);
+    fault_roll_back(rolled_back);
     for (unsigned n = 0; n < world.count; n++)
         if (pick(2))
             server_end(n, (ServerEnd)pick(3));
@@ -105,8 +145,7 @@ static void roll_back_with_witnesses(unsigned victim) {
     world_run(ANSWER_MS);
 }
 
-/* One store loses data, once. */
-static void damage(unsigned victim) {
+static void damage(void) {
     static void (*const kinds[])(unsigned n) = {fault_wipe, fault_restore, fault_rot,
                                                 roll_back_with_witnesses};
     unsigned kind = pick(4);
@@ -122,24 +161,28 @@ static uint64_t seed_now;
 
 void cluster_run_random(void) {
     unsigned fault_kinds = pick(UINT32_MAX);
-    theme = (Theme)(seed_now % THEMES);
-    world_begin(pick(2) ? 3 : 3 + pick(3));
-    if (theme != THEME_FOUNDING) {
+    theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
+    bool needs_spare = theme.has_moves && (theme.has_damage || theme.has_removal);
+    world_begin(needs_spare ? 4 + pick(2) : 3 + pick(2) * pick(3));
+    if (!theme.is_founding) {
         watch_until_settled(SETTLE_MS);
         for (unsigned count = 1 + pick(3); count > 0; count--) {
             BookKind kind = (BookKind)pick(BOOK_KINDS);
             (void)cluster_make_book(kind, any_replicas());
         }
     }
-    unsigned victim = pick(world.count), backup_at = pick(STEPS / 2);
+    victim = pick(world.count);
+    unsigned backup_at = pick(STEPS / 2);
     unsigned damage_at = backup_at + pick(STEPS / 2);
     for (unsigned i = 0; i < STEPS; i++) {
-        if (theme == THEME_DAMAGE && i == backup_at)
+        if (theme.has_damage && i == backup_at)
             fault_back_up(victim);
-        if (theme == THEME_DAMAGE && i == damage_at)
-            damage(victim);
+        if (theme.has_damage && i == damage_at)
+            damage();
         step(fault_kinds);
     }
+    if (theme.has_removal)
+        finish_removal();
     cluster_finish();
 }
 

@@ -10,7 +10,7 @@
 #include "journal/replica_private.h"
 #include "machine_sim.h"
 
-enum { GROUPS_MAX = 256, LOOK_MS = 200 };
+enum { GROUPS_MAX = 256, LOOK_MS = 200, FOLLOW_MS = 15 * 1000 };
 
 typedef enum Fact { LEADER_OF_TERM, ENTRY_AT, MESSAGES_AT, CONSUMERS_AT } Fact;
 
@@ -49,16 +49,23 @@ static uint64_t digest_messages(const Stream *stream) {
     return sum;
 }
 
+static uint64_t digest_consumer(const Consumer *consumer) {
+    const Acks *acks = consumer->acks;
+    uint64_t sum = mix(mix(hash_slice(consumer_name(consumer)), consumer->delivered.sseq),
+                       consumer->delivered.dseq);
+    seed_tell("        %.*s: delivered %" PRIu64 " as %" PRIu64 ", %zu pending\n",
+              SLICE_ARG(consumer_name(consumer)), consumer->delivered.sseq,
+              consumer->delivered.dseq, consumer_pending_count(consumer));
+    for (const PendingEntry *entry = acks ? pending_above(&acks->pending, 0) : NULL; entry;
+         entry = pending_above(&acks->pending, entry->sseq))
+        sum = mix(mix(sum, entry->sseq), entry->deliveries);
+    return hash_u64(sum);
+}
+
 static uint64_t digest_consumers(const Stream *stream) {
     uint64_t sum = 0;
-    for (size_t i = 0; i < stream->consumers->all.len; i++) {
-        const Consumer *consumer = stream->consumers->all.at[i];
-        const Acks *acks = consumer->acks;
-        sum = mix(mix(sum, consumer->delivered.sseq), consumer->delivered.dseq);
-        for (const PendingEntry *entry = acks ? pending_above(&acks->pending, 0) : NULL; entry;
-             entry = pending_above(&acks->pending, entry->sseq))
-            sum = mix(mix(sum, entry->sseq), entry->deliveries);
-    }
+    for (size_t i = 0; i < stream->consumers->all.len; i++)
+        sum += digest_consumer(stream->consumers->all.at[i]);
     return sum;
 }
 
@@ -234,29 +241,64 @@ static void on_fetched(Wait *wait, WaitEnd end) {
     is_fetching = false;
 }
 
-static void audit_replica(unsigned n, const Book *book) {
+/* The value at *seq, or else the next one, whose sequence *seq is then. NULL: there is none. */
+static Value *read_next(unsigned n, const Book *book, uint64_t *seq) {
     static Wait wait = {.done = on_fetched};
-    Stream *stream;
-    for (uint64_t seq = 1;
-         (stream = replica_on(n, book)) != NULL && (seq = stream_next_of_all(stream, seq)) != 0;) {
+    for (Stream *stream; (stream = replica_on(n, book)) != NULL &&
+                         (*seq = stream_next_of_all(stream, *seq)) != 0;) {
         StoredMsg message;
-        Status status = stream_read(stream, seq, &message);
-        if (status == ERR_AGAIN) {
-            is_fetching = true;
-            link_init(&wait.link);
-            stream_fetch(stream, seq, &wait);
-            while (is_fetching)
-                world_step(1);
+        Status status = stream_read(stream, *seq, &message);
+        if (status == OK) {
+            Value *value = message.payload.len ? ledger_value_of(message.payload) : NULL;
+            stored_msg_done(&message);
+            if (value)
+                return value;
+            ++*seq; /* a marker, a schedule, or what that has made */
             continue;
         }
-        if (status != OK)
-            seed_fail("%s on n%u cannot read %" PRIu64 ": %s", book->name, n, seq,
+        if (status != ERR_AGAIN)
+            seed_fail("%s on n%u cannot read %" PRIu64 ": %s", book->name, n, *seq,
                       status_text(status));
-        ledger_note_stored(ledger_value_of(message.payload), seq++);
-        stored_msg_done(&message);
+        is_fetching = true;
+        link_init(&wait.link);
+        stream_fetch(stream, *seq, &wait);
+        while (is_fetching)
+            world_step(1);
     }
+    return NULL;
+}
+
+static void audit_replica(unsigned n, const Book *book) {
+    Value *value;
+    for (uint64_t seq = 1; (value = read_next(n, book, &seq)) != NULL; seq++)
+        ledger_note_stored(value, seq);
+    Stream *stream = replica_on(n, book);
     if (stream)
         ledger_check_stream(book, stream);
+}
+
+/* It has each message that its origin still has, once and in order. The origin is audited. */
+static void audit_follower(unsigned n, const Book *book) {
+    const Book *origin = book->origin;
+    unsigned leader = book_is_live(origin) ? watch_leader_of(origin) : NOBODY;
+    uint64_t taken = 0;
+    for (uint64_t seq = 1; replica_on(n, book); seq++) {
+        Value *value = read_next(n, book, &seq);
+        if (value && book->is_mirror)
+            ledger_note_stored(value, seq);
+        if (value && !value->seq) /* it was removed, and nobody has heard of its sequence */
+            continue;
+        if (value && value->seq <= taken)
+            seed_fail("%s on n%u has %" PRIu64 " of its origin after %" PRIu64, book->name, n,
+                      value->seq, taken);
+        uint64_t due =
+            leader == NOBODY ? 0 : stream_next_of_all(replica_on(leader, origin), taken + 1);
+        if (due && (!value || due < value->seq))
+            seed_fail("%s on n%u lacks %" PRIu64 " of its origin", book->name, n, due);
+        if (!value)
+            return;
+        taken = value->seq;
+    }
 }
 
 static void audit_deliveries(const Book *book) {
@@ -271,7 +313,7 @@ static void audit_book(Book *book) {
         audit_replica(n, book);
     ledger_check_conditions(book);
     for (unsigned n = 0; n < world.count; n++) {
-        if (!client_wait(client_publish(n, book)))
+        if (!client_wait(client_publish(n, book)) && book->kind != BOOK_MIXED) /* it may be full */
             seed_fail("%s takes no publish through n%u", book->name, n);
         if (!client_wait(client_info(n, book)))
             seed_fail("%s gives no info through n%u", book->name, n);
@@ -285,6 +327,13 @@ static void audit_book(Book *book) {
 void watch_audit(void) {
     clients_begin_drain();
     for (unsigned i = 0; i < ledger.book_count; i++)
-        if (book_is_live(&ledger.books[i]))
+        if (book_is_live(&ledger.books[i]) && !ledger.books[i].origin)
             audit_book(&ledger.books[i]);
+    for (const Book *book = ledger.books; book < ledger.books + ledger.book_count; book++) {
+        if (!book_is_live(book) || !book->origin)
+            continue;
+        world_run(FOLLOW_MS);
+        for (unsigned n = 0; n < world.count; n++)
+            audit_follower(n, book);
+    }
 }

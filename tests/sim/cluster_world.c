@@ -170,6 +170,10 @@ bool server_has_promised(unsigned n) {
     return world.servers[n].all[0]->jetstream->catalog->members != NULL;
 }
 
+bool server_is_removed(unsigned n) {
+    return world.servers[n].is_up && world.servers[n].all[0]->jetstream->catalog->seat.is_removed;
+}
+
 Stream *server_stream(unsigned n, const char *name) {
     const SimServer *server = &world.servers[n];
     uint64_t group;

@@ -60,5 +60,7 @@ void server_checkpoint(unsigned n);
 void server_publish(unsigned n, bool is_system, const Message *message);
 /* To a cluster (founding.h). */
 bool server_has_promised(unsigned n);
+/* From its cluster, as far as it knows. */
+bool server_is_removed(unsigned n);
 /* Its replica of that stream, or NULL. Enters its machine. */
 Stream *server_stream(unsigned n, const char *name);
