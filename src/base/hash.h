@@ -1,4 +1,4 @@
-/* Hashes: fast and not secret, except that hash_seed differs in each process (no flooding of maps
+/* Hashes: fast and not secret, except that the seed differs in each process (no flooding of maps
  * by peers). */
 #pragma once
 

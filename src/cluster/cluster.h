@@ -1,10 +1,10 @@
-/* Cluster: the servers that share clients' messages with this one. What they send each other is in
- * link.h; here is who they are.
+/* Cluster: membership. It finds, dials and admits the other servers; link.h has what they send each
+ * other.
  *
- * The main worker's Cluster listens, dials the routes of the configuration and those that members
- * tell of, until it has a link to each. All handshakes are there; an agreed connection moves to the
- * worker of its lane. Either side may have dialled: of two servers that dial each other at once,
- * the connection of the one with the lower id stays. */
+ * The main worker's Cluster listens, and dials the configured routes and the servers that members
+ * gossip, until it has a link to each. All handshakes run there; a connection then moves to the
+ * worker of its lane. Either side may dial: when two servers dial each other at once, the
+ * connection of the one with the lower id stays. */
 #pragma once
 
 #include <stdbool.h>
@@ -16,11 +16,11 @@
 #include "cluster/link.h"
 #include "io/offload.h"
 
-/* The server, as others shall know it. Lives as long as the server. */
+/* What this server tells its peers of itself. Lives as long as the server. */
 typedef struct ClusterFacts {
     Slice server_id, server_name, version;
     uint16_t port; /* where it listens for members; 0 = it does not */
-    /* Why nobody can join this server, in words for whoever tries; empty: all can. */
+    /* The error for every server that tries to join; empty: servers may join. */
     Slice refusal;
     bool
         has_jetstream; /* may change on the main worker, before cluster_set_urls tells the others */
@@ -31,7 +31,7 @@ typedef struct ClusterFacts {
     /* On the main worker: members came or went, or have other URLs; the cluster has that name. */
     void (*on_members)(void *cookie);
     void (*on_name)(void *cookie, Slice name);
-    /* There too; may be NULL. Another server has more or fewer connections of that account. */
+    /* On the main worker; may be NULL. A peer's count of that account's connections has changed. */
     void (*on_count)(void *cookie, Slice account);
     void *cookie;
     Offload *offload; /* looks up names */
@@ -42,12 +42,12 @@ Cluster *cluster_new(Worker *home, const ClusterFacts *facts);
 /* After workers_join, before bus_free. NULL-safe. */
 void cluster_free(Cluster *cluster);
 
-/* The following: on the main worker, with its Cluster. */
+/* The following run on the main worker, with its Cluster. */
 
-/* At the start and by each reload; copies. The name is taken at the start only. A link that was
- * dialled for a route ends when that is gone. */
+/* Copies the options, at the start and at each reload; the name at the start only. A link ends when
+ * the route that it was dialled for is removed. */
 void cluster_configure(Cluster *main, const ClusterOptions *options);
-/* Workers run: begins to dial. */
+/* Begins to dial, when the workers run. */
 void cluster_start(Cluster *main);
 /* Takes fd. */
 void cluster_accept(Cluster *main, int fd);
@@ -58,30 +58,31 @@ typedef struct UrlLists {
     size_t count[URL_KINDS];
 } UrlLists;
 
-/* Of this server, for the other members to tell their clients. Copies. */
+/* Copies this server's URLs, which the other members pass on to their clients. */
 void cluster_set_urls(Cluster *main, const UrlLists *urls);
-/* The server takes no more clients: others stop to name it. */
+/* Tells the peers that this server takes no more clients, so that they stop advertising it. */
 void cluster_tell_lame_duck(Cluster *main);
-/* No more dialling, nobody is let in any more. Then cluster_close_all on every worker, a turn at
- * least before it quits. */
+/* Stops dialling and admitting. Then call cluster_close_all on every worker, at least a turn before
+ * it quits. */
 void cluster_shut_down(Cluster *main);
-/* On cluster's worker: what was sent still goes. */
+/* On cluster's worker: closes its links after their outboxes are written. */
 void cluster_close_all(Cluster *cluster);
-/* The same, and they begin anew. */
+/* The same for its lanes, which are then dialled again. */
 void cluster_restart_lanes(Cluster *cluster, const char *reason);
 
-/* Its name now. Borrowed until the next turn. */
+/* The cluster's current name. Borrowed until the next turn. */
 Slice cluster_name(const Cluster *main);
-/* It was made up, and gives way to that of others. */
+/* The name is generated, so the server adopts that of its peers. */
 bool cluster_name_is_dynamic(const Cluster *main);
 /* Other servers that this one has a link to. */
 size_t cluster_member_count(const Cluster *main);
-/* That the configuration names, with this one, unless they are known to lack JetStream. Routes that
- * lead to the same server count once. 1 only while no other server can have JetStream. */
+/* How many servers the configuration names, this one included, unless they are known to lack
+ * JetStream. Routes that lead to the same server count once. 1 only while no other server can have
+ * JetStream. */
 size_t cluster_named_count(const Cluster *main);
 /* Sets out[peer_index] for each member that says it has no JetStream. */
 void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_MAX]);
-/* Of all other servers, but for those that leave. Borrowed until the next turn. */
+/* Visits the URLs of all other servers, but for those that leave. Borrowed until the next turn. */
 void cluster_each_url(const Cluster *main, unsigned kind, void (*each)(void *cookie, Slice url),
                       void *cookie);
 

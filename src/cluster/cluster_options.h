@@ -17,7 +17,7 @@ typedef struct ClusterUrl {
 
 typedef struct ClusterOptions {
     bool is_configured;
-    Slice name; /* empty: that of the others, or one that is made up */
+    Slice name; /* empty: that of the peers, or a generated one */
     Slice host, advertise;
     int64_t port; /* 0 = no listener, -1 = any */
     const ClusterUrl *routes;
@@ -25,8 +25,8 @@ typedef struct ClusterOptions {
     bool no_advertise; /* clients hear of no servers, this one included */
     bool has_backoff;
     bool retries_writes;     /* write_timeout: retry */
-    int64_t connect_retries; /* of servers that only others know of */
-    /* What others need to be let in, and what this one says to those whose URL has nothing else. */
+    int64_t connect_retries; /* of servers that are known by gossip only */
+    /* What peers must show, and what this server shows when a route's URL has no user. */
     Slice user, password;           /* empty = none; password is plain or bcrypt */
     double auth_timeout_s;          /* 0 = default */
     PermissionsOptions permissions; /* publish: what goes to others; subscribe: what comes */

@@ -11,7 +11,7 @@ typedef enum ConnectionKind {
     CONNECTION_KINDS
 } ConnectionKind;
 
-/* What this server has now. */
+/* Sets this server's count. */
 void connection_counts_set(Cluster *main, Slice account, ConnectionKind kind, uint64_t count);
 /* The same, if that is fewer than before. */
 void connection_counts_lower(Cluster *main, Slice account, ConnectionKind kind, uint64_t count);

@@ -1,5 +1,5 @@
-/* Greeting: a connection between two servers that do not know each other yet, on the main worker.
- * Once both agree, it moves on as a link. For the files of that name only. */
+/* Greeting: the handshake of two servers, on the main worker. When both sides agree, the connection
+ * becomes a link. Private to greeting*.c. */
 #pragma once
 
 #include "cluster/cluster_private.h"
@@ -10,7 +10,7 @@ enum { SALT_LEN = 29 }; /* "$2a$11$" and the salt: what a bcrypt hash begins wit
 typedef enum GreetingPhase {
     AWAITS_CONNECT, /* accepted: INFO was sent */
     AWAITS_INFO,    /* dialled */
-    AWAITS_HASH,    /* of the password that the other side wants to hear of */
+    AWAITS_HASH,    /* bcrypt of the password, with the peer's salt */
     AWAITS_ANSWER,  /* CONNECT was sent */
     ENDED,
 } GreetingPhase;
@@ -42,26 +42,26 @@ static inline bool greeting_has_secret(const ClusterOptions *options) {
     return options->user.len || options->password.len;
 }
 
-/* What we are. */
+/* What this server says of itself. */
 Hello greeting_own_hello(const Greeting *greeting);
 void greeting_send(Greeting *greeting, const char *verb, const Hello *hello);
 
-/* Ends, with -ERR for the other side. */
+/* Sends -ERR and closes. */
 void greeting_refuse(Greeting *greeting, const char *error);
-/* Ends, without a word. */
+/* Closes, and sends nothing. */
 void greeting_fail(Greeting *greeting, const char *reason);
-/* The same, and nobody did anything wrong. */
+/* The same when neither side is at fault. */
 void greeting_leave(Greeting *greeting);
 
-/* By another server than the one that it greets. That may have lost its power and be back under a
- * new id: so the older link is asked whether it lives. */
+/* Whether another member has the peer's name. That member may have lost power and be back under a
+ * new id, so this also pings its link. */
 bool greeting_is_name_taken(const Greeting *greeting, Buf *out_reason);
 
-/* We have dialled that server for a control link, and asked to be let in. */
+/* Whether this server has dialled that one for a control link, and has sent CONNECT. */
 bool greeting_is_under_way(const ClusterMain *main, Slice id);
 
-/* Both have agreed: socket and arena move on to the home of the lane. reply is sent there first,
- * early was read already. */
+/* Both sides have agreed: moves socket and arena to the home of the lane. The link sends reply
+ * first; early is input that was read already. */
 void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice early);
 
 /* A line with its JSON; early: what came behind it. greeting_accept.c, greeting_dial.c. */

@@ -3,7 +3,7 @@
  * message that it wants once, with the queue groups that are left to it. What it sends is delivered
  * here and to leafnodes, never to a third server of the cluster: all are joined with all.
  *
- * One PeerPorts per worker, which sees to the accounts whose home that worker is. What servers say
+ * One PeerPorts per worker, which serves the accounts whose home that worker is. What servers say
  * to each other is in proto/bus_frame.h. */
 #pragma once
 
@@ -17,7 +17,7 @@ typedef struct PeerPorts PeerPorts;
 typedef struct PeerFacts {
     /* cluster.permissions: publish has what is imported, subscribe what is exported. NULL: all. */
     const PermissionsOptions *permissions;
-    /* Accounts come when a client asks for them: that another server has more is no mistake. */
+    /* A resolver loads accounts on demand, so a peer may have more of them. */
     bool accounts_come_later;
     /* The JSON object of this server, for the traces of messages. On here. */
     void (*write_server)(Worker *here, Buf *out);
@@ -27,7 +27,7 @@ typedef struct PeerFacts {
 PeerPorts *peer_ports_new(Cluster *cluster, Worker *home, const PeerFacts *facts);
 /* The bus has more accounts. While the workers do not run. */
 void peer_ports_add_accounts(PeerPorts *ports);
-/* By a reload; copies. NULL: all is permitted. While no lane is up. */
+/* Copies the permissions of a reload, while no lane is up. NULL: all is permitted. */
 void peer_ports_permit(PeerPorts *ports, const PermissionsOptions *permissions);
 /* Which servers have no JetStream, by peer_index: they relay their clients' requests to it. */
 void peer_ports_set_relays(PeerPorts *ports, const bool relays[CLUSTER_PEERS_MAX]);

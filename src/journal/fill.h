@@ -1,6 +1,6 @@
-/* Fills, as a group sees them. A replica that lacks more than the leader's log holds, or that is
- * damaged, fetches a snapshot from the leader: first the group's data, chunk by chunk, then the
- * rest of its state (GroupOps.give and .take).
+/* A fill is Raft's InstallSnapshot; this is what a group does for it. A replica that lacks more
+ * than the leader's log holds, or that is damaged, fetches a snapshot from the leader: first the
+ * group's data, chunk by chunk, then the rest of its state (GroupOps.give and .take).
  *
  * The data replaces the old state in place. Meanwhile JournalGroup.fill_index is not 0, no entry is
  * applied, and nobody may read the group. Recovery replays nothing of a fill: checkpoints save its
@@ -18,10 +18,11 @@ typedef struct FillReader FillReader;
 typedef struct FillOps {
     /* On the leader. */
 
-    /* Opens the data as it is now, for a replica whose `position` returned that. */
+    /* Opens a view of the data as it is now. position: what the follower's `position` returned. */
     FillReader *(*open)(JournalGroup *group, uint64_t position, Task *wake);
-    /* The next chunk, of any type but RECORD_FILL; borrowed until the next call. ERR_NOT_FOUND:
-     * that was all. ERR_AGAIN: wake runs when there is more. Any other error ends the fill. */
+    /* Reads the next chunk, of any type but RECORD_FILL; borrowed until the next call.
+     * ERR_NOT_FOUND: that was all. ERR_AGAIN: wake runs when there is more. Any other error ends
+     * the fill. */
     Status (*read)(FillReader *reader, Record *out_chunk);
     void (*close)(FillReader *reader);
 

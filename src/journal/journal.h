@@ -1,9 +1,10 @@
-/* Journal: orders and keeps the entries of groups (a stream, or the catalog). Alone: "go" is when
- * the log thread's sync returned. Nothing is seen or acknowledged before its entry is applied.
+/* Journal: orders and keeps the entries of groups (a stream, or the catalog). It applies an entry
+ * of an unreplicated group when the log thread has synced it. Clients see nothing and get no
+ * acknowledgement before that.
  *
  * JournalStore is the process-wide part (log, checkpoints); each worker has a Journal with its open
- * batch. Entries of memory groups never touch the log: they are applied at the submit step of the
- * same turn. Groups with replicas on other servers: replica.h. */
+ * batch. Entries of memory groups never touch the log: the journal applies them at the submit step
+ * of the same turn. replica.h has the groups with replicas on other servers. */
 #pragma once
 
 #include <stdbool.h>
@@ -19,16 +20,15 @@ typedef struct JournalGroup JournalGroup;
 typedef struct Journal Journal;
 typedef struct JournalStore JournalStore;
 
-/* What the proposer wants to know again when its entry is applied or refused: copied by
- * journal_append. */
+/* What the proposer gets back when its entry is applied or refused. journal_append copies it. */
 typedef struct ProposalContext {
     uint8_t kind;  /* the group's own meaning */
     Slice data;    /* e.g. a reply subject; borrowed during apply */
     void *pointer; /* e.g. an ApiCall; passes to apply or refused */
 } ProposalContext;
 
-/* A large group's state as of one moment, of which the larger part goes to a file of its own while
- * the group goes on. */
+/* The state of a large group as of one moment. The group writes most of it to an index file while
+ * it goes on serving. */
 typedef struct GroupFreeze GroupFreeze;
 struct GroupFreeze {
     uint64_t generation;               /* of the checkpoint: the file is journal_run_path's */
@@ -45,7 +45,8 @@ typedef enum GroupMoveKind {
     MOVE_LOOK, /* counts what the same might move */
 } GroupMoveKind;
 
-/* Records of groups that are appended anew. */
+/* An order of the cleaner: groups append live records anew, so that old segments can be
+ * recycled. */
 typedef struct GroupMove GroupMove;
 struct GroupMove {
     GroupMoveKind kind;
@@ -69,70 +70,74 @@ struct GroupMove {
 };
 
 typedef struct GroupOps {
-    /* In order, once per entry. owner owns record's bytes (take a reference to keep them); place is
-     * 0 for memory groups. context is NULL in recovery. During recovery nothing may be sent; the
-     * clock is record->time_ns. What takes longer than a few milliseconds goes in steps:
+    /* Applies an entry: in order, once. owner holds the record's bytes (take a reference to keep
+     * them); place is 0 for memory groups. In recovery context is NULL, and the group must send
+     * nothing; its clock is record->time_ns. Work of more than a few milliseconds goes in steps:
      * journal_apply_again. */
     void (*apply)(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
                   const ProposalContext *context);
 
-    /* The entry does not count: ERR_FULL (no space), ERR_IO (the log failed), ERR_UNSURE (it failed
-     * while it wrote the entry, which a start may find when there is one before the log goes on:
-     * nobody may be told yet that it was refused), ERR_LEAD_LOST (the entry may still count, and
-     * then comes to apply without its context: nobody is told anything). context is never NULL. */
+    /* The journal refuses an entry. context is never NULL. why:
+     * - ERR_FULL: the disk has no space. ERR_IO: the log has failed.
+     * - ERR_UNSURE: the log failed while it wrote the entry. A restart may find it until the log
+     *   has resumed, so the client must not hear of a refusal yet.
+     * - ERR_LEAD_LOST: the entry may still be committed, and then comes to apply without its
+     *   context. The client gets no answer. */
     void (*refused)(JournalGroup *group, const Record *record, const ProposalContext *context,
                     Status why);
 
-    /* Replicated groups (replica.h). true: it leads, and all before is applied: it may append.
-     * false: it does not any more; before anything else is said or applied. */
+    /* For replicated groups (replica.h). true: this replica leads and has applied all earlier
+     * entries, so it may append. false: it has lost the lead; the journal says so before anything
+     * else. */
     void (*lead)(JournalGroup *group, bool leads);
-    /* NULL: a replica that lacks more than the log has cannot be filled. Else what its entries have
-     * made of the group, without what is this store's own (places); and the reverse, instead of all
-     * that the group had, in recovery too. ERR_CORRUPT, ERR_VERSION. */
+    /* give writes the group's state for a snapshot, without the log positions of this store. take
+     * replaces the state with a snapshot, in recovery too; ERR_CORRUPT, ERR_VERSION. NULL: the
+     * group cannot fill a replica. */
     void (*give)(JournalGroup *group, Buf *out);
     Status (*take)(JournalGroup *group, Slice state);
-    /* NULL, or: the group has data beside that state, which goes in chunks (fill.h). */
+    /* Optional: the group has data beside that state, which goes in chunks (fill.h). */
     const struct FillOps *fill;
-    /* NULL, or another one is known to lead: journal_leader; members have changed. */
+    /* Optional: the leader has changed (journal_leader); the members have changed. */
     void (*leader)(JournalGroup *group);
     void (*members)(JournalGroup *group);
-    /* NULL, or false: messages of that replica are dropped, as the group went on without it. */
+    /* Optional. False: the journal drops the messages of that replica, as the group went on without
+     * it. */
     bool (*accepts)(const JournalGroup *group, uint64_t from);
 
-    /* NULL, or recovery: an entry that will be applied soon, and what that needs can be brought
-     * near: step 0, then 1, with about 8 entries between, and before it (LogPreview). */
+    /* Optional, in recovery: prefetches what an entry will need. The journal calls step 0, then
+     * step 1, then apply, with about 8 entries between them (LogPreview). */
     void (*soon)(const JournalGroup *group, const Record *record, unsigned step);
 
-    /* Recovery: an entry at or below the index of the loaded checkpoint: only place it, if it is a
-     * live message. */
+    /* Recovery: the loaded checkpoint has this entry already. The group only notes its position, if
+     * it is a live message. */
     void (*place)(JournalGroup *group, const Record *record, LogPosition place);
-    /* NULL, or the same of an entry that holds others and is damaged itself (its bytes say what and
-     * how long it is, unchecked): those of them that are whole are placed. */
+    /* Optional: the same for a damaged entry that holds others. Its type and length are unchecked.
+     * The group notes the positions of the members that are whole. */
     void (*place_damaged)(JournalGroup *group, const Record *record, LogPosition place);
 
-    /* NULL, or recovery: an entry that would come now was damaged on disk. record: what its bytes
-     * say, unchecked, subject included; without subject and place when only its index is known, of
-     * type 0 when not even its kind is. */
+    /* Optional, in recovery: the next entry is damaged. record has what its bytes say, unchecked.
+     * It has no subject and place when only its index is known, and type 0 when its kind is unknown
+     * too. */
     void (*lost)(JournalGroup *group, const Record *record, LogPosition place);
 
-    /* State with every applied entry, for a checkpoint. */
+    /* Writes the state with every applied entry, for a checkpoint. */
     void (*save)(JournalGroup *group, Buf *out);
-    /* NULL, or false: nothing begun, use save. True: freeze->done will be called, not from here.
-     * The group may leave meanwhile; then done is called before it does. */
+    /* Optional. False: the journal uses save. True: the group calls freeze->done later, and before
+     * it leaves. */
     bool (*freeze)(JournalGroup *group, GroupFreeze *freeze);
 
-    /* NULL, or false: nothing of it lies there. True: it appends the records anew, and move->done
-     * will be called, not from here; before it leaves. Damaged ones stay where they are. */
+    /* Optional. False: the group has no records there. True: it appends them anew, but for damaged
+     * ones, and calls move->done later, and before it leaves. */
     bool (*move)(JournalGroup *group, GroupMove *move);
 
-    /* The reverse, before any entry. ERR_CORRUPT, ERR_VERSION. */
+    /* Loads what save or freeze wrote, before any entry. ERR_CORRUPT, ERR_VERSION. */
     Status (*load)(JournalGroup *group, Slice state);
 } GroupOps;
 
 typedef struct GroupPause GroupPause;
 typedef struct GroupBacklog GroupBacklog;
 
-/* First field of what it orders. */
+/* The first field of a stream or of the catalog. */
 struct JournalGroup {
     Worker *home;
     const GroupOps *ops;
@@ -154,7 +159,7 @@ struct JournalGroup {
     /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
     uint64_t fill_index, fill_term;
     GroupPause *pause;     /* not NULL: what is appended waits */
-    uint64_t held;         /* those entries, and reserved places; in_flight counts them too */
+    uint64_t held;         /* entries that wait, and reserved slots; in_flight counts them too */
     GroupBacklog *backlog; /* not NULL: an entry is being applied in steps, others wait for it */
     Link link;             /* in the journal's list of groups */
     /* Recovery, set by the group: not 0: its records count from the creation of that replica on. */
@@ -180,10 +185,10 @@ typedef struct JournalOptions {
 MUST_CHECK Status journal_store_open(const JournalOptions *options, Worker **all,
                                      LogReport *out_report, JournalStore **out_store);
 
-/* Set-up: replays. find gives the group of an id, or NULL when it is unknown (deleted): its entries
- * are skipped. The catalog's entries come first in the log, so find sees groups made by catalog
- * entries. group_of_state is find for checkpoints: may create the group from the catalog's loaded
- * state, which is always given first. damaged reports unreadable acknowledged bytes. */
+/* Set-up: replays the checkpoint and the log. find returns the group of an id, or NULL when the
+ * group is deleted: the journal then skips its entries. The catalog's state and entries come first,
+ * so find knows the groups that they create. damaged reports acknowledged bytes that cannot be
+ * read. */
 typedef struct JournalRecovery {
     void *cookie;
     JournalGroup *(*find)(void *cookie, uint32_t id);
@@ -217,13 +222,12 @@ bool journal_is_saving(const Journal *journal);
 /* Any thread. What is being written for a checkpoint is given up as soon as possible: the process
  * ends. */
 void journal_store_hurry(JournalStore *store);
-/* Raised by it. */
+/* The flag that journal_store_hurry raises. */
 const struct AtomicCount *journal_is_hurried(const Journal *journal);
 /* What index files are encrypted with; NULL: nothing is encrypted. */
 const Cipher *journal_cipher(const Journal *journal);
 
-/* Of an encrypted store that was started: another key of the operator's; see log_set_key. Any
- * thread. */
+/* Changes the operator's key of an encrypted store that is started; see log_set_key. Any thread. */
 void journal_store_set_key(JournalStore *store, Slice key);
 
 /* After the workers were joined and offload was stopped, and with no workers_drain after it:
@@ -236,26 +240,28 @@ void journal_store_close(JournalStore *store);
 void journal_add_group(Journal *journal, JournalGroup *group);
 void journal_remove_group(Journal *journal, JournalGroup *group);
 
-/* On home. Fills group, index; draft's type, flags, time_ns, subject, headers, payload are taken
- * (bytes are copied). Never fails here: a refusal comes by ops->refused, also when the log is full
- * or failed. Applied in a later turn, or for memory groups at the submit step of this turn.
- * is_small: deletes, acks: pass when space is low. */
+/* On home. Proposes an entry: copies type, flags, time_ns, subject, headers and payload of draft,
+ * and gives it the next index. It never fails here: ops->refused tells of a refusal, also when the
+ * log is full or has failed. The journal applies the entry in a later turn; that of a memory group
+ * at the submit step of this turn. is_small: the entry (a delete, an ack) passes when space is
+ * low. */
 void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
                     const ProposalContext *context, bool is_small);
 
-/* What concerns this store alone, as where its records lie. It commutes with entries: it says what
- * it changes, and changes nothing else. Without replication it is an entry like any other. */
+/* Appends a note: a record that concerns this store alone, such as where its records lie, and is
+ * not replicated. A note must commute with entries: it names what it changes, and changes nothing
+ * else. In an unreplicated group it is an entry like any other. */
 void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
                   const ProposalContext *context, bool is_small);
 
-/* From ops->apply, not in recovery: the entry is not applied yet. It comes again in the next turn,
- * record and context the same, until apply does not say so. Others of the group wait behind it, and
- * so do checkpoints: a start finds the entry either applied or to be applied. */
+/* From ops->apply, not in recovery: the group has more to do for this entry. The journal calls
+ * apply again in the next turn, with the same record and context. The group's later entries wait,
+ * and so do checkpoints: a start finds the entry either applied or to be applied. */
 void journal_apply_again(Journal *journal, JournalGroup *group);
 
-/* Holds group, which is not held: entries appended from now on wait, in their order, until
- * journal_resume. Calls drained once, maybe at once, when nothing else is in flight, and no place
- * is reserved since before. */
+/* Pauses a group that is not paused: entries appended from now on wait, in their order, until
+ * journal_resume. Calls drained once, maybe at once, when nothing else is in flight and no earlier
+ * slot is reserved. */
 void journal_pause(Journal *journal, JournalGroup *group,
                    void (*drained)(JournalGroup *group, void *cookie), void *cookie);
 void journal_resume(Journal *journal, JournalGroup *group);
@@ -264,10 +270,10 @@ bool journal_is_paused(const JournalGroup *group);
 void journal_append_past_pause(Journal *journal, JournalGroup *group, const Record *draft,
                                const ProposalContext *context, bool is_small);
 
-/* Reserves a place in the order of group for entries that the caller does not know yet: entries
- * appended from now on wait behind it. When the place is first, the caller fills it with
- * journal_append_past_pause and leaves it. at_front runs when the end of a hold has made it first.
- */
+/* Reserves a slot in the order of group for entries that the caller does not know yet: entries
+ * appended from now on wait behind it. When the slot is first, the caller fills it with
+ * journal_append_past_pause and leaves it. at_front runs when the end of a pause has made it
+ * first. */
 void journal_reserve_slot(Journal *journal, JournalGroup *group, Task *at_front);
 bool journal_is_reserved_first(const JournalGroup *group);
 void journal_leave_slot(Journal *journal, JournalGroup *group);
@@ -284,7 +290,7 @@ Log *journal_log(Journal *journal);
  * that neither of the two newest checkpoints needs are removed. */
 char *journal_run_path(const Journal *journal, uint32_t group, uint64_t generation);
 char *journal_run_dir(const Journal *journal);
-/* Up to so many messages a group keeps in the checkpoint itself. */
+/* A group with up to so many messages keeps their index in the checkpoint itself. */
 uint64_t journal_inline_max(const Journal *journal);
 /* NULL in tests. */
 Offload *journal_offload(const Journal *journal);

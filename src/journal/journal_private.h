@@ -100,7 +100,7 @@ struct Journal {
 
     /* replica_private.h */
     List replicas, due, writing;
-    List replicas_gone; /* to be freed when nobody is at work with them */
+    List replicas_gone; /* freed when no caller uses them */
     Map64 replicas_by_group;
     JournalFills fills;
     const struct ReplicaWire *wire;
@@ -145,7 +145,8 @@ void journal_note_rest(JournalStore *store);
 void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t cache_bytes);
 void journal_done(Journal *journal);
 
-/* all[0]'s journal asks at each submit step; the others nudge it. */
+/* checkpointer.c. The journal of all[0] calls it at each submit step; other workers wake that
+ * one. */
 Checkpointer *checkpointer_new(JournalStore *store, uint64_t log_bytes);
 void checkpointer_free(Checkpointer *checkpointer);
 /* What recovery found: the newest checkpoint; is_due: another one is wanted soon. */
@@ -177,8 +178,8 @@ LogPosition checkpointer_own_floor(const Checkpointer *checkpointer);
 /* Of the newest one. */
 uint64_t checkpointer_generation(const Checkpointer *checkpointer);
 
-/* Cleaner: has segments of the log emptied of which little is live, so that they can be recycled.
- * Lives on all[0]. interval_ns: between two looks. */
+/* Cleaner: has the groups move their records out of segments with little live data, so that the log
+ * can recycle those. Lives on all[0]. interval_ns: between two looks. */
 Cleaner *cleaner_new(JournalStore *store, uint64_t interval_ns);
 void cleaner_free(Cleaner *cleaner);
 /* At each submit step of all[0]. */
@@ -236,9 +237,10 @@ void journal_hand_over(Journal *journal);
 struct GroupPause {
     Link link; /* in Journal.holds */
     JournalGroup *group;
-    List waiting;           /* HeldEntry */
-    struct HeldEntry *hold; /* among them, where journal_pause holds the group; NULL: it does not */
-    void (*drained)(JournalGroup *group, void *cookie); /* of the hold; NULL: it was called */
+    List waiting; /* HeldEntry */
+    struct HeldEntry
+        *hold; /* among them, where journal_pause began; NULL: only slots are reserved */
+    void (*drained)(JournalGroup *group, void *cookie); /* of the pause; NULL: it was called */
     void *cookie;
 };
 void journal_keep_held(Journal *journal, JournalGroup *group, const Record *draft,
@@ -253,5 +255,5 @@ void journal_drop_pause(JournalGroup *group);
 void journal_deliver(Journal *journal, JournalGroup *group, const DurableEntry *entry);
 /* The group leaves: what waits is refused. */
 void journal_drop_backlog(Journal *journal, JournalGroup *group);
-/* Nobody is told. */
+/* Frees the backlogs without calling their groups. */
 void journal_free_backlogs(Journal *journal);

@@ -1,15 +1,15 @@
 /* Replicas: groups that several servers keep. The same journal orders them, with the consensus
- * engine (consensus.h) and a wire to the others.
+ * engine (consensus.h) and a wire to the other servers.
  *
- * Who leads appends, by journal_append as ever. An entry is applied when it is durable here and on
- * a majority: on the leader with its context, on the others without. Who does not lead is refused
- * (ERR_LEAD_LOST), and so is what the leader had under way when it lost the lead. A refused
- * record with index 0 was never written, so it may be tried again elsewhere.
+ * The leader appends with journal_append. A replica applies an entry when it is durable here and on
+ * a majority: the leader with its context, the followers without. A follower's append is refused
+ * (ERR_LEAD_LOST), and so is what a leader had in flight when it lost the lead. A refused record
+ * with index 0 was never written, so the caller may try it at another server.
  *
- * A replica that lacks more than the log of the others still has gets a snapshot, and so does
- * a damaged one (fill.h).
+ * A replica gets a snapshot (fill.h) when it is damaged, or lacks entries that the leader's log no
+ * longer has.
  *
- * All on the group's home. */
+ * All functions run on the group's home. */
 #pragma once
 
 #include "journal/consensus.h"
@@ -18,32 +18,32 @@
 /* How a replica begins. Ids of replicas are never 0 and never used again. */
 typedef struct ReplicaSetup {
     uint64_t replica;
-    /* Those that begin with the same state, this one among them; none: the others know of this one
-     * and tell it. */
+    /* The founders, this replica among them, which all begin with the same state. None: this
+     * replica joins, and the leader tells it the members. */
     ConsensusMembers members;
     uint64_t index; /* of that state, where theirs differed; not below the group's own. 0: that */
-    bool stands_first; /* asks for the lead soon; the others wait for a while */
-    /* At a start that found none. Of a log with damage it may have lost all that it said: then it
-     * is damaged. */
+    bool stands_first; /* stands for election soon; the others wait for a while */
+    /* Recovery has found no replica, so the caller creates it again. If the log has damage, the
+     * replica may have existed and voted: it then counts as damaged. */
     bool is_repeat;
     bool has_forgotten; /* the store is known to have had this replica */
     bool is_later;      /* this store may hold records of an earlier replica of the group */
     uint64_t term;      /* of a group that is founded anew; else 0 */
 } ReplicaSetup;
 
-/* From now on the group is replicated: entries follow its state as it is. Nothing of it is in
- * flight (journal_pause), and it is registered. It leads when ops->lead says so, also when it is
- * its only member. ERR_UNSUPPORTED: a build without the engine, or a group in memory.
+/* Makes a registered group replicated, beginning with its state as it is. No entry may be in flight
+ * (journal_pause). The group leads when ops->lead says so, also as its only member.
+ * ERR_UNSUPPORTED: the build has no engine, or the group is in memory.
  *
- * It is durable some time later. A start that finds the group without (journal_replica is 0) asks
- * once more in the same way: then nothing of the replica was durable, and nobody has heard of it.
- */
+ * The replica becomes durable some time later. If recovery finds the group without one
+ * (journal_replica is 0), the caller repeats this call: no other server has heard of the replica
+ * then. */
 MUST_CHECK Status journal_replicate(Journal *journal, JournalGroup *group,
                                     const ReplicaSetup *setup);
 
 /* The replica that leads as far as is known here; 0: none, or the group has one replica. */
 uint64_t journal_leader(const JournalGroup *group);
-/* Of whoever leads, or of the last election that is known here; 0 with one replica. */
+/* The term of the leader, or of the last election that is known here; 0 when unreplicated. */
 uint64_t journal_term(const JournalGroup *group);
 /* Its leader has announced commits that are not applied here. */
 bool journal_is_behind(const JournalGroup *group);
@@ -53,13 +53,13 @@ void journal_note_reader(JournalGroup *group);
  * are among them. each must not remove a group. */
 void journal_each_awake(Journal *journal, void (*each)(JournalGroup *group, void *cookie),
                         void *cookie);
-/* Of a replicated group: its own id; else 0. */
+/* The id of this server's replica; 0 when unreplicated. */
 uint64_t journal_replica(const JournalGroup *group);
-/* As of what is applied, at most max; returns how many there are. */
+/* Lists the members as of the applied state, at most max; returns how many there are. */
 size_t journal_members(const JournalGroup *group, ConsensusMember *list, size_t max);
 
-/* The same with how far each is, when this one leads. Else all are taken for active as long as a
- * leader is known. */
+/* The same with the progress of each. Only the leader knows that: a follower reports all as active
+ * while it knows a leader. */
 size_t journal_progress(const JournalGroup *group, ConsensusProgress *list, size_t max);
 
 /* For the leader; statuses are those of consensus_change and consensus_transfer. A change is done
@@ -69,15 +69,15 @@ MUST_CHECK Status journal_change_member(Journal *journal, JournalGroup *group, E
                                         uint64_t replica);
 MUST_CHECK Status journal_transfer(Journal *journal, JournalGroup *group, uint64_t to);
 
-/* Whoever reads what must not be older than what was acknowledged before. */
+/* A linearizable read: it must see all that was acknowledged before it. */
 typedef struct JournalRead JournalRead;
 struct JournalRead {
     Link link;                        /* link_init it; listed until ready */
     void (*ready)(JournalRead *read); /* what was committed when this was asked is applied */
     uint64_t request, index;          /* private */
 };
-/* With one replica ready is called at once. Else when a majority has answered: asked again as long
- * as nobody does; list_remove(&read->link) gives it up. */
+/* Calls read->ready: at once when unreplicated, else when a majority has confirmed the read index.
+ * The journal repeats the question until then; list_remove(&read->link) cancels the read. */
 void journal_confirm(Journal *journal, JournalGroup *group, JournalRead *read);
 
 /* Whole records, one behind the other; bytes lie in owner. */
@@ -86,11 +86,11 @@ typedef struct RecordSpan {
     Shared *owner;
 } RecordSpan;
 
-/* The asker of a heartbeat that announces a commit. The wire delivers it before any answer that the
- * group gives to a client of that server afterwards. */
+/* ConsensusMessage.asker of a heartbeat that announces a commit. The wire delivers it before any
+ * later answer of the group to a client of that server. */
 #define REPLICA_NOTICE (UINT64_MAX - 1)
 
-/* Brings messages to the replica that they are to. They may be lost, doubled, late. */
+/* Carries messages to other replicas. It may lose, repeat or delay them. */
 typedef struct ReplicaWire {
     void *cookie;
     /* In the submit step. All is borrowed for the call; the spans have the records of the
@@ -98,14 +98,14 @@ typedef struct ReplicaWire {
      * record, and members. One that is not urgent may wait a few milliseconds for others. */
     void (*send)(void *cookie, uint32_t group, const ConsensusMessage *message,
                  const RecordSpan *records, size_t count, bool is_urgent);
-    /* Of the server whose number is the upper half of its replicas' ids. 0: it is away; else a
+    /* The epoch of a server (the upper half of its replicas' ids). 0: the server is away. Else a
      * number that changes whenever messages may have been lost. NULL: no group is ever quiet. */
     uint64_t (*epoch)(void *cookie, uint32_t server);
 } ReplicaWire;
-/* Of this worker; kept. Without one nothing is sent. */
+/* Sets this worker's wire, and keeps the pointer. Without one the journal sends nothing. */
 void journal_set_wire(Journal *journal, const ReplicaWire *wire);
 
-/* What the other side was given to send; message->entries are filled in here. Unknown groups and
- * broken messages are passed over. records is borrowed for the call. */
+/* Takes a message from the wire, and fills in message->entries from records, which it borrows for
+ * the call. It ignores broken messages and those of unknown groups. */
 void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *message,
                      Slice records);

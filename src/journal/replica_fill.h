@@ -82,7 +82,7 @@ typedef struct JournalFills {
     Task start;
     Timer patrol;
     List patrolled;          /* replicas that are awake, or were a moment ago */
-    bool has_forgotten;      /* its replicas know that the store has */
+    bool has_forgotten;      /* its replicas know that the store has lost blocks */
     VEC(uint32_t) witnessed; /* servers that were sent MESSAGE_WITNESS in this turn */
 } JournalFills;
 
@@ -136,7 +136,7 @@ Witness *witness_new(JournalStore *store);
 void witness_free(Witness *witness);
 /* After recovery: reads the WITNESS file. True: the store is a copy of a cluster member's. */
 bool witness_find_copy(Witness *witness);
-/* After recovery. has_damage: the store knows by itself that it has forgotten. */
+/* After recovery. has_damage: the store has found by itself that it has lost blocks. */
 void witness_start(JournalStore *store, bool has_damage);
 /* The message that tells the server of `to` where both logs stand. */
 ConsensusMessage witness_message(const Replica *replica, uint64_t to);
@@ -145,7 +145,7 @@ void witness_on_message(Replica *replica, const ConsensusMessage *message);
 bool witness_is_waiting(const Witness *witness);
 /* In each submit step of a journal that has replicas. */
 void witness_end_turn(Journal *journal);
-/* Marks all replicas of this worker as damaged, once, if the store has forgotten. */
+/* Marks all replicas of this worker as damaged, once, if the store has lost acknowledged blocks. */
 void witness_check(Journal *journal);
 /* While the catalog is damaged, a replica that seems new may have lived here before. */
 void witness_set_catalog_damaged(Witness *witness, bool is_damaged);

@@ -1,7 +1,7 @@
 /* Replica: this server's member of a replicated group. What replica*.c, journal.c and
  * journal_store.c share.
  *
- * replica.c          its life, and what others ask of it
+ * replica.c          its life, and the calls of replica.h
  * replica_engine.c   what the consensus engine asks and says, and when it runs
  * replica_entries.c  its entries: written, durable, applied
  * replica_fetch.c    entries that are read back from the disk
@@ -26,15 +26,15 @@ enum {
     REPLICA_TICK_MS = 100,
     /* An entry that waits longer for its commit lets go of the batch that it came in. */
     REPLICA_KEEP_TICKS = 10,
-    /* A read that nobody confirmed is asked for again. */
+    /* The replica asks again for a read index that has not come. */
     REPLICA_READ_TICKS = 10,
-    /* Who stands first waits so long: the others may not be there yet. */
+    /* The replica that stands first waits so long: the others may not exist yet. */
     REPLICA_STAND_TICKS = 2,
     /* Records in one message, about. */
     REPLICA_SEND_BYTES = 1024 * 1024,
 };
 
-/* A note's commit: no tail is whole up to there, so each start finds the replica damaged. */
+/* As the commit of a note: no log reaches it, so every start finds the replica damaged. */
 #define NEVER_REACHED UINT64_MAX
 
 /* Where an entry lies, from the tail's first on. */
@@ -43,7 +43,7 @@ typedef struct EntryPlace {
     uint64_t bytes;    /* of its record */
 } EntryPlace;
 
-/* Who appended an entry wants to know of it: context.data lies behind. */
+/* The context of an entry that this server has proposed. context.data points to data. */
 typedef struct Proposal {
     ProposalContext context;
     char data[];
@@ -57,27 +57,27 @@ typedef struct ReplicaEntry {
     Proposal *proposal; /* NULL: nobody here waits */
 } ReplicaEntry;
 
-/* So many records had been written when the engine was pumped: durable, it is told. */
+/* When `written` records are durable, the engine hears of sync_id. */
 typedef struct PendingSync {
     uint64_t sync_id, written;
 } PendingSync;
 
 typedef VEC(ConsensusMember) MemberList;
 
-/* A start: an entry that the checkpoint's state has. Others may still lack it. */
+/* Recovery: an entry that the checkpoint's state has, and that followers may still lack. */
 typedef struct OldEntry {
     uint32_t term;
     EntryPlace place;
 } OldEntry;
 
-/* What the engine must find again. */
+/* Raft's hard state. */
 typedef struct ReplicaFacts {
     uint64_t term, vote, commit;
 } ReplicaFacts;
 
 typedef struct ReplicaFetch ReplicaFetch;
 
-typedef struct Filling { /* a state was sent */
+typedef struct Filling { /* a snapshot was sent */
     uint64_t to;
     unsigned ticks; /* until the engine goes on with it */
 } Filling;
@@ -95,7 +95,7 @@ typedef struct ReplicaHeard {
     bool has_readers;
 } ReplicaHeard;
 
-/* What messages of the others have told. No commit and no election depends on it. */
+/* What the peers' messages say of them. No commit and no election depends on it. */
 typedef struct ReplicaContact {
     VEC(ReplicaHeard) heard;
     uint64_t commit;        /* the highest of a leader */
@@ -107,7 +107,7 @@ typedef struct Replica {
     JournalGroup *group;
     Journal *journal;
     Link link;    /* in Journal.replicas */
-    Link due;     /* in Journal.due: something is to be done for it */
+    Link due;     /* in Journal.due: it has work in this turn */
     Link writing; /* in Journal.writing: it has entries in the open batch */
     uint64_t id;
     LogPosition created_at; /* records of the group before it are an earlier replica's */
@@ -121,8 +121,8 @@ typedef struct Replica {
     Consensus *engine;  /* NULL: not open; see is_damaged */
     bool is_damaged;    /* it takes part in nothing */
     bool has_forgotten; /* a vote or an entry, perhaps: it is damaged after each start */
-    bool is_gone;       /* the group left: nothing of both may be touched */
-    bool is_leading;    /* the engine's last word */
+    bool is_gone;       /* the group has left: neither it nor the replica may be used */
+    bool is_leading;    /* as the engine has said last */
     bool takes;         /* what is appended now can be proposed */
     bool leads;         /* ops->lead was told so */
     uint64_t leader, term;
@@ -135,17 +135,18 @@ typedef struct Replica {
     VEC(ReplicaEntry) entries; /* from index `entries_from` on; those above index_applied count */
     uint64_t entries_from;
     uint64_t log_last; /* no entry above it lies in the log, unless it is void */
-    /* How many cuts each "void" note covers that is with the log, and how many no note yet. */
+    /* For each "void" note in flight, how many truncations it covers; and how many have no note
+     * yet. */
     VEC(uint32_t) voids;
     uint32_t voids_pending;
     struct {
         uint64_t first, count, term;
         LogPosition place, last;
-    } run; /* durable entries that the tail is not yet told of */
+    } run; /* durable entries that the tail does not know of yet */
 
     bool is_noted;               /* a start finds that there is a replica */
     ReplicaFacts noted, durable; /* the last note written; the last that is durable */
-    uint64_t written, returned;  /* records with the log; back from it */
+    uint64_t written, returned;  /* records handed to the log; of these, back from it */
     VEC(PendingSync) syncs;
     bool has_failed; /* the log refused some */
 
@@ -163,11 +164,11 @@ typedef struct Replica {
     uint64_t old_from;
 
     ReplicaFills fills;
-    Buf fill;                /* a state that came; ptr NULL: none */
+    Buf fill;                /* a snapshot that was received; ptr NULL: none */
     bool is_filled;          /* the state that it stands on may not be durable yet */
-    unsigned states_pending; /* so many replaced the tail, and are not durable */
+    unsigned states_pending; /* snapshots that have replaced the tail and are not durable */
     uint64_t state_index;    /* of the last one that was written: older notes do not stand for it */
-    MemberList given;        /* of the state that the engine was told of */
+    MemberList given;        /* of the snapshot that the engine was told of */
     VEC(Filling) filling;
 
     /* The message that is being received. */
@@ -199,18 +200,18 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
                      bool is_noted);
 void replica_free(Replica *replica);
 void replicas_free(List *list);
-/* Something is to be done for it in this turn's submit step. */
+/* Puts it on the list of replicas that run in this turn's submit step. */
 void replica_schedule(Replica *replica);
 /* It contradicts itself: it takes part in nothing until a fill has healed it. why: static. */
 void replica_damage(Replica *replica, const char *why);
-/* The same when it may have forgotten what the others count on: checkpoints say so. */
+/* The same when it may have forgotten a vote or an acknowledged entry. Checkpoints keep that. */
 void replica_forgot(Replica *replica, const char *why);
 /* A message to that replica could not go. */
 void replica_on_dropped(Replica *replica, uint64_t to);
-/* Each due replica: the engine hears, and what follows is written; what may be is applied. Returns
- * entries applied. */
+/* For each due replica: runs the engine, writes what it asks for and applies what is committed.
+ * Returns the number of entries applied. */
 uint64_t replicas_run(Journal *journal);
-/* The end of the submit step: messages go; time passes. */
+/* At the end of the submit step: sends the messages, and keeps the ticks going. */
 void replicas_end_turn(Journal *journal);
 /* The group leaves. */
 void replica_leave(JournalGroup *group);
@@ -222,7 +223,7 @@ static inline uint64_t replica_last_change(const Replica *replica) {
     size_t count = replica->tail.changes.len;
     return count ? replica->tail.changes.at[count - 1].index : 0;
 }
-/* What an entry is to the engine. */
+/* The engine's view of an entry. */
 ConsensusEntry replica_entry_said(const Record *record);
 /* As of the end of its tail; out is cleared first. */
 void replica_last_members(const Replica *replica, MemberList *out);
@@ -230,18 +231,19 @@ void replica_last_members(const Replica *replica, MemberList *out);
 void replica_members_at(const Replica *replica, uint64_t index, MemberList *out);
 
 /* replica_engine.c */
-/* Status of a call of the engine, after each: who leads may have changed, and the group may have
- * left. True: it went well, and the replica goes on. */
+/* Takes the status of every call of the engine. The leader may have changed, and the group may have
+ * left. True: the call succeeded, and the replica goes on. */
 bool replica_called(Replica *replica, Status status);
 void replica_look(Replica *replica);
-/* What was written since the last call: the engine hears of it before anything else. */
+/* Proposes to the engine what was written since the last call. It must precede any other call of
+ * the engine. */
 bool replica_propose(Replica *replica);
-/* What the engine says is written, and goes out. */
+/* Writes and sends what the engine asks for. */
 void replica_pump(Replica *replica);
 Status replica_open(Replica *replica);
 /* Entries before floor cannot be sent any more, unless a start needs them. */
 void replica_forget(Replica *replica, LogPosition floor);
-/* Before all else that the log has of it. */
+/* Writes the replica's first note, before any other record of it. */
 void replica_note_creation(Replica *replica);
 
 /* replica_entries.c */
@@ -251,7 +253,7 @@ static inline bool replica_takes(const Replica *replica) {
     return replica->takes && replica->leads && !replica->has_failed;
 }
 void replica_write_note(Replica *replica, const ReplicaNote *note);
-/* What the log has behind the tail is void. */
+/* Writes a note that the log's entries behind the tail are void. */
 void replica_write_void(Replica *replica);
 void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Record *record,
                          Slice raw, Proposal *proposal);
@@ -259,7 +261,7 @@ void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Re
 void replica_cut(Replica *replica, uint64_t index);
 /* The same in recovery: the note was read. */
 void replica_drop_entries(Replica *replica, uint64_t index);
-/* A record of it is back from the log. */
+/* The log has written or refused one of its records. */
 void replica_on_written(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
                         const ProposalContext *context, Status why);
 /* The open batch of the log is closed: its bytes stay where they are. */
@@ -271,7 +273,7 @@ uint64_t replica_apply(Replica *replica, uint64_t max);
 bool replica_is_in_steps(const Replica *replica);
 /* Notes of the group that waited: applied, or refused. */
 void replica_end_late_notes(Replica *replica, Status why);
-/* The lead is lost: who waits for entries hears it. */
+/* The lead is lost: refuses all proposals in flight. */
 void replica_refuse_all(Replica *replica, Status why);
 void replica_let_go(Replica *replica, uint64_t index);
 EntryPlace *replica_place_of(const Replica *replica, uint64_t index);
@@ -283,26 +285,26 @@ void replica_fetch(Replica *replica, uint64_t index, ReplicaFetch **slot,
                    void (*done)(Replica *replica, Status status));
 void replica_drop_fetch(ReplicaFetch **slot);
 
-/* A record of an entry that lies in the log already. */
+/* Writes a record that is encoded already. */
 void replica_write_raw(Replica *replica, Slice raw);
 
 /* replica_notice.c */
-/* Leader: more is committed. They go at once. */
+/* Leader: sends the new commit to the followers at once. */
 void replica_send_notices(const Replica *replica);
 /* Before the engine gets message: raises its commit as far as notices allow. */
 void replica_take_notice(Replica *replica, ConsensusMessage *message);
 
 /* replica_reappend.c */
-/* Now and then: whether it is due. */
+/* Now and then: begins to re-append the tail if it holds the log's floor back. */
 void replica_consider_reappend(Replica *replica);
-/* With each tick: the next part. */
+/* With each tick: re-appends the next part. */
 void replica_continue_reappend(Replica *replica);
-/* A copy is durable. */
+/* A re-appended entry is durable. */
 void replica_on_reappended(Replica *replica, const Record *record, LogPosition place);
 
 /* replica_send.c */
 uint64_t replica_sendable(Replica *replica, uint64_t first, uint64_t last);
-/* What was to be sent was read: the engine may ask again. False: the replica is damaged. */
+/* The records to be sent are read, so the engine may ask again. False: the replica is damaged. */
 bool replica_end_fetch(Replica *replica);
 void replica_send(Replica *replica, const ConsensusMessage *message);
 /* A message that is not the engine's (replica_fill.h); message.to 0: to all other members. Keeps a
@@ -312,7 +314,7 @@ void replica_send_aside(Replica *replica, int type, ConsensusMessage message, Sh
 Shared *replica_encode(const Replica *replica, const Record *draft);
 /* After the open batch was handed over. */
 void replicas_send(Journal *journal);
-/* Those with entries when some were cut: others stand in their places. */
+/* Drops the messages that wait to be sent; after a truncation, those with entries. */
 void replica_forget_messages(Replica *replica, bool with_entries_only);
 void replica_outbox_free(Journal *journal);
 
@@ -320,22 +322,23 @@ void replica_outbox_free(Journal *journal);
 bool replica_can_give(const Replica *replica);
 /* The group's state as one record; NULL: it needs a fill (replica_fill.h). */
 Shared *replica_make_fill(Replica *replica);
-/* One was sent; with each tick, until it is 0: this one should have it by now. */
+/* A snapshot was sent to that replica. replica_next_filled, called each tick until it returns 0,
+ * names those that should have theirs by now. */
 void replica_note_filling(Replica *replica, uint64_t to);
 uint64_t replica_next_filled(Replica *replica);
-/* A state came, or a part of it. False: it is not understood, or not now. */
+/* Keeps a snapshot that came, or a part of one. False: it is not understood, or must wait. */
 bool replica_keep_fill(Replica *replica, Slice raw);
 void replica_drop_fill(Replica *replica);
-/* bytes take the place of all that was there; the tail is the caller's. As GroupOps.take. */
+/* Replaces the group's state with bytes, as GroupOps.take. The caller resets the tail. */
 Status replica_take_state(Replica *replica, const ConsensusState *state, Slice bytes);
-/* The same with the state that was kept, and the log says so. */
+/* The same with the snapshot of replica_keep_fill, and writes it to the log. */
 void replica_install(Replica *replica, const ConsensusState *state);
-/* Where entries begin: the note, behind the state unless bytes.ptr is NULL. */
+/* Writes the snapshot (unless bytes.ptr is NULL), then the note that says where entries begin. */
 void replica_write_state(Replica *replica, ReplicaFacts facts, Slice bytes);
 /* Whether it has that committed entry, in its state or in its log. */
 bool replica_has_entry(const Replica *replica, uint64_t index, uint64_t term);
 
-/* What replicas write for themselves; else it is the group's. */
+/* Whether the replica handles this record; else it is a note of the group. */
 static inline bool replica_owns(const Record *record) {
     return record->term || record->type == RECORD_REPLICA || record->type == RECORD_FILL;
 }
@@ -366,11 +369,11 @@ bool replica_skips(JournalGroup *group, const Record *record, LogPosition place)
  * the checkpoint's floor, where only others may need it. */
 bool replica_replay(Journal *journal, JournalGroup *group, const Record *record, LogPosition place,
                     bool is_covered);
-/* What a checkpoint says of replicated groups: RECORD_REPLICA notes, one behind the other. */
+/* Appends the replica's part of a checkpoint: RECORD_REPLICA notes, one behind the other. */
 void replica_save(Replica *replica, uint64_t index, Buf *out);
 /* ERR_CORRUPT, ERR_VERSION. */
 Status replicas_load(JournalStore *store, const JournalRecovery *recovery, Slice notes);
 /* The lowest place of an entry that the state as of index lacks; 0: none. */
 LogPosition replica_floor(Replica *replica, uint64_t index);
-/* All was read. has_damage: something that was acknowledged could not be. */
+/* Recovery has read everything. has_damage: some acknowledged bytes were unreadable. */
 void replicas_check(Journal *journal, bool has_damage);

@@ -25,8 +25,8 @@ ReplicaDamage journal_damage(const JournalGroup *group);
 void journal_each_damaged(Journal *journal, void (*visit)(void *cookie, uint32_t group),
                           void *cookie);
 
-/* The last entry of a replica's log. Who has the later one has more of what was acknowledged. 0
- * while it is partly filled. */
+/* The last entry of a replica's log. The replica with the later one has more of what was
+ * acknowledged. 0 while the replica is partly filled. */
 typedef struct LastEntry {
     uint64_t term, index;
 } LastEntry;

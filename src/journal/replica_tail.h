@@ -1,16 +1,16 @@
-/* ReplicaTail: which entries of a replicated group are in the log, with their terms and places:
- * from the first that a start would read to the last that was written. What a late replica can
- * still be sent, and what the engine asks of (ConsensusOps).
+/* ReplicaTail: the Raft log of one replica, as an index into the shared log: the terms and
+ * positions of its entries, from the first that a start would read to the last that was written. It
+ * answers the engine (ConsensusOps), and says what a late follower can still be sent.
  *
- * Nothing is cut off the shared log, so the same index may lie there several times. A start gives
- * all entries and notes of the group in the order of the log, and the tail says what counts:
- * - the next index is added;
- * - one that is known changes nothing: the tail was appended again (replica_tail_reappended);
- * - one further on is left aside: those between may come again behind it;
- * - "void from i" drops what is there, and aside, from i on.
- * What is aside and was not reached in the end says that an entry is lost.
+ * The shared log is never truncated, so the same index may lie there several times. Recovery feeds
+ * all entries and notes of the group in the order of the log, and the tail decides what counts:
+ * - it adds the next index;
+ * - a known index changes nothing: the tail was re-appended (replica_tail_reappended);
+ * - it sets a later index aside: those between may be re-appended behind it;
+ * - a note "void from i" drops all entries from i on, those set aside too.
+ * An entry that is still aside in the end proves that another one is lost.
  *
- * A span stands for the entries of one term that lie near each other, with other groups' records
+ * A span stands for entries of one term that lie near each other, with other groups' records
  * between them: 24 bytes for each batch in which the group had some. */
 #pragma once
 
@@ -56,21 +56,23 @@ uint64_t replica_tail_term(const ReplicaTail *tail, uint64_t index);
 
 /* ---- at a start ---- */
 
-/* An entry, as read. Those that replica_tail_begin's state has, or replaced, are passed over. */
+/* Adds an entry that recovery has read. Skips those that the state of replica_tail_begin has or has
+ * replaced. */
 void replica_tail_read(ReplicaTail *tail, uint64_t index, const ConsensusEntry *entry,
                        LogPosition place);
 /* A note: all from index on is void. */
 void replica_tail_cut(ReplicaTail *tail, uint64_t index);
-/* All was read. False: entries of the group, or notes, are lost; commit: of its last note. */
+/* After the last record. False: entries or notes of the group are lost. commit: of its last
+ * note. */
 bool replica_tail_is_whole(const ReplicaTail *tail, uint64_t commit);
 
 /* ---- later ---- */
 
 /* The next entry was written, and is not durable yet. */
 void replica_tail_append(ReplicaTail *tail, const ConsensusEntry *entry);
-/* A note was written that all from index on is void; or that there is a state as of (index, term)
- * instead of all entries. Until it is durable (replica_tail_noted) a start may find neither the
- * note nor what follows it, so the floor stays below what was cut. */
+/* The replica has written a note: that all entries from index on are void, or that a snapshot as of
+ * (index, term) replaces them all. Until the note is durable (replica_tail_noted) a start may find
+ * neither it nor what follows it, so the floor stays below the truncated entries. */
 void replica_tail_overwrite(ReplicaTail *tail, uint64_t index);
 void replica_tail_replace(ReplicaTail *tail, uint64_t index, uint64_t term);
 /* The oldest such note is durable. */
@@ -80,9 +82,9 @@ void replica_tail_noted(ReplicaTail *tail);
 void replica_tail_place(ReplicaTail *tail, uint64_t first, uint64_t count, uint64_t term,
                         LogPosition place);
 
-/* From where on to read for index: its record lies there or behind, among those of other groups,
- * and of this one that are older or were cut; index and term say which it is. 0: it is not durable.
- */
+/* The position from which to search the log for index. Records of other groups, and older or
+ * truncated ones of this group, may come first; index and term identify it. 0: it is not
+ * durable. */
 LogPosition replica_tail_find(const ReplicaTail *tail, uint64_t index);
 /* A state as of index needs the log from here on: the lowest place of an entry above it. 0: there
  * is none that is durable, and the log's head at that moment will do. */
@@ -90,8 +92,8 @@ LogPosition replica_tail_floor(const ReplicaTail *tail, uint64_t index);
 /* The log begins at floor now: entries before it are forgotten, those above `applied` never. */
 void replica_tail_forget(ReplicaTail *tail, LogPosition floor, uint64_t applied);
 
-/* The tail holds the floor back, and is appended again: its entries from some index to the last, in
- * order, a part at a time. Each that is durable is told. True: that was the last one, and the new
- * places count, all at once. What is appended or cut meanwhile makes the copies worthless: begin
- * again. */
+/* The replica re-appends its tail, from some index to the last, in order and a part at a time, so
+ * that the log's floor can rise. It calls this for each entry that is durable. True: that was the
+ * last one, and all new positions count from now on. After an append or a truncation meanwhile the
+ * replica must begin again. */
 bool replica_tail_reappended(ReplicaTail *tail, uint64_t index, uint64_t term, LogPosition place);

@@ -23,9 +23,9 @@ typedef struct ScrubStatus {
     uint64_t offset;                 /* in it */
 } ScrubStatus;
 
-/* Set-up, before journal_store_start: told of each damage of a run or a segment, once a pass, on
- * all[0]; told asks for checkpoints when streams know of it. Borrowed, the content too: take a
- * reference. */
+/* Set-up, before journal_store_start. The scrubber calls told on all[0] for each damage in an index
+ * file or a segment, once a pass. told asks for checkpoints when the streams know of the damage. It
+ * borrows damage and its content, and takes a reference to keep that. */
 void journal_on_damage(JournalStore *store, void (*told)(void *cookie, const ScrubDamage *damage),
                        void *cookie);
 

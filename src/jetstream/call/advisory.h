@@ -1,4 +1,4 @@
-/* Advisories: what JetStream tells on $JS.EVENT.> to whoever listens there. */
+/* Advisories: the events that JetStream publishes on $JS.EVENT.> when somebody subscribes. */
 #pragma once
 
 #include "jetstream/call/call.h"
@@ -12,5 +12,5 @@ void api_advise_stream(JetStream *js, Account *account, Slice stream, Slice acti
 
 /* Appends the JSON object of whoever made the call. */
 void api_write_client(const ApiCall *call, Buf *out);
-/* Tells the call and its answer. */
+/* Publishes the audit advisory of a call and its answer. */
 void api_audit(ApiCall *call, Slice response);

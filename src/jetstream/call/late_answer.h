@@ -1,6 +1,6 @@
-/* LateAnswer: says that something was refused which may stand on the disk all the same, since its
- * write failed half way (ERR_UNSURE). It is sent as soon as no start can find it there any more;
- * never, when the server ends before: then nobody knows. */
+/* LateAnswer: the refusal of an entry whose write failed half way (ERR_UNSURE), so that it may be
+ * on the disk all the same. The server sends it as soon as no start can find the entry any more. If
+ * the server ends before, the client gets no answer. */
 #pragma once
 
 #include "jetstream/call/jetstream_root.h"

@@ -4,7 +4,7 @@
 
 #include "jetstream/call/jetstream_root.h"
 
-/* On the catalog's worker: a stream with that config has come, or goes. */
+/* On the catalog's worker: a stream with that config was added, or is removed. */
 void alternates_note(Catalog *catalog, Slice account, const StreamConfig *config, bool is_there);
 
 /* The JSON list, in the turn's arena; empty when there is no mirror, or no cluster. */

@@ -3,9 +3,11 @@
 
 #include "jetstream/call/call.h"
 
-/* On the worker that its endpoint names: runs it, when what it asks about is settled. */
+/* On the worker that its endpoint names: runs the call, after the entries in flight that concern
+ * it. */
 void api_run(ApiCall *call);
 /* Continues on another worker: api_run is called there. */
 void api_move(ApiCall *call, Worker *to);
-/* Takes call, which has done nothing here, as this server no longer leads: it runs again. */
+/* Takes call and routes it again: this server has lost the lead before the call changed
+ * anything. */
 void api_retry(ApiCall *call);

@@ -14,10 +14,10 @@
 #include "jetstream/lifecycle/stream.h"
 
 typedef struct CatalogCluster CatalogCluster;
-/* What catalogs say to each other; on the wire. */
+/* The messages between the catalogs of servers; on the wire. */
 typedef enum CatalogWord {
-    CATALOG_REPORT = 1, /* what a server says of itself each second */
-    CATALOG_INVITE = 2, /* to promise itself to a cluster */
+    CATALOG_REPORT = 1, /* a server's status, each second */
+    CATALOG_INVITE = 2, /* asks a server to promise itself to a cluster */
     CATALOG_ASK = 3,    /* far_ask.h, survey.h */
     CATALOG_ANSWER = 4,
     CATALOG_LEADS = 5,    /* which streams a server leads */
@@ -32,7 +32,7 @@ typedef struct Reserves {
     int64_t memory, file;
 } Reserves;
 
-/* Of its account: each replica counts. */
+/* What a stream reserves of its account's limit: each replica counts. */
 static inline int64_t reserved_by_replicas(const StreamConfig *config) {
     int64_t bytes = (int64_t)stream_config_reserves(config);
     if (config->num_replicas > 1 && __builtin_mul_overflow(bytes, config->num_replicas, &bytes))
@@ -59,7 +59,7 @@ typedef struct Asset {
     int64_t created_ns;
     StreamConfig *config; /* the catalog's own copy */
     Assignment assignment;
-    /* While that changes (reassign.h). */
+    /* While the assignment changes (reassign.h). */
     StreamConfig *origin;           /* the config that a cancel goes back to; may be NULL */
     Link unsettled;                 /* in catalog->unsettled */
     uint64_t proposed_ns;           /* its next assignment is on its way since then; 0: none */
@@ -75,7 +75,7 @@ static inline Slice asset_account(const Asset *asset) {
     return slice_from(asset->key, asset->account_len);
 }
 
-/* Of this server's replica of the meta group (meta_members.h). */
+/* The state of this server's replica of the meta group (meta_members.h). */
 typedef struct MetaSeat {
     uint64_t request; /* not 0: it asks for a new one */
     bool is_removed;
@@ -117,7 +117,7 @@ struct Catalog {
     uint64_t quorum_look_ns; /* leader_advisory.c */
 };
 
-/* An entry on its way, and what it will take from the limits when it is accepted. */
+/* An entry in flight, and what it will take from the limits when it is accepted. */
 typedef struct Proposal {
     Link link;
     ApiCall *call; /* may be NULL */
@@ -141,21 +141,21 @@ Stream *catalog_make_stream(Catalog *catalog, const Asset *asset);
 Stream *catalog_stream_of(const Catalog *catalog, uint32_t group);
 
 /* catalog_change.c */
-/* Takes call, which may be NULL. It is for catalog_append. */
+/* Makes a proposal for catalog_append. Takes call, which may be NULL. */
 Proposal *catalog_new_proposal(Catalog *catalog, ApiCall *call);
 /* old, before: NULL for a new stream. */
 void proposal_reserve(Proposal *proposal, const StreamConfig *config, const StreamConfig *old);
 void proposal_place(Proposal *proposal, const Assignment *next, const Assignment *before);
 void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
                     Slice payload);
-/* Of a new stream: now, unless `holdwater move` brings the time along in the metadata. Sources know
- * their origin by it, and would copy everything again from one with another. */
+/* The creation time of a new stream: now, unless `holdwater move` passes the old time in the
+ * metadata. Sources recognise their origin by it, and would else copy everything again. */
 int64_t catalog_creation_time(const StreamConfig *config);
 /* Whether the account's limits and the server's allow config (old: what it replaces, or NULL). */
 ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
                               const StreamConfig *old);
-/* Takes call and answers with error, unless entries or servers that are on their way can make a
- * difference: then it runs again later. */
+/* Takes call and answers with error. If entries in flight or servers that are joining may change
+ * the outcome, it runs the call again later instead. */
 void catalog_refuse(ApiCall *call, ApiError error);
 /* Whether call (NULL: no) deletes all streams of the account and has more to do after this one. */
 bool catalog_purge_goes_on(const Asset *asset, const ApiCall *call);
@@ -172,25 +172,25 @@ void catalog_apply_hidden(Catalog *catalog, Slice key, const AssetFacts *facts,
 void catalog_apply_reveal(Catalog *catalog, Slice key, const AssetFacts *facts, ApiCall *call);
 /* False: there is no hidden stream of that group. */
 bool catalog_apply_drop_hidden(Catalog *catalog, uint32_t group, ApiCall *call);
-/* At the start: what a crash left half restored goes. */
+/* At the start: deletes the streams that a crash left half restored. */
 void catalog_forget_hidden(Catalog *catalog);
-/* This server leads the catalog now: archives are read where it is led, so those that another one
- * was reading come to nothing. */
+/* This server leads the catalog now. Only the leader reads archives, so the restores of its
+ * predecessor fail. */
 void catalog_end_restores(Catalog *catalog);
 void catalog_hidden_done(Catalog *catalog);
 
 /* catalog_cluster.c */
-/* The server has others: it tells them of itself, and makes a meta group with them. */
+/* The server has peers: it begins to report to them, and founds or joins a meta group. */
 void catalog_join_cluster(Catalog *catalog);
 void catalog_leave_cluster(Catalog *catalog);
-/* It is about to have a meta group with others: what was decided alone now would keep it from that.
- */
+/* The server is about to found or join a meta group. It must decide nothing alone now, or it could
+ * not join. */
 bool catalog_is_founding(const Catalog *catalog);
-/* A server of that name reports, whatever its store. */
+/* Whether a server of that name sends reports, whatever its store. */
 bool catalog_hears(const Catalog *catalog, Slice name);
-/* Of a member: a server is about to join, or has yet to report since this one started. */
+/* For a member: whether a server is about to join, or has not reported since this one started. */
 bool catalog_expects_servers(const Catalog *catalog);
-/* Members have come: all workers know them before anything that is told them from now on. */
+/* Sends new members to all workers, ahead of any later broadcast. */
 void catalog_tell_servers(Catalog *catalog);
 /* Part of the saved state. */
 void catalog_save_promise(const Catalog *catalog, Buf *out);
@@ -206,10 +206,10 @@ void catalog_apply_promise(Catalog *catalog, const Record *record);
 void catalog_share_usage(Catalog *catalog);
 void catalog_on_usage(Catalog *catalog, Slice server, Slice body);
 
-/* catalog_take.c. Of another server's state, which takes the place of this one's. Takes config. */
+/* catalog_take.c. Takes over one asset of the leader's snapshot. Takes config. */
 MUST_CHECK Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
                                      StreamConfig *config);
-/* Those whose group is not in kept were deleted. */
+/* Deletes the assets whose group is not in kept. */
 void catalog_remove_others(Catalog *catalog, const Map64 *kept);
 
 /* catalog_place.c. In a cluster: where the replicas of a new stream go. */
@@ -234,16 +234,16 @@ ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server);
 /* Each server of the asset can reserve so many bytes more. */
 bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes);
 void catalog_free_loads(Catalog *catalog);
-/* After it came (1) or before it goes (-1). */
+/* Adds (1) or subtracts (-1) the asset's replicas to or from the loads of their servers. */
 void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change);
 
-/* catalog_lead.c. Somebody is known to lead it. */
+/* catalog_lead.c. Whether the stream has a known leader. */
 bool catalog_is_led(const Catalog *catalog, const Asset *asset);
-/* Set-up: the homes of streams tell of them. */
+/* Set-up: from now on the homes of streams report when they gain or lose the lead. */
 void catalog_watch_leads(const Catalog *catalog);
 /* Another server says which streams it leads. */
 void catalog_on_leads(Catalog *catalog, Slice body);
-/* server has just come: those that this one leads. */
+/* Sends a server that has just come the list of streams that this one leads. */
 void catalog_tell_own_leads(const Catalog *catalog, Slice server);
 
 /* catalog_far.c. This server has a replica of it. */
@@ -253,31 +253,31 @@ uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset);
 /* The server that leads it; NULL: this one. */
 const FarServer *catalog_far_of(const Catalog *catalog, const Asset *asset);
 bool catalog_is_online(const Catalog *catalog, uint32_t server);
-/* Whether changes are decided here. */
+/* Whether this server decides changes: it is alone, or the meta leader. */
 bool catalog_is_leading(const Catalog *catalog);
 /* The server of that number leads the catalog now; 0 = nobody is known to. */
 void catalog_on_leader(Catalog *catalog, uint32_t number);
 void catalog_on_held_timer(Timer *timer);
 /* Nobody is answered any more. */
 void catalog_drop_held(Catalog *catalog);
-/* Takes call, which the entry that was applied last has done: whoever leads the stream answers. */
+/* Takes call, whose entry was just applied, and has the stream's leader answer it. */
 void catalog_let_answer(Catalog *catalog, ApiCall *call);
-/* Takes call: it runs again when somebody leads. */
+/* Takes call, and runs it again when there is a leader. */
 void catalog_hold(Catalog *catalog, ApiCall *call);
 /* A meta leader may be deposed without knowing it, so it says "stream not found" only after a
  * quorum has confirmed its lead. True: the call names a stream that is missing, and waits for that.
  */
 bool catalog_confirm_absence(Catalog *catalog, ApiCall *call);
-/* True: took call, which failed with error for want of servers that are expected. It runs again
- * with each report, and fails as it did when it has waited for four seconds. */
+/* True: it has taken call, which failed with error for lack of servers that are expected. It runs
+ * the call again with each report, and answers with error after four seconds. */
 bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error);
-/* A member has reported. */
+/* A member has reported: runs the calls that wait for servers. */
 void catalog_place_again(Catalog *catalog);
-/* Somebody leads that stream. */
+/* The stream has a leader now: runs the calls that wait for one. */
 void catalog_release(Catalog *catalog, const Asset *asset);
 
 /* catalog_accounts.c */
-/* Into the maps and out of them. */
+/* Adds an asset to the catalog's maps, and removes it. */
 void catalog_insert(Catalog *catalog, Asset *asset);
 void catalog_erase(Catalog *catalog, Asset *asset);
 /* At the start: its stream is ready. */
@@ -296,13 +296,13 @@ typedef struct AssetPage {
     Asset **assets; /* in the arena */
     size_t count, total, offset;
 } AssetPage;
-/* Up to max from page->offset on (made total when it is beyond) of those of an account whose
- * subjects overlap filter (empty = all). O(page), or of all that overlap. */
+/* Lists up to max assets of an account whose subjects overlap filter (empty = all), from
+ * page->offset on. An offset beyond the end becomes total. O(page), or with a filter O(matches). */
 void catalog_page(const Catalog *catalog, const Account *account, Slice filter, size_t max,
                   Arena *arena, AssetPage *page);
 
-/* True: took call, which cannot be done as things are, yet something of that account is on its way:
- * it runs again when that is there. Once, so that others who go on cannot keep it waiting. */
+/* True: it has taken call, which would fail now, and runs it again when the account's entries in
+ * flight are applied. A call waits only once, so later entries cannot starve it. */
 bool catalog_wait(Catalog *catalog, size_t account, ApiCall *call);
 /* Takes call: it runs when the entry of that index, which another server has seen, is applied. */
 void catalog_defer_until(Catalog *catalog, ApiCall *call, uint64_t index);
@@ -315,14 +315,15 @@ void catalog_settle_done(Catalog *catalog);
 void catalog_tell_added(Catalog *catalog, const Asset *asset, ApiCall *call);
 void catalog_tell_removed(Catalog *catalog, const Asset *asset, ApiCall *call);
 void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call);
-/* Takes config and call: asks the home whether the stream's consumers fit config's limits. It
- * answers, or the call comes back as API_CHECKED. */
+/* Takes config and call. Asks the stream's home whether its consumers fit config's limits. The home
+ * answers with an error, or sends the call back as API_CHECKED. */
 void catalog_ask_home(Catalog *catalog, const Asset *asset, StreamConfig *config, ApiCall *call);
-/* A hidden stream: is to be made, is whole and has its name, is to go (code: why; 0 = no word). */
+/* A hidden stream is created; is complete and gets its name; is dropped (code: the API error, 0 =
+ * none). */
 void catalog_tell_hidden(Catalog *catalog, const Asset *asset, ApiCall *call);
 void catalog_tell_revealed(Catalog *catalog, const Asset *asset, ApiCall *call);
 void catalog_tell_dropped(Catalog *catalog, const Asset *asset, unsigned code, ApiCall *call);
-/* Another server leads the stream, or nobody. */
+/* The stream's leader is another server now, or it has none. */
 void catalog_tell_led(Catalog *catalog, const Asset *asset);
-/* The stream was there already: only the answer to a create. */
+/* A create has found the stream as it asks for: its home only answers. */
 void catalog_tell_shown(Catalog *catalog, const Asset *asset, ApiCall *call);

@@ -1,5 +1,5 @@
-/* FarAsk: a question to the catalogs of other servers, for what only these servers know. Who does
- * not answer in time is left out. On the catalog's worker. */
+/* FarAsk: a question to the catalogs of other servers, for what only these servers know. A server
+ * that does not answer in time is left out. On the catalog's worker. */
 #pragma once
 
 #include "base/list.h"
@@ -25,5 +25,5 @@ void far_ask_start(FarAsk *ask, Catalog *catalog, const FarServer *const *server
 uint64_t far_ask_await(FarAsk *ask, Catalog *catalog, size_t count, uint64_t wait_ns);
 /* Another server has answered. */
 void far_ask_on_answer(Catalog *catalog, uint64_t id, Slice answer);
-/* Nobody is answered any more: ends all. */
+/* The server stops: ends all questions. */
 void far_asks_drop(Catalog *catalog);

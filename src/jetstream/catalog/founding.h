@@ -1,8 +1,10 @@
-/* Founding: when servers that share a cluster's name make a meta group of their own, and who is in
- * it. A server promises itself to one cluster at a time, durably, before it says so to anybody;
- * whoever has promised asks the others that are named in it. The meta group begins when more than
- * half of the configured servers have promised, so no two begin side by side. A server whose
- * cluster cannot begin any more is free again. Who comes later joins. Pure: no clock, no I/O. */
+/* Founding: the bootstrap of a meta group. It decides when servers with the same cluster name found
+ * one, and who its members are. Pure: no clock, no I/O.
+ *
+ * A server promises itself to one cluster at a time, and syncs the promise before it announces it.
+ * It then invites the other founders. The meta group begins when more than half of the configured
+ * servers have promised, so two cannot begin side by side. A server whose cluster can no longer
+ * begin is free again. Later servers join. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,7 +13,7 @@
 
 #include "base/slice.h"
 
-/* What a server says of its place in a cluster. */
+/* What a server reports for the bootstrap. */
 typedef struct FoundingServer {
     Slice name;
     uint64_t store;      /* its store directory's id: another one under the same name is another
@@ -29,9 +31,10 @@ typedef enum FoundingStep {
     FOUNDING_TWO_STORES /* several servers have streams of their own */
 } FoundingStep;
 
-/* What own, which has no cluster, does when it hears of others. is_settled: it has waited for
- * servers that it was told of and that did not come. out_members: room for count + 1 indexes, count
- * stands for own; the founder first. With streams the founder is alone: others join it. */
+/* Decides the next step of own, which has no cluster yet. is_settled: it has waited long enough for
+ * gossiped servers that did not come. out_members has room for count + 1 indexes, and gets the
+ * founder first; the index count stands for own. A founder that has streams founds alone, and the
+ * others join. */
 FoundingStep founding_decide(const FoundingServer *own, const FoundingServer *others, size_t count,
                              bool is_settled, size_t *out_members, size_t *out_count);
 

@@ -16,7 +16,7 @@ typedef struct Leads {
     Map64 all; /* group -> Lead */
 } Leads;
 
-/* What is older than what is known changes nothing: false. */
+/* Records a leader. False: a newer term is known, and nothing has changed. */
 bool leads_note(Leads *leads, uint32_t group, uint32_t server, uint64_t term);
 /* 0: nobody is known to lead. */
 uint32_t leads_server(const Leads *leads, uint32_t group);

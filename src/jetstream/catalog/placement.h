@@ -10,7 +10,7 @@
 #include "base/slice.h"
 #include "base/status.h"
 
-/* What a server says of itself. */
+/* A server, as its last report describes it. */
 typedef struct PlacementServer {
     Slice name, cluster;
     const Slice *tags;

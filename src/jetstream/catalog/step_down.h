@@ -1,11 +1,11 @@
-/* StepDown: a group's leader here gives the lead to another replica. Meanwhile its entries wait;
- * they go on here when nobody took it. */
+/* StepDown: a leader on this server transfers its lead to another replica. The group's entries wait
+ * meanwhile, and go on here if the transfer fails. */
 #pragma once
 
 #include "jetstream/call/jetstream_root.h"
 
 /* preferred: the server that shall lead, or 0. ERR_NOT_FOUND: no other replica is there. ERR_BUSY:
- * something else holds the group: ask again. */
+ * something else has paused the group: ask again. */
 MUST_CHECK Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred);
 
 /* The server leaves, or is unfit: steps down from the next groups that this worker leads and

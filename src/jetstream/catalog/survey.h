@@ -1,5 +1,5 @@
-/* Survey: what only the homes of streams know, collected for one answer: from all workers of this
- * server, then from the others of the cluster. */
+/* Survey: collects stream infos or usage for one answer, from the homes of streams: first from all
+ * workers of this server, then from the other servers. */
 #pragma once
 
 #include "jetstream/catalog/far_ask.h"
@@ -37,5 +37,5 @@ typedef struct Survey {
 Survey *survey_new(ApiCall *call, SurveyKind kind, size_t item_count);
 void survey_start(Survey *survey);
 
-/* Another server asks; it is told. */
+/* Answers the question of another server. */
 void survey_on_question(Catalog *catalog, Slice server, Slice question);

@@ -1,4 +1,4 @@
-/* ChunkEntry: a RECORD_BLOB that is packed (RECORD_BLOB_PACKED): its payload is one LZ4 block of
+/* BlobEntry: a RECORD_BLOB that is packed (RECORD_BLOB_PACKED): its payload is one LZ4 block of
  * what was published, its headers say how long that is and what it sums up to (record.h). The id
  * stays that of the plain bytes. Made when a blob is moved for a stream with compression; whoever
  * reads a blob gets plain bytes, whichever stream brought it. */

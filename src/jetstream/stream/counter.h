@@ -1,4 +1,4 @@
-/* AtomicCount: what one subject of a counter stream (allow_msg_counter) adds up to. Its state is
+/* Counter: what one subject of a counter stream (allow_msg_counter) adds up to. Its state is
  * its subject's last message: payload
  * {"val":"<total>"}, and, when part of it came from other streams, the header Nats-Counter-Sources:
  * {"<origin stream>":{"<origin subject>":"<what it had there>"}}. */

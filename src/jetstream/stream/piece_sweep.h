@@ -1,5 +1,5 @@
-/* PieceSweep: gives back what uploads left that broke off. Clients of object stores publish the
- * pieces of an object first ($O.<bucket>.C.<nuid>) and then the message that names them
+/* PieceSweep: removes the chunks of object uploads that broke off. Clients of object stores publish
+ * the pieces of an object first ($O.<bucket>.C.<nuid>) and then the message that names them
  * ($O.<bucket>.M.<name>). Pieces that none names go when the newest of them is upload_timeout old:
  * nobody is at work on them any more.
  *

@@ -1,5 +1,5 @@
-/* PurgeWalk: takes away what a purge names, in steps that hold up nobody. What it names is settled
- * by the state when it begins: until it is over, nothing new comes into the stream. */
+/* PurgeWalk: removes the messages of a purge, in short steps. The state at its beginning decides
+ * which they are: the stream stores nothing new until the purge is over. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,5 +1,5 @@
-/* Remains: the index of very many messages that all went at once. The stream has a new one, or is
- * gone itself, and a chore gives back what the messages took in the log or on the heap. */
+/* Remains: the old index of a stream after very many messages were removed at once. The stream has
+ * a new index, or is deleted. A chore frees what the messages took in the log or on the heap. */
 #pragma once
 
 #include <stdint.h>

@@ -1,4 +1,4 @@
-/* What lifecycle/ makes a stream's life of, as far as it is the business of stream/. */
+/* The functions of stream/ that lifecycle/ calls to start, change, save and free a stream. */
 #pragma once
 
 #include "jetstream/stream/stream_propose.h"

@@ -1,5 +1,5 @@
-/* The ordered view of a stream's subjects, made for whoever lists keys and dropped when nobody has
- * listed for a while. Building goes over many turns. */
+/* The ordered view of a stream's subjects. The first listing of keys builds it, over many turns;
+ * the stream drops it when nobody has listed for a while. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

@@ -1,10 +1,10 @@
-/* UpdateLine: who competes for a subject with one update after the other. Each waits in line for
- * the answer to its last one, be it an ack or a refusal, so that its next one can be the winner:
- * one is answered at a time, and has some milliseconds to come back. Otherwise whoever is nearest
- * to the stream would win nearly every race.
+/* UpdateLine: a fair queue of the clients that compete for a subject with compare-and-swap. The
+ * stream holds back the answer to each one's last update, ack or refusal, and answers one client at
+ * a time, which then has some milliseconds to send its next update. Otherwise the client nearest to
+ * the stream would win nearly every race.
  *
- * A line begins with the second race for a subject in a short time; it is over when somebody does
- * not come back: all who wait are answered then. */
+ * A line begins with the second race for a subject in a short time. It ends when a client does not
+ * come back: the stream then answers all that wait. */
 #pragma once
 
 #include "base/list.h"
@@ -27,13 +27,13 @@ static inline UpdateLine *update_line_find(const UpdateLines *lines, uint64_t ke
 }
 /* Owned by lines. */
 UpdateLine *update_line_new(UpdateLines *lines, uint64_t key);
-/* Somebody has the turn, or is answered soon, so that others may wait. */
+/* A client has the turn, or is answered soon, so that others may wait. */
 bool update_line_is_moving(const UpdateLine *line);
 void update_line_join(UpdateLine *line, Link *who);
-/* An update was stored, and whom it concerns has joined: the next one has its turn. */
+/* An update was stored, and its competitors have joined: gives the next client its turn. */
 void update_line_next(UpdateLine *line);
 /* An update is on its way: the turn was used. */
 void update_line_on_update(UpdateLine *line);
-/* All who wait are answered. */
+/* Answers all that wait. */
 void update_line_end(UpdateLine *line);
 void update_lines_done(UpdateLines *lines);

@@ -1,10 +1,10 @@
 /* UpdateRace: updates that expect a last sequence, of their subject or the stream, while another
- * one is on its way to the log that will change it. They can only lose: instead of being written
- * and then refused, they wait for that one's entry and are refused with it. So all who compete
- * learn of the new value at the same moment, and the next race is open.
+ * update is in flight that will change it. They can only lose. The stream does not write them, and
+ * refuses them when it applies the winner. So all competitors learn of the new value at the same
+ * moment.
  *
- * An update counts as certain only if nothing that is in flight can keep it from being stored; who
- * competes with any other is appended, and decided in the order of the log. */
+ * An update is a certain winner only if nothing in flight can keep it from being stored. The
+ * competitors of any other update are appended, and decided in the order of the log. */
 #pragma once
 
 #include "jetstream/stream/pub_headers.h"
@@ -12,7 +12,7 @@
 
 typedef struct UpdateRace UpdateRace;
 
-/* True: the draft is lost, and waits; it is answered by itself. */
+/* True: the draft must lose. The race has taken it, and answers it later. */
 bool update_race_is_lost(Stream *stream, const Record *draft, const PubHeaders *ask,
                          const ProposalContext *context);
 /* The same for one that the state refuses already, while others stand in line (update_line.h). ask
@@ -28,8 +28,9 @@ void update_race_follow(Stream *stream, const Record *draft, const PubHeaders *a
 void update_race_on_flight(Stream *stream, const Record *record);
 void update_race_on_appended(Stream *stream, const Record *draft, uint64_t index_before);
 void update_race_on_completed(Stream *stream, const Record *record);
-/* The entry that is being applied was stored as seq: who waited for it is answered. True: its own
- * publisher is, too, a little later (update_line.h). Harmless when there is no race, as below. */
+/* The entry that is being applied was stored as seq: answers the updates that waited for it. True:
+ * the race answers the winner too, a little later (update_line.h). This and the following do
+ * nothing when there is no race. */
 bool update_race_on_won(Stream *stream, Slice subject, Slice reply, uint64_t seq);
 /* An entry was not stored; index 0: it got none. */
 void update_race_on_refused(Stream *stream, Slice subject, uint64_t index);
