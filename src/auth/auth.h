@@ -1,12 +1,12 @@
 /* Auth: who may connect, to which account, and what that user may publish and subscribe.
  *
  * A user of the configuration shows a password, or has a key (proto/nkey.h) and signs the nonce
- * that the connection was greeted with. With operators (trust.h) there are no such users: who comes
- * shows a token that an account has signed (token_user.h).
+ * of the server's INFO. With operators (trust.h) there are no such users: a client shows a JWT that
+ * an account has signed (token_user.h).
  *
  * The server hands over plain data (AuthOptions); each worker builds its own immutable Credentials
- * from a copy of it, so nothing is shared. A reload builds new Credentials; whoever holds an
- * AuthUser of the old ones must look its user up again (auth_same_user) before the old ones are
+ * from a copy of it, so nothing is shared. A reload builds new Credentials; a connection that holds
+ * an AuthUser of the old ones must look its user up again (auth_same_user) before the old ones are
  * freed. Passwords and the token are plain or bcrypt (proto/conf_password.h). Hashes take
  * 100 ms and more to check: auth_check only says that one is to be checked; run auth_hash_matches
  * on an offload thread. */
@@ -65,10 +65,10 @@ typedef struct AuthOptions {
     const UserOptions *users;
     size_t user_count;
     Slice token;        /* empty = none; plain or bcrypt */
-    Slice no_auth_user; /* name of the user of those who give no credentials; empty = none */
+    Slice no_auth_user; /* the user of clients without credentials; empty = none */
     PermissionsOptions default_permissions; /* of users without own ones */
     const CalloutOptions *callout;          /* NULL = the table decides who comes in */
-    Trust *trust; /* NULL = no operators; referenced. With it, only tokens count */
+    Trust *trust; /* NULL = no operators; referenced. With it, only JWTs count */
     DoorLogin doors[AUTH_DOORS];
     const Slice *proxies; /* public keys of trusted proxies */
     size_t proxy_count;
@@ -101,7 +101,7 @@ bool auth_is_required(const Credentials *credentials, AuthConnection way);
 
 bool auth_has_operators(const Credentials *credentials);
 
-/* INFO nonce: somebody may sign it. */
+/* Whether INFO has a nonce: some user may sign it. */
 bool auth_wants_signatures(const Credentials *credentials);
 
 /* The user of clients that give no credentials; NULL when they are refused. Borrowed. */
@@ -118,12 +118,12 @@ const AuthUser *auth_find(const Credentials *credentials, Slice name);
 const AuthUser *auth_find_certified(const Credentials *credentials, const TlsNames *names,
                                     AuthConnection connection, Arena *arena);
 
-/* What a client shows. All may be empty. */
+/* The credentials that a client shows. All may be empty. */
 typedef struct AuthClaim {
     Slice user, password, token;
     bool is_certified;    /* user is who a certificate says: auth_find_certified */
     Slice key, signature; /* a public key; of the nonce, in base64 */
-    Slice nonce;          /* that it was greeted with */
+    Slice nonce;          /* of the INFO that it got */
     Slice token_of_user;  /* a JWT */
     Slice address;        /* where it comes from */
     bool is_proxied;      /* a trusted proxy has signed the nonce: auth_find_proxy */
@@ -157,21 +157,21 @@ bool auth_goes_by_name(const Credentials *credentials, const AuthClaim *claim);
 AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
                        const AuthUser **out_user, Slice *out_secret, Buf *out_why);
 
-/* Whom to ask when auth_check says so; borrowed from credentials. issuer: its out_secret. False:
- * there is none any more. */
+/* The callout to ask after AUTH_ASK_CALLOUT; borrowed from credentials. issuer: the out_secret of
+ * auth_check. False: there is none any more. */
 bool auth_callout(const Credentials *credentials, Slice issuer, CalloutOptions *out);
 /* The claim as the callout gets it: with default_sentinel or no_auth_user where it shows nothing.
  */
 AuthClaim auth_with_defaults(const Credentials *credentials, const AuthClaim *claim);
-/* What it answered: claim has the token of a user, whose key has to be user_key, beside the name
- * that the client gave. find_account: its index by name, SIZE_MAX = none. Not NULL: as auth_check
- * with AUTH_GRANTED. */
+/* Checks the callout's answer. claim has the user's JWT, whose key must be user_key, beside the
+ * name that the client gave. find_account returns an index by name, SIZE_MAX = none. A result other
+ * than NULL is as that of auth_check with AUTH_GRANTED. */
 const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOptions *callout,
                              const AuthClaim *claim, Slice user_key,
                              size_t (*find_account)(void *cookie, Slice name), void *cookie,
                              Buf *out_why);
 
-/* The owner of a user with a token lets go of him; others are the table's. NULL-safe. */
+/* Frees a user that came with a JWT; others belong to the table. NULL-safe. */
 void auth_release(const AuthUser *user);
 
 /* Any thread. Slow by design: 100 ms and more. */

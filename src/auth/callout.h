@@ -1,6 +1,6 @@
-/* Callout: another program decides who comes in. It is asked, in an account of its own, with a
- * token that tells all the connection has shown, and answers with a token in which it signs what
- * the user may do. Here is what is said, not how it gets there. */
+/* Callout: another program decides who may connect. The server sends it a JWT with all that the
+ * connection has shown, in an account of its own. The program answers with a JWT in which it signs
+ * what the user may do. This file writes and reads these; callout_call.h sends them. */
 #pragma once
 
 #include "auth/auth.h"
@@ -14,7 +14,7 @@ typedef struct ServerKeys {
 /* ERR_UNSUPPORTED when the crypto library refuses. */
 MUST_CHECK Status server_keys_new(ServerKeys *out);
 
-/* Who is asked. */
+/* The callout that the server asks. */
 struct CalloutOptions {
     Slice issuer;               /* public key of an account, which signs the answers */
     ClaimList signing_keys;     /* that may do so in its name */
@@ -54,7 +54,7 @@ MUST_CHECK Status callout_write(const CalloutOptions *callout, const CalloutAsk 
 MUST_CHECK Status callout_read(const CalloutOptions *callout, const ServerKeys *keys, Slice answer,
                                Slice user_key, Arena *arena, Buf *out_why, Slice *out_token);
 
-/* Whether that user comes in without it. */
+/* Whether that user logs in without the callout. */
 bool callout_spares(const CalloutOptions *callout, Slice user);
 /* Whether it answers with that key. */
 bool callout_may_sign(const CalloutOptions *callout, Slice key);

@@ -29,7 +29,7 @@ typedef struct ClaimHours {
     int start_s, end_s;
 } ClaimHours;
 
-/* What a user may do and how he may come. Of the user, or of the scope of a signing key. */
+/* What a user may do, and how it may connect. Of the user, or of the scope of a signing key. */
 typedef struct UserGrant {
     PermissionsOptions permissions;
     UserLimits limits;

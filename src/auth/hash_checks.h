@@ -1,10 +1,10 @@
-/* HashChecks: tells whether passwords fit their bcrypt hashes, which takes 100 ms and more of CPU
- * each. One for the process. Questions wait on the main worker, without a limit of their own: an
- * asker has one at a time. They are answered on few threads that do nothing else and leave the CPU
- * to all others. Who asks from one address as one user never has all of them, and others have their
- * turns between his questions. What was answered is remembered for some minutes, under a
- * keyed hash, so that a client that comes again, or a thousand with one password, cost one check.
- */
+/* HashChecks: checks passwords against their bcrypt hashes, which takes 100 ms and more of CPU
+ * each. One for the process.
+ *
+ * Questions wait on the main worker, without a limit of their own: an asker has one at a time. A
+ * few threads of low priority answer them. One address and user never gets all these threads, and
+ * takes turns with the others. Answers are cached for some minutes under a keyed hash, so a client
+ * that reconnects, or a thousand with one password, cost one check. */
 #pragma once
 
 #include <stdbool.h>
@@ -37,8 +37,8 @@ void hash_checks_free(HashChecks *checks);
 /* On home. Copies question; the result is borrowed until question->done is called, never during
  * this call, or until it is dropped. */
 HashCheck *hash_checks_ask(HashChecks *checks, Worker *home, const HashQuestion *question);
-/* On home: nobody may want to know any more. It is answered with false if others wait. NULL-safe.
- */
+/* On home: the asker may have lost interest. If other questions wait, this one is answered with
+ * false. NULL-safe. */
 void hash_check_leave(HashCheck *check);
 /* On home: the asker is gone; nothing is called. NULL-safe. */
 void hash_check_drop(HashCheck *check);

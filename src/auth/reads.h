@@ -1,6 +1,6 @@
-/* Reads: what a publish may show of a stream when it is refused (HW-Want-Current,
- * docs/EXTENSIONS.md). Who published is not known any more where the stream is, so it is decided
- * where the message comes in. */
+/* Reads: a refused publish may ask for the message that is there (HW-Want-Current,
+ * docs/EXTENSIONS.md). The stream does not know the publisher, so the client's own worker checks
+ * that permission. */
 #pragma once
 
 #include "auth/permissions.h"

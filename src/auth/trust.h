@@ -1,4 +1,4 @@
-/* Trust: whose signatures count, and the accounts that operators have vouched for. Both are
+/* Trust: the trusted operators, and the accounts that they have signed. Both are
  * immutable and counted, so that all workers have the same ones; another account, or other claims
  * of one, make another Trust. */
 #pragma once

@@ -1,5 +1,5 @@
-/* Forwards: what other servers shall have of one message, told when all is known: each gets it
- * once, with all the queue groups that are left to it. */
+/* Forwards: collects the subscriptions of other servers that one message matches. Each server then
+ * gets the message once, with all the queue groups that are left to it. */
 #pragma once
 
 #include "bus/subject_interest.h"

@@ -39,7 +39,7 @@ uint64_t parts_len(const Part *parts, size_t count);
 /* How many of the parts, the first ones, have members of this server. */
 size_t parts_count_here(const Part *parts, size_t count);
 
-/* What is said of a message to members of groups. */
+/* A message for which members of queue groups are chosen. */
 typedef struct GroupChoice {
     Slice to;
     const Message *message;
@@ -51,10 +51,11 @@ typedef struct GroupChoice {
 uint32_t part_remote_total(const Part *part, const GroupChoice *choice);
 unsigned part_worker(const Part *part, uint64_t i, const GroupChoice *choice);
 
-/* Of total own subscriptions the first from start on, around, that may have it; or NULL. */
+/* The first of total own subscriptions that may have the message, from start on and wrapping
+ * around; or NULL. */
 Sub *parts_choose_member(const Part *parts, size_t count, uint64_t total, uint64_t start,
                          const GroupChoice *choice);
-/* Of those of other servers one that may have it, by weight; or NULL. out_weight: of all that may.
- */
+/* Chooses by weight a subscription of another server that may have the message; or NULL.
+ * out_weight: of all that may. */
 Sub *parts_choose_server(const Part *parts, size_t count, const GroupChoice *choice, Rand *rand,
                          uint64_t *out_weight);

@@ -1,6 +1,6 @@
-/* Trace: what becomes of one message that asked for it (Nats-Trace-Dest). Its home is the worker it
- * came in on; where it goes on to other workers a part of the trace is kept there and mailed back.
- * Whoever still has something to say holds it; when nobody does, it is finished. */
+/* Trace: the events of one message that asks for them (Nats-Trace-Dest). Its home is the worker
+ * that received the message. Another worker that gets the message keeps a part of the trace and
+ * mails it back. Code that may still add an event holds the trace; the last release finishes it. */
 #pragma once
 
 #include "bus/bus.h"
@@ -37,9 +37,8 @@ void trace_mapping(Trace *trace, Slice to);
 void trace_stream_export(Trace *trace, const Account *importer, Slice to);
 void trace_service_import(Trace *trace, const Account *target, Slice from, Slice to);
 
-/* It is another server's turn. out_headers: gets the headers to send there, which name the hop for
- * that server's own event; NULL when the message does not go. error: what is to be said; or NULL.
- */
+/* Notes a hop to another server. out_headers gets the headers to send there, which name the hop for
+ * that server's own event; NULL when the message does not go. error: for the event, or NULL. */
 void trace_hop(Trace *trace, Port *port, Slice headers, const char *error, Buf *out_headers);
 
 /* For the exchange. On the worker of trace: it is mailed to another one. There: a part of it, and

@@ -1,13 +1,13 @@
 /* TraceReport: the trace of a message on the worker that it came in on. The message names a subject
  * in its headers (Nats-Trace-Dest), or its account wants to hear of messages with a sampled
- * traceparent. When nobody has more to say, that subject is sent one JSON event. */
+ * traceparent. When the last holder releases the trace, that subject gets one JSON event. */
 #pragma once
 
 #include "bus/trace.h"
 
 /* What a message's headers ask for. */
 typedef struct TraceRequest {
-    Slice dest;       /* who wants to hear of it; empty: nobody */
+    Slice dest;       /* the subject for the event; empty: no trace */
     bool is_external; /* by traceparent: Nats-Trace-Only means nothing */
     bool is_off;      /* it was asked for and will not be: the headers are to say so */
 } TraceRequest;

@@ -3,10 +3,9 @@
  * configuration says otherwise. What goes over the wire is in proto/leaf_parser.h.
  *
  * One Leafnodes per worker (worker->leafnodes), the main worker's too. The main one accepts and
- * checks who comes, and keeps dialling the remotes; a connection that is agreed upon lives on the
- * home of its account (account_home). There its interest is entered into the bus as that of a port,
- * and the interest of everybody else, as the bus of that worker knows it, is told to the other
- * side. */
+ * authenticates leafnodes, and dials the remotes. After its handshake a connection lives on the
+ * home of its account (account_home). There it is a port of the bus with the other side's interest,
+ * and sends the other side all remaining interest. */
 #pragma once
 
 #include <stdbool.h>
@@ -24,7 +23,7 @@
 typedef struct Leafnodes Leafnodes;
 typedef struct LeafConn LeafConn;
 
-/* The server, as other servers shall know it. Lives as long as the server. */
+/* What this server tells leafnodes of itself. Lives as long as the server. */
 typedef struct LeafFacts {
     Slice server_id, server_name, version, git_commit, go;
     Slice cluster; /* empty = none: it connects to nobody */
@@ -85,7 +84,7 @@ void leafnodes_set_urls(Leafnodes *main, const LeafUrls *urls);
 void leafnodes_start(Leafnodes *main);
 /* Takes fd, and codec: that of a WebSocket, or NULL. is_deflated: that one compresses. */
 void leafnodes_accept(Leafnodes *main, int fd, ConnCodec *codec, bool is_deflated);
-/* What find_account was asked for is known, or known to be unknown. */
+/* find_account has ended, with or without the account: the login goes on. */
 void leafnodes_retry(Leafnodes *main, uint64_t id);
 /* Ends that connection, which lives on home; a remote is dialled again. */
 void leafnodes_kick(Leafnodes *main, Worker *home, uint64_t id);

@@ -12,7 +12,7 @@ AccountAsk *account_ask_new(Worker *main, size_t system_account);
 /* After the workers were drained, before their buses are freed. NULL-safe. */
 void account_ask_free(AccountAsk *ask);
 
-/* heard is called with each answer, or only with the first one; an empty text is the last call: all
- * came that could within timeout_ns. */
+/* Calls heard with each answer, or without wants_all only with the first. The last call has an
+ * empty text, at the latest after timeout_ns. */
 void account_ask_send(AccountAsk *ask, Slice subject, Slice payload, bool wants_all,
                       uint64_t timeout_ns, void (*heard)(void *cookie, Slice text), void *cookie);

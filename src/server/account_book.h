@@ -1,6 +1,6 @@
-/* AccountBook: the accounts that are known by tokens, each at its place among the accounts of the
- * server. It checks what comes, and enters it into the options, from where everybody has it. On the
- * main thread. */
+/* AccountBook: the accounts that are known by tokens, each with its index among the server's
+ * accounts. It checks new ones and enters them into the options, from which the workers get them.
+ * On the main thread. */
 #pragma once
 
 #include "server/config/options.h"

@@ -1,6 +1,6 @@
-/* AccountDirectory: where accounts of operators are looked for, changed and removed while the
- * server runs. What takes time is done on offload threads; what changed is then told to all workers
- * at once, after which those who waited for it go on. On the main thread. */
+/* AccountDirectory: the account resolver. It finds, updates and removes the accounts of operators
+ * while the server runs. Offload threads do what blocks. The directory then sends each change to
+ * all workers at once, and only then lets the waiting logins go on. On the main thread. */
 #pragma once
 
 #include "io/offload.h"
@@ -10,8 +10,8 @@
 typedef struct AccountDirectory AccountDirectory;
 
 typedef struct AccountDirectoryFacts {
-    /* Where accounts of a web server are kept: their streams are opened at a start, before anybody
-     * comes who would make them known. NULL = nowhere. */
+    /* Where the accounts of a URL resolver are kept, so that a start can open their streams before
+     * any of their users connects. NULL = nowhere. */
     const char *keep_dir;
     Worker *main; /* this and the next: after the first account_directory_fill */
     Offload *offload;
@@ -20,7 +20,7 @@ typedef struct AccountDirectoryFacts {
     void *cookie;
     /* The workers run, and may be changed now. */
     bool (*may_change)(void *cookie);
-    /* Nothing more is to be looked for. */
+    /* The server stops: no more look-ups. */
     bool (*is_stopping)(void *cookie);
     /* Options have other accounts, or other claims of them. */
     void (*changed)(void *cookie, bool is_rearranged);
@@ -46,7 +46,7 @@ void account_directory_start(AccountDirectory *directory);
 /* All workers have the accounts, and know what each other's subscribers want of the imports. */
 void account_directory_on_spread(AccountDirectory *directory);
 
-/* What asked for something hears of its end, in a later turn. error: empty when all is well. */
+/* Reports the end of a request, in a later turn. error: empty on success. */
 typedef void AccountDone(void *cookie, Slice account, Slice error);
 
 /* Looks for an account that is not known, or not valid any more. */

@@ -11,7 +11,7 @@ enum {
     STORE_WHOLE = 0,
     STORE_DAMAGED = 1, /* something is damaged; it was all the same looked at to the end */
     STORE_NOT_DONE =
-        2, /* wrong words, no store there, of another program or version, not readable */
+        2, /* wrong arguments, no store there, of another program or version, not readable */
 };
 
 /* Prints to stdout; the exit code. key: empty, or of an encrypted store. */

@@ -1,7 +1,6 @@
-/* Events: what becomes of connections, told in the system account: $SYS.ACCOUNT.<account>.CONNECT,
- * .DISCONNECT and .SERVER.CONNS, $SYS.SERVER.<id>.CLIENT.AUTH.ERR; of clients and of leafnodes.
- * Made only when somebody listens; the worker of a connection looks whether that is so, and knows
- * of listeners everywhere. */
+/* Events: the system account's events about clients and leafnodes: $SYS.ACCOUNT.<account>.CONNECT,
+ * .DISCONNECT and .SERVER.CONNS, $SYS.SERVER.<id>.CLIENT.AUTH.ERR. The worker of a connection makes
+ * one only when the subject has a subscriber somewhere. */
 #pragma once
 
 #include "server/services.h"

@@ -99,12 +99,12 @@ struct Server {
 };
 
 #define FATAL(event, ...) LOG_AT(LOG_FATAL, event, __VA_ARGS__)
-/* What errno says, as Go words it: "address already in use". */
+/* The text of errno, as Go words it: "address already in use". */
 const char *server_os_error(char reason[128]);
 
-/* SIGHUP. A configuration that is wrong is refused: nothing changes. Of one that is right, all is
- * applied but for what waits for a restart: ERR_UNSUPPORTED then. Both are logged, and said in
- * out_error (may be NULL). */
+/* SIGHUP. Refuses a wrong configuration and changes nothing. Of a right one it applies all but the
+ * options that need a restart, and returns ERR_UNSUPPORTED if there are any. It logs both, and puts
+ * them into out_error (may be NULL). */
 Status server_reload(Server *server, Buf *out_error);
 /* Options have changed: INFO and limits. */
 void server_tell_clients(Server *server);
@@ -171,7 +171,7 @@ MUST_CHECK Status server_configure_leafnodes(Server *server, const Options *opti
 /* The limits of accounts, or what other servers leave of them, may have changed. */
 void server_limit_leafnodes(Server *server, size_t account);
 void server_limit_all_leafnodes(Server *server);
-/* No more of them, neither way; those that are connected stay. */
+/* Stops accepting and dialling leafnodes; those that are connected stay. */
 void server_close_leafnode_door(Server *server);
 
 /* Listens for other servers of the cluster, where the options say so; after the clients were made.
@@ -190,7 +190,7 @@ void server_leave_cluster(Server *server);
 void server_own_urls(const Server *server, Arena *arena, UrlLists *out);
 /* The same of all servers of the cluster, into facts.urls. True when they have changed. */
 bool server_gather_urls(Server *server);
-/* Nobody is let in any more. */
+/* Stops accepting other servers. */
 void server_close_cluster_door(Server *server);
 
 /* Writes pid and ports files as the options say, removes those that are no longer wanted. */

@@ -1,6 +1,6 @@
-/* Staples: keeps asking the authorities of the doors' certificates whether these are still good, so
- * that clients are shown the answer (tls/tls_staple.h). On the main worker; the questions are asked
- * on offload threads. */
+/* Staples: fetches and renews the OCSP responses for the server's own certificates, which
+ * handshakes then staple (tls/tls_staple.h). On the main worker; offload threads ask the
+ * responders. */
 #pragma once
 
 #include "io/offload.h"

@@ -1,9 +1,9 @@
 /* StoreDir: where JetStream keeps its data.
  *
- *   store_dir X                 X/jetstream; X itself when the store lies there (of a restore, say)
- *   none, as nats-server        $TMPDIR/nats/jetstream: temporary; one beside it when another
- * server has it none, as holdwater, root    $XDG_DATA_HOME/holdwater or /var/lib/holdwater none, as
- * holdwater          $XDG_DATA_HOME/holdwater or ~/.local/share/holdwater */
+ * - With store_dir X: X/jetstream, or X itself when the store lies there (after a restore).
+ * - Without, as nats-server: $TMPDIR/nats/jetstream, or one beside it when another server has that.
+ * - Without, as holdwater: $XDG_DATA_HOME/holdwater, else /var/lib/holdwater for root and
+ *   ~/.local/share/holdwater for others. */
 #pragma once
 
 #include "base/buf.h"

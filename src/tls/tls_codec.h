@@ -24,12 +24,12 @@ void tls_codec_begin(ConnCodec *codec);
  * instead, when it is known. */
 bool tls_host_is_address(Slice host);
 
-/* Why a handshake fails that was none: the other side speaks something else. */
+/* The error when the other side does not speak TLS. */
 #define TLS_NO_HANDSHAKE "tls: first record does not look like a TLS handshake"
 
 /* Nothing of a handshake has come yet; codec may be NULL. */
 bool tls_codec_is_untouched(const ConnCodec *codec);
-/* Nobody waits for one any longer: it goes on without TLS. */
+/* Stops waiting for a handshake: the connection goes on without TLS. */
 void tls_codec_give_up(ConnCodec *codec);
 
 /* A session, as monitoring shows it. */

@@ -19,7 +19,7 @@ MUST_CHECK Status tls_context_new(const TlsOptions *options, Buf *out_error,
 TlsContext *tls_context_ref(TlsContext *context);
 void tls_context_unref(TlsContext *context);
 
-/* The same for servers that need not ask who comes: monitoring. */
+/* The same for a listener that asks for no client certificate: monitoring. */
 MUST_CHECK Status tls_context_without_verify(const TlsOptions *options, Buf *out_error,
                                              TlsContext **out_context);
 

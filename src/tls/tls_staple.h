@@ -1,5 +1,5 @@
-/* Staples: answers of a certificate's authority that it was not revoked (OCSP), which a server
- * shows with the certificate. Those who connect need not ask the authority themselves. */
+/* Staples: OCSP responses that a server sends with its certificate, so that clients need not ask
+ * the authority whether it was revoked. */
 #pragma once
 
 #include <stdbool.h>

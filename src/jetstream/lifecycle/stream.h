@@ -13,20 +13,20 @@ void stream_replicate(Stream *stream);
 /* Subscribes its subjects, starts timers and consumers: after recovery, or at once for a new
  * stream. */
 void stream_start(Stream *stream);
-/* Of a replicated stream: another server leads it, maybe until the next stream_start. It only
- * applies entries; who waits for messages is told, who waits for an answer is not. What was under
- * way comes back, before this or later, by GroupOps.refused. */
+/* A replicated stream has lost the lead, and only applies entries until the next stream_start. It
+ * tells waiting pulls and watchers; requests that wait for an entry get no answer. GroupOps.refused
+ * returns the entries in flight, before this or later. */
 void stream_stop(Stream *stream);
 /* JetStream of its account is switched off: the stream stays and ages, but nothing comes in or goes
  * out. Or on again. Harmless when that is so already, and before stream_start. */
 void stream_serve(Stream *stream, bool is_served);
-/* What the account may, or where its usage is counted, has changed. */
+/* The account's limits, or its usage table, have changed. */
 void stream_on_account(Stream *stream);
 /* A new stream that nobody shall see yet, and the end of that (before stream_start). */
 void stream_hide(Stream *stream);
 void stream_reveal(Stream *stream);
-/* Unsubscribes, answers who waits, drops its bytes, frees. Consumers' requests get 409 Consumer
- * Deleted. */
+/* Unsubscribes, answers the waiting requests, drops its bytes, frees. Consumers' requests get 409
+ * Consumer Deleted. */
 void stream_delete(Stream *stream);
 /* The same when the stream lives on elsewhere: nobody is told that it is gone. */
 void stream_delete_replica(Stream *stream);
