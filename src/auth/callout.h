@@ -50,7 +50,7 @@ typedef struct CalloutAsk {
 MUST_CHECK Status callout_write(const CalloutOptions *callout, const CalloutAsk *ask, Arena *arena,
                                 Buf *out, char out_user_key[NKEY_TEXT_LEN + 1]);
 
-/* The token of the user in an answer; text in arena. ERR_SYNTAX, ERR_DENIED: out_why says why. */
+/* The JWT of the user in an answer; text in arena. ERR_SYNTAX, ERR_DENIED: out_why says why. */
 MUST_CHECK Status callout_read(const CalloutOptions *callout, const ServerKeys *keys, Slice answer,
                                Slice user_key, Arena *arena, Buf *out_why, Slice *out_token);
 

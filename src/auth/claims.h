@@ -1,4 +1,4 @@
-/* Claims: what the tokens (proto/jwt.h) of operators, accounts and users say, as plain data. All
+/* Claims: what the JWTs (proto/jwt.h) of operators, accounts and users say, as plain data. All
  * texts and lists lie in the arena they were read with. What is hostile or unknown in them is
  * refused with a text that names it; nothing here looks at the clock. */
 #pragma once
@@ -37,7 +37,7 @@ typedef struct UserGrant {
     ClaimHours *hours; /* none = always */
     size_t hour_count;
     Slice time_zone; /* of the hours; empty = the local one */
-    bool is_bearer;  /* whoever shows the token need not sign */
+    bool is_bearer;  /* whoever shows the JWT need not sign */
     bool needs_proxy;
     unsigned connections; /* AuthConnection; 0 = all */
 } UserGrant;
@@ -53,7 +53,7 @@ typedef struct UserClaims {
 typedef struct SigningKey {
     Slice key, role;
     bool has_scope;   /* users that it issues get the template, and no rights of their own */
-    Slice scope_text; /* as it stands in the token */
+    Slice scope_text; /* as it stands in the JWT */
     UserGrant scope;  /* texts may have {{functions}}: template.h */
 } SigningKey;
 

@@ -9,14 +9,14 @@ typedef struct TokenUser {
     AuthUser user; /* first; its name is his public key */
     Arena *arena;
     UserClaims claims; /* the grant as it holds: a scope's, if there is one */
-    Slice text;        /* the token */
+    Slice text;        /* the JWT */
     Slice scope_text;  /* of its signing key; empty = that has no scope */
     Slice account_name;
     int64_t payload_max, subs_max; /* -1 = none of his own */
     int64_t until_s;               /* the connection ends then; 0 = never */
     int64_t hours_end_s;           /* the same, because of the time of day */
     bool is_account_ending;        /* because his account does */
-    bool is_vouched;               /* a callout has answered with his token */
+    bool is_vouched;               /* a callout has answered with his JWT */
     bool is_beside_callout;        /* he is in the account where that is asked */
 } TokenUser;
 
@@ -40,11 +40,11 @@ typedef struct TokenClaim {
  */
 MUST_CHECK Status token_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena,
                                  Buf *out_why, Slice *out_account, TokenUser **out_user);
-/* Of a callout of the configuration, whose answers key signs: the account is the one that his token
+/* Of a callout of the configuration, whose answers key signs: the account is the one that his JWT
  * names as its audience; its index is not set yet. */
 MUST_CHECK Status token_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why,
                                      TokenUser **out_user);
-/* A callout has answered with this token. The user goes by the token's name, else by the one that
+/* A callout has answered with this JWT. The user goes by the JWT's name, else by the one that
  * it claimed. In the callout's own account it can neither ask nor listen. */
 void token_user_vouch(TokenUser *user, Slice claimed, bool is_beside_callout);
 /* NULL-safe. */

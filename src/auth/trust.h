@@ -10,7 +10,7 @@
 #include "auth/claims.h"
 #include "io/atomic_count.h"
 
-/* The token of an account, read. */
+/* The JWT of an account, read. */
 typedef struct AccountToken {
     AtomicCount refs;
     Arena *arena;
@@ -21,8 +21,8 @@ typedef struct AccountToken {
 
 /* Count 1. ERR_SYNTAX, ERR_DENIED: as claims_read_account. Who signed it is not asked. */
 MUST_CHECK Status account_token_read(Slice text, Buf *out_error, AccountToken **out_token);
-/* Count 1. It stands for a system account whose token has not come yet, and has no text: users that
- * the account's own key has signed come in, without limits, and can push the token. */
+/* Count 1. It stands for a system account whose JWT has not come yet, and has no text: users that
+ * the account's own key has signed come in, without limits, and can push the JWT. */
 AccountToken *account_token_stand_in(Slice key, Slice issuer);
 AccountToken *account_token_ref(AccountToken *token);
 /* NULL-safe. */
@@ -34,10 +34,10 @@ typedef struct TrustOptions {
     size_t issuer_count;
     const Slice *strict_issuers; /* those of operators with strict_signing_key_usage */
     size_t strict_issuer_count;
-    AccountToken *const *accounts; /* by index in the bus; NULL = not known by a token */
+    AccountToken *const *accounts; /* by index in the bus; NULL = not known by a JWT */
     size_t account_count;
     bool is_configured; /* the configuration has all accounts; no resolver deletes one */
-    Slice sentinel;     /* the token of those who show none; empty = they are refused */
+    Slice sentinel;     /* the JWT of those who show none; empty = they are refused */
 } TrustOptions;
 
 typedef struct Trust Trust;

@@ -1,5 +1,5 @@
 /* AccountAsk: asks the other servers of the system account, in a cluster or behind leafnodes, for
- * tokens of accounts. On the main worker. */
+ * JWTs of accounts. On the main worker. */
 #pragma once
 
 #include "io/worker.h"

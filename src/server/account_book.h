@@ -1,4 +1,4 @@
-/* AccountBook: the accounts that are known by tokens, each with its index among the server's
+/* AccountBook: the accounts that are known by JWTs, each with its index among the server's
  * accounts. It checks new ones and enters them into the options, from which the workers get them.
  * On the main thread. */
 #pragma once
@@ -11,7 +11,7 @@ AccountBook *account_book_new(void);
 /* NULL-safe. */
 void account_book_free(AccountBook *book);
 
-/* A token that may become an account's: of a trusted operator, with nothing in it that this server
+/* A JWT that may become an account's: of a trusted operator, with nothing in it that this server
  * cannot do. subject: whose it has to be; empty = anybody's. ERR_SYNTAX, ERR_DENIED: out_error says
  * why. */
 MUST_CHECK Status account_book_read(const OperatorOptions *operator, Slice token, Slice subject,
@@ -19,22 +19,22 @@ MUST_CHECK Status account_book_read(const OperatorOptions *operator, Slice token
 
 bool account_book_is_pinned_out(const OperatorOptions *operator, Slice account);
 
-/* Takes token, in the place of the one before. False when that was the same. */
+/* Takes JWT, in the place of the one before. False when that was the same. */
 bool account_book_put(AccountBook *book, AccountToken *token);
-/* The account has no token any more: nobody comes in. Its place stays. False: there was none. */
+/* The account has no JWT any more: nobody comes in. Its place stays. False: there was none. */
 bool account_book_remove(AccountBook *book, Slice key);
 
 /* NULL when it is not known. Borrowed until it is put or removed. */
 const AccountToken *account_book_find(const AccountBook *book, Slice key);
 void account_book_each(const AccountBook *book,
                        void (*each)(void *cookie, const AccountToken *token), void *cookie);
-/* A period has ended. Calls each, once, for a token that was not put during this whole period. */
+/* A period has ended. Calls each, once, for a JWT that was not put during this whole period. */
 void account_book_age(AccountBook *book, void (*each)(void *cookie, const AccountToken *token),
                       void *cookie);
 
 bool account_token_has_jetstream(const AccountToken *token);
 
-/* The resolver has yet to get the system account's token. Meanwhile the trust has a stand-in. */
+/* The resolver has yet to get the system account's JWT. Meanwhile the trust has a stand-in. */
 bool account_book_awaits_system(const AccountBook *book, const Options *options);
 
 /* Enters all of them into options: accounts, grants and trust. True when accounts came or their
@@ -43,6 +43,6 @@ bool account_book_apply(AccountBook *book, Options *options);
 /* Unix time when they are to be entered again, as an activation begins or expires; 0 = never. */
 int64_t account_book_due_s(const AccountBook *book);
 
-/* Of all tokens, whatever their order: servers with the same sum have the same. */
+/* Of all JWTs, whatever their order: servers with the same sum have the same. */
 enum { ACCOUNT_BOOK_SUM_BYTES = 32 };
 void account_book_sum(const AccountBook *book, uint8_t out_sum[ACCOUNT_BOOK_SUM_BYTES]);

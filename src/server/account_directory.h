@@ -52,7 +52,7 @@ typedef void AccountDone(void *cookie, Slice account, Slice error);
 /* Looks for an account that is not known, or not valid any more. */
 void account_directory_find(AccountDirectory *directory, Slice key, AccountDone *done,
                             void *cookie);
-/* Another token of an account. subject: whose it has to be; empty = anybody's. */
+/* Another JWT of an account. subject: whose it has to be; empty = anybody's. */
 void account_directory_update(AccountDirectory *directory, Slice token, Slice subject,
                               AccountDone *done, void *cookie);
 /* The account has none any more; the system account stays. */

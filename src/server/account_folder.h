@@ -1,4 +1,4 @@
-/* AccountFolder: tokens of accounts as files "<public key>.jwt". What is deleted softly stays as
+/* AccountFolder: JWTs of accounts as files "<public key>.jwt". What is deleted softly stays as
  * "<public key>.jwt.deleted". No name leaves the folder: keys that are none are refused. All of it
  * blocks: at a start, or on an offload thread. */
 #pragma once

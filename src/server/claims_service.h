@@ -1,4 +1,4 @@
-/* ClaimsService: the system account sends, reads and removes tokens of accounts:
+/* ClaimsService: the system account sends, reads and removes JWTs of accounts:
  * $SYS.REQ.CLAIMS.UPDATE, .DELETE, .LIST and .PACK, $SYS.REQ.ACCOUNT.<account>.CLAIMS.UPDATE and
  * .LOOKUP. */
 #pragma once

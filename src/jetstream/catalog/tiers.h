@@ -1,4 +1,4 @@
-/* Tiers: an account whose token has tiered limits has one set of limits for the streams of each
+/* Tiers: an account whose JWT has tiered limits has one set of limits for the streams of each
  * number of replicas, and no streams of other numbers. In a tier a stream counts once, not once for
  * each replica. On the catalog's worker. */
 #pragma once
