@@ -2,11 +2,11 @@
 
 #include "base/assert.h"
 
-enum { CHUNK_ITEMS = 256 };
+enum { BLOCK_ITEMS = 256 };
 
-struct NameChunk {
+struct NameBlock {
     size_t len;
-    void *items[CHUNK_ITEMS];
+    void *items[BLOCK_ITEMS];
 };
 
 void name_order_init(NameOrder *order, Slice (*name)(const void *item)) {
@@ -14,18 +14,18 @@ void name_order_init(NameOrder *order, Slice (*name)(const void *item)) {
 }
 
 void name_order_done(NameOrder *order) {
-    for (size_t i = 0; i < order->chunks.len; i++)
-        mem_free(order->chunks.at[i]);
-    vec_done(&order->chunks);
+    for (size_t i = 0; i < order->blocks.len; i++)
+        mem_free(order->blocks.at[i]);
+    vec_done(&order->blocks);
     order->len = 0;
 }
 
-/* Of the chunk where name is, or belongs: the last that begins at or before it. */
-static size_t find_chunk(const NameOrder *order, Slice name) {
-    size_t low = 0, high = order->chunks.len;
+/* Of the block where name is, or belongs: the last that begins at or before it. */
+static size_t find_block(const NameOrder *order, Slice name) {
+    size_t low = 0, high = order->blocks.len;
     while (high - low > 1) {
         size_t middle = low + (high - low) / 2;
-        if (slice_compare(order->name(order->chunks.at[middle]->items[0]), name) <= 0)
+        if (slice_compare(order->name(order->blocks.at[middle]->items[0]), name) <= 0)
             low = middle;
         else
             high = middle;
@@ -33,12 +33,12 @@ static size_t find_chunk(const NameOrder *order, Slice name) {
     return low;
 }
 
-/* The first place in chunk that is not before name. */
-static size_t find_place(const NameOrder *order, const NameChunk *chunk, Slice name) {
-    size_t low = 0, high = chunk->len;
+/* The first place in block that is not before name. */
+static size_t find_place(const NameOrder *order, const NameBlock *block, Slice name) {
+    size_t low = 0, high = block->len;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (slice_compare(order->name(chunk->items[middle]), name) < 0)
+        if (slice_compare(order->name(block->items[middle]), name) < 0)
             low = middle + 1;
         else
             high = middle;
@@ -46,74 +46,74 @@ static size_t find_place(const NameOrder *order, const NameChunk *chunk, Slice n
     return low;
 }
 
-static NameChunk *insert_chunk(NameOrder *order, size_t at) {
-    NameChunk *chunk = mem_alloc(sizeof *chunk);
-    chunk->len = 0;
-    vec_push(&order->chunks, chunk);
-    memmove(&order->chunks.at[at + 1], &order->chunks.at[at],
-            (order->chunks.len - 1 - at) * sizeof(NameChunk *));
-    order->chunks.at[at] = chunk;
-    return chunk;
+static NameBlock *insert_block(NameOrder *order, size_t at) {
+    NameBlock *block = mem_alloc(sizeof *block);
+    block->len = 0;
+    vec_push(&order->blocks, block);
+    memmove(&order->blocks.at[at + 1], &order->blocks.at[at],
+            (order->blocks.len - 1 - at) * sizeof(NameBlock *));
+    order->blocks.at[at] = block;
+    return block;
 }
 
-/* Items from a place on go to a new chunk behind. Names that come in order leave full chunks. */
+/* Items from a place on go to a new block behind. Names that come in order leave full blocks. */
 static void split(NameOrder *order, size_t at, size_t keep) {
-    NameChunk *chunk = order->chunks.at[at], *next = insert_chunk(order, at + 1);
-    next->len = chunk->len - keep;
-    memcpy(next->items, chunk->items + keep, next->len * sizeof(void *));
-    chunk->len = keep;
+    NameBlock *block = order->blocks.at[at], *next = insert_block(order, at + 1);
+    next->len = block->len - keep;
+    memcpy(next->items, block->items + keep, next->len * sizeof(void *));
+    block->len = keep;
 }
 
 void name_order_add(NameOrder *order, void *item) {
     Slice name = order->name(item);
-    if (order->chunks.len == 0)
-        insert_chunk(order, 0);
-    size_t at = find_chunk(order, name);
-    NameChunk *chunk = order->chunks.at[at];
-    size_t place = find_place(order, chunk, name);
-    if (chunk->len == CHUNK_ITEMS) {
-        size_t keep = place == CHUNK_ITEMS ? CHUNK_ITEMS : CHUNK_ITEMS / 2;
+    if (order->blocks.len == 0)
+        insert_block(order, 0);
+    size_t at = find_block(order, name);
+    NameBlock *block = order->blocks.at[at];
+    size_t place = find_place(order, block, name);
+    if (block->len == BLOCK_ITEMS) {
+        size_t keep = place == BLOCK_ITEMS ? BLOCK_ITEMS : BLOCK_ITEMS / 2;
         split(order, at, keep);
         if (place >= keep) {
-            chunk = order->chunks.at[at + 1];
+            block = order->blocks.at[at + 1];
             place -= keep;
         }
     }
-    memmove(chunk->items + place + 1, chunk->items + place, (chunk->len - place) * sizeof(void *));
-    chunk->items[place] = item;
-    chunk->len++;
+    memmove(block->items + place + 1, block->items + place, (block->len - place) * sizeof(void *));
+    block->items[place] = item;
+    block->len++;
     order->len++;
 }
 
-static void drop_chunk(NameOrder *order, size_t at) {
-    mem_free(order->chunks.at[at]);
-    vec_remove_ordered(&order->chunks, at);
+static void drop_block(NameOrder *order, size_t at) {
+    mem_free(order->blocks.at[at]);
+    vec_remove_ordered(&order->blocks, at);
 }
 
-/* A chunk that fits into half of one together with its successor takes it in. */
+/* A block that fits into half of one together with its successor takes it in. */
 static void merge(NameOrder *order, size_t at) {
-    if (at + 1 >= order->chunks.len)
+    if (at + 1 >= order->blocks.len)
         return;
-    NameChunk *chunk = order->chunks.at[at], *next = order->chunks.at[at + 1];
-    if (chunk->len + next->len > CHUNK_ITEMS / 2)
+    NameBlock *block = order->blocks.at[at], *next = order->blocks.at[at + 1];
+    if (block->len + next->len > BLOCK_ITEMS / 2)
         return;
-    memcpy(chunk->items + chunk->len, next->items, next->len * sizeof(void *));
-    chunk->len += next->len;
-    drop_chunk(order, at + 1);
+    memcpy(block->items + block->len, next->items, next->len * sizeof(void *));
+    block->len += next->len;
+    drop_block(order, at + 1);
 }
 
 void name_order_remove(NameOrder *order, const void *item) {
     Slice name = order->name(item);
     ASSERT(order->len > 0);
-    size_t at = find_chunk(order, name);
-    NameChunk *chunk = order->chunks.at[at];
-    size_t place = find_place(order, chunk, name);
-    ASSERT(place < chunk->len && chunk->items[place] == item);
-    chunk->len--;
-    memmove(chunk->items + place, chunk->items + place + 1, (chunk->len - place) * sizeof(void *));
+    size_t at = find_block(order, name);
+    NameBlock *block = order->blocks.at[at];
+    size_t place = find_place(order, block, name);
+    ASSERT(place < block->len && block->items[place] == item);
+    block->len--;
+    memmove(block->items + place, block->items + place + 1, (block->len - place) * sizeof(void *));
     order->len--;
-    if (chunk->len == 0) {
-        drop_chunk(order, at);
+    if (block->len == 0) {
+        drop_block(order, at);
         return;
     }
     merge(order, at);
@@ -123,14 +123,14 @@ void name_order_remove(NameOrder *order, const void *item) {
 
 size_t name_order_page(const NameOrder *order, size_t from, size_t max, void **out_items) {
     size_t count = 0;
-    for (size_t i = 0; i < order->chunks.len && count < max; i++) {
-        const NameChunk *chunk = order->chunks.at[i];
-        if (from >= chunk->len) {
-            from -= chunk->len;
+    for (size_t i = 0; i < order->blocks.len && count < max; i++) {
+        const NameBlock *block = order->blocks.at[i];
+        if (from >= block->len) {
+            from -= block->len;
             continue;
         }
-        size_t take = chunk->len - from < max - count ? chunk->len - from : max - count;
-        memcpy(out_items + count, chunk->items + from, take * sizeof(void *));
+        size_t take = block->len - from < max - count ? block->len - from : max - count;
+        memcpy(out_items + count, block->items + from, take * sizeof(void *));
         count += take;
         from = 0;
     }
@@ -140,12 +140,12 @@ size_t name_order_page(const NameOrder *order, size_t from, size_t max, void **o
 size_t name_order_place_after(const NameOrder *order, Slice name) {
     if (order->len == 0)
         return 0;
-    size_t at = find_chunk(order, name);
-    const NameChunk *chunk = order->chunks.at[at];
-    size_t place = find_place(order, chunk, name);
-    if (place < chunk->len && slice_equal(order->name(chunk->items[place]), name))
+    size_t at = find_block(order, name);
+    const NameBlock *block = order->blocks.at[at];
+    size_t place = find_place(order, block, name);
+    if (place < block->len && slice_equal(order->name(block->items[place]), name))
         place++;
     for (size_t i = 0; i < at; i++)
-        place += order->chunks.at[i]->len;
+        place += order->blocks.at[i]->len;
     return place;
 }

@@ -1,4 +1,4 @@
-/* NameOrder: items in the order of their names, found by place too. Chunks of pointers: a change
+/* NameOrder: items in the order of their names, found by place too. Blocks of pointers: a change
  * costs O(log n) comparisons and moves 2 KB at most, an item takes 8 to 16 bytes. */
 #pragma once
 
@@ -7,10 +7,10 @@
 #include "base/slice.h"
 #include "base/vec.h"
 
-typedef struct NameChunk NameChunk;
+typedef struct NameBlock NameBlock;
 typedef struct NameOrder {
     Slice (*name)(const void *item); /* does not change while the item is in */
-    VEC(NameChunk *) chunks;         /* none is empty */
+    VEC(NameBlock *) blocks;         /* none is empty */
     size_t len;
 } NameOrder;
 

@@ -79,12 +79,12 @@ static void names_that_come_in_order_fill_it(void **state) {
         items[i].is_in = true;
         name_order_add(&order, &items[i]);
     }
-    assert_true(order.chunks.len <= ITEMS / 256 + 1);
+    assert_true(order.blocks.len <= ITEMS / 256 + 1);
     must_be_as_marked(&order, 0, ITEMS);
     for (int i = 0; i < ITEMS; i++)
         name_order_remove(&order, &items[i]);
     assert_int_equal(order.len, 0);
-    assert_int_equal(order.chunks.len, 0);
+    assert_int_equal(order.blocks.len, 0);
     name_order_done(&order);
 }
 

@@ -5,7 +5,7 @@
 #include "io/conn.h"
 
 enum {
-    CHUNKS_KEPT_MAX = 4096,
+    PIECES_KEPT_MAX = 4096,
     CLASS_NONE = OUT_BLOCK_SIZES, /* made to measure, not recycled */
     SPARE_BYTES_MIN = 64,         /* less at the end of a block is not worth a piece */
 };
@@ -70,11 +70,11 @@ static void block_release(OutPool *pool, OutBlock *block) {
     }
 }
 
-static OutPiece *chunk_get(OutPool *pool) {
+static OutPiece *piece_get(OutPool *pool) {
     OutPiece *piece = pool->pieces;
     if (piece) {
         pool->pieces = piece->next;
-        pool->chunk_count--;
+        pool->piece_count--;
     } else {
         piece = mem_alloc(sizeof *piece);
     }
@@ -82,17 +82,17 @@ static OutPiece *chunk_get(OutPool *pool) {
     return piece;
 }
 
-static void chunk_put(OutPool *pool, OutPiece *piece) {
+static void piece_put(OutPool *pool, OutPiece *piece) {
     if (piece->block)
         block_release(pool, piece->block);
     shared_unref(piece->shared);
-    if (pool->chunk_count >= CHUNKS_KEPT_MAX) {
+    if (pool->piece_count >= PIECES_KEPT_MAX) {
         mem_free(piece);
         return;
     }
     piece->next = pool->pieces;
     pool->pieces = piece;
-    pool->chunk_count++;
+    pool->piece_count++;
 }
 
 static void push(Conn *conn, OutPiece *piece) {
@@ -129,7 +129,7 @@ void out_add_room(OutPool *pool, Conn *conn, size_t n) {
 
     OutPiece *piece;
     if (last && last->shared && last->spare >= n) {
-        piece = chunk_get(pool);
+        piece = piece_get(pool);
         take_spare(piece, last);
         piece->ptr = piece->block->bytes + piece->block->cap - piece->spare;
         piece->room = piece->spare;
@@ -141,7 +141,7 @@ void out_add_room(OutPool *pool, Conn *conn, size_t n) {
         block_put(pool, last->block); /* reserved before, and nothing was written */
         piece = last;
     } else {
-        piece = chunk_get(pool);
+        piece = piece_get(pool);
         push(conn, piece);
     }
     piece->block = block;
@@ -151,7 +151,7 @@ void out_add_room(OutPool *pool, Conn *conn, size_t n) {
 
 void out_add_shared(OutPool *pool, Conn *conn, Shared *shared, Slice part) {
     OutPiece *last = conn->out_last;
-    OutPiece *piece = chunk_get(pool);
+    OutPiece *piece = piece_get(pool);
     if (last && last->block && (last->shared ? last->spare : last->room) >= SPARE_BYTES_MIN)
         take_spare(piece, last);
     if (last)
@@ -200,7 +200,7 @@ bool out_add_broadcast(OutPool *pool, Conn *conn, unsigned lane, Slice text) {
         if (text.ptr != from->block->bytes || end != from->last)
             return false;
     }
-    OutPiece *piece = chunk_get(pool);
+    OutPiece *piece = piece_get(pool);
     piece->block = from->block;
     piece->block->refs++;
     piece->ptr = (char *)text.ptr;
@@ -235,7 +235,7 @@ void out_consume(OutPool *pool, Conn *conn, size_t n) {
         }
         n -= piece->len;
         conn->out_first = piece->next;
-        chunk_put(pool, piece);
+        piece_put(pool, piece);
         if (n == 0 && conn->pending_bytes != 0)
             return;
     }

@@ -50,7 +50,7 @@ typedef struct OutLane {
 /* Of one worker: recycled pieces and blocks, and its sums. */
 typedef struct OutPool {
     OutPiece *pieces;
-    size_t chunk_count;
+    size_t piece_count;
     OutBlock *blocks[OUT_BLOCK_SIZES];
     size_t block_count[OUT_BLOCK_SIZES];
     OutLane lanes[BROADCAST_LANES];

@@ -7,9 +7,9 @@
 #include "base/mem.h"
 #include "jetstream/index/packed.h"
 
-enum { UNIT = 8, CHUNK_BYTES = 128 * 1024, SLOTS_MIN = 16 };
+enum { UNIT = 8, PAGE_BYTES = 128 * 1024, SLOTS_MIN = 16 };
 
-/* A chunk's tail that is too short for the next id is marked by len END. */
+/* A page's tail that is too short for the next id is marked by len END. */
 typedef struct DupId {
     uint64_t seq;
     int64_t time_ns;
@@ -24,8 +24,8 @@ static size_t id_bytes(size_t len) {
 }
 
 static DupId *id_at(const DupWindow *window, uint64_t position) {
-    uint64_t chunk = position / CHUNK_BYTES - window->first_chunk;
-    return (void *)(window->chunks[window->chunk_head + chunk] + position % CHUNK_BYTES);
+    uint64_t page = position / PAGE_BYTES - window->first_page;
+    return (void *)(window->pages[window->page_head + page] + position % PAGE_BYTES);
 }
 
 /* Never 0, as a slot of 0 is free. */
@@ -81,33 +81,32 @@ static void slots_remove(DupWindow *window, uint64_t slot) {
 }
 
 void dup_window_done(DupWindow *window) {
-    for (size_t i = window->chunk_head; i < window->chunk_len; i++)
-        mem_free(window->chunks[i]);
-    mem_free(window->chunks);
+    for (size_t i = window->page_head; i < window->page_len; i++)
+        mem_free(window->pages[i]);
+    mem_free(window->pages);
     mem_free(window->slots);
     *window = (DupWindow){0};
 }
 
-static void drop_front_chunk(DupWindow *window) {
-    mem_free(window->chunks[window->chunk_head++]);
-    window->first_chunk++;
-    if (window->chunk_head > 16 && window->chunk_head > window->chunk_len / 2) {
-        memmove(window->chunks, window->chunks + window->chunk_head,
-                (window->chunk_len - window->chunk_head) * sizeof *window->chunks);
-        window->chunk_len -= window->chunk_head;
-        window->chunk_head = 0;
+static void drop_front_page(DupWindow *window) {
+    mem_free(window->pages[window->page_head++]);
+    window->first_page++;
+    if (window->page_head > 16 && window->page_head > window->page_len / 2) {
+        memmove(window->pages, window->pages + window->page_head,
+                (window->page_len - window->page_head) * sizeof *window->pages);
+        window->page_len -= window->page_head;
+        window->page_head = 0;
     }
 }
 
-/* Moves begin over what a chunk's end left unused, and frees chunks it has left. */
+/* Moves begin over what a page's end left unused, and frees pages it has left. */
 static void settle_begin(DupWindow *window) {
-    size_t left = CHUNK_BYTES - window->begin % CHUNK_BYTES;
-    if (left < CHUNK_BYTES && window->begin < window->end &&
+    size_t left = PAGE_BYTES - window->begin % PAGE_BYTES;
+    if (left < PAGE_BYTES && window->begin < window->end &&
         (left < sizeof(DupId) || id_at(window, window->begin)->len == END))
         window->begin += left;
-    while (window->first_chunk < window->begin / CHUNK_BYTES &&
-           window->chunk_head < window->chunk_len)
-        drop_front_chunk(window);
+    while (window->first_page < window->begin / PAGE_BYTES && window->page_head < window->page_len)
+        drop_front_page(window);
 }
 
 void dup_window_expire(DupWindow *window, int64_t oldest_ns) {
@@ -145,10 +144,10 @@ bool dup_window_find(const DupWindow *window, Slice id, int64_t oldest_ns, uint6
 }
 
 void dup_window_add(DupWindow *window, Slice id, uint64_t seq, int64_t time_ns) {
-    size_t need = id_bytes(id.len), left = CHUNK_BYTES - window->end % CHUNK_BYTES;
-    ASSERT(need <= CHUNK_BYTES);
+    size_t need = id_bytes(id.len), left = PAGE_BYTES - window->end % PAGE_BYTES;
+    ASSERT(need <= PAGE_BYTES);
 
-    bool is_fresh = window->end % CHUNK_BYTES == 0;
+    bool is_fresh = window->end % PAGE_BYTES == 0;
     if (!is_fresh && left < need) {
         if (left >= sizeof(DupId))
             id_at(window, window->end)->len = END;
@@ -156,12 +155,11 @@ void dup_window_add(DupWindow *window, Slice id, uint64_t seq, int64_t time_ns) 
         is_fresh = true;
     }
     if (is_fresh) {
-        if (window->chunk_len == window->chunk_cap) {
-            window->chunk_cap = window->chunk_cap ? window->chunk_cap * 2 : 4;
-            window->chunks =
-                mem_realloc(window->chunks, window->chunk_cap * sizeof *window->chunks);
+        if (window->page_len == window->page_cap) {
+            window->page_cap = window->page_cap ? window->page_cap * 2 : 4;
+            window->pages = mem_realloc(window->pages, window->page_cap * sizeof *window->pages);
         }
-        window->chunks[window->chunk_len++] = mem_alloc(CHUNK_BYTES);
+        window->pages[window->page_len++] = mem_alloc(PAGE_BYTES);
     }
     DupId *entry = id_at(window, window->end);
     *entry = (DupId){.seq = seq, .time_ns = time_ns, .hash = hash_of(id), .len = (uint32_t)id.len};
@@ -179,13 +177,13 @@ void dup_window_add(DupWindow *window, Slice id, uint64_t seq, int64_t time_ns) 
 static DupId *next_id(const DupWindow *window, uint64_t *at) {
     for (;;) {
         DupId *id = NULL;
-        if (CHUNK_BYTES - *at % CHUNK_BYTES >= sizeof(DupId))
+        if (PAGE_BYTES - *at % PAGE_BYTES >= sizeof(DupId))
             id = id_at(window, *at);
         if (id && id->len != END) {
             *at += id_bytes(id->len);
             return id;
         }
-        *at = (*at / CHUNK_BYTES + 1) * CHUNK_BYTES;
+        *at = (*at / PAGE_BYTES + 1) * PAGE_BYTES;
     }
 }
 

@@ -1,6 +1,6 @@
 /* DupWindow: message ids seen within the duplicate window, with the sequence each one got.
  *
- * Ids lie one behind the other in chunks, oldest first; a table of (hash, position) finds them.
+ * Ids lie one behind the other in pages, oldest first; a table of (hash, position) finds them.
  * About 55 bytes an id of 22 characters. Times are those of entries: never the clock's. */
 #pragma once
 
@@ -13,11 +13,11 @@
 
 /* Zero-initialised is empty. */
 typedef struct DupWindow {
-    char **chunks; /* [chunk_head, chunk_len) */
-    size_t chunk_head, chunk_len, chunk_cap;
-    uint64_t first_chunk; /* absolute number of chunks[chunk_head] */
-    uint64_t begin, end;  /* absolute positions of the oldest id and behind the newest */
-    uint64_t *slots;      /* hash << 32 | low bits of the position in units; 0 = free */
+    char **pages; /* [page_head, page_len) */
+    size_t page_head, page_len, page_cap;
+    uint64_t first_page; /* absolute number of pages[page_head] */
+    uint64_t begin, end; /* absolute positions of the oldest id and behind the newest */
+    uint64_t *slots;     /* hash << 32 | low bits of the position in units; 0 = free */
     size_t slot_cap, len;
     int64_t newest_ns; /* no id is younger */
 } DupWindow;

@@ -207,7 +207,7 @@ static void hash_remove(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, 
 /* ---- trie ---- */
 
 static bool is_below(const SubjectIndex *index, SubjectId id) {
-    return index->below && !(id & SUBJECT_OF_RUN) && slab_is_below(index, id >> SLAB_CHUNK_BITS);
+    return index->below && !(id & SUBJECT_OF_RUN) && slab_is_below(index, id >> SLAB_PAGE_BITS);
 }
 
 SubjectEntry *subject_index_entry(const SubjectIndex *index, SubjectId id) {
@@ -341,9 +341,9 @@ void subject_index_done(SubjectIndex *index) {
     table_done(&index->subjects.old);
     table_done(&index->nodes.table);
     table_done(&index->nodes.old);
-    for (size_t i = 0; i < index->chunk_count; i++)
-        mem_free(index->chunks[i]);
-    mem_free(index->chunks);
+    for (size_t i = 0; i < index->page_count; i++)
+        mem_free(index->pages[i]);
+    mem_free(index->pages);
     subject_base_free(index->base);
     if (index->owns_below)
         subject_index_free(index->below);

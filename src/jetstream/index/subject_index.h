@@ -59,9 +59,9 @@ typedef VEC(SubjectId) SubjectIdList;
 /* Zero-initialised is empty. */
 typedef struct SubjectIndex {
     IdHash subjects, nodes;
-    char **chunks;
-    size_t chunk_count, chunk_cap;
-    uint32_t chunk_at;              /* the one that is filled */
+    char **pages;
+    size_t page_count, page_cap;
+    uint32_t page_at;               /* the one that is filled */
     uint32_t units_used, units_cap; /* of it */
     uint32_t free_lists[SUBJECT_FREE_LISTS];
     uint32_t root;

@@ -6,8 +6,8 @@
 
 enum {
     SLAB_UNIT = 8,
-    SLAB_CHUNK_BITS = 17, /* units in a chunk: 1 MiB */
-    SLAB_CHUNK_UNITS = 1 << SLAB_CHUNK_BITS,
+    SLAB_PAGE_BITS = 17, /* units in a page: 1 MiB */
+    SLAB_PAGE_UNITS = 1 << SLAB_PAGE_BITS,
     NODE_INLINE_IDS = 2,
     NODE_DEPTH_MAX = 16,
 };
@@ -28,7 +28,7 @@ typedef struct SubjectNode {
 } SubjectNode;
 
 static inline void *slab_at(const SubjectIndex *index, uint32_t id) {
-    return index->chunks[id >> SLAB_CHUNK_BITS] + (size_t)(id & (SLAB_CHUNK_UNITS - 1)) * SLAB_UNIT;
+    return index->pages[id >> SLAB_PAGE_BITS] + (size_t)(id & (SLAB_PAGE_UNITS - 1)) * SLAB_UNIT;
 }
 
 static inline SubjectNode *node_at(const SubjectIndex *index, uint32_t id) {
@@ -60,8 +60,8 @@ static inline bool is_there_below(const SubjectEntry *entry) {
 /* subject_slab.c */
 uint32_t slab_alloc(SubjectIndex *index, size_t bytes);
 void slab_free(SubjectIndex *index, uint32_t id, size_t bytes);
-/* Whether what was set aside has a chunk of that number. */
-bool slab_is_below(const SubjectIndex *index, uint32_t chunk);
+/* Whether what was set aside has a page of that number. */
+bool slab_is_below(const SubjectIndex *index, uint32_t page);
 size_t slab_units_held(const SubjectIndex *index);
 
 /* subject_index.c: on the heap alone; 0 when there is none. */

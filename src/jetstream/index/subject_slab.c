@@ -1,4 +1,4 @@
-/* The memory of a subject index: pieces of a few sizes in chunks; a piece's number says where it
+/* The memory of a subject index: pieces of a few sizes in pages; a piece's number says where it
  * is, so that there is no table of pointers. */
 #include <string.h>
 
@@ -7,8 +7,8 @@
 #include "jetstream/index/subject_index_private.h"
 
 enum {
-    FIRST_CHUNK_UNITS = 64,
-    CHUNKS_MAX = 1 << (31 - SLAB_CHUNK_BITS), /* in use at a time */
+    FIRST_PAGE_UNITS = 64,
+    PAGES_MAX = 1 << (31 - SLAB_PAGE_BITS), /* in use at a time */
     EXACT_UNITS =
         64, /* sizes with a free list of their own; larger ones are rounded to powers of two */
 };
@@ -29,49 +29,49 @@ static uint32_t slab_units(size_t bytes, unsigned *out_list) {
     return rounded;
 }
 
-bool slab_is_below(const SubjectIndex *index, uint32_t chunk) {
+bool slab_is_below(const SubjectIndex *index, uint32_t page) {
     const SubjectIndex *below = index->below;
-    return below && chunk < below->chunk_count && below->chunks[chunk];
+    return below && page < below->page_count && below->pages[page];
 }
 
-/* A number for a new chunk; those of what was set aside are taken too, as ids must differ. */
-static uint32_t free_chunk(SubjectIndex *index) {
-    uint32_t chunk = 0;
-    while ((chunk < index->chunk_count && index->chunks[chunk]) || slab_is_below(index, chunk))
-        chunk++;
-    ASSERT(chunk < CHUNKS_MAX); /* 16 GiB of subjects */
-    if (chunk >= index->chunk_cap) {
-        index->chunk_cap = chunk + chunk / 2 + 1;
-        index->chunks = mem_realloc(index->chunks, index->chunk_cap * sizeof *index->chunks);
+/* A number for a new page; those of what was set aside are taken too, as ids must differ. */
+static uint32_t free_page(SubjectIndex *index) {
+    uint32_t page = 0;
+    while ((page < index->page_count && index->pages[page]) || slab_is_below(index, page))
+        page++;
+    ASSERT(page < PAGES_MAX); /* 16 GiB of subjects */
+    if (page >= index->page_cap) {
+        index->page_cap = page + page / 2 + 1;
+        index->pages = mem_realloc(index->pages, index->page_cap * sizeof *index->pages);
     }
-    for (; index->chunk_count <= chunk; index->chunk_count++)
-        index->chunks[index->chunk_count] = NULL;
-    return chunk;
+    for (; index->page_count <= page; index->page_count++)
+        index->pages[index->page_count] = NULL;
+    return page;
 }
 
-/* Room for `units` at the end of the last chunk, or a new chunk. The first one begins small and may
+/* Room for `units` at the end of the last page, or a new page. The first one begins small and may
  * move. */
 static void slab_grow(SubjectIndex *index, uint32_t units) {
-    bool is_first = index->chunk_count <= 1 && !index->below;
-    uint32_t want = index->units_cap ? index->units_cap : FIRST_CHUNK_UNITS;
+    bool is_first = index->page_count <= 1 && !index->below;
+    uint32_t want = index->units_cap ? index->units_cap : FIRST_PAGE_UNITS;
 
-    if (is_first && index->units_used + units <= SLAB_CHUNK_UNITS) {
-        if (!index->chunks) {
-            index->chunks = mem_alloc(sizeof *index->chunks);
-            index->chunks[0] = NULL;
-            index->chunk_cap = index->chunk_count = 1;
+    if (is_first && index->units_used + units <= SLAB_PAGE_UNITS) {
+        if (!index->pages) {
+            index->pages = mem_alloc(sizeof *index->pages);
+            index->pages[0] = NULL;
+            index->page_cap = index->page_count = 1;
             index->units_used = 1; /* id 0 is none */
         }
         while (want < index->units_used + units)
             want *= 2;
-        index->chunks[0] = mem_realloc(index->chunks[0], (size_t)want * SLAB_UNIT);
+        index->pages[0] = mem_realloc(index->pages[0], (size_t)want * SLAB_UNIT);
         index->units_cap = want;
         return;
     }
-    index->chunk_at = free_chunk(index);
-    index->chunks[index->chunk_at] = mem_alloc((size_t)SLAB_CHUNK_UNITS * SLAB_UNIT);
-    index->units_used = index->chunk_at == 0; /* id 0 is none */
-    index->units_cap = SLAB_CHUNK_UNITS;
+    index->page_at = free_page(index);
+    index->pages[index->page_at] = mem_alloc((size_t)SLAB_PAGE_UNITS * SLAB_UNIT);
+    index->units_used = index->page_at == 0; /* id 0 is none */
+    index->units_cap = SLAB_PAGE_UNITS;
 }
 
 uint32_t slab_alloc(SubjectIndex *index, size_t bytes) {
@@ -82,9 +82,9 @@ uint32_t slab_alloc(SubjectIndex *index, size_t bytes) {
         memcpy(&index->free_lists[list], slab_at(index, id), sizeof id);
         return id;
     }
-    if (index->chunk_count == 0 || index->units_used + units > index->units_cap)
+    if (index->page_count == 0 || index->units_used + units > index->units_cap)
         slab_grow(index, units);
-    id = index->chunk_at << SLAB_CHUNK_BITS | index->units_used;
+    id = index->page_at << SLAB_PAGE_BITS | index->units_used;
     index->units_used += units;
     return id;
 }
@@ -98,7 +98,7 @@ void slab_free(SubjectIndex *index, uint32_t id, size_t bytes) {
 
 size_t slab_units_held(const SubjectIndex *index) {
     size_t units = index->units_cap;
-    for (size_t i = 0; i < index->chunk_count; i++)
-        units += index->chunks[i] && i != index->chunk_at ? SLAB_CHUNK_UNITS : 0;
+    for (size_t i = 0; i < index->page_count; i++)
+        units += index->pages[i] && i != index->page_at ? SLAB_PAGE_UNITS : 0;
     return units;
 }
