@@ -206,10 +206,10 @@ static void explain_gap(Replay *replay, JournalGroup *group, const Record *recor
                    .index = record->index - count,
                    .time_ns = record->time_ns};
     RecordRef ref;
-    bool had_chunk = record_ref_read(record, &ref) && !ref.place; /* before it */
+    bool had_blob = record_ref_read(record, &ref) && !ref.place; /* before it */
     for (; lost.index < record->index; lost.index++)
         lose(replay, group,
-             had_chunk && lost.index + 1 == record->index
+             had_blob && lost.index + 1 == record->index
                  ? &(Record){.type = RECORD_BLOB, .group = group->id, .index = lost.index}
                  : &lost,
              0);

@@ -252,7 +252,7 @@ static void jsz_free(Jsz *all) {
 }
 
 /* Nothing of it is in nats-server's page: left out when there are none. */
-static void write_chunks(const Jsz *all, Buf *out) {
+static void write_blobs(const Jsz *all, Buf *out) {
     JetStream *js = all->page->home->all[0]->jetstream;
     BlobTotals totals = js ? blob_table_totals(js->blobs) : (BlobTotals){0};
     if (totals.blobs)
@@ -325,7 +325,7 @@ static void finish(Gather *gather) {
     meta_view_write_with_peers(out, "meta_cluster", &all->meta);
     if (all->servers)
         meta_view_write_servers(out, "hw_servers", &all->meta);
-    write_chunks(all, out);
+    write_blobs(all, out);
     write_store(all, out);
     if (all->texts.len)
         qsort(all->texts.at, all->texts.len, sizeof all->texts.at[0], by_name);

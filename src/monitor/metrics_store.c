@@ -12,7 +12,7 @@ void store_stats_take(const JetStream *js, StoreStats *out_stats) {
     log_stats(journal_log(js->journal), &out_stats->log);
     out_stats->blobs = blobs.blobs;
     out_stats->blob_bytes = blobs.bytes;
-    out_stats->chunks_damaged = blobs.damaged;
+    out_stats->blobs_damaged = blobs.damaged;
 }
 
 static void write_space(const StoreStats *stats, Slice labels, Buf *out) {
@@ -42,7 +42,7 @@ static void write_space(const StoreStats *stats, Slice labels, Buf *out) {
         {"holdwater_chunk_stored_bytes", METRIC_GAUGE, "Bytes of payloads that are stored once",
          stats->blob_bytes},
         {"holdwater_chunks_damaged", METRIC_GAUGE, "Payloads stored once that are damaged",
-         stats->chunks_damaged},
+         stats->blobs_damaged},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
         metric_one(out, rows[i].name, rows[i].type, rows[i].help, labels, rows[i].value);

@@ -9,7 +9,7 @@ typedef struct StoreStats {
     JournalSpace space;
     LogStats log;
     ScrubStatus scrub;
-    uint64_t blobs, blob_bytes, chunks_damaged;
+    uint64_t blobs, blob_bytes, blobs_damaged;
 } StoreStats;
 
 /* On worker 0. */

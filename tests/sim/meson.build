@@ -17,7 +17,7 @@ endif
 # clock_sim.c and offload_sim.c take the place of its clock and its threads.
 sim_sources = files('seed_sim.c', 'life_sim.c', 'jetstream_sim.c', 'lead_sim.c', 'disk_sim.c', 'clock_sim.c', 'offload_sim.c', 'poll_sim.c', 'random_sim.c', 'state_sim.c', 'machine_sim.c')
 sims = {
-  'chunk': mutant_blob_table,
+  'blob': mutant_blob_table,
   'delivery': files('delivery_sim.c', 'delivery_ops.c', 'delivery_hear.c', 'delivery_model.c'),
   'jetstream': files('jetstream_model.c'),
   'timed': files('timed_sim.c', 'timed_ops.c', 'timed_look.c', 'timed_model.c'),

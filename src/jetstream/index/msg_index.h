@@ -40,7 +40,7 @@ enum {
  * record of the log. */
 #define MSG_IN_HEAP (1ull << 63)
 
-/* A place with this bit is that of a record which refers to a chunk (stream_blob.h). */
+/* A place with this bit is that of a record which refers to a blob (stream_blob.h). */
 #define MSG_REF (1ull << 62)
 
 /* A place with this bit: the record is in a frame (frame_entry.h). */

@@ -8,7 +8,7 @@
 enum {
     FRAME_CACHE_LEN = 64,
     FRAME_CACHE_BYTES = 4 * 1024 * 1024, /* of records */
-    CHUNK_KEPT_MAX = FRAME_CACHE_BYTES / 4,
+    BLOB_KEPT_MAX = FRAME_CACHE_BYTES / 4,
 };
 
 typedef struct CachedFrame {
@@ -74,7 +74,7 @@ Shared *stream_kept_blob(Stream *stream, LogPosition place) {
 }
 
 void stream_keep_blob(Stream *stream, LogPosition place, Shared *payload) {
-    if (shared_len(payload) <= CHUNK_KEPT_MAX)
+    if (shared_len(payload) <= BLOB_KEPT_MAX)
         (void)add(cache_of(stream), place, (Frame){.raw = shared_ref(payload)});
 }
 

@@ -44,7 +44,7 @@ struct BlobTable {
     Lock lock;
     VEC(Replaced) replaced;
     Log *log;
-    Map blobs; /* FingerprintKey -> the newest Chunk, which has the key */
+    Map blobs; /* FingerprintKey -> the newest Blob, which has the key */
     uint8_t secret[HASH_SECRET_BYTES];
     BlobTotals totals; /* of those with a place */
 };

@@ -31,7 +31,7 @@ void blob_table_free(BlobTable *table);
 /* The hash of a payload. About 15 GB/s. */
 void blob_fingerprint(const BlobTable *table, Slice payload,
                       uint8_t out_hash[RECORD_FINGERPRINT_BYTES]);
-/* Chunks in the log that may have that content, not those that are damaged, newest first; each with
+/* Blobs in the log that may have that content, not those that are damaged, newest first; each with
  * a reference. Of more than fit the oldest are not given. */
 enum { BLOB_CANDIDATES_MAX = 4 };
 unsigned blob_candidates(BlobTable *table, uint32_t account, const uint8_t *hash, uint32_t len,
@@ -99,7 +99,7 @@ static inline bool blob_state_is_good(const BlobState *state) {
 const uint8_t *blob_id(const Blob *blob);
 uint32_t blob_len(const Blob *blob);
 
-/* Chunks in the log. */
+/* Blobs in the log. */
 typedef struct BlobTotals {
     uint64_t blobs, bytes; /* bytes: of payloads */
     uint64_t damaged;

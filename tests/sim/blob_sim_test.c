@@ -3,7 +3,7 @@
  * must be there as long as the message is. Some streams want compression, others share what they
  * have.
  *
- *     chunk_sim_test [first_seed [seeds]] */
+ *     blob_sim_test [first_seed [seeds]] */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
