@@ -14,7 +14,7 @@ static void read_signed(Slice claims, Arena *arena) {
     Buf text = {0}, token = {0}, why = {0};
     UserClaims user = {0};
     AccountClaims account = {0};
-    OperatorClaims operator= {0};
+    OperatorClaims operators = {0};
     PermissionsOptions filled;
 
     Status status = nkey_public_of_seed(NKEY_ACCOUNT, seed, key);
@@ -34,7 +34,7 @@ static void read_signed(Slice claims, Arena *arena) {
             for (size_t k = 0; k < account.key_count; k++)
                 (void)(template_fill(&account.keys[k].scope.permissions, &user, &account, arena,
                                      &why, &filled) == OK);
-        (void)(claims_read_operator(buf_slice(&token), arena, &why, &operator) == OK);
+        (void)(claims_read_operator(buf_slice(&token), arena, &why, &operators) == OK);
     }
     buf_done(&text);
     buf_done(&token);

@@ -35,7 +35,7 @@ static void a_user_is_read(void **state) {
 }
 
 static void an_account_is_read(void **state) {
-    const RigKey operator= rig_key(NKEY_OPERATOR, 1), account = rig_key(NKEY_ACCOUNT, 1);
+    const RigKey operators = rig_key(NKEY_OPERATOR, 1), account = rig_key(NKEY_ACCOUNT, 1);
     const RigKey plain = rig_key(NKEY_ACCOUNT, 2), scoped = rig_key(NKEY_ACCOUNT, 3);
     Arena *arena = arena_new();
     Buf nats = {0};
@@ -48,7 +48,7 @@ static void an_account_is_read(void **state) {
                "\"revocations\":{\"*\":5},\"mappings\":{\"a\":[{\"subject\":\"b\",\"weight\":40}]},"
                "\"imports\":[],\"exports\":[{\"subject\":\"x\",\"type\":\"stream\"}]",
                plain.text, scoped.text);
-    Slice token = rig_token(arena, &operator, account.text, "account", "", buf_text(&nats));
+    Slice token = rig_token(arena, &operators, account.text, "account", "", buf_text(&nats));
     assert_int_equal(claims_read_account(token, arena, NULL, &claims), OK);
     assert_int_equal(claims.connections, 5);
     assert_int_equal(claims.tier_set, 5);
@@ -87,14 +87,14 @@ static void wrong_claims_are_refused_with_a_reason(void **state) {
         "\"pub\":{\"allow\":\"a\"}",
         "\"pub\":{\"deny\":[\"a..b\"]}",
     };
-    const RigKey operator= rig_key(NKEY_OPERATOR, 1), account = rig_key(NKEY_ACCOUNT, 1);
+    const RigKey operators = rig_key(NKEY_OPERATOR, 1), account = rig_key(NKEY_ACCOUNT, 1);
     const RigKey user = rig_key(NKEY_USER, 1);
     Arena *arena = arena_new();
     AccountClaims account_claims;
     UserClaims user_claims;
     for (size_t i = 0; i < sizeof accounts / sizeof accounts[0]; i++) {
         Buf why = {0};
-        Slice token = rig_token(arena, &operator, account.text, "account", "", accounts[i]);
+        Slice token = rig_token(arena, &operators, account.text, "account", "", accounts[i]);
         assert_int_equal(claims_read_account(token, arena, &why, &account_claims), ERR_SYNTAX);
         assert_true(why.len > 0);
         buf_done(&why);

@@ -13,12 +13,12 @@
 
 typedef struct World {
     Arena *arena;
-    RigKey operator, stranger, account, signer, scoped, user;
+    RigKey operators, stranger, account, signer, scoped, user;
 } World;
 
 static World world_new(void) {
     return (World){.arena = arena_new(),
-                   .operator= rig_key(NKEY_OPERATOR, 1),
+                   .operators = rig_key(NKEY_OPERATOR, 1),
                    .stranger = rig_key(NKEY_OPERATOR, 2),
                    .account = rig_key(NKEY_ACCOUNT, 1),
                    .signer = rig_key(NKEY_ACCOUNT, 2),
@@ -26,7 +26,7 @@ static World world_new(void) {
                    .user = rig_key(NKEY_USER, 1)};
 }
 
-static Trust *trust_in(World *world, const RigKey *operator, const char * more, const char *nats) {
+static Trust *trust_in(World *world, const RigKey *operators, const char *more, const char *nats) {
     Buf text = {0};
     AccountToken *token;
     buf_printf(&text,
@@ -34,9 +34,9 @@ static Trust *trust_in(World *world, const RigKey *operator, const char * more, 
                "{\"pub\":{\"allow\":[\"{{name()}}.>\"]},\"subs\":3,\"payload\":-1}}]",
                nats, nats[0] ? "," : "", world->signer.text, world->scoped.text);
     Slice jwt =
-        rig_token(world->arena, operator, world->account.text, "account", more, buf_text(&text));
+        rig_token(world->arena, operators, world->account.text, "account", more, buf_text(&text));
     assert_int_equal(account_token_read(jwt, NULL, &token), OK);
-    Slice issuer = slice_of_text(world->operator.text);
+    Slice issuer = slice_of_text(world->operators.text);
     AccountToken *accounts[] = {NULL, NULL, token};
     const TrustOptions options = {
         .issuers = &issuer, .issuer_count = 1, .accounts = accounts, .account_count = 3};
@@ -78,7 +78,7 @@ static void a_chain_of_signatures_lets_in(void **state) {
     TokenUser *user;
     const TokenClaim plain = {0}, other_nonce = {.nonce = LIT("x")};
     buf_printf(&by_signer, "\"issuer_account\":\"%s\"", world.account.text);
-    Trust *trust = trust_in(&world, &world.operator, "", CONN);
+    Trust *trust = trust_in(&world, &world.operators, "", CONN);
 
     assert_int_equal(come(&world, trust, &world.account, "", "\"payload\":5", &plain, &user), OK);
     assert_int_equal(user->user.account, 2);
@@ -108,7 +108,7 @@ static void a_scope_gives_all_rights_there_are(void **state) {
     TokenUser *user;
     const TokenClaim plain = {0};
     buf_printf(&claims, "\"issuer_account\":\"%s\"", world.account.text);
-    Trust *trust = trust_in(&world, &world.operator, "", CONN);
+    Trust *trust = trust_in(&world, &world.operators, "", CONN);
     assert_int_equal(come(&world, trust, &world.scoped, "", buf_text(&claims), &plain, &user), OK);
     assert_int_equal(user->subs_max, 3);
     assert_true(permissions_may_publish(user->user.permissions, LIT("user-name.a")));
@@ -163,7 +163,7 @@ static void limits_of_time_place_and_way_hold(void **state) {
         World world = world_new();
         TokenUser *user;
         const TokenClaim claim = {.before = cases[i].is_again ? &before : NULL};
-        Trust *trust = trust_in(&world, &world.operator, cases[i].account_more, cases[i].account);
+        Trust *trust = trust_in(&world, &world.operators, cases[i].account_more, cases[i].account);
         assert_int_equal(
             come(&world, trust, &world.account, cases[i].more, cases[i].user, &claim, &user),
             cases[i].want);

@@ -48,8 +48,8 @@ static bool is_listed(const TextList *list, Slice text) {
     return false;
 }
 
-bool account_book_is_pinned_out(const OperatorOptions *operator, Slice account) {
-    return operator->pinned.count && !is_listed(&operator->pinned, account);
+bool account_book_is_pinned_out(const OperatorOptions *operators, Slice account) {
+    return operators->pinned.count && !is_listed(&operators->pinned, account);
 }
 
 static Status check_mappings(const AccountClaims *claims, Buf *error) {
@@ -65,14 +65,14 @@ static Status check_mappings(const AccountClaims *claims, Buf *error) {
     return OK;
 }
 
-static Status check(const OperatorOptions *operator, const AccountClaims * claims, Slice subject,
+static Status check(const OperatorOptions *operators, const AccountClaims *claims, Slice subject,
                     Buf *error) {
     const char *why = NULL;
     if (subject.len && !slice_equal(subject, claims->jwt.subject))
         why = "subject does not match jwt content";
-    else if (!is_listed(&operator->keys, claims->jwt.issuer))
+    else if (!is_listed(&operators->keys, claims->jwt.issuer))
         why = "not signed by a trusted operator";
-    else if (account_book_is_pinned_out(operator, claims->jwt.subject))
+    else if (account_book_is_pinned_out(operators, claims->jwt.subject))
         why = "not listed as operator pinned account";
     if (why) {
         buf_printf(error, "%s", why);
@@ -81,13 +81,13 @@ static Status check(const OperatorOptions *operator, const AccountClaims * claim
     return check_mappings(claims, error);
 }
 
-Status account_book_read(const OperatorOptions *operator, Slice token, Slice subject,
+Status account_book_read(const OperatorOptions *operators, Slice token, Slice subject,
                          Buf *out_error, AccountToken **out_token) {
     AccountToken *read;
     Status status = account_token_read(token, out_error, &read);
     if (status != OK)
         return status;
-    status = check(operator, & read->claims, subject, out_error);
+    status = check(operators, &read->claims, subject, out_error);
     if (status == OK)
         *out_token = read;
     else
@@ -279,19 +279,19 @@ static size_t find_place(const Options *options, Slice key, bool *out_is_new) {
 }
 
 bool account_book_awaits_system(const AccountBook *book, const Options *options) {
-    return operator_is_set(&options->operator) &&
-           options->operator.resolver.kind != RESOLVER_MEMORY &&
+    return operator_is_set(&options->operators) &&
+           options->operators.resolver.kind != RESOLVER_MEMORY &&
            nkey_is_public(options->system_account, NKEY_ACCOUNT) &&
            !account_book_find(book, options->system_account);
 }
 
 bool account_book_apply(AccountBook *book, Options *options) {
-    const OperatorOptions *operator= & options->operator;
+    const OperatorOptions *operators = &options->operators;
     bool is_rearranged = false;
     Slice key;
     void *value;
 
-    if (!operator_is_set(operator))
+    if (!operator_is_set(operators))
         return false;
     options->accounts.at[ACCOUNT_GLOBAL].has_jetstream = false; /* nobody can be in it */
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
@@ -317,20 +317,20 @@ bool account_book_apply(AccountBook *book, Options *options) {
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
         const Entry *entry = value;
         tokens[entry->index] =
-            account_book_is_pinned_out(operator, key) ? NULL : entry->token; /* by a reload */
+            account_book_is_pinned_out(operators, key) ? NULL : entry->token; /* by a reload */
     }
     AccountToken *stand_in = NULL;
     if (account_book_awaits_system(book, options))
         tokens[ACCOUNT_SYSTEM] = stand_in =
-            account_token_stand_in(options->system_account, operator->keys.at[0]);
-    const TrustOptions trust = {.issuers = operator->keys.at,
-                                .issuer_count = operator->keys.count,
-                                .strict_issuers = operator->strict_keys.at,
-                                .strict_issuer_count = operator->strict_keys.count,
+            account_token_stand_in(options->system_account, operators->keys.at[0]);
+    const TrustOptions trust = {.issuers = operators->keys.at,
+                                .issuer_count = operators->keys.count,
+                                .strict_issuers = operators->strict_keys.at,
+                                .strict_issuer_count = operators->strict_keys.count,
                                 .accounts = tokens,
                                 .account_count = options->accounts.len,
-                                .is_configured = operator->resolver.kind == RESOLVER_MEMORY,
-                                .sentinel = operator->sentinel };
+                                .is_configured = operators->resolver.kind == RESOLVER_MEMORY,
+                                .sentinel = operators->sentinel};
     Trust *before = options->trust;
     options->trust = trust_new(&trust);
     trust_unref(before);

@@ -14,10 +14,10 @@ void account_book_free(AccountBook *book);
 /* A JWT that may become an account's: of a trusted operator, with nothing in it that this server
  * cannot do. subject: whose it has to be; empty = anybody's. ERR_SYNTAX, ERR_DENIED: out_error says
  * why. */
-MUST_CHECK Status account_book_read(const OperatorOptions *operator, Slice token, Slice subject,
+MUST_CHECK Status account_book_read(const OperatorOptions *operators, Slice token, Slice subject,
                                     Buf *out_error, AccountToken **out_token);
 
-bool account_book_is_pinned_out(const OperatorOptions *operator, Slice account);
+bool account_book_is_pinned_out(const OperatorOptions *operators, Slice account);
 
 /* Takes JWT, in the place of the one before. False when that was the same. */
 bool account_book_put(AccountBook *book, AccountToken *token);

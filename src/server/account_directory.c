@@ -108,7 +108,7 @@ const AccountBook *account_directory_book(const AccountDirectory *directory) {
 
 typedef struct Filling {
     AccountDirectory *directory;
-    const OperatorOptions *operator;
+    const OperatorOptions *operators;
     bool is_offline; /* the web server did not answer */
 } Filling;
 
@@ -117,17 +117,17 @@ static void take_file(void *cookie, Slice key, Slice text) {
     const Filling *filling = cookie;
     AccountToken *token;
     Buf why = {0};
-    if (account_book_read(filling->operator, text, key, &why, &token) == OK)
+    if (account_book_read(filling->operators, text, key, &why, &token) == OK)
         (void)account_book_put(filling->directory->book, token);
     else
         LOG_WARNING("Account is left out:", "%.*s: %s", SLICE_ARG(key), buf_text(&why));
     buf_done(&why);
 }
 
-static Status read_folder(AccountDirectory *directory, const OperatorOptions *operator,
-                          Buf * error) {
-    Filling filling = {directory, operator, false };
-    char *dir = slice_to_text(operator->resolver.dir);
+static Status read_folder(AccountDirectory *directory, const OperatorOptions *operators,
+                          Buf *error) {
+    Filling filling = {directory, operators, false};
+    char *dir = slice_to_text(operators->resolver.dir);
     Status status = account_folder_open(dir);
     if (status == OK)
         status = account_folder_each(dir, take_file, &filling);
@@ -147,16 +147,16 @@ static bool is_signed(Slice token) {
 
 /* What a folder has may be newer than what the configuration began with. A damaged token refuses
  * the configuration; an account that may not come in only stays out. */
-static Status take_preload(AccountDirectory *directory, const OperatorOptions *operator,
-                           Buf * error) {
-    const TextPairs *pairs = &operator->preload;
-    bool has_folder = operator->resolver.dir.len> 0;
-    char *dir = slice_to_text(operator->resolver.dir);
+static Status take_preload(AccountDirectory *directory, const OperatorOptions *operators,
+                           Buf *error) {
+    const TextPairs *pairs = &operators->preload;
+    bool has_folder = operators->resolver.dir.len > 0;
+    char *dir = slice_to_text(operators->resolver.dir);
     Status status = OK;
     for (size_t i = 0; status == OK && i + 1 < pairs->count; i += 2) {
         AccountToken *token;
         buf_printf(error, "account %.*s of resolver_preload: ", SLICE_ARG(pairs->at[i]));
-        status = account_book_read(operator, pairs->at[i + 1], pairs->at[i], error, &token);
+        status = account_book_read(operators, pairs->at[i + 1], pairs->at[i], error, &token);
         if (status != OK && is_signed(pairs->at[i + 1])) {
             LOG_WARNING("Account is left out:", "%s", buf_text(error));
             buf_clear(error);
@@ -189,7 +189,7 @@ typedef struct Unlisted {
 /* The system account stays: without it there is no server. */
 static void remove_unless_preloaded(void *cookie, const AccountToken *token) {
     const Unlisted *all = cookie;
-    const TextPairs *pairs = &all->options->operator.preload;
+    const TextPairs *pairs = &all->options->operators.preload;
     Slice key = token->claims.jwt.subject;
     for (size_t i = 0; i + 1 < pairs->count; i += 2)
         if (slice_equal(pairs->at[i], key) &&
@@ -199,10 +199,10 @@ static void remove_unless_preloaded(void *cookie, const AccountToken *token) {
         (void)account_book_remove(all->book, key);
 }
 
-static void append_url(const OperatorOptions *operator, Slice key, Buf *out) {
-    Slice base = operator->resolver.url;
+static void append_url(const OperatorOptions *operators, Slice key, Buf *out) {
+    Slice base = operators->resolver.url;
     if (base.len == 0) {
-        buf_append(out, operator->account_server_url);
+        buf_append(out, operators->account_server_url);
         buf_append_lit(out, "/accounts");
     } else {
         buf_append(out, base);
@@ -212,14 +212,14 @@ static void append_url(const OperatorOptions *operator, Slice key, Buf *out) {
     buf_append(out, key);
 }
 
-static bool has_url(const OperatorOptions *operator) {
-    return operator->resolver.kind == RESOLVER_URL || operator->resolver.kind == RESOLVER_NONE;
+static bool has_url(const OperatorOptions *operators) {
+    return operators->resolver.kind == RESOLVER_URL || operators->resolver.kind == RESOLVER_NONE;
 }
 
-static Status fetch(const OperatorOptions *operator, Slice key, Buf *out_text, Buf *why) {
+static Status fetch(const OperatorOptions *operators, Slice key, Buf *out_text, Buf *why) {
     Buf url = {0};
-    append_url(operator, key, &url);
-    Status status = http_get(buf_text(&url), operator->tls.context, JWT_BYTES_MAX, FETCH_TIMEOUT_S,
+    append_url(operators, key, &url);
+    Status status = http_get(buf_text(&url), operators->tls.context, JWT_BYTES_MAX, FETCH_TIMEOUT_S,
                              out_text, why);
     if (status != OK)
         buf_printf(why, " <%s>", buf_text(&url));
@@ -233,7 +233,7 @@ static void take_kept(void *cookie, Slice key, Slice text) {
     Buf fresh = {0}, why = {0};
     if (account_book_find(filling->directory->book, key))
         return;
-    if (!filling->is_offline && fetch(filling->operator, key, &fresh, &why) != OK) {
+    if (!filling->is_offline && fetch(filling->operators, key, &fresh, &why) != OK) {
         filling->is_offline = true;
         LOG_WARNING("Accounts are taken as they were:", "%s", buf_text(&why));
     }
@@ -242,24 +242,24 @@ static void take_kept(void *cookie, Slice key, Slice text) {
     buf_done(&why);
 }
 
-static void read_kept(AccountDirectory *directory, const OperatorOptions *operator) {
+static void read_kept(AccountDirectory *directory, const OperatorOptions *operators) {
     const char *dir = directory->facts->keep_dir;
-    Filling filling = {directory, operator, false };
-    if (dir && has_url(operator) &&
+    Filling filling = {directory, operators, false};
+    if (dir && has_url(operators) &&
         (account_folder_open(dir) != OK || account_folder_each(dir, take_kept, &filling) != OK))
         LOG_WARNING("Accounts can not be kept in", "%s", dir);
 }
 
 static Status fetch_system_account(AccountDirectory *directory, const Options *now, Buf *error) {
-    const OperatorOptions *operator= & now->operator;
+    const OperatorOptions *operators = &now->operators;
     Buf text = {0}, why = {0};
     AccountToken *token;
-    if (!has_url(operator) || !nkey_is_public(now->system_account, NKEY_ACCOUNT) ||
+    if (!has_url(operators) || !nkey_is_public(now->system_account, NKEY_ACCOUNT) ||
         account_book_find(directory->book, now->system_account))
         return OK;
-    Status status = fetch(operator, now->system_account, &text, &why);
+    Status status = fetch(operators, now->system_account, &text, &why);
     if (status == OK)
-        status = account_book_read(operator, buf_slice(&text), now->system_account, &why, &token);
+        status = account_book_read(operators, buf_slice(&text), now->system_account, &why, &token);
     if (status == OK)
         (void)account_book_put(directory->book, token);
     else if (status == ERR_NOT_FOUND)
@@ -273,30 +273,30 @@ static Status fetch_system_account(AccountDirectory *directory, const Options *n
 
 /* Who comes in by what, and where accounts are. */
 static bool needs_restart(const Options *old, const Options *now) {
-    const ResolverOptions *a = &old->operator.resolver, *b = &now->operator.resolver;
-    return operator_is_set(&old->operator) != operator_is_set(&now->operator) ||
+    const ResolverOptions *a = &old->operators.resolver, *b = &now->operators.resolver;
+    return operator_is_set(&old->operators) != operator_is_set(&now->operators) ||
            a->kind != b->kind || !slice_equal(a->dir, b->dir);
 }
 
 Status account_directory_fill(AccountDirectory *directory, Options *now, bool is_start,
                               Buf *out_error) {
-    const OperatorOptions *operator= & now->operator;
+    const OperatorOptions *operators = &now->operators;
     Status status = OK;
     if (!is_start && needs_restart(*directory->facts->options, now)) {
         buf_append_lit(out_error, "config reload not supported for TrustedOperators and Resolver: "
                                   "they are read at a start");
         return ERR_UNSUPPORTED;
     }
-    if (!operator_is_set(operator))
+    if (!operator_is_set(operators))
         return OK;
-    if (is_start && operator->resolver.dir.len)
-        status = read_folder(directory, operator, out_error);
+    if (is_start && operators->resolver.dir.len)
+        status = read_folder(directory, operators, out_error);
     if (status == OK)
-        status = take_preload(directory, operator, out_error);
+        status = take_preload(directory, operators, out_error);
     if (status == OK && is_start)
         status = fetch_system_account(directory, now, out_error);
     if (status == OK && is_start)
-        read_kept(directory, operator);
+        read_kept(directory, operators);
     if (status == OK && account_book_awaits_system(directory->book, now)) {
         LOG_WARNING("Using bootstrapping system account:", "the resolver has no JWT of %.*s yet",
                     SLICE_ARG(now->system_account));
@@ -305,7 +305,7 @@ Status account_directory_fill(AccountDirectory *directory, Options *now, bool is
         buf_append_lit(out_error, "error resolving system account: account missing");
         status = ERR_NOT_FOUND;
     }
-    if (status == OK && !is_start && operator->resolver.kind == RESOLVER_MEMORY)
+    if (status == OK && !is_start && operators->resolver.kind == RESOLVER_MEMORY)
         account_book_each(directory->book, remove_unless_preloaded,
                           &(Unlisted){directory->book, now});
     if (status == OK)
@@ -383,11 +383,11 @@ void account_directory_on_spread(AccountDirectory *directory) {
 
 static void take_found(Errand *errand) {
     AccountDirectory *directory = errand->directory;
-    const OperatorOptions *operator= &(*directory->facts->options)->operator;
+    const OperatorOptions *operators = &(*directory->facts->options)->operators;
     AccountToken *token;
     if (errand->status != OK)
         return;
-    if (account_book_read(operator, buf_slice(&errand->text), key_of(errand), &errand->error,
+    if (account_book_read(operators, buf_slice(&errand->text), key_of(errand), &errand->error,
                           &token) == OK)
         directory->is_changed |= account_book_put(directory->book, token);
 }
@@ -397,12 +397,12 @@ static void send_errand(Errand *errand);
 /* What another server has is kept here too, as an update. */
 static void on_answer(void *cookie, Slice text) {
     Errand *errand = cookie;
-    const OperatorOptions *operator= &(*errand->directory->facts->options)->operator;
+    const OperatorOptions *operators = &(*errand->directory->facts->options)->operators;
     if (text.len > 0) {
         buf_clear(&errand->error);
         account_token_unref(errand->token);
         errand->token = NULL;
-        (void)(account_book_read(operator, text, key_of(errand), &errand->error, &errand->token) ==
+        (void)(account_book_read(operators, text, key_of(errand), &errand->error, &errand->token) ==
                OK);
     } else if (errand->token) {
         errand->kind = ERRAND_UPDATE;
@@ -469,8 +469,8 @@ static void run_errand(OffloadJob *job) {
 
 static Errand *new_errand(AccountDirectory *directory, ErrandKind kind, Slice key,
                           AccountDone *done, void *cookie) {
-    const OperatorOptions *operator= &(*directory->facts->options)->operator;
-    const ResolverOptions *resolver = &operator->resolver;
+    const OperatorOptions *operators = &(*directory->facts->options)->operators;
+    const ResolverOptions *resolver = &operators->resolver;
     Errand *errand = mem_zalloc(sizeof *errand);
     errand->kind = kind;
     errand->is_lookup = kind == ERRAND_FIND;
@@ -483,12 +483,12 @@ static Errand *new_errand(AccountDirectory *directory, ErrandKind kind, Slice ke
     errand->is_hard = resolver->hard_delete || resolver->kind == RESOLVER_CACHE;
     errand->timeout_s =
         resolver->timeout_ns > 0 ? (int)(resolver->timeout_ns / NS_PER_S) + 1 : FETCH_TIMEOUT_S;
-    if (kind == ERRAND_FIND && has_url(operator)) {
+    if (kind == ERRAND_FIND && has_url(operators)) {
         Buf url = {0};
-        append_url(operator, key, &url);
+        append_url(operators, key, &url);
         errand->url = slice_to_text(buf_slice(&url));
         errand->keep_dir = directory->facts->keep_dir;
-        errand->tls = tls_context_ref(operator->tls.context);
+        errand->tls = tls_context_ref(operators->tls.context);
         buf_done(&url);
     }
     return errand;
@@ -511,7 +511,7 @@ static void refuse_errand(Errand *errand, const char *why) {
 void account_directory_find(AccountDirectory *directory, Slice key, AccountDone *done,
                             void *cookie) {
     Errand *errand = new_errand(directory, ERRAND_FIND, key, done, cookie);
-    if (account_book_is_pinned_out(&(*directory->facts->options)->operator, key)) {
+    if (account_book_is_pinned_out(&(*directory->facts->options)->operators, key)) {
         directory->pinned_refusals++;
         refuse_errand(errand, "not listed as operator pinned account");
     } else if (!errand->dir && !errand->url) {
@@ -531,18 +531,17 @@ static size_t count_accounts(const AccountBook *book);
 
 void account_directory_update(AccountDirectory *directory, Slice token, Slice subject,
                               AccountDone *done, void *cookie) {
-    const OperatorOptions *operator= &(*directory->facts->options)->operator;
+    const OperatorOptions *operators = &(*directory->facts->options)->operators;
     AccountToken *read = NULL;
     Buf why = {0};
-    Status status = account_book_read(operator, token, subject, &why, &read);
+    Status status = account_book_read(operators, token, subject, &why, &read);
     Slice key = read ? read->claims.jwt.subject : subject;
     Errand *errand = new_errand(directory, ERRAND_UPDATE, key, done, cookie);
-    int64_t limit = operator->resolver.limit;
+    int64_t limit = operators->resolver.limit;
     if (status != OK) {
         refuse_errand(errand, buf_text(&why));
-    } else if (limit > 0 &&
-               operator->resolver.kind ==
-               RESOLVER_FULL && !account_book_find(directory->book, key) &&
+    } else if (limit > 0 && operators->resolver.kind == RESOLVER_FULL &&
+               !account_book_find(directory->book, key) &&
                count_accounts(directory->book) >= (size_t)limit) {
         account_token_unref(read);
         refuse_errand(errand, "the resolver's limit of accounts is reached");
@@ -587,7 +586,7 @@ static void seek(AccountDirectory *directory, Slice key, Errand *importer) {
 static void seek_exporters(AccountDirectory *directory, const AccountToken *token,
                            Errand *importer) {
     const ImportList *imports = &token->claims.imports;
-    if ((*directory->facts->options)->operator.resolver.kind == RESOLVER_MEMORY)
+    if ((*directory->facts->options)->operators.resolver.kind == RESOLVER_MEMORY)
         return;
     for (size_t i = 0; i < imports->count && directory->sought.len < ERRANDS_MAX / 2; i++)
         seek(directory, imports->at[i].account, importer);
@@ -726,7 +725,7 @@ static void evict(AccountDirectory *directory) {
     Eviction *eviction = mem_alloc(sizeof *eviction);
     *eviction = (Eviction){.job = {.run = run_eviction, .done = eviction_done, .home = facts->main},
                            .system_account = options->system_account,
-                           .dir = slice_to_text(options->operator.resolver.dir)};
+                           .dir = slice_to_text(options->operators.resolver.dir)};
     account_book_age(directory->book, add_unless_needed, eviction);
     offload_submit(facts->offload, &eviction->job);
 }
@@ -734,7 +733,7 @@ static void evict(AccountDirectory *directory) {
 static void synchronise(Timer *timer) {
     AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, sync);
     const AccountDirectoryFacts *facts = directory->facts;
-    const ResolverOptions *resolver = &(*facts->options)->operator.resolver;
+    const ResolverOptions *resolver = &(*facts->options)->operators.resolver;
     int64_t interval_ns = resolver->interval_ns;
     uint8_t sum[ACCOUNT_BOOK_SUM_BYTES];
     if (resolver->kind == RESOLVER_FULL) {
@@ -757,7 +756,7 @@ void account_directory_start(AccountDirectory *directory) {
     const AccountDirectoryFacts *facts = directory->facts;
     watch_imports(directory);
     timer_set(facts->main, &directory->bootstrap, facts->main->now_ns + BOOTSTRAP_NS);
-    uint64_t interval_ns = (uint64_t)(*facts->options)->operator.resolver.interval_ns;
+    uint64_t interval_ns = (uint64_t)(*facts->options)->operators.resolver.interval_ns;
     if (facts->ask)
         timer_set(facts->main, &directory->sync,
                   facts->main->now_ns + (interval_ns > 0 && interval_ns < FIRST_SYNC_NS

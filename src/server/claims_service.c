@@ -121,7 +121,7 @@ static void on_updated(void *cookie, Slice account, Slice error) {
 static void update_account(ClaimsCall *call) {
     const ClaimsService *service = call->service;
     Slice account = slice_of_text(call->account);
-    bool has_folder = (*service->options)->operator.resolver.dir.len> 0;
+    bool has_folder = (*service->options)->operators.resolver.dir.len > 0;
     if (!has_folder && !slice_equal(account, (*service->options)->system_account) &&
         !account_book_find(account_directory_book(service->directory), account)) {
         begin_answer(call, true, account);
@@ -171,7 +171,7 @@ static void on_deleted(void *cookie, Slice account, Slice error) {
 
 static void delete_accounts(ClaimsCall *call) {
     const Options *options = *call->service->options;
-    const OperatorOptions *operator= & options->operator;
+    const OperatorOptions *operators = &options->operators;
     DeleteClaims claims = {0};
     Jwt jwt = {0};
     bool is_trusted = false;
@@ -181,9 +181,9 @@ static void delete_accounts(ClaimsCall *call) {
         return;
     }
     call->issuer = jwt.issuer;
-    for (size_t i = 0; i < operator->keys.count; i++)
-        is_trusted |= slice_equal(operator->keys.at[i], jwt.issuer);
-    if (!operator->resolver.allow_delete && operator->resolver.kind != RESOLVER_CACHE)
+    for (size_t i = 0; i < operators->keys.count; i++)
+        is_trusted |= slice_equal(operators->keys.at[i], jwt.issuer);
+    if (!operators->resolver.allow_delete && operators->resolver.kind != RESOLVER_CACHE)
         buf_append_lit(&call->error, "delete must be enabled in server config");
     else if (!slice_equal(jwt.subject, jwt.issuer))
         buf_append_lit(&call->error, "not self signed");
@@ -338,7 +338,7 @@ ClaimsService *claims_service_new(Worker *main, Services *services, AccountDirec
     };
     ClaimsService *service = mem_zalloc(sizeof *service);
     Worker *first = main->all[0];
-    bool has_folder = (*options)->operator.resolver.dir.len> 0;
+    bool has_folder = (*options)->operators.resolver.dir.len > 0;
     service->port = (Port){.ops = &port_ops, .home = first};
     service->main = main;
     service->services = services;

@@ -123,7 +123,7 @@ void server_serve_accounts(Server *server) {
     server->directory_facts.main = server->main;
     server->directory_facts.offload = server->offload;
     const Options *options = server->options;
-    if (!operator_is_set(&options->operator))
+    if (!operator_is_set(&options->operators))
         return;
     if (options->cluster.is_configured || options->leafnodes.port != 0 ||
         options->leafnodes.remote_count > 0)

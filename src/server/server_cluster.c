@@ -138,7 +138,7 @@ static void open_peer_ports(Server *server) {
     const PermissionsOptions *permissions = &server->options->cluster.permissions;
     server->peer_facts = (PeerFacts){
         .permissions = permissions->is_set ? permissions : NULL,
-        .accounts_come_later = operator_is_set(&server->options->operator),
+        .accounts_come_later = operator_is_set(&server->options->operators),
         .write_server = write_server,
     };
     server->peer_ports =

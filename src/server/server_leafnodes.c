@@ -100,7 +100,7 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
         .max_subs = options->max_subs > 0 ? (uint64_t)options->max_subs : 0,
         .next_id = next_id,
         .on_count = on_count,
-        .find_account = operator_is_set(&options->operator) ? server_find_leaf_account : NULL,
+        .find_account = operator_is_set(&options->operators) ? server_find_leaf_account : NULL,
         .cookie = server,
         .offload = server->offload,
         .hash_checks = server->hash_checks,

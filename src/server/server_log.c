@@ -24,12 +24,12 @@ static void log_labels(const Options *options) {
     buf_done(&text);
 }
 
-static void log_operators(const OperatorOptions *operator) {
+static void log_operators(const OperatorOptions *operators) {
     Arena *arena = arena_new_small();
-    for (size_t i = 0; i < operator->tokens.count; i++) {
+    for (size_t i = 0; i < operators->tokens.count; i++) {
         OperatorClaims claims;
         Buf expires = {0};
-        if (claims_read_operator(operator->tokens.at[i], arena, NULL, &claims) != OK)
+        if (claims_read_operator(operators->tokens.at[i], arena, NULL, &claims) != OK)
             continue;
         if (i == 0)
             LOG_INFO("Trusted Operators", "%s", "");
@@ -77,7 +77,7 @@ void server_log_start(const Server *server) {
     if (options->config_file.len > 0)
         LOG_INFO("Using configuration file:", "%.*s (%s)", SLICE_ARG(options->config_file),
                  options->digest);
-    log_operators(&options->operator);
+    log_operators(&options->operators);
     if (options->max_payload > 8 * 1024 * 1024)
         LOG_WARNING("Maximum payloads over 8.00 MB are generally discouraged and could lead to "
                     "poor performance",

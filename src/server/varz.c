@@ -347,21 +347,21 @@ static void write_stale(Buf *out, const ServerStats *sum) {
                   sum->routes.stale_connections, sum->leafs.stale_connections);
 }
 
-static void write_operators(Buf *out, const OperatorOptions *operator) {
+static void write_operators(Buf *out, const OperatorOptions *operators) {
     Arena *arena = arena_new_small();
-    if (operator->tokens.count) {
-        json_add_list(out, "trusted_operators_jwt", operator->tokens.at, operator->tokens.count);
+    if (operators->tokens.count) {
+        json_add_list(out, "trusted_operators_jwt", operators->tokens.at, operators->tokens.count);
         json_add_name(out, "trusted_operators_claim");
         buf_append_char(out, '[');
     }
-    for (size_t i = 0; i < operator->tokens.count; i++) {
+    for (size_t i = 0; i < operators->tokens.count; i++) {
         OperatorClaims claims;
         if (i)
             buf_append_char(out, ',');
-        Status status = claims_read_operator(operator->tokens.at[i], arena, NULL, &claims);
+        Status status = claims_read_operator(operators->tokens.at[i], arena, NULL, &claims);
         buf_append(out, status == OK ? claims.jwt.payload : LIT("null"));
     }
-    if (operator->tokens.count)
+    if (operators->tokens.count)
         buf_append_char(out, ']');
     arena_free(arena);
 }
@@ -388,7 +388,7 @@ static void finish(Gather *gather) {
     json_add_time(out, "config_load_time", facts->monitor->config_load_ns);
     json_add_text(out, "config_digest", slice_of_text(facts->options->digest));
     varz_write_labels(out, facts->options);
-    write_operators(out, &facts->options->operator);
+    write_operators(out, &facts->options->operators);
     json_add_text_unless_empty(out, "system_account", facts->monitor->system_account);
     if (account_directory_pinned_refusals(facts->directory) > 0)
         json_add_u64(out, "pinned_account_fails",

@@ -284,8 +284,8 @@ static void resolve(Options *options) {
     }
     want_certificates(options);
     options_resolve_callout(options);
-    if (options->operator.tls.is_set &&
-        slice_equal_ignoring_case(slice_first(options->operator.resolver.url, 5), LIT("http:")))
+    if (options->operators.tls.is_set &&
+        slice_equal_ignoring_case(slice_first(options->operators.resolver.url, 5), LIT("http:")))
         buf_append_lit(&options->oddities,
                        "resolver_tls has no effect, and accounts are fetched without TLS: the "
                        "resolver's URL begins with http://, not https://\n");
@@ -389,7 +389,7 @@ static Status check_names(const Options *options, Buf *error) {
                    "no_auth_user: \"%.*s\" not present as user or nkey in authorization block or "
                    "account configuration",
                    SLICE_ARG(options->no_auth_user));
-    else if (!operator_is_set(&options->operator) &&
+    else if (!operator_is_set(&options->operators) &&
              !slice_equal(options->system_account, LIT("$SYS")) &&
              !slice_equal(options->system_account, LIT("$G")) &&
              !options->accounts.at[ACCOUNT_SYSTEM].is_configured)

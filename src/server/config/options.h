@@ -215,8 +215,8 @@ typedef struct OperatorOptions {
     TextList pinned;   /* the only accounts that there may be; none = all */
     Slice sentinel;    /* the token of those who show none */
 } OperatorOptions;
-static inline bool operator_is_set(const OperatorOptions *operator) {
-    return operator->keys.count> 0;
+static inline bool operator_is_set(const OperatorOptions *operators) {
+    return operators->keys.count > 0;
 }
 
 typedef enum ConsoleMode {
@@ -263,7 +263,7 @@ typedef struct Options {
     TextList proxies;    /* public keys of the trusted ones */
 
     AuthorizationOptions authorization;
-    OperatorOptions operator;
+    OperatorOptions operators;
     Trust *trust; /* with operators: theirs, and the accounts known by tokens; owned */
     VEC(AccountOptions) accounts;
     Slice no_auth_user, system_account;

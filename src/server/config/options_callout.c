@@ -82,7 +82,7 @@ Status options_check_callout(const Options *options, Buf *out_error) {
     const CalloutOptions *callout = &options->authorization.callout;
     if (callout->issuer.len == 0)
         return OK;
-    if (operator_is_set(&options->operator))
+    if (operator_is_set(&options->operators))
         buf_append_lit(out_error, "operators do not allow authorization callouts to be configured "
                                   "directly");
     else if (!is_there(options, callout->account))

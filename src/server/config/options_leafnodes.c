@@ -309,7 +309,7 @@ void read_leafnodes(OptionsReader *reader, const ConfValue *value, void *target)
 /* ---- what depends on the rest ---- */
 
 static bool is_account_known(const Options *options, size_t account) {
-    return account <= ACCOUNT_SYSTEM || operator_is_set(&options->operator) ||
+    return account <= ACCOUNT_SYSTEM || operator_is_set(&options->operators) ||
            options->accounts.at[account].is_configured;
 }
 

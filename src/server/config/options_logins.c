@@ -26,7 +26,7 @@ Status options_check_door_login(const Options *options, const DoorLogin *login, 
     bool is_known = login->no_auth_user.len == 0;
     for (size_t i = 0; i < auth->users.len; i++)
         is_known = is_known || slice_equal(auth->users.at[i].name, login->no_auth_user);
-    if (!is_known && operator_is_set(&options->operator))
+    if (!is_known && operator_is_set(&options->operators))
         buf_append_lit(out_error, "no_auth_user not compatible with Trusted Operator");
     else if (!is_known)
         buf_printf(

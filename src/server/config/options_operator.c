@@ -59,7 +59,7 @@ static void check_version(OptionsReader *reader, const ConfValue *at,
 }
 
 static void read_operator(OptionsReader *reader, const ConfValue *at, Slice text) {
-    OperatorOptions *operator= & reader->options->operator;
+    OperatorOptions *operators = &reader->options->operators;
     OperatorClaims claims = {0};
     Slice token = {0};
     Buf why = {0};
@@ -70,19 +70,19 @@ static void read_operator(OptionsReader *reader, const ConfValue *at, Slice text
         return;
     }
     buf_done(&why);
-    add_text(reader, &operator->tokens, token);
+    add_text(reader, &operators->tokens, token);
     if (!claims.is_strict)
-        add_text(reader, &operator->keys, claims.jwt.subject);
+        add_text(reader, &operators->keys, claims.jwt.subject);
     for (size_t i = 0; i < claims.signing_keys.count; i++) {
-        add_text(reader, &operator->keys, claims.signing_keys.at[i]);
+        add_text(reader, &operators->keys, claims.signing_keys.at[i]);
         if (claims.is_strict)
-            add_text(reader, &operator->strict_keys, claims.signing_keys.at[i]);
+            add_text(reader, &operators->strict_keys, claims.signing_keys.at[i]);
     }
     check_version(reader, at, &claims);
     if (claims.system_account.len)
-        reader->options->system_account = operator->system_account = claims.system_account;
+        reader->options->system_account = operators->system_account = claims.system_account;
     if (claims.account_server_url.len)
-        operator->account_server_url = claims.account_server_url;
+        operators->account_server_url = claims.account_server_url;
 }
 
 static bool is_operator_key(const ConfValue *value) {
@@ -132,7 +132,7 @@ void read_trusted_keys(OptionsReader *reader, const ConfValue *value, void *targ
                         "trust key \"%.*s\" required to be a valid public operator nkey",
                         SLICE_ARG(texts.at[i]));
     }
-    reader->options->operator.has_trusted_keys = texts.count> 0;
+    reader->options->operators.has_trusted_keys = texts.count > 0;
 }
 
 /* ---- resolver ---- */
@@ -240,30 +240,30 @@ void read_pinned(OptionsReader *reader, const ConfValue *value, void *target) {
 /* A user of a signing key may be a bearer by the key's scope, which only its account knows. */
 static const char *check_sentinel(const Options *options) {
     UserClaims user;
-    if (options->operator.sentinel.len == 0)
+    if (options->operators.sentinel.len == 0)
         return NULL;
-    if (!operator_is_set(&options->operator))
+    if (!operator_is_set(&options->operators))
         return "default sentinel requires operators and accounts";
-    if (claims_read_user(options->operator.sentinel, options->arena, NULL, &user) != OK)
+    if (claims_read_user(options->operators.sentinel, options->arena, NULL, &user) != OK)
         return "default sentinel JWT not valid";
     bool may_be_scoped = user.issuer_account.len > 0 && !user.grant.permissions.is_set;
     return user.grant.is_bearer || may_be_scoped ? NULL : "default sentinel must be a bearer token";
 }
 
 Status options_check_operator(const Options *options, Buf *out_error) {
-    const OperatorOptions *operator= & options->operator;
+    const OperatorOptions *operators = &options->operators;
     const char *wrong_sentinel = check_sentinel(options);
     if (wrong_sentinel) {
         buf_printf(out_error, "%s", wrong_sentinel);
         return ERR_SYNTAX;
     }
-    if (!operator_is_set(operator)) {
-        if (operator->preload.count> 0 || operator->resolver.kind> RESOLVER_MEMORY)
+    if (!operator_is_set(operators)) {
+        if (operators->preload.count > 0 || operators->resolver.kind > RESOLVER_MEMORY)
             buf_append_lit(out_error, "accounts of a resolver want an operator that vouches for "
                                       "them: operator or trusted_keys");
         return out_error->len > 0 ? ERR_SYNTAX : OK;
     }
-    if (operator->tokens.count> 0 && operator->has_trusted_keys)
+    if (operators->tokens.count > 0 && operators->has_trusted_keys)
         buf_append_lit(out_error, "conflicting options for 'TrustedKeys' and 'TrustedOperators'");
     else if (options->has_accounts)
         buf_append_lit(out_error, "operators do not allow Accounts to be configured directly");
@@ -271,10 +271,10 @@ Status options_check_operator(const Options *options, Buf *out_error) {
         buf_append_lit(out_error, "operators do not allow users to be configured directly");
     else if (options->no_auth_user.len > 0)
         buf_append_lit(out_error, "no_auth_user not compatible with Trusted Operator");
-    else if (operator->tokens.count == 1 && operator->system_account.len>
-             0 && !slice_equal(operator->system_account, options->system_account))
+    else if (operators->tokens.count == 1 && operators->system_account.len > 0 &&
+             !slice_equal(operators->system_account, options->system_account))
         buf_append_lit(out_error, "system_account in config and operator JWT must be identical");
-    else if (operator->resolver.kind == RESOLVER_NONE && operator->account_server_url.len == 0)
+    else if (operators->resolver.kind == RESOLVER_NONE && operators->account_server_url.len == 0)
         buf_append_lit(out_error, "operators want a resolver, which says where accounts are: "
                                   "MEMORY, URL(...) or a block with a dir");
     return out_error->len > 0 ? ERR_SYNTAX : OK;

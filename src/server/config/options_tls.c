@@ -385,7 +385,7 @@ bool options_tls_at(const Options *options, size_t index, TlsPlace *out) {
     const TlsPlace fixed[] = {
         {&options->tls, "Client", true},         {&options->websocket.tls, "Client", true},
         {&options->mqtt.tls, "Client", true},    {&options->leafnodes.tls, "Leafnode", true},
-        {&options->cluster.tls, "Router", true}, {&options->operator.tls, "Resolver", false},
+        {&options->cluster.tls, "Router", true}, {&options->operators.tls, "Resolver", false},
     };
     if (index >= COUNT(fixed) + options->leafnodes.remote_count)
         return false;

@@ -99,7 +99,7 @@ Status options_check_websocket(const Options *options, Buf *out_error) {
         return OK;
     if (!websocket->is_without_tls && !websocket->tls.is_set)
         buf_append_lit(out_error, "websocket requires TLS configuration");
-    else if (websocket->cookies.jwt.len && !operator_is_set(&options->operator))
+    else if (websocket->cookies.jwt.len && !operator_is_set(&options->operators))
         buf_printf(out_error,
                    "trusted operators or trusted keys configuration is required for JWT "
                    "authentication via cookie \"%.*s\"",
