@@ -7,7 +7,7 @@
 #include "server/http_get.h"
 
 enum {
-    ERRANDS_MAX = 1024,  /* under way; who asks for one more is refused */
+    REQUESTS_MAX = 1024, /* under way; who asks for one more is refused */
     FETCH_TIMEOUT_S = 2, /* of a web server */
 };
 /* The workers stand still for a reload: it takes milliseconds. */
@@ -17,13 +17,17 @@ enum {
 #define BOOTSTRAP_NS  ((uint64_t)NS_PER_S)
 #define SYNC_NS       ((uint64_t)60 * NS_PER_S)
 
-typedef enum ErrandKind { ERRAND_FIND, ERRAND_UPDATE, ERRAND_REMOVE } ErrandKind;
+typedef enum ResolverRequestKind {
+    REQUEST_FIND,
+    REQUEST_UPDATE,
+    REQUEST_REMOVE
+} ResolverRequestKind;
 
 /* Something that somebody asked for, on its way: to a thread, back, and to the next settling. */
-typedef struct Errand {
+typedef struct ResolverRequest {
     OffloadJob job; /* first */
-    ErrandKind kind;
-    bool is_lookup; /* it began as ERRAND_FIND */
+    ResolverRequestKind kind;
+    bool is_lookup; /* it began as REQUEST_FIND */
     AccountDirectory *directory;
     AccountDone *done;
     void *cookie;
@@ -38,15 +42,15 @@ typedef struct Errand {
     bool is_hard;
     Status status;
     Buf text, error;
-    struct Errand *importer; /* that waits for this one, or NULL */
-    size_t exporters;        /* errands that this one waits for */
-} Errand;
+    struct ResolverRequest *importer; /* that waits for this one, or NULL */
+    size_t exporters;                 /* requests that this one waits for */
+} ResolverRequest;
 
 struct AccountDirectory {
     const AccountDirectoryFacts *facts;
     AccountBook *book;
-    VEC(Errand *) finished; /* wait for the settling */
-    size_t applied;         /* the first of those: they only wait until the change has spread */
+    VEC(ResolverRequest *) finished; /* wait for the settling */
+    size_t applied; /* the first of those: they only wait until the change has spread */
     size_t under_way;
     uint64_t pinned_refusals;
     bool is_changed;
@@ -55,7 +59,7 @@ struct AccountDirectory {
     Timer expiry;    /* of the next activation */
     Timer search;    /* for exporters that are not known */
     Timer bootstrap; /* the same for the system account */
-    Map sought;      /* key of an exporter -> its Errand */
+    Map sought;      /* key of an exporter -> its Request */
 };
 
 static void settle(Timer *timer);
@@ -65,7 +69,7 @@ static void on_search(Timer *timer);
 static void on_bootstrap(Timer *timer);
 static void watch_imports(AccountDirectory *directory);
 static void seek_exporters(AccountDirectory *directory, const AccountToken *token,
-                           Errand *importer);
+                           ResolverRequest *importer);
 
 AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     AccountDirectory *directory = mem_zalloc(sizeof *directory);
@@ -79,21 +83,21 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     return directory;
 }
 
-static void free_errand(Errand *errand) {
-    account_token_unref(errand->token);
-    mem_free(errand->dir);
-    mem_free(errand->url);
-    tls_context_unref(errand->tls);
-    buf_done(&errand->text);
-    buf_done(&errand->error);
-    mem_free(errand);
+static void free_request(ResolverRequest *request) {
+    account_token_unref(request->token);
+    mem_free(request->dir);
+    mem_free(request->url);
+    tls_context_unref(request->tls);
+    buf_done(&request->text);
+    buf_done(&request->error);
+    mem_free(request);
 }
 
 void account_directory_free(AccountDirectory *directory) {
     if (!directory)
         return;
     for (size_t i = 0; i < directory->finished.len; i++)
-        free_errand(directory->finished.at[i]);
+        free_request(directory->finished.at[i]);
     vec_done(&directory->finished);
     map_done(&directory->sought);
     account_book_free(directory->book);
@@ -315,25 +319,25 @@ Status account_directory_fill(AccountDirectory *directory, Options *now, bool is
     return status;
 }
 
-/* ---- errands ---- */
+/* ---- requests ---- */
 
-static Slice key_of(const Errand *errand) {
-    return slice_of_text(errand->key);
+static Slice key_of(const ResolverRequest *request) {
+    return slice_of_text(request->key);
 }
 
 /* A client that waits for its account finds the imports in effect: it waits for the exporters too.
  */
-static void finish(Errand *errand) {
-    AccountDirectory *directory = errand->directory;
-    const AccountToken *token = account_book_find(directory->book, key_of(errand));
-    if (map_get(&directory->sought, key_of(errand)) == errand)
-        (void)map_remove(&directory->sought, key_of(errand));
+static void finish(ResolverRequest *request) {
+    AccountDirectory *directory = request->directory;
+    const AccountToken *token = account_book_find(directory->book, key_of(request));
+    if (map_get(&directory->sought, key_of(request)) == request)
+        (void)map_remove(&directory->sought, key_of(request));
     if (token && !directory->facts->is_stopping(directory->facts->cookie))
-        seek_exporters(directory, token, errand->is_lookup ? errand : NULL);
-    for (; errand && errand->exporters == 0; errand = errand->importer) {
-        vec_push(&directory->finished, errand);
-        if (errand->importer)
-            errand->importer->exporters--;
+        seek_exporters(directory, token, request->is_lookup ? request : NULL);
+    for (; request && request->exporters == 0; request = request->importer) {
+        vec_push(&directory->finished, request);
+        if (request->importer)
+            request->importer->exporters--;
     }
     if (directory->finished.len > 0 && !timer_is_set(&directory->settling))
         timer_set(directory->facts->main, &directory->settling, 0);
@@ -344,14 +348,14 @@ static void answer_applied(AccountDirectory *directory) {
     if (count == 0)
         return;
     for (size_t i = 0; i < count; i++) {
-        Errand *errand = directory->finished.at[i];
-        errand->done(errand->cookie, key_of(errand), buf_slice(&errand->error));
-        free_errand(errand);
+        ResolverRequest *request = directory->finished.at[i];
+        request->done(request->cookie, key_of(request), buf_slice(&request->error));
+        free_request(request);
     }
     directory->applied = 0;
     directory->finished.len -= count;
     memmove(directory->finished.at, directory->finished.at + count,
-            directory->finished.len * sizeof(Errand *));
+            directory->finished.len * sizeof(ResolverRequest *));
 }
 
 /* All that came until now is told to the workers together. */
@@ -381,145 +385,145 @@ void account_directory_on_spread(AccountDirectory *directory) {
         timer_set(directory->facts->main, &directory->settling, 0);
 }
 
-static void take_found(Errand *errand) {
-    AccountDirectory *directory = errand->directory;
+static void take_found(ResolverRequest *request) {
+    AccountDirectory *directory = request->directory;
     const OperatorOptions *operators = &(*directory->facts->options)->operators;
     AccountToken *token;
-    if (errand->status != OK)
+    if (request->status != OK)
         return;
-    if (account_book_read(operators, buf_slice(&errand->text), key_of(errand), &errand->error,
+    if (account_book_read(operators, buf_slice(&request->text), key_of(request), &request->error,
                           &token) == OK)
         directory->is_changed |= account_book_put(directory->book, token);
 }
 
-static void send_errand(Errand *errand);
+static void send_request(ResolverRequest *request);
 
 /* What another server has is kept here too, as an update. */
 static void on_answer(void *cookie, Slice text) {
-    Errand *errand = cookie;
-    const OperatorOptions *operators = &(*errand->directory->facts->options)->operators;
+    ResolverRequest *request = cookie;
+    const OperatorOptions *operators = &(*request->directory->facts->options)->operators;
     if (text.len > 0) {
-        buf_clear(&errand->error);
-        account_token_unref(errand->token);
-        errand->token = NULL;
-        (void)(account_book_read(operators, text, key_of(errand), &errand->error, &errand->token) ==
-               OK);
-    } else if (errand->token) {
-        errand->kind = ERRAND_UPDATE;
-        send_errand(errand);
+        buf_clear(&request->error);
+        account_token_unref(request->token);
+        request->token = NULL;
+        (void)(account_book_read(operators, text, key_of(request), &request->error,
+                                 &request->token) == OK);
+    } else if (request->token) {
+        request->kind = REQUEST_UPDATE;
+        send_request(request);
     } else {
-        finish(errand);
+        finish(request);
     }
 }
 
 /* False: it is known, or nobody can be asked. */
-static bool ask_others(Errand *errand) {
-    const AccountDirectoryFacts *facts = errand->directory->facts;
+static bool ask_others(ResolverRequest *request) {
+    const AccountDirectoryFacts *facts = request->directory->facts;
     Buf subject = {0};
-    if (errand->status == OK || errand->url || !facts->ask)
+    if (request->status == OK || request->url || !facts->ask)
         return false;
-    buf_printf(&subject, "$SYS.REQ.ACCOUNT.%s.CLAIMS.LOOKUP", errand->key);
+    buf_printf(&subject, "$SYS.REQ.ACCOUNT.%s.CLAIMS.LOOKUP", request->key);
     account_ask_send(facts->ask, buf_slice(&subject), (Slice){0}, false,
-                     (uint64_t)errand->timeout_s * NS_PER_S, on_answer, errand);
+                     (uint64_t)request->timeout_s * NS_PER_S, on_answer, request);
     buf_done(&subject);
     return true;
 }
 
-static void errand_done(Worker *here, OffloadJob *job) {
-    Errand *errand = CONTAINER_OF(job, Errand, job);
-    AccountDirectory *directory = errand->directory;
+static void request_done(Worker *here, OffloadJob *job) {
+    ResolverRequest *request = CONTAINER_OF(job, ResolverRequest, job);
+    AccountDirectory *directory = request->directory;
     (void)here;
     directory->under_way--;
-    if (errand->kind == ERRAND_FIND) {
-        if (ask_others(errand))
+    if (request->kind == REQUEST_FIND) {
+        if (ask_others(request))
             return;
-        take_found(errand);
-    } else if (errand->status != OK) {
-        buf_printf(&errand->error, "could not write to the resolver's dir: %s",
-                   status_text(errand->status));
-    } else if (errand->kind == ERRAND_UPDATE) {
-        directory->is_changed |= account_book_put(directory->book, errand->token);
-        errand->token = NULL;
+        take_found(request);
+    } else if (request->status != OK) {
+        buf_printf(&request->error, "could not write to the resolver's dir: %s",
+                   status_text(request->status));
+    } else if (request->kind == REQUEST_UPDATE) {
+        directory->is_changed |= account_book_put(directory->book, request->token);
+        request->token = NULL;
     } else {
-        directory->is_changed |= account_book_remove(directory->book, key_of(errand));
+        directory->is_changed |= account_book_remove(directory->book, key_of(request));
     }
-    finish(errand);
+    finish(request);
 }
 
-static void run_errand(OffloadJob *job) {
-    Errand *errand = CONTAINER_OF(job, Errand, job);
-    Slice key = key_of(errand);
-    if (errand->kind == ERRAND_UPDATE) {
-        errand->status =
-            errand->dir ? account_folder_write(errand->dir, key, errand->token->text) : OK;
-    } else if (errand->kind == ERRAND_REMOVE) {
-        errand->status =
-            errand->dir ? account_folder_delete(errand->dir, key, errand->is_hard) : OK;
-    } else if (errand->url) {
-        errand->status = http_get(errand->url, errand->tls, JWT_BYTES_MAX, errand->timeout_s,
-                                  &errand->text, &errand->error);
-        if (errand->status == OK && errand->keep_dir &&
-            account_folder_write(errand->keep_dir, key, buf_slice(&errand->text)) != OK)
-            LOG_WARNING("Account can not be kept in", "%s", errand->keep_dir);
+static void run_request(OffloadJob *job) {
+    ResolverRequest *request = CONTAINER_OF(job, ResolverRequest, job);
+    Slice key = key_of(request);
+    if (request->kind == REQUEST_UPDATE) {
+        request->status =
+            request->dir ? account_folder_write(request->dir, key, request->token->text) : OK;
+    } else if (request->kind == REQUEST_REMOVE) {
+        request->status =
+            request->dir ? account_folder_delete(request->dir, key, request->is_hard) : OK;
+    } else if (request->url) {
+        request->status = http_get(request->url, request->tls, JWT_BYTES_MAX, request->timeout_s,
+                                   &request->text, &request->error);
+        if (request->status == OK && request->keep_dir &&
+            account_folder_write(request->keep_dir, key, buf_slice(&request->text)) != OK)
+            LOG_WARNING("Account can not be kept in", "%s", request->keep_dir);
     } else {
-        errand->status =
-            errand->dir ? account_folder_read(errand->dir, key, &errand->text) : ERR_NOT_FOUND;
+        request->status =
+            request->dir ? account_folder_read(request->dir, key, &request->text) : ERR_NOT_FOUND;
     }
 }
 
-static Errand *new_errand(AccountDirectory *directory, ErrandKind kind, Slice key,
-                          AccountDone *done, void *cookie) {
+static ResolverRequest *new_request(AccountDirectory *directory, ResolverRequestKind kind,
+                                    Slice key, AccountDone *done, void *cookie) {
     const OperatorOptions *operators = &(*directory->facts->options)->operators;
     const ResolverOptions *resolver = &operators->resolver;
-    Errand *errand = mem_zalloc(sizeof *errand);
-    errand->kind = kind;
-    errand->is_lookup = kind == ERRAND_FIND;
-    errand->directory = directory;
-    errand->done = done;
-    errand->cookie = cookie;
-    memcpy(errand->key, key.ptr, key.len < NKEY_TEXT_LEN ? key.len : NKEY_TEXT_LEN);
-    errand->resolver = resolver->kind;
-    errand->dir = resolver->dir.len ? slice_to_text(resolver->dir) : NULL;
-    errand->is_hard = resolver->hard_delete || resolver->kind == RESOLVER_CACHE;
-    errand->timeout_s =
+    ResolverRequest *request = mem_zalloc(sizeof *request);
+    request->kind = kind;
+    request->is_lookup = kind == REQUEST_FIND;
+    request->directory = directory;
+    request->done = done;
+    request->cookie = cookie;
+    memcpy(request->key, key.ptr, key.len < NKEY_TEXT_LEN ? key.len : NKEY_TEXT_LEN);
+    request->resolver = resolver->kind;
+    request->dir = resolver->dir.len ? slice_to_text(resolver->dir) : NULL;
+    request->is_hard = resolver->hard_delete || resolver->kind == RESOLVER_CACHE;
+    request->timeout_s =
         resolver->timeout_ns > 0 ? (int)(resolver->timeout_ns / NS_PER_S) + 1 : FETCH_TIMEOUT_S;
-    if (kind == ERRAND_FIND && has_url(operators)) {
+    if (kind == REQUEST_FIND && has_url(operators)) {
         Buf url = {0};
         append_url(operators, key, &url);
-        errand->url = slice_to_text(buf_slice(&url));
-        errand->keep_dir = directory->facts->keep_dir;
-        errand->tls = tls_context_ref(operators->tls.context);
+        request->url = slice_to_text(buf_slice(&url));
+        request->keep_dir = directory->facts->keep_dir;
+        request->tls = tls_context_ref(operators->tls.context);
         buf_done(&url);
     }
-    return errand;
+    return request;
 }
 
-static void send_errand(Errand *errand) {
-    AccountDirectory *directory = errand->directory;
-    errand->job.run = run_errand;
-    errand->job.done = errand_done;
-    errand->job.home = directory->facts->main;
+static void send_request(ResolverRequest *request) {
+    AccountDirectory *directory = request->directory;
+    request->job.run = run_request;
+    request->job.done = request_done;
+    request->job.home = directory->facts->main;
     directory->under_way++;
-    offload_submit(directory->facts->offload, &errand->job);
+    offload_submit(directory->facts->offload, &request->job);
 }
 
-static void refuse_errand(Errand *errand, const char *why) {
-    buf_printf(&errand->error, "%s", why);
-    finish(errand);
+static void refuse_request(ResolverRequest *request, const char *why) {
+    buf_printf(&request->error, "%s", why);
+    finish(request);
 }
 
 void account_directory_find(AccountDirectory *directory, Slice key, AccountDone *done,
                             void *cookie) {
-    Errand *errand = new_errand(directory, ERRAND_FIND, key, done, cookie);
+    ResolverRequest *request = new_request(directory, REQUEST_FIND, key, done, cookie);
     if (account_book_is_pinned_out(&(*directory->facts->options)->operators, key)) {
         directory->pinned_refusals++;
-        refuse_errand(errand, "not listed as operator pinned account");
-    } else if (!errand->dir && !errand->url) {
-        finish(errand);
-    } else if (directory->under_way >= ERRANDS_MAX) {
-        refuse_errand(errand, "too many accounts are looked for");
+        refuse_request(request, "not listed as operator pinned account");
+    } else if (!request->dir && !request->url) {
+        finish(request);
+    } else if (directory->under_way >= REQUESTS_MAX) {
+        refuse_request(request, "too many accounts are looked for");
     } else {
-        send_errand(errand);
+        send_request(request);
     }
 }
 
@@ -536,31 +540,31 @@ void account_directory_update(AccountDirectory *directory, Slice token, Slice su
     Buf why = {0};
     Status status = account_book_read(operators, token, subject, &why, &read);
     Slice key = read ? read->claims.jwt.subject : subject;
-    Errand *errand = new_errand(directory, ERRAND_UPDATE, key, done, cookie);
+    ResolverRequest *request = new_request(directory, REQUEST_UPDATE, key, done, cookie);
     int64_t limit = operators->resolver.limit;
     if (status != OK) {
-        refuse_errand(errand, buf_text(&why));
+        refuse_request(request, buf_text(&why));
     } else if (limit > 0 && operators->resolver.kind == RESOLVER_FULL &&
                !account_book_find(directory->book, key) &&
                count_accounts(directory->book) >= (size_t)limit) {
         account_token_unref(read);
-        refuse_errand(errand, "the resolver's limit of accounts is reached");
+        refuse_request(request, "the resolver's limit of accounts is reached");
     } else {
-        errand->token = read;
-        send_errand(errand);
+        request->token = read;
+        send_request(request);
     }
     buf_done(&why);
 }
 
 void account_directory_remove(AccountDirectory *directory, Slice key, AccountDone *done,
                               void *cookie) {
-    Errand *errand = new_errand(directory, ERRAND_REMOVE, key, done, cookie);
+    ResolverRequest *request = new_request(directory, REQUEST_REMOVE, key, done, cookie);
     if (slice_equal(key, (*directory->facts->options)->system_account))
-        refuse_errand(errand, "not allowed to delete system account");
+        refuse_request(request, "not allowed to delete system account");
     else if (!account_book_find(directory->book, key))
-        finish(errand);
+        finish(request);
     else
-        send_errand(errand);
+        send_request(request);
 }
 
 /* ---- imports ---- */
@@ -570,25 +574,25 @@ static void on_exporter(void *cookie, Slice account, Slice error) {
     (void)cookie, (void)account, (void)error;
 }
 
-/* importer: the errand that waits for the account, or NULL. */
-static void seek(AccountDirectory *directory, Slice key, Errand *importer) {
+/* importer: the request that waits for the account, or NULL. */
+static void seek(AccountDirectory *directory, Slice key, ResolverRequest *importer) {
     if (account_book_find(directory->book, key) || map_get(&directory->sought, key) ||
         !nkey_is_public(key, NKEY_ACCOUNT))
         return;
-    Errand *errand = new_errand(directory, ERRAND_FIND, key, on_exporter, NULL);
-    errand->importer = importer;
+    ResolverRequest *request = new_request(directory, REQUEST_FIND, key, on_exporter, NULL);
+    request->importer = importer;
     if (importer)
         importer->exporters++;
-    (void)map_put(&directory->sought, key_of(errand), errand);
-    send_errand(errand);
+    (void)map_put(&directory->sought, key_of(request), request);
+    send_request(request);
 }
 
 static void seek_exporters(AccountDirectory *directory, const AccountToken *token,
-                           Errand *importer) {
+                           ResolverRequest *importer) {
     const ImportList *imports = &token->claims.imports;
     if ((*directory->facts->options)->operators.resolver.kind == RESOLVER_MEMORY)
         return;
-    for (size_t i = 0; i < imports->count && directory->sought.len < ERRANDS_MAX / 2; i++)
+    for (size_t i = 0; i < imports->count && directory->sought.len < REQUESTS_MAX / 2; i++)
         seek(directory, imports->at[i].account, importer);
 }
 
