@@ -4,18 +4,15 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "server/account_folder.h"
+#include "server/account_load.h"
+#include "server/account_sync.h"
 #include "server/http_get.h"
 
-enum {
-    REQUESTS_MAX = 1024, /* under way; who asks for one more is refused */
-    FETCH_TIMEOUT_S = 2, /* of a web server */
-};
+enum { REQUESTS_MAX = 1024 }; /* under way; one more is refused */
 /* The workers stand still for a reload: it takes milliseconds. */
-#define TRY_AGAIN_NS ((uint64_t)5 * NS_PER_MS)
-/* Connections to other servers are made in the first seconds. */
-#define FIRST_SYNC_NS ((uint64_t)3 * NS_PER_S)
+#define TRY_AGAIN_NS  ((uint64_t)5 * NS_PER_MS)
 #define BOOTSTRAP_NS  ((uint64_t)NS_PER_S)
-#define SYNC_NS       ((uint64_t)60 * NS_PER_S)
+#define LOOK_AGAIN_NS ((uint64_t)60 * NS_PER_S)
 
 typedef enum ResolverRequestKind {
     REQUEST_FIND,
@@ -55,7 +52,7 @@ struct AccountDirectory {
     uint64_t pinned_refusals;
     bool is_changed;
     Timer settling;
-    Timer sync;      /* with other servers */
+    AccountSync sync;
     Timer expiry;    /* of the next activation */
     Timer search;    /* for exporters that are not known */
     Timer bootstrap; /* the same for the system account */
@@ -63,7 +60,6 @@ struct AccountDirectory {
 };
 
 static void settle(Timer *timer);
-static void synchronise(Timer *timer);
 static void on_expiry(Timer *timer);
 static void on_search(Timer *timer);
 static void on_bootstrap(Timer *timer);
@@ -76,7 +72,6 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     directory->facts = facts;
     directory->book = account_book_new();
     timer_init(&directory->settling, settle);
-    timer_init(&directory->sync, synchronise);
     timer_init(&directory->expiry, on_expiry);
     timer_init(&directory->search, on_search);
     timer_init(&directory->bootstrap, on_bootstrap);
@@ -110,172 +105,7 @@ const AccountBook *account_directory_book(const AccountDirectory *directory) {
 
 /* ---- at a start and by a reload ---- */
 
-typedef struct Filling {
-    AccountDirectory *directory;
-    const OperatorOptions *operators;
-    bool is_offline; /* the web server did not answer */
-} Filling;
-
-/* A file that is damaged or another operator's is of no use; its account stays out. */
-static void take_file(void *cookie, Slice key, Slice text) {
-    const Filling *filling = cookie;
-    AccountToken *token;
-    Buf why = {0};
-    if (account_book_read(filling->operators, text, key, &why, &token) == OK)
-        (void)account_book_put(filling->directory->book, token);
-    else
-        LOG_WARNING("Account is left out:", "%.*s: %s", SLICE_ARG(key), buf_text(&why));
-    buf_done(&why);
-}
-
-static Status read_folder(AccountDirectory *directory, const OperatorOptions *operators,
-                          Buf *error) {
-    Filling filling = {directory, operators, false};
-    char *dir = slice_to_text(operators->resolver.dir);
-    Status status = account_folder_open(dir);
-    if (status == OK)
-        status = account_folder_each(dir, take_file, &filling);
-    if (status != OK)
-        buf_printf(error, "the resolver's dir %s can not be used: %s", dir, status_text(status));
-    mem_free(dir);
-    return status;
-}
-
-static bool is_signed(Slice token) {
-    Arena *arena = arena_new_small();
-    Jwt jwt;
-    Status status = jwt_read(token, arena, NULL, &jwt);
-    arena_free(arena);
-    return status == OK;
-}
-
-/* What a folder has may be newer than what the configuration began with. A damaged token refuses
- * the configuration; an account that may not come in only stays out. */
-static Status take_preload(AccountDirectory *directory, const OperatorOptions *operators,
-                           Buf *error) {
-    const TextPairs *pairs = &operators->preload;
-    bool has_folder = operators->resolver.dir.len > 0;
-    char *dir = slice_to_text(operators->resolver.dir);
-    Status status = OK;
-    for (size_t i = 0; status == OK && i + 1 < pairs->count; i += 2) {
-        AccountToken *token;
-        buf_printf(error, "account %.*s of resolver_preload: ", SLICE_ARG(pairs->at[i]));
-        status = account_book_read(operators, pairs->at[i + 1], pairs->at[i], error, &token);
-        if (status != OK && is_signed(pairs->at[i + 1])) {
-            LOG_WARNING("Account is left out:", "%s", buf_text(error));
-            buf_clear(error);
-            status = OK;
-            continue;
-        }
-        if (status != OK)
-            break;
-        buf_clear(error);
-        const AccountToken *known = account_book_find(directory->book, pairs->at[i]);
-        if (has_folder && known && known->claims.jwt.issued_s >= token->claims.jwt.issued_s) {
-            account_token_unref(token);
-            continue;
-        }
-        if (has_folder && account_folder_write(dir, pairs->at[i], token->text) != OK) {
-            buf_printf(error, "could not write to the resolver's dir %s", dir);
-            status = ERR_IO;
-        }
-        (void)account_book_put(directory->book, token);
-    }
-    mem_free(dir);
-    return status;
-}
-
-typedef struct Unlisted {
-    AccountBook *book;
-    const Options *options;
-} Unlisted;
-
-/* The system account stays: without it there is no server. */
-static void remove_unless_preloaded(void *cookie, const AccountToken *token) {
-    const Unlisted *all = cookie;
-    const TextPairs *pairs = &all->options->operators.preload;
-    Slice key = token->claims.jwt.subject;
-    for (size_t i = 0; i + 1 < pairs->count; i += 2)
-        if (slice_equal(pairs->at[i], key) &&
-            slice_equal(slice_trim(pairs->at[i + 1]), token->text))
-            return;
-    if (!slice_equal(key, all->options->system_account))
-        (void)account_book_remove(all->book, key);
-}
-
-static void append_url(const OperatorOptions *operators, Slice key, Buf *out) {
-    Slice base = operators->resolver.url;
-    if (base.len == 0) {
-        buf_append(out, operators->account_server_url);
-        buf_append_lit(out, "/accounts");
-    } else {
-        buf_append(out, base);
-    }
-    if (out->len == 0 || out->ptr[out->len - 1] != '/')
-        buf_append_char(out, '/');
-    buf_append(out, key);
-}
-
-static bool has_url(const OperatorOptions *operators) {
-    return operators->resolver.kind == RESOLVER_URL || operators->resolver.kind == RESOLVER_NONE;
-}
-
-static Status fetch(const OperatorOptions *operators, Slice key, Buf *out_text, Buf *why) {
-    Buf url = {0};
-    append_url(operators, key, &url);
-    Status status = http_get(buf_text(&url), operators->tls.context, JWT_BYTES_MAX, FETCH_TIMEOUT_S,
-                             out_text, why);
-    if (status != OK)
-        buf_printf(why, " <%s>", buf_text(&url));
-    buf_done(&url);
-    return status;
-}
-
-/* What is kept may be old: it is asked for again, unless the web server does not answer. */
-static void take_kept(void *cookie, Slice key, Slice text) {
-    Filling *filling = cookie;
-    Buf fresh = {0}, why = {0};
-    if (account_book_find(filling->directory->book, key))
-        return;
-    if (!filling->is_offline && fetch(filling->operators, key, &fresh, &why) != OK) {
-        filling->is_offline = true;
-        LOG_WARNING("Accounts are taken as they were:", "%s", buf_text(&why));
-    }
-    take_file(filling, key, filling->is_offline ? text : buf_slice(&fresh));
-    buf_done(&fresh);
-    buf_done(&why);
-}
-
-static void read_kept(AccountDirectory *directory, const OperatorOptions *operators) {
-    const char *dir = directory->facts->keep_dir;
-    Filling filling = {directory, operators, false};
-    if (dir && has_url(operators) &&
-        (account_folder_open(dir) != OK || account_folder_each(dir, take_kept, &filling) != OK))
-        LOG_WARNING("Accounts can not be kept in", "%s", dir);
-}
-
-static Status fetch_system_account(AccountDirectory *directory, const Options *now, Buf *error) {
-    const OperatorOptions *operators = &now->operators;
-    Buf text = {0}, why = {0};
-    AccountToken *token;
-    if (!has_url(operators) || !nkey_is_public(now->system_account, NKEY_ACCOUNT) ||
-        account_book_find(directory->book, now->system_account))
-        return OK;
-    Status status = fetch(operators, now->system_account, &text, &why);
-    if (status == OK)
-        status = account_book_read(operators, buf_slice(&text), now->system_account, &why, &token);
-    if (status == OK)
-        (void)account_book_put(directory->book, token);
-    else if (status == ERR_NOT_FOUND)
-        status = OK; /* the web server is there, and may get it later */
-    else
-        buf_printf(error, "could not fetch the system account: %s", buf_text(&why));
-    buf_done(&text);
-    buf_done(&why);
-    return status;
-}
-
-/* Who comes in by what, and where accounts are. */
+/* Operators are switched on or off, or the resolver is another one. */
 static bool needs_restart(const Options *old, const Options *now) {
     const ResolverOptions *a = &old->operators.resolver, *b = &now->operators.resolver;
     return operator_is_set(&old->operators) != operator_is_set(&now->operators) ||
@@ -284,34 +114,15 @@ static bool needs_restart(const Options *old, const Options *now) {
 
 Status account_directory_fill(AccountDirectory *directory, Options *now, bool is_start,
                               Buf *out_error) {
-    const OperatorOptions *operators = &now->operators;
-    Status status = OK;
     if (!is_start && needs_restart(*directory->facts->options, now)) {
         buf_append_lit(out_error, "config reload not supported for TrustedOperators and Resolver: "
                                   "they are read at a start");
         return ERR_UNSUPPORTED;
     }
-    if (!operator_is_set(operators))
+    if (!operator_is_set(&now->operators))
         return OK;
-    if (is_start && operators->resolver.dir.len)
-        status = read_folder(directory, operators, out_error);
-    if (status == OK)
-        status = take_preload(directory, operators, out_error);
-    if (status == OK && is_start)
-        status = fetch_system_account(directory, now, out_error);
-    if (status == OK && is_start)
-        read_kept(directory, operators);
-    if (status == OK && account_book_awaits_system(directory->book, now)) {
-        LOG_WARNING("Using bootstrapping system account:", "the resolver has no JWT of %.*s yet",
-                    SLICE_ARG(now->system_account));
-    } else if (status == OK && !slice_equal(now->system_account, LIT("$SYS")) &&
-               !account_book_find(directory->book, now->system_account)) {
-        buf_append_lit(out_error, "error resolving system account: account missing");
-        status = ERR_NOT_FOUND;
-    }
-    if (status == OK && !is_start && operators->resolver.kind == RESOLVER_MEMORY)
-        account_book_each(directory->book, remove_unless_preloaded,
-                          &(Unlisted){directory->book, now});
+    Status status =
+        account_load(directory->book, now, directory->facts->keep_dir, is_start, out_error);
     if (status == OK)
         (void)account_book_apply(directory->book, now);
     if (status == OK && !is_start)
@@ -485,11 +296,11 @@ static ResolverRequest *new_request(AccountDirectory *directory, ResolverRequest
     request->resolver = resolver->kind;
     request->dir = resolver->dir.len ? slice_to_text(resolver->dir) : NULL;
     request->is_hard = resolver->hard_delete || resolver->kind == RESOLVER_CACHE;
-    request->timeout_s =
-        resolver->timeout_ns > 0 ? (int)(resolver->timeout_ns / NS_PER_S) + 1 : FETCH_TIMEOUT_S;
-    if (kind == REQUEST_FIND && has_url(operators)) {
+    request->timeout_s = resolver->timeout_ns > 0 ? (int)(resolver->timeout_ns / NS_PER_S) + 1
+                                                  : ACCOUNT_FETCH_TIMEOUT_S;
+    if (kind == REQUEST_FIND && accounts_have_url(operators)) {
         Buf url = {0};
-        append_url(operators, key, &url);
+        account_url_write(operators, key, &url);
         request->url = slice_to_text(buf_slice(&url));
         request->keep_dir = directory->facts->keep_dir;
         request->tls = tls_context_ref(operators->tls.context);
@@ -615,7 +426,7 @@ static void on_search(Timer *timer) {
     Worker *main = directory->facts->main;
     account_book_each(directory->book, seek_for, directory);
     if (directory->sought.len > 0)
-        timer_set(main, timer, main->now_ns + SYNC_NS);
+        timer_set(main, timer, main->now_ns + LOOK_AGAIN_NS);
 }
 
 /* The wall clock may be set meanwhile: it is read again each minute. */
@@ -623,8 +434,8 @@ static void on_expiry(Timer *timer) {
     AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, expiry);
     Worker *main = directory->facts->main;
     int64_t due_s = account_book_due_s(directory->book), now_ns = clock_wall_ns();
-    if (due_s > now_ns / NS_PER_S + (int64_t)(SYNC_NS / NS_PER_S)) {
-        timer_set(main, timer, main->now_ns + SYNC_NS);
+    if (due_s > now_ns / NS_PER_S + (int64_t)(LOOK_AGAIN_NS / NS_PER_S)) {
+        timer_set(main, timer, main->now_ns + LOOK_AGAIN_NS);
     } else if (due_s * NS_PER_S > now_ns) {
         timer_set(main, timer, main->now_ns + (uint64_t)(due_s * NS_PER_S - now_ns));
     } else if (due_s != 0) {
@@ -641,131 +452,12 @@ static void watch_imports(AccountDirectory *directory) {
         timer_set(main, &directory->search, 0);
 }
 
-/* ---- what other servers have ---- */
-
-static void on_synced(void *cookie, Slice account, Slice error) {
-    (void)cookie;
-    if (error.len)
-        LOG_WARNING("Account of another server is left out:", "%.*s: %.*s", SLICE_ARG(account),
-                    SLICE_ARG(error));
-}
-
-/* Lines "account|token": of each the one that was issued last stays. */
-static void on_pack(void *cookie, Slice text) {
-    AccountDirectory *directory = cookie;
-    Slice line, key;
-    while (slice_cut(&text, '\n', &line)) {
-        Arena *arena = arena_new_small();
-        Jwt jwt;
-        if (!slice_cut(&line, '|', &key) || jwt_read(line, arena, NULL, &jwt) != OK) {
-            arena_free(arena);
-            continue;
-        }
-        const AccountToken *known = account_book_find(directory->book, key);
-        if (!known || known->claims.jwt.issued_s < jwt.issued_s)
-            account_directory_update(directory, line, key, on_synced, directory);
-        arena_free(arena);
-    }
-}
-
-/* Of a cache: who else has the account may have a later token. */
-static void on_fresh(void *cookie, Slice text) {
-    AccountDirectory *directory = cookie;
-    Arena *arena = arena_new_small();
-    Jwt jwt;
-    if (text.len > 0 && jwt_read(text, arena, NULL, &jwt) == OK) {
-        const AccountToken *known = account_book_find(directory->book, jwt.subject);
-        if (known && known->claims.jwt.issued_s < jwt.issued_s)
-            account_directory_update(directory, text, jwt.subject, on_synced, directory);
-    }
-    arena_free(arena);
-}
-
-static void refresh(void *cookie, const AccountToken *token) {
-    AccountDirectory *directory = cookie;
-    Buf subject = {0};
-    buf_printf(&subject, "$SYS.REQ.ACCOUNT.%.*s.CLAIMS.LOOKUP",
-               SLICE_ARG(token->claims.jwt.subject));
-    account_ask_send(directory->facts->ask, buf_slice(&subject), (Slice){0}, true,
-                     (uint64_t)FETCH_TIMEOUT_S * NS_PER_S, on_fresh, directory);
-    buf_done(&subject);
-}
-
-/* Files of a cache whose ttl is over. The accounts stay known until the server ends. */
-typedef struct Eviction {
-    OffloadJob job;       /* first */
-    Slice system_account; /* only while the keys are collected */
-    char *dir;
-    Buf keys;
-} Eviction;
-
-/* A start needs the system account, and opens streams only for accounts that it knows. */
-static void add_unless_needed(void *cookie, const AccountToken *token) {
-    Eviction *eviction = cookie;
-    const Slice key = token->claims.jwt.subject;
-    if (!account_token_has_jetstream(token) && !slice_equal(key, eviction->system_account))
-        buf_append(&eviction->keys, key);
-}
-
-static void run_eviction(OffloadJob *job) {
-    const Eviction *eviction = CONTAINER_OF(job, Eviction, job);
-    for (size_t at = 0; at < eviction->keys.len; at += NKEY_TEXT_LEN) {
-        const Slice key = slice_from(eviction->keys.ptr + at, NKEY_TEXT_LEN);
-        if (account_folder_delete(eviction->dir, key, true) != OK)
-            LOG_WARNING("Account can not be removed from the cache:", "%.*s", SLICE_ARG(key));
-    }
-}
-
-static void eviction_done(Worker *here, OffloadJob *job) {
-    Eviction *eviction = CONTAINER_OF(job, Eviction, job);
-    buf_done(&eviction->keys);
-    mem_free(eviction->dir);
-    mem_free(eviction);
-}
-
-static void evict(AccountDirectory *directory) {
-    const AccountDirectoryFacts *facts = directory->facts;
-    const Options *options = *facts->options;
-    Eviction *eviction = mem_alloc(sizeof *eviction);
-    *eviction = (Eviction){.job = {.run = run_eviction, .done = eviction_done, .home = facts->main},
-                           .system_account = options->system_account,
-                           .dir = slice_to_text(options->operators.resolver.dir)};
-    account_book_age(directory->book, add_unless_needed, eviction);
-    offload_submit(facts->offload, &eviction->job);
-}
-
-static void synchronise(Timer *timer) {
-    AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, sync);
-    const AccountDirectoryFacts *facts = directory->facts;
-    const ResolverOptions *resolver = &(*facts->options)->operators.resolver;
-    int64_t interval_ns = resolver->interval_ns;
-    uint8_t sum[ACCOUNT_BOOK_SUM_BYTES];
-    if (resolver->kind == RESOLVER_FULL) {
-        account_book_sum(directory->book, sum);
-        account_ask_send(facts->ask, LIT("$SYS.REQ.CLAIMS.PACK"), slice_from(sum, sizeof sum), true,
-                         (uint64_t)FETCH_TIMEOUT_S * NS_PER_S, on_pack, directory);
-    } else if (resolver->kind == RESOLVER_CACHE) {
-        account_book_each(directory->book, refresh, directory);
-        interval_ns = resolver->ttl_ns;
-        if (interval_ns > 0 && !facts->is_stopping(facts->cookie))
-            evict(directory);
-    } else {
-        return;
-    }
-    uint64_t interval = interval_ns > 0 ? (uint64_t)interval_ns : SYNC_NS;
-    timer_set(facts->main, timer, facts->main->now_ns + interval);
-}
-
 void account_directory_start(AccountDirectory *directory) {
     const AccountDirectoryFacts *facts = directory->facts;
     watch_imports(directory);
     timer_set(facts->main, &directory->bootstrap, facts->main->now_ns + BOOTSTRAP_NS);
-    uint64_t interval_ns = (uint64_t)(*facts->options)->operators.resolver.interval_ns;
     if (facts->ask)
-        timer_set(facts->main, &directory->sync,
-                  facts->main->now_ns + (interval_ns > 0 && interval_ns < FIRST_SYNC_NS
-                                             ? interval_ns
-                                             : FIRST_SYNC_NS));
+        account_sync_start(&directory->sync, directory, facts, directory->book);
 }
 
 static void count_one(void *cookie, const AccountToken *token) {

@@ -16,6 +16,8 @@ server_sources = files(
   'account_book.c',
   'account_directory.c',
   'account_folder.c',
+  'account_load.c',
+  'account_sync.c',
   'accountz.c',
   'accountz_exports.c',
   'certificates.c',

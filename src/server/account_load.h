@@ -1,0 +1,16 @@
+/* Reads accounts into the book at a start and by a reload: from resolver_preload, the resolver's
+ * folder and its URL. */
+#pragma once
+
+#include "server/account_book.h"
+
+/* How long a web server, or another server, may take to send an account. */
+enum { ACCOUNT_FETCH_TIMEOUT_S = 2 };
+
+/* Blocks. keep_dir: as in AccountDirectoryFacts. Fails as account_directory_fill does. */
+MUST_CHECK Status account_load(AccountBook *book, const Options *now, const char *keep_dir,
+                               bool is_start, Buf *out_error);
+
+/* Whether accounts come from a web server; appends the URL of one. */
+bool accounts_have_url(const OperatorOptions *operators);
+void account_url_write(const OperatorOptions *operators, Slice key, Buf *out);

@@ -1,0 +1,134 @@
+#include "server/account_sync.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "server/account_folder.h"
+#include "server/account_load.h"
+
+/* Connections to other servers are made in the first seconds. */
+#define FIRST_SYNC_NS ((uint64_t)3 * NS_PER_S)
+#define SYNC_NS       ((uint64_t)60 * NS_PER_S)
+
+static void on_synced(void *cookie, Slice account, Slice error) {
+    (void)cookie;
+    if (error.len)
+        LOG_WARNING("Account of another server is left out:", "%.*s: %.*s", SLICE_ARG(account),
+                    SLICE_ARG(error));
+}
+
+/* Lines "account|token": of each the one that was issued last stays. */
+static void on_pack(void *cookie, Slice text) {
+    AccountSync *sync = cookie;
+    Slice line, key;
+    while (slice_cut(&text, '\n', &line)) {
+        Arena *arena = arena_new_small();
+        Jwt jwt;
+        if (!slice_cut(&line, '|', &key) || jwt_read(line, arena, NULL, &jwt) != OK) {
+            arena_free(arena);
+            continue;
+        }
+        const AccountToken *known = account_book_find(sync->book, key);
+        if (!known || known->claims.jwt.issued_s < jwt.issued_s)
+            account_directory_update(sync->directory, line, key, on_synced, NULL);
+        arena_free(arena);
+    }
+}
+
+/* Of a cache: who else has the account may have a later token. */
+static void on_fresh(void *cookie, Slice text) {
+    AccountSync *sync = cookie;
+    Arena *arena = arena_new_small();
+    Jwt jwt;
+    if (text.len > 0 && jwt_read(text, arena, NULL, &jwt) == OK) {
+        const AccountToken *known = account_book_find(sync->book, jwt.subject);
+        if (known && known->claims.jwt.issued_s < jwt.issued_s)
+            account_directory_update(sync->directory, text, jwt.subject, on_synced, NULL);
+    }
+    arena_free(arena);
+}
+
+static void refresh(void *cookie, const AccountToken *token) {
+    AccountSync *sync = cookie;
+    Buf subject = {0};
+    buf_printf(&subject, "$SYS.REQ.ACCOUNT.%.*s.CLAIMS.LOOKUP",
+               SLICE_ARG(token->claims.jwt.subject));
+    account_ask_send(sync->facts->ask, buf_slice(&subject), (Slice){0}, true,
+                     (uint64_t)ACCOUNT_FETCH_TIMEOUT_S * NS_PER_S, on_fresh, sync);
+    buf_done(&subject);
+}
+
+/* Files of a cache whose ttl is over. The accounts stay known until the server ends. */
+typedef struct Eviction {
+    OffloadJob job;       /* first */
+    Slice system_account; /* only while the keys are collected */
+    char *dir;
+    Buf keys;
+} Eviction;
+
+/* A start needs the system account, and opens streams only for accounts that it knows. */
+static void add_unless_needed(void *cookie, const AccountToken *token) {
+    Eviction *eviction = cookie;
+    const Slice key = token->claims.jwt.subject;
+    if (!account_token_has_jetstream(token) && !slice_equal(key, eviction->system_account))
+        buf_append(&eviction->keys, key);
+}
+
+static void run_eviction(OffloadJob *job) {
+    const Eviction *eviction = CONTAINER_OF(job, Eviction, job);
+    for (size_t at = 0; at < eviction->keys.len; at += NKEY_TEXT_LEN) {
+        const Slice key = slice_from(eviction->keys.ptr + at, NKEY_TEXT_LEN);
+        if (account_folder_delete(eviction->dir, key, true) != OK)
+            LOG_WARNING("Account can not be removed from the cache:", "%.*s", SLICE_ARG(key));
+    }
+}
+
+static void eviction_done(Worker *here, OffloadJob *job) {
+    Eviction *eviction = CONTAINER_OF(job, Eviction, job);
+    buf_done(&eviction->keys);
+    mem_free(eviction->dir);
+    mem_free(eviction);
+}
+
+static void evict(AccountSync *sync) {
+    const AccountDirectoryFacts *facts = sync->facts;
+    const Options *options = *facts->options;
+    Eviction *eviction = mem_alloc(sizeof *eviction);
+    *eviction = (Eviction){.job = {.run = run_eviction, .done = eviction_done, .home = facts->main},
+                           .system_account = options->system_account,
+                           .dir = slice_to_text(options->operators.resolver.dir)};
+    account_book_age(sync->book, add_unless_needed, eviction);
+    offload_submit(facts->offload, &eviction->job);
+}
+
+static void synchronise(Timer *timer) {
+    AccountSync *sync = CONTAINER_OF(timer, AccountSync, timer);
+    const AccountDirectoryFacts *facts = sync->facts;
+    const ResolverOptions *resolver = &(*facts->options)->operators.resolver;
+    int64_t interval_ns = resolver->interval_ns;
+    uint8_t sum[ACCOUNT_BOOK_SUM_BYTES];
+    if (resolver->kind == RESOLVER_FULL) {
+        account_book_sum(sync->book, sum);
+        account_ask_send(facts->ask, LIT("$SYS.REQ.CLAIMS.PACK"), slice_from(sum, sizeof sum), true,
+                         (uint64_t)ACCOUNT_FETCH_TIMEOUT_S * NS_PER_S, on_pack, sync);
+    } else if (resolver->kind == RESOLVER_CACHE) {
+        account_book_each(sync->book, refresh, sync);
+        interval_ns = resolver->ttl_ns;
+        if (interval_ns > 0 && !facts->is_stopping(facts->cookie))
+            evict(sync);
+    } else {
+        return;
+    }
+    uint64_t interval = interval_ns > 0 ? (uint64_t)interval_ns : SYNC_NS;
+    timer_set(facts->main, timer, facts->main->now_ns + interval);
+}
+
+void account_sync_start(AccountSync *sync, AccountDirectory *directory,
+                        const AccountDirectoryFacts *facts, AccountBook *book) {
+    uint64_t interval_ns = (uint64_t)(*facts->options)->operators.resolver.interval_ns;
+    uint64_t first_ns =
+        interval_ns > 0 && interval_ns < FIRST_SYNC_NS ? interval_ns : FIRST_SYNC_NS;
+    *sync = (AccountSync){.directory = directory, .facts = facts, .book = book};
+    timer_init(&sync->timer, synchronise);
+    timer_set(facts->main, &sync->timer, facts->main->now_ns + first_ns);
+}
