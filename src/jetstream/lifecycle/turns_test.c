@@ -341,6 +341,50 @@ static void messages_may_come_and_go_while_a_watcher_starts(void **state) {
     }
 }
 
+enum { PIECE_BYTES = 128 * 1024, UPLOADS_MAX = 8 };
+
+static bool must_wait(const char *subject) {
+    return bus_is_stream_congested(bus_account(world.all[0]->bus, 0), slice_of_text(subject));
+}
+
+/* The disk stands still, and each client sends pieces until it has to wait. Returns their bytes. */
+static uint64_t upload_until_paused(unsigned uploads) {
+    static char piece[PIECE_BYTES + 1];
+    static unsigned number;
+    uint64_t bytes = 0, before;
+    memset(piece, 'x', PIECE_BYTES);
+    do {
+        before = bytes;
+        for (unsigned i = 0; i < uploads; i++) {
+            const char subject[] = {'O', (char)('0' + i), '\0'};
+            if (must_wait(subject))
+                continue;
+            piece[snprintf(piece, 16, "%u", number++)] = ' ';
+            world_tell(subject, "", piece);
+            bytes += PIECE_BYTES;
+        }
+        for (unsigned i = 0; i < 2 * WORLD_WORKERS; i++)
+            worker_turn(world.all[i % WORLD_WORKERS], false);
+    } while (bytes > before);
+    return bytes;
+}
+
+static void a_small_put_waits_behind_little_of_the_uploads(void **state) {
+    succeed("$JS.API.STREAM.CREATE.S", config(""));
+    for (unsigned i = 0; i < UPLOADS_MAX; i++) {
+        char subject[32], body[32];
+        (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.O%u", i);
+        (void)snprintf(body, sizeof body, "{\"name\":\"O%u\"}", i);
+        succeed(subject, body);
+    }
+    for (unsigned uploads = 1; uploads <= UPLOADS_MAX; uploads *= 2) {
+        assert_in_range(upload_until_paused(uploads), 1 << 20, 3 << 20);
+        assert_false(must_wait("s.small"));
+        succeed("s.small", "x");
+        world_step(STEPS);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -355,6 +399,7 @@ int main(void) {
         TEST(many_consumers_are_freed_in_steps),
         TEST(watchers_of_many_keys_start_in_steps),
         TEST(messages_may_come_and_go_while_a_watcher_starts),
+        TEST(a_small_put_waits_behind_little_of_the_uploads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -79,12 +79,17 @@ static bool has_in_flight(const Stream *stream, uint64_t share) {
            intake->bytes >= intake->bytes_max / share;
 }
 
+static bool holds_up_log(const Stream *stream) {
+    return stream->parts->intake.bytes >= STREAM_BULK_BYTES && stream_is_file(stream) &&
+           log_submitted_bytes(journal_log(stream->js->journal)) >= STREAM_LOG_QUEUE_BYTES_MAX;
+}
+
 /* Where the options set a limit, who passes it is refused: that is what it is for. */
 bool stream_is_congested(Port *port) {
     StreamParts *parts = CONTAINER_OF(CONTAINER_OF(port, Intake, port), StreamParts, intake);
     const JetStreamOptions *options = parts->stream->js->options;
     if (options->max_in_flight || options->max_in_flight_bytes ||
-        !has_in_flight(parts->stream, STREAM_CONGESTED_SHARE))
+        !(has_in_flight(parts->stream, STREAM_CONGESTED_SHARE) || holds_up_log(parts->stream)))
         return false;
     parts->intake.is_congested = true;
     return true;
@@ -92,7 +97,8 @@ bool stream_is_congested(Port *port) {
 
 void stream_end_congestion(Stream *stream) {
     Intake *intake = &stream->parts->intake;
-    if (!intake->is_congested || has_in_flight(stream, 2 * STREAM_CONGESTED_SHARE))
+    if (!intake->is_congested || has_in_flight(stream, 2 * STREAM_CONGESTED_SHARE) ||
+        holds_up_log(stream))
         return;
     intake->is_congested = false;
     bus_port_drained(&intake->port);

@@ -156,7 +156,12 @@ void log_submit(Log *log, WriteBatch *chunk) {
     ASSERT(chunk->len > 0 && chunk->len % 8 == 0);
     chunk->log = log;
     chunk->mail.arrive = on_chunk;
+    (void)atomic_count_add(&log->submitted_bytes, chunk->len);
     mailbox_post(log->box, &chunk->mail);
+}
+
+uint64_t log_submitted_bytes(const Log *log) {
+    return atomic_count_get(&log->submitted_bytes);
 }
 
 bool log_is_full(const Log *log) {

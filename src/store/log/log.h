@@ -98,6 +98,8 @@ struct WriteBatch {
 /* Any worker. len <= RECORD_BYTES_MAX + some; a worker keeps its chunks below 4 MiB unless one
  * record is larger. */
 void log_submit(Log *log, WriteBatch *chunk);
+/* Any thread, relaxed: a chunk that is submitted now waits until so many bytes are written. */
+uint64_t log_submitted_bytes(const Log *log);
 
 /* With sync_interval, instead of log_submit: writes chunk on the calling worker, which saves both
  * hand-overs. Place and status are set then, done is not called. False, and nothing has happened,

@@ -130,6 +130,7 @@ static void give_back(Log *log, Batch *batch, Status status) {
     while (mail) {
         Mail *next = mail->next;
         WriteBatch *chunk = (WriteBatch *)mail;
+        (void)atomic_count_sub(&log->submitted_bytes, chunk->len);
         chunk->status = status;
         if (status != OK)
             note_refusal(chunk);

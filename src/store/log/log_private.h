@@ -114,6 +114,7 @@ struct Log {
     AtomicCount records; /* read by this life's recovery and written since */
     AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_tight, is_failed;
     AtomicCount last_block;
+    AtomicCount submitted_bytes; /* of chunks that are not given back yet */
     LogCounts counts;
     AtomicCount wakes;                     /* wake mails on their way: one is enough */
     AtomicCountTable *live, *dead, *sizes; /* by segment number - base */
