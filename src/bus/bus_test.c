@@ -470,6 +470,29 @@ static void bytes_not_yet_dealt_with_elsewhere_count_as_congestion(void **state)
     fixture_free(fixture);
 }
 
+static void publishers_wait_for_a_worker_that_has_a_turn_of_mail(void **state) {
+    (void)state;
+    Fixture *fixture = fixture_new(2);
+    Account *account = account_of(fixture, 0);
+    Waiter waiter = {.wait.drained = on_drained};
+    subscribe(fixture, 1, 0, "a", "");
+    settle(fixture);
+    for (unsigned round = 1; round <= 3; round++) {
+        uint64_t mailings = worker_mailings(fixture->all[0]);
+        for (unsigned sent = 0; !bus_is_stream_congested(account, LIT("a")); sent++) {
+            (void)bus_publish(account, LIT("a"), &(Message){.subject = LIT("a")}, NULL);
+            assert_true(sent < 10000);
+        }
+        assert_true(worker_mailings(fixture->all[0]) > mailings); /* the other has begun */
+        assert_false(bus_is_stream_congested(account, LIT("b")));
+        bus_wait_for_drain(fixture->buses[0], &waiter.wait);
+        settle(fixture);
+        assert_int_equal(waiter.calls, round);
+        assert_false(bus_is_stream_congested(account, LIT("a")));
+    }
+    fixture_free(fixture);
+}
+
 static void waits_end_when_a_port_here_drains_and_can_be_cancelled(void **state) {
     (void)state;
     Fixture *fixture = fixture_new(1);
@@ -747,6 +770,7 @@ int main(void) {
         cmocka_unit_test(a_congested_receiver_elsewhere_is_known_until_it_drains_or_goes),
         cmocka_unit_test(many_congested_subjects_are_reported_as_one_worker),
         cmocka_unit_test(bytes_not_yet_dealt_with_elsewhere_count_as_congestion),
+        cmocka_unit_test(publishers_wait_for_a_worker_that_has_a_turn_of_mail),
         cmocka_unit_test(waits_end_when_a_port_here_drains_and_can_be_cancelled),
         cmocka_unit_test(interest_is_known_everywhere_before_what_is_sent_after_it),
         cmocka_unit_test(interest_is_known_everywhere_before_other_mail_arrives),

@@ -45,7 +45,7 @@ typedef struct MessageItem {
 
 typedef struct CreditItem {
     Item item;
-    uint64_t bytes;
+    Load load;
 } CreditItem;
 
 typedef struct CongestionItem {
@@ -212,9 +212,10 @@ void exchange_send_stream_comes(Account *account) {
                    account);
 }
 
-/* What counts against the limit of unprocessed bytes. */
-static size_t message_weight(const MessageItem *item) {
-    return item->item.size + (item->owner ? (size_t)item->headers_len + item->payload_len : 0);
+static void add_to_load(Load *load, const MessageItem *item) {
+    load->bytes +=
+        item->item.size + (item->owner ? (size_t)item->headers_len + item->payload_len : 0);
+    load->messages++;
 }
 
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,
@@ -264,7 +265,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     item->payload = is_shared ? message->payload.ptr : at;
     if (!is_shared)
         put(at, message->payload);
-    bus->exchange.peers[to_worker].unprocessed += message_weight(item);
+    add_to_load(&bus->exchange.peers[to_worker].unprocessed, item);
 }
 
 bool exchange_cut_pick(Slice *packed, Slice *out_queue) {
@@ -289,9 +290,18 @@ void exchange_send_congestion(Account *account, unsigned to_worker, Slice to, bo
 
 bool exchange_is_congested(Bus *bus, unsigned worker) {
     Peer *peer = &bus->exchange.peers[worker];
-    if (peer->unprocessed <= EXCHANGE_UNPROCESSED_BYTES)
+    if (peer->unprocessed.bytes <= EXCHANGE_UNPROCESSED_BYTES)
         return false;
     peer->was_congested = true;
+    return true;
+}
+
+bool exchange_is_behind(Bus *bus, unsigned worker) {
+    Peer *peer = &bus->exchange.peers[worker];
+    if (peer->unprocessed.bytes <= EXCHANGE_BEHIND_BYTES &&
+        peer->unprocessed.messages <= EXCHANGE_BEHIND_MESSAGES)
+        return false;
+    peer->was_behind = true;
     return true;
 }
 
@@ -329,23 +339,26 @@ static void on_message(Account *account, unsigned from, const MessageItem *item)
         trace_release(message.trace);
 
     Peer *peer = &bus->exchange.peers[from];
-    peer->uncredited += message_weight(item);
+    add_to_load(&peer->uncredited, item);
     shared_unref(item->owner);
-    if (peer->uncredited < EXCHANGE_CREDIT_BYTES)
+    if (peer->uncredited.bytes < EXCHANGE_CREDIT_BYTES)
         return;
     CreditItem *credit = add_item(bus, from, sizeof *credit, ITEM_CREDIT, NULL);
-    credit->bytes = peer->uncredited;
-    peer->uncredited = 0;
+    credit->load = peer->uncredited;
+    peer->uncredited = (Load){0};
 }
 
 static void on_credit(Bus *bus, unsigned from, const CreditItem *item) {
     Peer *peer = &bus->exchange.peers[from];
-    ASSERT(peer->unprocessed >= item->bytes);
-    peer->unprocessed -= item->bytes;
-    if (!peer->was_congested || peer->unprocessed > EXCHANGE_UNPROCESSED_BYTES / 2)
-        return;
-    peer->was_congested = false;
-    congestion_wake(bus);
+    ASSERT(peer->unprocessed.bytes >= item->load.bytes);
+    peer->unprocessed.bytes -= item->load.bytes;
+    peer->unprocessed.messages -= item->load.messages;
+    bool has_drained =
+        peer->was_congested && peer->unprocessed.bytes <= EXCHANGE_UNPROCESSED_BYTES / 2;
+    if (has_drained || peer->was_behind)
+        congestion_wake(bus);
+    peer->was_congested &= !has_drained;
+    peer->was_behind = false;
 }
 
 static void on_item(Bus *bus, unsigned from, const Item *item) {

@@ -18,6 +18,13 @@ enum {
      * mailed. */
     EXCHANGE_UNPROCESSED_BYTES = 8 * 1024 * 1024,
 
+    /* A worker deals with all its mail before anything else, so publishers wait while more than
+     * either is on its way there: that takes it about 3 ms. */
+    EXCHANGE_BEHIND_MESSAGES = 8192,
+    EXCHANGE_BEHIND_BYTES = 4 * 1024 * 1024,
+    /* Mail is posted after so many messages, so that the receiver works while the sender does. */
+    EXCHANGE_MESSAGES_PER_POST = EXCHANGE_BEHIND_MESSAGES / 4,
+
     /* The receiver reports this often what it has dealt with; far below the limit, or the sender
        would wait for ever. */
     EXCHANGE_CREDIT_BYTES = 256 * 1024,
@@ -31,12 +38,15 @@ typedef struct Pick {
     Slice queue;
 } Pick;
 
+typedef struct Load {
+    uint64_t bytes, messages;
+} Load;
+
 typedef struct Peer {
     ExchangeMail *open; /* posted, but still here: items may be added until the end of the turn */
     size_t last_size;   /* of the mail before, a guess at the next one */
-    uint64_t unprocessed;
-    uint64_t uncredited;
-    bool was_congested;
+    Load unprocessed, uncredited;
+    bool was_congested, was_behind;
 } Peer;
 
 typedef struct Exchange {
@@ -46,6 +56,7 @@ typedef struct Exchange {
     TurnHook hook;
     uint64_t closed_ns; /* the turn whose hooks have run: mail made after them is posted alone */
     uint64_t opened_in; /* worker_mailings then: another number, and what was open has gone */
+    unsigned messages;  /* that went to other workers */
     bool has_open;
 } Exchange;
 
@@ -71,3 +82,5 @@ void exchange_send_congestion(Account *account, unsigned to_worker, Slice to, bo
 
 /* Too much is on its way there. */
 bool exchange_is_congested(Bus *bus, unsigned worker);
+/* It has a turn's work from this worker. Its next credit ends the waits for a drain. */
+bool exchange_is_behind(Bus *bus, unsigned worker);

@@ -386,6 +386,8 @@ static void mail_workers(Fanout *fanout, Slice to) {
         if (worker_set_has(&fanout->workers, i))
             exchange_send_message(fanout->account, i, to, fanout->message, fanout->picks,
                                   fanout->pick_count);
+    if (++fanout->account->bus->exchange.messages % EXCHANGE_MESSAGES_PER_POST == 0)
+        worker_fence(home);
 }
 
 /* Takes matched, which is not empty. */

@@ -128,6 +128,8 @@ bool bus_is_stream_congested(Account *account, Slice literal) {
     for (size_t i = 0; i < matched.len && !is_congested; i++)
         is_congested = has_congested_stream(matched.at[i], literal, &workers);
     matched_done(&matched);
+    for (unsigned i = 0; i <= account->bus->home->count && !is_congested; i++)
+        is_congested = worker_set_has(&workers, i) && exchange_is_behind(account->bus, i);
     return is_congested || congestion_is_known(account, literal, true, &workers);
 }
 
