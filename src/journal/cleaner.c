@@ -4,8 +4,9 @@
  * in the segment, and it is recycled as any other. While clients write, only segments are cleaned
  * of which less than half is live, after each checkpoint. When they do not, checkpoints are made
  * until what is dead is given up, then the emptiest segments are cleaned until the log is little
- * larger than what is live in it; at last the log goes on in a smaller segment. When space is low,
- * whatever yields most goes first, as far as there is room for it. */
+ * larger than what is live in it; at last the log goes on in a smaller segment. When much of the
+ * store is removed, checkpoints follow at once, and spare segments go without the usual wait. When
+ * space is low, whatever yields most goes first, as far as there is room for it. */
 #include <stdlib.h>
 
 #include "base/log.h"
@@ -34,6 +35,10 @@ enum {
     CLEAN_WASTE_PERCENT_DONE = 5,
     /* After so many, everything that died before has been given up. */
     CLEAN_CHECKPOINTS = 5,
+    /* A removal is large when it takes a segment's worth, and this percent of what was live. */
+    CLEAN_REMOVAL_PERCENT = 25,
+    /* After so many, the segments that it emptied are spare. */
+    CLEAN_REMOVAL_CHECKPOINTS = 3,
     /* Of log that one round takes. */
     CLEAN_ROUND_BYTES = 256 * 1024 * 1024,
     /* Steps of a segment's size. */
@@ -65,6 +70,8 @@ struct Cleaner {
     uint64_t shrunk; /* number of the segment that the log shall leave for a smaller one */
     unsigned shrink_tries;
     uint64_t tidied_used, tidied_live; /* when segments were chosen last while clients were idle */
+    uint64_t live_most;                /* at any look since the last large removal */
+    uint64_t removed_ns;               /* when that was seen; 0 = never */
     VEC(Tried) tried;
 };
 
@@ -126,6 +133,24 @@ static uint64_t worthwhile(const Cleaner *cleaner, const Look *seen) {
     uint64_t min = least(CLEAN_SEGMENT_BYTES_MIN, log_segment_bytes(cleaner->store->log));
     uint64_t share = seen->live / 100 * CLEAN_WASTE_PERCENT_DONE;
     return share > min ? share : min;
+}
+
+static void notice_removal(Cleaner *cleaner, const Look *seen) {
+    if (seen->live > cleaner->live_most)
+        cleaner->live_most = seen->live;
+    uint64_t removed = cleaner->live_most - seen->live;
+    if (removed < log_segment_bytes(cleaner->store->log) ||
+        removed < cleaner->live_most / 100 * CLEAN_REMOVAL_PERCENT)
+        return;
+    cleaner->live_most = seen->live;
+    cleaner->removed_ns = clock_mono_ns();
+    checkpointer_request(cleaner->store->checkpointer, CLEAN_REMOVAL_CHECKPOINTS);
+}
+
+/* Whoever removed much waits for the disk space. */
+static bool follows_removal(const Cleaner *cleaner) {
+    return cleaner->removed_ns &&
+           clock_mono_ns() - cleaner->removed_ns < CLEAN_SHRINK_LOOKS * cleaner->interval_ns;
 }
 
 /* --- choosing --- */
@@ -283,14 +308,15 @@ static bool shrink(Cleaner *cleaner, const Look *seen) {
     const Log *log = cleaner->store->log;
     uint64_t smallest = least(CLEAN_SEGMENT_BYTES_MIN, log_segment_bytes(log));
     uint64_t beside = seen->head.bytes - least(seen->head.live, seen->head.bytes);
-    uint64_t idle_ns = clock_mono_ns() - cleaner->busy_ns;
+    bool is_due = follows_removal(cleaner) ||
+                  clock_mono_ns() - cleaner->busy_ns >= CLEAN_SHRINK_LOOKS * cleaner->interval_ns;
     if (cleaner->shrunk == seen->head.number) {
         if (cleaner->shrink_tries++ >= CLEAN_SHRINK_TRIES)
             return false;
         append_filler(cleaner);
         return true;
     }
-    if (seen->head.bytes <= smallest || idle_ns < CLEAN_SHRINK_LOOKS * cleaner->interval_ns ||
+    if (seen->head.bytes <= smallest || !is_due ||
         beside + log_spare_bytes(log) <=
             smallest * (1 + CLEAN_SEGMENT_STEP) + worthwhile(cleaner, seen))
         return false;
@@ -390,11 +416,16 @@ static bool decide(Cleaner *cleaner) {
     const Log *log = cleaner->store->log;
     uint64_t generation = checkpointer_generation(checkpointer);
     Look seen;
-    if (cleaner->round || !checkpointer_is_idle(checkpointer))
+    if (cleaner->round)
         return true;
     look(cleaner, &seen);
+    notice_removal(cleaner, &seen);
+    if (!checkpointer_is_idle(checkpointer))
+        return true;
     if (log_is_tight(log))
         return make_room(cleaner, &seen);
+    if (follows_removal(cleaner))
+        (void)trim(cleaner);
     if (generation != cleaner->generation) {
         cleaner->generation = generation;
         choose(cleaner, CLEAN_LIVE_PERCENT, UINT64_MAX, CLEAN_ROUND_BYTES);

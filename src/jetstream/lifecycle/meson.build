@@ -12,5 +12,6 @@ jetstream_sources += files(
 world_tests += files(
   'stream_lead_test.c',
   'stream_replica_test.c',
+  'stream_space_test.c',
   'turns_test.c',
 )

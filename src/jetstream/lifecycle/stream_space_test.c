@@ -1,0 +1,90 @@
+/* The disk space of what was removed comes back within seconds, by the world's clock. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "io/clock.h"
+#include "rig/world.h"
+
+enum {
+    MIB = 1024 * 1024,
+    SEGMENT_BYTES = 16 * MIB,
+    PIECE_BYTES = 128 * 1024,
+    OBJECT_PIECES = 8 * SEGMENT_BYTES / PIECE_BYTES,
+    STEPS_PER_SECOND = 20,
+    SECONDS = 8,
+};
+
+static void succeed(const char *subject, const char *body) {
+    const char *answer = world_ask(subject, body);
+    assert_true(answer[0] == '{' && !strstr(answer, "\"error\""));
+}
+
+static void put_piece(const char *subject) {
+    static char piece[PIECE_BYTES + 1];
+    static unsigned number;
+    memset(piece, 'x', PIECE_BYTES);
+    piece[snprintf(piece, 16, "%u", number++)] = ' ';
+    succeed(subject, piece);
+}
+
+/* A busy client writes 640 KiB a second. */
+static void let_seconds_pass(unsigned seconds, bool is_busy) {
+    for (unsigned i = 0; i < seconds * STEPS_PER_SECOND; i++) {
+        if (is_busy && i % 4 == 0)
+            put_piece("K");
+        world.wall_ns += NS_PER_S / STEPS_PER_SECOND;
+        world_step(4);
+    }
+}
+
+static uint64_t disk_bytes(void) {
+    JournalSpace space;
+    journal_store_space(world.store, &space);
+    return space.log_bytes + space.spare_bytes;
+}
+
+static int set_up_with_an_object(void **state) {
+    world_new();
+    world.options.journal.log.segment_bytes = SEGMENT_BYTES;
+    world_open();
+    succeed("$JS.API.STREAM.CREATE.K", "{\"name\":\"K\",\"max_msgs\":1}");
+    succeed("$JS.API.STREAM.CREATE.O", "{\"name\":\"O\"}");
+    for (unsigned i = 0; i < OBJECT_PIECES; i++)
+        put_piece("O");
+    let_seconds_pass(1, true);
+    return 0;
+}
+
+static void an_idle_store_shrinks_after_a_purge(void **state) {
+    succeed("$JS.API.STREAM.PURGE.O", "");
+    let_seconds_pass(SECONDS, false);
+    assert_in_range(disk_bytes(), 0, 24 * MIB);
+}
+
+static void an_idle_store_shrinks_after_a_stream_is_deleted(void **state) {
+    succeed("$JS.API.STREAM.DELETE.O", "");
+    let_seconds_pass(SECONDS, false);
+    assert_in_range(disk_bytes(), 0, 24 * MIB);
+}
+
+static void a_busy_store_keeps_only_segments_to_write_into(void **state) {
+    succeed("$JS.API.STREAM.PURGE.O", "");
+    let_seconds_pass(SECONDS, true);
+    assert_in_range(disk_bytes(), 0, 4 * SEGMENT_BYTES);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up_with_an_object, world_teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(an_idle_store_shrinks_after_a_purge),
+        TEST(an_idle_store_shrinks_after_a_stream_is_deleted),
+        TEST(a_busy_store_keeps_only_segments_to_write_into),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
