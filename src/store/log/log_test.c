@@ -342,7 +342,7 @@ static void a_segment_left_early_gives_back_what_was_not_written(void **state) {
     shared_unref(owner);
     unsigned more = shrink_to(log, 64 * 1024);
     uint64_t left = size_of("log/1.log");
-    assert_true(left < opts.segment_bytes / 2);
+    assert_true(left <= (uint64_t)(COUNT + more) * BLOCK_ALIGN);
     assert_true(log_size_of(log, 1) == left);
     assert_true(log_position_offset(places[COUNT - 1]) + bytes <= left);
     for (unsigned n = 1; n < COUNT; n++) { /* in a row, so that it reads ahead */
