@@ -1,8 +1,8 @@
 /* Checkpointer: makes a checkpoint when the log has grown enough for one to pay. Lives on all[0].
  *
  * Asks one worker after the other to save its groups, a few per turn; what they were given to the
- * log before the floor was taken is applied by then, since their chunks were mailed home before the
- * log's head moved on. */
+ * log before the floor was taken is applied by then, since their batches were mailed home before
+ * the log's head moved on. */
 #include <stdio.h>
 #include <string.h>
 

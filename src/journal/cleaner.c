@@ -259,24 +259,24 @@ static bool begin(Cleaner *cleaner) {
 
 /* --- a smaller segment --- */
 
-static void filler_done(Worker *home, WriteBatch *chunk) {
+static void filler_done(Worker *home, WriteBatch *batch) {
     (void)home;
-    shared_unref(chunk->bytes);
-    mem_free(chunk);
+    shared_unref(batch->bytes);
+    mem_free(batch);
 }
 
 /* A record that nobody reads makes the log go on. */
 static void append_filler(Cleaner *cleaner) {
     const Record filler = {
         .type = RECORD_MOVED, .group = RECORD_FILLER_GROUP, .index = 1, .time_ns = clock_wall_ns()};
-    WriteBatch *chunk = mem_zalloc(sizeof *chunk);
-    chunk->home = cleaner->store->all[0];
-    chunk->len = record_bytes(&filler);
-    chunk->bytes = shared_new(chunk->len);
-    chunk->record_count = 1;
-    chunk->done = filler_done;
-    record_write(&filler, shared_bytes(chunk->bytes));
-    log_submit(cleaner->store->log, chunk);
+    WriteBatch *batch = mem_zalloc(sizeof *batch);
+    batch->home = cleaner->store->all[0];
+    batch->len = record_bytes(&filler);
+    batch->bytes = shared_new(batch->len);
+    batch->record_count = 1;
+    batch->done = filler_done;
+    record_write(&filler, shared_bytes(batch->bytes));
+    log_submit(cleaner->store->log, batch);
 }
 
 /* The size that fits what is live: in steps, so that it does not change with every message. */
@@ -393,7 +393,7 @@ static bool was_in_vain(const Cleaner *cleaner, const Look *seen, uint64_t littl
 static bool tidy(Cleaner *cleaner, const Look *seen) {
     uint64_t waste = seen->used - least(seen->live, seen->used);
     uint64_t min = worthwhile(cleaner, seen);
-    /* Not all that checkpoints give up is known before (chunks). */
+    /* Not all that checkpoints give up is known before (blobs). */
     uint64_t made =
         checkpointer_generation(cleaner->store->checkpointer) - cleaner->busy_generation;
     if (waste >= min && (seen->gain >= min || made < CLEAN_CHECKPOINTS))

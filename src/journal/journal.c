@@ -277,7 +277,7 @@ char *journal_reserve(Journal *journal, JournalGroup *group, size_t bytes, uint3
 
 /* --- handing over --- */
 
-/* Chunks live long, in caches and as held messages: a buffer with much room left is cut, or, when
+/* Batches live long, in caches and as held messages: a buffer with much room left is cut, or, when
  * little is in it, copied to size and used again. */
 static void trim(Journal *journal, JournalBatch *batch) {
     WriteBatch *log = &batch->log;

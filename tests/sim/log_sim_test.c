@@ -47,7 +47,7 @@ typedef struct Entry {
 } Entry;
 
 typedef struct Submission {
-    WriteBatch chunk;
+    WriteBatch batch;
     size_t first, count; /* entries */
 } Submission;
 
@@ -128,39 +128,39 @@ static void ask_for_certainty(const Submission *submission) {
     log_wait_for_seal(world->log, &unsure->wait);
 }
 
-static void on_done(Worker *home, WriteBatch *chunk) {
+static void on_done(Worker *home, WriteBatch *batch) {
     (void)home;
-    Submission *submission = (Submission *)chunk;
-    LogPosition place = chunk->place;
-    if (chunk->status == OK)
+    Submission *submission = (Submission *)batch;
+    LogPosition place = batch->place;
+    if (batch->status == OK)
         bury_failed();
     for (size_t i = 0; i < submission->count; i++) {
         Entry *entry = &world->entries.at[submission->first + i];
-        if (chunk->status == OK) {
+        if (batch->status == OK) {
             entry->fate = ACKED;
             entry->place = place;
             log_add_live(world->log, place, entry->len);
             place += entry->len;
         } else {
             entry->is_live = false;
-            if (!chunk->is_unsure)
+            if (!batch->is_unsure)
                 entry->fate = REFUSED;
             entry->has_failed = world->has_failed = true;
         }
     }
-    if (chunk->status != OK && chunk->is_unsure)
+    if (batch->status != OK && batch->is_unsure)
         ask_for_certainty(submission);
     TELL("done: entries %zu +%zu at %llx: %s\n", submission->first, submission->count,
-         (unsigned long long)chunk->place, status_text(chunk->status));
-    if (chunk->status == OK) {
-        LogPosition segment = log_position_of(log_position_segment(chunk->place), 0);
+         (unsigned long long)batch->place, status_text(batch->status));
+    if (batch->status == OK) {
+        LogPosition segment = log_position_of(log_position_segment(batch->place), 0);
         world->last_block = log_head(world->log) > segment ? log_head(world->log) : segment;
-        log_reader_keep(world->reader, chunk);
+        log_reader_keep(world->reader, batch);
     }
     for (size_t i = 0; i < world->waiting.len; i++)
         if (world->waiting.at[i] == submission)
             vec_remove_unordered(&world->waiting, i);
-    shared_unref(chunk->bytes);
+    shared_unref(batch->bytes);
     mem_free(submission);
 }
 
@@ -175,7 +175,7 @@ static size_t random_len(Rand *rand) {
     }
 }
 
-static void make_entry(uint32_t group, Buf *out_chunk) {
+static void make_entry(uint32_t group, Buf *out_batch) {
     static char payload[PAYLOAD_MAX];
     size_t len = random_len(&world->rand);
     for (size_t i = 0; i < len; i++)
@@ -194,9 +194,9 @@ static void make_entry(uint32_t group, Buf *out_chunk) {
     };
     Entry entry = {.group = group, .index = record.index, .is_live = true};
     entry.len = record_bytes(&record);
-    record_write(&record, buf_reserve(out_chunk, entry.len));
-    entry.bytes = mem_copy(out_chunk->ptr + out_chunk->len, entry.len);
-    out_chunk->len += entry.len;
+    record_write(&record, buf_reserve(out_batch, entry.len));
+    entry.bytes = mem_copy(out_batch->ptr + out_batch->len, entry.len);
+    out_batch->len += entry.len;
     vec_push(&world->entries, entry);
 }
 
@@ -209,13 +209,13 @@ static void submit(void) {
         make_entry((uint32_t)rand_below(&world->rand, GROUPS), &bytes);
     Shared *shared = shared_new(bytes.len);
     memcpy(shared_bytes(shared), bytes.ptr, bytes.len);
-    submission->chunk.bytes = shared;
-    submission->chunk.len = bytes.len;
-    submission->chunk.record_count = (uint32_t)submission->count;
-    submission->chunk.done = on_done;
+    submission->batch.bytes = shared;
+    submission->batch.len = bytes.len;
+    submission->batch.record_count = (uint32_t)submission->count;
+    submission->batch.done = on_done;
     buf_done(&bytes);
     vec_push(&world->waiting, submission);
-    log_submit(world->log, &submission->chunk);
+    log_submit(world->log, &submission->batch);
 }
 
 /* --- reading --- */
@@ -429,7 +429,7 @@ static void close_log(void) {
     log_reader_free(world->reader);
     log_close(world->log);
     for (size_t i = 0; i < world->waiting.len; i++) {
-        shared_unref(world->waiting.at[i]->chunk.bytes);
+        shared_unref(world->waiting.at[i]->batch.bytes);
         mem_free(world->waiting.at[i]);
     }
     vec_clear(&world->waiting);

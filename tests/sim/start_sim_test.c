@@ -31,9 +31,9 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
     damaged += damaged_bytes != 0;
 }
 
-static void on_done(Worker *home, WriteBatch *chunk) {
+static void on_done(Worker *home, WriteBatch *batch) {
     (void)home;
-    assert_int_equal(chunk->status, OK);
+    assert_int_equal(batch->status, OK);
 }
 
 /* NULL: the disk was stopped before it was open. */
@@ -56,13 +56,13 @@ static void write_one(Log *log) {
                      .index = ++index,
                      .subject = LIT("s"),
                      .payload = {payload, sizeof payload}};
-    WriteBatch chunk = {
+    WriteBatch batch = {
         .bytes = shared_new(record_bytes(&record)), .record_count = 1, .done = on_done};
-    chunk.len = record_bytes(&record);
-    record_write(&record, shared_bytes(chunk.bytes));
-    log_submit(log, &chunk);
+    batch.len = record_bytes(&record);
+    record_write(&record, shared_bytes(batch.bytes));
+    log_submit(log, &batch);
     log_commit_now(log);
-    shared_unref(chunk.bytes);
+    shared_unref(batch.bytes);
 }
 
 /* Not in order. */

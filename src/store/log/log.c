@@ -141,7 +141,7 @@ void log_stop(Log *log) {
 
 /* --- any thread --- */
 
-static void on_chunk(Worker *here, Mail *mail) {
+static void on_batch(Worker *here, Mail *mail) {
     (void)here;
     Log *log = ((WriteBatch *)mail)->log;
     mail->next = NULL;
@@ -152,12 +152,12 @@ static void on_chunk(Worker *here, Mail *mail) {
     log->pending_last = mail;
 }
 
-void log_submit(Log *log, WriteBatch *chunk) {
-    ASSERT(chunk->len > 0 && chunk->len % 8 == 0);
-    chunk->log = log;
-    chunk->mail.arrive = on_chunk;
-    (void)atomic_count_add(&log->submitted_bytes, chunk->len);
-    mailbox_post(log->box, &chunk->mail);
+void log_submit(Log *log, WriteBatch *batch) {
+    ASSERT(batch->len > 0 && batch->len % 8 == 0);
+    batch->log = log;
+    batch->mail.arrive = on_batch;
+    (void)atomic_count_add(&log->submitted_bytes, batch->len);
+    mailbox_post(log->box, &batch->mail);
 }
 
 uint64_t log_submitted_bytes(const Log *log) {

@@ -1,9 +1,9 @@
 /* Log: one append-only log per store directory, shared by all groups, with group commit on a thread
  * of its own.
  *
- * Workers submit chunks of whole records; the log thread packs all that wait into one commit block,
- * writes and syncs it, and mails each chunk back with its place. One sync in flight; what arrives
- * meanwhile forms the next block. docs/STORAGE.md draws the formats. */
+ * Workers submit batches of whole records; the log thread packs all that wait into one commit
+ * block, writes and syncs it, and mails each batch back with its place. One sync in flight; what
+ * arrives meanwhile forms the next block. docs/STORAGE.md draws the formats. */
 #pragma once
 
 #include <stdbool.h>
@@ -60,7 +60,7 @@ MUST_CHECK Status log_recover(Log *log, LogPosition from, LogVisitor *visit, Log
                               void *cookie, LogReport *out_report);
 void log_report_done(LogReport *report);
 
-/* After log_stop, or without log_start. Chunks submitted and not committed are lost: their owner
+/* After log_stop, or without log_start. Batches submitted and not committed are lost: their owner
  * frees them. */
 void log_close(Log *log);
 
@@ -68,19 +68,19 @@ MUST_CHECK Status log_start(Log *log);
 /* Commits what was submitted, syncs, ends the thread. */
 void log_stop(Log *log);
 
-/* Whose chunks build on one another: what was made before a refusal was known is refused too, so
- * that nothing counts whose ground was refused. Zero-initialised; the log's once a chunk was
+/* Whose batches build on one another: what was made before a refusal was known is refused too, so
+ * that nothing counts whose ground was refused. Zero-initialised; the log's once a batch was
  * submitted. */
 typedef struct LogSource {
-    uint64_t refusals; /* chunks refused though all refusals before were seen */
+    uint64_t refusals; /* batches refused though all refusals before were seen */
 } LogSource;
 
-/* A chunk: whole records, back to back, each padded to 8 bytes, written by one worker. */
+/* A batch: whole records, back to back, each padded to 8 bytes, written by one worker. */
 typedef struct WriteBatch WriteBatch;
 struct WriteBatch {
     Mail mail; /* private: how it goes to the log thread and back */
     Worker *home;
-    Shared *bytes; /* whole records; the chunk holds a reference */
+    Shared *bytes; /* whole records; the batch holds a reference */
     size_t len;    /* used part of bytes */
     uint32_t record_count;
     uint32_t unread_count; /* of those, records that nobody is expected to read soon */
@@ -88,25 +88,25 @@ struct WriteBatch {
     LogPosition place;     /* out: of its first record; the others follow in order */
     Status status; /* out: OK = durable (or written, with sync_interval); ERR_FULL, ERR_IO: nothing
                       of it counts */
-    void (*done)(Worker *home, WriteBatch *chunk); /* on home; takes chunk */
+    void (*done)(Worker *home, WriteBatch *batch); /* on home; takes batch */
     bool is_unsure;    /* out: with ERR_IO: its write failed, and may have left it on the disk */
-    LogSource *source; /* NULL: its chunks do not build on one another */
+    LogSource *source; /* NULL: its batches do not build on one another */
     uint64_t refusals_seen; /* of source, when the first record of it was made */
     Log *log;               /* private */
 };
 
-/* Any worker. len <= RECORD_BYTES_MAX + some; a worker keeps its chunks below 4 MiB unless one
+/* Any worker. len <= RECORD_BYTES_MAX + some; a worker keeps its batches below 4 MiB unless one
  * record is larger. */
-void log_submit(Log *log, WriteBatch *chunk);
-/* Any thread, relaxed: a chunk that is submitted now waits until so many bytes are written. */
+void log_submit(Log *log, WriteBatch *batch);
+/* Any thread, relaxed: a batch that is submitted now waits until so many bytes are written. */
 uint64_t log_submitted_bytes(const Log *log);
 
-/* With sync_interval, instead of log_submit: writes chunk on the calling worker, which saves both
+/* With sync_interval, instead of log_submit: writes batch on the calling worker, which saves both
  * hand-overs. Place and status are set then, done is not called. False, and nothing has happened,
- * when it would have to wait: submit it. The worker has no chunk submitted that is not back. */
-MUST_CHECK bool log_write_here(Log *log, WriteBatch *chunk);
+ * when it would have to wait: submit it. The worker has no batch submitted that is not back. */
+MUST_CHECK bool log_write_here(Log *log, WriteBatch *batch);
 
-/* For who must not say that an unsure chunk was refused before that is certain. */
+/* For who must not say that an unsure batch was refused before that is certain. */
 typedef struct LogWait LogWait;
 struct LogWait {
     Mail mail; /* private */
@@ -202,16 +202,16 @@ uint64_t log_live_bytes(const Log *log, uint64_t segment);
  * Any thread. */
 uint64_t log_bytes_used(const Log *log);
 
-/* LogReader: reads records for one worker, with a cache of the newest chunks and of what was read.
+/* LogReader: reads records for one worker, with a cache of the newest batches and of what was read.
  */
 typedef struct LogReader LogReader;
 LogReader *log_reader_new(Log *log, Worker *home, size_t cache_bytes);
 /* After offload was stopped; calls of done that did not happen never will. */
 void log_reader_free(LogReader *reader);
 
-/* Puts a durable chunk into the cache (takes a reference of its own). For a chunk that has only
+/* Puts a durable batch into the cache (takes a reference of its own). For a batch that has only
  * unread records the cache does not grow beyond an eighth of its size. */
-void log_reader_keep(LogReader *reader, const WriteBatch *chunk);
+void log_reader_keep(LogReader *reader, const WriteBatch *batch);
 
 /* A record whose length is not known takes no more than this. */
 enum { LOG_UNSIZED_MAX = 64 * 1024 };

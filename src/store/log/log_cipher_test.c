@@ -74,12 +74,12 @@ static Log *must_open(CipherKind kind, Slice key, Slice key_before, uint64_t rec
     return log;
 }
 
-static void on_done(Worker *home, WriteBatch *chunk) {
+static void on_done(Worker *home, WriteBatch *batch) {
     (void)home;
-    assert_int_equal(chunk->status, OK);
-    places[next_index] = chunk->place;
-    shared_unref(chunk->bytes);
-    mem_free(chunk);
+    assert_int_equal(batch->status, OK);
+    places[next_index] = batch->place;
+    shared_unref(batch->bytes);
+    mem_free(batch);
 }
 
 /* One block each. */
@@ -88,14 +88,14 @@ static void put(Log *log, unsigned count) {
         Record record = {.type = RECORD_PUBLISH, .group = 1, .index = ++next_index};
         record.subject = slice_of_text(MARKER);
         record.payload = slice_of_text(MARKER);
-        WriteBatch *chunk = mem_zalloc(sizeof *chunk);
-        chunk->home = all[0];
-        chunk->len = record_bytes(&record);
-        chunk->bytes = shared_new(chunk->len);
-        chunk->record_count = 1;
-        chunk->done = on_done;
-        record_write(&record, shared_bytes(chunk->bytes));
-        log_submit(log, chunk);
+        WriteBatch *batch = mem_zalloc(sizeof *batch);
+        batch->home = all[0];
+        batch->len = record_bytes(&record);
+        batch->bytes = shared_new(batch->len);
+        batch->record_count = 1;
+        batch->done = on_done;
+        record_write(&record, shared_bytes(batch->bytes));
+        log_submit(log, batch);
         log_commit_now(log);
     }
 }

@@ -1,5 +1,5 @@
-/* The log thread: packs waiting chunks into a block, writes and syncs it, hands them back. With
- * sync_interval a worker does the same for its own chunk, when it need not wait for anything. */
+/* The log thread: packs waiting batches into a block, writes and syncs it, hands them back. With
+ * sync_interval a worker does the same for its own batch, when it need not wait for anything. */
 #include <string.h>
 
 #include "base/log.h"
@@ -7,12 +7,12 @@
 #include "io/clock.h"
 #include "store/log/log_private.h"
 
-/* Chunks taken for one block. */
-typedef struct Batch {
+/* Batches taken for one block. */
+typedef struct Commit {
     Mail *first, *last;
     uint64_t body_len;
     uint32_t record_count;
-} Batch;
+} Commit;
 
 static void log_commit_block(Log *log);
 
@@ -105,77 +105,77 @@ void log_fail(Log *log, LogFailure why) {
 /* --- handing back --- */
 
 static void on_back(Worker *here, Mail *mail) {
-    WriteBatch *chunk = (WriteBatch *)mail;
-    chunk->done(here, chunk);
+    WriteBatch *batch = (WriteBatch *)mail;
+    batch->done(here, batch);
 }
 
 /* It was made before its source knew of a refusal. */
-static bool is_stale(const WriteBatch *chunk) {
-    return chunk->source && chunk->refusals_seen != chunk->source->refusals;
+static bool is_stale(const WriteBatch *batch) {
+    return batch->source && batch->refusals_seen != batch->source->refusals;
 }
 
-static void note_refusal(WriteBatch *chunk) {
-    if (chunk->source && !is_stale(chunk))
-        chunk->source->refusals++;
+static void note_refusal(WriteBatch *batch) {
+    if (batch->source && !is_stale(batch))
+        batch->source->refusals++;
 }
 
 /* Before the first one goes home: what was made after it is refused with it there. */
-static void mark_unsure(const Batch *batch) {
-    for (Mail *mail = batch->first; mail; mail = mail->next)
+static void mark_unsure(const Commit *commit) {
+    for (Mail *mail = commit->first; mail; mail = mail->next)
         ((WriteBatch *)mail)->is_unsure = true;
 }
 
-static void give_back(Log *log, Batch *batch, Status status) {
-    Mail *mail = batch->first;
+static void give_back(Log *log, Commit *commit, Status status) {
+    Mail *mail = commit->first;
     while (mail) {
         Mail *next = mail->next;
-        WriteBatch *chunk = (WriteBatch *)mail;
-        (void)atomic_count_sub(&log->submitted_bytes, chunk->len);
-        chunk->status = status;
+        WriteBatch *batch = (WriteBatch *)mail;
+        (void)atomic_count_sub(&log->submitted_bytes, batch->len);
+        batch->status = status;
         if (status != OK)
-            note_refusal(chunk);
+            note_refusal(batch);
         if (!log->is_threaded) {
-            chunk->done(chunk->home, chunk);
+            batch->done(batch->home, batch);
         } else {
             mail->next = NULL;
             mail->arrive = on_back;
-            worker_post_now(chunk->home, mail);
+            worker_post_now(batch->home, mail);
         }
         mail = next;
     }
-    *batch = (Batch){0};
+    *commit = (Commit){0};
 }
 
 /* --- one block --- */
 
-static void take_chunk(Log *log, Batch *batch) {
+static void take_batch(Log *log, Commit *commit) {
     Mail *mail = log->pending_first;
-    WriteBatch *chunk = (WriteBatch *)mail;
+    WriteBatch *batch = (WriteBatch *)mail;
     log->pending_first = mail->next;
     mail->next = NULL;
-    if (batch->first == NULL)
-        batch->first = mail;
+    if (commit->first == NULL)
+        commit->first = mail;
     else
-        batch->last->next = mail;
-    batch->last = mail;
-    batch->body_len += chunk->len;
-    batch->record_count += chunk->record_count;
+        commit->last->next = mail;
+    commit->last = mail;
+    commit->body_len += batch->len;
+    commit->record_count += batch->record_count;
 }
 
-static void gather(Log *log, Batch *batch) {
+static void gather(Log *log, Commit *commit) {
     uint64_t room = log_head_segment(log)->bytes - log->offset;
-    batch->body_len = log_cipher_overhead(log);
-    take_chunk(log, batch);
+    commit->body_len = log_cipher_overhead(log);
+    take_batch(log, commit);
     while (log->pending_first) {
-        uint64_t body_len = batch->body_len + ((WriteBatch *)log->pending_first)->len;
+        uint64_t body_len = commit->body_len + ((WriteBatch *)log->pending_first)->len;
         if (body_len > LOG_BLOCK_BYTES_MAX || block_bytes(body_len) > room ||
             is_stale((WriteBatch *)log->pending_first))
             break;
-        take_chunk(log, batch);
+        take_batch(log, commit);
     }
 }
 
-/* What one huge chunk needed is given back at once. */
+/* What one huge batch needed is given back at once. */
 static void reserve_block(Log *log, uint64_t bytes) {
     bool is_oversized = log->block_cap > 2 * LOG_BLOCK_BYTES_MAX && bytes <= LOG_BLOCK_BYTES_MAX;
     if (bytes <= log->block_cap && !is_oversized)
@@ -188,15 +188,15 @@ static void reserve_block(Log *log, uint64_t bytes) {
     log->block_cap = cap;
 }
 
-static void fill_block(Log *log, Batch *batch, BlockHead *out_head) {
-    reserve_block(log, block_bytes(batch->body_len));
+static void fill_block(Log *log, Commit *commit, BlockHead *out_head) {
+    reserve_block(log, block_bytes(commit->body_len));
     uint64_t segment = log_head_segment(log)->number;
     uint64_t at = BLOCK_HEAD_BYTES + log_cipher_overhead(log) / 2;
-    for (Mail *mail = batch->first; mail; mail = mail->next) {
-        WriteBatch *chunk = (WriteBatch *)mail;
-        log_cipher_copy(log, at, shared_bytes(chunk->bytes), chunk->len);
-        chunk->place = log_position_of(segment, log->offset + at);
-        at += chunk->len;
+    for (Mail *mail = commit->first; mail; mail = mail->next) {
+        WriteBatch *batch = (WriteBatch *)mail;
+        log_cipher_copy(log, at, shared_bytes(batch->bytes), batch->len);
+        batch->place = log_position_of(segment, log->offset + at);
+        at += batch->len;
     }
     *out_head = (BlockHead){
         .segment = segment,
@@ -205,8 +205,8 @@ static void fill_block(Log *log, Batch *batch, BlockHead *out_head) {
         .durable = log->durable,
         .previous = log->previous,
         .epoch = log->super.epoch,
-        .body_len = (uint32_t)batch->body_len,
-        .record_count = batch->record_count,
+        .body_len = (uint32_t)commit->body_len,
+        .record_count = commit->record_count,
     };
     memcpy(out_head->store_id, log->super.store_id, STORE_ID_BYTES);
     log_cipher_end_body(log, out_head);
@@ -259,15 +259,15 @@ uint64_t log_last_block(const Log *log) {
     return atomic_count_get(&log->last_block);
 }
 
-/* After the chunks went home: whoever reads this position and then mails a worker finds them
+/* After the batches went home: whoever reads this position and then mails a worker finds them
  * applied there. */
 void log_publish_head(Log *log) {
     atomic_count_set(&log->bytes_used, log->closed_bytes + log->offset);
     atomic_count_publish(&log->head, log_position_of(log_head_segment(log)->number, log->offset));
 }
 
-static bool needs_sync(const Batch *batch) {
-    for (const Mail *mail = batch->first; mail; mail = mail->next)
+static bool needs_sync(const Commit *commit) {
+    for (const Mail *mail = commit->first; mail; mail = mail->next)
         if (((const WriteBatch *)mail)->needs_sync)
             return true;
     return false;
@@ -290,9 +290,9 @@ static void sync_now(Log *log) {
 }
 
 static void refuse_first(Log *log, Status status) {
-    Batch batch = {0};
-    take_chunk(log, &batch);
-    give_back(log, &batch, status);
+    Commit commit = {0};
+    take_batch(log, &commit);
+    give_back(log, &commit, status);
 }
 
 static void log_commit_block(Log *log) {
@@ -312,30 +312,30 @@ static void log_commit_block(Log *log) {
         refuse_first(log, status);
         return;
     }
-    Batch batch = {0};
+    Commit commit = {0};
     BlockHead head;
-    gather(log, &batch);
-    fill_block(log, &batch, &head);
+    gather(log, &commit);
+    fill_block(log, &commit, &head);
     if (!keep_block(log, &head)) {
-        mark_unsure(&batch);
-        give_back(log, &batch, ERR_IO);
+        mark_unsure(&commit);
+        give_back(log, &commit, ERR_IO);
         return;
     }
     advance(log, &head);
-    if (log->options.sync_interval_ns && needs_sync(&batch))
+    if (log->options.sync_interval_ns && needs_sync(&commit))
         sync_now(log);
-    give_back(log, &batch, OK);
+    give_back(log, &commit, OK);
     log_publish_head(log);
 }
 
 /* --- on a worker --- */
 
-static bool write_one(Log *log, WriteBatch *chunk) {
-    Batch batch = {&chunk->mail, &chunk->mail, chunk->len + log_cipher_overhead(log),
-                   chunk->record_count};
+static bool write_one(Log *log, WriteBatch *batch) {
+    Commit commit = {&batch->mail, &batch->mail, batch->len + log_cipher_overhead(log),
+                     batch->record_count};
     BlockHead head;
-    chunk->mail.next = NULL;
-    fill_block(log, &batch, &head);
+    batch->mail.next = NULL;
+    fill_block(log, &commit, &head);
     uint64_t before_ns = clock_mono_ns();
     if (!write_block(log, &head))
         return false;
@@ -351,23 +351,23 @@ static bool write_one(Log *log, WriteBatch *chunk) {
     return true;
 }
 
-static bool may_write_here(const Log *log, const WriteBatch *chunk) {
-    return !chunk->needs_sync && !log_is_failed(log) && log->segments.len != 0 &&
+static bool may_write_here(const Log *log, const WriteBatch *batch) {
+    return !batch->needs_sync && !log_is_failed(log) && log->segments.len != 0 &&
            log_cipher_may_write(log) &&
-           log->offset + block_bytes(chunk->len + log_cipher_overhead(log)) <=
+           log->offset + block_bytes(batch->len + log_cipher_overhead(log)) <=
                log->segments.at[log->segments.len - 1].bytes &&
            (log->write_here_from_ns == 0 || clock_mono_ns() >= log->write_here_from_ns);
 }
 
-bool log_write_here(Log *log, WriteBatch *chunk) {
+bool log_write_here(Log *log, WriteBatch *batch) {
     if (log->options.sync_interval_ns == 0 || !log->is_threaded || !try_lock_try(log->try_lock))
         return false;
-    bool may = may_write_here(log, chunk);
+    bool may = may_write_here(log, batch);
     if (may) {
-        chunk->status = write_one(log, chunk) ? OK : ERR_IO;
-        if (chunk->status != OK) {
-            chunk->is_unsure = true;
-            note_refusal(chunk);
+        batch->status = write_one(log, batch) ? OK : ERR_IO;
+        if (batch->status != OK) {
+            batch->is_unsure = true;
+            note_refusal(batch);
             log_wake(log); /* going on is the log thread's to do */
         }
         log_publish_head(log);

@@ -24,7 +24,7 @@ enum {
     /* A store begins with small segments; each next one is four times larger until segment_bytes is
        reached. */
     LOG_SEGMENT_BYTES_FIRST = 4 * 1024 * 1024,
-    /* A commit block takes no more than this, unless one chunk is larger. */
+    /* A commit block takes no more than this, unless one batch is larger. */
     LOG_BLOCK_BYTES_MAX = 4 * 1024 * 1024,
     /* Used-up segments kept for recycling; more are removed. A checkpoint gives up four and more at
        once, which the log wants back before the next one: a new file is written twice. */
@@ -87,7 +87,7 @@ struct Log {
     uint64_t number_next, previous, durable;
     LogCipher cipher;
 
-    Mail *pending_first, *pending_last; /* chunks waiting for a block */
+    Mail *pending_first, *pending_last; /* batches waiting for a block */
     char *block;
     uint64_t block_cap;
 
@@ -114,7 +114,7 @@ struct Log {
     AtomicCount records; /* read by this life's recovery and written since */
     AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_tight, is_failed;
     AtomicCount last_block;
-    AtomicCount submitted_bytes; /* of chunks that are not given back yet */
+    AtomicCount submitted_bytes; /* of batches that are not given back yet */
     LogCounts counts;
     AtomicCount wakes;                     /* wake mails on their way: one is enough */
     AtomicCountTable *live, *dead, *sizes; /* by segment number - base */

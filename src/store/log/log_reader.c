@@ -1,4 +1,4 @@
-/* LogReader: newest chunks in a ring, ranges read from disk in a small list, open files of
+/* LogReader: newest batches in a ring, ranges read from disk in a small list, open files of
  * segments. All of one worker. */
 #include <string.h>
 
@@ -28,10 +28,10 @@ enum {
     READER_AREAS = 1024,
 };
 
-typedef struct Chunk {
+typedef struct KeptBatch {
     LogPosition start, end;
     Shared *bytes;
-} Chunk;
+} KeptBatch;
 
 typedef struct Range {
     LogPosition start, end;
@@ -87,7 +87,7 @@ struct LogReader {
     Worker *home;
     size_t cache_bytes;
 
-    Chunk *ring; /* ascending places; ring_cap is a power of two */
+    KeptBatch *ring; /* ascending places; ring_cap is a power of two */
     size_t ring_cap, ring_first, ring_len, ring_bytes;
 
     Range ranges[READER_RANGES_MAX]; /* most recently used first */
@@ -159,23 +159,23 @@ void log_reader_free(LogReader *reader) {
     mem_free(reader);
 }
 
-/* --- chunks --- */
+/* --- batches --- */
 
-static Chunk *ring_at(const LogReader *reader, size_t i) {
+static KeptBatch *ring_at(const LogReader *reader, size_t i) {
     return &reader->ring[(reader->ring_first + i) & (reader->ring_cap - 1)];
 }
 
 static void ring_drop_oldest(LogReader *reader) {
-    Chunk *chunk = ring_at(reader, 0);
-    reader->ring_bytes -= shared_len(chunk->bytes);
-    shared_unref(chunk->bytes);
+    KeptBatch *batch = ring_at(reader, 0);
+    reader->ring_bytes -= shared_len(batch->bytes);
+    shared_unref(batch->bytes);
     reader->ring_first++;
     reader->ring_len--;
 }
 
 static void ring_grow(LogReader *reader) {
     size_t cap = reader->ring_cap ? reader->ring_cap * 2 : 64;
-    Chunk *ring = mem_alloc(cap * sizeof *ring);
+    KeptBatch *ring = mem_alloc(cap * sizeof *ring);
     for (size_t i = 0; i < reader->ring_len; i++)
         ring[i] = *ring_at(reader, i);
     mem_free(reader->ring);
@@ -184,26 +184,26 @@ static void ring_grow(LogReader *reader) {
     reader->ring_first = 0;
 }
 
-void log_reader_keep(LogReader *reader, const WriteBatch *chunk) {
+void log_reader_keep(LogReader *reader, const WriteBatch *batch) {
     ASSERT_READER_HOME(reader);
-    size_t len = shared_len(chunk->bytes);
-    if (reader->ring_len && chunk->place < ring_at(reader, reader->ring_len - 1)->end)
+    size_t len = shared_len(batch->bytes);
+    if (reader->ring_len && batch->place < ring_at(reader, reader->ring_len - 1)->end)
         return; /* out of order: it stays readable from disk */
     size_t max = reader->cache_bytes;
-    if (chunk->unread_count == chunk->record_count)
+    if (batch->unread_count == batch->record_count)
         max = reader->ring_bytes > max / 8 ? reader->ring_bytes : max / 8;
     while (reader->ring_len && reader->ring_bytes + len > max)
         ring_drop_oldest(reader);
     if (reader->ring_len == reader->ring_cap)
         ring_grow(reader);
     *ring_at(reader, reader->ring_len) =
-        (Chunk){chunk->place, chunk->place + chunk->len, shared_ref(chunk->bytes)};
+        (KeptBatch){batch->place, batch->place + batch->len, shared_ref(batch->bytes)};
     reader->ring_len++;
     reader->ring_bytes += len;
 }
 
-/* The chunk that holds place, or NULL. */
-static Chunk *ring_find(const LogReader *reader, LogPosition place) {
+/* The batch that holds place, or NULL. */
+static KeptBatch *ring_find(const LogReader *reader, LogPosition place) {
     size_t low = 0, high = reader->ring_len;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -546,14 +546,14 @@ static Status read_unsized(LogReader *reader, LogPosition place, Record *out_rec
 
 static Status peek(LogReader *reader, LogPosition place, size_t bytes, Record *out_record,
                    Shared **out_owner) {
-    Chunk *chunk = ring_find(reader, place);
-    if (chunk) {
+    KeptBatch *batch = ring_find(reader, place);
+    if (batch) {
         size_t used;
         Slice rest =
-            slice_from(shared_bytes(chunk->bytes) + (place - chunk->start), chunk->end - place);
+            slice_from(shared_bytes(batch->bytes) + (place - batch->start), batch->end - place);
         Status status = record_parse_trusted(rest, out_record, &used);
         if (status == OK)
-            *out_owner = shared_ref(chunk->bytes);
+            *out_owner = shared_ref(batch->bytes);
         return status;
     }
     if (bytes == 0)
@@ -580,12 +580,12 @@ Status log_reader_peek(LogReader *reader, LogPosition place, size_t bytes, Recor
 }
 
 void log_reader_prefetch(const LogReader *reader, LogPosition place, size_t bytes) {
-    const Chunk *chunk = ring_find(reader, place);
-    if (chunk == NULL)
+    const KeptBatch *batch = ring_find(reader, place);
+    if (batch == NULL)
         return;
-    const char *at = shared_bytes(chunk->bytes) + (place - chunk->start);
-    __builtin_prefetch(chunk->bytes, 1); /* its count */
-    for (size_t i = 0; i < bytes && i < chunk->end - place; i += 64)
+    const char *at = shared_bytes(batch->bytes) + (place - batch->start);
+    __builtin_prefetch(batch->bytes, 1); /* its count */
+    for (size_t i = 0; i < bytes && i < batch->end - place; i += 64)
         __builtin_prefetch(at + i);
 }
 

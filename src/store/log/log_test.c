@@ -81,15 +81,15 @@ static Log *open_log(const LogOptions *opts, Seen *out_seen) {
 static WriteBatch *last_done;
 static unsigned done_count;
 
-static void on_done(Worker *home, WriteBatch *chunk) {
+static void on_done(Worker *home, WriteBatch *batch) {
     assert_ptr_equal(home, all[0]);
-    assert_int_equal(chunk->status, OK);
+    assert_int_equal(batch->status, OK);
     done_count++;
     if (last_done) {
         shared_unref(last_done->bytes);
         mem_free(last_done);
     }
-    last_done = chunk;
+    last_done = batch;
 }
 
 static void forget_last(void) {
@@ -111,17 +111,17 @@ static void submit(Log *log, size_t payload_len, unsigned records) {
         record_write(&record, buf_reserve(&bytes, record_bytes(&record)));
         bytes.len += record_bytes(&record);
     }
-    WriteBatch *chunk = mem_zalloc(sizeof *chunk);
-    chunk->home = all[0];
-    chunk->bytes = shared_new(bytes.len);
-    memcpy(shared_bytes(chunk->bytes), bytes.ptr, bytes.len);
-    chunk->len = bytes.len;
-    chunk->record_count = records;
-    chunk->needs_sync = needs_sync;
-    chunk->done = on_done;
+    WriteBatch *batch = mem_zalloc(sizeof *batch);
+    batch->home = all[0];
+    batch->bytes = shared_new(bytes.len);
+    memcpy(shared_bytes(batch->bytes), bytes.ptr, bytes.len);
+    batch->len = bytes.len;
+    batch->record_count = records;
+    batch->needs_sync = needs_sync;
+    batch->done = on_done;
     buf_done(&bytes);
     mem_free(payload);
-    log_submit(log, chunk);
+    log_submit(log, batch);
 }
 
 static void wait_for(unsigned count) {
@@ -162,7 +162,7 @@ static void what_the_log_thread_committed_is_there_after_a_restart(void **state)
     log_close(log);
 }
 
-static void a_chunk_that_needs_a_sync_does_not_wait_for_the_interval(void **state) {
+static void a_batch_that_needs_a_sync_does_not_wait_for_the_interval(void **state) {
     (void)state;
     begin();
     LogOptions opts = options();
@@ -596,7 +596,7 @@ static Log *open_with_offload(Offload **out_offload) {
     return open_log(&opts, &seen);
 }
 
-/* Of 100 chunks, which together fit into the cache. */
+/* Of 100 batches, which together fit into the cache. */
 static unsigned count_cached(Log *log, bool is_unread) {
     enum { COUNT = 100 };
     LogReader *reader = log_reader_new(log, all[0], 256 * 1024);
@@ -761,7 +761,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(what_a_helper_is_asked_when_it_has_ended_is_given_back),
         TEST(what_the_log_thread_committed_is_there_after_a_restart),
-        TEST(a_chunk_that_needs_a_sync_does_not_wait_for_the_interval),
+        TEST(a_batch_that_needs_a_sync_does_not_wait_for_the_interval),
         TEST(a_record_larger_than_a_block_is_committed),
         TEST(dead_segments_before_the_floor_are_used_again),
         TEST(what_is_live_keeps_its_segment),

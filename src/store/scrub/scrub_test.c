@@ -33,14 +33,14 @@ static void visit(void *cookie, const Record *record, LogPosition at, uint64_t d
     (void)cookie, (void)record, (void)at, (void)damaged_bytes;
 }
 
-static void on_done(Worker *home, WriteBatch *chunk) {
+static void on_done(Worker *home, WriteBatch *batch) {
     static unsigned count;
     (void)home;
-    assert_int_equal(chunk->status, OK);
-    places[count++ % RECORDS] = chunk->place;
-    log_add_live(log_, chunk->place, chunk->len);
-    shared_unref(chunk->bytes);
-    mem_free(chunk);
+    assert_int_equal(batch->status, OK);
+    places[count++ % RECORDS] = batch->place;
+    log_add_live(log_, batch->place, batch->len);
+    shared_unref(batch->bytes);
+    mem_free(batch);
 }
 
 /* Four a segment, a block each. */
@@ -50,11 +50,11 @@ static void write_record(unsigned i) {
     Record record = {.type = RECORD_PUBLISH, .group = 1, .index = i + 1, .subject = LIT("s")};
     record.payload = slice_from(payload, PAYLOAD);
     record_len = record_bytes(&record);
-    WriteBatch *chunk = mem_zalloc(sizeof *chunk);
-    *chunk = (WriteBatch){.home = all[0], .len = record_len, .record_count = 1, .done = on_done};
-    chunk->bytes = shared_new(record_len);
-    record_write(&record, shared_bytes(chunk->bytes));
-    log_submit(log_, chunk);
+    WriteBatch *batch = mem_zalloc(sizeof *batch);
+    *batch = (WriteBatch){.home = all[0], .len = record_len, .record_count = 1, .done = on_done};
+    batch->bytes = shared_new(record_len);
+    record_write(&record, shared_bytes(batch->bytes));
+    log_submit(log_, batch);
     log_commit_now(log_);
     mem_free(payload);
 }

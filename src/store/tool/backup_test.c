@@ -69,29 +69,29 @@ static int end(void **state) {
     return system(command);
 }
 
-static void done(Worker *home, WriteBatch *chunk) {
+static void done(Worker *home, WriteBatch *batch) {
     (void)home;
-    assert_int_equal(chunk->status, OK);
-    shared_unref(chunk->bytes);
-    mem_free(chunk);
+    assert_int_equal(batch->status, OK);
+    shared_unref(batch->bytes);
+    mem_free(batch);
 }
 
 /* One block of two records, at that time. */
 static void put(int64_t time_ns, Slice payload) {
-    WriteBatch *chunk = mem_zalloc(sizeof *chunk);
+    WriteBatch *batch = mem_zalloc(sizeof *batch);
     Record record = {.type = RECORD_PUBLISH, .group = 1, .time_ns = time_ns, .subject = LIT("s")};
     record.payload = payload;
-    chunk->home = rig.all[0];
-    chunk->bytes = shared_new(2 * record_bytes(&record));
+    batch->home = rig.all[0];
+    batch->bytes = shared_new(2 * record_bytes(&record));
     for (int i = 0; i < 2; i++) {
         record.index = ++rig.index;
         record.time_ns = time_ns + i;
-        record_write(&record, shared_bytes(chunk->bytes) + chunk->len);
-        chunk->len += record_bytes(&record);
-        chunk->record_count++;
+        record_write(&record, shared_bytes(batch->bytes) + batch->len);
+        batch->len += record_bytes(&record);
+        batch->record_count++;
     }
-    chunk->done = done;
-    log_submit(rig.log, chunk);
+    batch->done = done;
+    log_submit(rig.log, batch);
     log_commit_now(rig.log);
 }
 
