@@ -5,7 +5,7 @@
 #include "bus/bus_private.h"
 #include "bus/trace.h"
 
-/* An item lies in a chunk, aligned to 8: its struct, then its texts. Sender and receiver are
+/* An item lies in a part, aligned to 8: its struct, then its texts. Sender and receiver are
  * threads of one process. */
 typedef enum ItemKind {
     ITEM_INTEREST,
@@ -55,9 +55,9 @@ typedef struct CongestionItem {
     char text[];
 } CongestionItem;
 
-typedef struct Chunk Chunk;
-struct Chunk {
-    Chunk *next;
+typedef struct MailPart MailPart;
+struct MailPart {
+    MailPart *next;
     uint32_t used, cap;
     char bytes[] __attribute__((aligned(8)));
 };
@@ -66,11 +66,11 @@ struct ExchangeMail {
     Mail mail;
     unsigned from;
     size_t size;
-    Chunk *last;
-    Chunk first; /* with the bytes behind it */
+    MailPart *last;
+    MailPart first; /* with the bytes behind it */
 };
 
-enum { CHUNK_MIN = 256, CHUNK_MAX = 64 * 1024 };
+enum { PART_MIN = 256, PART_MAX = 64 * 1024 };
 
 static void close_all(Bus *bus);
 static void on_close_task(Task *task);
@@ -143,7 +143,7 @@ static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const A
         close_all(bus);
     ExchangeMail *mail = peer->open;
     if (mail == NULL) {
-        size_t guess = clamp(peer->last_size, CHUNK_MIN, CHUNK_MAX);
+        size_t guess = clamp(peer->last_size, PART_MIN, PART_MAX);
         bool stays_open = bus->home->now_ns != exchange->closed_ns;
         mail = mail_new(bus->home->index, !stays_open || guess < size ? size : guess);
         worker_post(bus->home, bus->home->all[to], &mail->mail);
@@ -156,20 +156,20 @@ static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const A
             }
         }
     }
-    Chunk *chunk = mail->last;
-    if (chunk->cap - chunk->used < size) {
-        size_t cap = clamp(mail->size, CHUNK_MIN, CHUNK_MAX);
+    MailPart *part = mail->last;
+    if (part->cap - part->used < size) {
+        size_t cap = clamp(mail->size, PART_MIN, PART_MAX);
         cap = cap < size ? size : cap;
-        chunk = mem_alloc(sizeof *chunk + cap);
-        *chunk = (Chunk){.cap = (uint32_t)cap};
-        mail->last->next = chunk;
-        mail->last = chunk;
+        part = mem_alloc(sizeof *part + cap);
+        *part = (MailPart){.cap = (uint32_t)cap};
+        mail->last->next = part;
+        mail->last = part;
     }
-    Item *item = (void *)(chunk->bytes + chunk->used);
+    Item *item = (void *)(part->bytes + part->used);
     *item = (Item){.size = (uint32_t)size,
                    .kind = (uint8_t)kind,
                    .account = (uint16_t)(account ? account->index : 0)};
-    chunk->used += (uint32_t)size;
+    part->used += (uint32_t)size;
     mail->size += size;
     if (peer->open)
         peer->last_size = mail->size;
@@ -396,18 +396,18 @@ static void drop_item(const Item *item) {
 static void on_arrive(Worker *here, Mail *base) {
     ExchangeMail *mail = CONTAINER_OF(base, ExchangeMail, mail);
     Bus *bus = here->bus; /* NULL: freed, at the end of the process */
-    for (Chunk *chunk = &mail->first, *next; chunk; chunk = next) {
-        next = chunk->next;
-        for (uint32_t at = 0; at < chunk->used;) {
-            const Item *item = (const void *)(chunk->bytes + at);
+    for (MailPart *part = &mail->first, *next; part; part = next) {
+        next = part->next;
+        for (uint32_t at = 0; at < part->used;) {
+            const Item *item = (const void *)(part->bytes + at);
             if (bus)
                 on_item(bus, mail->from, item);
             else
                 drop_item(item);
             at += item->size;
         }
-        if (chunk != &mail->first)
-            mem_free(chunk);
+        if (part != &mail->first)
+            mem_free(part);
     }
     mem_free(mail);
 }
