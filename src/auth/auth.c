@@ -256,7 +256,7 @@ static bool may_come_by(const AuthUser *user, AuthConnection connection) {
     return user && (user->connections == 0 || (user->connections & connection));
 }
 
-/* Who is called as the certificate's subject, however that is spelled. */
+/* The user whose name is the certificate's subject, however that is spelled. */
 static const AuthUser *find_by_subject(const Credentials *credentials,
                                        const TlsDistinguishedName *subject,
                                        AuthConnection connection, Arena *arena) {
@@ -340,7 +340,7 @@ bool auth_goes_by_name(const Credentials *credentials, const AuthClaim *claim) {
     return !credentials->trust && credentials->users.len > 0 && !goes_by_key(credentials, claim);
 }
 
-/* Whom the claim is about: he is the one to be spared by the callout, and to be let in. NULL:
+/* The user that the claim names: the callout spares that one, and the server admits it. NULL:
  * nobody of the table. */
 static const AuthUser *find_claimed(const Credentials *credentials, const AuthClaim *claim) {
     const Login *login = login_of(credentials, claim->way);

@@ -33,8 +33,9 @@ typedef struct Answers {
     uint64_t kept_ns;
 } Answers;
 
-/* Who has questions: in a ring, each has one answered and goes to its end. Nobody has all threads,
- * or two slow guesses would hold up everybody: who has his share is not in the ring. */
+/* An asker with questions: in a ring, each has one answered and goes to its end. Nobody has all
+ * threads, or two slow guesses would hold up everybody: an asker that has its share is not in the
+ * ring. */
 typedef struct Turn {
     Link link;
     List waiting; /* HashCheck, oldest first; not empty in the ring */
@@ -51,7 +52,7 @@ struct HashChecks {
     bool is_stopped;
     uint8_t key[KEY_BYTES]; /* immutable: any worker reads it */
     Answers good, bad;      /* wrong guesses never push out good ones */
-    Map64 turns;            /* who -> Turn: who has something waiting or running */
+    Map64 turns;            /* who -> Turn: askers with a question waiting or running */
     List ring;
 };
 
@@ -270,7 +271,8 @@ static void turn_settle(HashChecks *checks, Turn *turn) {
     mem_free(turn);
 }
 
-/* Who only hung up may still have sent what it wants done: it is served when nobody waits. */
+/* A client that only hung up may still have sent what it wants done: it is served when nobody
+ * waits. */
 static bool is_idle(const HashChecks *checks, const HashCheck *check) {
     uint64_t asker = atomic_count_get(&check->asker);
     return asker == ASKER_GONE || (asker == ASKER_HUNG_UP && checks->waiting > 0);

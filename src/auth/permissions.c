@@ -141,7 +141,7 @@ Status permissions_new(const PermissionsOptions *options, Buf *out_error,
         return ERR_SYNTAX;
     }
     if (options->has_responses) {
-        /* Who may answer requests may publish nothing else, unless it is listed. */
+        /* A user who may answer requests may publish nothing else, unless it is listed. */
         permissions->publish.has_allow = permissions->shown.publish.has_allow = true;
         if (options->responses_max == 0)
             permissions->shown.responses_max = 1;

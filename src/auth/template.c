@@ -35,7 +35,7 @@ static bool take_argument(Slice function, Slice name, Slice *out) {
     return true;
 }
 
-/* No user widens what he may do by his name or tags. */
+/* No user widens its permissions by its name or tags. */
 static bool is_plain(Slice value) {
     Slice rest = value, token;
     for (size_t i = 0; i < value.len; i++)

@@ -34,7 +34,7 @@ static Status check_time(const char *whose, const Jwt *jwt, int64_t now_s, Buf *
     return OK;
 }
 
-/* A scoped key gives rights; who has some of his own has them from nobody. */
+/* A scoped key gives rights; a user of that key must have none of its own. */
 static bool has_own_grant(const UserGrant *grant) {
     return grant->permissions.is_set || grant->limits.subs || grant->limits.data ||
            grant->limits.payload || grant->sources.count || grant->hour_count || grant->is_bearer ||
@@ -82,7 +82,7 @@ static Status check_source(const ClaimList *sources, Slice address, Buf *why) {
     return sources->count == 0 ? OK : deny(why, "Bad src Ip %.*s", SLICE_ARG(address));
 }
 
-/* How he comes; out_left_s: how long he may stay. */
+/* Checks how the user connects; out_left_s: how long it may stay. */
 static Status check_coming(const TokenClaim *claim, const UserClaims *user, int64_t *out_left_s,
                            Buf *why) {
     const UserGrant *grant = &user->grant;

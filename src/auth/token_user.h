@@ -1,4 +1,4 @@
-/* TokenUser: a user whom no configuration names: an account has signed what he may do, and an
+/* TokenUser: a user that no configuration names: an account has signed what it may do, and an
  * operator has vouched for the account. Made for one connection, which owns it. */
 #pragma once
 
@@ -12,12 +12,12 @@ typedef struct TokenUser {
     Slice text;        /* the JWT */
     Slice scope_text;  /* of its signing key; empty = that has no scope */
     Slice account_name;
-    int64_t payload_max, subs_max; /* -1 = none of his own */
+    int64_t payload_max, subs_max; /* -1 = none of its own */
     int64_t until_s;               /* the connection ends then; 0 = never */
     int64_t hours_end_s;           /* the same, because of the time of day */
-    bool is_account_ending;        /* because his account does */
-    bool is_vouched;               /* a callout has answered with his JWT */
-    bool is_beside_callout;        /* he is in the account where that is asked */
+    bool is_account_ending;        /* because its account does */
+    bool is_vouched;               /* a callout has answered with its JWT */
+    bool is_beside_callout;        /* the user is in the callout's account */
 } TokenUser;
 
 /* What a connection shows, and how it came. */
@@ -32,16 +32,16 @@ typedef struct TokenClaim {
                                 operators may have changed is checked */
 } TokenClaim;
 
-/* ERR_BUSY: he is his account's, but others are to be asked who he is; out_account as below.
- * ERR_NOT_FOUND: his account is not known, or not valid any more; out_account has its key, in
- * arena. ERR_CLOSED: he was revoked. ERR_EXISTS: the scope of his key is another than before.
- * ERR_UNSUPPORTED: he needs a trusted proxy. ERR_SYNTAX, ERR_DENIED: he may not come in. out_why
+/* ERR_BUSY: its account has signed the user, but asks a callout; out_account as below.
+ * ERR_NOT_FOUND: its account is not known, or not valid any more; out_account has its key, in
+ * arena. ERR_CLOSED: it was revoked. ERR_EXISTS: the scope of its key has changed.
+ * ERR_UNSUPPORTED: it needs a trusted proxy. ERR_SYNTAX, ERR_DENIED: it may not connect. out_why
  * says why, for the log; it shows no secret. About 0.3 ms.
  */
 MUST_CHECK Status token_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena,
                                  Buf *out_why, Slice *out_account, TokenUser **out_user);
-/* Of a callout of the configuration, whose answers key signs: the account is the one that his JWT
- * names as its audience; its index is not set yet. */
+/* Of a callout of the configuration, whose answers key signs: the account is the one that the
+ * user's JWT names as its audience; its index is not set yet. */
 MUST_CHECK Status token_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why,
                                      TokenUser **out_user);
 /* A callout has answered with this JWT. The user goes by the JWT's name, else by the one that

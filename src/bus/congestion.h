@@ -1,6 +1,6 @@
-/* Congestion: who cannot take more, told to the workers that send to it, and who waits for its end.
- * The worker that delivers reports once per sender and subject, and again when all receivers it
- * reported have drained or gone. */
+/* Congestion: back pressure between workers. The worker that delivers to a congested receiver
+ * reports that to the sending worker, once for each subject. It reports again when all those
+ * receivers have drained or gone. */
 #pragma once
 
 #include <stdbool.h>
@@ -28,7 +28,7 @@ void congestion_done(Bus *bus);
 
 /* After delivery of a message that worker `from` sent, to a receiver that is congested. */
 void congestion_report(Account *account, unsigned from, Slice to, Sub *sub);
-/* When it goes: whoever waited for it goes on. */
+/* The subscription is removed: the senders that waited for it go on. */
 void congestion_forget_sub(Sub *sub);
 
 /* Another worker's report, or its end. */
@@ -38,5 +38,5 @@ void congestion_on_report(Account *account, unsigned from, Slice to, bool of_str
 bool congestion_is_known(Account *account, Slice to, bool of_stream,
                          const struct WorkerSet *workers);
 
-/* Whoever waits runs in the next turn. */
+/* Runs all DrainWaits in the next turn. */
 void congestion_wake(Bus *bus);

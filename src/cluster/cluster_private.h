@@ -16,9 +16,9 @@
 enum {
     /* A line of a handshake: over it, the connection ends. */
     HELLO_LINE_BYTES_MAX = 16 * 1024,
-    /* Servers that members tell of and that have no link yet: more are not dialled. */
+    /* Gossiped servers that have no link yet: more are not dialled. */
     CLUSTER_ROUTES_MAX = 1024,
-    /* Connections that have not agreed yet: further ones are closed at once. */
+    /* Connections in their handshake: further ones are closed at once. */
     CLUSTER_GREETINGS_MAX = 4096,
     IP_TEXT_BYTES = 46,
     LINK_PINGS_MAX = 2,
@@ -30,7 +30,7 @@ enum {
 #define CLUSTER_RETRY_NS      ((uint64_t)1 * NS_PER_S)
 #define CLUSTER_RETRY_MAX_NS  ((uint64_t)30 * NS_PER_S) /* with connect_backoff */
 #define CLUSTER_LANE_RETRY_NS ((uint64_t)250 * NS_PER_MS)
-#define CLUSTER_NEWS_NS       ((uint64_t)30 * NS_PER_S) /* told again, though nothing changed */
+#define CLUSTER_NEWS_NS       ((uint64_t)30 * NS_PER_S) /* repeated, though nothing has changed */
 #define LINK_FIRST_PING_NS    ((uint64_t)1 * NS_PER_S)
 #define LINK_DOUBT_NS         ((uint64_t)2 * NS_PER_S)
 #define LINK_PING_NS          ((uint64_t)5 * NS_PER_S)
@@ -65,7 +65,7 @@ struct Cluster {
     VEC(Peer *) peers;
     VEC(PeerLink *) links;
     LinkPace pace;
-    LinkCounts ended; /* of lanes that are gone */
+    LinkCounts ended; /* of lanes that have closed */
     uint64_t slow_consumers, stale_connections;
     bool is_ending;    /* the server stops: the main worker asks for no more news */
     ClusterMain *main; /* NULL on other workers */
@@ -89,7 +89,7 @@ struct Peer {
 
 enum { LANE_CONTROL = CLUSTER_LANES };
 
-/* On its way to its home, which owns it. */
+/* A connection after its handshake, on its way to its home, which owns it. */
 typedef struct LinkSetup {
     Mail mail;    /* first */
     Arena *arena; /* owned; holds the texts */
@@ -116,7 +116,7 @@ struct PeerLink {
     Timer timer;
     uint64_t rtt_ns, sent_after_ns;
     unsigned pings_out;
-    uint64_t doubted_ns; /* since when it is to show that it lives; 0 = it is not */
+    uint64_t doubted_ns; /* when link_doubt was called; 0 = it has answered since */
     bool is_up;
     const char *reason; /* of the end, when it is ours */
     char *reserved;     /* between link_reserve and link_commit */
@@ -126,21 +126,20 @@ struct PeerLink {
 
 /* Takes setup. Tells the main worker when it has ended, also when it did not begin. */
 void link_open(Cluster *cluster, LinkSetup *setup);
-/* What was sent still goes. `down` is called now, unless it was. */
+/* Closes the link after its outbox is written. Calls `down` now, unless that was done. */
 void link_close(PeerLink *link, const char *reason);
-/* There is reason to think that nobody is there any more: it is asked, and ends unless anything
- * comes soon. */
+/* The peer may be dead: pings it, and closes the link unless anything comes soon. */
 void link_doubt(PeerLink *link);
 /* After workers_join. */
 void link_discard(PeerLink *link);
-/* Links of that session, or all (0), end. */
+/* Closes the links of that session; with 0, all. */
 void cluster_close_session(Cluster *cluster, uint64_t session, const char *reason);
 
 /* "127.0.0.1:6222 - rid:5 - text" */
 void cluster_log_as(LogLevel level, Slice ip, uint16_t port, uint64_t id, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
 
-/* Of errno: "connection refused". */
+/* The text of an errno: "connection refused". */
 const char *cluster_os_error(int why, char text[128]);
 
 /* ---- the rest is on the main worker ---- */
@@ -195,19 +194,19 @@ struct ClusterMain {
 Member *member_by_id(const ClusterMain *main, Slice id);
 Member *member_by_name(const ClusterMain *main, Slice name);
 Member *member_by_session(const ClusterMain *main, uint64_t session);
-/* Of a control link that is agreed upon, whose setup has all but the session and the index, which
- * it gets here. NULL: there are too many. url, dialled: NULL when the other side dialled. */
+/* Makes the member of a control link whose handshake is done, and fills in the session and index of
+ * setup. NULL: there are too many members. url, dialled: NULL when the peer has dialled. */
 Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
                    const DialAddress *dialled);
 void member_free(Member *member);
-/* Takes setup, a link that both agreed upon, to its home. With the control link the member begins:
- * who dialled that dials the lanes. */
+/* Takes setup and sends the link to its home. The member begins with its control link: the server
+ * that dialled that one dials the lanes. */
 void member_take_link(Member *member, LinkSetup *setup);
-/* Another server has its name: it may be the one that took its place. */
+/* Another server has its name and may have replaced it: checks that the member is alive. */
 void member_doubt(Member *member);
-/* All its links end. It is no member from now on, and freed when they are down. */
+/* Closes all its links. It is no member from now on, and is freed when they are down. */
 void member_leave(Member *member, const char *reason);
-/* A link of it has ended, or (not was_open) a lane did not come about. */
+/* One of its links has closed, or (not was_open) a lane could not be dialled. */
 void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was_open,
                         const char *reason);
 /* After a reload: members whose key is not in pinned_certs leave. */
@@ -216,8 +215,8 @@ void members_check_pins(Cluster *main);
 void members_tell_news(Cluster *main);
 void members_init(Cluster *main);
 
-/* cluster.c: the other one's name is taken when ours was made up and theirs was not, or is the
- * higher one. False: they differ, and stay so. */
+/* cluster.c. Adopts the peer's cluster name when ours is generated, and the peer's is configured or
+ * sorts higher. False: the names differ, and stay so. */
 bool cluster_take_name(Cluster *main, Slice name, bool is_dynamic);
 /* Where others reach the cluster port: "host:port", or ":port". In the memory of the turn. */
 Slice cluster_own_address(const Cluster *main);
@@ -229,7 +228,7 @@ bool connection_counts_take(Member *member, Slice body);
 void connection_counts_done(Map *counts);
 
 /* routes.c */
-/* What a greeting is for, when we dial. */
+/* What this server dials a connection for. */
 typedef struct DialPurpose {
     uint64_t route;   /* 0: a lane */
     uint64_t session; /* of the lane's member */
@@ -242,20 +241,20 @@ void routes_configure(Cluster *main);
 void routes_start(Cluster *main);
 void routes_stop(Cluster *main);
 void routes_free(Cluster *main);
-/* A member tells of a server: "host:port". */
+/* A member gossips the address of a server: "host:port". */
 void routes_learn(Cluster *main, Slice address, Slice id);
 /* The server with that id is no longer linked: routes that lead there are dialled again. */
 void routes_on_member_gone(Cluster *main, Slice id);
 bool routes_lead_to(const Cluster *main, Slice id);
-/* How an attempt ended. id: who is there, empty if that is not known. reason NULL: all is well, or
- * there is a link already. */
+/* An attempt to dial has ended. id: of the server that answered, or empty. reason NULL: it has
+ * succeeded, or there is a link already. */
 void route_on_greeted(Cluster *main, uint64_t route, Slice id, const char *reason);
-/* That is us. */
+/* The route leads to this server itself. */
 void route_on_self(Cluster *main, uint64_t route);
 
-/* greeting.c: until both sides have agreed. */
+/* greeting.c: the handshake. */
 void greeting_accept(Cluster *main, int fd);
-/* ERR_IO: errno; nothing comes of it. */
+/* ERR_IO: see errno; no handshake has begun. */
 MUST_CHECK Status greeting_dial(Cluster *main, const DialPurpose *purpose);
 void greetings_close(Cluster *main);
 void greetings_free(Cluster *main);

@@ -1,4 +1,4 @@
-/* Who dialled us: what it says is checked, and answered. */
+/* The accepting side of a handshake: checks the peer's CONNECT, and answers. */
 #include "cluster/greeting.h"
 #include "tls/tls_names.h"
 
@@ -111,7 +111,7 @@ void greeting_on_connect(Greeting *greeting, Slice json, Slice early) {
     }
     const char *reason = reason_to_refuse(greeting, hello, &text);
     if (!reason && slice_equal(hello->server_id, cluster->facts->server_id)) {
-        greeting_leave(greeting); /* who dialled sees it, too */
+        greeting_leave(greeting); /* the dialling side sees it, too */
     } else if (!reason && greeting_is_name_taken(greeting, &text)) {
         reason = buf_text(&text);
     } else if (!reason && !hello->is_lane) {

@@ -1,6 +1,5 @@
-/* Hello: how two servers of a cluster get to know each other, before they send frames. In lines of
- * text, as clients and servers of this protocol do, so that whoever comes to the wrong port is told
- * so in its own words:
+/* Hello: the handshake of two servers, before they send frames. It has lines of text like the NATS
+ * protocol, so a client or a nats-server at the wrong port gets an error that it can read:
  *
  *     who accepts: INFO {"link":1, who it is, "nonce"}
  *     who dials:   CONNECT {"link":1, who it is, "lane", "nonce", "user", "proof"}
@@ -16,21 +15,21 @@
 #include "base/buf.h"
 #include "base/slice.h"
 
-/* Of the frames and of all that is in them, CLUSTER_LANES included. */
+/* The version of the frames and their contents, CLUSTER_LANES included. */
 enum { LINK_VERSION = 1 };
 
 typedef struct Hello {
-    int64_t link; /* version; 0 = somebody else speaks */
+    int64_t link; /* version; 0 = the other side is no Holdwater route */
     Slice server_id, server_name, version;
     Slice cluster;
-    bool dynamic; /* cluster is a name that was made up */
+    bool dynamic; /* the cluster's name is generated */
     Slice nonce;
     bool auth_required, agreed;
     Slice salt; /* of the password, which is bcrypt: the proof is made with its hash */
     Slice user, proof;
     bool is_lane; /* else control */
     int64_t lane;
-    /* What others say: to tell them apart. */
+    /* Fields by which other kinds of connections are recognised. */
     Slice lang;              /* a client's CONNECT */
     uint64_t client_id;      /* a client port's INFO */
     int64_t route_pool_size; /* nats-server's cluster port */
@@ -43,10 +42,10 @@ void hello_write(Buf *out, const char *verb, const Hello *hello);
 
 /* The proof of server_id, who knows secret, for the server that made nonce. Text, appended. */
 void hello_prove(Buf *out, Slice secret, Slice nonce, Slice server_id);
-/* In a time that tells nothing. */
+/* Compares in constant time. */
 bool hello_is_proof(Slice proof, Slice secret, Slice nonce, Slice server_id);
 
-/* Another server, as a member tells of it. */
+/* Another server, as a member gossips it. */
 typedef struct NewsMember {
     Slice id, name, address; /* "host:port" */
 } NewsMember;
@@ -54,7 +53,7 @@ typedef struct NewsMember {
 /* Older releases do not tell. */
 enum { JETSTREAM_UNTOLD, JETSTREAM_PRESENT, JETSTREAM_ABSENT };
 
-/* What members tell each other over the control link, whenever it changes. */
+/* Gossip: what a member sends over the control link, whenever it changes. */
 typedef struct News {
     Slice cluster;
     bool dynamic;

@@ -403,7 +403,7 @@ uint64_t link_sent_after_ns(const PeerLink *link) {
     return link->sent_after_ns;
 }
 
-/* Large bodies get memory of their own, so that who wants to keep them need not copy. */
+/* Large bodies get memory of their own, so that a handler can keep them without a copy. */
 static void hand_over(PeerLink *link, const LinkHandler *handler, FrameType type, Slice body) {
     if (body.len < FRAME_OWNED_BYTES) {
         handler->frame(handler->cookie, link, type, body, NULL);

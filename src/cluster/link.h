@@ -6,7 +6,7 @@
  * the account lives, and all of an account between two servers keeps its order.
  *
  * One Cluster per worker (worker->cluster), the main worker's too; a Peer and its links belong to
- * the worker that knows them. Who is found, dialled and let in is the business of cluster.h.
+ * the worker that knows them. cluster.h finds, dials and admits the peers.
  *
  * A link is lost when its socket ends, when the other side is silent, or takes so little that the
  * outbox passes its limit: what was sent may be lost then. It begins anew by itself, with `up`. */
@@ -46,17 +46,17 @@ enum { FRAME_BODY_BYTES_MAX = LIMIT_PAYLOAD_BYTES + 512 * 1024 };
 /* A body of so many bytes comes with its owner; a shorter one lies in the input of the turn. */
 enum { FRAME_OWNED_BYTES = 4096 };
 
-/* Who takes the frames of one range, on the worker of the link. A Peer and its links are valid
- * until `down` of the link returns. Functions may be NULL, but for frame. */
+/* The receiver of one range of frames, on the worker of the link. A Peer and its links are valid
+ * until `down` of the link returns. All functions but frame may be NULL. */
 typedef struct LinkHandler {
     void *cookie;
-    /* Both sides have agreed. What is sent from now on arrives after `up` on the other side. */
+    /* The handshake is done. What is sent from now on arrives after `up` on the other side. */
     void (*up)(void *cookie, PeerLink *link);
     /* body is borrowed for the call. owner is NULL, or what body lies in: keep it by shared_ref. */
     void (*frame)(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner);
     /* The outbox has room again after link_is_congested. */
     void (*drained)(void *cookie, PeerLink *link);
-    /* Nothing comes or goes any more. Once after each `up`. */
+    /* The link has closed. Called once after each `up`. */
     void (*down)(void *cookie, PeerLink *link);
 } LinkHandler;
 
@@ -79,8 +79,8 @@ void link_send_paced(PeerLink *link, FrameType type, const Slice *parts, size_t 
 char *link_reserve(PeerLink *link, FrameType type, size_t size_max);
 void link_commit(PeerLink *link, size_t size);
 
-/* The other side takes less than comes: who can wait, should. At four times as much the link is
- * closed, and begins anew. */
+/* The peer reads more slowly than this side sends: senders that can wait should. At four times as
+ * much backlog the link closes and is dialled again. */
 bool link_is_congested(const PeerLink *link);
 
 /* The other side answers a ping in order with its frames. So all frames from the answer on were
@@ -89,26 +89,26 @@ void link_ping(PeerLink *link);
 /* When the last ping was sent that is answered (clock_mono_ns); 0: none is. */
 uint64_t link_sent_after_ns(const PeerLink *link);
 
-/* What it sent is no valid frame of its type: the link ends, with a log line that has the reason
- * (static text), and begins anew. `down` comes later. */
+/* The peer has sent an invalid frame: logs the reason (static text) and closes the link, which is
+ * dialled again. `down` comes later. */
 void link_fail(PeerLink *link, const char *reason);
 
-/* What monitoring shows of a link: the code that sends and takes its messages counts. */
+/* What monitoring shows of a link. The code that sends and receives its messages counts. */
 typedef struct LinkCounts {
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
-    uint64_t subscriptions; /* that the other side has told of, and has still */
+    uint64_t subscriptions; /* that the peer has now */
 } LinkCounts;
 LinkCounts *link_counts(PeerLink *link);
 
-/* Of the connection, as logs and monitoring name it. */
+/* The id of the connection, as logs and monitoring name it. */
 uint64_t link_id(const PeerLink *link);
 Peer *link_peer(const PeerLink *link);
 bool link_is_control(const PeerLink *link);
 /* Below CLUSTER_LANES; not for the control link. */
 unsigned link_lane(const PeerLink *link);
 
-/* Below CLUSTER_PEERS_MAX; the same on all workers, and another's only when all links to this one
- * are down. */
+/* Below CLUSTER_PEERS_MAX, and the same on all workers. Another peer gets it only when all links to
+ * this one are down. */
 unsigned peer_index(const Peer *peer);
 Slice peer_name(const Peer *peer);
 Slice peer_id(const Peer *peer); /* new at each of its starts */

@@ -17,8 +17,8 @@ enum {
 enum {
     /* Payloads from here on are shared instead of copied. */
     PEER_SHARED_PAYLOAD_BYTES = 4096,
-    /* Subjects that a new server is told of in one turn, and subscriptions of one that has gone
-     * that are removed in one: others wait no longer for it. */
+    /* A turn sends so many subjects to a new peer, and removes so many subscriptions of one that
+     * has gone. */
     PEER_SUBS_PER_TURN = 4096,
 };
 
@@ -33,7 +33,7 @@ typedef struct PeerPort {
     uint32_t number; /* of the account there */
     bool was_congested;
     Slice origin; /* of the message that it publishes now */
-    Buf untold;   /* interest that it has not heard of yet, see peer_interest.c */
+    Buf untold;   /* interest that is not sent yet, see peer_interest.c */
     size_t untold_at;
     VEC(Sub *) left; /* when its link is down: what is to be removed */
 } PeerPort;
@@ -80,9 +80,9 @@ bool peer_on_message(PeerLane *lane, Slice body, Shared *owner);
 
 /* peer_interest.c */
 void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_account);
-/* Begins to tell it all interest in its account. */
+/* Begins to send it all interest of its account. */
 void peer_tell_all(PeerPort *peer);
-/* Goes on with what has not been told. */
+/* Sends more of the interest that waits. */
 void peer_tell_more(PeerLane *lane);
-/* What it wants from now on. */
+/* The peer's interest has changed. */
 void peer_on_interest(PeerPort *peer, const InterestFrame *frame);

@@ -17,7 +17,7 @@ struct Mailbox {
     int wake_fd;
     char pad_before[CACHE_LINE_BYTES]; /* what senders write shares no line with anything else */
     _Atomic(Mail *) newest;            /* a stack; next leads to older mail */
-    atomic_bool is_asleep;             /* who turns it off signals wake_fd */
+    atomic_bool is_asleep;             /* the thread that clears it signals wake_fd */
     char pad_after[CACHE_LINE_BYTES];
 };
 

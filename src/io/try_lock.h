@@ -1,5 +1,5 @@
 /* TryLock: whoever holds it may touch what it guards. For the rare thing that several threads write
- * in turns; who cannot get it at once hands the work over by mail instead of waiting. */
+ * in turns; a thread that cannot get it at once hands the work over by mail instead of waiting. */
 #pragma once
 
 #include <stdbool.h>

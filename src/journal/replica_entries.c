@@ -453,7 +453,7 @@ void replica_let_go(Replica *replica, uint64_t index) {
             (entry->proposal && shared_len(entry->owner) == place->bytes))
             continue;
         Shared *own = NULL;
-        if (entry->proposal) { /* who waits must be told of it: a copy */
+        if (entry->proposal) { /* its proposer will need the record: a copy */
             own = shared_new(place->bytes);
             memcpy(shared_bytes(own), shared_bytes(entry->owner) + entry->at, place->bytes);
         }

@@ -41,7 +41,7 @@ typedef struct FillReceiver {
     Phase phase;
     unsigned silent_ticks;
     uint64_t offer_index, offer_term;
-    uint64_t source;  /* who is asked; 0: any member */
+    uint64_t source;  /* the replica that is asked; 0: any member */
     uint64_t request; /* 0: nobody was asked yet */
     uint64_t position;
     bool is_healing, is_begun, has_last;

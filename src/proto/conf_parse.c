@@ -490,7 +490,7 @@ static bool parse_environment_value(Parser *parser, Slice name, Slice text, Buf 
 }
 
 /* The text of an environment variable is parsed as a value; what it refers to is looked up as
- * usual. One that is no value is text: who wants something else tells why it is none. */
+ * usual. One that is no value is text: a reader that wants another type reports the error. */
 static ConfValue *read_environment(Parser *parser, Slice name, const char *environment) {
     static const Slice key = LIT("pk=");
     Conf *conf = parser->scan.conf;

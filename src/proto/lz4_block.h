@@ -1,4 +1,4 @@
-/* Lz4Block: one block of LZ4, without a frame around it: who has it knows its lengths. */
+/* Lz4Block: one block of LZ4, without a frame around it: the caller knows its lengths. */
 #pragma once
 
 #include <stdbool.h>

@@ -60,7 +60,7 @@ static void answer_arrives(Worker *main, Mail *mail) {
     free_mail(said);
 }
 
-/* Who has none says so by an empty message: others may have one. */
+/* A server that has none says so by an empty message: others may have one. */
 static void deliver(Port *port, Sub *sub, const Message *message) {
     AccountAsk *ask = CONTAINER_OF(port, AccountAsk, port);
     size_t dot = message->subject.len;

@@ -35,7 +35,7 @@ static void on_pack(void *cookie, Slice text) {
     }
 }
 
-/* Of a cache: who else has the account may have a later token. */
+/* Of a cache: another server may have a later JWT of the account. */
 static void on_fresh(void *cookie, Slice text) {
     AccountSync *sync = cookie;
     Arena *arena = arena_new_small();

@@ -174,7 +174,7 @@ static void keep_ports(const Server *server, Options *now) {
     keep_port(&now->cluster.port, old->cluster.port, server->facts.cluster_port);
 }
 
-/* Who asked for the reload hears that part of it is not in effect yet. */
+/* The requester of the reload hears that part of it is not in effect yet. */
 static Status say_what_waits(Buf *restart, Buf *out_error) {
     if (restart->len == 0)
         return OK;

@@ -86,7 +86,7 @@ static void use_store_dir(Server *server, Buf *path) {
     mem_free(before);
 }
 
-/* Several servers have the same one by default: who comes later gets one beside it. With a port of
+/* Several servers have the same one by default: a later one gets one beside it. With a port of
  * its own a server finds that one again. */
 static Status open_temporary(Server *server) {
     char *shared = slice_to_text(slice_of_text(server->store_dir));

@@ -76,7 +76,7 @@ void wiring_client_options(const Options *options, const ServerFacts *facts, Are
     out->tls_fallback_ns = (uint64_t)options->tls.fallback_ns;
     out->tls_rate_limit = limit_of(options->tls.rate_limit);
     out->is_tls_first = options->tls.is_first;
-    /* Who must begin with a handshake cannot do without. */
+    /* With handshake_first a client cannot do without TLS. */
     out->is_tls_optional =
         options->allow_non_tls && (!out->is_tls_first || out->tls_fallback_ns != 0);
     wire_mqtt(&options->mqtt, facts, out);

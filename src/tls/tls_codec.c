@@ -260,7 +260,7 @@ void tls_codec_give_up(ConnCodec *codec) {
     codec->is_opening = false;
 }
 
-/* Who begins with anything but a handshake, and may. */
+/* The client begins with something other than a handshake, and may. */
 static bool turns_out_plain(TlsCodec *tls, Slice coded) {
     if (tls->is_touched || !tls->takes_plain || coded.len == 0 || coded.ptr[0] == HANDSHAKE)
         return false;

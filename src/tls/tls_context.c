@@ -86,7 +86,7 @@ static SSL_CTX *new_ssl(const TlsOptions *options) {
     (void)SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                        SSL_OP_PRIORITIZE_CHACHA | SSL_OP_NO_COMPRESSION);
     (void)SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-    /* Who comes again shows a ticket: sessions take no memory here. */
+    /* A client resumes its session with a ticket: sessions take no memory here. */
     (void)SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_session_id_context(ssl, (const unsigned char *)"holdwater", 9);
     (void)SSL_CTX_set_num_tickets(ssl, 1);

@@ -31,8 +31,7 @@ static uint64_t auth_timeout_of(const Client *client) {
                : options->auth_timeout_ns;
 }
 
-/* Where there are users, everybody has only so long to say who he is: also when one stands in for
- * those who say nothing. */
+/* Where there are users, a client has only so long to log in, also with a no_auth_user. */
 void client_start_timer(Client *client) {
     Clients *clients = client->clients;
     if (!client->user)

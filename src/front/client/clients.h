@@ -169,7 +169,7 @@ typedef struct ClientsEvents {
 } ClientsEvents;
 void clients_set_events(Clients *clients, const ClientsEvents *events);
 
-/* Who is asked, on the client's worker, for an account that is not known here: it finds out, and
+/* Called on the client's worker for an account that is not known here: it finds out, and
  * calls clients_retry there in any case. Set before workers_start; without one, nobody is. */
 typedef struct ClientsDirectory {
     void *cookie;

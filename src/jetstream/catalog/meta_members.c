@@ -9,7 +9,7 @@
 /* A voter that is offline for so long gives its vote to a server that is online. */
 #define VOTE_KEPT_NS ((uint64_t)10 * NS_PER_S)
 
-/* Who gets a vote first. */
+/* The order in which members get a vote. */
 typedef enum Rank { RANK_LEADER, RANK_VOTER, RANK_ONLINE, RANK_OFFLINE_VOTER, RANK_LEARNER } Rank;
 
 typedef struct Seats {

@@ -134,7 +134,7 @@ ApiError consumer_check_identity(const ConsumerSet *set, const ApiCall *call) {
                : api_error_with(set->home->turn, JSConsumerStreamIdentityMismatchF, identity);
 }
 
-/* Who copies wants to know which incarnation of the stream answers. */
+/* A mirror or source wants to know which incarnation of the stream answers. */
 static void finish_with_identity(const Consumer *consumer, ApiCall *call, Buf *out) {
     Buf headers = {0};
     char identity[SOURCE_IDENTITY_LEN];

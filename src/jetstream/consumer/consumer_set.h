@@ -30,10 +30,10 @@ bool consumer_set_log_more(ConsumerSet *set);
 
 /* After recovery or for a new stream: timers, interest, first pump. */
 void consumer_set_start(ConsumerSet *set);
-/* JetStream of the account is switched off: nothing is delivered any more, who waits is told. Or on
- * again. */
+/* JetStream of the account is switched off: nothing is delivered any more, waiting pulls are
+ * answered. Or on again. */
 void consumer_set_serve(ConsumerSet *set, bool is_served);
-/* Another server serves from now on: who waits for messages is told. Frees the set. */
+/* Another server serves from now on: waiting pulls and watchers are told. Frees the set. */
 void consumer_set_hand_over(ConsumerSet *set);
 /* Before the stream goes: answers waiting requests (409 Consumer Deleted), advisories. */
 void consumer_set_stop(ConsumerSet *set);

@@ -7,8 +7,8 @@
  * or remove.
  *
  * Below the pages there may be a base: a mapped file with the messages as they were at a checkpoint
- * (msg_base.h). Its slots are given as copies: who changes one asks for it with msg_index_edit. A
- * copy is good until 32 more were asked for.
+ * (msg_base.h). Its slots are given as copies: a caller that changes one gets it with
+ * msg_index_edit. A copy is good until 32 more were asked for.
  *
  * What is below some sequence can be set aside, to be written to a new base by another thread while
  * the index goes on: a page that is to change is copied first. Then the same is true of its slots.

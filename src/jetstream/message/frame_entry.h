@@ -8,7 +8,7 @@
  * A record in a frame has no place of its own: LOG_POSITION_FRAME, place of the frame, share. What
  * the entry takes in the log is shared out among its records: one with share s counts as
  * FRAME_SHARES[s] / 64 of its bytes there, which anybody can say who knows its length and its
- * place. Who makes the entry chooses shares so that the sum is what the entry takes. */
+ * place. The writer chooses shares so that the sum is what the entry takes. */
 #pragma once
 
 #include "base/buf.h"

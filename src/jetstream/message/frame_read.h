@@ -1,6 +1,6 @@
 /* FrameRead: records by their place, whether they lie in the log as they are or in a frame
- * (frame_entry.h). A worker keeps the frames that it read last with their records, so that who
- * reads on in order has each decompressed once; payloads of packed blobs likewise. Private to the
+ * (frame_entry.h). A worker keeps the frames that it read last with their records, so that a
+ * sequential reader decompresses each once; payloads of packed blobs likewise. Private to the
  * stream layer. */
 #pragma once
 

@@ -16,7 +16,7 @@
 
 typedef struct Counters Counters;
 
-/* Who waits for a total is forgotten, unanswered. */
+/* Drops the publishes that wait for a total, without an answer. */
 void counters_abandon(Stream *stream);
 /* NULL-safe. */
 void counters_free(Stream *stream, Counters *counters);

@@ -75,7 +75,7 @@ MUST_CHECK Status stream_state_load_head(Stream *stream, Slice *from, StateHead 
 /* With the config in place. */
 MUST_CHECK Status stream_state_load_messages(Stream *stream, const StateHead *head, Slice *from);
 
-/* Who writes the whole state while a run is built (stream_build.h): as of now, but for the
+/* Writes the whole state while a run is built (stream_build.h): as of now, but for the
  * consumers, who are saved in steps (consumer_set_save_one); then the end makes one of it. */
 typedef struct StateSaver {
     void (*begin)(Stream *stream, const MessagesForm *form, Buf *out, Buf *out_tail);

@@ -65,7 +65,7 @@ typedef struct Expiry {
     bool is_in_flight;
 } Expiry;
 
-/* Sum of a blob subject's bytes (object_value_size_max). */
+/* The bytes of an object's chunks so far (object_value_size_max). */
 typedef struct ObjectSize {
     SubjectId subject;
     uint64_t last, bytes;

@@ -10,7 +10,7 @@
 #include "jetstream/stream/update_line.h"
 
 enum {
-    /* Of one stream: who comes later is appended. */
+    /* Of one stream: further updates are appended. */
     WAITING_MAX = 10000,
     WAITING_BYTES_MAX = 32 * 1024 * 1024,
 };

@@ -226,7 +226,7 @@ static void read_password(OptionsReader *reader, const ConfValue *map, const Con
         SLICE_ARG(value->key), user.len ? " of user " : "", SLICE_ARG(user));
 }
 
-/* Without quotes the language reads 2m as two million. Who writes it for a duration means minutes;
+/* Without quotes the language reads 2m as two million. In a duration it means minutes;
  * the other letters mean none. */
 static bool read_factored(OptionsReader *reader, const ConfValue *value, int64_t *out_ns) {
     Slice digits = slice_first(value->factored, value->factored.len - 1);

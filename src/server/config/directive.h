@@ -153,7 +153,7 @@ DirectiveHandler read_operator_again, read_trusted_keys, read_resolver, read_pre
 /* Before anything else is read: an operator may name the system account. */
 void reader_operators(OptionsReader *reader);
 
-/* Who a tls block is for. */
+/* The door that a tls block is for. */
 typedef enum TlsUse {
     TLS_ACCEPTS,  /* a door: needs a certificate */
     TLS_CONNECTS, /* to another server */

@@ -174,7 +174,7 @@ static void set_default(int64_t *value, int64_t to) {
         *value = to;
 }
 
-/* With TLS, who comes has time for the handshake too. */
+/* With TLS, a client gets time for the handshake too. */
 static void set_timeouts(Options *options) {
     const double default_s = 2;
     TlsOptions *all[] = {&options->tls, &options->websocket.tls, &options->mqtt.tls,
@@ -239,7 +239,7 @@ static unsigned mapped_ways(const Options *options) {
     return ways;
 }
 
-/* Who has no password is known by a certificate, at whichever door, as soon as one that he may use
+/* A user without a password needs a certificate at every door, as soon as one door that it may use
  * asks for it. */
 static void want_certificates(Options *options) {
     const unsigned mapped = mapped_ways(options);

@@ -131,9 +131,9 @@ bool log_is_failed(const Log *log);
 const char *log_failure_text(const Log *log);
 const char *log_dir(const Log *log);
 
-/* Live bytes: who keeps a record says so, and says when it is dead. A segment with nothing live
- * that lies wholly before the floor is recycled (by the log thread, which zero-fills nothing anew:
- * block headers tell old from new). */
+/* Live bytes: the group that keeps a record says so, and says when it is dead. A segment with
+ * nothing live that lies wholly before the floor is recycled (by the log thread, which zero-fills
+ * nothing anew: block headers tell old from new). */
 void log_add_live(Log *log, LogPosition place, uint64_t bytes);  /* any thread */
 void log_drop_live(Log *log, LogPosition place, uint64_t bytes); /* any thread */
 

@@ -93,7 +93,7 @@ struct LogReader {
     Range ranges[READER_RANGES_MAX]; /* most recently used first */
     size_t range_len, range_bytes;
     IoPool *pool; /* for ranges of READER_AHEAD_BYTES_MAX */
-    /* Not kept: who reads on behind one of them reads ahead. */
+    /* Not kept: a read right behind one of them reads ahead. */
     Single singles[READER_SINGLES];
     unsigned single_at;
     /* How many of both lie in an area or end close before it. As a rule none, and none of them need

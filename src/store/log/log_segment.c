@@ -99,7 +99,7 @@ static Status roll(Log *log, size_t spare_index) {
         return status;
     }
 
-    /* Before the new head is told: who reads the size after it reads no further. */
+    /* Before the new head is told: a thread that reads the size after it reads no further. */
     if (log->file && log->shrink_bytes)
         log_cut_head(log, log->offset);
     if (log->segments.len)

@@ -1,4 +1,4 @@
-/* Who waits for the seal of a failed log: until then nobody knows whether the block whose write
+/* Waits for the seal of a failed log: until then nobody knows whether the block whose write
  * failed is on the disk. */
 #include "base/mem.h"
 #include "store/log/log_private.h"
