@@ -145,7 +145,7 @@ bool cluster_take_name(Cluster *cluster, Slice name, bool is_dynamic) {
 
 /* ---- life ---- */
 
-/* Members that lost each other, but not this one, hear of each other again. */
+/* Repeats the gossip, so that members that have lost each other, but not this one, meet again. */
 static void on_news_timer(Timer *timer) {
     ClusterMain *main = CONTAINER_OF(timer, ClusterMain, news_timer);
     members_tell_news(main->cluster);
@@ -210,7 +210,7 @@ void cluster_close_all(Cluster *cluster) {
 
 /* ---- what others want to know ---- */
 
-/* "host:port"; ":port" when others see the host better than we. */
+/* "host:port"; ":port" when peers should take the host that they see. */
 Slice cluster_own_address(const Cluster *cluster) {
     const ClusterOptions *options = &cluster->main->options;
     const uint16_t port = cluster->facts->port;

@@ -104,7 +104,7 @@ void greeting_accept(Cluster *main, int fd) {
     greeting_send(greeting, "INFO", &hello);
 }
 
-/* Members tell their addresses; their certificates have the names that routes have. */
+/* Members gossip IP addresses, but their certificates have the host names of the routes. */
 static Slice tls_name_of(const ClusterOptions *options, const ClusterUrl *url) {
     for (size_t i = 0; tls_host_is_address(url->host) && i < options->route_count; i++)
         if (!tls_host_is_address(options->routes[i].host))
@@ -137,7 +137,7 @@ Status greeting_dial(Cluster *main, const DialPurpose *purpose) {
     return OK;
 }
 
-/* Whoever asked for the connection hears how it went. reason NULL: well enough. */
+/* Reports the outcome to the route or member that has dialled. reason NULL: no fault. */
 static void tell_purpose(Greeting *greeting, const char *reason) {
     Cluster *main = greeting->cluster;
     if (greeting_is_for_lane(greeting))
@@ -319,7 +319,7 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
 
 /* ---- input ---- */
 
-/* What speaks no lines of text: TLS, HTTP/2, frames of something else. */
+/* Whether the other side speaks a binary protocol: TLS, HTTP/2, or other frames. */
 static bool is_binary(Slice data) {
     return data.len > 0 && (unsigned char)data.ptr[0] < ' ';
 }

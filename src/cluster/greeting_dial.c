@@ -1,4 +1,4 @@
-/* Whom we dial: what it says is checked, and our part said. */
+/* The dialling side of a handshake: checks the peer's INFO, and sends CONNECT. */
 #include "auth/auth.h"
 #include "cluster/greeting.h"
 
@@ -92,7 +92,7 @@ static bool is_expected(const Greeting *greeting) {
     return member && slice_equal(member->id, greeting->hello.server_id);
 }
 
-/* NULL: with that one it can go on. */
+/* NULL: the handshake with that server may go on. */
 static const char *reason_to_leave(const Greeting *greeting, Buf *text) {
     const Hello *hello = &greeting->hello;
     if (hello->link == 0)

@@ -1,4 +1,4 @@
-/* An agreed connection to another server, on its home.
+/* A connection to another server after its handshake, on its home. A frame:
  *
  *     length of the body, 4 bytes, little-endian | type, 1 byte | body
  */
@@ -124,7 +124,7 @@ const char *cluster_os_error(int why, char text[128]) {
     return text;
 }
 
-/* Of the links to a server one speaks for all. */
+/* Only one of the links to a server logs at the usual level. */
 static LogLevel level_of(const PeerLink *link) {
     return link_is_control(link) ? LOG_INFO_LEVEL : LOG_DEBUG_LEVEL;
 }
@@ -201,7 +201,7 @@ static void begin(PeerLink *link) {
     }
 }
 
-/* As far as others can see. */
+/* Ends the link for its handlers. */
 static void end(PeerLink *link, const char *reason) {
     Cluster *cluster = link->cluster;
     if (!link->is_up)

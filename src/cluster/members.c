@@ -107,7 +107,7 @@ static void leave_arrives(Worker *here, Mail *mail) {
     mem_free(leave);
 }
 
-/* No member any more; its links are told to end. */
+/* The server is no member any more: closes its links. */
 static void leave(Member *member, const char *reason) {
     Cluster *cluster = member->main;
     member->is_leaving = true;
@@ -255,7 +255,7 @@ void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_
     }
 }
 
-/* Two that have a link to this server have none to each other. */
+/* Whether two members have a link to this server, but none to each other. */
 static bool lacks_a_member(const Cluster *cluster, const News *news, const Member *from) {
     const ClusterMain *main = cluster->main;
     for (size_t i = 0; i < main->members.len; i++) {

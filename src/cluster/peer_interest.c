@@ -119,8 +119,8 @@ void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_acco
 
 /* ---- all of it, to a new one ---- */
 
-/* Noted first, told piece by piece, with the numbers as they are then: what changes meanwhile is
- * told at once. */
+/* Queues a subject for a new peer, which later gets its count of that moment. Changes meanwhile go
+ * out at once. */
 static void note(PeerPort *peer, Slice subject, Slice queue, Slice origin) {
     const InterestFrame frame = {.subject = subject, .queue = queue, .origin = origin};
     size_t room = interest_frame_room(&frame);

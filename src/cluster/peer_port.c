@@ -188,7 +188,7 @@ static void note_left(void *cookie, Sub *sub) {
         vec_push(&peer->left, sub);
 }
 
-/* Nothing is sent there any more; its subscriptions go in their time. */
+/* Stops sending to the peer, and removes its subscriptions over the next turns. */
 static void leave(PeerPort *peer) {
     PeerAccount *account = peer->account;
     PeerPorts *ports = account->ports;

@@ -120,7 +120,7 @@ static void on_install(void *cookie, const ConsensusState *state) {
     replica_install(cookie, state);
 }
 
-/* A leader's own: a first entry, or a change of members. */
+/* Writes an entry that the engine has made: a leader's first one, or a change of members. */
 static void write_own(Replica *replica, const ConsensusEntry *entry) {
     char id[8];
     Record record = {.type = RECORD_FIRST, .time_ns = clock_wall_ns()};
@@ -225,7 +225,7 @@ Status replica_open(Replica *replica) {
     return status;
 }
 
-/* Before all else that the log has of it. */
+/* It precedes any other record of the replica. */
 void replica_note_creation(Replica *replica) {
     if (replica->is_filled) {
         (void)buf_reserve(&replica->fill, 1); /* an empty state is one too */
@@ -265,7 +265,7 @@ static void forget_commits(Replica *replica) {
         replica->committed = kept;
 }
 
-/* The log refused some of it: what is durable is the truth. */
+/* The log has refused some records: opens the engine anew from what is durable. */
 static void begin_anew(Replica *replica) {
     uint64_t last = replica_tail_last(&replica->tail);
     consensus_close(replica->engine);
@@ -290,7 +290,7 @@ static void begin_anew(Replica *replica) {
     replica->has_failed = false;
 }
 
-/* What was written since the last call: the engine hears of it before anything else. */
+/* The engine must hear of new entries before any other call. */
 bool replica_propose(Replica *replica) {
     size_t count = replica->proposed;
     replica->proposed = 0;
@@ -313,7 +313,7 @@ static bool tell_synced(Replica *replica) {
     return replica_called(replica, consensus_synced(replica->engine, sync_id));
 }
 
-/* What the engine says is written, and goes out. */
+/* Writes and sends what the engine asks for. */
 void replica_pump(Replica *replica) {
     do {
         uint64_t sync_id = 0, committed = replica->committed;
@@ -326,7 +326,7 @@ void replica_pump(Replica *replica) {
     } while (tell_synced(replica));
 }
 
-/* One question for all that came since the last, and for those that were not answered. */
+/* Asks for one read index for all new reads, and for those that got no answer. */
 static void ask_reads(Replica *replica) {
     uint64_t request = ++replica->request;
     replica->has_new_reads = false;
@@ -365,7 +365,7 @@ static bool can_go_on(const Replica *replica) {
     return !replica->is_gone && !replica->is_damaged && !replica->has_failed;
 }
 
-/* As if a leader had asked for it. */
+/* Stands for election, as if a leader had transferred its lead. */
 static void stand(Replica *replica) {
     const ConsensusMessage message = {.type = CONSENSUS_TIMEOUT_NOW,
                                       .from = replica->members.at[0].replica,
@@ -422,7 +422,7 @@ static JournalRead *next_ready_read(const Replica *replica) {
     return NULL;
 }
 
-/* From the start each time: whoever is told may ask again, or leave. */
+/* Searches from the front each time: a callback may add or remove reads. */
 static void answer_reads(Replica *replica) {
     for (JournalRead *read; (read = next_ready_read(replica)) != NULL;) {
         list_remove(&read->link);

@@ -7,7 +7,7 @@
 #include "io/clock.h"
 #include "journal/replica_private.h"
 
-/* What is applied is taken off the front when it has become much. */
+/* So many applied entries are dropped from the front at once. */
 enum { ENTRIES_GONE_MIN = 64 };
 
 EntryPlace *replica_place_of(const Replica *replica, uint64_t index) {
@@ -170,7 +170,7 @@ static bool goes_on(const Replica *replica, const Record *record, LogPosition pl
            place - replica->run.place < JOURNAL_BATCH_BYTES_MAX;
 }
 
-/* What was cut since it was written stays void. */
+/* An entry that was truncated since it was written stays void. */
 static void on_durable(Replica *replica, const Record *record, LogPosition place) {
     const ReplicaTail *tail = &replica->tail;
     if (record->index <= tail->before || record->index > replica_tail_last(tail) ||
@@ -309,7 +309,7 @@ static void forget_applied(Replica *replica) {
     replica->entries_from += gone;
 }
 
-/* What a leader begins with: all before it is applied now. Later ones are barriers. */
+/* A leader's first entry: all earlier ones are applied now. Further ones are barriers. */
 static void apply_first(Replica *replica, const Record *record) {
     if (!replica->is_leading || replica->leads || record->term != replica->term)
         return;

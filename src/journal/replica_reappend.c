@@ -1,5 +1,6 @@
-/* A group without a majority holds the log's floor back, and with it the segments of all others:
- * its entries are appended again, behind all that could go. */
+/* A group without a majority holds the log's floor back, and so keeps the segments of all other
+ * groups from being recycled. Its replica therefore appends the waiting entries again at the
+ * head. */
 #include "journal/replica_private.h"
 
 enum {
@@ -8,7 +9,7 @@ enum {
     PIECE_BYTES = 1024 * 1024,
 };
 
-/* All that waits is durable: a copy of it can be one. */
+/* Whether all waiting entries are durable, so that they can be read and appended again. */
 static bool is_durable(const Replica *replica) {
     uint64_t last = replica_tail_last(&replica->tail);
     return last > replica->group->index_applied && replica_place_of(replica, last)->place;

@@ -15,7 +15,7 @@ struct Outbox {
     VEC(RecordSpan) spans;
 };
 
-/* It may be the engine that asked, and waits for the answer: it hears of it later. */
+/* This may run inside a call of the engine, so the engine hears of it later. */
 static void on_fetched(Replica *replica, Status status) {
     replica->is_send_fetched = true;
     replica->is_send_rotten = status == ERR_CORRUPT;

@@ -20,7 +20,8 @@ typedef enum ResolverRequestKind {
     REQUEST_REMOVE
 } ResolverRequestKind;
 
-/* Something that somebody asked for, on its way: to a thread, back, and to the next settling. */
+/* A look-up, update or removal of an account: it goes to an offload thread, comes back, and waits
+ * for settle. */
 typedef struct ResolverRequest {
     OffloadJob job; /* first */
     ResolverRequestKind kind;
@@ -169,7 +170,7 @@ static void answer_applied(AccountDirectory *directory) {
             directory->finished.len * sizeof(ResolverRequest *));
 }
 
-/* All that came until now is told to the workers together. */
+/* Sends all changes so far to the workers together. */
 static void settle(Timer *timer) {
     AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, settling);
     const AccountDirectoryFacts *facts = directory->facts;

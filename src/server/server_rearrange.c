@@ -1,4 +1,4 @@
-/* What a reload changes under the feet of all workers: accounts that come, what JetStream and each
+/* What a reload changes for all workers at once: accounts that come, what JetStream and each
  * account may do, JetStream on or off. The workers stand still meanwhile, as before a start; their
  * connections stay. */
 #include "base/log.h"

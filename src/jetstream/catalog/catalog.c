@@ -461,7 +461,7 @@ static uint32_t lowest_version(const Catalog *catalog) {
     return catalog->hidden.len ? 2 : 1;
 }
 
-/* What is the same on all servers, too. */
+/* The state that is equal on all servers: a checkpoint and a snapshot have it alike. */
 static void give(JournalGroup *group, Buf *out) {
     Catalog *catalog = CONTAINER_OF(group, Catalog, group);
     uint64_t hidden;

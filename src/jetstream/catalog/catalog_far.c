@@ -144,7 +144,7 @@ static void run_here(ApiCall *call) {
     call->endpoint->run(call);
 }
 
-/* Nobody leads the stream, and its replica here can say how it was last. */
+/* The stream has no leader: its replica here answers with the last state that it knows. */
 static bool answer_by_own_replica(Catalog *catalog, ApiCall *call) {
     const Asset *asset = asset_of_call(call);
     /* Reads of messages promise the newest state, which only a leader has. */

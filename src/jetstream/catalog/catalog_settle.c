@@ -2,8 +2,9 @@
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 
-/* Calls that wait for entries on their way, so that a client that did not wait for its answers
- * meets what it did: lists for all of the account, the others for the stream of that name. */
+/* A client that did not wait for its answers must still see its own changes. So a list waits for
+ * all entries of the account in flight, and any other call for those of the stream that it
+ * names. */
 
 static void on_settled(Wait *wait, WaitEnd end) {
     ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);

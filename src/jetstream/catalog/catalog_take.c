@@ -1,5 +1,5 @@
-/* Takes the state of another server's catalog in the place of this one's, which lacks entries that
- * nobody has any more. What is in neither was deleted by an entry in between. */
+/* Installs the leader's snapshot of the catalog, when this server lacks entries that no log has any
+ * more. A stream that the snapshot lacks was deleted meanwhile. */
 #include <string.h>
 
 #include "base/mem.h"
