@@ -1,5 +1,5 @@
-# What a stream, a consumer, a source or a schedule was asked to be: plain data, read from JSON
-# and checked. No state, no clock. May include index/.
+# What a stream, a consumer, a source or a schedule was asked to be, and which replicas a stream is
+# assigned: plain data, read from JSON and checked. No state, no clock. May include index/.
 jetstream_sources += files(
   'assignment.c',
   'consumer_config.c',

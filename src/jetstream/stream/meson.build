@@ -1,5 +1,6 @@
-# Decides and applies what is written: publishes, limits, expiry, batches, counters, schedules,
-# and the stream's part of checkpoints. May include blob/ and what is below it.
+# Decides and applies what is written: publishes, limits, expiry, batches, counters, schedules. Has
+# the stream's part of checkpoints, and of the fills and repairs of replicas. May include blob/ and
+# what is below it.
 jetstream_sources += files(
   'batch_counts.c',
   'batch_view.c',

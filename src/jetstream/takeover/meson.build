@@ -1,5 +1,5 @@
-# Takes over the streams and consumers of a store directory of nats-server, whose files it reads. May
-# include all rooms.
+# Takes over the streams and consumers of a store directory of nats-server, whose files it reads.
+# May include all rooms.
 jetstream_sources += files(
   'nats_block.c',
   'nats_key.c',

@@ -1,4 +1,6 @@
-# What the command line and the file say: a library of its own, so that tests need no server.
+# What the command line and the configuration file say, as checked Options. A library of its own, so
+# that its tests need no server. May include the folders below server/, and no file of server/
+# itself.
 options_sources = files(
   'advertise.c',
   'command_line.c',

@@ -1,5 +1,5 @@
-# Reads the whole store again, slowly, and verifies every checksum. May include all above it in
-# this list: log and index files.
+# Reads the whole store again, slowly, and verifies every checksum. May include index_file/ and what
+# is below it.
 store_sources += files(
   'scrub.c',
   'scrub_run.c',
