@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 """How fast a server that missed a whole stream gets its replica, and what that costs both sides.
 
-  fill.py --binary PATH [--megabytes 3000] [--size 16384] [--checkpoint 256MB]
+  fill.py --binary PATH [--megabytes 3000] [--size 16384] [--checkpoint 256MB] [--wiped]
 
 The stream must be larger than 8 checkpoints of log, or the leader sends entries instead."""
 
 import argparse
 import os
 import re
+import shutil
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
@@ -45,16 +47,22 @@ def main() -> None:
     parser.add_argument("--megabytes", type=int, default=3000)
     parser.add_argument("--size", type=int, default=16384)
     parser.add_argument("--checkpoint", default="256MB")
+    parser.add_argument("--wiped", action="store_true", help="the server has lost its store")
     options = parser.parse_args()
     with three(options, f"checkpoint_bytes: {options.checkpoint}") as cluster:
         *others, late = cluster
         create(cluster, "S")
         late.kill()
+        if options.wiped:
+            shutil.rmtree(f"{late.dir}/store")
         write(others[0], options.megabytes, options.size)
         before = sum(map(cpu_seconds, others))
+        began = time.monotonic()
         late.start()
         line = r"replica is filled .* bytes=(\d+) ms=(\d+)"
         size, ms = map(int, until(lambda: re.findall(line, late.log_text()), "the fill", 600)[0])
+        until(lambda: late.health()[0] == 200, "its health")
+        print(f"healthy {time.monotonic() - began:.1f} s after its start")
         print(f"{size / 1e6:.0f} MB in {ms / 1e3:.1f} s: {size / ms / 1e3:.0f} MB/s")
         print(f"leader: {(sum(map(cpu_seconds, others)) - before) / size * 1e9:.2f} s of CPU a GB")
         print(f"follower: {cpu_seconds(late) / size * 1e9:.2f} s, {peak_megabytes(late)} MB of RAM")
