@@ -2,6 +2,9 @@
 
 import asyncio
 import json
+import os
+import signal
+import time
 
 import nats
 from nats.js.api import ConsumerConfig
@@ -135,3 +138,29 @@ def a_step_down_answers_the_publishes_that_are_on_their_way(context):
             inbox = wire.new_inbox()
             wire.send(f"PUB $JS.API.STREAM.LEADER.STEPDOWN.S {wire.new_inbox()} 0\r\n\r\nPUB S {inbox} 1\r\nx\r\n")
             assert json.loads(wire.take(lambda op: getattr(op, "subject", "") == inbox).data)["seq"] == 12
+
+
+def led_stream_and_follower(cluster):
+    """S has ten messages and the consumer C, which wants none of them."""
+    with cluster["n1"].wire() as wire:
+        create_filled(wire, "S", 3)
+        config = {"durable_name": "C", "ack_policy": "explicit", "deliver_policy": "new"}
+        ask(wire, "CONSUMER.CREATE.S.C", {"stream_name": "S", "config": config})
+        leader = cluster[ask(wire, "STREAM.INFO.S")["cluster"]["leader"]]
+    return leader, next(member for member in cluster if member is not leader)
+
+
+@test(only_ours=True)
+def a_leader_that_hears_no_majority_gives_no_message(context):
+    with healthy_cluster(context.binary) as cluster:
+        leader, _ = led_stream_and_follower(cluster)
+        others = [member for member in cluster if member is not leader]
+        with leader.wire() as wire:
+            try:
+                for member in others:
+                    member.signal(signal.SIGSTOP)
+                    os.waitid(os.P_PID, member.process.pid, os.WSTOPPED)
+                assert error_of(wire, "STREAM.MSG.GET.S", {"last_by_subj": "S"}) == 10008
+            finally:
+                for member in others:
+                    member.signal(signal.SIGCONT)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "io/clock.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/message/get_options.h"
 #include "jetstream/message/msg_query.h"
@@ -136,6 +137,7 @@ static void answer_late(ApiCall *call, Stream *stream) {
 typedef struct CallWait {
     StateWait wait;
     ApiCall *call;
+    bool is_plain; /* its client has not asked for the wait, and knows no error of ours */
 } CallWait;
 
 static void on_state(StateWait *wait, WaitEnd end) {
@@ -144,6 +146,8 @@ static void on_state(StateWait *wait, WaitEnd end) {
 
     if (end == WAIT_READY)
         answer_late(call, wait->stream);
+    else if (end == WAIT_TIMED_OUT && waiting->is_plain)
+        api_reply_error(call, api_error(JSClusterNotAvailErr));
     else if (end == WAIT_TIMED_OUT)
         api_reply_error(call, api_error_with_u64(api_arena(call), HWSequenceNotReachedF,
                                                  wait->stream->state.last_seq));
@@ -152,15 +156,18 @@ static void on_state(StateWait *wait, WaitEnd end) {
     mem_free(waiting);
 }
 
-/* True: took call, which waits or was refused. */
+/* A leader that is cut off does not know at once that another one has stored newer messages. So a
+ * majority confirms every get of a replicated stream. True: took call, which waits or was refused.
+ */
 static bool wait_for_state(ApiCall *call, Stream *stream, const GetOptions *options) {
-    const StateWanted wanted = {.seq = options->min_seq,
-                                .is_settling = options->is_linearizable,
-                                .is_linearizable = options->is_linearizable};
+    const StateWanted wanted = {
+        .seq = options->min_seq, .is_settling = options->is_linearizable, .is_linearizable = true};
     if (stream_has_state(stream, wanted))
         return false;
     CallWait *waiting = mem_alloc(sizeof *waiting);
-    *waiting = (CallWait){.wait = {.wanted = wanted, .done = on_state}, .call = call};
+    *waiting = (CallWait){.wait = {.wanted = wanted, .done = on_state},
+                          .call = call,
+                          .is_plain = !get_options_must_wait(options)};
     if (stream_wait_for_state(stream, &waiting->wait, options->wait_ns)) {
         mem_free(waiting);
         api_reply_error(call, api_error(HWTooManyWaitingErr));
@@ -170,7 +177,7 @@ static bool wait_for_state(ApiCall *call, Stream *stream, const GetOptions *opti
 
 void api_on_stream_msg_get(ApiCall *call) {
     MsgQuery request = {0};
-    GetOptions options = {0};
+    GetOptions options = {.wait_ns = GET_WAIT_DEFAULT_MS * (int64_t)NS_PER_MS};
     Slice bad;
 
     if (!api_read_body(call, &MSG_QUERY_SCHEMA, JSON_STRICT, &request))
@@ -182,6 +189,6 @@ void api_on_stream_msg_get(ApiCall *call) {
         api_reply_error(call, api_error(JSStreamNotFoundErr));
     else if (call->headers.len && get_options_parse(call->headers, &options, &bad))
         api_reply_error(call, api_error_with(api_arena(call), HWBadHeaderF, bad));
-    else if (!get_options_must_wait(&options) || !wait_for_state(call, stream, &options))
+    else if (!wait_for_state(call, stream, &options))
         answer(call, stream, &request, &options);
 }
