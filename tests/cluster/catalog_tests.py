@@ -1,5 +1,6 @@
 """What the catalog sees to in a whole cluster: new streams, restores, accounts and their limits."""
 
+import contextlib
 import json
 
 from replicas import configure, create_filled, error_of, lead_from, messages_of, until_on
@@ -102,3 +103,44 @@ def streams_are_placed_by_the_tags_of_a_reload(context):
         member.reload(more=member.more.replace("on:n2", "disk:fast"))
         config = {"name": "S", "placement": {"tags": ["disk:fast"]}}
         assert ask(cluster["n1"].wire(), "STREAM.CREATE.S", config)["cluster"]["leader"] == "n2"
+
+
+@contextlib.contextmanager
+def five_of_which_n1_has_a_stream(context):
+    """None of them runs."""
+    cluster = Cluster(context.binary, 5, jetstream=True)
+    with contextlib.closing(cluster):
+        with cluster["n1"].start().wire() as wire:
+            create_filled(wire, "S", 1)
+        cluster["n1"].stop()
+        for member in cluster:
+            member.routes = [other.route for other in cluster]
+        yield cluster
+
+
+@test(only_ours=True)
+def empty_servers_wait_for_one_with_streams_that_they_have_heard(context):
+    with five_of_which_n1_has_a_stream(context) as cluster:
+        cluster["n1"].start(), cluster["n2"].start()
+        cluster["n2"].until_logged("JetStream waits for a server that has streams")
+        cluster["n1"].kill()
+        cluster["n3"].start(), cluster["n4"].start()
+        with cluster["n2"].wire() as wire:
+            for _ in range(2):  # each waits for a leader: together longer than servers wait for each other
+                assert error_of(wire, "STREAM.NAMES") == 10008
+            cluster["n1"].start()
+            assert len(messages_of(wire, "S")) == 10
+
+
+@test(only_ours=True)
+def servers_of_two_foundings_say_what_to_do(context):
+    with five_of_which_n1_has_a_stream(context) as cluster:
+        n1, n2, n3, n4, _ = cluster
+        for first, second in ((n1, n2), (n3, n4)):
+            first.routes = second.routes = [first.route, second.route]
+            first.start(), second.start()
+        for member in (n1, n3):
+            until(lambda member=member: "leader" in member.get("/jsz").get("meta_cluster", {}))
+        n1.reload(routes=[n2.route, n3.route])
+        for member in (n1, n3):
+            member.until_logged("JetStream of another server was founded apart from this one")

@@ -47,8 +47,8 @@ typedef struct __attribute__((packed)) InviteHead {
 typedef struct Neighbour {
     FoundingServer facts; /* its name is owned */
     uint64_t heard_ns;
-    bool has_begun;  /* it has a replica of its cluster's meta group */
-    bool is_refused; /* the log has said so */
+    bool has_begun;                          /* it has a replica of its cluster's meta group */
+    bool is_refused, is_awaited, is_foreign; /* the log has said so */
 } Neighbour;
 
 struct CatalogCluster {
@@ -217,6 +217,19 @@ static void admit(Catalog *catalog, Neighbour *neighbour, uint8_t level) {
     }
 }
 
+/* A founder with streams begins alone. If the others never heard of it, they begin too. */
+static void check_foreign(const Catalog *catalog, Neighbour *other) {
+    bool is_foreign = catalog->group.replica && other->has_begun &&
+                      other->facts.cluster != members_cluster(catalog->members);
+
+    if (is_foreign && !other->is_foreign)
+        LOG_ERR("JetStream of another server was founded apart from this one", "name=%.*s %s",
+                SLICE_ARG(other->facts.name),
+                "keep one side; back up the streams of the other, start its servers with empty "
+                "store directories, then restore them");
+    other->is_foreign = is_foreign;
+}
+
 static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
     Catalog *catalog = cluster->catalog;
     Arena *arena = catalog->js->home->turn;
@@ -252,6 +265,7 @@ static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
     judge_promise(cluster);
     if (!catalog->members)
         return;
+    check_foreign(catalog, neighbour);
     report.tags = tags;
     report.tag_count = head.tag_count;
     report.index_last = head.index_last;
@@ -341,6 +355,22 @@ static void say(CatalogCluster *cluster, FoundingStep step) {
                 "start these with empty store directories");
 }
 
+/* A server with streams can only begin a cluster, not join one. So empty servers wait for it,
+ * however long it is silent. */
+static bool awaits_streams(CatalogCluster *cluster) {
+    for (size_t i = 0; i < cluster->count; i++) {
+        Neighbour *other = &cluster->all[i];
+        if (!other->facts.has_streams)
+            continue;
+        if (!other->is_awaited)
+            LOG_INFO("JetStream waits for a server that has streams", "name=%.*s %s",
+                     SLICE_ARG(other->facts.name), "if it is gone for good, restart this server");
+        other->is_awaited = true;
+        return true;
+    }
+    return false;
+}
+
 static void consider_founding(CatalogCluster *cluster) {
     FoundingServer others[NEIGHBOURS_MAX], own = own_facts(cluster);
     size_t count = 0, chosen[NEIGHBOURS_MAX + 1], chosen_count = 0;
@@ -356,6 +386,8 @@ static void consider_founding(CatalogCluster *cluster) {
         founding_decide(&own, others, count, now_ns - cluster->alone_since_ns > FOUNDING_WAIT_NS,
                         chosen, &chosen_count);
     say(cluster, step);
+    if (!own.has_streams && awaits_streams(cluster))
+        return;
     if (step == FOUNDING_FOUND)
         found(cluster, others, chosen, chosen_count, count);
 }
