@@ -105,6 +105,17 @@ def streams_are_placed_by_the_tags_of_a_reload(context):
         assert ask(cluster["n1"].wire(), "STREAM.CREATE.S", config)["cluster"]["leader"] == "n2"
 
 
+@test(only_ours=True)
+def a_deleted_stream_is_gone_through_every_server_at_once(context):
+    with healthy_cluster(context.binary) as cluster:
+        meta, holder, _ = sorted(cluster, key=lambda m: m.get("/jsz")["meta_cluster"]["leader"] != m.name)
+        with meta.wire() as here, holder.wire() as there:
+            for i in range(60):
+                configure(here, "CREATE", f"S{i}", 1, [f"on:{holder.name}"])
+                ask(here, f"STREAM.DELETE.S{i}")
+                assert there.api(f"STREAM.INFO.S{i}").get("error", {}).get("err_code") == 10059, i
+
+
 @contextlib.contextmanager
 def five_of_which_n1_has_a_stream(context):
     """None of them runs."""

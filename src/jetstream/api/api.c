@@ -11,8 +11,8 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
 #include "jetstream/call/advisory.h"
+#include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/call_route.h"
-#include "jetstream/catalog/create_barrier.h"
 #include "proto/subject.h"
 
 /* Sub.cookie: which of the four prefixes. */
@@ -395,6 +395,6 @@ void api_on_far_request(JetStream *js, Account *account, const FarRequest *reque
         consumer_route_flow(port, &message);
     else if (slice_starts_with(request->subject, API_PREFIX))
         on_api(port, &message, request);
-    else if (slice_equal(request->subject, CREATE_BARRIER_SUBJECT))
-        create_barrier_on_request(js, request);
+    else if (slice_equal(request->subject, BARRIER_SUBJECT))
+        barrier_on_request(js, account, request);
 }

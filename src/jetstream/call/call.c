@@ -76,12 +76,16 @@ void api_reply_error_with(ApiCall *call, ApiError error, Slice fields) {
     send_and_free(call, (Slice){0}, &out, true);
 }
 
+void api_begin_success(ApiCall *call, Buf *out) {
+    api_begin(call, out);
+    buf_append(out, call->endpoint->flags & API_INITIATED ? LIT(",\"initiated\":true")
+                                                          : LIT(",\"success\":true"));
+}
+
 void api_reply_success(ApiCall *call) {
     Buf out;
 
-    api_begin(call, &out);
-    buf_append(&out, call->endpoint->flags & API_INITIATED ? LIT(",\"initiated\":true")
-                                                           : LIT(",\"success\":true"));
+    api_begin_success(call, &out);
     api_finish(call, &out);
 }
 

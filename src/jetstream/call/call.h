@@ -95,6 +95,7 @@ void api_pass_on(ApiCall *call, const FarServer *to);
 /* Begins a JSON reply in a buffer of the turn: {"type":"io.nats.jetstream.api.v1.<suffix of the
  * endpoint>" */
 void api_begin(ApiCall *call, Buf *out);
+void api_begin_success(ApiCall *call, Buf *out);
 /* api_begin with another type. */
 void api_begin_as(ApiCall *call, Slice type, Buf *out);
 /* Closes the object, sends it, counts, audits; frees call and out. */

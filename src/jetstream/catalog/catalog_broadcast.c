@@ -5,9 +5,9 @@
 #include "base/mem.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/call/advisory.h"
+#include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/create_barrier.h"
 #include "jetstream/consumer/consumer_limits.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/stream_group.h"
@@ -154,7 +154,11 @@ void catalog_tell_added(Catalog *catalog, const Asset *asset, ApiCall *call) {
 }
 
 void catalog_tell_removed(Catalog *catalog, const Asset *asset, ApiCall *call) {
-    tell_all(catalog, BROADCAST_REMOVED, asset, call);
+    bool has_barrier = call && jetstream_is_clustered(catalog->js);
+
+    tell_all(catalog, BROADCAST_REMOVED, asset, has_barrier ? NULL : call);
+    if (has_barrier)
+        barrier_finish_delete(call, catalog->group.index_applied);
 }
 
 void catalog_tell_led(Catalog *catalog, const Asset *asset) {
@@ -234,7 +238,7 @@ static void answer_info(ApiCall *call, Stream *stream, bool is_create) {
     stream_info_write(&out, stream, &options);
     if (is_create)
         buf_append_lit(&out, ",\"did_create\":true");
-    create_barrier_finish(call, &out);
+    barrier_finish_create(call, &out);
 }
 
 static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {

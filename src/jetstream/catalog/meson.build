@@ -3,6 +3,7 @@
 jetstream_sources += files(
   'alternates.c',
   'asset_facts.c',
+  'barrier.c',
   'call_route.c',
   'catalog.c',
   'catalog_accounts.c',
@@ -18,7 +19,6 @@ jetstream_sources += files(
   'catalog_take.c',
   'census.c',
   'cluster_usage.c',
-  'create_barrier.c',
   'far_ask.c',
   'founding.c',
   'leader_advisory.c',

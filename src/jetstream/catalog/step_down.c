@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/group_view.h"
+#include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/stream_group.h"
@@ -20,6 +21,7 @@ typedef struct StepDown {
     uint32_t group;
     uint64_t from, to, until_ns;
     bool has_paused;
+    bool is_withdrawing; /* other servers may not know yet that it takes no more publishes */
 } StepDown;
 
 /* NULL: it is gone. */
@@ -30,8 +32,8 @@ static JournalGroup *find_group(const StepDown *down) {
     return stream && journal_replica(&stream->group) == down->from ? &stream->group : NULL;
 }
 
-/* While a stream hands over its lead, publishers get "no responders" from their own server. The
- * stream itself could not say that: a newer leader may have got the same publish. */
+/* While a stream hands over its lead, the servers of publishers hold their publishes. The stream
+ * itself could not pass them on: a newer leader may have got the same publish. */
 static void take_publishes(JournalGroup *group, bool takes) {
     if (group->id == 0)
         return;
@@ -62,7 +64,7 @@ static void on_timer(Timer *timer) {
 
     if (is_open && home->now_ns < down->until_ns) {
         timer_set(home, timer, home->now_ns + LOOK_NS);
-        if (!down->has_paused && !journal_is_paused(group))
+        if (!down->has_paused && !down->is_withdrawing && !journal_is_paused(group))
             pause_group(down, group);
         return;
     }
@@ -96,6 +98,24 @@ static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t prefer
     return best ? best->replica : 0;
 }
 
+/* What the other servers sent before they knew is still on its way until the next look. */
+static void on_withdrawn(JetStream *js, uint32_t group) {
+    StepDown *down = map64_get(&js->step_downs, group);
+
+    if (!down || !down->is_withdrawing)
+        return;
+    down->is_withdrawing = false;
+    timer_set(js->home, &down->timer, js->home->now_ns + LOOK_NS);
+}
+
+/* The stream goes on storing the publishes that other servers have sent already. */
+static void withdraw(StepDown *down, Stream *stream) {
+    stream_withdraw(stream);
+    down->is_withdrawing = jetstream_is_clustered(down->js);
+    if (down->is_withdrawing)
+        barrier_pass(down->js, stream->account, down->group, on_withdrawn);
+}
+
 Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
     uint64_t to = choose(js, group, preferred);
 
@@ -114,8 +134,8 @@ Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
     timer_set(js->home, &down->timer, js->home->now_ns + LOOK_NS);
     if (group->id == 0)
         pause_group(down, group);
-    else /* until the first look it stores the publishes that other servers have sent already */
-        stream_withdraw(CONTAINER_OF(group, Stream, group));
+    else
+        withdraw(down, CONTAINER_OF(group, Stream, group));
     return OK;
 }
 

@@ -1,0 +1,143 @@
+#include "jetstream/catalog/barrier.h"
+
+#include "base/mem.h"
+#include "base/vec.h"
+#include "jetstream/catalog/call_route.h"
+#include "jetstream/catalog/far_ask.h"
+
+/* A server that stands still delays the answer by so much. */
+#define BARRIER_WAIT_NS ((uint64_t)500 * NS_PER_MS)
+
+typedef struct Barrier {
+    Mail mail; /* to the catalog's worker */
+    FarAsk ask;
+    size_t account;
+    ApiCall *call; /* NULL: then is called on home */
+    Buf answer;
+    uint64_t catalog_index; /* of a delete; else 0 */
+    Worker *home;
+    uint32_t group;
+    void (*then)(JetStream *js, uint32_t group);
+} Barrier;
+
+typedef struct RequestMail {
+    Mail mail; /* to the account's home */
+    size_t account;
+    uint64_t ask, catalog_index;
+    VEC(const FarServer *) servers;
+} RequestMail;
+
+static void send_requests(Worker *here, Mail *mail) {
+    RequestMail *all = CONTAINER_OF(mail, RequestMail, mail);
+    const FarRequest request = {.subject = BARRIER_SUBJECT,
+                                .reply = here->jetstream->options->server_name,
+                                .payload = slice_from(&all->ask, sizeof all->ask),
+                                .catalog_index = all->catalog_index};
+
+    for (size_t i = 0; i < all->servers.len; i++)
+        (void)far_request_send(here->jetstream, bus_account(here->bus, all->account),
+                               all->servers.at[i], &request);
+    vec_done(&all->servers);
+    mem_free(all);
+}
+
+static void on_passed(Worker *here, Mail *mail) {
+    Barrier *barrier = CONTAINER_OF(mail, Barrier, mail);
+
+    barrier->then(here->jetstream, barrier->group);
+    mem_free(barrier);
+}
+
+static void on_end(FarAsk *ask) {
+    Barrier *barrier = CONTAINER_OF(ask, Barrier, ask);
+    JetStream *js = ask->catalog->js;
+
+    if (!barrier->call && js->api) { /* without an API the server stops */
+        barrier->mail.arrive = on_passed;
+        worker_post(js->home, barrier->home, &barrier->mail);
+        return;
+    }
+    if (barrier->call)
+        api_finish(barrier->call, &barrier->answer);
+    mem_free(barrier);
+}
+
+static void begin(Worker *here, Mail *mail) {
+    Barrier *barrier = CONTAINER_OF(mail, Barrier, mail);
+    Catalog *catalog = here->jetstream->catalog;
+    RequestMail *requests = mem_zalloc(sizeof *requests);
+    const Member *member;
+
+    if (barrier->call)
+        api_attach(barrier->call, here);
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        if (member->server->number != members_own_number(catalog->members) &&
+            member->status.level >= 2 && far_server_is_online(member->server, here->now_ns))
+            vec_push(&requests->servers, member->server);
+    Worker *home = account_home(bus_account(here->bus, barrier->account));
+    requests->mail.arrive = send_requests;
+    requests->account = barrier->account;
+    requests->catalog_index = barrier->catalog_index;
+    barrier->ask.end = on_end;
+    requests->ask = far_ask_await(&barrier->ask, catalog, requests->servers.len, BARRIER_WAIT_NS);
+    worker_post(here, home, &requests->mail);
+}
+
+static void start(Worker *here, const Account *account, Barrier draft) {
+    Barrier *barrier = mem_alloc(sizeof *barrier);
+
+    *barrier = draft;
+    barrier->mail.arrive = begin;
+    barrier->account = account_index(account);
+    worker_fence(here); /* the account's home hears of the subscriptions first */
+    worker_post(here, here->all[0], &barrier->mail);
+}
+
+static void finish(ApiCall *call, Buf *answer, uint64_t catalog_index) {
+    api_detach(call);
+    start(call->home, call->account,
+          (Barrier){.call = call, .answer = *answer, .catalog_index = catalog_index});
+}
+
+void barrier_pass(JetStream *js, Account *account, uint32_t group,
+                  void (*then)(JetStream *js, uint32_t group)) {
+    start(js->home, account, (Barrier){.home = js->home, .group = group, .then = then});
+}
+
+void barrier_finish_create(ApiCall *call, Buf *answer) {
+    if (jetstream_is_clustered(call->js))
+        finish(call, answer, 0);
+    else
+        api_finish(call, answer);
+}
+
+void barrier_finish_delete(ApiCall *call, uint64_t catalog_index) {
+    Buf answer;
+
+    api_begin_success(call, &answer);
+    finish(call, &answer, catalog_index);
+}
+
+static void confirm(JetStream *js, Slice server, Slice ask) {
+    worker_fence(js->home); /* all workers hear of the change before the answer goes */
+    js->far_ops->tell(js->far_ops->cookie, server, CATALOG_ANSWER, ask);
+}
+
+static void confirm_applied(ApiCall *call) {
+    confirm(call->js, call->reply, call->body);
+    api_drop(call);
+}
+
+void barrier_on_request(JetStream *js, Account *account, const FarRequest *request) {
+    static const ApiEndpoint applied = {.place = API_CATALOG, .run = confirm_applied};
+
+    if (request->catalog_index == 0 || js->api->calls >= API_CALLS_MAX / 2) {
+        confirm(js, request->reply, request->payload);
+        return;
+    }
+    ApiCall *call = api_call_make(js->api, account, &applied, request->subject, (Slice){0},
+                                  request->reply, request->payload);
+    call->catalog_index = request->catalog_index;
+    call->stage = API_IN_QUESTION; /* it stays on this server */
+    api_move(call, js->home->all[0]);
+}
