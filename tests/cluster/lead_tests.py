@@ -151,6 +151,46 @@ def led_stream_and_follower(cluster):
 
 
 @test(only_ours=True)
+def a_server_without_a_quorum_refuses_publishes_and_pulls(context):
+    with healthy_cluster(context.binary) as cluster:
+        _, follower = led_stream_and_follower(cluster)
+        for member in cluster:
+            if member is not follower:
+                member.kill()
+        cluster.until_whole()
+        with follower.wire() as wire:
+            for subject in ("nobody", "S", "S", "$JS.API.CONSUMER.MSG.NEXT.S.C"):
+                assert wire.request(subject, "1").headers.startswith("NATS/1.0 503"), subject
+
+
+@test(only_ours=True)
+def a_pull_with_heartbeats_ends_when_its_leader_has_died(context):
+    with healthy_cluster(context.binary) as cluster:
+        leader, follower = led_stream_and_follower(cluster)
+        with follower.wire() as wire:
+            inbox, hour_ns = wire.new_inbox(), 3600 * 10**9
+            wire.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", json.dumps({"expires": 2 * hour_ns, "idle_heartbeat": hour_ns}), inbox)
+            ask(wire, "CONSUMER.INFO.S.C", wanted=lambda info: info.get("num_waiting") == 1)
+            leader.kill()
+            assert wire.take(lambda op: getattr(op, "subject", "") == inbox).headers.startswith("NATS/1.0 409 Leadership Change")
+
+
+@test(only_ours=True)
+def a_pull_that_follows_a_step_down_reaches_the_next_leader(context):
+    pull = "$JS.API.CONSUMER.MSG.NEXT.S.C"
+    with healthy_cluster(context.binary) as cluster:
+        with led_stream_and_follower(cluster)[1].wire() as wire:
+            ask(wire, "STREAM.INFO.S")
+            for _ in range(3):
+                inbox = wire.new_inbox()
+                wire.pub(pull, "1", inbox)
+                ask(wire, "CONSUMER.INFO.S.C", wanted=lambda info: info.get("num_waiting") == 1)
+                wire.pub("$JS.API.STREAM.LEADER.STEPDOWN.S", "", wire.new_inbox())
+                assert "409" in wire.take(lambda op, inbox=inbox: getattr(op, "subject", "") == inbox).headers
+                assert wire.request(pull, '{"no_wait":true}').headers.startswith("NATS/1.0 404")
+
+
+@test(only_ours=True)
 def a_leader_that_hears_no_majority_gives_no_message(context):
     with healthy_cluster(context.binary) as cluster:
         leader, _ = led_stream_and_follower(cluster)

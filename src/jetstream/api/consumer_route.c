@@ -3,7 +3,13 @@
 #include <string.h>
 
 #include "jetstream/api/forward.h"
+#include "jetstream/api/shared_request.h"
+#include "jetstream/call/far_pulls.h"
+#include "jetstream/catalog/call_route.h"
 #include "jetstream/consumer/consumer_set.h"
+
+/* So long a pull or an acknowledgement waits for the next leader of its stream. */
+#define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
 
 static const Slice pull_verb = LIT("CONSUMER.MSG.NEXT.");
 
@@ -16,8 +22,47 @@ static void send_unknown(ApiPort *port, const Message *message) {
         api_send_no_responders(port->api, port->account, message);
 }
 
-/* The consumer when it lives here; else NULL, and the message was forwarded to its home or refused.
- */
+static void on_led(ApiCall *call) {
+    ApiPort *port = CONTAINER_OF(call->js->api, ApiPorts, api)->at[account_index(call->account)];
+    Message message = {.subject = call->subject,
+                       .reply = call->reply,
+                       .headers = call->headers,
+                       .payload = call->body};
+
+    if (slice_starts_with(call->subject, API_ACK_PREFIX))
+        consumer_route_ack(port, &message);
+    else
+        consumer_route_pull(port, &message);
+    api_drop(call);
+}
+
+/* No consumer has seen the request, so it may go to the next leader as an API request would.
+ * stream: a part of its subject. False: it does not wait. */
+static bool await_leader(ApiPort *port, Slice stream, const Message *message) {
+    static const ApiEndpoint led = {.place = API_STREAM, .flags = API_NO_JSON, .run = on_led};
+    bool may_wait = message->reply.len && !is_from_hub(message) &&
+                    !slice_starts_with(message->subject, API_FLOW_PREFIX) &&
+                    port->api->calls < API_CALLS_MAX / 2;
+    ApiCall *call = may_wait ? api_call_new(port, message) : NULL;
+
+    if (!call)
+        return false;
+    call->endpoint = &led;
+    call->stream = slice_from(call->subject.ptr + (stream.ptr - message->subject.ptr), stream.len);
+    call->held_until_ns = port->port.home->now_ns + LEADER_WAIT_NS;
+    api_run(call);
+    return true;
+}
+
+static void send_far(ApiPort *port, StreamRef *ref, Slice stream, const Message *message) {
+    if (!forward_far(port, ref->far, message))
+        (void)await_leader(port, stream, message); /* else the client asks again */
+    else if (slice_starts_with(message->subject, API_PREFIX))
+        far_pulls_note(ref, message);
+}
+
+/* The consumer when it lives here; else NULL, and the message was forwarded to its home, held or
+ * refused. */
 static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, const Message *message,
                                void (*route)(ApiPort *port, const Message *message)) {
     StreamRef *ref = jetstream_find(port->api->js, port->account, stream);
@@ -27,12 +72,14 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
         return NULL;
     }
     if (ref && ref->far) {
-        forward_far(port, ref->far, message);
+        send_far(port, ref, stream, message);
         return NULL;
     }
     bool is_served = ref && ref->stream && ref->stream->is_started;
     Consumer *found = is_served ? consumer_set_find(ref->stream->serving, consumer) : NULL;
-    if (!found)
+    bool is_unled =
+        ref && !is_served && (ref->is_unled || (ref->stream && ref->stream->group.replica));
+    if (!found && !(is_unled && await_leader(port, stream, message)))
         send_unknown(port, message);
     return found;
 }

@@ -173,7 +173,7 @@ static void pass_on(ApiPort *port, const Message *message) {
     if (ref && ref->home != port->port.home)
         forward_to(port, ref->home, message, ref->far ? pass_on : direct_get_on_message);
     else if (ref && ref->far)
-        forward_far(port, ref->far, message);
+        (void)forward_far(port, ref->far, message); /* else the client asks again */
     else if (!mirror_direct_pass(port->account, name, message))
         api_send_no_responders(port->api, port->account, message);
 }

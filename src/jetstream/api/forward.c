@@ -75,7 +75,7 @@ void forward_to(ApiPort *port, Worker *to, const Message *message,
     worker_post(port->port.home, to, &forward->mail);
 }
 
-void forward_far(ApiPort *port, const FarServer *to, const Message *message) {
+bool forward_far(ApiPort *port, const FarServer *to, const Message *message) {
     FarRequest request = {
         .subject = message->subject,
         .reply = message->reply,
@@ -83,7 +83,6 @@ void forward_far(ApiPort *port, const FarServer *to, const Message *message) {
         .payload = message->payload,
         .hops = 1,
     };
-    if (stand_in(message) != &peer_port && stand_in(message) != &hub_port) /* it tells all */
-        (void)far_request_send(port->api->js, port->account, to,
-                               &request); /* who asked repeats it */
+    return stand_in(message) != &peer_port && stand_in(message) != &hub_port /* it tells all */ &&
+           far_request_send(port->api->js, port->account, to, &request);
 }

@@ -8,7 +8,7 @@ void forward_to(ApiPort *port, Worker *to, const Message *message,
                 void (*arrived)(ApiPort *port, const Message *message));
 
 /* To the server that leads the stream, from the account's home. What a server of the cluster sent
- * goes no further: who asked asks again. */
-void forward_far(ApiPort *port, const FarServer *to, const Message *message);
+ * goes no further. False: it was not sent. */
+bool forward_far(ApiPort *port, const FarServer *to, const Message *message);
 /* Stands for a server of the cluster that sent a message. */
 Port *forward_peer(void);

@@ -66,6 +66,12 @@ void api_reply_error(ApiCall *call, ApiError error) {
 void api_reply_error_with(ApiCall *call, ApiError error, Slice fields) {
     Buf out;
 
+    if (call->endpoint->flags & API_NO_JSON) {
+        api_send_no_responders(call->js->api, call->account,
+                               &(Message){.subject = call->subject, .reply = call->reply});
+        free_call(call);
+        return;
+    }
     api_begin(call, &out);
     buf_printf(&out, ",\"error\":{\"code\":%u,\"err_code\":%u,\"description\":", error.http,
                error.code);

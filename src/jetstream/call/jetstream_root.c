@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "jetstream/call/far_pulls.h"
 
 enum { KEY_PREFIX_BYTES = sizeof(uint32_t), KEY_BYTES_MAX = KEY_PREFIX_BYTES + LIMIT_NAME_BYTES };
 
@@ -44,9 +45,13 @@ void jetstream_add_ref(JetStream *js, Account *account, Slice name, uint32_t gro
 
 void jetstream_lead_ref(JetStream *js, StreamRef *ref, const FarServer *far, bool is_led) {
     ASSERT_HOME(js);
+    const FarServer *before = ref->far;
+
     ref->far = far;
     ref->home = far ? account_home(ref->account) : jetstream_home_of(js->home, ref->group);
     ref->is_unled = !is_led;
+    if (before && before != far)
+        far_pulls_end(js, ref, before);
 }
 
 void jetstream_remove_ref(JetStream *js, Account *account, Slice name) {
@@ -56,5 +61,7 @@ void jetstream_remove_ref(JetStream *js, Account *account, Slice name) {
     StreamRef *ref = map_remove(&js->directory, make_key(account, name, key));
     if (ref && js->on_ref)
         js->on_ref(js, ref, false);
+    if (ref)
+        far_pulls_forget(ref);
     mem_free(ref);
 }

@@ -39,6 +39,7 @@ typedef struct StreamRef { /* directory entry; owned by the directory of its wor
     Stream *stream;       /* on home only; NULL elsewhere */
     const FarServer *far; /* it is led there, and home is the account's; NULL: on this server */
     bool is_unled;        /* a stream with several replicas, and nobody is known to lead it */
+    Map64 *far_pulls;     /* far_pulls.h; NULL: none */
     uint16_t name_len;
     char key[]; /* account index (u32) and name: the directory's key */
 } StreamRef;

@@ -5,6 +5,7 @@ jetstream_sources += files(
   'advisory.c',
   'api_error.c',
   'call.c',
+  'far_pulls.c',
   'far_request.c',
   'group_view.c',
   'jetstream_root.c',
