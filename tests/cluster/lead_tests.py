@@ -151,6 +151,25 @@ def led_stream_and_follower(cluster):
 
 
 @test(only_ours=True)
+def publishes_between_two_leaders_wait_and_keep_their_order(context):
+    with healthy_cluster(context.binary) as cluster:
+        create_filled(cluster["n1"].wire(), "S", 3)
+        for _ in range(5):
+            leader = ask(cluster["n1"].wire(), "STREAM.INFO.S")["cluster"]["leader"]
+            with cluster[leader].wire() as wire:
+                answers, began = [], time.monotonic()
+                elected = wire.sub("$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.S")
+                ask(wire, "STREAM.LEADER.STEPDOWN.S")
+                while not any(getattr(op, "sid", None) == elected for op in wire.pending):
+                    inboxes = [wire.new_inbox() for _ in range(20)]
+                    wire.send("".join(f"PUB S {inbox} 1\r\nx\r\n" for inbox in inboxes))
+                    answers += [wire.take(lambda op, inbox=inbox: getattr(op, "subject", "") == inbox) for inbox in inboxes]
+            seqs = [json.loads(answer.data)["seq"] for answer in answers if answer.data]
+            assert seqs == sorted(set(seqs)), seqs
+            assert len(seqs) == len(answers) or time.monotonic() > began + 1, "refused before it had waited"
+
+
+@test(only_ours=True)
 def a_server_without_a_quorum_refuses_publishes_and_pulls(context):
     with healthy_cluster(context.binary) as cluster:
         _, follower = led_stream_and_follower(cluster)

@@ -233,6 +233,7 @@ static void end(Client *client, CloseReason reason) {
     hash_check_drop(client->check);
     client->check = NULL;
     client_forget_held(client);
+    client_forget_leader_wait(client);
     callout_call_free(client->callout);
     client->callout = NULL;
     client->closed = closed_client_new(client, reason);
@@ -298,6 +299,7 @@ void client_discard(Client *client) {
     sub_table_done(&client->subs); /* the bus frees what is left in it */
     responses_free(client->responses);
     client_forget_held(client);
+    client_forget_leader_wait(client);
     callout_call_discard(client->callout);
     auth_release(client->user);
     client->user = NULL;

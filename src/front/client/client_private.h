@@ -43,6 +43,7 @@ typedef struct ClientStay ClientStay;
 typedef struct ClientMove ClientMove;
 typedef struct ClientLeave ClientLeave;
 typedef struct CalloutCall CalloutCall;
+typedef struct LeaderWait LeaderWait;
 
 struct Client {
     Conn conn; /* first: see io/conn.h */
@@ -52,21 +53,22 @@ struct Client {
     size_t searched; /* of an incomplete line, see NatsParser */
     uint64_t payload_max;
     SubTable subs;
-    uint32_t subs_max;      /* UINT32_MAX = none */
-    const AuthUser *user;   /* NULL until authenticated */
-    Account *account;       /* NULL until authenticated */
-    Responses *responses;   /* NULL without allow_responses */
-    HashCheck *check;       /* of its password, while it waits for that */
-    HeldConnect *held;      /* its CONNECT, while that waits for others; NULL = it does not */
-    ClientStay *stay;       /* when it has to end; NULL = never */
-    CalloutCall *callout;   /* NULL: nobody else is asked who it is */
-    ClientCookies *cookies; /* NULL = none */
-    char *proxy;            /* key of the trusted proxy that it came through; NULL = none */
-    ClientDialect *dialect; /* NULL: it speaks NATS */
-    ClientMove *move;       /* NULL: it stays on this worker */
-    ClientLeave *leave;     /* NULL, or: it is closed, and some of its subscriptions are left */
-    ClosedClient *closed;   /* what will be remembered, once it is closing */
-    char *texts;            /* ip, name, lang, version, claimed user */
+    uint32_t subs_max;       /* UINT32_MAX = none */
+    const AuthUser *user;    /* NULL until authenticated */
+    Account *account;        /* NULL until authenticated */
+    Responses *responses;    /* NULL without allow_responses */
+    HashCheck *check;        /* of its password, while it waits for that */
+    HeldConnect *held;       /* its CONNECT, while that waits for others; NULL = it does not */
+    ClientStay *stay;        /* when it has to end; NULL = never */
+    CalloutCall *callout;    /* NULL: nobody else is asked who it is */
+    ClientCookies *cookies;  /* NULL = none */
+    char *proxy;             /* key of the trusted proxy that it came through; NULL = none */
+    ClientDialect *dialect;  /* NULL: it speaks NATS */
+    ClientMove *move;        /* NULL: it stays on this worker */
+    ClientLeave *leave;      /* NULL, or: it is closed, and some of its subscriptions are left */
+    LeaderWait *leader_wait; /* NULL until a request in a cluster found nobody */
+    ClosedClient *closed;    /* what will be remembered, once it is closing */
+    char *texts;             /* ip, name, lang, version, claimed user */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     uint64_t start_ns, last_ns; /* monotonic */
     uint64_t rtt_start_ns, rtt_ns;
@@ -279,6 +281,12 @@ void client_go_on(Client *client); /* a stall ends */
 void client_on_stream_drained(DrainWait *wait);
 void client_resume_stalled(Clients *clients);
 void client_on_stall_timer(Timer *timer);
+
+/* client_leader_wait.c */
+/* Nobody got the message, which has a reply subject. The client gets "no responders" if it wants
+ * that, unless the message is for a stream whose next leader comes in time. May pause reading. */
+void client_on_unanswered(Client *client, const Message *message);
+void client_forget_leader_wait(Client *client);
 
 /* client_user_info.c */
 void client_answer_user_info(Client *client, Slice reply);

@@ -59,8 +59,8 @@ void client_publish(Client *client, const NatsOp *op) {
         return;
     }
     if (receivers == 0) {
-        if (client->wants_no_responders && op->reply.len)
-            client_send_no_responders(client, to, op->reply);
+        if (op->reply.len)
+            client_on_unanswered(client, &message);
         return;
     }
     client_stall_if_congested(client, to, op->payload.len);

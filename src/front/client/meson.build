@@ -7,6 +7,7 @@ client_sources = files(
   'client_deliver.c',
   'client_held.c',
   'client_info.c',
+  'client_leader_wait.c',
   'client_leave.c',
   'client_move.c',
   'client_options.c',

@@ -15,6 +15,9 @@ JournalGroup *catalog_group(Catalog *catalog);
  * none. Borrowed. */
 const StreamConfig *catalog_config_of(const Catalog *catalog, Slice account, Slice stream);
 
+/* Whether a stream with several replicas takes that literal subject. */
+bool catalog_replicates(const Catalog *catalog, Slice account, Slice subject);
+
 /* 0: there is no such stream. */
 int64_t catalog_created_ns(const Catalog *catalog, Slice account, Slice stream);
 

@@ -33,6 +33,19 @@ bool catalog_overlaps(const Catalog *catalog, Slice account, const StreamConfig 
     return false;
 }
 
+static bool has_replicated(void *cookie, FilterNode *node) {
+    (void)cookie;
+    for (size_t i = 0; i < node->slots.len; i++)
+        if (assignment_is_replicated(&((const Asset *)node->slots.at[i].owner)->assignment))
+            return true;
+    return false;
+}
+
+bool catalog_replicates(const Catalog *catalog, Slice account, Slice subject) {
+    AccountAssets *assets = map_get(&catalog->accounts, account);
+    return assets && filter_index_visit(&assets->subjects, subject, has_replicated, NULL);
+}
+
 static bool collect(void *cookie, FilterNode *node) {
     Search *search = cookie;
     for (size_t i = 0; i < node->slots.len; i++)

@@ -1,0 +1,164 @@
+/* A publish to a stream that is between two leaders reaches nobody. It is stored nowhere, so the
+ * server may keep it and publish it again when the next leader has subscribed. The client is not
+ * read meanwhile, which keeps its order. Only the catalog knows the subjects of streams, so the
+ * server asks there first. */
+#include "base/hash.h"
+#include "base/mem.h"
+#include "front/client/client_private.h"
+#include "jetstream/catalog/catalog.h"
+#include "proto/subject.h"
+
+#define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
+#define LOOK_NS        ((uint64_t)2 * NS_PER_MS)
+/* After a wait in vain the client gets its refusals at once for so long: the quorum may be lost. */
+#define IMPATIENT_NS ((uint64_t)30 * NS_PER_S)
+/* So long the catalog is not asked again about the last subject that belongs to no stream. */
+#define PLAIN_NS ((uint64_t)1 * NS_PER_S)
+
+struct LeaderWait {
+    Client *client;
+    Timer timer;
+    Message message; /* in bytes */
+    Buf bytes;
+    uint64_t until_ns, impatient_until_ns;
+    uint64_t plain_hash, plain_until_ns;
+};
+
+/* To the catalog's worker and back. */
+typedef struct Question {
+    Mail mail;
+    Clients *clients;
+    uint64_t cid;
+    bool is_replicated;
+    size_t account, subject_len;
+    char subject[];
+} Question;
+
+static void refuse(Client *client, const Message *message) {
+    if (client->wants_no_responders)
+        client_send_no_responders(client, message->subject, message->reply);
+}
+
+static void end(LeaderWait *wait, bool is_taken) {
+    if (!is_taken)
+        refuse(wait->client, &wait->message);
+    buf_done(&wait->bytes);
+    client_go_on(wait->client);
+}
+
+static void look(Timer *timer) {
+    LeaderWait *wait = CONTAINER_OF(timer, LeaderWait, timer);
+    Client *client = wait->client;
+    Worker *home = client->clients->home;
+    Message message = wait->message;
+
+    if (bus_has_interest(client->account, message.subject)) {
+        /* A delivery to the client itself may close it, which frees the wait. */
+        Buf bytes = wait->bytes;
+        wait->bytes = (Buf){0};
+        bool is_taken = bus_publish(client->account, message.subject, &message, &client->port) > 0;
+        if (client_is_open(client))
+            end(wait, is_taken);
+        buf_done(&bytes);
+    } else if (home->now_ns < wait->until_ns) {
+        timer_set(home, timer, home->now_ns + LOOK_NS);
+    } else {
+        wait->impatient_until_ns = home->now_ns + IMPATIENT_NS;
+        end(wait, false);
+    }
+}
+
+static void on_answer(Worker *here, Mail *mail) {
+    Question *question = CONTAINER_OF(mail, Question, mail);
+    Client *client = map64_get(&question->clients->by_cid, question->cid);
+    LeaderWait *wait = client ? client->leader_wait : NULL;
+
+    if (wait && question->is_replicated) {
+        wait->until_ns = here->now_ns + LEADER_WAIT_NS;
+        look(&wait->timer);
+    } else if (wait) {
+        wait->plain_hash = hash_slice(wait->message.subject);
+        wait->plain_until_ns = here->now_ns + PLAIN_NS;
+        end(wait, false);
+    }
+    mem_free(question);
+}
+
+static void on_question(Worker *here, Mail *mail) {
+    Question *question = CONTAINER_OF(mail, Question, mail);
+
+    question->is_replicated =
+        here->jetstream &&
+        catalog_replicates(here->jetstream->catalog,
+                           account_name(bus_account(here->bus, question->account)),
+                           slice_from(question->subject, question->subject_len));
+    mail->arrive = on_answer;
+    worker_post(here, question->clients->home, mail);
+}
+
+static void ask_catalog(Client *client, Slice subject) {
+    Worker *home = client->clients->home;
+    Question *question = mem_alloc(sizeof *question + subject.len);
+
+    *question = (Question){.mail = {.arrive = on_question},
+                           .clients = client->clients,
+                           .cid = client->cid,
+                           .account = account_index(client->account),
+                           .subject_len = subject.len};
+    memcpy(question->subject, subject.ptr, subject.len);
+    worker_post(home, home->all[0], &question->mail);
+}
+
+static bool may_wait(const Client *client, const Message *message) {
+    const Worker *home = client->clients->home;
+    const JetStream *js = home->jetstream;
+    const LeaderWait *wait = client->leader_wait;
+
+    if (!js || !jetstream_is_clustered(js) || js->directory.len == 0 || message->trace ||
+        !client_is_open(client) || !subject_is_literal(message->subject))
+        return false;
+    return !wait || (home->now_ns >= wait->impatient_until_ns &&
+                     (home->now_ns >= wait->plain_until_ns ||
+                      hash_slice(message->subject) != wait->plain_hash));
+}
+
+static void keep(LeaderWait *wait, const Message *message) {
+    Message *kept = &wait->message;
+    const Slice from[] = {message->subject, message->reply, message->headers, message->payload};
+    Slice *const to[] = {&kept->subject, &kept->reply, &kept->headers, &kept->payload};
+
+    *kept = (Message){.from = message->from};
+    for (size_t i = 0; i < 4; i++)
+        buf_append(&wait->bytes, from[i]);
+    Slice rest = buf_slice(&wait->bytes);
+    for (size_t i = 0; i < 4; i++) {
+        *to[i] = slice_first(rest, from[i].len);
+        rest = slice_from_at(rest, from[i].len);
+    }
+}
+
+void client_on_unanswered(Client *client, const Message *message) {
+    if (!may_wait(client, message)) {
+        refuse(client, message);
+        return;
+    }
+    if (!client->leader_wait) {
+        client->leader_wait = mem_zalloc(sizeof *client->leader_wait);
+        client->leader_wait->client = client;
+        timer_init(&client->leader_wait->timer, look);
+    }
+    keep(client->leader_wait, message);
+    conn_pause_reading(&client->conn);
+    ask_catalog(client, message->subject);
+}
+
+void client_forget_leader_wait(Client *client) {
+    LeaderWait *wait = client->leader_wait;
+
+    if (!wait)
+        return;
+    timer_cancel(client->clients->home, &wait->timer);
+    buf_done(&wait->bytes);
+    mem_free(wait);
+    client->leader_wait = NULL;
+}
