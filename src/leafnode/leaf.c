@@ -184,6 +184,14 @@ static void adapt_compression(LeafConn *leaf) {
                                 leaf_compression_level(&leaf->compression, leaf->rtt_ns));
 }
 
+/* nats-server makes one JetStream of two that share their domain and the system account. */
+static bool would_extend_jetstream(const LeafConn *leaf) {
+    const LeafFacts *facts = leaf->leafnodes->facts;
+    return facts->has_jetstream && (leaf->has_jetstream || leaf->domain.len > 0) &&
+           slice_equal(facts->domain, leaf->domain) &&
+           account_index(leaf->account->account) == facts->system_account;
+}
+
 void leaf_begin(LeafConn *leaf) {
     Leafnodes *leafnodes = leaf->leafnodes;
     leaf->phase = LEAF_OPENED;
@@ -194,6 +202,10 @@ void leaf_begin(LeafConn *leaf) {
     if (!slice_equal(leafnodes->facts->domain, leaf->domain))
         LEAF_LOG(leaf, LOG_INFO_LEVEL, "JetStream using domains: local \"%.*s\", remote \"%.*s\"",
                  SLICE_ARG(leafnodes->facts->domain), SLICE_ARG(leaf->domain));
+    if (would_extend_jetstream(leaf))
+        LEAF_LOG(leaf, LOG_WARN,
+                 "JetStream is not extended over leafnodes: each side keeps its own streams. Give "
+                 "them different domains to reach those of the other");
     leaf_tell_all(leaf);
     leaf_start_pings(leaf);
     if (leafnodes->events.on_connect) {

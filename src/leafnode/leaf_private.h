@@ -160,8 +160,9 @@ struct LeafConn {
     int64_t start_ns; /* wall */
     LeafPhase phase;
     bool is_spoke, is_isolated, has_headers;
-    bool has_traces; /* the other side tells itself what becomes of a message */
-    bool is_listed;  /* in account->leafs */
+    bool has_traces;    /* the other side tells itself what becomes of a message */
+    bool has_jetstream; /* the other side; only a solicited connection is told */
+    bool is_listed;     /* in account->leafs */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     uint64_t rtt_start_ns, rtt_ns;
     unsigned pings_out;

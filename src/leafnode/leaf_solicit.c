@@ -132,6 +132,7 @@ static void on_first_info(LeafConn *leaf, const LeafHello *hello) {
     leaf->name = keep(leaf, hello->server_name.len ? hello->server_name : hello->server_id);
     leaf->cluster = keep(leaf, hello->cluster);
     leaf->domain = keep(leaf, hello->domain);
+    leaf->has_jetstream = hello->jetstream;
     send_connect(leaf, hello->nonce);
 }
 
