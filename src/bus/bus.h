@@ -50,7 +50,7 @@ typedef struct Message {
     /* Set by the bus, for imports, which may act on a worker where from is not known. */
     uint32_t origin; /* hash of PortOps.origin; 0 = none */
     uint32_t via;    /* VIA_* */
-    /* With VIA_PEER: the other server sent it after this time of our clock_mono_ns. */
+    /* With VIA_PEER or VIA_HUB: the other server sent it after this time of our clock_mono_ns. */
     uint64_t sent_after_ns;
 } Message;
 

@@ -30,11 +30,12 @@ uint32_t port_origin_hash(const Port *port) {
     return origin.len ? queue_hash(origin) | 1 : 0;
 }
 
-/* The same of a message that has changed its account; and a hub sends to each of our servers. */
+/* The same of a message that has changed its account; and a hub or peer sends to each of our
+ * servers itself. */
 static bool is_known_there(const Sub *sub, const Message *message) {
     if (sub->port->ops->kind != PORT_PEER)
         return message->origin && message->origin == port_origin_hash(sub->port);
-    return (message->via & VIA_HUB) ||
+    return (message->via & (VIA_HUB | VIA_PEER)) ||
            (sub->sid_len > 0 && message->origin == (queue_hash(sub_sid(sub)) | 1));
 }
 

@@ -164,6 +164,7 @@ static void relay(const PeerPort *peer, Slice to, Message message) {
     JetStream *js = peer->port.home->jetstream;
     message.subject = to;
     message.trace = NULL;
+    message.via = VIA_PEER;
     if (js && js->api)
         api_on_relayed(js, peer->account->account, &message);
 }

@@ -195,6 +195,7 @@ static bool would_extend_jetstream(const LeafConn *leaf) {
 void leaf_begin(LeafConn *leaf) {
     Leafnodes *leafnodes = leaf->leafnodes;
     leaf->phase = LEAF_OPENED;
+    leaf->sent_after_ns = clock_mono_ns(); /* the other side knows of no interest yet */
     adapt_compression(leaf);
     LEAF_LOG(leaf, LOG_INFO_LEVEL, "Leafnode connection created for account: %.*s %.*s",
              SLICE_ARG(account_name(leaf->account->account)), SLICE_ARG(leaf->name));
@@ -256,6 +257,7 @@ void leaf_close(LeafConn *leaf, const char *reason, const char *error) {
 }
 
 static void free_leaf(LeafConn *leaf) {
+    vec_done(&leaf->pings);
     leaf_rules_free(&leaf->rules);
     if (leaf->target)
         leaf_target_free(leaf->target);
@@ -371,6 +373,21 @@ void leaf_on_error_line(LeafConn *leaf, Slice text) {
 
 /* Input. */
 
+static void on_pong(LeafConn *leaf) {
+    if (leaf->pongs < leaf->pings.len)
+        leaf->sent_after_ns = leaf->pings.at[leaf->pongs++];
+    if (leaf->pongs == leaf->pings.len) {
+        vec_clear(&leaf->pings);
+        leaf->pongs = 0;
+    }
+    if (leaf->pings_out) {
+        uint64_t now_ns = leaf->leafnodes->home->now_ns;
+        leaf->rtt_ns = now_ns > leaf->rtt_start_ns ? now_ns - leaf->rtt_start_ns : 1;
+        adapt_compression(leaf);
+    }
+    leaf->pings_out = 0;
+}
+
 static void act(LeafConn *leaf, const LeafOp *op) {
     if (leaf->phase != LEAF_OPENED && op->verb != LEAF_INFO && op->verb != LEAF_ERROR &&
         op->verb != LEAF_PING && op->verb != LEAF_PONG) {
@@ -391,12 +408,7 @@ static void act(LeafConn *leaf, const LeafOp *op) {
         conn_append(&leaf->conn, LIT("PONG\r\n"));
         break;
     case LEAF_PONG:
-        if (leaf->pings_out) {
-            uint64_t now_ns = leaf->leafnodes->home->now_ns;
-            leaf->rtt_ns = now_ns > leaf->rtt_start_ns ? now_ns - leaf->rtt_start_ns : 1;
-            adapt_compression(leaf);
-        }
-        leaf->pings_out = 0;
+        on_pong(leaf);
         break;
     case LEAF_ERROR:
         leaf_on_error_line(leaf, op->args);
@@ -465,6 +477,11 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
 
 /* Time. */
 
+void leaf_ping(LeafConn *leaf) {
+    vec_push(&leaf->pings, clock_mono_ns());
+    conn_append(&leaf->conn, LIT("PING\r\n"));
+}
+
 void leaf_start_pings(LeafConn *leaf) {
     Worker *home = leaf->leafnodes->home;
     uint64_t interval = leaf->leafnodes->facts->ping_interval_ns;
@@ -486,7 +503,7 @@ static void on_timer(Timer *timer) {
         timer_set(home, timer, home->now_ns + facts->ping_interval_ns);
         return;
     }
-    if (leaf->pings_out + 1 > facts->ping_max) {
+    if (leaf->pings_out + 1 > facts->ping_max || leaf->pings.len > LEAF_PINGS_MAX) {
         leaf->leafnodes->stale_connections++;
         leaf_close(leaf, "Stale Connection", "Stale Connection");
         return;
@@ -499,7 +516,7 @@ static void on_timer(Timer *timer) {
     if (is_caught_up || needs_rtt) {
         leaf->pings_out++;
         leaf->rtt_start_ns = home->now_ns;
-        conn_append(&leaf->conn, LIT("PING\r\n"));
+        leaf_ping(leaf);
     }
     timer_set(home, timer, home->now_ns + facts->ping_interval_ns);
 }

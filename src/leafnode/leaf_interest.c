@@ -157,6 +157,15 @@ static void on_server_changed(InterestTap *tap, const Sub *sub, uint32_t before,
     }
 }
 
+/* A stream takes only what a hub sent after its lead began (stream_on_publish). The hub answers the
+ * PING before it learns of the subscription. */
+static void on_stream_comes(InterestTap *tap) {
+    const LeafAccount *account = CONTAINER_OF(tap, LeafAccount, tap);
+    for (size_t i = 0; i < account->leafs.len; i++)
+        if (account->leafs.at[i]->is_spoke)
+            leaf_ping(account->leafs.at[i]);
+}
+
 void leaf_tell_change(LeafConn *from, Slice subject, Slice queue, uint32_t before, uint32_t after) {
     LeafAccount *account = from->account;
     bool is_loop = is_loop_subject(subject);
@@ -282,7 +291,7 @@ void leaf_tell_all(LeafConn *leaf) {
 
 void leaf_account_init(LeafAccount *account, Leafnodes *leafnodes, size_t index) {
     Worker *home = leafnodes->home;
-    *account = (LeafAccount){.tap = {.changed = on_changed, .server_changed = on_server_changed},
+    *account = (LeafAccount){.tap = {on_changed, on_server_changed, on_stream_comes, NULL},
                              .leafnodes = leafnodes,
                              .account = bus_account(home->bus, index)};
     memcpy(account->loop, LEAF_LOOP_PREFIX.ptr, LEAF_LOOP_PREFIX.len);

@@ -300,6 +300,7 @@ void leaf_on_message(LeafConn *leaf, const LeafOp *op) {
         .payload = op->payload,
         .copy = size >= LEAF_SHARED_PAYLOAD_BYTES ? &copy : NULL,
         .from = &leaf->port,
+        .sent_after_ns = leaf->sent_after_ns,
     };
     if (op->header.len && leaf->rules.accept)
         message.headers = reads_withhold(leaf->rules.accept, op->header, leaf->port.home->turn);

@@ -36,6 +36,8 @@ enum {
     /* Messages, or bytes, between two looks at whether a stream is congested. */
     LEAF_MESSAGES_PER_STALL_CHECK = 64,
     LEAF_BYTES_PER_STALL_CHECK = 64 * 1024,
+    /* A connection is stale when it has had so many PINGs without catching up with its PONGs. */
+    LEAF_PINGS_MAX = 1024 * 1024,
 };
 
 #define LEAF_LOOP_PREFIX     LIT("$LDS.")
@@ -166,6 +168,9 @@ struct LeafConn {
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     uint64_t rtt_start_ns, rtt_ns;
     unsigned pings_out;
+    VEC(uint64_t) pings;         /* when each PING was sent, since all were answered */
+    size_t pongs;                /* how many of them are answered */
+    uint64_t sent_after_ns;      /* the other side has sent what is read now after this time */
     Timer timer;                 /* INFO, answer, then PINGs */
     uint64_t reconnect_delay_ns; /* for the main worker: not before */
     const char *reason;
@@ -236,6 +241,8 @@ void leaf_log_as(LogLevel level, const char *ip, uint16_t port, uint64_t id, con
                  ...) __attribute__((format(printf, 5, 6)));
 void leaf_handle_loop(LeafConn *leaf, bool tells);
 void leaf_start_pings(LeafConn *leaf);
+/* The other side answers in order with its messages, so the PONG moves sent_after_ns to now. */
+void leaf_ping(LeafConn *leaf);
 void leaf_on_error_line(LeafConn *leaf, Slice text);
 
 /* leaf_solicit.c: the spoke's part of getting to know each other. */

@@ -153,6 +153,13 @@ static bool is_ours(const ApiPort *port, const Sub *door, Slice subject) {
                                             : shared_request_stream(port, tail));
 }
 
+static void enter_shared(ApiPort *port, const Sub *door, const Message *message) {
+    if (is_ours(port, door, message->subject))
+        enter(port, door->cookie, message);
+    else if (door->cookie == ON_DOMAIN)
+        domain_on_request_of_others(port, message);
+}
+
 static void on_message(Port *base, Sub *sub, const Message *message) {
     ApiPort *port = CONTAINER_OF(base, ApiPort, port);
 
@@ -160,7 +167,9 @@ static void on_message(Port *base, Sub *sub, const Message *message) {
     /* It came for a subscriber here; the server of its publisher has taken the request. */
     if (message->from && message->from->ops->kind == PORT_PEER)
         return;
-    if (sub->cookie != ON_DOMAIN || !is_from_hub(message) || is_ours(port, sub, message->subject))
+    if (sub->cookie == ON_DOMAIN && is_from_hub(message))
+        enter_shared(port, sub, message);
+    else
         enter(port, sub->cookie, message);
 }
 
@@ -172,9 +181,8 @@ void api_on_relayed(JetStream *js, Account *account, const Message *message) {
         return;
     for (size_t i = 0; i < PREFIX_COUNT; i++) {
         const Sub *door = port->subs[i];
-        if (door && subject_matches(sub_subject(door), message->subject) &&
-            is_ours(port, door, message->subject))
-            enter(port, door->cookie, message);
+        if (door && subject_matches(sub_subject(door), message->subject))
+            enter_shared(port, door, message);
     }
 }
 

@@ -6,7 +6,9 @@
 
 typedef struct Republish {
     Mail mail;
-    uint32_t account;
+    uint32_t account, via;
+    uint64_t sent_after_ns;
+    bool is_ours; /* this server says so if nobody wants it */
     Slice subject, reply, headers, payload;
     char bytes[];
 } Republish;
@@ -17,15 +19,19 @@ static void republish_arrived(Worker *here, Mail *mail) {
     Message message = {.subject = again->subject,
                        .reply = again->reply,
                        .headers = again->headers,
-                       .payload = again->payload};
+                       .payload = again->payload,
+                       .via = again->via,
+                       .sent_after_ns = again->sent_after_ns};
 
-    if (bus_publish(account, again->subject, &message, NULL) == 0)
+    bool is_wanted = bus_publish(account, again->subject, &message, NULL) > 0 ||
+                     (again->via && bus_has_interest(account, again->subject));
+    if (!is_wanted && again->is_ours)
         api_send_no_responders(((JetStream *)here->jetstream)->api, account, &message);
     mem_free(again);
 }
 
 /* In a later turn, since the bus is in the middle of a delivery. */
-static void republish(ApiPort *port, Slice subject, const Message *message) {
+static void republish(ApiPort *port, Slice subject, const Message *message, bool is_ours) {
     const Slice parts[] = {subject, message->reply, message->headers, message->payload};
     size_t len = 0;
 
@@ -34,7 +40,11 @@ static void republish(ApiPort *port, Slice subject, const Message *message) {
     Republish *again = mem_try_alloc(sizeof *again + len);
     if (!again)
         return;
-    *again = (Republish){.mail = {.arrive = republish_arrived}, .account = port->index};
+    *again = (Republish){.mail = {.arrive = republish_arrived},
+                         .account = port->index,
+                         .via = message->via & VIA_SERVICE ? 0 : message->via,
+                         .sent_after_ns = message->sent_after_ns,
+                         .is_ours = is_ours};
     Slice *const to[] = {&again->subject, &again->reply, &again->headers, &again->payload};
     char *at = again->bytes;
     for (size_t i = 0; i < 4; i++) {
@@ -46,13 +56,23 @@ static void republish(ApiPort *port, Slice subject, const Message *message) {
     worker_post(port->port.home, port->port.home, &again->mail);
 }
 
+static bool is_of_bucket(Slice tail) {
+    return slice_starts_with(tail, LIT("$KV.")) || slice_starts_with(tail, LIT("$OBJ."));
+}
+
+void domain_on_request_of_others(ApiPort *port, const Message *message) {
+    Slice tail = slice_from_at(message->subject, port->api->domain.len);
+    if (is_of_bucket(tail))
+        republish(port, tail, message, false);
+}
+
 bool domain_plain_request(ApiPort *port, const Message *message, Message *out_plain) {
     static const Slice mapped[] = {LIT("STREAM."), LIT("CONSUMER."), LIT("DIRECT."), LIT("META."),
                                    LIT("SERVER."), LIT("ACCOUNT."),  LIT("HW.")};
     Slice tail = slice_from_at(message->subject, port->api->domain.len);
 
-    if (slice_starts_with(tail, LIT("$KV.")) || slice_starts_with(tail, LIT("$OBJ."))) {
-        republish(port, tail, message);
+    if (is_of_bucket(tail)) {
+        republish(port, tail, message, true);
         return false;
     }
     bool is_mapped = slice_equal(tail, LIT("INFO"));

@@ -1,0 +1,132 @@
+"""A hub that each server of a cluster is a leafnode of: what it sends to all is stored once."""
+
+import contextlib
+import json
+import socket
+import threading
+
+from replicas import configure, lead_from, messages_of
+from rig import Cluster, hold_port, store
+from run import test
+from server import Server, until
+from wire import Wire
+
+ACCOUNTS = """accounts {
+  A { jetstream: enabled, users: [{user: a, password: a}], imports: [{service: {account: B, subject: theirs}}] }
+  B { jetstream: enabled, users: [{user: b, password: b}], exports: [{service: theirs}] }
+}
+no_auth_user: a
+"""
+
+
+class Relay:
+    """Carries one connection to a port. What comes back from there waits while `flows` is clear."""
+
+    def __init__(self, port):
+        self.listener, self.flows = socket.create_server(("127.0.0.1", 0)), threading.Event()
+        self.port = self.listener.getsockname()[1]
+        self.flows.set()
+        threading.Thread(target=self.serve, args=(port,), daemon=True).start()
+
+    def serve(self, port):
+        with contextlib.suppress(OSError), self.listener:
+            while True:
+                near, far = self.listener.accept()[0], socket.create_connection(("127.0.0.1", port))
+                threading.Thread(target=self.copy, args=(near, far, lambda: None), daemon=True).start()
+                self.copy(far, near, self.flows.wait)
+
+    @staticmethod
+    def copy(source, sink, wait):
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                wait()
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+@contextlib.contextmanager
+def under_a_hub(context):
+    """The cluster, a client of the hub, and the relay between the hub and n2."""
+    cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS, domain="three")
+    with hold_port() as held:
+        port = held.getsockname()[1]
+        relay = Relay(port)
+        for member in cluster:
+            url = f"nats://a:a@127.0.0.1:{relay.port if member.name == 'n2' else port}"
+            member.routes = [other.route for other in cluster]
+            member.more += f'leafnodes {{ remotes: [{{url: "{url}", account: A}}] }}\n'
+        conf = "accounts { A { users: [{user: a, password: a}] } }\nno_auth_user: a\n"
+        conf += f'leafnodes {{ listen: "127.0.0.1:{port}", no_advertise: true }}\n'
+        with Server(context.binaries.get("genuine", context.binary), conf, jetstream=False, monitor=True) as hub, cluster:
+            cluster.until_healthy()
+            until(lambda: hub.get("/leafz")["leafnodes"] == 3)
+            with Wire(hub.port) as far:
+                yield cluster, far, relay
+
+
+def until_heard(listener, far, subject):
+    """The hub has sent the listener's server all that it took before, and knows what that wants."""
+    listener.sub(subject)
+    until(lambda: far.pub(subject) or listener.take(lambda op: getattr(op, "subject", "") == subject, 0.1))
+
+
+@test(only_ours=True)
+def a_publish_that_reaches_the_next_leader_late_is_stored_once(context):
+    subjects = "$JS.three.API.$KV.B.key", "plain"
+    with under_a_hub(context) as (cluster, far, relay), cluster["n2"].wire() as near:
+        configure(near, "CREATE", "KV_B", 3, subjects=["$KV.B.>", "plain"])
+        lead_from(near, "KV_B", "n1")
+        near.sub("plain")
+        until_heard(near, far, "before")
+        store(far, "plain", "the hub knows the leader")
+        relay.flows.clear()
+        for subject in subjects:
+            assert "seq" in json.loads(far.request(subject, subject).data)
+        lead_from(near, "KV_B", "n2")
+        relay.flows.set()
+        until_heard(near, far, "after")
+        for subject in subjects:
+            assert "seq" in json.loads(far.request(subject, "again").data)
+        stored = messages_of(near, "KV_B")
+        assert stored == ["the hub knows the leader", *subjects, "again", "again"], stored
+
+
+@test()
+def a_publish_that_crosses_an_import_on_each_server_is_stored_once(context):
+    with under_a_hub(context) as (cluster, far, _), cluster["n1"].wire(**{"user": "b", "pass": "b"}) as owner:
+        configure(owner, "CREATE", "theirs", 3)
+        for member in cluster:
+            with member.wire(**{"user": "b", "pass": "b"}) as wire, member.wire() as listener:
+                store(wire, "theirs", member.name)  # this server knows the leader
+                until_heard(listener, far, member.name)
+        for data in ("one", "two"):
+            assert "seq" in json.loads(far.request("theirs", data).data)
+        assert messages_of(owner, "theirs") == ["n1", "n2", "n3", "one", "two"]
+
+
+@test(only_ours=True)
+def a_put_by_domain_reaches_a_subscriber_on_each_server_once(context):
+    with under_a_hub(context) as (cluster, far, _), contextlib.ExitStack() as stack:
+        listeners = [stack.enter_context(member.wire()) for member in cluster]
+        configure(listeners[0], "CREATE", "KV_B", 3, subjects=["$KV.B.>"])
+        for at, listener in enumerate(listeners):
+            listener.sub("$KV.B.>")
+            until_heard(listener, far, f"listener.{at}")
+        for key in ("a", "b"):
+            assert "seq" in json.loads(far.request(f"$JS.three.API.$KV.B.{key}", "x").data)
+        for listener in listeners:
+            heard = [listener.take(lambda op: getattr(op, "subject", "").startswith("$KV.")).subject for _ in "ab"]
+            assert heard == ["$KV.B.a", "$KV.B.b"], heard
+
+
+@test(only_ours=True)
+def a_leafnode_says_that_it_does_not_extend_the_jetstream_of_its_hub(context):
+    conf = "accounts { SYS { users: [{user: sys, password: sys}] } }\nsystem_account: SYS\n"
+    with hold_port() as held:
+        address = f"127.0.0.1:{held.getsockname()[1]}"
+        remote = f'leafnodes {{ remotes: [{{url: "nats://sys:sys@{address}", account: SYS}}] }}\n'
+        with (
+            Server(context.binaries.get("genuine", context.binary), conf + f'leafnodes {{ listen: "{address}" }}\n'),
+            Server(context.binary, conf + remote) as leaf,
+        ):
+            until(lambda: "JetStream is not extended over leafnodes" in leaf.log_text())
