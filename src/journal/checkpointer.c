@@ -16,10 +16,10 @@
 
 typedef enum Phase { PHASE_IDLE, PHASE_SAVING, PHASE_WRITING, PHASE_DISABLED } Phase;
 
-typedef struct RunName {
+typedef struct IndexFileName {
     uint64_t group, generation;
-} RunName;
-typedef VEC(RunName) RunNames;
+} IndexFileName;
+typedef VEC(IndexFileName) IndexFileNames;
 
 struct Checkpointer {
     JournalStore *store;
@@ -36,10 +36,11 @@ struct Checkpointer {
     unsigned requested; /* that many more, at once */
     CheckpointWriter *writer;
     struct Saving *saving;
-    struct WriteJob *write;   /* PHASE_WRITING */
-    RunNames runs_last, runs; /* files that the newest one needs, that the one being made needs */
-    CheckpointAsk *ask;       /* NULL: nobody waits */
-    unsigned asked;           /* checkpoints made for it, with the one that is being made */
+    struct WriteJob *write; /* PHASE_WRITING */
+    IndexFileNames index_files_last,
+        index_files;    /* files that the newest one needs, that the one being made needs */
+    CheckpointAsk *ask; /* NULL: nobody waits */
+    unsigned asked;     /* checkpoints made for it, with the one that is being made */
 };
 
 /* Goes from all[0] to a worker and back, for each worker. */
@@ -61,7 +62,7 @@ typedef struct Saving {
 
 typedef struct StateHead {
     uint32_t group;
-    uint64_t index, run, len;
+    uint64_t index, index_file, len;
     LogPosition floor; /* of a replica: the first entry that the state lacks; 0 = none */
 } StateHead;
 
@@ -73,8 +74,8 @@ typedef struct WriteJob {
     LogPosition floor;       /* of this checkpoint */
     LogPosition older_floor; /* out: of the one before */
     Status status;
-    RunNames needed; /* by the two newest checkpoints */
-    const char *run_dir;
+    IndexFileNames needed; /* by the two newest checkpoints */
+    const char *index_dir;
     uint64_t index_bytes;
 } WriteJob;
 
@@ -101,13 +102,13 @@ void checkpointer_free(Checkpointer *checkpointer) {
     }
     if (checkpointer->write) /* it was written; nobody was there to hear of it */
         write_free(checkpointer->write);
-    vec_done(&checkpointer->runs_last);
-    vec_done(&checkpointer->runs);
+    vec_done(&checkpointer->index_files_last);
+    vec_done(&checkpointer->index_files);
     mem_free(checkpointer);
 }
 
-void checkpointer_keep_run(Checkpointer *checkpointer, uint32_t group, uint64_t generation) {
-    vec_push(&checkpointer->runs_last, ((RunName){group, generation}));
+void checkpointer_keep_index_file(Checkpointer *checkpointer, uint32_t group, uint64_t generation) {
+    vec_push(&checkpointer->index_files_last, ((IndexFileName){group, generation}));
 }
 
 void checkpointer_resume(Checkpointer *checkpointer, uint64_t generation, LogPosition floor,
@@ -229,7 +230,7 @@ static void begin(Checkpointer *checkpointer) {
     checkpointer->is_due = checkpointer->requested > 0;
     checkpointer->records = log_records(store->log);
     checkpointer->floor = checkpointer->begun = log_head(store->log);
-    vec_clear(&checkpointer->runs);
+    vec_clear(&checkpointer->index_files);
     checkpointer->writer = checkpoint_begin(store->dir, checkpointer->generation + 1);
     checkpoint_encrypt(checkpointer->writer, log_cipher(store->log));
     Saving *saving = mem_zalloc(sizeof *saving);
@@ -254,7 +255,8 @@ static void save_replica(Saving *saving, const JournalGroup *group, StateHead *h
 }
 
 static void add_state(Saving *saving, const JournalGroup *group, uint64_t index, Slice state) {
-    StateHead head = {.group = group->id, .index = index, .run = group->run, .len = state.len};
+    StateHead head = {
+        .group = group->id, .index = index, .index_file = group->index_file, .len = state.len};
     save_replica(saving, group, &head);
     buf_append_bytes(&saving->states, &head, sizeof head);
     buf_append(&saving->states, state);
@@ -266,7 +268,7 @@ static void save_now(Saving *saving, JournalGroup *group) {
     buf_append_bytes(&saving->states, &head, sizeof head);
     group->ops->save(group, &saving->states);
     head.len = saving->states.len - at - sizeof head;
-    head.run = group->run;
+    head.index_file = group->index_file;
     save_replica(saving, group, &head);
     memcpy(saving->states.ptr + at, &head, sizeof head);
 }
@@ -380,8 +382,8 @@ static void on_saved(Worker *here, Mail *mail) {
                        slice_from(saving->states.ptr + at, head.len));
         if (head.floor && head.floor < checkpointer->floor)
             checkpointer->floor = head.floor;
-        if (head.run)
-            vec_push(&checkpointer->runs, ((RunName){head.group, head.run}));
+        if (head.index_file)
+            vec_push(&checkpointer->index_files, ((IndexFileName){head.group, head.index_file}));
         at += head.len;
     }
     buf_done(&saving->states);
@@ -415,7 +417,7 @@ static void count_file(WriteJob *write, const char *name) {
     Buf path = {0};
     DiskFile *file;
     uint64_t bytes;
-    buf_printf(&path, "%s/%s", write->run_dir, name);
+    buf_printf(&path, "%s/%s", write->index_dir, name);
     if (disk_open(buf_text(&path), DISK_READ, &file) == OK) {
         if (disk_size(file, &bytes) == OK)
             write->index_bytes += bytes;
@@ -437,7 +439,7 @@ static void remove_unneeded(void *cookie, const char *name, bool is_dir) {
         }
     }
     Buf path = {0};
-    buf_printf(&path, "%s/%s", write->run_dir, name);
+    buf_printf(&path, "%s/%s", write->index_dir, name);
     if (!is_dir && disk_remove(buf_text(&path)) != OK)
         LOG_DEBUG("unneeded run not removed", "path=%s", path.ptr);
     buf_done(&path);
@@ -452,8 +454,8 @@ static void write_index_file(OffloadJob *job) {
         write->status = checkpoint_finish(write->writer, write->floor, &write->older_floor);
     else
         checkpoint_abandon(write->writer);
-    if (write->status == OK && disk_list(write->run_dir, remove_unneeded, write) != OK)
-        LOG_DEBUG("runs not listed", "dir=%s", write->run_dir);
+    if (write->status == OK && disk_list(write->index_dir, remove_unneeded, write) != OK)
+        LOG_DEBUG("runs not listed", "dir=%s", write->index_dir);
 }
 
 static void write_free(WriteJob *write) {
@@ -475,9 +477,9 @@ static void write_done(Worker *here, OffloadJob *job) {
         checkpointer->generation++;
         checkpointer->begun_last = checkpointer->begun;
         checkpointer->records_last = checkpointer->records;
-        vec_clear(&checkpointer->runs_last);
-        for (size_t i = 0; i < checkpointer->runs.len; i++)
-            vec_push(&checkpointer->runs_last, checkpointer->runs.at[i]);
+        vec_clear(&checkpointer->index_files_last);
+        for (size_t i = 0; i < checkpointer->index_files.len; i++)
+            vec_push(&checkpointer->index_files_last, checkpointer->index_files.at[i]);
         atomic_count_set(&checkpointer->store->index_bytes, write->index_bytes);
         atomic_count_publish(&checkpointer->store->checkpoint_durable,
                              atomic_count_get(&checkpointer->store->checkpoint_begun));
@@ -502,13 +504,13 @@ static void write_out(Checkpointer *checkpointer) {
     write->job.done = write_done;
     write->job.home = store->all[0];
     write->checkpointer = checkpointer;
-    write->run_dir = store->run_dir;
+    write->index_dir = store->index_dir;
     write->from = checkpointer->begun_last;
     write->floor = checkpointer->floor;
-    for (size_t i = 0; i < checkpointer->runs_last.len; i++)
-        vec_push(&write->needed, checkpointer->runs_last.at[i]);
-    for (size_t i = 0; i < checkpointer->runs.len; i++)
-        vec_push(&write->needed, checkpointer->runs.at[i]);
+    for (size_t i = 0; i < checkpointer->index_files_last.len; i++)
+        vec_push(&write->needed, checkpointer->index_files_last.at[i]);
+    for (size_t i = 0; i < checkpointer->index_files.len; i++)
+        vec_push(&write->needed, checkpointer->index_files.at[i]);
     checkpointer->write = write;
     write->writer = checkpointer->writer;
     checkpointer->writer = NULL;

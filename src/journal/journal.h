@@ -31,7 +31,7 @@ typedef struct ProposalContext {
  * it goes on serving. */
 typedef struct GroupFreeze GroupFreeze;
 struct GroupFreeze {
-    uint64_t generation;               /* of the checkpoint: the file is journal_run_path's */
+    uint64_t generation;               /* of the checkpoint: the file is journal_index_path's */
     uint64_t index;                    /* out: of the state */
     Buf state;                         /* out; to be freed by done */
     Status status;                     /* out: ERR_AGAIN: ask the group anew; ERR_CLOSED: it left */
@@ -145,16 +145,17 @@ struct JournalGroup {
     bool is_memory;
     uint64_t index_last; /* given to the newest entry appended */
     uint64_t index_applied;
-    uint64_t in_flight;    /* appended, not yet applied or refused */
-    uint64_t index_loaded; /* recovery: entries up to here are in the loaded checkpoint */
-    uint64_t index_read;   /* recovery: of the newest entry that was read, loaded or not */
-    uint64_t damages_seen; /* recovery: pieces of damage before its newest entry */
-    uint64_t run;     /* set by save, freeze and load: generation of the file that the state needs
-                         beside the checkpoint; 0 = none */
-    bool is_run_lost; /* recovery: journal_note_run_lost */
-    bool wants_run;   /* set by the group: its next freeze writes a file anew, whatever changed */
-    bool needs_log;   /* set by ops->load: place wants the records up to index_loaded, from wherever
-                         they lie in the log */
+    uint64_t in_flight;      /* appended, not yet applied or refused */
+    uint64_t index_loaded;   /* recovery: entries up to here are in the loaded checkpoint */
+    uint64_t index_read;     /* recovery: of the newest entry that was read, loaded or not */
+    uint64_t damages_seen;   /* recovery: pieces of damage before its newest entry */
+    uint64_t index_file;     /* set by save, freeze and load: generation of the file that the state
+                         needs     beside the checkpoint; 0 = none */
+    bool is_index_file_lost; /* recovery: journal_note_index_file_lost */
+    bool wants_index_file; /* set by the group: its next freeze writes a file anew, whatever changed
+                            */
+    bool needs_log; /* set by ops->load: place wants the records up to index_loaded, from wherever
+                       they lie in the log */
     struct Replica *replica; /* NULL: not replicated */
     /* Not 0: partly filled with the snapshot of that entry (fill.h). The group saves both. */
     uint64_t fill_index, fill_term;
@@ -197,9 +198,10 @@ typedef struct JournalRecovery {
 /* ERR_AGAIN: the newest checkpoint lacks a file, or is not understood, and was set aside; or the
  * whole store of a cluster's member was. Close, and open anew. */
 MUST_CHECK Status journal_store_recover(JournalStore *store, const JournalRecovery *recovery);
-/* From ops->load: a run that the checkpoint needs is lost, or a part of it that cannot be had from
- * the log. An older checkpoint stands on another one; without that, a replica is filled anew. */
-void journal_note_run_lost(Journal *journal, JournalGroup *group);
+/* From ops->load: an index file that the checkpoint needs is lost, or a part of it that cannot be
+ * had from the log. An older checkpoint stands on another one; without that, a replica is filled
+ * anew. */
+void journal_note_index_file_lost(Journal *journal, JournalGroup *group);
 
 MUST_CHECK Status journal_store_start(JournalStore *store);
 
@@ -288,8 +290,8 @@ Log *journal_log(Journal *journal);
 
 /* Files that states need beside the checkpoint: <dir>/idx/<group>.<generation>.run. Owned. Those
  * that neither of the two newest checkpoints needs are removed. */
-char *journal_run_path(const Journal *journal, uint32_t group, uint64_t generation);
-char *journal_run_dir(const Journal *journal);
+char *journal_index_path(const Journal *journal, uint32_t group, uint64_t generation);
+char *journal_index_dir(const Journal *journal);
 /* A group with up to so many messages keeps their index in the checkpoint itself. */
 uint64_t journal_inline_max(const Journal *journal);
 /* NULL in tests. */

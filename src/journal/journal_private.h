@@ -122,7 +122,7 @@ struct JournalStore {
     Checkpointer *checkpointer;
     Scrubber *scrubber;
     Cleaner *cleaner;
-    char *run_dir;
+    char *index_dir;
     uint64_t checkpoint_bytes;
     uint64_t retained_bytes_max; /* of log that a leader keeps for a late follower */
     Witness *witness;
@@ -135,7 +135,7 @@ struct JournalStore {
     AtomicCount pack_asks;                 /* groups want compression that did not before */
     AtomicCount rest_head; /* of the log, when nothing was left to do; 0 = something is */
     bool is_started;
-    bool is_run_lost; /* recovery: see journal_note_run_lost */
+    bool is_index_file_lost; /* recovery: see journal_note_index_file_lost */
 };
 
 /* At each submit step of all[0]: see journal_store_is_at_rest. */
@@ -152,8 +152,8 @@ void checkpointer_free(Checkpointer *checkpointer);
 /* What recovery found: the newest checkpoint; is_due: another one is wanted soon. */
 void checkpointer_resume(Checkpointer *checkpointer, uint64_t generation, LogPosition floor,
                          bool is_due);
-/* Recovery: the loaded checkpoint needs the run. */
-void checkpointer_keep_run(Checkpointer *checkpointer, uint32_t group, uint64_t generation);
+/* Recovery: the loaded checkpoint needs the index file. */
+void checkpointer_keep_index_file(Checkpointer *checkpointer, uint32_t group, uint64_t generation);
 /* No more checkpoints in this run. */
 void checkpointer_disable(Checkpointer *checkpointer);
 void checkpointer_consider(Checkpointer *checkpointer);

@@ -53,10 +53,10 @@ static uint64_t space_to_retain(const JournalStore *store) {
 }
 
 static Status make_dirs(const char *dir) {
-    Buf run_dir = {0};
-    buf_printf(&run_dir, "%s/idx", dir);
-    Status status = disk_make_dirs(buf_text(&run_dir));
-    buf_done(&run_dir);
+    Buf index_dir = {0};
+    buf_printf(&index_dir, "%s/idx", dir);
+    Status status = disk_make_dirs(buf_text(&index_dir));
+    buf_done(&index_dir);
     return status;
 }
 
@@ -87,10 +87,10 @@ Status journal_store_open(const JournalOptions *options, Worker **all, LogReport
         journal_init(&store->journals[i], store, all[i], options->cache_bytes);
     store->checkpoint_bytes =
         options->checkpoint_bytes ? options->checkpoint_bytes : JOURNAL_CHECKPOINT_LOG_BYTES;
-    Buf run_dir = {0};
-    buf_printf(&run_dir, "%s/idx", options->log.dir);
-    (void)buf_text(&run_dir);
-    store->run_dir = run_dir.ptr;
+    Buf index_dir = {0};
+    buf_printf(&index_dir, "%s/idx", options->log.dir);
+    (void)buf_text(&index_dir);
+    store->index_dir = index_dir.ptr;
     store->retained_bytes_max = space_to_retain(store);
     store->syncs_always = options->log.sync_interval_ns == 0;
     store->witness = witness_new(store);
@@ -125,8 +125,8 @@ static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
     }
     group->index_loaded = group->index_last = group->index_applied = index;
     replay->is_log_needed |= group->needs_log;
-    if (group->run)
-        checkpointer_keep_run(replay->store->checkpointer, id, group->run);
+    if (group->index_file)
+        checkpointer_keep_index_file(replay->store->checkpointer, id, group->index_file);
 }
 
 static const Record *copy_record(Replay *replay, const Record *record, Record *out_copy) {
@@ -300,9 +300,9 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
     group->ops->apply(group, record, at, replay->buffer, NULL);
 }
 
-void journal_note_run_lost(Journal *journal, JournalGroup *group) {
-    group->is_run_lost = true;
-    journal->store->is_run_lost = true;
+void journal_note_index_file_lost(Journal *journal, JournalGroup *group) {
+    group->is_index_file_lost = true;
+    journal->store->is_index_file_lost = true;
 }
 
 static Status load_checkpoint(Replay *replay) {
@@ -325,7 +325,7 @@ static Status load_checkpoint(Replay *replay) {
     }
     if (replay->status != OK)
         return replay->status;
-    if (store->is_run_lost && is_whole && checkpoint_has_older(store->dir, generation)) {
+    if (store->is_index_file_lost && is_whole && checkpoint_has_older(store->dir, generation)) {
         checkpoint_set_aside(store->dir, generation);
         return ERR_AGAIN;
     }
@@ -465,21 +465,21 @@ void journal_store_close(JournalStore *store) {
     witness_free(store->witness);
     log_close(store->log);
     mem_free(store->journals);
-    mem_free(store->run_dir);
+    mem_free(store->index_dir);
     mem_free(store->dir);
     mem_free(store);
 }
 
-char *journal_run_path(const Journal *journal, uint32_t group, uint64_t generation) {
+char *journal_index_path(const Journal *journal, uint32_t group, uint64_t generation) {
     Buf path = {0};
-    buf_printf(&path, "%s/%u.%llu.run", journal->store->run_dir, group,
+    buf_printf(&path, "%s/%u.%llu.run", journal->store->index_dir, group,
                (unsigned long long)generation);
     (void)buf_text(&path);
     return path.ptr;
 }
 
-char *journal_run_dir(const Journal *journal) {
-    return mem_copy(journal->store->run_dir, strlen(journal->store->run_dir));
+char *journal_index_dir(const Journal *journal) {
+    return mem_copy(journal->store->index_dir, strlen(journal->store->index_dir));
 }
 
 uint64_t journal_inline_max(const Journal *journal) {

@@ -179,7 +179,7 @@ void replicas_check(Journal *journal, bool has_damage) {
             replica_forgot(replica, "the log has damage: an entry or a vote may be lost");
         else if (!replica_tail_is_whole(&replica->tail, replica->durable.commit))
             replica_forgot(replica, "entries are lost");
-        if (replica->group->is_run_lost && replica->members.len != 1) {
+        if (replica->group->is_index_file_lost && replica->members.len != 1) {
             replica->fills.is_worthless = true;
             replica_forgot(replica, "its index file is lost");
         }

@@ -263,7 +263,7 @@ static void tell(Scrubber *scrubber, const ScrubDamage *damage) {
             kinds[damage->file.kind], (unsigned long long)damage->file.number,
             (unsigned long long)damage->file.group, (unsigned long long)damage->offset,
             (unsigned long long)damage->bytes, damage->what);
-    if (damage->file.kind < SCRUB_RUN || scrubber->told == NULL)
+    if (damage->file.kind < SCRUB_INDEX_FILE || scrubber->told == NULL)
         journal_request_checkpoints(scrubber->store);
     else
         scrubber->told(scrubber->cookie, damage);

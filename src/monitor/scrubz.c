@@ -30,7 +30,7 @@ static void write_position(Buf *out, const ScrubStatus *status) {
     const ScrubFile *at = &status->position;
     buf_printf(out, ",\"position\":{\"file\":\"%s\",\"number\":%llu", kinds[at->kind],
                (unsigned long long)at->number);
-    if (at->kind == SCRUB_RUN)
+    if (at->kind == SCRUB_INDEX_FILE)
         buf_printf(out, ",\"group\":%llu", (unsigned long long)at->group);
     buf_printf(out, ",\"offset\":%llu}", (unsigned long long)status->offset);
 }

@@ -11,13 +11,13 @@
 
 /* --- names of streams --- */
 
-typedef struct NeededRun {
+typedef struct NeededIndexFile {
     uint64_t group, generation;
-} NeededRun;
+} NeededIndexFile;
 
 typedef struct Names {
-    Map64 by_group;        /* group -> owned text "<account> <stream>" */
-    VEC(NeededRun) needed; /* runs that the newest checkpoint names */
+    Map64 by_group;              /* group -> owned text "<account> <stream>" */
+    VEC(NeededIndexFile) needed; /* index files that the newest checkpoint names */
 } Names;
 
 static void add_name(Names *names, uint64_t group, Slice key) {
@@ -59,8 +59,8 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
     (void)index;
     if (group != 0) {
         uint64_t generation;
-        if (stream_state_run(state, &generation) && generation)
-            vec_push(&names->needed, ((NeededRun){group, generation}));
+        if (stream_state_index_file(state, &generation) && generation)
+            vec_push(&names->needed, ((NeededIndexFile){group, generation}));
         return;
     }
     if (!cut_u32(&state, &version) || !cut_u32(&state, &last) || !cut_u32(&state, &count))
@@ -114,15 +114,15 @@ static void write_numbers(Buf *out, const ScanNumbers *numbers) {
 static void write_json_runs(Buf *out, const StoreCheck *check, const Names *names) {
     bool is_first = true;
     for (size_t i = 0; i < check->runs.len; i++) {
-        const StoreRun *run = &check->runs.at[i];
+        const StoreIndexFile *file = &check->runs.at[i];
         Buf name = {0};
-        if (run->damage == NULL)
+        if (file->damage == NULL)
             continue;
-        write_group(&name, names, run->group);
+        write_group(&name, names, file->group);
         buf_printf(
             out, "%s{\"file\":\"idx/%llu.%llu.run\",\"what\":\"%s\",\"offset\":%llu,\"stream\":",
-            is_first ? "" : ",", (unsigned long long)run->group,
-            (unsigned long long)run->generation, run->damage, (unsigned long long)run->offset);
+            is_first ? "" : ",", (unsigned long long)file->group,
+            (unsigned long long)file->generation, file->damage, (unsigned long long)file->offset);
         json_write_string(out, buf_slice(&name));
         buf_append_char(out, '}');
         buf_done(&name);
@@ -175,12 +175,12 @@ static void write_json(Buf *out, const StoreCheck *check, const Names *names) {
 
 static void write_text_damages(Buf *out, const StoreCheck *check, const Names *names) {
     for (size_t i = 0; i < check->runs.len; i++) {
-        const StoreRun *run = &check->runs.at[i];
-        if (run->damage == NULL)
+        const StoreIndexFile *file = &check->runs.at[i];
+        if (file->damage == NULL)
             continue;
-        buf_printf(out, "damaged: idx/%llu.%llu.run: %s (", (unsigned long long)run->group,
-                   (unsigned long long)run->generation, run->damage);
-        write_group(out, names, run->group);
+        buf_printf(out, "damaged: idx/%llu.%llu.run: %s (", (unsigned long long)file->group,
+                   (unsigned long long)file->generation, file->damage);
+        write_group(out, names, file->group);
         buf_append_lit(out, ")\n");
     }
     for (size_t i = 0; i < check->damages.len; i++) {
@@ -222,31 +222,31 @@ static void write_text(Buf *out, const StoreCheck *check, const Names *names) {
     buf_append(out, store_check_is_whole(check) ? LIT("whole\n") : LIT("damaged\n"));
 }
 
-/* Runs that a state names and that are not there. */
-static size_t add_missing_runs(StoreCheck *check, const Names *names) {
+/* Index files that a state names and that are not there. */
+static size_t add_missing_index_files(StoreCheck *check, const Names *names) {
     size_t count = 0;
     for (size_t i = 0; i < names->needed.len; i++) {
-        const NeededRun *needed = &names->needed.at[i];
+        const NeededIndexFile *needed = &names->needed.at[i];
         bool is_there = false;
         for (size_t k = 0; k < check->runs.len && !is_there; k++)
             is_there = check->runs.at[k].group == needed->group &&
                        check->runs.at[k].generation == needed->generation;
         if (is_there)
             continue;
-        vec_push(&check->runs, ((StoreRun){needed->group, needed->generation, "missing", 0}));
+        vec_push(&check->runs, ((StoreIndexFile){needed->group, needed->generation, "missing", 0}));
         count++;
     }
     return count;
 }
 
-/* A server that is at work may have made newer checkpoints, and given up the runs of the one that
- * was read: then it is looked at anew. */
+/* A server that is at work may have made newer checkpoints, and given up the index files of the one
+ * that was read: then it is looked at anew. */
 static Status look(const char *dir, Slice key, Names *names, StoreCheck *out_check) {
     enum { TRIES = 3 };
     StoreVisitor visit = {.cookie = names, .state = on_state, .record = on_record};
     for (int i = 1;; i++) {
         Status status = store_check(dir, key, &visit, out_check);
-        if (status != OK || add_missing_runs(out_check, names) == 0 || i == TRIES)
+        if (status != OK || add_missing_index_files(out_check, names) == 0 || i == TRIES)
             return status;
         store_check_done(out_check);
         vec_clear(&names->needed);

@@ -27,8 +27,8 @@ void world_freeze(Stream *stream, uint64_t generation) {
     script.inline_max = UINT64_MAX;
 }
 
-void world_flip_run(uint64_t generation) {
-    char *bytes = NULL, *path = journal_run_path(script.js->journal, 7, generation);
+void world_flip_index_file(uint64_t generation) {
+    char *bytes = NULL, *path = journal_index_path(script.js->journal, 7, generation);
     size_t len = 0;
     assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
     bytes[5000] ^= 1;

@@ -95,7 +95,7 @@ executable(
   'mutant_stream_expiry.c',
   'mutant_stream_limits.c',
   'mutant_stream_messages.c',
-  'mutant_stream_run.c',
+  'mutant_stream_base.c',
   'mutant_stream_save.c',
   'mutant_stream_state.c',
   'mutant_stream_store.c',

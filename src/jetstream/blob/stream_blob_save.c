@@ -82,7 +82,8 @@ static Blob *load_blob(Stream *stream, Slice *from) {
     return blob;
 }
 
-/* A message that is not there any more, when a damaged run is read without: nothing needs it. */
+/* A message that is not there any more, when a damaged index file is read without: nothing needs
+ * it. */
 static void add_use(Stream *stream, uint64_t seq, uint64_t headers_len, Blob *blob) {
     const MsgSlot *slot = msg_index_get(stream->index, seq);
     if (!slot || !(slot->place & MSG_REF) || slot->place & MSG_IN_HEAP ||

@@ -261,7 +261,7 @@ static void checkpoints_and_runs_know_of_frames(void **state) {
         Buf saved = {0};
         Stream *stream = full_stream(MESSAGES);
         GroupMove move = order(50, 500, 3);
-        if (has_more) /* some of them moved since the run, some again */
+        if (has_more) /* some of them moved since the index file, some again */
             world_freeze(stream, 1);
         run_move(stream, &move);
         if (has_run)
@@ -275,7 +275,7 @@ static void checkpoints_and_runs_know_of_frames(void **state) {
         check_all(stream, MESSAGES);
         stream_save(&stream->group, &saved);
         if (is_rebuilt)
-            world_flip_run(2);
+            world_flip_index_file(2);
         world_check_loaded(stream, PACKED, buf_slice(&saved), is_rebuilt, MESSAGES, check_message);
         buf_done(&saved);
         buf_done(&world_frozen);

@@ -128,7 +128,7 @@ static void an_entry_moves_only_what_lies_where_it_says(void **state) {
         assert_int_equal(script.entries[i].live, 0);
 }
 
-/* The run is lost, and a bit in one of the members of the newest entry. */
+/* The index file is lost, and a bit in one of the members of the newest entry. */
 static void whole_members_of_a_damaged_entry_are_not_lost(void **state) {
     (void)state;
     Buf saved = {0};
@@ -140,7 +140,7 @@ static void whole_members_of_a_damaged_entry_are_not_lost(void **state) {
     size_t newest = script.entry_count - 1;
     assert_int_equal(script.entries[newest].record.type, RECORD_MOVED);
     stream_save(&stream->group, &saved);
-    world_flip_run(1);
+    world_flip_index_file(1);
     uint64_t hit = 0, inside = 0;
     for (uint64_t seq = 1; seq <= MESSAGES; seq++) {
         LogPosition at = place_of_seq(stream, seq);
@@ -185,7 +185,7 @@ static void a_large_stream_knows_what_moved_with_its_run_and_without(void **stat
         world_flush(stream);
         stream_save(&stream->group, &saved); /* names the run of before */
         if (is_rebuilt)
-            world_flip_run(1);
+            world_flip_index_file(1);
         world_check_loaded(stream, PLAIN, buf_slice(&saved), is_rebuilt, MESSAGES, check_message);
         stream_free(stream);
         buf_done(&saved);
@@ -207,7 +207,7 @@ static void the_next_run_says_where_they_lie(void **state) {
         for (uint64_t seq = 1; seq <= MESSAGES; seq++)
             check_message(stream, seq);
         if (is_rebuilt)
-            world_flip_run(2);
+            world_flip_index_file(2);
         world_check_loaded(stream, PLAIN, buf_slice(&world_frozen), is_rebuilt, MESSAGES,
                            check_message);
         buf_done(&world_frozen);

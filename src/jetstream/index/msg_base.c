@@ -6,11 +6,11 @@
 #include "base/mem.h"
 #include "jetstream/index/subject_base.h"
 
-MsgBase *msg_base_new(IndexFile *run, const SubjectIndex *subjects) {
+MsgBase *msg_base_new(IndexFile *file, const SubjectIndex *subjects) {
     MsgBase *base = mem_zalloc(sizeof *base);
-    base->run = run;
+    base->file = file;
     base->subjects = subjects;
-    base->written = index_file_pages(run, &base->len);
+    base->written = index_file_pages(file, &base->len);
     base->pages = mem_alloc((base->len + 1) * sizeof *base->pages);
     for (size_t i = 0; i < base->len; i++) {
         const IndexFilePage *from = &base->written[i];
@@ -18,7 +18,7 @@ MsgBase *msg_base_new(IndexFile *run, const SubjectIndex *subjects) {
         *page = (MsgBasePage){.number = from->number, .count = (uint32_t)from->count};
         memcpy(page->live, from->has, sizeof page->live);
     }
-    const IndexFileSegment *segments = index_file_segments(run, &base->segment_count);
+    const IndexFileSegment *segments = index_file_segments(file, &base->segment_count);
     base->segments = mem_alloc((base->segment_count + 1) * sizeof *segments);
     if (base->segment_count)
         memcpy(base->segments, segments, base->segment_count * sizeof *segments);
@@ -37,7 +37,7 @@ void msg_base_free(MsgBase *base) {
     map64_done(&base->frozen);
     mem_free(base->segments);
     mem_free(base->pages);
-    index_file_free(base->run);
+    index_file_free(base->file);
     mem_free(base);
 }
 
@@ -67,7 +67,7 @@ size_t msg_base_lower(const MsgBase *base, uint64_t number) {
 void msg_base_soon(const MsgBase *base, uint64_t seq, unsigned step) {
     size_t page = msg_base_lower(base, seq / MSG_PAGE_SLOTS);
     if (page < base->len)
-        index_file_prefetch_message(base->run, &base->written[page], seq % MSG_PAGE_SLOTS, step);
+        index_file_prefetch_message(base->file, &base->written[page], seq % MSG_PAGE_SLOTS, step);
 }
 
 static MsgSlot *find_edit(const MsgBase *base, size_t page, unsigned i) {
@@ -76,7 +76,7 @@ static MsgSlot *find_edit(const MsgBase *base, size_t page, unsigned i) {
 }
 
 static SubjectId subject_id(const MsgBase *base, uint32_t ordinal) {
-    return base->subjects ? subject_id_of_run(base->subjects, ordinal) : ordinal | SUBJECT_OF_RUN;
+    return base->subjects ? subject_id_of_base(base->subjects, ordinal) : ordinal | SUBJECT_OF_BASE;
 }
 
 static uint64_t moved_place(const MsgBase *base, uint64_t seq) {
@@ -93,7 +93,7 @@ uint64_t msg_base_moved(const MsgBase *base, size_t page, unsigned i) {
 
 static void read_slot(const MsgBase *base, size_t page, unsigned i, MsgSlot *out_slot) {
     IndexFileMessage message;
-    index_file_message(base->run, &base->written[page], i, &message);
+    index_file_message(base->file, &base->written[page], i, &message);
     uint64_t moved = msg_base_moved(base, page, i);
     if (moved)
         message.place = moved;
@@ -194,7 +194,7 @@ void msg_base_freeze_moved(MsgBase *base) {
         base->moved = (Map64){0};
         return;
     }
-    /* The run that was made of them could not be written. */
+    /* The index file that was made of them could not be written. */
     for (size_t at = 0; map64_next(&base->moved, &at, &seq, &place);)
         (void)map64_put(&base->frozen, seq, place);
     map64_done(&base->moved);

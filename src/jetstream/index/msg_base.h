@@ -1,7 +1,7 @@
-/* MsgBase: the part of a MsgIndex that lies in a run (store/index_file/index_file.h): messages up
- * to some sequence, as they were when the run was written. On the heap are only a bit for each that
- * is still there, and copies of the few that changed. Private to msg_index.c, except msg_base_new
- * and what stands behind it. */
+/* MsgBase: the part of a MsgIndex that lies in an index file (store/index_file/index_file.h):
+ * messages up to some sequence, as they were when the index file was written. On the heap are only
+ * a bit for each that is still there, and copies of the few that changed. Private to msg_index.c,
+ * except msg_base_new and what stands behind it. */
 #pragma once
 
 #include <stdbool.h>
@@ -22,15 +22,15 @@ typedef struct MsgBasePage {
 } MsgBasePage;
 
 struct MsgBase {
-    IndexFile *run; /* owned */
+    IndexFile *file; /* owned */
     const SubjectIndex *subjects;
     const IndexFilePage *written;
     MsgBasePage *pages; /* [head, len), ascending; empty ones stay, but not at the head */
     size_t head, len;
     uint64_t removed;
-    Map64 edits; /* seq -> MsgSlot, which counts instead of what the run says */
-    /* seq -> place that counts instead of what the run says; of live ones, and in frozen of others
-     * too. What is in frozen does not change while a new run is made of it. */
+    Map64 edits; /* seq -> MsgSlot, which counts instead of what the index file says */
+    /* seq -> place that counts instead of what the index file says; of live ones, and in frozen of
+     * others too. What is in frozen does not change while a new index file is made of it. */
     Map64 moved, frozen;
     IndexFileSegment *segments; /* bytes of live records */
     size_t segment_count;
@@ -38,9 +38,9 @@ struct MsgBase {
     unsigned copy_at;
 };
 
-/* Takes run. Subjects are those of an index over the same run (subject_index_set_base); NULL: they
- * are set later, before any slot is asked for. */
-MsgBase *msg_base_new(IndexFile *run, const SubjectIndex *subjects);
+/* Takes file. Subjects are those of an index over the same index file (subject_index_set_base);
+ * NULL: they are set later, before any slot is asked for. */
+MsgBase *msg_base_new(IndexFile *file, const SubjectIndex *subjects);
 /* NULL-safe. Messages in heap are not its own. */
 void msg_base_free(MsgBase *base);
 
@@ -63,10 +63,10 @@ void msg_base_settle(MsgBase *base);
 void msg_base_move(MsgBase *base, size_t page, unsigned i, uint64_t place);
 void msg_base_move_bytes(MsgBase *base, uint64_t from, uint64_t to, uint64_t bytes_from,
                          uint64_t bytes_to);
-/* What was moved up to now is in frozen. No run is being made. */
+/* What was moved up to now is in frozen. No index file is being made. */
 void msg_base_freeze_moved(MsgBase *base);
 /* The i-th of the page is live: where it was moved; 0 = it was not. */
 uint64_t msg_base_moved(const MsgBase *base, size_t page, unsigned i);
 
-/* Bytes of a record of the run that is live no longer. */
+/* Bytes of a record of the index file that is live no longer. */
 void msg_base_drop_bytes(MsgBase *base, uint64_t place, uint64_t bytes);

@@ -340,7 +340,7 @@ bool msg_index_prefetch(const MsgIndex *index, uint64_t seq) {
     return false;
 }
 
-void msg_index_prefetch_run(const MsgIndex *index, uint64_t seq) {
+void msg_index_prefetch_base(const MsgIndex *index, uint64_t seq) {
     msg_base_soon(index->base, seq, 1);
 }
 

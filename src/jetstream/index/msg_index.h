@@ -91,10 +91,10 @@ void msg_index_remove(MsgIndex *index, uint64_t seq);
 /* NULL when it is not live. O(1) as long as most pages exist, else O(log pages). */
 MsgSlot *msg_index_get(const MsgIndex *index, uint64_t seq);
 
-/* Its slot will be asked for: begins to bring it into the processor's caches. True: it lies in a
- * run, and msg_index_prefetch_run is to be called some time later. */
+/* Its slot will be asked for: begins to bring it into the processor's caches. True: it lies in an
+ * index file, and msg_index_prefetch_base is to be called some time later. */
 bool msg_index_prefetch(const MsgIndex *index, uint64_t seq);
-void msg_index_prefetch_run(const MsgIndex *index, uint64_t seq);
+void msg_index_prefetch_base(const MsgIndex *index, uint64_t seq);
 
 /* seq is live: its slot, to be changed. */
 MsgSlot *msg_index_edit(MsgIndex *index, uint64_t seq);

@@ -4,13 +4,13 @@
 
 #include "base/mem.h"
 
-SubjectBase *subject_base_new(const IndexFile *run) {
+SubjectBase *subject_base_new(const IndexFile *file) {
     SubjectBase *base = mem_zalloc(sizeof *base);
-    base->run = run;
+    base->file = file;
     for (unsigned i = 0; i < SUBJECT_BASE_FOUND; i++)
         base->found[i].ordinal = UINT32_MAX;
-    base->changed = mem_zalloc((index_file_subject_count(run) / 64 + 1) * sizeof *base->changed);
-    index_file_common_prefix(run, &base->common);
+    base->changed = mem_zalloc((index_file_subject_count(file) / 64 + 1) * sizeof *base->changed);
+    index_file_common_prefix(file, &base->common);
     return base;
 }
 
@@ -46,7 +46,7 @@ SubjectEntry *subject_base_copy(SubjectBase *base, uint32_t ordinal) {
     if (found->ordinal == ordinal &&
         base->copy_at - found->copy_at < SUBJECT_BASE_COPIES - SUBJECT_BASE_KEPT)
         return base->copies[found->copy_at % SUBJECT_BASE_COPIES];
-    index_file_subject_text(base->run, ordinal, &base->text);
+    index_file_subject_text(base->file, ordinal, &base->text);
     return subject_base_copy_as(base, ordinal, buf_slice(&base->text));
 }
 
@@ -58,7 +58,7 @@ SubjectEntry *subject_base_copy_as(SubjectBase *base, uint32_t ordinal, Slice te
         base->copy_caps[at] = need + 32;
     }
     IndexFileSubject state;
-    index_file_subject(base->run, ordinal, &state);
+    index_file_subject(base->file, ordinal, &state);
     SubjectEntry *copy = base->copies[at];
     *copy = (SubjectEntry){.first = state.first,
                            .last = state.last,

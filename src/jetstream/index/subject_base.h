@@ -1,12 +1,13 @@
-/* SubjectBase: the part of a SubjectIndex that lies in a run (store/index_file/index_file.h), and
- * which of its subjects were taken over to the heap. Private to subject_index.c. */
+/* SubjectBase: the part of a SubjectIndex that lies in an index file
+ * (store/index_file/index_file.h), and which of its subjects were taken over to the heap. Private
+ * to subject_index.c. */
 #pragma once
 
 #include "base/map.h"
 #include "jetstream/index/subject_index.h"
 #include "store/index_file/index_file.h"
 
-#define SUBJECT_OF_RUN (1u << 31)
+#define SUBJECT_OF_BASE (1u << 31)
 
 enum {
     SUBJECT_BASE_COPIES = 256,
@@ -20,8 +21,8 @@ typedef struct SubjectFound {
 } SubjectFound;
 
 struct SubjectBase {
-    const IndexFile *run;
-    uint64_t *changed; /* by ordinal: what the run says of it counts no longer */
+    const IndexFile *file;
+    uint64_t *changed; /* by ordinal: what the index file says of it counts no longer */
     Map64 taken;       /* ordinal -> id, for those that are on the heap */
     SubjectEntry *copies[SUBJECT_BASE_COPIES];
     size_t copy_caps[SUBJECT_BASE_COPIES];
@@ -31,7 +32,7 @@ struct SubjectBase {
     Buf common; /* what all begin with */
 };
 
-SubjectBase *subject_base_new(const IndexFile *run);
+SubjectBase *subject_base_new(const IndexFile *file);
 /* NULL-safe. */
 void subject_base_free(SubjectBase *base);
 

@@ -207,14 +207,14 @@ static void hash_remove(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, 
 /* ---- trie ---- */
 
 static bool is_below(const SubjectIndex *index, SubjectId id) {
-    return index->below && !(id & SUBJECT_OF_RUN) && slab_is_below(index, id >> SLAB_PAGE_BITS);
+    return index->below && !(id & SUBJECT_OF_BASE) && slab_is_below(index, id >> SLAB_PAGE_BITS);
 }
 
 SubjectEntry *subject_index_entry(const SubjectIndex *index, SubjectId id) {
-    if (index->below || id & SUBJECT_OF_RUN) {
+    if (index->below || id & SUBJECT_OF_BASE) {
         id = subject_index_settle(index, id);
-        if (id & SUBJECT_OF_RUN)
-            return subject_base_copy(index->base, id & ~SUBJECT_OF_RUN);
+        if (id & SUBJECT_OF_BASE)
+            return subject_base_copy(index->base, id & ~SUBJECT_OF_BASE);
         if (is_below(index, id))
             return slab_at(index->below, id);
     }
@@ -361,11 +361,11 @@ void subject_index_free(SubjectIndex *aside) {
 /* Only in the base; 0 when there is none, or it was taken over. */
 static SubjectId find_in_base(const SubjectIndex *index, Slice subject) {
     uint32_t ordinal;
-    if (!index->base || !index_file_find(index->base->run, subject, &ordinal) ||
+    if (!index->base || !index_file_find(index->base->file, subject, &ordinal) ||
         subject_base_is_changed(index->base, ordinal))
         return 0;
     subject_base_found(index->base, ordinal, subject);
-    return ordinal | SUBJECT_OF_RUN;
+    return ordinal | SUBJECT_OF_BASE;
 }
 
 /* Whether it counts: it was neither taken over nor emptied. */
@@ -398,7 +398,7 @@ static const IdBucket *bucket_of(const SubjectIndex *index, uint64_t hash) {
 void subject_index_prefetch(const SubjectIndex *index, Slice subject, uint64_t hash) {
     __builtin_prefetch(bucket_of(index, hash));
     if (index->base)
-        index_file_prefetch(index->base->run, subject, 0);
+        index_file_prefetch(index->base->file, subject, 0);
 }
 
 void subject_index_prefetch_entry(const SubjectIndex *index, Slice subject, uint64_t hash) {
@@ -412,7 +412,7 @@ void subject_index_prefetch_entry(const SubjectIndex *index, Slice subject, uint
             return;
         }
     if (index->base)
-        index_file_prefetch(index->base->run, subject, 1);
+        index_file_prefetch(index->base->file, subject, 1);
 }
 
 SubjectId subject_index_find(SubjectIndex *index, Slice subject) {
@@ -451,13 +451,13 @@ void subject_index_soon(const SubjectIndex *index, Slice subject, unsigned step)
         table_soon(&index->subjects.table, hash);
         table_soon(&index->subjects.old, hash);
         if (index->base)
-            index_file_prefetch(index->base->run, subject, step);
+            index_file_prefetch(index->base->file, subject, step);
         return;
     }
     bool is_found = table_soon_entry(&index->subjects.table, index, hash) ||
                     table_soon_entry(&index->subjects.old, index, hash);
     if (!is_found && index->base)
-        index_file_prefetch(index->base->run, subject, step);
+        index_file_prefetch(index->base->file, subject, step);
 }
 
 static SubjectId make_entry(SubjectIndex *index, Slice subject) {
@@ -490,12 +490,12 @@ SubjectId subject_index_add(SubjectIndex *index, Slice subject) {
 SubjectId subject_index_own(SubjectIndex *index, SubjectId id) {
     id = subject_index_settle(index, id);
     bool is_aside = is_below(index, id);
-    if (!is_aside && !(id & SUBJECT_OF_RUN))
+    if (!is_aside && !(id & SUBJECT_OF_BASE))
         return id;
     if (index->order)
         subject_order_on_removed(index->order, id);
-    SubjectEntry *lower =
-        is_aside ? slab_at(index->below, id) : subject_base_copy(index->base, id & ~SUBJECT_OF_RUN);
+    SubjectEntry *lower = is_aside ? slab_at(index->below, id)
+                                   : subject_base_copy(index->base, id & ~SUBJECT_OF_BASE);
     SubjectId own = make_entry(index, subject_entry_text(lower));
     SubjectEntry *entry = slab_at(index, own);
     entry->first = lower->first;
@@ -507,14 +507,14 @@ SubjectId subject_index_own(SubjectIndex *index, SubjectId id) {
         lower->count = SUBJECT_IS_TAKEN;
         lower->at = own;
     } else {
-        subject_base_take(index->base, id & ~SUBJECT_OF_RUN, own);
+        subject_base_take(index->base, id & ~SUBJECT_OF_BASE, own);
     }
     return own;
 }
 
 SubjectId subject_index_settle(const SubjectIndex *index, SubjectId id) {
-    if (id & SUBJECT_OF_RUN) {
-        uint32_t ordinal = id & ~SUBJECT_OF_RUN;
+    if (id & SUBJECT_OF_BASE) {
+        uint32_t ordinal = id & ~SUBJECT_OF_BASE;
         if (!subject_base_is_changed(index->base, ordinal))
             return id;
         id = subject_base_taken(index->base, ordinal);
@@ -572,17 +572,17 @@ bool subject_index_take_some_back(SubjectIndex *index, size_t *at, size_t max) {
     return *at == count + hash->old.count;
 }
 
-bool subject_is_of_run(SubjectId id) {
-    return id & SUBJECT_OF_RUN;
+bool subject_is_of_base(SubjectId id) {
+    return id & SUBJECT_OF_BASE;
 }
 
-SubjectId subject_id_of_run(const SubjectIndex *index, uint32_t ordinal) {
-    return subject_index_settle(index, ordinal | SUBJECT_OF_RUN);
+SubjectId subject_id_of_base(const SubjectIndex *index, uint32_t ordinal) {
+    return subject_index_settle(index, ordinal | SUBJECT_OF_BASE);
 }
 
-void subject_index_set_base(SubjectIndex *index, const IndexFile *run) {
+void subject_index_set_base(SubjectIndex *index, const IndexFile *file) {
     ASSERT(!index->base && index->entry_count == 0);
-    index->base = subject_base_new(run);
+    index->base = subject_base_new(file);
 }
 
 static void remove_entry(SubjectIndex *index, SubjectId id) {

@@ -8,13 +8,13 @@
  * a stream of ten million subjects below one prefix pays 4 to 5 bytes each for it (an ordered tree
  * over whole texts would cost 10 to 20 and be slower to look up).
  *
- * Below it there may be a base: the subjects of a run (store/index_file/index_file.h). Their ids
- * have the highest bit set, their entries are given as copies; a subject that is to change is taken
- * over to the heap first (subject_index_own), where its entry counts from then on.
+ * Below it there may be a base: the subjects of an index file (store/index_file/index_file.h).
+ * Their ids have the highest bit set, their entries are given as copies; a subject that is to
+ * change is taken over to the heap first (subject_index_own), where its entry counts from then on.
  *
- * What is on the heap can be set aside, to be written to a new run by another thread while the
- * index goes on: its ids stay good, but like a subject of the run one that is to change is taken
- * over first. In the end the new run takes the place of both.
+ * What is on the heap can be set aside, to be written to a new index file by another thread while
+ * the index goes on: its ids stay good, but like a subject of the index file one that is to change
+ * is taken over first. In the end the new index file takes the place of both.
  *
  * An entry whose count fell to 0 stays for a moment (a ring of few), as a subject that is emptied
  * is often filled again. Pointers to entries are good until the next subject_index_add. */
@@ -104,8 +104,8 @@ void subject_index_emptied(SubjectIndex *index, SubjectId id);
 /* Of a subject that is only in the base: a copy, good until 96 more were asked for. */
 SubjectEntry *subject_index_entry(const SubjectIndex *index, SubjectId id);
 
-/* An empty index over the subjects of run, which outlives it. */
-void subject_index_set_base(SubjectIndex *index, const struct IndexFile *run);
+/* An empty index over the subjects of file, which outlives it. */
+void subject_index_set_base(SubjectIndex *index, const struct IndexFile *file);
 /* All subjects of the heap are set aside; there is nothing else that was. The result is the
  * caller's: it lasts until subject_index_rebase or subject_index_let_go, or the index is done; then
  * it is freed by subject_index_free. Meanwhile another thread may read its texts, and use the
@@ -129,10 +129,10 @@ static inline uint32_t *subject_entry_number(SubjectEntry *entry) {
 SubjectId subject_index_own(SubjectIndex *index, SubjectId id);
 /* What an id that was given earlier is now: a subject may have been taken over since. */
 SubjectId subject_index_settle(const SubjectIndex *index, SubjectId id);
-/* It is known from the run alone: asking for its text costs more than for others. */
-bool subject_is_of_run(SubjectId id);
-/* The n-th subject of the run. */
-SubjectId subject_id_of_run(const SubjectIndex *index, uint32_t ordinal);
+/* It is known from the index file alone: asking for its text costs more than for others. */
+bool subject_is_of_base(SubjectId id);
+/* The n-th subject of the index file. */
+SubjectId subject_id_of_base(const SubjectIndex *index, uint32_t ordinal);
 static inline Slice subject_entry_text(const SubjectEntry *entry) {
     return (Slice){entry->text, entry->len};
 }
@@ -143,10 +143,10 @@ static inline Slice subject_entry_text(const SubjectEntry *entry) {
 typedef bool SubjectEach(void *cookie, SubjectId id, SubjectEntry *entry);
 bool subject_index_scan(SubjectIndex *index, Slice pattern, SubjectEach *each, void *cookie);
 
-/* The same for a caller that removes what it finds, in several goes: subjects of the run before
- * *run_at are passed over, and *run_at says how far it came. 0 to begin with, and when there is
- * another run. */
-bool subject_index_scan_rest(SubjectIndex *index, Slice pattern, uint32_t *run_at,
+/* The same for a caller that removes what it finds, in several goes: subjects of the index file
+ * before *base_at are passed over, and *base_at says how far it came. 0 to begin with, and when
+ * there is another index file. */
+bool subject_index_scan_rest(SubjectIndex *index, Slice pattern, uint32_t *base_at,
                              SubjectEach *each, void *cookie);
 
 /* True when every subject begins with prefix, which ends with a dot. False may be wrong. O(tokens).
@@ -158,16 +158,16 @@ void subject_index_each_list(const SubjectIndex *index,
                              void (*each)(void *cookie, const SubjectId *ids, size_t count),
                              void *cookie);
 
-/* The two halves of that: those that are known from the run alone, the others. */
-void subject_index_each_of_run(const SubjectIndex *index,
-                               void (*each)(void *cookie, const SubjectId *ids, size_t count),
-                               void *cookie);
+/* The two halves of that: those that are known from the index file alone, the others. */
+void subject_index_each_of_base(const SubjectIndex *index,
+                                void (*each)(void *cookie, const SubjectId *ids, size_t count),
+                                void *cookie);
 void subject_index_each_of_heap(const SubjectIndex *index,
                                 void (*each)(void *cookie, const SubjectId *ids, size_t count),
                                 void *cookie);
 
-/* The run it stands on; NULL = none. */
-const struct IndexFile *subject_index_run(const SubjectIndex *index);
+/* The index file it stands on; NULL = none. */
+const struct IndexFile *subject_index_file(const SubjectIndex *index);
 
 /* Memory it holds. */
 size_t subject_index_bytes(const SubjectIndex *index);

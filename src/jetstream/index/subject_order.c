@@ -7,7 +7,7 @@
 
 enum { BLOCK_IDS = 512, CHECK_STEP = 16 };
 
-/* Whether the run's order is this one. */
+/* Whether the index file's order is this one. */
 typedef struct OrderCheck {
     IndexFileScan scan;
     Buf before;
@@ -140,10 +140,10 @@ void subject_order_begin(SubjectIndex *index) {
     SubjectOrder *order = mem_zalloc(sizeof *order);
     order->index = index;
     index->order = order;
-    order->run = subject_index_run(index);
-    if (order->run) {
+    order->file = subject_index_file(index);
+    if (order->file) {
         order->check = mem_zalloc(sizeof *order->check);
-        index_file_scan_begin(&order->check->scan, order->run, (Slice){0});
+        index_file_scan_begin(&order->check->scan, order->file, (Slice){0});
     }
     subject_index_each_of_heap(index, take_list, order);
 }
@@ -165,8 +165,8 @@ static bool check_some(SubjectOrder *order, size_t max) {
     for (; max && index_file_scan_next(&check->scan, &ordinal, &text); max--) {
         if (ordinal && subject_order_compare(buf_slice(&check->before), text) >= 0) {
             end_check(order);
-            order->run = NULL;
-            subject_index_each_of_run(order->index, take_list, order);
+            order->file = NULL;
+            subject_index_each_of_base(order->index, take_list, order);
             return true;
         }
         buf_clear(&check->before);
@@ -211,8 +211,8 @@ void subject_order_free(SubjectOrder *order) {
 
 OrderCursor subject_order_seek(const SubjectOrder *order, Slice text, bool is_after) {
     OrderCursor cursor = {0};
-    if (order->run)
-        cursor.ordinal = index_file_lower(order->run, text, is_after, subject_order_compare);
+    if (order->file)
+        cursor.ordinal = index_file_lower(order->file, text, is_after, subject_order_compare);
     if (order->len == 0)
         return cursor;
     cursor.block = block_of(order, text);
@@ -236,25 +236,26 @@ static SubjectId next_of_blocks(const SubjectOrder *order, OrderCursor *cursor) 
 }
 
 /* Those that were taken over are in blocks. */
-static SubjectId next_of_run(const SubjectOrder *order, OrderCursor *cursor) {
-    uint32_t count = order->run ? index_file_subject_count(order->run) : 0;
+static SubjectId next_of_base(const SubjectOrder *order, OrderCursor *cursor) {
+    uint32_t count = order->file ? index_file_subject_count(order->file) : 0;
     for (; cursor->ordinal < count; cursor->ordinal++) {
-        SubjectId id = subject_id_of_run(order->index, cursor->ordinal);
-        if (subject_is_of_run(id))
+        SubjectId id = subject_id_of_base(order->index, cursor->ordinal);
+        if (subject_is_of_base(id))
             return id;
     }
     return 0;
 }
 
 SubjectId subject_order_next(const SubjectOrder *order, OrderCursor *cursor) {
-    SubjectId in_blocks = next_of_blocks(order, cursor), in_run = next_of_run(order, cursor);
-    bool is_of_run = in_run && (!in_blocks || subject_order_compare(text_of(order, in_run),
-                                                                    text_of(order, in_blocks)) < 0);
-    if (is_of_run)
+    SubjectId in_blocks = next_of_blocks(order, cursor), in_base = next_of_base(order, cursor);
+    bool is_of_base =
+        in_base && (!in_blocks ||
+                    subject_order_compare(text_of(order, in_base), text_of(order, in_blocks)) < 0);
+    if (is_of_base)
         cursor->ordinal++;
     else
         cursor->at += in_blocks != 0;
-    return is_of_run ? in_run : in_blocks;
+    return is_of_base ? in_base : in_blocks;
 }
 
 void subject_order_on_added(SubjectOrder *order, SubjectId id) {
@@ -264,7 +265,7 @@ void subject_order_on_added(SubjectOrder *order, SubjectId id) {
 }
 
 void subject_order_on_removed(SubjectOrder *order, SubjectId id) {
-    if (order->run && subject_is_of_run(id))
+    if (order->file && subject_is_of_base(id))
         return; /* it never was in a block */
     if (!take_away(order, id) && order->snapshot)
         map64_put(&order->touched, id, order);

@@ -3,9 +3,9 @@
  *
  * Ordered token by token, bytewise within a token: as bytes, with '.' before all others. Blocks of
  * ids, so 6 to 8 bytes a subject; finding and adding is O(log n) comparisons. Subjects of the
- * index's run are in order there: they are not put into blocks, unless that is another order, by
- * characters below '.'. Once made it follows the index, which calls the hooks below. Building is
- * done in steps. */
+ * index's index file are in order there: they are not put into blocks, unless that is another
+ * order, by characters below '.'. Once made it follows the index, which calls the hooks below.
+ * Building is done in steps. */
 #pragma once
 
 #include <stdbool.h>
@@ -22,9 +22,9 @@ typedef struct SubjectOrder {
     size_t len, cap;
     uint32_t *snapshot; /* what is still to be added; NULL = built */
     size_t snapshot_at, snapshot_len, snapshot_cap;
-    Map64 touched;               /* while building: ids that came or went since the snapshot */
-    const struct IndexFile *run; /* what is in order there; NULL: all are in blocks */
-    struct OrderCheck *check;    /* of that; NULL: it is over */
+    Map64 touched;                /* while building: ids that came or went since the snapshot */
+    const struct IndexFile *file; /* what is in order there; NULL: all are in blocks */
+    struct OrderCheck *check;     /* of that; NULL: it is over */
 } SubjectOrder;
 
 /* Begins: index->order is set, and freed by subject_index_done. O(subjects), a copy of 4 bytes
@@ -41,7 +41,7 @@ void subject_order_free(SubjectOrder *order);
 /* Where a walk stands; good until the index changes. */
 typedef struct OrderCursor {
     size_t block, at;
-    uint32_t ordinal; /* in run */
+    uint32_t ordinal; /* in file */
 } OrderCursor;
 /* The first one at text or behind it; is_after: behind it. */
 OrderCursor subject_order_seek(const SubjectOrder *order, Slice text, bool is_after);

@@ -91,7 +91,7 @@ static void the_order_follows_the_index(void **state) {
     }
 }
 
-/* ---- over a run ---- */
+/* ---- over an index file ---- */
 
 enum { OF_RUN = 300 };
 static char run_texts[OF_RUN][24];
@@ -118,7 +118,7 @@ static void run_page(void *cookie, size_t p, IndexFileFill *page) {
 
 static IndexFile *make_run(const char *dir, char between) {
     uint32_t ordinals[OF_RUN], run_names[OF_RUN];
-    IndexFile *run;
+    IndexFile *file;
     char path[96];
     for (uint32_t i = 0; i < OF_RUN; i++) {
         run_names[i] = i;
@@ -135,21 +135,21 @@ static IndexFile *make_run(const char *dir, char between) {
                             .page = run_page};
     snprintf(path, sizeof path, "%s/1.1.run", dir);
     assert_int_equal(index_file_write(dir, path, &input), OK);
-    assert_int_equal(index_file_open(path, NULL, &run), OK);
+    assert_int_equal(index_file_open(path, NULL, &file), OK);
     assert_int_equal(remove(path), 0);
-    return run;
+    return file;
 }
 
-/* With '-' the run's order is another one. */
+/* With '-' the index file's order is another one. */
 static void subjects_of_a_run_come_in_order_with_those_of_the_heap(void **state) {
     (void)state;
     for (unsigned round = 0; round < 4; round++) {
         char dir[] = "/tmp/subject_order-XXXXXX";
         assert_non_null(mkdtemp(dir));
-        IndexFile *run = make_run(dir, round % 2 ? '-' : '0');
+        IndexFile *file = make_run(dir, round % 2 ? '-' : '0');
         assert_int_equal(remove(dir), 0);
         SubjectIndex index = {0};
-        subject_index_set_base(&index, run);
+        subject_index_set_base(&index, file);
         if (round >= 2)
             subject_order_begin(&index); /* what follows comes while it is made */
         for (unsigned i = 0; i < 100; i++) {
@@ -167,7 +167,7 @@ static void subjects_of_a_run_come_in_order_with_those_of_the_heap(void **state)
             subject_order_begin(&index);
         while (!subject_order_build(index.order, 5)) {
         }
-        assert_true((index.order->run != NULL) == (round % 2 == 0));
+        assert_true((index.order->file != NULL) == (round % 2 == 0));
         OrderCursor cursor = subject_order_seek(index.order, (Slice){0}, false);
         char last[24] = "", text[24];
         unsigned seen = 0;
@@ -185,7 +185,7 @@ static void subjects_of_a_run_come_in_order_with_those_of_the_heap(void **state)
         OrderCursor end = subject_order_seek(index.order, slice_of_text(last), true);
         assert_int_equal(subject_order_next(index.order, &end), 0);
         subject_index_done(&index);
-        index_file_free(run);
+        index_file_free(file);
     }
 }
 

@@ -21,26 +21,26 @@ static bool are_all_below(const SubjectIndex *index, Slice prefix) {
 
 bool subject_index_is_all_below(const SubjectIndex *index, Slice prefix) {
     if (index->base && !slice_starts_with(buf_slice(&index->base->common), prefix) &&
-        index_file_subject_count(index->base->run))
+        index_file_subject_count(index->base->file))
         return false;
     return are_all_below(index, prefix) && (!index->below || are_all_below(index->below, prefix));
 }
 
-const IndexFile *subject_index_run(const SubjectIndex *index) {
-    return index->base ? index->base->run : NULL;
+const IndexFile *subject_index_file(const SubjectIndex *index) {
+    return index->base ? index->base->file : NULL;
 }
 
-void subject_index_each_of_run(const SubjectIndex *index,
-                               void (*each)(void *cookie, const SubjectId *ids, size_t count),
-                               void *cookie) {
+void subject_index_each_of_base(const SubjectIndex *index,
+                                void (*each)(void *cookie, const SubjectId *ids, size_t count),
+                                void *cookie) {
     enum { AT_ONCE = 1024 };
     SubjectId ids[AT_ONCE];
     size_t len = 0;
-    uint32_t count = index->base ? index_file_subject_count(index->base->run) : 0;
+    uint32_t count = index->base ? index_file_subject_count(index->base->file) : 0;
     for (uint32_t ordinal = 0; ordinal < count; ordinal++) {
         if (subject_base_is_changed(index->base, ordinal))
             continue;
-        ids[len++] = ordinal | SUBJECT_OF_RUN;
+        ids[len++] = ordinal | SUBJECT_OF_BASE;
         if (len == AT_ONCE) {
             each(cookie, ids, len);
             len = 0;
@@ -67,7 +67,7 @@ static void each_there(void *cookie, const SubjectId *ids, size_t count) {
 void subject_index_each_list(const SubjectIndex *index,
                              void (*each)(void *cookie, const SubjectId *ids, size_t count),
                              void *cookie) {
-    subject_index_each_of_run(index, each, cookie);
+    subject_index_each_of_base(index, each, cookie);
     subject_index_each_of_heap(index, each, cookie);
 }
 
@@ -179,25 +179,25 @@ static bool scan_node(const Scan *scan, uint32_t id, unsigned depth, Slice rest)
 
 static bool scan_base(const Scan *scan, uint32_t *at) {
     SubjectBase *base = scan->index->base;
-    IndexFileScan run;
+    IndexFileScan file;
     uint32_t ordinal;
     Slice text;
     bool is_all = slice_equal(scan->pattern, LIT(">")), goes_on = true;
-    index_file_scan_begin(&run, base->run, subject_literal_begin(scan->pattern));
-    index_file_scan_skip(&run, *at);
-    while (goes_on && index_file_scan_next(&run, &ordinal, &text)) {
+    index_file_scan_begin(&file, base->file, subject_literal_begin(scan->pattern));
+    index_file_scan_skip(&file, *at);
+    while (goes_on && index_file_scan_next(&file, &ordinal, &text)) {
         *at = ordinal;
         if (subject_base_is_changed(base, ordinal) ||
             (!is_all && !subject_matches(scan->pattern, text)))
             continue;
-        goes_on = scan->each(scan->cookie, ordinal | SUBJECT_OF_RUN,
+        goes_on = scan->each(scan->cookie, ordinal | SUBJECT_OF_BASE,
                              subject_base_copy_as(base, ordinal, text));
     }
-    index_file_scan_done(&run);
+    index_file_scan_done(&file);
     return goes_on;
 }
 
-bool subject_index_scan_rest(SubjectIndex *index, Slice pattern, uint32_t *run_at,
+bool subject_index_scan_rest(SubjectIndex *index, Slice pattern, uint32_t *base_at,
                              SubjectEach *each, void *cookie) {
     Scan scan = {index, pattern, each, cookie};
     if (pattern.len == 0)
@@ -209,7 +209,7 @@ bool subject_index_scan_rest(SubjectIndex *index, Slice pattern, uint32_t *run_a
     Scan below = {index->below, pattern, each, cookie};
     if (below.index && below.index->root && !scan_node(&below, below.index->root, 0, pattern))
         return false;
-    return !index->base || scan_base(&scan, run_at);
+    return !index->base || scan_base(&scan, base_at);
 }
 
 bool subject_index_scan(SubjectIndex *index, Slice pattern, SubjectEach *each, void *cookie) {

@@ -91,7 +91,7 @@ static Status load_sections(Stream *stream, Slice *from) {
 static void save_tail(Stream *stream, const MessagesForm *form, Buf *out) {
     save_sections(stream, SECTION_COUNT, out);
     stream_age_drops(stream);
-    stream->group.run = form->generation;
+    stream->group.index_file = form->generation;
 }
 
 static void save_head(Stream *stream, const MessagesForm *form, Buf *out) {

@@ -13,12 +13,12 @@ static void find_slot(StreamAhead *ahead) {
         return;
     const SubjectEntry *entry = subject_index_entry(subjects, id);
     ahead->seq = entry->count ? entry->last : 0;
-    ahead->is_of_run = msg_index_prefetch(ahead->stream->index, ahead->seq);
+    ahead->is_of_base = msg_index_prefetch(ahead->stream->index, ahead->seq);
 }
 
 static void find_record(const StreamAhead *ahead) {
-    if (ahead->is_of_run) {
-        msg_index_prefetch_run(ahead->stream->index, ahead->seq);
+    if (ahead->is_of_base) {
+        msg_index_prefetch_base(ahead->stream->index, ahead->seq);
         return;
     }
     const MsgSlot *slot = ahead->seq ? msg_index_get(ahead->stream->index, ahead->seq) : NULL;
@@ -38,7 +38,7 @@ void stream_ahead(StreamAhead *ahead, unsigned step) {
         return;
     switch (step) {
     case 0:
-        ahead->is_of_run = false;
+        ahead->is_of_base = false;
         ahead->hash = hash_slice(ahead->subject);
         ahead->seq = 0;
         subject_index_prefetch(&ahead->stream->subjects, ahead->subject, ahead->hash);

@@ -15,11 +15,11 @@ typedef struct Stream Stream;
 enum { STREAM_AHEAD_STEPS = 4 };
 
 typedef struct StreamAhead {
-    Stream *stream; /* NULL: nothing is looked at */
-    Slice subject;  /* whose last message is wanted */
-    uint64_t hash;  /* private */
-    bool is_of_run; /* private: its slot lies there */
-    uint64_t seq;   /* after the last step: that message's sequence; 0 = not known */
+    Stream *stream;  /* NULL: nothing is looked at */
+    Slice subject;   /* whose last message is wanted */
+    uint64_t hash;   /* private */
+    bool is_of_base; /* private: its slot lies there */
+    uint64_t seq;    /* after the last step: that message's sequence; 0 = not known */
 } StreamAhead;
 
 /* Steps 0, 1, .. with the stream unchanged between them. */

@@ -1,4 +1,4 @@
-/* Looking ahead finds what asking one by one finds, in a run, on the heap, or nowhere. */
+/* Looking ahead finds what asking one by one finds, in an index file, on the heap, or nowhere. */
 #include "jetstream/message/stream_ahead.h"
 
 #include <setjmp.h>
@@ -10,7 +10,8 @@
 
 #include "rig/world_index_file.h"
 
-/* So many in a run; after it each CHANGED-th comes again, each REMOVED-th goes, some are new. */
+/* So many in an index file; after it each CHANGED-th comes again, each REMOVED-th goes, some are
+ * new. */
 enum { OLD_KEYS = 600, KEYS = 650, CHANGED = 7, REMOVED = 11, TOGETHER = 64 };
 
 static Slice key_of(char (*text)[16], unsigned key) {

@@ -151,11 +151,12 @@ static bool is_record_of(const Stream *stream, const MsgSlot *slot, const Record
            slice_equal(record->subject, subject);
 }
 
-/* Of a message whose subject would have to be looked up in the run: the record in memory says it
- * too. That it is the one is told by all else, its time in ns before all. ERR_AGAIN: not so. */
-static Status read_of_run(Stream *stream, uint64_t seq, const MsgSlot *slot, Record *out_record,
-                          Shared **out_owner) {
-    if (slot->size & MSG_IS_COPY || !subject_is_of_run(slot->subject))
+/* Of a message whose subject would have to be looked up in the index file: the record in memory
+ * says it too. That it is the one is told by all else, its time in ns before all. ERR_AGAIN: not
+ * so. */
+static Status read_of_base(Stream *stream, uint64_t seq, const MsgSlot *slot, Record *out_record,
+                           Shared **out_owner) {
+    if (slot->size & MSG_IS_COPY || !subject_is_of_base(slot->subject))
         return ERR_AGAIN;
     Status status = stream_look_record(stream, seq, slot->place, out_record, out_owner);
     if (status != OK)
@@ -169,7 +170,7 @@ static Status read_of_run(Stream *stream, uint64_t seq, const MsgSlot *slot, Rec
 
 static Status read_record(Stream *stream, uint64_t seq, const MsgSlot *slot, Record *out_record,
                           Shared **out_owner) {
-    if (read_of_run(stream, seq, slot, out_record, out_owner) == OK)
+    if (read_of_base(stream, seq, slot, out_record, out_owner) == OK)
         return OK;
     Slice subject = stream_slot_subject(stream, slot);
     Status status =

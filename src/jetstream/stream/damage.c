@@ -244,10 +244,10 @@ static void look_on(Task *task) {
 }
 
 /* Its stream writes it anew at the next checkpoint. */
-static void take_run_damage(Walk *walk, Worker *here) {
+static void take_index_file_damage(Walk *walk, Worker *here) {
     Stream *stream = map64_get(&here->jetstream->streams, walk->damage.file.group);
-    if (stream && stream->group.run == walk->damage.file.number)
-        stream->group.wants_run = true;
+    if (stream && stream->group.index_file == walk->damage.file.number)
+        stream->group.wants_index_file = true;
 }
 
 static void begin_here(Walk *walk, Worker *here) {
@@ -268,7 +268,7 @@ static void on_home(Worker *here, Mail *mail) {
         begin_here(walk, here);
         return;
     }
-    take_run_damage(walk, here);
+    take_index_file_damage(walk, here);
     walk->mail.arrive = arrive;
     worker_post(here, here->all[0], &walk->mail);
 }

@@ -41,7 +41,7 @@ jetstream_sources += files(
   'stream_publish.c',
   'stream_purge.c',
   'stream_repair.c',
-  'stream_run.c',
+  'stream_base.c',
   'stream_state.c',
   'stream_state_info.c',
   'stream_store.c',

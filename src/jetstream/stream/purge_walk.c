@@ -29,10 +29,10 @@ struct PurgeWalk {
     PurgePhase phase;
     bool is_all_found;
     VEC(uint64_t) found;
-    size_t taken;                /* of these */
-    uint64_t at;                 /* PURGE_CUT, PURGE_SWEEP: the next sequence */
-    const struct IndexFile *run; /* where run_at counts */
-    uint32_t run_at;
+    size_t taken;                 /* of these */
+    uint64_t at;                  /* PURGE_CUT, PURGE_SWEEP: the next sequence */
+    const struct IndexFile *file; /* where base_at counts */
+    uint32_t base_at;
 };
 
 PurgeWalk *purge_walk_new(Slice filter, uint64_t below_seq, uint64_t keep) {
@@ -131,14 +131,14 @@ static int by_seq(const void *a, const void *b) {
 }
 
 static void find(PurgeWalk *walk, Stream *stream) {
-    const struct IndexFile *run = subject_index_run(&stream->subjects);
-    if (run != walk->run) {
-        walk->run = run;
-        walk->run_at = 0;
+    const struct IndexFile *file = subject_index_file(&stream->subjects);
+    if (file != walk->file) {
+        walk->file = file;
+        walk->base_at = 0;
     }
     vec_clear(&walk->found);
     walk->taken = 0;
-    walk->is_all_found = subject_index_scan_rest(&stream->subjects, filter_of(walk), &walk->run_at,
+    walk->is_all_found = subject_index_scan_rest(&stream->subjects, filter_of(walk), &walk->base_at,
                                                  collect, &(Collect){walk, stream->index});
     walk->phase = PURGE_TAKE;
     if (walk->is_all_found) {

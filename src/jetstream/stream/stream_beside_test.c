@@ -47,7 +47,7 @@ static void end_freeze(Stream *stream) {
 }
 
 static void damage_run(uint64_t generation) {
-    char *bytes = NULL, *path = journal_run_path(script.js->journal, GROUP, generation);
+    char *bytes = NULL, *path = journal_index_path(script.js->journal, GROUP, generation);
     size_t len = 0;
     assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
     bytes[5000] ^= 1;
@@ -115,10 +115,10 @@ static void sums_are_right_on_a_run_and_without_it(void **state) {
             add(stream, i, 2); /* while it is written */
         remove_newest(stream, 14, 2);
         end_freeze(stream);
-        assert_true(subject_is_of_run(subject_index_find(&stream->subjects, LIT("s.1"))));
+        assert_true(subject_is_of_base(subject_index_find(&stream->subjects, LIT("s.1"))));
         for (unsigned i = 0; i < NAMES; i += 3)
             add(stream, i, 1);
-        remove_newest(stream, 20, 20 + NAMES); /* of the run */
+        remove_newest(stream, 20, 20 + NAMES); /* of the index file */
         stream_free(stream);
 
         if (is_rebuilt)
@@ -166,7 +166,7 @@ static void schedules_on_a_run_fire_with_it_and_without(void **state) {
             (void)world_request(stream, i % 2 ? "t.b" : "t.c", NULL, "filler");
         begin_freeze(stream, 1, &frozen);
         end_freeze(stream);
-        assert_true(subject_is_of_run(subject_index_find(&stream->subjects, LIT("s.stays"))));
+        assert_true(subject_is_of_base(subject_index_find(&stream->subjects, LIT("s.stays"))));
         (void)world_request(stream, "s.replaced", NULL, "plain");
         stream_propose_delete(stream, 1, false, world_call());
         world_flush(stream);

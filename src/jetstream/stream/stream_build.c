@@ -17,7 +17,7 @@ enum {
     TAKE_BACK_STEP = 8,    /* buckets of subjects */
     CONSUMERS_MANY = 128,  /* more are not saved in one turn */
 };
-/* A number beside a subject that was set aside: none of its messages is in the run. */
+/* A number beside a subject that was set aside: none of its messages is in the index file. */
 #define NOT_NAMED UINT32_MAX
 
 /* PHASE_SAVING: the consumers. */
@@ -35,9 +35,9 @@ struct StreamBuild {
     char *dir, *path;
     const struct AtomicCount *is_hurried;
     const Cipher *cipher;
-    bool is_void; /* all messages went: the run is of use for the checkpoint only */
-    bool has_run; /* false: only the consumers need more than a turn */
-    Buf tail;     /* of the state */
+    bool is_void;        /* all messages went: the index file is of use for the checkpoint only */
+    bool has_index_file; /* false: only the consumers need more than a turn */
+    Buf tail;            /* of the state */
 
     /* As of the moment. */
     uint64_t cut; /* messages below it */
@@ -101,7 +101,7 @@ static void build_free(StreamBuild *build) {
     mem_free(build->path);
 }
 
-static void free_run(OffloadJob *job) {
+static void free_index_files(OffloadJob *job) {
     build_free((StreamBuild *)job);
     mem_free(job);
     process_trim_memory();
@@ -115,7 +115,7 @@ StreamBuild *stream_build_ref(StreamBuild *build) {
 void stream_build_unref(StreamBuild *build, Worker *home, Offload *offload) {
     if (--build->refs)
         return;
-    build->job = (OffloadJob){.run = free_run, .home = home};
+    build->job = (OffloadJob){.run = free_index_files, .home = home};
     if (offload) {
         offload_submit(offload, &build->job);
         return;
@@ -151,7 +151,7 @@ static int by_resized_seq(const void *a, const void *b) {
 static void copy_base(StreamBuild *build, MsgBase *base) {
     uint64_t seq;
     void *value;
-    build->base = base->run;
+    build->base = base->file;
     msg_base_freeze_moved(base);
     build->moved = base->frozen;
     build->base_has = mem_alloc((base->len + 1) * sizeof *build->base_has);
@@ -182,7 +182,7 @@ static bool is_worth_it(const Stream *stream, uint64_t cut) {
     uint64_t end = msg_index_base_end(index);
     if (cut <= end && !base)
         return false;
-    if (stream->group.wants_run || (base && index_file_is_failing(base->run)))
+    if (stream->group.wants_index_file || (base && index_file_is_failing(base->file)))
         return true;
     uint64_t changed =
         base ? base->removed + base->edits.len + base->moved.len + base->frozen.len : 0;
@@ -215,14 +215,14 @@ static StreamBuild *build_new(Stream *stream, GroupFreeze *freeze) {
     return build;
 }
 
-static void begin_run(StreamBuild *build, uint64_t cut) {
+static void begin_index_file(StreamBuild *build, uint64_t cut) {
     Stream *stream = build->stream;
     StreamParts *parts = stream->parts;
     uint64_t generation = build->freeze->generation;
-    build->has_run = true;
+    build->has_index_file = true;
     build->cut = cut;
-    build->path = journal_run_path(stream->js->journal, stream->group.id, generation);
-    build->dir = journal_run_dir(stream->js->journal);
+    build->path = journal_index_path(stream->js->journal, stream->group.id, generation);
+    build->dir = journal_index_dir(stream->js->journal);
     build->is_hurried = journal_is_hurried(stream->js->journal);
     build->cipher = journal_cipher(stream->js->journal);
     if (stream->index->base)
@@ -238,23 +238,24 @@ static void begin_run(StreamBuild *build, uint64_t cut) {
 bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *saver) {
     StreamParts *parts = stream->parts;
     uint64_t cut = (stream->state.last_seq + 1) / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS;
-    bool wants_run = !stream->unseen && is_worth_it(stream, cut);
-    if (parts->build || (!wants_run && consumer_set_count(stream->consumers) <= CONSUMERS_MANY))
+    bool wants_index_file = !stream->unseen && is_worth_it(stream, cut);
+    if (parts->build ||
+        (!wants_index_file && consumer_set_count(stream->consumers) <= CONSUMERS_MANY))
         return false;
     StreamBuild *build = build_new(stream, freeze);
     build->saver = saver;
-    if (!wants_run) {
+    if (!wants_index_file) {
         const MessagesForm form = stream_form_now(stream);
         saver->begin(stream, &form, &freeze->state, &build->tail);
         return true;
     }
     if (cut < msg_index_base_end(stream->index))
         cut = msg_index_base_end(stream->index);
-    if (stream->index->base && index_file_is_failing(stream->index->base->run))
+    if (stream->index->base && index_file_is_failing(stream->index->base->file))
         LOG_WARNING("index file fails on the disk: it is written anew", "stream=%.*s",
                     SLICE_ARG(stream_name(stream)));
-    stream->group.wants_run = false;
-    begin_run(build, cut);
+    stream->group.wants_index_file = false;
+    begin_index_file(build, cut);
     return true;
 }
 
@@ -351,7 +352,7 @@ static IndexFilePlace *sort_moved(const StreamBuild *build) {
 
 static void write_index_file(OffloadJob *job) {
     StreamBuild *build = (StreamBuild *)job;
-    IndexFile *run;
+    IndexFile *file;
     IndexFilePlace *moved = sort_moved(build);
     name_subjects(build);
     if (build->resized.len > 1)
@@ -377,10 +378,10 @@ static void write_index_file(OffloadJob *job) {
                             .is_hurried = build->is_hurried};
     build->status = index_file_write(build->dir, build->path, &input);
     if (build->status == OK)
-        build->status = index_file_open(build->path, build->cipher, &run);
+        build->status = index_file_open(build->path, build->cipher, &file);
     if (build->status == OK) {
-        build->next = msg_base_new(run, NULL);
-        build->next_subjects = subject_base_new(run);
+        build->next = msg_base_new(file, NULL);
+        build->next_subjects = subject_base_new(file);
     }
     vec_done(&build->names);
     mem_free(moved);
@@ -398,7 +399,7 @@ static void on_written(Worker *here, OffloadJob *job) {
                     SLICE_ARG(stream_name(stream)), build->path, status_text(build->status));
     if (build->is_void) {
         if (!build->status)
-            stream->group.run = build->freeze->generation;
+            stream->group.index_file = build->freeze->generation;
         finish_and_free(build, build->status ? ERR_IO : OK);
         return;
     }
@@ -459,8 +460,8 @@ static void carry_removal(StreamBuild *build, uint64_t seq) {
         msg_base_remove(build->next, page, seq % MSG_PAGE_SLOTS);
 }
 
-/* What the run cannot say of a message: its flags and the one behind it as they are now, that it
- * lies on the heap. */
+/* What the index file cannot say of a message: its flags and the one behind it as they are now,
+ * that it lies on the heap. */
 static void carry_edit(StreamBuild *build, uint64_t seq) {
     size_t page;
     const MsgSlot *slot = msg_index_get(build->stream->index, seq);
@@ -473,24 +474,24 @@ static void carry_edit(StreamBuild *build, uint64_t seq) {
         edit->place = slot->place;
 }
 
-/* A subject was taken over: what the run says of it counts no longer, nor that its last message
- * there is followed by none. */
+/* A subject was taken over: what the index file says of it counts no longer, nor that its last
+ * message there is followed by none. */
 static void carry_subject(StreamBuild *build, SubjectId id) {
     uint32_t ordinal;
     IndexFileSubject state;
-    const IndexFile *run = build->next->run;
+    const IndexFile *file = build->next->file;
     Slice text;
-    if (id & SUBJECT_OF_RUN) {
-        index_file_subject_text(build->base, id & ~SUBJECT_OF_RUN, &build->text);
+    if (id & SUBJECT_OF_BASE) {
+        index_file_subject_text(build->base, id & ~SUBJECT_OF_BASE, &build->text);
         text = buf_slice(&build->text);
     } else {
         text = subject_entry_text(entry_of(build, id));
     }
-    if (!index_file_find(run, text, &ordinal))
+    if (!index_file_find(file, text, &ordinal))
         return;
     subject_base_take(build->next_subjects, ordinal,
                       subject_index_settle(&build->stream->subjects, id));
-    index_file_subject(run, ordinal, &state);
+    index_file_subject(file, ordinal, &state);
     carry_edit(build, state.last);
 }
 
@@ -521,7 +522,7 @@ static void stand_on_it(StreamBuild *build) {
     Stream *stream = build->stream;
     StreamParts *parts = stream->parts;
     MsgIndex *index = stream->index;
-    uint64_t below = index_file_message_count(build->next->run) - build->next->removed;
+    uint64_t below = index_file_message_count(build->next->file) - build->next->removed;
     build->next->subjects = &stream->subjects;
     build->old = msg_index_rebase(index, build->next);
     build->old_subjects = subject_index_rebase(&stream->subjects, build->next_subjects);
@@ -530,8 +531,8 @@ static void stand_on_it(StreamBuild *build) {
     ASSERT(below + msg_index_count_from(index, build->cut) == index->live);
     mem_free(parts->objects);
     parts->objects = NULL;
-    parts->run_generation = build->freeze->generation;
-    stream->group.run = parts->run_generation;
+    parts->index_generation = build->freeze->generation;
+    stream->group.index_file = parts->index_generation;
 }
 
 static void catch_up(StreamBuild *build) {
@@ -585,7 +586,7 @@ static void save_consumers(StreamBuild *build) {
             return;
         }
     build->saver->end(stream, &build->freeze->state, &build->tail);
-    if (build->has_run)
+    if (build->has_index_file)
         begin_writing(build);
     else
         finish_and_free(build, OK);
@@ -593,14 +594,14 @@ static void save_consumers(StreamBuild *build) {
 
 static void run_slice(Task *task) {
     StreamBuild *build = CONTAINER_OF(task, StreamBuild, task);
-    if (build->phase == PHASE_SAVING && (!build->has_run || !build->is_void)) {
+    if (build->phase == PHASE_SAVING && (!build->has_index_file || !build->is_void)) {
         save_consumers(build);
     } else if (build->is_void) { /* before or after it was written */
         bool is_written = build->phase == PHASE_CATCHING_UP;
         if (build->phase == PHASE_SAVING)
             consumer_set_save_end(build->stream->consumers, NULL);
         if (is_written)
-            build->stream->group.run = build->freeze->generation;
+            build->stream->group.index_file = build->freeze->generation;
         finish_and_free(build, is_written                          ? OK
                                : build->phase == PHASE_TAKING_BACK ? ERR_IO
                                                                    : ERR_AGAIN);
@@ -615,8 +616,8 @@ static void run_slice(Task *task) {
 
 /* What may be being read stays with the build. */
 static void take_base(StreamBuild *build, MsgBase *base) {
-    build->base_owned = base->run;
-    base->run = NULL;
+    build->base_owned = base->file;
+    base->file = NULL;
     base->frozen = (Map64){0};
     build->owns_moved = true;
 }
@@ -625,7 +626,7 @@ void stream_build_on_drop_all(Stream *stream) {
     StreamBuild *build = stream->parts->build;
     MsgBase *base = stream->index->base;
     build->is_void = true;
-    if (base && build->has_run)
+    if (base && build->has_index_file)
         take_base(build, base);
 }
 
@@ -636,7 +637,7 @@ void stream_build_leave(Stream *stream) {
     bool is_writing = build->phase == PHASE_WRITING;
     if (build->phase == PHASE_SAVING)
         consumer_set_save_end(stream->consumers, NULL);
-    if (!build->has_run) {
+    if (!build->has_index_file) {
         /* Nothing was set aside. */
     } else if (is_writing) {
         if (base && !build->base_owned)

@@ -49,18 +49,18 @@ void stream_lost_batch(Stream *stream, const Record *batch, LogPosition place);
 
 /* ---- checkpoints ---- */
 
-/* How messages are saved. from: those below it are in the run of that generation (0: there is
- * none), is_frozen: one that is being made. */
+/* How messages are saved. from: those below it are in the index file of that generation (0: there
+ * is none), is_frozen: one that is being made. */
 typedef struct MessagesForm {
     uint64_t generation, from;
     bool is_frozen;
 } MessagesForm;
-/* As it stands, on its run or without one. */
+/* As it stands, on its index file or without one. */
 MessagesForm stream_form_now(const Stream *stream);
 
 /* Of a stream's state in a checkpoint: generation of the index file that it needs; 0 = none. False:
  * not understood. */
-bool stream_state_run(Slice state, uint64_t *out_generation);
+bool stream_state_index_file(Slice state, uint64_t *out_generation);
 
 /* stream_state.c: all but the consumers and what features keep. Without a form only the number of
  * messages is saved: a fill brings them. */
@@ -75,7 +75,7 @@ MUST_CHECK Status stream_state_load_head(Stream *stream, Slice *from, StateHead 
 /* With the config in place. */
 MUST_CHECK Status stream_state_load_messages(Stream *stream, const StateHead *head, Slice *from);
 
-/* Writes the whole state while a run is built (stream_build.h): as of now, but for the
+/* Writes the whole state while an index file is built (stream_build.h): as of now, but for the
  * consumers, who are saved in steps (consumer_set_save_one); then the end makes one of it. */
 typedef struct StateSaver {
     void (*begin)(Stream *stream, const MessagesForm *form, Buf *out, Buf *out_tail);

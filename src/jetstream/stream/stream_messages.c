@@ -82,7 +82,7 @@ static void save_ttls(Stream *stream, uint64_t from, Buf *out) {
         uint64_t seq = ttls->heap[i].seq;
         bool is_refreshed = refreshed->len && map64_get(refreshed, seq);
         if (seq < from && !is_refreshed)
-            continue; /* the run has it */
+            continue; /* the index file has it */
         const MsgSlot *slot = msg_index_get(stream->index, seq);
         if (!slot || !(slot->size & MSG_HAS_TTL))
             continue;

@@ -722,14 +722,14 @@ static uint64_t generation_of(Slice state) {
     return number;
 }
 
-/* A damaged run costs nothing. */
+/* A damaged index file costs nothing. */
 static void load(Run *run, Stream *copy, const Buf *state) {
     char *path = NULL, *bytes = NULL;
     size_t len = 0, at = 0;
     Slice from = buf_slice(state);
     uint64_t generation = generation_of(from);
     if (generation && rand_below(&run->rand, 4)) {
-        path = journal_run_path(script.js->journal, 7, generation);
+        path = journal_index_path(script.js->journal, 7, generation);
         assert_int_equal(disk_read_file(path, 1 << 26, &bytes, &len), OK);
         at = rand_below(&run->rand, 4) ? 4096 + rand_below(&run->rand, (len - 4096) / 2)
                                        : rand_below(&run->rand, 200);

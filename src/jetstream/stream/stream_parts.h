@@ -127,10 +127,10 @@ struct StreamParts {
     struct PurgeWalk *purge;     /* that is being applied; NULL: none */
 
     /* Checkpoints. */
-    uint64_t heap_count;     /* live messages that are kept in memory */
-    uint64_t run_generation; /* of the run that the index stands on; 0 = none */
-    StreamBuild *build;      /* NULL: none under way */
-    struct Placing *placing; /* recovery: stream_places.c; NULL: no record was placed yet */
+    uint64_t heap_count;       /* live messages that are kept in memory */
+    uint64_t index_generation; /* of the index file that the index stands on; 0 = none */
+    StreamBuild *build;        /* NULL: none under way */
+    struct Placing *placing;   /* recovery: stream_places.c; NULL: no record was placed yet */
 };
 
 /* ---- stream_limits.c ---- */
@@ -179,9 +179,9 @@ Slice stream_trace_headers(Stream *stream, Slice headers);
 void stream_save_messages(Stream *stream, const MessagesForm *form, Buf *out);
 MUST_CHECK Status stream_load_messages(Stream *stream, Slice *from);
 
-/* stream_run.c: the part of the messages that is in a run. */
-void stream_save_run(Stream *stream, const MessagesForm *form, Buf *out);
-MUST_CHECK Status stream_load_run(Stream *stream, bool has_moved, Slice *from);
+/* stream_base.c: the part of the messages that is in an index file. */
+void stream_save_base(Stream *stream, const MessagesForm *form, Buf *out);
+MUST_CHECK Status stream_load_base(Stream *stream, bool has_moved, Slice *from);
 
 /* stream_build.c: removes seq from an index alone. */
 void stream_index_forget(MsgIndex *index, SubjectIndex *subjects, uint64_t seq);

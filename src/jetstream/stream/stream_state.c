@@ -1,6 +1,6 @@
 /* The first part of a stream's state in a checkpoint (docs/STORAGE.md): config, counts, messages
  * and duplicates. All numbers packed (packed.h): version | config JSON (len, bytes) | created |
- * clock | first_seq | last_seq | last_time | last msg id (len, bytes) | messages (stream_run.c,
+ * clock | first_seq | last_seq | last_time | last msg id (len, bytes) | messages (stream_base.c,
  * then stream_messages.c; version 4 without what was moved, version 3 without the former; before
  * only their places, stream_places.c) | duplicates (dup_window.h)
  */
@@ -11,7 +11,7 @@
 enum { STREAM_STATE_VERSION = 5 };
 
 MessagesForm stream_form_now(const Stream *stream) {
-    return (MessagesForm){.generation = stream->parts->run_generation,
+    return (MessagesForm){.generation = stream->parts->index_generation,
                           .from = msg_index_base_end(stream->index)};
 }
 
@@ -31,7 +31,7 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
     packed_write_i64(out, stream->state.last_time_ns);
     packed_write_slice(out, buf_slice(&parts->last_msg_id));
     if (form) {
-        stream_save_run(stream, form, out);
+        stream_save_base(stream, form, out);
         stream_save_messages(stream, form, out);
     } else {
         packed_write_u64(out, stream->state.messages);
@@ -40,7 +40,7 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
     buf_done(&json);
 }
 
-bool stream_state_run(Slice state, uint64_t *out_generation) {
+bool stream_state_index_file(Slice state, uint64_t *out_generation) {
     uint64_t version, number;
     int64_t time_ns;
     Slice text;
@@ -75,7 +75,7 @@ static Status load_messages(Stream *stream, uint64_t version, Slice *from) {
     if (version < 3)
         return stream_load_places(stream, from);
     return version == 3 ? stream_load_messages(stream, from)
-                        : stream_load_run(stream, version >= 5, from);
+                        : stream_load_base(stream, version >= 5, from);
 }
 
 /* Whether the messages that a fill has left are those of the state. */

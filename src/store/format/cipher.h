@@ -85,7 +85,7 @@ MUST_CHECK Status cipher_head_new(const Cipher *cipher, uint64_t owner, CipherHe
 /* at has CIPHER_HEAD_BYTES. False: damaged, or of another owner. */
 bool cipher_head_parse(const char *at, uint64_t owner, CipherHead *out_head);
 
-typedef enum CipherUse { CIPHER_LOG, CIPHER_CHECKPOINT, CIPHER_RUN } CipherUse;
+typedef enum CipherUse { CIPHER_LOG, CIPHER_CHECKPOINT, CIPHER_INDEX_FILE } CipherUse;
 
 /* A key stream. One thread at a time. */
 typedef struct CipherStream CipherStream;

@@ -103,7 +103,7 @@ static void the_bytes_are_those_of_the_format(void **state) {
     static const char *const uses[] = {"holdwater log", "holdwater checkpoint", "holdwater run"};
     static const uint64_t offsets[] = {0, 1, 127, 128, 64 * 1024 * 1024 - 5, 0x3ffffffff0};
     for (CipherKind kind = CIPHER_AES; kind <= CIPHER_CHACHA; kind++)
-        for (CipherUse use = CIPHER_LOG; use <= CIPHER_RUN; use++) {
+        for (CipherUse use = CIPHER_LOG; use <= CIPHER_INDEX_FILE; use++) {
             Cipher *cipher;
             CipherStream *stream;
             CipherHead head;

@@ -13,14 +13,14 @@ struct IndexFile {
     IndexFileHead head;
 };
 
-static const void *section(const IndexFile *run, IndexFileSectionKind kind) {
-    return run->bytes + run->head.sections[kind].at;
+static const void *section(const IndexFile *index_file, IndexFileSectionKind kind) {
+    return index_file->bytes + index_file->head.sections[kind].at;
 }
 
-Slice index_file_section(const IndexFile *run, IndexFileSectionKind kind) {
-    if (run->is_in_memory && kind == INDEX_FILE_PLACES)
+Slice index_file_section(const IndexFile *index_file, IndexFileSectionKind kind) {
+    if (index_file->is_in_memory && kind == INDEX_FILE_PLACES)
         return (Slice){0}; /* what was decrypted ends with the body */
-    return slice_from(section(run, kind), run->head.sections[kind].bytes);
+    return slice_from(section(index_file, kind), index_file->head.sections[kind].bytes);
 }
 
 /* ---- opening ---- */
@@ -127,7 +127,7 @@ static Status read_encrypted(DiskFile *file, const IndexFileHead *head, const Ci
     if (status == OK && !cipher_head_parse(at, 0, &cipher_head))
         status = ERR_CORRUPT;
     if (status == OK)
-        status = cipher_stream_open(cipher, CIPHER_RUN, &cipher_head, &stream);
+        status = cipher_stream_open(cipher, CIPHER_INDEX_FILE, &cipher_head, &stream);
     if (status != OK)
         return status;
     char *bytes = mem_try_alloc(head->body_end);
@@ -174,75 +174,77 @@ Status index_file_open(const char *path, const Cipher *cipher, IndexFile **out_i
         return status;
     if (guard)
         page_guard_watch(guard, mapped);
-    IndexFile *run = mem_alloc(sizeof *run);
-    *run = (IndexFile){.bytes = mapped, .is_in_memory = is_encrypted, .guard = guard, .head = head};
-    *out_index_file = run;
+    IndexFile *index_file = mem_alloc(sizeof *index_file);
+    *index_file =
+        (IndexFile){.bytes = mapped, .is_in_memory = is_encrypted, .guard = guard, .head = head};
+    *out_index_file = index_file;
     return OK;
 }
 
-void index_file_free(IndexFile *run) {
-    if (!run)
+void index_file_free(IndexFile *index_file) {
+    if (!index_file)
         return;
-    page_guard_free(run->guard);
-    if (run->is_in_memory)
-        mem_free((void *)(uintptr_t)run->bytes);
+    page_guard_free(index_file->guard);
+    if (index_file->is_in_memory)
+        mem_free((void *)(uintptr_t)index_file->bytes);
     else
-        disk_unmap(run->bytes, run->head.file_bytes);
-    mem_free(run);
+        disk_unmap(index_file->bytes, index_file->head.file_bytes);
+    mem_free(index_file);
 }
 
-bool index_file_is_failing(const IndexFile *run) {
-    return run->guard && page_guard_has_repaired(run->guard);
+bool index_file_is_failing(const IndexFile *index_file) {
+    return index_file->guard && page_guard_has_repaired(index_file->guard);
 }
 
-bool index_file_is_whole(const IndexFile *run) {
-    if (run->is_in_memory)
+bool index_file_is_whole(const IndexFile *index_file) {
+    if (index_file->is_in_memory)
         return true; /* what was checked when it was read */
-    const char *sums = run->bytes + run->head.body_end;
-    for (uint64_t at = INDEX_FILE_HEAD_BYTES; at < run->head.body_end; at += INDEX_FILE_SUM_BYTES) {
-        uint64_t left = run->head.body_end - at, want;
+    const char *sums = index_file->bytes + index_file->head.body_end;
+    for (uint64_t at = INDEX_FILE_HEAD_BYTES; at < index_file->head.body_end;
+         at += INDEX_FILE_SUM_BYTES) {
+        uint64_t left = index_file->head.body_end - at, want;
         memcpy(&want, sums + (at - INDEX_FILE_HEAD_BYTES) / INDEX_FILE_SUM_BYTES * sizeof want,
                sizeof want);
-        if (hash_checksum(run->bytes + at,
+        if (hash_checksum(index_file->bytes + at,
                           left < INDEX_FILE_SUM_BYTES ? left : INDEX_FILE_SUM_BYTES) != want)
             return false;
     }
     return true;
 }
 
-void index_file_forget(const IndexFile *run) {
-    if (!run->is_in_memory && !index_file_is_failing(run))
-        disk_map_forget(run->bytes, run->head.file_bytes);
+void index_file_forget(const IndexFile *index_file) {
+    if (!index_file->is_in_memory && !index_file_is_failing(index_file))
+        disk_map_forget(index_file->bytes, index_file->head.file_bytes);
 }
 
-const IndexFilePage *index_file_pages(const IndexFile *run, size_t *out_count) {
-    *out_count = run->head.sections[INDEX_FILE_PAGES].bytes / sizeof(IndexFilePage);
-    return section(run, INDEX_FILE_PAGES);
+const IndexFilePage *index_file_pages(const IndexFile *index_file, size_t *out_count) {
+    *out_count = index_file->head.sections[INDEX_FILE_PAGES].bytes / sizeof(IndexFilePage);
+    return section(index_file, INDEX_FILE_PAGES);
 }
 
-uint64_t index_file_message_count(const IndexFile *run) {
-    return run->head.message_count;
+uint64_t index_file_message_count(const IndexFile *index_file) {
+    return index_file->head.message_count;
 }
 
-uint32_t index_file_subject_count(const IndexFile *run) {
-    return run->head.subject_count;
+uint32_t index_file_subject_count(const IndexFile *index_file) {
+    return index_file->head.subject_count;
 }
 
-const IndexFileSegment *index_file_segments(const IndexFile *run, size_t *out_count) {
-    *out_count = run->head.sections[INDEX_FILE_SEGMENTS].bytes / sizeof(IndexFileSegment);
-    return section(run, INDEX_FILE_SEGMENTS);
+const IndexFileSegment *index_file_segments(const IndexFile *index_file, size_t *out_count) {
+    *out_count = index_file->head.sections[INDEX_FILE_SEGMENTS].bytes / sizeof(IndexFileSegment);
+    return section(index_file, INDEX_FILE_SEGMENTS);
 }
 
-const IndexFileDue *index_file_dues(const IndexFile *run, size_t *out_count) {
-    *out_count = run->head.sections[INDEX_FILE_DUES].bytes / sizeof(IndexFileDue);
-    return section(run, INDEX_FILE_DUES);
+const IndexFileDue *index_file_dues(const IndexFile *index_file, size_t *out_count) {
+    *out_count = index_file->head.sections[INDEX_FILE_DUES].bytes / sizeof(IndexFileDue);
+    return section(index_file, INDEX_FILE_DUES);
 }
 
 /* ---- messages ---- */
 
-bool index_file_page_places(const IndexFile *run, const IndexFilePage *page, LogPosition *out_least,
-                            LogPosition *out_greatest) {
-    const char *at = (const char *)section(run, INDEX_FILE_SLOTS) + page->at;
+bool index_file_page_places(const IndexFile *index_file, const IndexFilePage *page,
+                            LogPosition *out_least, LogPosition *out_greatest) {
+    const char *at = (const char *)section(index_file, INDEX_FILE_SLOTS) + page->at;
     uint64_t least = UINT64_MAX, greatest = 0;
     IndexFileSlotsHead head;
     memcpy(&head, at, sizeof head);
@@ -260,9 +262,9 @@ bool index_file_page_places(const IndexFile *run, const IndexFilePage *page, Log
     return true;
 }
 
-void index_file_message(const IndexFile *run, const IndexFilePage *page, unsigned i,
+void index_file_message(const IndexFile *index_file, const IndexFilePage *page, unsigned i,
                         IndexFileMessage *out_message) {
-    const char *at = (const char *)section(run, INDEX_FILE_SLOTS) + page->at;
+    const char *at = (const char *)section(index_file, INDEX_FILE_SLOTS) + page->at;
     size_t rank = index_file_rank(page->has, i), count = page->count;
     IndexFileSlotsHead head;
     memcpy(&head, at, sizeof head);
@@ -277,7 +279,7 @@ void index_file_message(const IndexFile *run, const IndexFilePage *page, unsigne
     at += head.size_width * count;
     out_message->subject =
         head.subject + (uint32_t)index_file_column_get(at, head.subject_width, rank);
-    if (out_message->subject >= run->head.subject_count)
+    if (out_message->subject >= index_file->head.subject_count)
         out_message->subject = INDEX_FILE_NO_SUBJECT;
     at += head.subject_width * count;
     uint32_t next = (uint32_t)index_file_column_get(at, head.next_width, rank);
@@ -285,9 +287,9 @@ void index_file_message(const IndexFile *run, const IndexFilePage *page, unsigne
     out_message->is_marked = next & 1;
 }
 
-void index_file_prefetch_message(const IndexFile *run, const IndexFilePage *page, unsigned i,
+void index_file_prefetch_message(const IndexFile *index_file, const IndexFilePage *page, unsigned i,
                                  unsigned step) {
-    const char *at = (const char *)section(run, INDEX_FILE_SLOTS) + page->at;
+    const char *at = (const char *)section(index_file, INDEX_FILE_SLOTS) + page->at;
     if (step == 0) {
         __builtin_prefetch(at);
         return;
@@ -306,14 +308,14 @@ void index_file_prefetch_message(const IndexFile *run, const IndexFilePage *page
 
 /* ---- subjects ---- */
 
-static const char *state_block(const IndexFile *run, uint32_t block) {
-    const uint64_t *index = section(run, INDEX_FILE_STATE_INDEX);
-    return (const char *)section(run, INDEX_FILE_STATES) + index[block];
+static const char *state_block(const IndexFile *index_file, uint32_t block) {
+    const uint64_t *index = section(index_file, INDEX_FILE_STATE_INDEX);
+    return (const char *)section(index_file, INDEX_FILE_STATES) + index[block];
 }
 
-static const char *text_block(const IndexFile *run, uint32_t block) {
-    const uint64_t *index = section(run, INDEX_FILE_TEXT_INDEX);
-    return (const char *)section(run, INDEX_FILE_TEXTS) + index[block];
+static const char *text_block(const IndexFile *index_file, uint32_t block) {
+    const uint64_t *index = section(index_file, INDEX_FILE_TEXT_INDEX);
+    return (const char *)section(index_file, INDEX_FILE_TEXTS) + index[block];
 }
 
 /* Of bytes that were checked. */
@@ -337,17 +339,17 @@ static const char *next_text(const char *at, Buf *text, size_t *out_shared) {
     return at + len;
 }
 
-void index_file_subject_text(const IndexFile *run, uint32_t ordinal, Buf *out) {
+void index_file_subject_text(const IndexFile *index_file, uint32_t ordinal, Buf *out) {
     buf_clear(out);
-    const char *at = text_block(run, ordinal / INDEX_FILE_TEXT_BLOCK);
+    const char *at = text_block(index_file, ordinal / INDEX_FILE_TEXT_BLOCK);
     size_t shared;
     for (uint32_t i = 0; i <= ordinal % INDEX_FILE_TEXT_BLOCK; i++)
         at = next_text(at, out, &shared);
 }
 
 /* Whether the text of ordinal is subject: walks the block without copying it. */
-static bool is_text(const IndexFile *run, uint32_t ordinal, Slice subject) {
-    const char *at = text_block(run, ordinal / INDEX_FILE_TEXT_BLOCK);
+static bool is_text(const IndexFile *index_file, uint32_t ordinal, Slice subject) {
+    const char *at = text_block(index_file, ordinal / INDEX_FILE_TEXT_BLOCK);
     size_t equal = 0, have = 0; /* first bytes of the current text that are subject's; its length */
     for (uint32_t i = 0; i <= ordinal % INDEX_FILE_TEXT_BLOCK; i++) {
         uint64_t shared = take_number(&at), len = take_number(&at);
@@ -362,15 +364,15 @@ static bool is_text(const IndexFile *run, uint32_t ordinal, Slice subject) {
     return have == subject.len && equal == have;
 }
 
-bool index_file_find(const IndexFile *run, Slice subject, uint32_t *out_ordinal) {
-    uint64_t hash = hash_checksum(subject.ptr, subject.len), count = run->head.bucket_count;
+bool index_file_find(const IndexFile *index_file, Slice subject, uint32_t *out_ordinal) {
+    uint64_t hash = hash_checksum(subject.ptr, subject.len), count = index_file->head.bucket_count;
     uint8_t tag = index_file_tag_of(hash);
-    const IndexFileBucket *buckets = section(run, INDEX_FILE_HASH);
+    const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
     uint64_t b = index_file_bucket_of(hash, count);
     for (uint64_t n = 0; n < count; n++, b = b + 1 == count ? 0 : b + 1) {
         const IndexFileBucket *bucket = &buckets[b];
         for (unsigned i = 0; i < INDEX_FILE_BUCKET_IDS; i++)
-            if (bucket->tags[i] == tag && is_text(run, bucket->ids[i], subject)) {
+            if (bucket->tags[i] == tag && is_text(index_file, bucket->ids[i], subject)) {
                 *out_ordinal = bucket->ids[i];
                 return true;
             }
@@ -380,10 +382,11 @@ bool index_file_find(const IndexFile *run, Slice subject, uint32_t *out_ordinal)
     return false;
 }
 
-void index_file_prefetch(const IndexFile *run, Slice subject, unsigned step) {
+void index_file_prefetch(const IndexFile *index_file, Slice subject, unsigned step) {
     uint64_t hash = hash_checksum(subject.ptr, subject.len);
-    const IndexFileBucket *buckets = section(run, INDEX_FILE_HASH);
-    const IndexFileBucket *bucket = &buckets[index_file_bucket_of(hash, run->head.bucket_count)];
+    const IndexFileBucket *buckets = section(index_file, INDEX_FILE_HASH);
+    const IndexFileBucket *bucket =
+        &buckets[index_file_bucket_of(hash, index_file->head.bucket_count)];
     if (step == 0) {
         __builtin_prefetch(bucket);
         return;
@@ -391,8 +394,8 @@ void index_file_prefetch(const IndexFile *run, Slice subject, unsigned step) {
     uint8_t tag = index_file_tag_of(hash);
     for (unsigned i = 0; i < INDEX_FILE_BUCKET_IDS; i++)
         if (bucket->tags[i] == tag) {
-            const char *text = text_block(run, bucket->ids[i] / INDEX_FILE_TEXT_BLOCK);
-            const char *state = state_block(run, bucket->ids[i] / INDEX_FILE_STATE_BLOCK);
+            const char *text = text_block(index_file, bucket->ids[i] / INDEX_FILE_TEXT_BLOCK);
+            const char *state = state_block(index_file, bucket->ids[i] / INDEX_FILE_STATE_BLOCK);
             __builtin_prefetch(text);
             __builtin_prefetch(text + 64);
             __builtin_prefetch(state);
@@ -401,11 +404,12 @@ void index_file_prefetch(const IndexFile *run, Slice subject, unsigned step) {
         }
 }
 
-void index_file_subject(const IndexFile *run, uint32_t ordinal, IndexFileSubject *out_subject) {
+void index_file_subject(const IndexFile *index_file, uint32_t ordinal,
+                        IndexFileSubject *out_subject) {
     uint32_t block = ordinal / INDEX_FILE_STATE_BLOCK, i = ordinal % INDEX_FILE_STATE_BLOCK;
-    uint32_t left = run->head.subject_count - block * INDEX_FILE_STATE_BLOCK;
+    uint32_t left = index_file->head.subject_count - block * INDEX_FILE_STATE_BLOCK;
     size_t count = left < INDEX_FILE_STATE_BLOCK ? left : INDEX_FILE_STATE_BLOCK;
-    const char *at = state_block(run, block);
+    const char *at = state_block(index_file, block);
     IndexFileStatesHead head;
     memcpy(&head, at, sizeof head);
     at += sizeof head;
@@ -424,22 +428,23 @@ static int compare(Slice a, Slice b) {
     return order ? order : a.len < b.len ? -1 : a.len > b.len;
 }
 
-static Slice first_of_block(const IndexFile *run, uint32_t block) {
-    const char *at = text_block(run, block);
+static Slice first_of_block(const IndexFile *index_file, uint32_t block) {
+    const char *at = text_block(index_file, block);
     (void)take_number(&at);
     uint64_t len = take_number(&at);
     return slice_from(at, len);
 }
 
-uint32_t index_file_lower(const IndexFile *run, Slice text, bool is_after,
+uint32_t index_file_lower(const IndexFile *index_file, Slice text, bool is_after,
                           int (*order)(Slice a, Slice b)) {
-    uint32_t blocks = (run->head.subject_count + INDEX_FILE_TEXT_BLOCK - 1) / INDEX_FILE_TEXT_BLOCK;
+    uint32_t blocks =
+        (index_file->head.subject_count + INDEX_FILE_TEXT_BLOCK - 1) / INDEX_FILE_TEXT_BLOCK;
     uint32_t low = 0, high = blocks, ordinal;
-    IndexFileScan scan = {.run = run};
+    IndexFileScan scan = {.file = index_file};
     Slice found;
     while (low < high) { /* the first block that begins there */
         uint32_t middle = low + (high - low) / 2;
-        if (order(first_of_block(run, middle), text) < is_after)
+        if (order(first_of_block(index_file, middle), text) < is_after)
             low = middle + 1;
         else
             high = middle;
@@ -452,30 +457,32 @@ uint32_t index_file_lower(const IndexFile *run, Slice text, bool is_after,
     return ordinal;
 }
 
-void index_file_common_prefix(const IndexFile *run, Buf *out) {
+void index_file_common_prefix(const IndexFile *index_file, Buf *out) {
     buf_clear(out);
-    if (run->head.subject_count == 0)
+    if (index_file->head.subject_count == 0)
         return;
-    Slice first = first_of_block(run, 0);
+    Slice first = first_of_block(index_file, 0);
     size_t same = 0;
-    index_file_subject_text(run, run->head.subject_count - 1, out);
+    index_file_subject_text(index_file, index_file->head.subject_count - 1, out);
     while (same < first.len && same < out->len && first.ptr[same] == out->ptr[same])
         same++;
     out->len = same;
 }
 
-void index_file_scan_begin(IndexFileScan *scan, const IndexFile *run, Slice prefix) {
-    uint32_t blocks = (run->head.subject_count + INDEX_FILE_TEXT_BLOCK - 1) / INDEX_FILE_TEXT_BLOCK;
+void index_file_scan_begin(IndexFileScan *scan, const IndexFile *index_file, Slice prefix) {
+    uint32_t blocks =
+        (index_file->head.subject_count + INDEX_FILE_TEXT_BLOCK - 1) / INDEX_FILE_TEXT_BLOCK;
     uint32_t low = 0, high = blocks;
     while (low < high) { /* the first block that begins at or above prefix */
         uint32_t middle = low + (high - low) / 2;
-        if (compare(first_of_block(run, middle), prefix) < 0)
+        if (compare(first_of_block(index_file, middle), prefix) < 0)
             low = middle + 1;
         else
             high = middle;
     }
     uint32_t block = low ? low - 1 : 0;
-    *scan = (IndexFileScan){.run = run, .prefix = prefix, .ordinal = block * INDEX_FILE_TEXT_BLOCK};
+    *scan = (IndexFileScan){
+        .file = index_file, .prefix = prefix, .ordinal = block * INDEX_FILE_TEXT_BLOCK};
 }
 
 void index_file_scan_skip(IndexFileScan *scan, uint32_t ordinal) {
@@ -485,9 +492,9 @@ void index_file_scan_skip(IndexFileScan *scan, uint32_t ordinal) {
 }
 
 bool index_file_scan_next(IndexFileScan *scan, uint32_t *out_ordinal, Slice *out_text) {
-    while (scan->ordinal < scan->run->head.subject_count) {
+    while (scan->ordinal < scan->file->head.subject_count) {
         if (scan->ordinal % INDEX_FILE_TEXT_BLOCK == 0)
-            scan->at = text_block(scan->run, scan->ordinal / INDEX_FILE_TEXT_BLOCK);
+            scan->at = text_block(scan->file, scan->ordinal / INDEX_FILE_TEXT_BLOCK);
         scan->at = next_text(scan->at, &scan->text, &scan->shared);
         uint32_t ordinal = scan->ordinal++;
         Slice text = buf_slice(&scan->text);

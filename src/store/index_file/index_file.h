@@ -32,8 +32,9 @@ typedef struct IndexFileMessage {
     int64_t time_ns;
     uint32_t subject; /* ordinal: subjects are numbered in their order; INDEX_FILE_NO_SUBJECT */
     uint32_t size;    /* length and flags, as the stream means them */
-    uint32_t next;    /* distance to the subject's next one in the run; 0 = none, INT32_MAX = far */
-    bool is_marked;   /* as the stream means it */
+    uint32_t
+        next; /* distance to the subject's next one in the index file; 0 = none, INT32_MAX = far */
+    bool is_marked; /* as the stream means it */
 } IndexFileMessage;
 
 typedef struct IndexFileSubject {
@@ -57,63 +58,63 @@ typedef struct IndexFileDue {
 MUST_CHECK Status index_file_open(const char *path, const Cipher *cipher,
                                   IndexFile **out_index_file);
 /* NULL-safe. Any thread. */
-void index_file_free(IndexFile *run);
+void index_file_free(IndexFile *file);
 /* What was touched of it counts as memory of the process no longer. Any thread. */
-void index_file_forget(const IndexFile *run);
+void index_file_forget(const IndexFile *file);
 
 /* The disk no longer gives parts of it, which were made again in memory (io/page_guard.h): it
  * should be written anew. Any thread. */
-bool index_file_is_failing(const IndexFile *run);
+bool index_file_is_failing(const IndexFile *file);
 
 /* Whether what is mapped is still what was written. Reads all of it. Any thread. */
-bool index_file_is_whole(const IndexFile *run);
+bool index_file_is_whole(const IndexFile *file);
 
-const IndexFilePage *index_file_pages(const IndexFile *run, size_t *out_count);
-uint64_t index_file_message_count(const IndexFile *run);
-uint32_t index_file_subject_count(const IndexFile *run);
-const IndexFileSegment *index_file_segments(const IndexFile *run, size_t *out_count);
-const IndexFileDue *index_file_dues(const IndexFile *run, size_t *out_count);
+const IndexFilePage *index_file_pages(const IndexFile *file, size_t *out_count);
+uint64_t index_file_message_count(const IndexFile *file);
+uint32_t index_file_subject_count(const IndexFile *file);
+const IndexFileSegment *index_file_segments(const IndexFile *file, size_t *out_count);
+const IndexFileDue *index_file_dues(const IndexFile *file, size_t *out_count);
 
 /* The i-th sequence of the page, which is there. O(1). */
-void index_file_message(const IndexFile *run, const IndexFilePage *page, unsigned i,
+void index_file_message(const IndexFile *file, const IndexFilePage *page, unsigned i,
                         IndexFileMessage *out_message);
 
 /* It will be asked for soon: brings near what tells where it stands (step 0), or, some time later,
  * what stands there (step 1). */
-void index_file_prefetch_message(const IndexFile *run, const IndexFilePage *page, unsigned i,
+void index_file_prefetch_message(const IndexFile *file, const IndexFilePage *page, unsigned i,
                                  unsigned step);
 
 /* Least and greatest place of the page's messages in the log; false: none is in the log. */
-bool index_file_page_places(const IndexFile *run, const IndexFilePage *page, LogPosition *out_least,
-                            LogPosition *out_greatest);
+bool index_file_page_places(const IndexFile *file, const IndexFilePage *page,
+                            LogPosition *out_least, LogPosition *out_greatest);
 
 /* False when there is none. O(1), one or two cache misses. */
-bool index_file_find(const IndexFile *run, Slice subject, uint32_t *out_ordinal);
+bool index_file_find(const IndexFile *file, Slice subject, uint32_t *out_ordinal);
 /* It will be looked for soon: brings its bucket near (step 0), or, some time later, its text and
  * what index_file_subject tells of it (step 1). */
-void index_file_prefetch(const IndexFile *run, Slice subject, unsigned step);
+void index_file_prefetch(const IndexFile *file, Slice subject, unsigned step);
 /* ordinal < index_file_subject_count. */
-void index_file_subject(const IndexFile *run, uint32_t ordinal, IndexFileSubject *out_subject);
+void index_file_subject(const IndexFile *file, uint32_t ordinal, IndexFileSubject *out_subject);
 /* Clears *out. */
-void index_file_subject_text(const IndexFile *run, uint32_t ordinal, Buf *out);
+void index_file_subject_text(const IndexFile *file, uint32_t ordinal, Buf *out);
 
 /* The first one at text or behind it (is_after: behind it) by an order in which they are. */
-uint32_t index_file_lower(const IndexFile *run, Slice text, bool is_after,
+uint32_t index_file_lower(const IndexFile *file, Slice text, bool is_after,
                           int (*compare)(Slice a, Slice b));
 
 /* What every subject begins with. Clears *out. */
-void index_file_common_prefix(const IndexFile *run, Buf *out);
+void index_file_common_prefix(const IndexFile *file, Buf *out);
 
 /* Subjects that begin with prefix, in order. Borrows prefix. */
 typedef struct IndexFileScan {
-    const IndexFile *run;
+    const IndexFile *file;
     Slice prefix;
     uint32_t ordinal; /* the next one */
     size_t shared;    /* with the one before; 0 where a block begins */
     const char *at;
     Buf text;
 } IndexFileScan;
-void index_file_scan_begin(IndexFileScan *scan, const IndexFile *run, Slice prefix);
+void index_file_scan_begin(IndexFileScan *scan, const IndexFile *file, Slice prefix);
 /* Goes on at ordinal, or up to a block of texts before it, if that is further on. */
 void index_file_scan_skip(IndexFileScan *scan, uint32_t ordinal);
 /* *out_text is good until the next call. */
@@ -127,7 +128,7 @@ uint64_t index_file_read_places(const char *path,
                                 void (*each)(void *cookie, uint64_t seq, LogPosition place),
                                 void *cookie);
 
-/* What a new run is made of: an older one without what died since, and messages above it. */
+/* What a new index file is made of: an older one without what died since, and messages above it. */
 typedef struct IndexFileSize {
     uint64_t seq;
     uint32_t size;

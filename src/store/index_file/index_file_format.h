@@ -1,4 +1,4 @@
-/* How a run looks on disk. Private to store/. docs/STORAGE.md explains it. */
+/* How an index file looks on disk. Private to store/. docs/STORAGE.md explains it. */
 #pragma once
 
 #include <string.h>
@@ -85,7 +85,7 @@ typedef struct IndexFilePlacesHead {
 
 /* index_file.c */
 /* The places of an encrypted run are not there: empty. */
-Slice index_file_section(const IndexFile *run, IndexFileSectionKind kind);
+Slice index_file_section(const IndexFile *file, IndexFileSectionKind kind);
 uint64_t index_file_sums_bytes(const IndexFileHead *head);
 /* OK, ERR_CORRUPT, ERR_VERSION. */
 Status index_file_head_check(const IndexFileHead *head, uint64_t file_bytes);

@@ -1,5 +1,5 @@
-/* IndexFileMerge: what is under way while a run is written: an older run and what is new become
- * one. Private to store/run_*.c.
+/* IndexFileMerge: what is under way while an index file is written: an older index file and what is
+ * new become one. Private to store/run_*.c.
  *
  * What nothing happened to is taken over as it stands: subjects without new or removed messages
  * keep their states and chains, their pages the columns, the hash its buckets. */

@@ -13,7 +13,7 @@
 #include "base/vec.h"
 #include "io/disk.h"
 
-/* What a run should hold, as arrays that are searched from end to end. */
+/* What an index file should hold, as arrays that are searched from end to end. */
 typedef struct Known {
     uint64_t seq;
     char subject[32];
@@ -182,9 +182,9 @@ static void write_index_file(const IndexFile *base, const uint64_t (*has)[INDEX_
     vec_done(&source.pages);
 }
 
-static void check_messages(const IndexFile *run, const Knowns *all) {
+static void check_messages(const IndexFile *file, const Knowns *all) {
     size_t pages, segments, at = 0;
-    const IndexFilePage *page = index_file_pages(run, &pages);
+    const IndexFilePage *page = index_file_pages(file, &pages);
     uint64_t bytes = 0, want = 0;
     Buf text = {0};
     for (size_t p = 0; p < pages; p++)
@@ -193,7 +193,7 @@ static void check_messages(const IndexFile *run, const Knowns *all) {
                 continue;
             IndexFileMessage message;
             const Known *known = &all->at[at++];
-            index_file_message(run, &page[p], i, &message);
+            index_file_message(file, &page[p], i, &message);
             assert_true(known->seq == page[p].number * INDEX_FILE_PAGE_SLOTS + i);
             assert_true(known->message.place == message.place);
             assert_true(known->message.time_ns == message.time_ns);
@@ -203,7 +203,7 @@ static void check_messages(const IndexFile *run, const Knowns *all) {
                 assert_true(message.subject == INDEX_FILE_NO_SUBJECT);
                 continue;
             }
-            index_file_subject_text(run, message.subject, &text);
+            index_file_subject_text(file, message.subject, &text);
             assert_true(slice_equal(buf_slice(&text), slice_of_text(known->subject)));
             uint64_t next = 0;
             for (size_t k = at; k < all->len && !next; k++)
@@ -213,23 +213,23 @@ static void check_messages(const IndexFile *run, const Knowns *all) {
             if (message.place)
                 want += bytes_of(text.len, message.place, message.size);
         }
-    assert_true(at == all->len && index_file_message_count(run) == at);
-    const IndexFileSegment *segment = index_file_segments(run, &segments);
+    assert_true(at == all->len && index_file_message_count(file) == at);
+    const IndexFileSegment *segment = index_file_segments(file, &segments);
     for (size_t i = 0; i < segments; i++)
         bytes += segment[i].bytes;
     assert_true(bytes == want);
     buf_done(&text);
 }
 
-static void check_subjects(const IndexFile *run, const Knowns *all) {
+static void check_subjects(const IndexFile *file, const Knowns *all) {
     uint32_t ordinal, seen = 0;
     for (size_t i = 0; i < all->len; i++) {
         IndexFileSubject subject, want = {0};
         Slice text = slice_of_text(all->at[i].subject);
         if (!text.len)
             continue;
-        assert_true(index_file_find(run, text, &ordinal));
-        index_file_subject(run, ordinal, &subject);
+        assert_true(index_file_find(file, text, &ordinal));
+        index_file_subject(file, ordinal, &subject);
         for (size_t k = 0; k < all->len; k++)
             if (strcmp(all->at[k].subject, all->at[i].subject) == 0) {
                 want.first = want.count++ ? want.first : all->at[k].seq;
@@ -237,13 +237,13 @@ static void check_subjects(const IndexFile *run, const Knowns *all) {
             }
         assert_memory_equal(&subject, &want, sizeof want);
     }
-    assert_false(index_file_find(run, LIT("k"), &ordinal));
-    assert_false(index_file_find(run, LIT("k.1.not"), &ordinal));
+    assert_false(index_file_find(file, LIT("k"), &ordinal));
+    assert_false(index_file_find(file, LIT("k.1.not"), &ordinal));
 
     IndexFileScan scan;
     Slice text;
     char last[32] = "";
-    index_file_scan_begin(&scan, run, (Slice){0});
+    index_file_scan_begin(&scan, file, (Slice){0});
     while (index_file_scan_next(&scan, &ordinal, &text)) {
         assert_int_equal(ordinal, seen++);
         char now[32];
@@ -252,32 +252,32 @@ static void check_subjects(const IndexFile *run, const Knowns *all) {
         memcpy(last, now, sizeof last);
     }
     index_file_scan_done(&scan);
-    assert_int_equal(seen, index_file_subject_count(run));
+    assert_int_equal(seen, index_file_subject_count(file));
     uint32_t below = 0, known = 0;
-    index_file_scan_begin(&scan, run, LIT("k.3."));
+    index_file_scan_begin(&scan, file, LIT("k.3."));
     while (index_file_scan_next(&scan, &ordinal, &text))
         below += slice_starts_with(text, LIT("k.3."));
     index_file_scan_done(&scan);
-    index_file_scan_begin(&scan, run, (Slice){0});
+    index_file_scan_begin(&scan, file, (Slice){0});
     while (index_file_scan_next(&scan, &ordinal, &text))
         known += slice_starts_with(text, LIT("k.3."));
     index_file_scan_done(&scan);
     assert_int_equal(below, known);
     Buf common = {0};
-    index_file_common_prefix(run, &common);
+    index_file_common_prefix(file, &common);
     assert_true(slice_starts_with(buf_slice(&common), LIT("k.")));
-    index_file_scan_begin(&scan, run, buf_slice(&common));
+    index_file_scan_begin(&scan, file, buf_slice(&common));
     for (below = 0; index_file_scan_next(&scan, &ordinal, &text);)
         below++;
     index_file_scan_done(&scan);
-    assert_int_equal(below, index_file_subject_count(run));
+    assert_int_equal(below, index_file_subject_count(file));
     buf_done(&common);
 }
 
 static IndexFile *open_index_file(void) {
-    IndexFile *run;
-    assert_int_equal(index_file_open(path, cipher, &run), OK);
-    return run;
+    IndexFile *file;
+    assert_int_equal(index_file_open(path, cipher, &file), OK);
+    return file;
 }
 
 static void an_index_file_gives_back_what_was_written(void **state) {
@@ -288,13 +288,13 @@ static void an_index_file_gives_back_what_was_written(void **state) {
         Knowns all = make_messages(&rand, seed * 500, 100 + rand_below(&rand, 2000),
                                    1 + (unsigned)rand_below(&rand, 800));
         write_index_file(NULL, NULL, NULL, 0, &all);
-        IndexFile *run = open_index_file();
-        check_messages(run, &all);
-        check_subjects(run, &all);
+        IndexFile *file = open_index_file();
+        check_messages(file, &all);
+        check_subjects(file, &all);
         size_t count;
-        assert_int_equal(index_file_dues(run, &count)->seq, 7);
+        assert_int_equal(index_file_dues(file, &count)->seq, 7);
         assert_int_equal(count, 1);
-        index_file_free(run);
+        index_file_free(file);
         vec_done(&all);
     }
 }
@@ -383,10 +383,10 @@ static void an_index_file_without_messages_is_one(void **state) {
     Knowns none = {0};
     uint32_t ordinal;
     write_index_file(NULL, NULL, NULL, 0, &none);
-    IndexFile *run = open_index_file();
-    check_messages(run, &none);
-    assert_false(index_file_find(run, LIT("a"), &ordinal));
-    index_file_free(run);
+    IndexFile *file = open_index_file();
+    check_messages(file, &none);
+    assert_false(index_file_find(file, LIT("a"), &ordinal));
+    index_file_free(file);
 }
 
 /* Any flipped bit is found; the places are there all the same, unless they were hit. */
@@ -406,15 +406,15 @@ static void damage_is_found_and_the_places_survive(void **state) {
         bool is_padding = at >= 224 && at < 4096;
         text[at] ^= flip;
         assert_int_equal(disk_write_file(path, slice_from(text, len), 0600), OK);
-        IndexFile *run = NULL;
-        Status status = index_file_open(path, cipher, &run);
+        IndexFile *file = NULL;
+        Status status = index_file_open(path, cipher, &file);
         bool is_found = status == ERR_CORRUPT || status == ERR_VERSION;
         if (!is_padding && !is_found) { /* in the places: everything else is whole */
             assert_int_equal(status, OK);
-            check_messages(run, &all);
+            check_messages(file, &all);
             unseen++;
         }
-        index_file_free(run);
+        index_file_free(file);
         Told told = {&all, 0, 0};
         uint64_t lost = index_file_read_places(path, tell, &told);
         assert_int_equal(told.wrong, 0);
@@ -424,9 +424,9 @@ static void damage_is_found_and_the_places_survive(void **state) {
     assert_int_equal(complete, 400);
     assert_in_range(unseen, 1, 100);
     for (size_t cut = 0; cut < len; cut += len / 50) {
-        IndexFile *run;
+        IndexFile *file;
         assert_int_equal(disk_write_file(path, slice_from(text, cut), 0600), OK);
-        assert_int_equal(index_file_open(path, cipher, &run), ERR_CORRUPT);
+        assert_int_equal(index_file_open(path, cipher, &file), ERR_CORRUPT);
     }
     mem_free(text);
     vec_done(&all);
@@ -437,7 +437,7 @@ static void an_encrypted_index_file_needs_its_key(void **state) {
     if (cipher == NULL)
         return;
     Rand rand;
-    IndexFile *run;
+    IndexFile *file;
     Cipher *other;
     char *text;
     size_t len;
@@ -445,8 +445,8 @@ static void an_encrypted_index_file_needs_its_key(void **state) {
     Knowns all = make_messages(&rand, 1, 2000, 900);
     write_index_file(NULL, NULL, NULL, 0, &all);
     assert_int_equal(cipher_new(CIPHER_AES, &other), OK);
-    assert_int_equal(index_file_open(path, NULL, &run), ERR_DENIED);
-    assert_int_equal(index_file_open(path, other, &run), ERR_DENIED);
+    assert_int_equal(index_file_open(path, NULL, &file), ERR_DENIED);
+    assert_int_equal(index_file_open(path, other, &file), ERR_DENIED);
     cipher_free(other);
     assert_int_equal(disk_read_file(path, 1 << 30, &text, &len), OK);
     assert_true(slice_find_slice(slice_from(text, len), LIT("k.1.")) == len);

@@ -1,4 +1,4 @@
-/* Merges the subjects of a new index file with those of the run before it. */
+/* Merges the subjects of a new index file with those of the index file before it. */
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -11,7 +11,7 @@ enum {
     RADIX_BITS = 11,
     RADIX_DIGITS = 1 << RADIX_BITS,
     RENUMBER_AHEAD = 4, /* buckets whose new numbers are brought near before their turn */
-    /* The buckets of the older run stay as long as there is room: ids in each on average. */
+    /* The buckets of the older index file stay as long as there is room: ids in each on average. */
     BUCKET_KEPT_FULL = INDEX_FILE_BUCKET_IDS - 1,
 };
 

@@ -22,7 +22,7 @@ Status index_writer_open(const char *path, const Cipher *cipher, IndexFileWriter
     if (cipher) {
         Status status = cipher_head_new(cipher, 0, &out->cipher_head);
         if (status == OK)
-            status = cipher_stream_open(cipher, CIPHER_RUN, &out->cipher_head, &out->stream);
+            status = cipher_stream_open(cipher, CIPHER_INDEX_FILE, &out->cipher_head, &out->stream);
         if (status != OK)
             return status;
     }
@@ -125,7 +125,7 @@ void index_writer_put_sums(IndexFileWriter *out) {
     mem_free(sums);
 }
 
-/* Makes it a run. */
+/* Makes it an index file. */
 static Status write_head(IndexFileWriter *out) {
     IndexFileHead *head = &out->head;
     memcpy(head->magic, "HWRUNIDX", sizeof head->magic);

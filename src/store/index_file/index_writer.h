@@ -1,5 +1,5 @@
-/* IndexFileWriter: writes the sections of a run one behind the other, with the checksums of all
- * bytes, then its head, and gives it its name when it is whole and on disk. Private to store/.
+/* IndexFileWriter: writes the sections of an index file one behind the other, with the checksums of
+ * all bytes, then its head, and gives it its name when it is whole and on disk. Private to store/.
  * Errors are kept until index_writer_finish. */
 #pragma once
 

@@ -2,7 +2,7 @@
 # is below it.
 store_sources += files(
   'scrub.c',
-  'scrub_run.c',
+  'scrub_index_file.c',
   'scrub_segment.c',
 )
 store_tests += files(

@@ -29,7 +29,7 @@ static void end(Scrub *scrub) {
     path_free(scrub->path);
     io_memory_free(scrub->piece, SCRUB_BUFFER_BYTES);
     io_memory_free(scrub->again, SCRUB_BUFFER_BYTES);
-    scrub_run_end(scrub);
+    scrub_index_file_end(scrub);
     scrub->file = scrub->tail = NULL;
     scrub->path = scrub->piece = scrub->again = NULL;
 }
@@ -55,7 +55,7 @@ static void on_file(void *cookie, const char *name, bool is_dir) {
 
 /* "<group>.<generation>.run" */
 static void on_run(void *cookie, const char *name, bool is_dir) {
-    ScrubFile file = {.kind = SCRUB_RUN};
+    ScrubFile file = {.kind = SCRUB_INDEX_FILE};
     const char *dot = strchr(name, '.');
     char group[24];
     if (is_dir || dot == NULL || (size_t)(dot - name) >= sizeof group)
@@ -107,7 +107,7 @@ static char *path_of(const Scrub *scrub, const ScrubFile *file) {
     switch (file->kind) {
     case SCRUB_CHECKPOINT:
         return path_numbered(scrub->dir, "checkpoint.", file->number, "");
-    case SCRUB_RUN:
+    case SCRUB_INDEX_FILE:
         (void)snprintf(name, sizeof name, "idx/%llu.%llu.run", (unsigned long long)file->group,
                        (unsigned long long)file->number);
         break;
@@ -263,7 +263,7 @@ Status scrub_begin(Scrub *scrub, const ScrubFile *file) {
         else if (file->kind == SCRUB_SEGMENT)
             scrub_segment_begin(scrub);
         else
-            status = scrub_run_begin(scrub);
+            status = scrub_index_file_begin(scrub);
     }
     if (status != OK)
         end(scrub);
@@ -281,8 +281,8 @@ bool scrub_step(Scrub *scrub, uint64_t *out_bytes) {
     case SCRUB_CHECKPOINT:
         is_done = step_checkpoint(scrub, out_bytes);
         break;
-    case SCRUB_RUN:
-        is_done = scrub_run_step(scrub, out_bytes);
+    case SCRUB_INDEX_FILE:
+        is_done = scrub_index_file_step(scrub, out_bytes);
         break;
     case SCRUB_SEGMENT:
         is_done = scrub_segment_step(scrub, out_bytes);

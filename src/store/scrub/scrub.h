@@ -20,12 +20,12 @@ typedef struct Scrub Scrub;
 enum { SCRUB_PIECE_BYTES = 256 * 1024 };
 
 /* In the order in which a pass reads them. */
-typedef enum ScrubKind { SCRUB_SUPER, SCRUB_CHECKPOINT, SCRUB_RUN, SCRUB_SEGMENT } ScrubKind;
+typedef enum ScrubKind { SCRUB_SUPER, SCRUB_CHECKPOINT, SCRUB_INDEX_FILE, SCRUB_SEGMENT } ScrubKind;
 
 typedef struct ScrubFile {
     ScrubKind kind;
     uint64_t number; /* of the segment; generation of a checkpoint or run */
-    uint64_t group;  /* of a run */
+    uint64_t group;  /* of an index file */
     uint64_t bytes;  /* 0 = not looked at */
 } ScrubFile;
 

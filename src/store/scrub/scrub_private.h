@@ -1,4 +1,4 @@
-/* What scrub.c, scrub_segment.c and scrub_run.c share. Private to store/. */
+/* What scrub.c, scrub_segment.c and scrub_index_file.c share. Private to store/. */
 #pragma once
 
 #include "base/hash.h"
@@ -19,10 +19,10 @@ typedef struct SegmentScrub {
     uint64_t last_segment, last_number, last_end, last_bytes;
 } SegmentScrub;
 
-typedef struct RunScrub {
+typedef struct IndexFileScrub {
     IndexFileHead head;
     uint64_t *sums;
-} RunScrub;
+} IndexFileScrub;
 
 struct Scrub {
     Log *log;
@@ -36,7 +36,7 @@ struct Scrub {
     HashSum *sum;
     uint64_t expected_sum; /* of a checkpoint's entries */
     SegmentScrub segment;
-    RunScrub run;
+    IndexFileScrub run;
     ScrubDamages damages;
     uint64_t healed;
 };
@@ -53,6 +53,6 @@ bool scrub_is_there(const Scrub *scrub);
 
 void scrub_segment_begin(Scrub *scrub);
 bool scrub_segment_step(Scrub *scrub, uint64_t *out_bytes);
-Status scrub_run_begin(Scrub *scrub);
-bool scrub_run_step(Scrub *scrub, uint64_t *out_bytes);
-void scrub_run_end(Scrub *scrub);
+Status scrub_index_file_begin(Scrub *scrub);
+bool scrub_index_file_step(Scrub *scrub, uint64_t *out_bytes);
+void scrub_index_file_end(Scrub *scrub);

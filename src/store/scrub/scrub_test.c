@@ -340,7 +340,7 @@ static void each_part_of_a_run_is_checked(void **state) {
         flip("idx/7.3.run", cases[i].at);
         damages = pass(&bytes);
         assert_int_equal(damages.len, 1);
-        assert_int_equal(damages.at[0].file.kind, SCRUB_RUN);
+        assert_int_equal(damages.at[0].file.kind, SCRUB_INDEX_FILE);
         assert_int_equal(damages.at[0].file.group, 7);
         assert_string_equal(damages.at[0].what, cases[i].what);
         scrub_damages_done(&damages);

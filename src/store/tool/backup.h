@@ -1,9 +1,9 @@
 /* Backup of a whole store into a directory, and back.
  *
  * The target has the files of a store: SUPER, checkpoints, and of each log segment the part that
- * holds blocks; and BACKUP, which tells that a run was finished. Another run into the same target
- * writes only what is new. Nothing is taken away from a target, so that the past can be had back:
- * segments that the store recycled and older checkpoints stay.
+ * holds blocks; and BACKUP, which tells that a run was finished. Another run into the same
+ * target writes only what is new. Nothing is taken away from a target, so that the past can be had
+ * back: segments that the store recycled and older checkpoints stay.
  *
  * The store may be in use. Checkpoints are copied first, then the log, which only grows; if the
  * checkpoints that were copied are not the store's any more at the end, a segment that they need

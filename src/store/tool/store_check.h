@@ -10,11 +10,11 @@ typedef struct StoreDamage {
     ScanNumbers groups; /* that are hit, as far as can be told, ascending */
 } StoreDamage;
 
-typedef struct StoreRun {
+typedef struct StoreIndexFile {
     uint64_t group, generation;
     const char *damage; /* what is damaged; NULL: it is whole */
     uint64_t offset;    /* of the first damage */
-} StoreRun;
+} StoreIndexFile;
 
 typedef struct StoreCheck {
     uint64_t segments, blocks, records, last_block;
@@ -23,7 +23,7 @@ typedef struct StoreCheck {
     bool is_locked; /* encrypted, and no key was given: records were not looked into */
     ScanNumbers checkpoints, bad_checkpoints;
     VEC(StoreDamage) damages;
-    VEC(StoreRun) runs;
+    VEC(StoreIndexFile) runs;
     VEC(char *) unknown; /* paths in the store of files that are not its own: no damage */
     uint64_t set_aside, set_aside_bytes; /* files in bad/: copies and what was moved there */
 } StoreCheck;

@@ -82,7 +82,7 @@ static Status list(Folder *folder, void (*each)(void *, const char *, bool)) {
 
 /* ERR_NOT_FOUND is none: a running server gave it up. */
 static void check_run(Scrub *scrub, const ScrubFile *file, StoreCheck *check) {
-    StoreRun run = {.group = file->group, .generation = file->number};
+    StoreIndexFile run = {.group = file->group, .generation = file->number};
     ScrubDamages damages = {0};
     uint64_t bytes;
     Status status = scrub_begin(scrub, file);
@@ -106,7 +106,7 @@ static Status check_runs(const char *dir, StoreCheck *check) {
     Scrub *scrub = scrub_new(NULL, dir);
     Status status = scrub_list(scrub, &files);
     for (size_t i = 0; i < files.len && status == OK; i++)
-        if (files.at[i].kind == SCRUB_RUN)
+        if (files.at[i].kind == SCRUB_INDEX_FILE)
             check_run(scrub, &files.at[i], check);
     vec_done(&files);
     scrub_free(scrub);

@@ -8,7 +8,7 @@ static void note(Scrub *scrub, uint64_t offset, uint64_t bytes, const char *what
 }
 
 static bool read_sums(Scrub *scrub) {
-    RunScrub *run = &scrub->run;
+    IndexFileScrub *run = &scrub->run;
     uint64_t len = index_file_sums_bytes(&run->head);
     run->sums = mem_try_alloc(len + 1);
     for (uint64_t at = 0; run->sums && at < len;) {
@@ -21,10 +21,10 @@ static bool read_sums(Scrub *scrub) {
     return run->sums && hash_checksum(run->sums, len) == run->head.sums_checksum;
 }
 
-Status scrub_run_begin(Scrub *scrub) {
-    RunScrub *run = &scrub->run;
+Status scrub_index_file_begin(Scrub *scrub) {
+    IndexFileScrub *run = &scrub->run;
     bool is_given;
-    *run = (RunScrub){0};
+    *run = (IndexFileScrub){0};
     if (scrub->size < INDEX_FILE_HEAD_BYTES) {
         note(scrub, 0, scrub->size, "too short");
         scrub->at = scrub->size;
@@ -44,7 +44,7 @@ Status scrub_run_begin(Scrub *scrub) {
 }
 
 static uint64_t check_body(Scrub *scrub) {
-    RunScrub *run = &scrub->run;
+    IndexFileScrub *run = &scrub->run;
     uint64_t left = run->head.body_end - scrub->at;
     size_t len = left < INDEX_FILE_SUM_BYTES ? (size_t)left : INDEX_FILE_SUM_BYTES;
     size_t number = (scrub->at - INDEX_FILE_HEAD_BYTES) / INDEX_FILE_SUM_BYTES;
@@ -80,7 +80,7 @@ static uint64_t check_places(Scrub *scrub) {
     return len;
 }
 
-bool scrub_run_step(Scrub *scrub, uint64_t *out_bytes) {
+bool scrub_index_file_step(Scrub *scrub, uint64_t *out_bytes) {
     const IndexFileSection *places = &scrub->run.head.sections[INDEX_FILE_PLACES];
     *out_bytes = 0;
     if (scrub->at >= scrub->size)
@@ -92,7 +92,7 @@ bool scrub_run_step(Scrub *scrub, uint64_t *out_bytes) {
     return scrub->at >= places->at + places->bytes && scrub->at >= scrub->run.head.body_end;
 }
 
-void scrub_run_end(Scrub *scrub) {
+void scrub_index_file_end(Scrub *scrub) {
     mem_free(scrub->run.sums);
     scrub->run.sums = NULL;
 }

@@ -1,14 +1,14 @@
-/* The part of a stream's messages that is in a run, as it stands in the checkpoint. All packed:
- *   generation of the run; 0: there is none, nothing more
+/* The part of a stream's messages that is in an index file, as a checkpoint has it. All packed:
+ *   generation of the index file; 0: there is none, and nothing follows
  *   removed since: count, distances
  *   changed since: count, and for each its distance and size with flags
  *   moved since (from version 5 on): count, and for each its distance and that of its place to the
- * previous one, signed
+ *     previous one, signed
  *   in heap: count, and for each its distance, time, subject, headers, payload (len, bytes each)
- *   of all messages, those outside the run too: count, bytes, subjects, damaged, with a time to
- * live
+ *   of all messages, those outside the index file too: count, bytes, subjects, damaged, with a time
+ *     to live
  *
- * A run that is damaged still says where its messages lie: then the whole log is read. */
+ * An index file that is damaged still says where its messages lie: then the whole log is read. */
 #include <stdlib.h>
 
 #include "base/log.h"
@@ -117,7 +117,7 @@ static void save_moved(const MsgBase *base, Series *out) {
     mem_free(all);
 }
 
-/* For a run that is being made, of the messages below cut. */
+/* For an index file that is being made, of the messages below cut. */
 static void save_heap_below(Stream *stream, uint64_t cut, Series *out_heap) {
     const MsgIndex *index = stream->index;
     Series unused = {0};
@@ -135,7 +135,7 @@ static void save_heap_below(Stream *stream, uint64_t cut, Series *out_heap) {
             save_heap(out_heap, seq, slot);
 }
 
-void stream_save_run(Stream *stream, const MessagesForm *form, Buf *out) {
+void stream_save_base(Stream *stream, const MessagesForm *form, Buf *out) {
     const StreamState *state = &stream->state;
     Series removed = {0}, changed = {0}, moved = {0}, heap = {0};
     packed_write_u64(out, form->generation);
@@ -161,10 +161,10 @@ void stream_save_run(Stream *stream, const MessagesForm *form, Buf *out) {
 
 /* ---- load ---- */
 
-typedef struct RunPart {
+typedef struct BasePart {
     Slice removed, changed, moved, heap; /* each begins with its count */
     uint64_t messages, bytes, subjects, damaged, ttls;
-} RunPart;
+} BasePart;
 
 /* Moves *from over a series of which each item has `numbers` more numbers, then `slices` slices. */
 static bool take_series(Slice *from, unsigned numbers, unsigned slices, Slice *out_series) {
@@ -184,7 +184,7 @@ static bool take_series(Slice *from, unsigned numbers, unsigned slices, Slice *o
     return true;
 }
 
-static bool read_part(Slice *from, bool has_moved, RunPart *out_part) {
+static bool read_part(Slice *from, bool has_moved, BasePart *out_part) {
     out_part->moved = slice_from("", 1); /* none */
     return take_series(from, 0, 0, &out_part->removed) &&
            take_series(from, 1, 0, &out_part->changed) &&
@@ -291,7 +291,7 @@ static bool apply_removed(Stream *stream, Slice from) {
     return true;
 }
 
-static bool apply_part(Stream *stream, const RunPart *part) {
+static bool apply_part(Stream *stream, const BasePart *part) {
     Slice heap = part->heap;
     HeapPart in_heap = {0};
     if (!apply_moved(stream, part->moved) || !apply_changed(stream, part->changed))
@@ -302,9 +302,9 @@ static bool apply_part(Stream *stream, const RunPart *part) {
     return apply_removed(stream, part->removed);
 }
 
-static void push_dues(Stream *stream, const IndexFile *run) {
+static void push_dues(Stream *stream, const IndexFile *file) {
     size_t count;
-    const IndexFileDue *dues = index_file_dues(run, &count);
+    const IndexFileDue *dues = index_file_dues(file, &count);
     for (size_t i = 0; i < count; i++) {
         const MsgSlot *slot = msg_index_get(stream->index, dues[i].seq);
         if (slot && slot->size & MSG_HAS_TTL)
@@ -312,22 +312,22 @@ static void push_dues(Stream *stream, const IndexFile *run) {
     }
 }
 
-/* Takes run. */
-static Status stand_on(Stream *stream, IndexFile *run, uint64_t generation, const RunPart *part,
+/* Takes file. */
+static Status stand_on(Stream *stream, IndexFile *file, uint64_t generation, const BasePart *part,
                        Slice *from) {
     StreamParts *parts = stream->parts;
     size_t count;
-    const IndexFileSegment *segments = index_file_segments(run, &count);
-    subject_index_set_base(&stream->subjects, run);
-    stream->index->live = index_file_message_count(run);
-    stream->index->base = msg_base_new(run, &stream->subjects);
+    const IndexFileSegment *segments = index_file_segments(file, &count);
+    subject_index_set_base(&stream->subjects, file);
+    stream->index->live = index_file_message_count(file);
+    stream->index->base = msg_base_new(file, &stream->subjects);
     for (size_t i = 0; i < count; i++)
         log_add_live(journal_log(stream->js->journal), log_position_of(segments[i].segment, 0),
                      segments[i].bytes);
-    parts->run_generation = stream->group.run = generation;
+    parts->index_generation = stream->group.index_file = generation;
     if (!apply_part(stream, part))
         return ERR_CORRUPT;
-    push_dues(stream, run);
+    push_dues(stream, file);
     Status status = stream_load_messages(stream, from);
     if (status)
         return status;
@@ -340,7 +340,7 @@ static Status stand_on(Stream *stream, IndexFile *run, uint64_t generation, cons
     return OK;
 }
 
-/* ---- without its run ---- */
+/* ---- without its index file ---- */
 
 typedef struct Rebuild {
     Stream *stream;
@@ -397,7 +397,7 @@ static void rebuild_one(void *cookie, uint64_t seq, LogPosition place) {
     stream_count_live(stream, (Slice){0}, slot->size, 1);
 }
 
-static Status rebuild_without(Stream *stream, const char *path, const RunPart *part, Slice *from) {
+static Status rebuild_without(Stream *stream, const char *path, const BasePart *part, Slice *from) {
     Rebuild rebuild = {
         .stream = stream, .removed = part->removed, .moved = part->moved, .heap = part->heap};
     rebuild.moved_left = next_number(&rebuild.moved);
@@ -407,26 +407,26 @@ static Status rebuild_without(Stream *stream, const char *path, const RunPart *p
         next_seq(&rebuild.removed, &rebuild.removed_seq);
     uint64_t lost = index_file_read_places(path, rebuild_one, &rebuild);
     if (lost)
-        journal_note_run_lost(stream->js->journal, &stream->group);
+        journal_note_index_file_lost(stream->js->journal, &stream->group);
     LOG_ERR("index run damaged: the log is read instead", "stream=%.*s path=%s places_lost=%lld",
             SLICE_ARG(stream_name(stream)), path, (long long)lost);
     return stream_load_messages(stream, from);
 }
 
-Status stream_load_run(Stream *stream, bool has_moved, Slice *from) {
+Status stream_load_base(Stream *stream, bool has_moved, Slice *from) {
     uint64_t generation;
-    RunPart part;
-    IndexFile *run;
+    BasePart part;
+    IndexFile *file;
     if (!packed_read_u64(from, &generation))
         return ERR_CORRUPT;
     if (!generation)
         return stream_load_messages(stream, from);
     if (!read_part(from, has_moved, &part))
         return ERR_CORRUPT;
-    char *path = journal_run_path(stream->js->journal, stream->group.id, generation);
-    Status status = index_file_open(path, journal_cipher(stream->js->journal), &run);
+    char *path = journal_index_path(stream->js->journal, stream->group.id, generation);
+    Status status = index_file_open(path, journal_cipher(stream->js->journal), &file);
     if (status == OK)
-        status = stand_on(stream, run, generation, &part, from);
+        status = stand_on(stream, file, generation, &part, from);
     else if (status != ERR_VERSION && status != ERR_MEMORY && status != ERR_DENIED)
         status = rebuild_without(stream, path, &part, from);
     mem_free(path);

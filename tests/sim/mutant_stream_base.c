@@ -6,4 +6,4 @@
     (mutant_strikes(FORGET_DELETED) ? (void)(index)->live--                                        \
                                     : stream_index_forget(index, subjects, seq))
 #define ttl_queue_push(...) (is_mutant(FORGET_TIME_TO_LIVE) ? (void)0 : ttl_queue_push(__VA_ARGS__))
-#include "jetstream/stream/stream_run.c"
+#include "jetstream/stream/stream_base.c"
