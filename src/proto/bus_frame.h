@@ -2,9 +2,10 @@
  * little-endian; what has no length of its own takes the rest.
  *
  *     account    number 4 | asks 1 | name
- *     interest   account 4 | members 4 | length of subject 2 | of queue 2 | subject | queue |
- * origin message    account 4 | lengths of to, subject, reply, origin, queues, headers, 4 each | to
- * | subject | reply | origin | queues | headers | payload
+ *     interest   account 4 | members 4 | length of subject 2 | of queue 2 |
+ *                subject | queue | origin
+ *     message    account 4 | lengths of to, subject, reply, origin, queues, headers, 4 each |
+ *                to | subject | reply | origin | queues | headers | payload
  *
  * An account is named by the number that it has at the receiver, which has said it before. queues:
  * for each its length in 2 bytes, and its name. */

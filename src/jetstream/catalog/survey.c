@@ -7,10 +7,11 @@
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/consumer/consumer_tier.h"
 
-/* A question: u64 its number | u8 kind | u16 account_len | account | u32 groups. An answer: u64
- * number | of SURVEY_STREAMS for each stream u32 group, u32 len, JSON | of SURVEY_ACCOUNT
- * USAGE_FIELDS u64, a TierUsage for each tier, u64 API errors. An older release ends earlier.
- */
+/* question  u64 its number | u8 kind | u16 account_len | account | u32 groups
+ * answer    u64 number, then
+ *           of SURVEY_STREAMS, for each stream: u32 group | u32 len | JSON
+ *           of SURVEY_ACCOUNT: USAGE_FIELDS u64 | a TierUsage for each tier | u64 API errors
+ * The answer of an older release ends earlier. */
 enum { NUMBER_BYTES = 8, USAGE_FIELDS = 7 };
 
 static void arrived(Worker *here, Mail *mail);

@@ -1,13 +1,16 @@
 /* A stream's logged consumers in its checkpoint.
  *
- *   u8 version (1) | varint count, then for each, in any order:
- *   text name | varint created | text config (JSON) | u8 flags | varint delivered dseq, sseq |
- * varint floor dseq, sseq | varint initial_upto | varint consumed_sseq | varint n pending: (sseq -
- * previous, dseq, deliveries, from version 3 on: time of delivery - previous, zigzag) | varint n
- * given up: (sseq - previous, dseq) | from version 2 on: varint n delayed: (sseq - previous, when
- * it is due). text is a varint length and bytes; times are wall time in ns, 0 = not known. What is
- * delivered in one turn has one time, so that most take a byte. Deliveries that are in memory but
- * not yet in the log are in it: applying them again does no harm. */
+ *   u8 version (3) | varint count, then for each, in any order:
+ *     text name | varint created | text config (JSON) | u8 flags | varint delivered dseq, sseq |
+ *     varint floor dseq, sseq | varint initial_upto | varint consumed_sseq |
+ *     varint n pending: (sseq - previous, dseq, deliveries, from version 3 on: time of delivery -
+ *       previous, zigzag) |
+ *     varint n that have reached max_deliver: (sseq - previous, dseq) |
+ *     from version 2 on: varint n delayed: (sseq - previous, when it is due)
+ *
+ * text is a varint length and bytes; times are wall time in ns, 0 = not known. All deliveries of a
+ * turn have one time, so that most take a byte. The state has deliveries that are not yet in the
+ * log: applying them again does no harm. */
 #include "base/limits.h"
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"

@@ -1,4 +1,4 @@
-/* Places: how checkpoints before version 3 list the live messages (docs/STORAGE.md), and how they
+/* Places: how checkpoints before version 3 list the live messages, and how they
  * are found again when an index file is lost. Subjects, times and sizes then come with the records:
  * the whole log is read.
  *   count, then runs: gap to the previous sequence, length, and per message the distance of its

@@ -1,9 +1,8 @@
-/* The first part of a stream's state in a checkpoint (docs/STORAGE.md): config, counts, messages
- * and duplicates. All numbers packed (packed.h): version | config JSON (len, bytes) | created |
- * clock | first_seq | last_seq | last_time | last msg id (len, bytes) | messages (stream_base.c,
- * then stream_messages.c; version 4 without what was moved, version 3 without the former; before
- * only their places, stream_places.c) | duplicates (dup_window.h)
- */
+/* The first part of a stream's state in a checkpoint. All numbers are packed (packed.h):
+ *   version | config JSON (len, bytes) | created | clock | first_seq | last_seq | last_time |
+ *   last msg id (len, bytes) | messages | duplicates (dup_window.h)
+ * The messages are in stream_base.c, then stream_messages.c. Version 4 lacks what was moved, and
+ * version 3 the part of stream_base.c; earlier ones have only positions (stream_places.c). */
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_parts.h"

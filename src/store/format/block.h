@@ -12,9 +12,14 @@
  *       32     8  durable: the highest block number whose sync had returned
  *       40     8  previous: head checksum of the previous block
  *       48     8  epoch: raised at each start, so that what an earlier life left behind cannot
- * continue this one 56     4  body_len 60     4  record_count 64    16  store id 80     8  XXH3-64
- * of the body 88     8  XXH3-64 of the 88 bytes before 96        records, zeros last 96        the
- * same head again: one damaged page costs no more than the records in it
+ *                 continue this one
+ *       56     4  body_len
+ *       60     4  record_count
+ *       64    16  store id
+ *       80     8  XXH3-64 of the body
+ *       88     8  XXH3-64 of the 88 bytes before
+ *       96        records, zeros
+ *  last 96        the same head again: one damaged page costs no more than the records in it
  */
 #pragma once
 

@@ -13,11 +13,11 @@
 
 /* checkpoint.<generation>, little endian:
  *
- *   head   u64 magic "HWCHECKP" | u32 version (1; 2: encrypted; 3, 4: the same with replicas) | u32
- * entry_count | u64 generation | u64 floor | u64 file_bytes | u64 XXH3-64 of the entries | u64
- * XXH3-64 of the 48 bytes before entry  u32 magic "HWCE" | u32 group | u64 index | u64 state_len |
- * u64 XXH3-64 of the state | u64 XXH3-64 of the 32 bytes before; then the state, zeros up to 8
- * bytes
+ *   head   u64 magic "HWCHECKP" | u32 version (1; 2: encrypted; 3, 4: the same with replicas) |
+ *          u32 entry_count | u64 generation | u64 floor | u64 file_bytes |
+ *          u64 XXH3-64 of the entries | u64 XXH3-64 of the 48 bytes before
+ *   entry  u32 magic "HWCE" | u32 group | u64 index | u64 state_len | u64 XXH3-64 of the state |
+ *          u64 XXH3-64 of the 32 bytes before; then the state, zeros up to 8 bytes
  *
  * Of an encrypted file, a CipherHead (store/format/cipher.h; owner: the generation) follows the
  * head, then the entries, encrypted; the sum of the entries is over all that.
