@@ -181,7 +181,7 @@ static void take_info(LeafConn *leaf, const LeafHello *hello) {
 
 bool leaf_on_info(LeafConn *leaf, Slice json, Slice rest) {
     LeafHello hello;
-    if (!leaf->target || leaf->phase == LEAF_CLOSING) /* who accepts trusts no INFO */
+    if (!leaf->target || leaf->phase == LEAF_CLOSING) /* the accepting side trusts no INFO */
         return false;
     if (leaf_read_hello(json, leaf->leafnodes->home->turn, &hello) != OK) {
         LEAF_LOG(leaf, LOG_ERROR, "malformed INFO");

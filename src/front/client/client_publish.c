@@ -182,8 +182,8 @@ static void wait_for_stream(Client *client) {
     bus_wait_for_drain(clients->home->bus, &clients->stream_wait);
 }
 
-/* Who publishes faster than a stream stores waits for it. For another receiver a moment: bounded,
- * so that one bad receiver cannot stop others. */
+/* A client that publishes faster than a stream stores waits for it. For another receiver a moment:
+ * bounded, so that one bad receiver cannot stop others. */
 __attribute__((noinline)) static void check_congestion(Client *client, Slice subject) {
     Clients *clients = client->clients;
 
@@ -230,7 +230,8 @@ void client_resume_stalled(Clients *clients) {
         resume_all(&clients->stalled);
 }
 
-/* What drained may be another receiver: who still has to wait does so again after one message. */
+/* What drained may be another receiver: a client that still has to wait does so again after one
+ * message. */
 void client_on_stream_drained(DrainWait *wait) {
     Clients *clients = CONTAINER_OF(wait, Clients, stream_wait);
     LIST_FOR_EACH(link, &clients->waiting_for_streams) {

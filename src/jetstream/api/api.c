@@ -186,7 +186,7 @@ void api_on_relayed(JetStream *js, Account *account, const Message *message) {
     }
 }
 
-/* Who makes a snapshot or a restore is told in advisories of their own. */
+/* Snapshots and restores have advisories of their own, which name the client. */
 static bool has_own_advisories(Slice subject) {
     return slice_starts_with(subject, LIT("$JS.API.STREAM.SNAPSHOT.")) ||
            slice_starts_with(subject, LIT("$JS.API.STREAM.RESTORE."));

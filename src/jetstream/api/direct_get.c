@@ -107,8 +107,8 @@ static void find_streams(DirectQueue *queue) {
     }
 }
 
-/* Who wrote to an origin was answered there, and may look for it here: a get of a mirror waits for
- * what has come and is on its way to the disk. */
+/* A client that wrote to an origin was answered there, and may look for it here: a get of a mirror
+ * waits for what has come and is on its way to the disk. */
 static bool is_behind_its_origin(const Stream *stream) {
     const StreamConfig *config = stream->config;
     return (config->has_mirror || config->source_count) &&

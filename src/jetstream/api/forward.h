@@ -1,4 +1,4 @@
-/* Forward: a message for a stream or consumer that lives on another worker, taken there. */
+/* Forward: takes a message to the worker or server of its stream or consumer. */
 #pragma once
 
 #include "jetstream/api/api_private.h"

@@ -1,5 +1,5 @@
-# The endpoints of $JS.API, $JS.ACK and $JS.FC: routes a request to the home of its stream and
-# answers it. May include every other room of jetstream/.
+# The endpoints of $JS.API, $JS.ACK and $JS.FC: routes a request to the home of its stream, or to
+# its leader on another server, and answers it. May include extension/ and what is below it.
 jetstream_sources += files(
   'api.c',
   'api_consumer.c',

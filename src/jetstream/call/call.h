@@ -33,11 +33,11 @@ struct Api {
     void (*direct_get)(Api *api, Stream *stream, Slice rest, const Message *message);
 };
 
-/* How far a change of a stream has come: its catalog and the stream may be led on two servers. On
- * the wire: the values stay. */
+/* How far a change of a stream has come: the meta leader and the stream's leader may be two
+ * servers. On the wire: the values stay. */
 typedef enum ApiStage {
     API_ASKED = 0,
-    API_IN_QUESTION = 1, /* STREAM.UPDATE: the stream's home is to say whether consumers allow it */
+    API_IN_QUESTION = 1, /* STREAM.UPDATE: the stream's home checks its consumers */
     API_CHECKED = 2,     /* it has agreed */
     API_DECIDED = 3,     /* done: the stream's home only has to answer */
     API_STAGES,
@@ -64,12 +64,12 @@ struct ApiCall {
     ApiStage stage;
     uint64_t held_until_ns;    /* 0, or it has waited for a leader: no longer than this */
     bool is_unsure;            /* the answer says what is not certain yet (late_answer.h) */
-    bool has_waited;           /* all that was on its way in the account when it came is there */
+    bool has_waited;           /* it has waited once for the account's entries in flight */
     bool is_absence_confirmed; /* of its stream, by a quorum of the meta group */
     char bytes[];              /* what the slices point into */
 };
 
-/* A call that no client made: of the end of a restore. What it says goes to reply. */
+/* Makes a call that no client has sent, for the end of a restore. Its answer goes to reply. */
 ApiCall *api_call_make(Api *api, Account *account, const ApiEndpoint *endpoint, Slice subject,
                        Slice stream, Slice reply, Slice body);
 
@@ -78,18 +78,18 @@ bool api_is_enabled(const ApiCall *call);
 /* The stream of the call when it lives here, or NULL. */
 Stream *api_call_stream(ApiCall *call);
 Arena *api_arena(const ApiCall *call);
-/* The body by a table; false: answered with 10025 (call is gone). */
+/* Parses the body by a schema. False: the call is answered with 10025, and gone. */
 bool api_read_body(ApiCall *call, const JsonSchema *schema, JsonMode mode, void *out);
 /* True when the request may be served: no Nats-Required-Api-Level, or one that we have. */
 bool api_level_is_met(Slice headers);
 
 /* Continues on another worker, with then. */
 void api_continue(ApiCall *call, Worker *to, void (*then)(ApiCall *call));
-/* For a call that travels inside other mail: before it leaves, when it has come. */
+/* For a call that travels inside other mail: detach before it leaves, attach when it has come. */
 void api_detach(ApiCall *call);
 void api_attach(ApiCall *call, Worker *here);
 
-/* Takes call: another server goes on with it. */
+/* Takes call and forwards it to another server. */
 void api_pass_on(ApiCall *call, const FarServer *to);
 
 /* Begins a JSON reply in a buffer of the turn: {"type":"io.nats.jetstream.api.v1.<suffix of the
@@ -114,7 +114,7 @@ void api_drop(ApiCall *call);
 /* Takes call, whose entry was refused with ERR_LEAD_LOST. */
 void api_on_lead_lost(ApiCall *call, const Record *record);
 
-/* The store refused. */
+/* The API error for a refusal of the store. */
 ApiError api_error_of_status(Arena *arena, Status status);
 
 /* Paged answers: total, offset, limit. */

@@ -30,7 +30,7 @@ enum {
     API_BY_CONSUMER = 64, /* the handler says everything, since nats-server's consumer does */
     API_INITIATED = 128,  /* success is called "initiated" */
     API_OF_ACCOUNT = 256, /* asked in the system account, its own stats */
-    API_WRITES = 512,   /* its body names subjects that are written: who asks must be allowed to */
+    API_WRITES = 512,   /* its body names subjects that are written: the client needs permission */
     API_NO_JSON = 1024, /* a pull or an acknowledgement: every error is "no responders" */
     API_NAMES_ACCOUNT = 4096, /* of API_SYSTEM; the account that its subject names may ask too */
 };

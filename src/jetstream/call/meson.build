@@ -1,5 +1,6 @@
-# A request of the JetStream API under way: who asked, the answer, its errors, advisories, and
-# what the account uses. May include config/.
+# A request of the JetStream API under way: who asked, the answer, its errors, advisories, and its
+# way to another server. Also the root of JetStream on a worker, and a replicated group as tools see
+# it. May include config/ and index/.
 jetstream_sources += files(
   'account_hash.c',
   'advisory.c',

@@ -1,6 +1,6 @@
-/* Catalog: which streams exist, with which config. Group 0, on worker 0. A change is decided when
- * its entry is applied; then the directory of each worker and the stream's home are told, and the
- * home answers. */
+/* Catalog: which streams exist, with which config. Group 0, on worker 0. The catalog decides a
+ * change when it applies the entry. It then updates the directory of each worker, and the stream's
+ * home answers the client. In a cluster the catalog is the meta group. */
 #pragma once
 
 #include "jetstream/call/call.h"
@@ -21,8 +21,8 @@ bool catalog_replicates(const Catalog *catalog, Slice account, Slice subject);
 /* 0: there is no such stream. */
 int64_t catalog_created_ns(const Catalog *catalog, Slice account, Slice stream);
 
-/* After recovery: starts streams, mends what a crash left between the catalog's and a stream's
- * entries. */
+/* After recovery: starts the streams, and repairs what a crash left between the catalog's entries
+ * and a stream's. */
 void catalog_start(Catalog *catalog);
 
 /* Whether streams of the account were found at the start, when it had no JetStream: they are not
@@ -31,25 +31,25 @@ bool catalog_has_parked(const Catalog *catalog, Slice account);
 /* While the workers stand still: accounts that have come get the streams that the cluster has. */
 void catalog_on_accounts(Catalog *catalog);
 
-/* In a cluster. True: took call, which another server has to see first, or which waits for what
- * that has seen. */
+/* In a cluster. True: it has taken call, to forward it to another server or to wait for that
+ * server's entries. */
 bool catalog_route(Catalog *catalog, ApiCall *call);
 
-/* Takes call, which runs again when its stream has a leader; else it is refused in the end. */
+/* Takes call and runs it again when its stream has a leader, or refuses it after a time-out. */
 void catalog_wait_for_leader(Catalog *catalog, ApiCall *call);
 
-/* As its last report says. */
+/* Whether the server's last report has all these tags. */
 bool catalog_server_has_tags(const Catalog *catalog, uint32_t server, const Slice *tags,
                              size_t count);
 
-/* On its worker: another server's catalog has said something (catalog_cluster.c). */
+/* On the catalog's worker: a message from the catalog of another server (catalog_cluster.c). */
 void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body);
-/* The link to that server is new: it may have missed what was told before. */
+/* The link to that server is new, so it may have missed earlier messages. */
 void catalog_on_linked(Catalog *catalog, Slice server);
 void catalog_on_unlinked(Catalog *catalog, Slice server);
 
-/* True: took call, which runs (api_run) when the entries in flight that it asks about are applied.
- */
+/* True: it has taken call, and runs it (api_run) when the entries in flight that concern it are
+ * applied. */
 bool catalog_defer(Catalog *catalog, ApiCall *call);
 
 /* Endpoints of the catalog's home; each takes call. */

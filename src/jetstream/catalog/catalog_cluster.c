@@ -155,7 +155,7 @@ typedef struct __attribute__((packed)) MemberSaid {
     uint64_t store;
 } MemberSaid;
 
-/* It joins the cluster. Said twice, the first one counts. */
+/* Proposes that a server joins. Of two such entries the first counts. */
 static void propose_member(Catalog *catalog, Slice name, uint64_t store) {
     MemberSaid said = {members_last_number(catalog->members) + 1, store};
     Record draft = {.type = RECORD_MEMBER,
@@ -470,7 +470,7 @@ static void on_invite(CatalogCluster *cluster, Slice body) {
         learn_servers(cluster->catalog, body);
 }
 
-/* The log has entries of the meta group, and has lost the birth of its replica. */
+/* The log has entries of the meta group, and has lost the first note of its replica. */
 static bool has_lost_creation(const Catalog *catalog) {
     return catalog->group.index_last > catalog->founding_index &&
            catalog->group.index_last > CONSENSUS_FOUNDING_INDEX;

@@ -1,5 +1,6 @@
-# Which streams exist, with which config, and on which worker each lives. Creates and deletes
-# them. May include all rooms but extension/ and api/.
+# Which streams exist, with which config, and on which servers and workers they live. Creates and
+# deletes them. In a cluster it is the meta group: members, placement, scaling and rescue. May
+# include lifecycle/ and what is below it.
 jetstream_sources += files(
   'alternates.c',
   'asset_facts.c',
