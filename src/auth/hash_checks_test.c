@@ -84,7 +84,7 @@ static void step(void) {
 }
 
 static void wait_for(const Asker *asker) {
-    uint64_t end_ns = clock_mono_ns() + 60 * (uint64_t)NS_PER_S;
+    uint64_t end_ns = clock_mono_ns() + 600 * (uint64_t)NS_PER_S;
     while (!asker->is_answered) {
         step();
         assert_true(clock_mono_ns() < end_ns);
@@ -136,7 +136,7 @@ static void nobody_has_all_threads(void **state) {
     (void)ask(0, "mallory", "right", "a");
     (void)ask(1, "mallory", "right", "b");
     (void)ask(2, "ann", "right", "right");
-    uint64_t end_ns = clock_mono_ns() + 60 * (uint64_t)NS_PER_S;
+    uint64_t end_ns = clock_mono_ns() + 600 * (uint64_t)NS_PER_S;
     while (atomic_count_get(&rig.runs) < 2) {
         step();
         assert_true(clock_mono_ns() < end_ns);

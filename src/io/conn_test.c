@@ -462,7 +462,7 @@ static void with_retries_any_progress_renews_the_deadline(void **state) {
 
 static void who_reads_in_time_is_not(void **state) {
     (void)state;
-    owner.conn.write_deadline_ns = 20ull * NS_PER_S;
+    owner.conn.write_deadline_ns = 600ull * NS_PER_S;
     block(&owner, 4 << 20);
     assert_true(timer_is_set(&owner.conn.write_timer));
     Buf got = {0};

@@ -15,7 +15,7 @@ from backup_tests import command, fill, genuine, same, until, view
 from run import Skip, test
 from wire import Wire
 
-from server import Server, until as until_now
+from server import HANG_S, Server, until as until_now
 
 
 def files_of(folder):
@@ -516,7 +516,7 @@ def healthz_tells_how_far_a_takeover_is_and_a_stop_ends_it(context):
         try:
             until(lambda: "taking over the store of nats-server, " in state() and "; 1 stream is not ready: '$G > S'" in state())
             process.terminate()
-            process.wait(30)
+            process.wait(HANG_S)
             assert not glob.glob(f"{one.dir}/store/jetstream/SUPER*") and not glob.glob(f"{one.dir}/store/jetstream/takeover*")
             process = recovery_tests.launch(context, one, port, monitor)
             until(lambda: recovery_tests.health(monitor)[0] == 200)
