@@ -19,10 +19,10 @@ async def until_led(js, stream, *, not_by=None):
     """Returns what is said of the stream then."""
     while True:
         try:
-            info = await js.stream_info(stream)
+            info = await asyncio.wait_for(js.stream_info(stream), 2)
             if info.cluster.leader not in (None, not_by):
                 return info
-        except nats.errors.Error:  # nobody leads yet
+        except (nats.errors.Error, TimeoutError):  # nobody leads yet
             pass
         await asyncio.sleep(0.05)
 
@@ -31,7 +31,7 @@ async def until_led(js, stream, *, not_by=None):
 async def a_consumer_goes_on_at_the_next_leader(context):
     with clustered(context) as cluster:
         nc = await connect(*cluster)
-        js = nc.jetstream(timeout=2)
+        js = nc.jetstream(timeout=HANG_S)
         await js.add_stream(name="S", subjects=["s"], num_replicas=3)
         for at in range(30):
             await js.publish("s", b"%d" % at)
@@ -61,7 +61,7 @@ async def a_consumer_goes_on_at_the_next_leader(context):
 async def messages_expire_whoever_leads(context):
     with clustered(context) as cluster:
         nc = await connect(*cluster)
-        js = nc.jetstream(timeout=2)
+        js = nc.jetstream(timeout=HANG_S)
         await js.add_stream(name="S", subjects=["s"], num_replicas=3, max_age=2)
         for _ in range(5):
             await js.publish("s", b"x")
