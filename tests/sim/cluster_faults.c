@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/vec.h"
+#include "clock_sim.h"
 #include "disk_sim.h"
 #include "link_sim.h"
 #include "machine_sim.h"
@@ -39,6 +40,12 @@ static void cut_all_power(unsigned n) {
 static void pause_server(unsigned n) {
     seed_tell("n%u is paused\n", n);
     world.servers[n].is_paused = world.servers[n].is_up;
+}
+
+static void set_clock(unsigned n) {
+    int64_t seconds = (int64_t)pick(21) - 10;
+    seed_tell("the time of day of n%u jumps by %d s\n", n, (int)seconds);
+    clock_sim_set_wall(seconds * NS_PER_S);
 }
 
 /* ---- links ---- */
@@ -165,7 +172,7 @@ void fault_any(unsigned n, unsigned kinds) {
     static void (*const faults[])(unsigned n) = {
         end,           restart,           end_in_a_write, cut_all_power, pause_server,
         fault_isolate, cut_pair,          break_links,    break_lanes,   stall_disk,
-        fail_disk,     server_checkpoint, fill_disk};
+        fail_disk,     server_checkpoint, fill_disk,      set_clock};
     enum { KINDS = sizeof faults / sizeof faults[0] };
     unsigned kind = pick(KINDS);
     for (unsigned i = 0; i < KINDS && !(kinds & 1u << kind); i++)

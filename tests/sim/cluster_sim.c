@@ -157,20 +157,7 @@ static void damage(void) {
     kinds[kind](victim);
 }
 
-static uint64_t seed_now;
-
-void cluster_run_random(void) {
-    unsigned fault_kinds = pick(UINT32_MAX);
-    theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
-    bool needs_spare = theme.has_moves && (theme.has_damage || theme.has_removal);
-    world_begin(needs_spare ? 4 + pick(2) : 3 + pick(2) * pick(3));
-    if (!theme.is_founding) {
-        watch_until_settled(SETTLE_MS);
-        for (unsigned count = 1 + pick(3); count > 0; count--) {
-            BookKind kind = (BookKind)pick(BOOK_KINDS);
-            (void)cluster_make_book(kind, any_replicas());
-        }
-    }
+static void run_steps(unsigned fault_kinds) {
     victim = pick(world.count);
     unsigned backup_at = pick(STEPS / 2);
     unsigned damage_at = backup_at + pick(STEPS / 2);
@@ -180,6 +167,32 @@ void cluster_run_random(void) {
         if (theme.has_damage && i == damage_at)
             damage();
         step(fault_kinds);
+    }
+}
+
+static uint64_t seed_now;
+
+void cluster_run_random(void) {
+    unsigned fault_kinds = pick(UINT32_MAX);
+    theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
+    if (!theme.has_damage && pick(6) == 0) {
+        world.sync_interval_ns = (uint64_t)(1 + pick(3)) * NS_PER_S;
+        world.has_steady_power = true;
+    }
+    bool needs_spare = theme.has_moves && (theme.has_damage || theme.has_removal);
+    world_begin(needs_spare ? 4 + pick(2) : 3 + pick(2) * pick(3));
+    if (!theme.is_founding) {
+        watch_until_settled(SETTLE_MS);
+        for (unsigned count = 1 + pick(3); count > 0; count--) {
+            BookKind kind = (BookKind)pick(BOOK_KINDS);
+            (void)cluster_make_book(kind, any_replicas());
+        }
+    }
+    run_steps(fault_kinds);
+    if (theme.has_damage && pick(2)) { /* as soon as the first victim has healed, another one */
+        fault_heal_all();
+        watch_until_settled(REPAIR_MS);
+        run_steps(fault_kinds);
     }
     if (theme.has_removal)
         finish_removal();

@@ -114,7 +114,8 @@ static void watch_replica(unsigned n, const Replica *replica) {
               "\n",
               n, group->id, last->applied, stream->state.messages, stream->state.first_seq,
               stream->state.last_seq);
-    if (world.sync_interval_ns) /* a majority may lose what was applied; the audit compares */
+    if (world.sync_interval_ns &&
+        !world.has_steady_power) /* a majority may lose what was applied; the audit compares */
         return;
     agree(MESSAGES_AT, group->id, last->applied, 0, digest_messages(stream));
     agree(CONSUMERS_AT, group->id, last->applied, 0, digest_consumers(stream));
