@@ -124,7 +124,8 @@ static void watch_replica(unsigned n, const Replica *replica) {
 void watch_worker(unsigned n, Worker *worker) {
     LIST_FOR_EACH(link, &worker->journal->replicas) {
         const Replica *replica = CONTAINER_OF(link, Replica, link);
-        if (replica->has_forgotten && !world.has_damage)
+        /* Without syncs, a write that has failed may leave a torn block before a whole one. */
+        if (replica->has_forgotten && !world.has_damage && !world.sync_interval_ns)
             seed_fail("n%u takes its replica of group %u for damaged", n, replica->group->id);
         if (!replica->is_damaged && !replica->quiet.is_quiet)
             watch_replica(n, replica);
