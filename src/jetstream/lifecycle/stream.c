@@ -96,12 +96,20 @@ void stream_replicate(Stream *stream) {
     stream_blobs_configure(stream);
 }
 
+/* A replica that gets the catalog as a snapshot is born with the latest config, and then applies
+ * the log from its beginning. So the log names a config before the first message. */
+static void log_first_config(Stream *stream) {
+    if (stream->group.replica && stream->state.last_time_ns == TIME_ZERO)
+        stream_propose_config(stream, stream_config_copy(stream->config), NULL);
+}
+
 void stream_start(Stream *stream) {
     ASSERT_HOME(&stream->group);
     ASSERT(!stream->is_started);
 
     stream_settle_places(stream);
     stream->is_started = true;
+    log_first_config(stream);
     stream_expire_overdue(stream);
     stream_subscribe(stream);
     if (stream->leases)
