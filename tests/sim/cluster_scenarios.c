@@ -339,6 +339,49 @@ static void old_replica_looks_new(void) {
 
 /* ---- checkpoints and snapshots ---- */
 
+/* The late server gets the catalog as a snapshot, and so makes the stream with its last config. */
+static void late_replica_is_born_after_an_update(void) {
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    server_end(2, END_KILL);
+    world_run(ELECTIONS_MS);
+    must(client_create(0, book = client_new_book(BOOK_AGING, 2)), "a create");
+    publish(0, book, 300); /* the log of the catalog is let go */
+    must(client_create(0, book = client_new_book(BOOK_MIXED, 3)), "a create");
+    for (unsigned round = 0; round < 40; round++) {
+        (void)client_wait(client_publish(0, book));
+        client_do_anything(0, book);
+        world_run(RETRY_MS * pick(20));
+    }
+    cluster_finish();
+}
+
+/* B has the stream's new config from its log, and an old one with lower limits in its catalog. */
+static void new_leader_has_an_old_catalog(void) {
+    world_begin(5);
+    watch_until_settled(SETTLE_MS);
+    make_book(BOOK_BUCKET);
+    unsigned meta = 0;
+    while (server_stream(meta, book->name) || !leads_catalog(meta)) {
+        meta = pick(world.count);
+        if (leads_catalog(meta) && server_stream(meta, book->name))
+            (void)client_wait(client_step_down(meta, NULL));
+        world_run(RETRY_MS);
+    }
+    for (unsigned i = 0; i < 2; i++) {
+        link_sim_cut(meta, i ? b : c, true);
+        link_sim_cut(i ? b : c, meta, true);
+    }
+    book->purge_asked = book->last_seq + 1; /* the old limit has removed some */
+    book->kind = BOOK_LOG;
+    must(client_scale(a, book, 3), "an update");
+    publish(a, book, 12);
+    must(client_step_down(a, book), "a step-down");
+    world_run(FAILOVER_MS);
+    cluster_finish();
+}
+
 static void checkpoint_during_create(void) {
     begin(3);
     Book *second = client_new_book(BOOK_LOG, 3);
@@ -938,6 +981,8 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(overwritten_tail_is_read_again),
     SCENARIO(put_then_get),
     SCENARIO(old_replica_looks_new),
+    SCENARIO(late_replica_is_born_after_an_update),
+    SCENARIO(new_leader_has_an_old_catalog),
     SCENARIO(checkpoint_during_create),
     SCENARIO(one_group_without_quorum),
     SCENARIO(snapshot_meets_entries),

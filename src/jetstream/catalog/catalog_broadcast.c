@@ -11,6 +11,7 @@
 #include "jetstream/consumer/consumer_limits.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/stream_group.h"
+#include "journal/replica.h"
 
 /* What the catalog decided, on its way to the workers. All others are told before the home, which
  * answers the client: posted at once and in that order, the news is known everywhere before the
@@ -38,6 +39,7 @@ typedef struct Broadcast {
     ApiCall *call;        /* for the home; may be NULL */
     const FarServer *far; /* added, led: the server that leads it; NULL: this one, or nobody */
     bool is_led;
+    uint64_t term;    /* config: for whose leader the catalog is current; 0: unreplicated */
     uint64_t replica; /* added, for the home: its replica, when there are others */
     Assignment assignment;
     size_t name_len;
@@ -175,7 +177,17 @@ void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call) {
             catalog_let_answer(catalog, call);
         return;
     }
+    bool is_replicated = assignment_is_replicated(&asset->assignment);
+    if (is_replicated && !leads_is_current(&catalog->leads, asset->group)) {
+        if (call) { /* reconciler.c tells the config later, and releases the call */
+            call->stage = API_DECIDED;
+            call->catalog_index = catalog->group.index_applied;
+            catalog_hold(catalog, call);
+        }
+        return;
+    }
     Broadcast *broadcast = new_broadcast(BROADCAST_CONFIG, asset);
+    broadcast->term = is_replicated ? leads_term(&catalog->leads, asset->group) : 0;
     broadcast->config = stream_config_copy(asset->config);
     tell_home(catalog, broadcast, call);
 }
@@ -320,6 +332,12 @@ static void on_config(JetStream *js, Account *account, Broadcast *broadcast) {
     Stream *stream = map64_get(&js->streams, broadcast->group);
 
     ASSERT(stream != NULL); /* the catalog's news comes in its order */
+    if (broadcast->term && broadcast->term != journal_term(&stream->group)) {
+        stream_config_free(broadcast->config);
+        if (broadcast->call)
+            api_on_lead_lost(broadcast->call, &(Record){0});
+        return;
+    }
     /* An equal config still has to replace another one that is on its way. */
     bool is_known =
         stream_config_equal(stream->config, broadcast->config) && !stream_awaits_config(stream);

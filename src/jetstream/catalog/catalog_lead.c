@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/call_route.h"
-#include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/leader_advisory.h"
+#include "jetstream/catalog/reassign.h"
 #include "journal/replica.h"
 
 /* What servers tell each other of the streams that they lead: one behind the other. */
@@ -53,12 +53,11 @@ static void lead_arrived(Worker *here, Mail *mail) {
     Catalog *catalog = here->jetstream->catalog;
     LeadSaid said = {lead->group, lead->leads ? members_own_number(catalog->members) : 0,
                      lead->term};
-    const Asset *asset = map64_get(&catalog->by_group, said.group);
 
     if (note(catalog, said.group, said.server, said.term))
         tell(catalog, (Slice){0}, &said, 1);
-    if (lead->leads && asset && asset->account) /* it may have missed a change */
-        catalog_tell_config(catalog, asset, NULL);
+    if (lead->leads)
+        reconciler_note_lead(catalog, lead->group, lead->term);
     mem_free(lead);
 }
 

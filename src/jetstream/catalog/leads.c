@@ -11,7 +11,7 @@ bool leads_note(Leads *leads, uint32_t group, uint32_t server, uint64_t term) {
         lead = mem_zalloc(sizeof *lead);
         map64_put(&leads->all, group, lead);
     }
-    *lead = (Lead){server, term};
+    *lead = (Lead){.server = server, .term = term};
     return true;
 }
 
@@ -23,6 +23,20 @@ uint32_t leads_server(const Leads *leads, uint32_t group) {
 uint64_t leads_term(const Leads *leads, uint32_t group) {
     const Lead *lead = map64_get(&leads->all, group);
     return lead ? lead->term : 0;
+}
+
+bool leads_note_current(Leads *leads, uint32_t group, uint64_t term) {
+    Lead *lead = map64_get(&leads->all, group);
+
+    if (!lead || lead->term != term)
+        return false;
+    lead->is_current = true;
+    return true;
+}
+
+bool leads_is_current(const Leads *leads, uint32_t group) {
+    const Lead *lead = map64_get(&leads->all, group);
+    return lead && lead->is_current;
 }
 
 void leads_forget(Leads *leads, uint32_t group) {

@@ -32,6 +32,9 @@ void reconciler_start(Catalog *catalog);
 void reconciler_stop(Catalog *catalog);
 /* There may be something to do: for that asset, or with NULL for the meta group. */
 void reconciler_wake(Catalog *catalog, Asset *asset);
+/* This server has begun to lead a stream. The stream gets the catalog's config as soon as the
+ * catalog is known to be current: it may have missed a change. */
+void reconciler_note_lead(Catalog *catalog, uint32_t group, uint64_t term);
 
 /* replica_probe.c */
 /* Asks the stream's home. term: the replica may change members if it leads in it; 0: in none. */

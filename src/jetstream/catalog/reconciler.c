@@ -3,7 +3,10 @@
  * A stream's new leader must not act on an older assignment than its predecessor did: it might
  * hand the stream to replicas that the catalog is about to delete. So the catalog notes the term in
  * which the stream is led here, confirms that it is current, and probes with that term only then.
+ * The same holds for the config: older limits would remove messages.
  */
+#include <string.h>
+
 #include "base/mem.h"
 #include "base/vec.h"
 #include "io/clock.h"
@@ -29,6 +32,9 @@ typedef struct Reconciler {
     uint64_t swept_ns;
     JournalRead read;
     VEC(LedStream) led; /* wait for read */
+    JournalRead lead_read;
+    VEC(LedStream) new_leads;
+    size_t leads_asked; /* the first so many wait for lead_read, the others for the next one */
 } Reconciler;
 
 static void on_confirmed(JournalRead *read) {
@@ -39,6 +45,41 @@ static void on_confirmed(JournalRead *read) {
         if (asset)
             replica_probe(reconciler->catalog, asset, reconciler->led.at[i].term);
     }
+}
+
+static void confirm_new_leads(Reconciler *reconciler) {
+    Catalog *catalog = reconciler->catalog;
+
+    if (reconciler->new_leads.len == 0 || link_is_listed(&reconciler->lead_read.link))
+        return;
+    reconciler->leads_asked = reconciler->new_leads.len;
+    journal_confirm(catalog->js->journal, &catalog->group, &reconciler->lead_read);
+}
+
+static void on_leads_confirmed(JournalRead *read) {
+    Reconciler *reconciler = CONTAINER_OF(read, Reconciler, lead_read);
+    Catalog *catalog = reconciler->catalog;
+    size_t asked = reconciler->leads_asked;
+
+    for (size_t i = 0; i < asked; i++) {
+        LedStream led = reconciler->new_leads.at[i];
+        const Asset *asset = map64_get(&catalog->by_group, led.group);
+        if (!leads_note_current(&catalog->leads, led.group, led.term) || !asset || !asset->account)
+            continue;
+        catalog_tell_config(catalog, asset, NULL);
+        catalog_release(catalog, asset);
+    }
+    reconciler->new_leads.len -= asked;
+    memmove(reconciler->new_leads.at, reconciler->new_leads.at + asked,
+            reconciler->new_leads.len * sizeof *reconciler->new_leads.at);
+    confirm_new_leads(reconciler);
+}
+
+void reconciler_note_lead(Catalog *catalog, uint32_t group, uint64_t term) {
+    if (!catalog->reconciler)
+        return;
+    vec_push(&catalog->reconciler->new_leads, ((LedStream){group, term}));
+    confirm_new_leads(catalog->reconciler);
 }
 
 /* False: nothing is left to do for the asset. */
@@ -90,6 +131,7 @@ static void on_timer(Timer *timer) {
         reconciler->is_busy = catalog_is_leading(catalog) && meta_members_tick(catalog);
         meta_rescue_tick(catalog);
         visit_some(reconciler);
+        confirm_new_leads(reconciler); /* a replica that was renewed has dropped the read */
         if (home->now_ns - reconciler->swept_ns >= SWEEP_NS) {
             reconciler->swept_ns = home->now_ns;
             replica_probe_damaged(catalog);
@@ -115,6 +157,8 @@ void reconciler_start(Catalog *catalog) {
     reconciler->catalog = catalog;
     reconciler->read.ready = on_confirmed;
     link_init(&reconciler->read.link);
+    reconciler->lead_read.ready = on_leads_confirmed;
+    link_init(&reconciler->lead_read.link);
     timer_init(&reconciler->timer, on_timer);
     catalog->reconciler = reconciler;
     reconciler_wake(catalog, NULL);
@@ -125,7 +169,9 @@ void reconciler_stop(Catalog *catalog) {
 
     timer_cancel(catalog->js->home, &reconciler->timer);
     list_remove(&reconciler->read.link);
+    list_remove(&reconciler->lead_read.link);
     vec_done(&reconciler->led);
+    vec_done(&reconciler->new_leads);
     mem_free(reconciler);
     catalog->reconciler = NULL;
 }
