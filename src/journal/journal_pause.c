@@ -106,6 +106,19 @@ static void go_on_without(Journal *journal, JournalGroup *group, HeldEntry *obst
         journal_check_pauses(journal);
 }
 
+void journal_refuse_held(Journal *journal, JournalGroup *group) {
+    if (!group->pause)
+        return;
+    LIST_FOR_EACH(link, &group->pause->waiting) {
+        HeldEntry *entry = CONTAINER_OF(link, HeldEntry, link);
+        if (entry->kind != HELD_ENTRY)
+            continue;
+        take_out(group, entry);
+        journal_append_past_pause(journal, group, &entry->record, &entry->context, entry->is_small);
+        mem_free(entry);
+    }
+}
+
 void journal_drop_pause(JournalGroup *group) {
     for (HeldEntry *entry; (entry = first_of(group)); mem_free(entry)) {
         take_out(group, entry);

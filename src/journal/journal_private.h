@@ -249,6 +249,9 @@ void journal_keep_held(Journal *journal, JournalGroup *group, const Record *draf
 void journal_check_pauses(Journal *journal);
 /* The group leaves: what waits is refused. */
 void journal_drop_pause(JournalGroup *group);
+/* The replica has lost the lead. It refuses the entries that wait, as they build on what it knew
+ * in that term, and it may lead again before the pause ends. */
+void journal_refuse_held(Journal *journal, JournalGroup *group);
 
 /* journal_backlog.c */
 /* Applies it, or puts it behind those that wait. */

@@ -18,6 +18,8 @@ static void lose_lead(Replica *replica) {
         group->ops->lead(group, false);
     if (!replica->is_gone)
         replica_refuse_all(replica, ERR_LEAD_LOST);
+    if (has_led && !replica->is_gone)
+        journal_refuse_held(replica->journal, group);
 }
 
 /* After each call of the engine. The group may be gone then. */

@@ -202,6 +202,29 @@ static void deposed_leader_steps_down(void) {
     cluster_finish();
 }
 
+/* A pause, as of a step-down, holds back what A has delivered. A loses the lead, and is elected
+ * again. */
+static void pause_outlasts_the_term(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 2));
+    b = next_replica(a);
+    publish(a, book, 6);
+    must(client_add_consumer(a, book), "a consumer");
+    fault_isolate(b);
+    (void)client_publish(a, book);
+    world_run(RETRY_MS);
+    Stream *stream = server_stream(a, book->name);
+    journal_pause(stream->js->journal, &stream->group, NULL, NULL);
+    (void)client_wait(client_pull(a, book, 3));
+    world_run(ELECTIONS_MS);
+    fault_heal_all();
+    world_run(ELECTIONS_MS);
+    machine_enter(a);
+    journal_resume(stream->js->journal, &stream->group);
+    cluster_finish();
+}
+
 static const Replica *replica_on(unsigned n) {
     return server_stream(n, book->name)->group.replica;
 }
@@ -973,6 +996,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(publish_during_step_down),
     SCENARIO(publish_outlasts_two_leaders),
     SCENARIO(deposed_leader_steps_down),
+    SCENARIO(pause_outlasts_the_term),
     SCENARIO(voter_loses_power),
     SCENARIO(old_entry_reaches_a_majority),
     SCENARIO(deposed_meta_leader_misses_a_stream),

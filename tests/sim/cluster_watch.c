@@ -69,6 +69,14 @@ static uint64_t digest_consumers(const Stream *stream) {
     return sum;
 }
 
+/* The consumer that serves has delivered all that the log tells. */
+static void watch_serving(const Stream *stream) {
+    const Consumer *logged = consumer_set_find(stream->consumers, LIT("C"));
+    const Consumer *serving = consumer_set_find(stream->serving, LIT("C"));
+    if (logged && serving && serving->delivered.dseq < logged->delivered.dseq)
+        seed_fail("the leader of group %u lacks deliveries of its log", stream->group.id);
+}
+
 /* Those that are new since the last look, and in memory. */
 static void watch_entries(const Replica *replica, Seen *last) {
     uint64_t from = replica->group->index_applied, to = replica_tail_last(&replica->tail);
@@ -117,6 +125,7 @@ static void watch_replica(unsigned n, const Replica *replica) {
     if (world.sync_interval_ns &&
         !world.has_steady_power) /* a majority may lose what was applied; the audit compares */
         return;
+    watch_serving(stream);
     agree(MESSAGES_AT, group->id, last->applied, 0, digest_messages(stream));
     agree(CONSUMERS_AT, group->id, last->applied, 0, digest_consumers(stream));
 }
