@@ -16,8 +16,8 @@ typedef struct ClusterScenario {
     const char *name;
     ClusterRun *run;
 } ClusterScenario;
-/* The last one has no name. */
-extern const ClusterScenario cluster_scenarios[];
+/* The last one of each has no name. */
+extern const ClusterScenario cluster_scenarios[], cluster_loss_scenarios[];
 
 /* For runs. A stream that exists. */
 Book *cluster_make_book(BookKind kind, unsigned replicas);

@@ -14,6 +14,8 @@
 enum { MUTANT_SEEDS = 500, SCENARIO_SEEDS = 5, PROBLEM_BYTES = 512 };
 
 static const ClusterScenario random_run = {"", cluster_run_random};
+static const ClusterScenario *const scenario_lists[] = {cluster_scenarios, cluster_loss_scenarios,
+                                                        NULL};
 
 /* Returns how many failed. */
 static unsigned run_seeds(const ClusterScenario *scenario, uint64_t first, uint64_t count,
@@ -31,17 +33,19 @@ static unsigned run_seeds(const ClusterScenario *scenario, uint64_t first, uint6
 }
 
 static const ClusterScenario *find_scenario(const char *name) {
-    for (const ClusterScenario *one = cluster_scenarios; one->name; one++)
-        if (strcmp(one->name, name) == 0)
-            return one;
+    for (const ClusterScenario *const *list = scenario_lists; *list; list++)
+        for (const ClusterScenario *one = *list; one->name; one++)
+            if (strcmp(one->name, name) == 0)
+                return one;
     (void)fprintf(stderr, "no such scenario: %s\n", name);
     exit(EXIT_FAILURE);
 }
 
 static bool do_scenarios_hold(void) {
     unsigned failed = 0;
-    for (const ClusterScenario *one = cluster_scenarios; one->name; one++)
-        failed += run_seeds(one, 1, SCENARIO_SEEDS, 1);
+    for (const ClusterScenario *const *list = scenario_lists; *list; list++)
+        for (const ClusterScenario *one = *list; one->name; one++)
+            failed += run_seeds(one, 1, SCENARIO_SEEDS, 1);
     return failed == 0;
 }
 

@@ -59,6 +59,7 @@ if has_clusters
     'cluster_clients.c',
     'cluster_faults.c',
     'cluster_ledger.c',
+    'cluster_loss_scenarios.c',
     'cluster_mutants.c',
     'cluster_scenarios.c',
     'cluster_sim.c',

@@ -1,0 +1,294 @@
+/* Runs in which stores lose what they had: wiped, restored, rotten, or without syncs. */
+#include "cluster_stage.h"
+
+/* ---- stores that forget ---- */
+
+static void publish_in_vain(void) {
+    for (unsigned i = 0; i < 20; i++) {
+        (void)client_publish(c, book);
+        world_run(300);
+    }
+}
+
+/* Only A and B have the last messages; B loses them, and then has a majority with C. */
+static void forget_with_a_late_witness(void (*forget)(unsigned n)) {
+    link_sim_cut(a, c, true);
+    publish(a, book, 3);
+    world_run(FAILOVER_MS);
+    server_end(a, END_KILL);
+    server_end(b, END_KILL);
+    forget(b);
+    server_start(b);
+    publish_in_vain();
+    cluster_finish();
+}
+
+static void back_up(unsigned n) {
+    server_end(n, END_STOP);
+    fault_back_up(n);
+    server_start(n);
+    watch_until_settled(SETTLE_MS);
+}
+
+static void wiped_store_votes(void) {
+    begin(3);
+    forget_with_a_late_witness(fault_wipe);
+}
+
+static void restored_store_votes(void) {
+    begin(3);
+    back_up(b);
+    forget_with_a_late_witness(fault_roll_back);
+}
+
+/* Only A knows that B has acknowledged the last messages. */
+static void forget_behind_c(void (*forget)(unsigned n), uint64_t idle_ms) {
+    begin(3);
+    back_up(b);
+    fault_isolate(c);
+    publish(a, book, 3);
+    world_run(idle_ms);
+    for (unsigned n = 0; n < world.count; n++)
+        server_end(n, END_POWER_CUT);
+    forget(b);
+}
+
+static void copied_store_has_no_witness(void) {
+    forget_behind_c(fault_restore, 0);
+    fault_heal(b);
+    world_run(pick(1500));
+    restart(b, END_POWER_CUT);
+    fault_heal(c);
+    publish_in_vain();
+    cluster_finish();
+}
+
+/* A has restarted too. Its pulses arrive, but its lanes keep breaking. */
+static void only_witness_is_slow(void) {
+    forget_behind_c(fault_roll_back, FAILOVER_MS);
+    fault_heal_all();
+    link_sim_cut(a, c, true);
+    for (uint64_t until_ms = world.now_ms + 2700; world.now_ms < until_ms;) {
+        for (unsigned lane = 0; lane < CLUSTER_LANES; lane++)
+            link_sim_break_lane(a, b, lane);
+        if (pick(100) == 0)
+            (void)client_publish(c, book);
+        world_step(1);
+    }
+    cluster_finish();
+}
+
+static void restart_while_one_is_down(void) {
+    begin(3);
+    server_end(a, END_KILL);
+    publish_within(b, book, FAILOVER_MS);
+    restart(b, (ServerEnd)pick(3));
+    publish_within(c, book, ELECTIONS_MS);
+    cluster_finish();
+}
+
+static void all_stores_move_to_new_disks(void) {
+    begin(3);
+    for (unsigned n = 0; n < world.count; n++) {
+        server_end(n, END_STOP);
+        fault_back_up(n);
+        fault_restore(n);
+    }
+    cluster_finish();
+}
+
+static void rotten_store_votes(void) {
+    begin(3);
+    forget_with_a_late_witness(fault_rot);
+}
+
+/* The second block of a founder's log says that its catalog is a replica. */
+static void catalog_loses_its_birth(void) {
+    enum { SECOND_BLOCK = 4096 };
+    begin(3);
+    server_end(b, END_KILL);
+    machine_enter(b);
+    world.has_damage = true;
+    for (unsigned i = 0; i < SECTOR_BYTES; i++)
+        (void)disk_sim_flip("/sim/log/1.log", SECOND_BLOCK + i, pick(DISK_SIM_FLIPS));
+    server_start(b);
+    cluster_finish();
+}
+
+static void backup_is_older_than_the_stream(void) {
+    begin(3);
+    unsigned old = a;
+    back_up(old);
+    make_book(BOOK_LOG);
+    if (a == old)
+        must(client_step_down(a, book), "a step-down");
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book);
+    b = old;
+    c = 3 - a - b;
+    forget_with_a_late_witness(pick(2) ? fault_restore : fault_roll_back);
+}
+
+static void store_loses_its_last_write(void) {
+    begin(3);
+    fault_back_up(b);
+    link_sim_cut(a, c, true);
+    publish(a, book, 1);
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    server_start(b);
+    cluster_finish();
+}
+
+static void power_cuts_with_sync_interval(void) {
+    world.sync_interval_ns = 1000ull * 1000 * 1000;
+    world.has_damage = true;
+    begin(3);
+    for (unsigned i = 0; i < 3; i++) {
+        publish(b, book, 5);
+        restart(pick(3), END_POWER_CUT);
+        watch_until_settled(SETTLE_MS);
+    }
+    world_run(FAILOVER_MS);
+    cut_all_power();
+    cluster_finish();
+}
+
+static void disk_is_not_mounted(void) {
+    begin(3);
+    unsigned home = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    publish(home, book, 3);
+    server_end(home, END_STOP);
+    fault_back_up(home);
+    fault_wipe(home);
+    server_start(home);
+    world_run(SETTLE_MS);
+    (void)client_wait(client_publish(home, book));
+    server_end(home, END_STOP);
+    fault_roll_back(home);
+    cluster_finish();
+}
+
+/* The leader has the longer log, but only the follower has all messages. */
+static void rescue_prefers_a_whole_replica(void) {
+    begin(3);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 2));
+    publish(a, book, 6);
+    world_run(FAILOVER_MS);
+    server_end(next_replica(a), END_KILL);
+    (void)client_publish(a, book);
+    world_run(RETRY_MS);
+    world.has_damage = true;
+    stream_drop(server_stream(a, book->name), 3, false);
+    journal_refill(&server_stream(a, book->name)->group, "its index file is lost");
+    cluster_finish();
+}
+
+/* Overwrites the payload of one message on the disk of a server. */
+static void rot_message(unsigned n, const Value *value) {
+    char text[PAYLOAD_BYTES_MAX];
+    size_t len = strlen(ledger_payload(value, text));
+    const char *path;
+    machine_enter(n);
+    for (size_t i = 0; (path = disk_sim_name(i)) != NULL; i++) {
+        uint64_t size;
+        const char *bytes = disk_sim_bytes(path, &size);
+        const char *found = size ? memmem(bytes, size, text, len) : NULL;
+        for (size_t k = 0; found && k < len; k++)
+            (void)disk_sim_flip(path, (uint64_t)(found - bytes) + k, pick(DISK_SIM_FLIPS));
+    }
+}
+
+/* All stores count as damaged, and each has an old message that is rotten only there. */
+static void seed_of_a_rescue_has_rot(void) {
+    world.is_never_cleaned = true; /* the cleaner would find the rot */
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    publish(a, book, 200);
+    world_run(FAILOVER_MS);
+    for (unsigned n = 0; n < world.count; n++) {
+        checkpoint(n);
+        checkpoint(n);
+    }
+    for (unsigned n = 0; n < world.count; n++) {
+        server_end(n, END_STOP);
+        fault_back_up(n);
+        fault_restore(n);
+    }
+    fault_heal_all();
+    world_run(FAILOVER_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        rot_message(n, book->at[20 + 10 * n]);
+    cluster_finish();
+}
+
+/* ---- sync_interval: a majority may lose messages, but all replicas must agree afterwards ---- */
+
+static void begin_unsynced(void) {
+    world.sync_interval_ns = (uint64_t)3600 * NS_PER_S;
+    begin(3);
+    for (unsigned n = 0; n < world.count; n++)
+        checkpoint(n);
+    publish(a, book, 1 + pick(12));
+    world_run(RETRY_MS);
+    world.has_damage = true;
+}
+
+static void unsynced_majority_loses_power(void) {
+    begin_unsynced();
+    unsigned spared = pick(3);
+    ledger_forget(book);
+    for (unsigned n = 0; n < world.count; n++)
+        if (n != spared)
+            server_end(n, END_POWER_CUT);
+    cluster_finish();
+}
+
+static void unsynced_cluster_loses_power(void) {
+    begin_unsynced();
+    if (pick(2))
+        (void)cluster_make_book(BOOK_LOG, 3);
+    if (pick(2))
+        checkpoint(pick(3));
+    ledger_forget(book);
+    cut_all_power();
+    cluster_finish();
+}
+
+/* The others give the sequences of its last messages to new ones. */
+static void unsynced_longest_log_returns_last(void) {
+    world.checkpoint_bytes = pick(2) ? CHECKPOINT_BYTES_MIN : 0; /* then it may need a snapshot */
+    begin_unsynced();
+    unsigned late = pick(3), via = (late + 1) % 3;
+    checkpoint(late);
+    ledger_forget(book);
+    for (unsigned n = 0; n < world.count; n++)
+        server_end(n, END_POWER_CUT);
+    server_start(via);
+    server_start((late + 2) % 3);
+    world_run(ELECTIONS_MS);
+    for (unsigned left = pick(pick(2) ? 10 : 300); left && client_wait(client_publish(via, book));)
+        left--;
+    cluster_finish();
+}
+
+const ClusterScenario cluster_loss_scenarios[] = {
+    SCENARIO(wiped_store_votes),
+    SCENARIO(restored_store_votes),
+    SCENARIO(copied_store_has_no_witness),
+    SCENARIO(only_witness_is_slow),
+    SCENARIO(restart_while_one_is_down),
+    SCENARIO(all_stores_move_to_new_disks),
+    SCENARIO(rotten_store_votes),
+    SCENARIO(catalog_loses_its_birth),
+    SCENARIO(backup_is_older_than_the_stream),
+    SCENARIO(store_loses_its_last_write),
+    SCENARIO(power_cuts_with_sync_interval),
+    SCENARIO(disk_is_not_mounted),
+    SCENARIO(rescue_prefers_a_whole_replica),
+    SCENARIO(seed_of_a_rescue_has_rot),
+    SCENARIO(unsynced_majority_loses_power),
+    SCENARIO(unsynced_cluster_loses_power),
+    SCENARIO(unsynced_longest_log_returns_last),
+    {0},
+};

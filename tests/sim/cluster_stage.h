@@ -1,0 +1,88 @@
+/* What the scenarios of a simulated cluster begin with, and their common steps. */
+#pragma once
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "cluster_clients.h"
+#include "cluster_faults.h"
+#include "cluster_sim.h"
+#include "cluster_watch.h"
+#include "disk_sim.h"
+#include "jetstream/catalog/catalog.h"
+#include "jetstream/stream/stream_write.h"
+#include "journal/replica_private.h"
+#include "link_sim.h"
+#include "machine_sim.h"
+
+enum { SETTLE_MS = 20 * 1000, FAILOVER_MS = 2000, ELECTIONS_MS = 6000, RETRY_MS = 50 };
+
+/* A stream with three replicas: A leads it at first. */
+static Book *book;
+static unsigned a, b, c;
+
+static inline void must(const Request *request, const char *what) {
+    if (!client_wait(request))
+        seed_fail("%s fails", what);
+}
+
+static inline void publish(unsigned via, Book *to, unsigned count) {
+    while (count--)
+        must(client_publish(via, to), "a publish");
+}
+
+static inline void publish_within(unsigned via, Book *to, uint64_t ms) {
+    uint64_t before = to->last_seq, until_ms = world.now_ms + ms;
+    while (to->last_seq == before) {
+        if (world.now_ms > until_ms)
+            seed_fail("%s takes no publish for %" PRIu64 " ms", to->name, ms);
+        (void)client_publish(via, to);
+        world_run(RETRY_MS);
+    }
+}
+
+static inline unsigned next_replica(unsigned n) {
+    do
+        n = (n + 1) % world.count;
+    while (!server_stream(n, book->name));
+    return n;
+}
+
+static inline void make_book(BookKind kind) {
+    book = cluster_make_book(kind, 3);
+    a = watch_leader_of(book);
+    publish(a, book, 6);
+    watch_until_settled(SETTLE_MS);
+    b = next_replica(a);
+    c = next_replica(b);
+}
+
+static inline void begin(unsigned servers) {
+    world_begin(servers);
+    watch_until_settled(SETTLE_MS);
+    make_book(BOOK_LOG);
+}
+
+static inline void restart(unsigned n, ServerEnd how) {
+    server_end(n, how);
+    server_start(n);
+}
+
+static inline void cut_all_power(void) {
+    for (unsigned n = 0; n < world.count; n++)
+        server_end(n, END_POWER_CUT);
+    fault_heal_all();
+}
+
+static inline bool leads_catalog(unsigned n) {
+    const JournalGroup *catalog = catalog_group(world.servers[n].all[0]->jetstream->catalog);
+    return journal_leader(catalog) == journal_replica(catalog);
+}
+
+static inline void checkpoint(unsigned n) {
+    server_checkpoint(n);
+    world_run(200);
+}
+
+#define SCENARIO(run)                                                                              \
+    { #run, run }
