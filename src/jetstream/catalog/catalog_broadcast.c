@@ -13,9 +13,8 @@
 #include "jetstream/stream/stream_group.h"
 #include "journal/replica.h"
 
-/* What the catalog decided, on its way to the workers. All others are told before the home, which
- * answers the client: posted at once and in that order, the news is known everywhere before the
- * answer can be. */
+/* A change of the catalog, on its way to the workers. The catalog posts it to all others before the
+ * stream's home, which answers the client. So every worker knows it before the client can. */
 
 typedef enum BroadcastKind {
     BROADCAST_ADDED,
@@ -84,7 +83,7 @@ static void tell_others(Catalog *catalog, BroadcastKind kind, const Asset *asset
         broadcast->is_led = catalog_is_led(catalog, asset);
         worker_post(first, first->all[i], &broadcast->mail);
     }
-    worker_fence(first); /* who hears of it from the home finds it known everywhere */
+    worker_fence(first); /* a client that the home answers finds it known everywhere */
 }
 
 typedef struct ServersBroadcast {
@@ -119,8 +118,7 @@ static bool is_answered_here(const Catalog *catalog, const Asset *asset) {
     return !catalog_far_of(catalog, asset) && catalog_is_led(catalog, asset);
 }
 
-/* Of an account that this server lacks the catalog is kept, and no worker hears. Takes call then.
- */
+/* True: this server lacks the account, so only the catalog keeps the stream, and call is taken. */
 static bool is_parked(Catalog *catalog, const Asset *asset, ApiCall *call) {
     if (asset->account)
         return false;

@@ -1,5 +1,5 @@
-/* Which server leads a stream with several replicas: its home here says so when it does, and then
- * all others are told. */
+/* Tracks which server leads each replicated stream. The stream's home reports when it gains or
+ * loses the lead, and the catalog tells all other servers. */
 #include <string.h>
 
 #include "base/log.h"
