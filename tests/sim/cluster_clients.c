@@ -125,7 +125,8 @@ static const char *any_limits(void) {
                        "\"max_age\":1500000000,"),
                 ANY_OF("", "\"subject_delete_marker_ttl\":1000000000,"),
                 ANY_OF("\"allow_msg_schedules\":true,", "\"allow_msg_schedules\":true,",
-                       "\"discard\":\"new\","),
+                       "\"discard\":\"new\",",
+                       "\"discard\":\"new\",\"allow_atomic\":true,\"duplicate_window\":500000000,"),
                 ANY_OF("limits", "limits", "interest"));
 }
 
@@ -133,6 +134,7 @@ static const char *config_of(const Book *book, unsigned replicas) {
     static const char *const kinds[BOOK_KINDS] = {
         [BOOK_LOG] = "\"duplicate_window\":3600000000000,\"allow_atomic\":true",
         [BOOK_BUCKET] = "\"max_msgs_per_subject\":2",
+        [BOOK_COUNTER] = "\"allow_msg_counter\":true,\"max_msgs_per_subject\":2",
         [BOOK_QUEUE] = "\"retention\":\"workqueue\"",
         [BOOK_AGING] = "\"max_age\":2000000000"};
     if (book->origin)
@@ -220,7 +222,16 @@ static Value *new_value(Book *book) {
     return value;
 }
 
+static void on_counted(const Request *request, const Answer *answer) {
+    if (answer->is_success)
+        ledger_note_total(request->book, number_after(answer->payload, "\"seq\":"),
+                          slice_of_text(answer->payload));
+}
+
 Request *client_publish(unsigned via, Book *book) {
+    if (book->kind == BOOK_COUNTER)
+        return ask(via, (Request){book, on_counted}, text("s%u.0", book->number), "Nats-Incr: +1",
+                   "");
     return send_value(via, new_value(book));
 }
 
@@ -359,6 +370,11 @@ void clients_begin_drain(void) {
 
 /* ---- BOOK_MIXED: the ledger knows little of it, but its replicas must agree ---- */
 
+static void on_new(const Request *request, const Answer *answer) {
+    if (!strstr(answer->payload, "\"duplicate\"")) /* the id was that of another value */
+        on_committed(request, answer);
+}
+
 static void publish_with_features(unsigned via, Book *book) {
     char payload[PAYLOAD_BYTES_MAX];
     Value *value = new_value(book);
@@ -369,9 +385,12 @@ static void publish_with_features(unsigned via, Book *book) {
             text("Nats-Schedule: @every 1s\r\nNats-Schedule-Target: %s\r\nNats-TTL: 3s", subject),
             "");
     else
-        (void)ask(via, (Request){book, on_published, value}, subject,
+        (void)ask(via, (Request){book, on_new, value}, subject,
                   ANY_OF("", "", "", "Nats-TTL: 1s", "Nats-TTL: 2s", "Nats-TTL: never",
-                         "Nats-Rollup: sub", "Nats-Rollup: all"),
+                         "Nats-Rollup: sub", "Nats-Rollup: all", "HW-Lease: 1s",
+                         "HW-Lease: 2s\r\nHW-Lease-Bind: r.0.lease",
+                         text("Nats-Msg-Id: %u", value->key),
+                         text("Nats-Expected-Last-Msg-Id: %u", value->key)),
                   ledger_payload(value, payload));
 }
 
@@ -389,7 +408,7 @@ static const char *any_consumer(const Book *book, unsigned number) {
 }
 
 static void use_features(unsigned via, Book *book) {
-    unsigned what = pick(20), consumer = pick(4);
+    unsigned what = pick(24), consumer = pick(4);
     const char *endpoint = ANY_OF("DELETE", "RESET");
     if (what < 2)
         (void)ask(via, (Request){book},
@@ -409,6 +428,11 @@ static void use_features(unsigned via, Book *book) {
                    ANY_OF("", "{\"keep\":2}", text("{\"filter\":\"s%u.1\"}", book->number)));
     else if (what < 11)
         (void)client_scale(via, book, book->replicas);
+    else if (what < 12)
+        (void)call(via, (Request){book}, "HW.TOUCH",
+                   text("{\"subject\":\"s%u.%u\",\"ttl\":\"2s\"}", book->number, consumer));
+    else if (what < 13)
+        publish_batch(via, book);
     else
         publish_with_features(via, book);
 }
@@ -423,6 +447,8 @@ void client_do_anything(unsigned via, Book *book) {
     Value *stored = book->at[pick_wide(book->last_seq + 1)];
     if (book->kind == BOOK_MIXED)
         use_features(via, book);
+    else if (book->kind == BOOK_COUNTER)
+        (void)client_publish(via, book);
     else if (what < 4)
         (void)client_read(via, book);
     else if (what < 6 && book->has_consumer != YES)

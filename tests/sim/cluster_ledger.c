@@ -52,6 +52,15 @@ void ledger_note_refused(Value *value) {
     value->is_refused = true;
 }
 
+void ledger_note_total(Book *book, uint64_t seq, Slice text) {
+    char due[48];
+    int len = snprintf(due, sizeof due, "\"val\":\"%" PRIu64 "\"", seq);
+    if (!memmem(text.ptr, text.len, due, (size_t)len))
+        seed_fail("%s has %.*s at %" PRIu64, book->name, SLICE_ARG(text), seq);
+    if (seq > book->last_seq)
+        book->last_seq = seq;
+}
+
 void ledger_forget(Book *book) {
     memset(book->at, 0, sizeof book->at);
     memset(book->last_of_key, 0, sizeof book->last_of_key);

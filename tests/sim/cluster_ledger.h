@@ -8,11 +8,12 @@
 enum { KEYS = 3, VALUES_MAX = 4096, BOOKS_MAX = 32, HISTORY = 2, PAYLOAD_BYTES_MAX = 5000 };
 
 typedef enum BookKind {
-    BOOK_LOG,    /* keeps everything; purges and deletes */
-    BOOK_BUCKET, /* HISTORY messages a subject */
-    BOOK_QUEUE,  /* an ack removes the message */
-    BOOK_AGING,  /* max_age */
-    BOOK_MIXED,  /* changing limits, times to live, rollups, schedules, several consumers */
+    BOOK_LOG,     /* keeps everything; purges and deletes */
+    BOOK_BUCKET,  /* HISTORY messages a subject */
+    BOOK_QUEUE,   /* an ack removes the message */
+    BOOK_AGING,   /* max_age */
+    BOOK_MIXED,   /* changing limits, times to live, rollups, schedules, several consumers */
+    BOOK_COUNTER, /* one counter, which each message raises by 1 */
     BOOK_KINDS
 } BookKind;
 
@@ -62,6 +63,8 @@ Book *ledger_book_of(const Stream *stream);
 const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]);
 Value *ledger_value_of(Slice payload);
 
+/* Of a BOOK_COUNTER. text has the total as a member "val". */
+void ledger_note_total(Book *book, uint64_t seq, Slice text);
 void ledger_note_refused(Value *value);
 /* What was confirmed so far may be lost. */
 void ledger_forget(Book *book);

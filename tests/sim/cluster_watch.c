@@ -53,8 +53,12 @@ static uint64_t digest_consumer(const Consumer *consumer) {
     const Acks *acks = consumer->acks;
     uint64_t sum = mix(mix(hash_slice(consumer_name(consumer)), consumer->delivered.sseq),
                        consumer->delivered.dseq);
-    seed_tell("        %.*s: delivered %" PRIu64 " as %" PRIu64 ", %zu pending\n",
-              SLICE_ARG(consumer_name(consumer)), consumer->delivered.sseq,
+    if (acks)
+        sum += acks->max_delivered.len;
+    sum = mix(sum, consumer_tracks_acks(consumer) ? consumer->floor.sseq : 0);
+    seed_tell("        %.*s: floor %" PRIu64 ", delivered %" PRIu64 " as %" PRIu64
+              ", %zu pending\n",
+              SLICE_ARG(consumer_name(consumer)), consumer->floor.sseq, consumer->delivered.sseq,
               consumer->delivered.dseq, consumer_pending_count(consumer));
     for (const PendingEntry *entry = acks ? pending_above(&acks->pending, 0) : NULL; entry;
          entry = pending_above(&acks->pending, entry->sseq))
@@ -259,6 +263,11 @@ static Value *read_next(unsigned n, const Book *book, uint64_t *seq) {
                          (*seq = stream_next_of_all(stream, *seq)) != 0;) {
         StoredMsg message;
         Status status = stream_read(stream, *seq, &message);
+        if (status == OK && book->kind == BOOK_COUNTER) {
+            ledger_note_total(ledger_book_of(stream), (*seq)++, message.payload);
+            stored_msg_done(&message);
+            continue;
+        }
         if (status == OK) {
             Value *value = message.payload.len ? ledger_value_of(message.payload) : NULL;
             stored_msg_done(&message);
