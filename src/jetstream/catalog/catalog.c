@@ -19,11 +19,7 @@
  * the same ones. Streams in memory are part of that; after a restart they are gone, which is an
  * entry of its own (a delete), written before anything else. */
 
-/* Saved state, little endian: u32 version | u32 group_last | u32 count | count x (u32 key_len | u32
- * facts_len | key | facts). */
-/* Version 1 has no hidden streams. Version 3: of a cluster; members_save stands behind it. Version
- * 4: replicas or members have changed. */
-enum { SAVED_VERSION = 4, DELETE_BYTES = 4 };
+enum { DELETE_BYTES = 4 };
 /* A server that founds a cluster brings its streams along, and gets this number. */
 enum { FOUNDER = 1 };
 
@@ -33,10 +29,6 @@ static void refused(JournalGroup *group, const Record *record, const ProposalCon
                     Status why);
 static void place_entry(JournalGroup *group, const Record *record, LogPosition place);
 static void lost_entry(JournalGroup *group, const Record *record, LogPosition place);
-static void save(JournalGroup *group, Buf *out);
-static Status load(JournalGroup *group, Slice state);
-static void give(JournalGroup *group, Buf *out);
-static Status take(JournalGroup *group, Slice state);
 
 static void on_lead(JournalGroup *group, bool leads) {
     Catalog *catalog = CONTAINER_OF(group, Catalog, group);
@@ -59,10 +51,10 @@ static const GroupOps group_ops = {
     .refused = refused,
     .place = place_entry,
     .lost = lost_entry,
-    .save = save,
-    .load = load,
-    .give = give,
-    .take = take,
+    .save = catalog_save,
+    .load = catalog_load,
+    .give = catalog_give,
+    .take = catalog_take,
     .lead = on_lead,
     .leader = on_leader,
     .accepts = meta_seat_accepts,
@@ -170,9 +162,13 @@ Asset *asset_new(Catalog *catalog, Slice key, const AssetFacts *facts, StreamCon
     return asset;
 }
 
-/* Takes config. */
-static Asset *add_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
-                        StreamConfig *config) {
+bool asset_key_fits(Slice key, const StreamConfig *config) {
+    return key.len > config->name.len + 1 && config->name.len &&
+           slice_ends_with(key, config->name) && key.ptr[key.len - config->name.len - 1] == ' ';
+}
+
+Asset *catalog_add_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
+                         StreamConfig *config) {
     Asset *asset = asset_new(catalog, key, facts, config);
 
     catalog_insert(catalog, asset);
@@ -248,7 +244,7 @@ static void apply_create(const Applied *applied, Asset *asset, const AssetFacts 
         refuse(applied, refusal);
         return;
     }
-    asset = add_asset(catalog, key, facts, config);
+    asset = catalog_add_asset(catalog, key, facts, config);
     if (catalog->is_started)
         catalog_tell_added(catalog, asset, applied->call);
     else
@@ -287,11 +283,6 @@ static void apply_restore(const Applied *applied, const AssetFacts *facts, Strea
     catalog_apply_reveal(catalog, key, facts, applied->call);
 }
 
-static bool key_fits(Slice key, const StreamConfig *config) {
-    return key.len > config->name.len + 1 && config->name.len &&
-           slice_ends_with(key, config->name) && key.ptr[key.len - config->name.len - 1] == ' ';
-}
-
 static void apply_put(const Applied *applied) {
     Arena *arena = arena_new();
     AssetFacts facts;
@@ -300,7 +291,7 @@ static void apply_put(const Applied *applied) {
 
     if (status == OK)
         status = stream_config_parse_stored(facts.config, &config);
-    if (status == OK && !key_fits(applied->record->subject, config)) {
+    if (status == OK && !asset_key_fits(applied->record->subject, config)) {
         stream_config_free(config);
         status = ERR_CORRUPT;
     }
@@ -419,150 +410,6 @@ static void place_entry(JournalGroup *group, const Record *record, LogPosition p
 static void lost_entry(JournalGroup *group, const Record *record, LogPosition place) {
     if (record->type == RECORD_TRANSACTION && place)
         txn_lost(CONTAINER_OF(group, Catalog, group), record, place);
-}
-
-/* Saved state. */
-
-static void append_u32(Buf *out, uint32_t value) {
-    buf_append_bytes(out, &value, sizeof value);
-}
-
-static bool cut_u32(Slice *from, uint32_t *out_value) {
-    if (from->len < sizeof *out_value)
-        return false;
-    memcpy(out_value, from->ptr, sizeof *out_value);
-    *from = slice_from_at(*from, sizeof *out_value);
-    return true;
-}
-
-static void save_asset(const Catalog *catalog, const Asset *asset, Buf *facts, Buf *out) {
-    AssetFacts is = {.group = asset->group,
-                     .created_ns = asset->created_ns,
-                     .is_hidden = !asset->account_assets};
-    Buf origin = {0};
-
-    if (catalog->members)
-        is.assignment = asset->assignment;
-    if (asset->origin)
-        stream_config_write(&origin, asset->origin, false);
-    is.origin = buf_slice(&origin);
-    buf_clear(facts);
-    asset_facts_write(facts, &is, asset->config);
-    buf_done(&origin);
-    append_u32(out, (uint32_t)asset->key_len);
-    append_u32(out, (uint32_t)facts->len);
-    buf_append(out, asset_key(asset));
-    buf_append(out, buf_slice(facts));
-}
-
-static uint32_t lowest_version(const Catalog *catalog) {
-    if (catalog->members)
-        return catalog->has_changed_members ? 4 : 3;
-    return catalog->hidden.len ? 2 : 1;
-}
-
-/* The state that is equal on all servers: a checkpoint and a snapshot have it alike. */
-static void give(JournalGroup *group, Buf *out) {
-    Catalog *catalog = CONTAINER_OF(group, Catalog, group);
-    uint64_t hidden;
-    Slice key;
-    void *value;
-    Buf facts = {0};
-
-    append_u32(out, lowest_version(catalog));
-    append_u32(out, catalog->group_last);
-    append_u32(out, (uint32_t)(catalog->assets.len + catalog->hidden.len));
-    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);)
-        save_asset(catalog, value, &facts, out);
-    for (size_t at = 0; map64_next(&catalog->hidden, &at, &hidden, &value);)
-        save_asset(catalog, value, &facts, out);
-    if (catalog->members)
-        catalog_save_promise(catalog, out);
-    buf_done(&facts);
-}
-
-static void save(JournalGroup *group, Buf *out) {
-    blob_table_age(CONTAINER_OF(group, Catalog, group)->js->blobs); /* the catalog is saved first */
-    give(group, out);
-}
-
-/* kept: NULL at a start; else the state comes from another server, and groups in it are noted. */
-static Status load_asset(Catalog *catalog, Slice key, Slice json, Arena *arena, Map64 *kept) {
-    AssetFacts facts;
-    StreamConfig *config;
-
-    if (asset_facts_read(json, arena, &facts) != OK ||
-        stream_config_parse_stored(facts.config, &config) != OK)
-        return ERR_CORRUPT;
-    if (kept && key_fits(key, config)) {
-        map64_put(kept, facts.group, catalog);
-        return catalog_take_asset(catalog, key, &facts, config);
-    }
-    bool is_known = facts.is_hidden ? map64_get(&catalog->hidden, facts.group) != NULL
-                                    : map_get(&catalog->assets, key) != NULL;
-    if (!key_fits(key, config) || is_known) {
-        stream_config_free(config);
-        return ERR_CORRUPT;
-    }
-    if (facts.is_hidden)
-        catalog_apply_hidden(catalog, key, &facts, config, NULL);
-    else
-        (void)catalog_make_stream(catalog, add_asset(catalog, key, &facts, config));
-    return OK;
-}
-
-static bool cut_asset(Slice *from, Slice *out_key, Slice *out_json) {
-    uint32_t key_len, json_len;
-
-    if (!cut_u32(from, &key_len) || !cut_u32(from, &json_len) ||
-        (uint64_t)key_len + json_len > from->len)
-        return false;
-    *out_key = slice_first(*from, key_len);
-    *out_json = slice_first(slice_from_at(*from, key_len), json_len);
-    *from = slice_from_at(*from, (size_t)key_len + json_len);
-    return true;
-}
-
-static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
-    uint32_t version, count, group_last;
-    Slice key, json;
-
-    if (!cut_u32(&state, &version))
-        return ERR_CORRUPT;
-    if (version == 0 || version > SAVED_VERSION)
-        return ERR_VERSION;
-    if (!cut_u32(&state, &group_last) || !cut_u32(&state, &count))
-        return ERR_CORRUPT;
-    Slice members = state; /* they are read first: they say which streams are on this server */
-    for (uint32_t i = 0; i < count; i++)
-        if (!cut_asset(&members, &key, &json))
-            return ERR_CORRUPT;
-    Status status = version >= 3 ? catalog_load_promise(catalog, members) : OK;
-    Arena *arena = arena_new();
-    for (uint32_t i = 0; status == OK && i < count && cut_asset(&state, &key, &json); i++) {
-        status = load_asset(catalog, key, json, arena, kept);
-        arena_reset(arena);
-    }
-    arena_free(arena);
-    catalog->has_changed_members |= version >= 4;
-    if (group_last > catalog->group_last)
-        catalog->group_last = group_last;
-    return status;
-}
-
-static Status load(JournalGroup *group, Slice state) {
-    return read_state(CONTAINER_OF(group, Catalog, group), state, NULL);
-}
-
-static Status take(JournalGroup *group, Slice state) {
-    Catalog *catalog = CONTAINER_OF(group, Catalog, group);
-    Map64 kept = {0};
-    Status status = read_state(catalog, state, &kept);
-
-    if (status == OK)
-        catalog_remove_others(catalog, &kept);
-    map64_done(&kept);
-    return status;
 }
 
 /* Start. */

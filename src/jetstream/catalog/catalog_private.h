@@ -135,10 +135,21 @@ typedef struct Proposal {
 Asset *asset_new(Catalog *catalog, Slice key, const AssetFacts *facts, StreamConfig *config);
 void asset_read_origin(Asset *asset, const AssetFacts *facts);
 void asset_free(Asset *asset);
+/* asset_new, then catalog_insert. */
+Asset *catalog_add_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
+                         StreamConfig *config);
+/* Whether key is "<account> <the name in config>". */
+bool asset_key_fits(Slice key, const StreamConfig *config);
 /* Recovery: the stream of an asset; NULL when it is in memory. */
 Stream *catalog_make_stream(Catalog *catalog, const Asset *asset);
 /* The stream of a group, in set-up. */
 Stream *catalog_stream_of(const Catalog *catalog, uint32_t group);
+
+/* catalog_save.c: GroupOps.save, .load, .give, .take. */
+void catalog_save(JournalGroup *group, Buf *out);
+MUST_CHECK Status catalog_load(JournalGroup *group, Slice state);
+void catalog_give(JournalGroup *group, Buf *out);
+MUST_CHECK Status catalog_take(JournalGroup *group, Slice state);
 
 /* catalog_change.c */
 /* Makes a proposal for catalog_append. Takes call, which may be NULL. */

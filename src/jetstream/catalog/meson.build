@@ -16,6 +16,7 @@ jetstream_sources += files(
   'catalog_list.c',
   'catalog_place.c',
   'catalog_restore.c',
+  'catalog_save.c',
   'catalog_settle.c',
   'catalog_take.c',
   'census.c',
