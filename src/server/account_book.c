@@ -299,11 +299,9 @@ bool account_book_apply(AccountBook *book, Options *options) {
         bool is_new = false;
         if (entry->index >= options->accounts.len)
             entry->index = find_place(options, key, &is_new);
-        if (is_new) {
-            AccountOptions account = {.name = arena_copy(options->arena, key),
-                                      .jetstream = {-1, -1, -1, -1, -1, -1, -1, false, true}};
-            vec_push(&options->accounts, account);
-        }
+        if (is_new)
+            vec_push(&options->accounts,
+                     account_options_unlimited(arena_copy(options->arena, key)));
         is_rearranged |= is_new;
         if (entry->token)
             is_rearranged |=

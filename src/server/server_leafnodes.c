@@ -48,7 +48,7 @@ void server_limit_leafnodes(Server *server, size_t account) {
         return;
     ConnectionRoom room = connection_counts_room(server->main->cluster, options->name,
                                                  CONNECTION_LEAFNODE, (uint64_t)options->max_leafs);
-    const LeafLimits limits = {.has_max = options->max_leafs > 0,
+    const LeafLimits limits = {.has_max = options->max_leafs >= 0,
                                .max_to_admit = room.to_admit,
                                .max_to_keep = room.to_keep,
                                .max_subs = options->max_subs > 0 ? (uint64_t)options->max_subs : 0,

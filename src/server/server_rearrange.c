@@ -19,8 +19,9 @@ static void add_accounts(Server *server, const Options *now) {
 /* So that the next reload, or this one when it is given up, gives every account its index. */
 static void note_accounts(Options *old, const Options *now) {
     for (size_t i = old->accounts.len; i < now->accounts.len; i++) {
-        AccountOptions account = {.name = arena_copy(old->arena, now->accounts.at[i].name),
-                                  .jetstream = now->accounts.at[i].jetstream};
+        AccountOptions account =
+            account_options_unlimited(arena_copy(old->arena, now->accounts.at[i].name));
+        account.jetstream = now->accounts.at[i].jetstream;
         vec_push(&old->accounts, account);
     }
 }

@@ -16,7 +16,7 @@ static const AccountLimits *account_limits(const Options *options, Arena *arena)
     for (size_t i = 0; i < options->accounts.len; i++) {
         const AccountOptions *account = &options->accounts.at[i];
         limits[i] = (AccountLimits){limit_of(account->max_connections), limit_of(account->max_subs),
-                                    limit_of(account->max_payload)};
+                                    limit_of(account->max_payload), account->max_connections >= 0};
     }
     return limits;
 }

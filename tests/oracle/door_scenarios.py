@@ -21,6 +21,11 @@ for most in (0, -1):
     table("max_connections", [(str(most),)], comes_in_vain, conf=f"max_connections: {most}\n", jetstream=False)
 
 
+@scenario(conf='accounts { A { limits { max_connections: 0 }, users: [ {user: a, password: a} ] } }\n', jetstream=False)
+def an_account_with_no_connections_takes_nobody(trial):
+    trial.closed(Wire(trial.server.port, {"user": "a", "pass": "a"}))
+
+
 @scenario(conf='authorization { timeout: 1, users: [ {user: a, password: a} ] }\nno_auth_user: a\n', jetstream=False)
 def silence_where_somebody_stands_in(trial):
     silent, speaking = Wire(trial.server.port, connect=None), Wire(trial.server.port, connect=None)

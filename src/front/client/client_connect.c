@@ -386,7 +386,7 @@ void client_connect_as(Client *client, const AuthUser *user) {
     }
     client_bind(client, user);
     bool is_limited = user->account < options->account_limit_count &&
-                      options->account_limits[user->account].max_connections > 0;
+                      options->account_limits[user->account].has_max_connections;
     if (is_limited) {
         clients_post_account(clients, client, ACCOUNT_ASK);
         client->is_waiting = true;

@@ -10,9 +10,10 @@
 #include "base/slice.h"
 #include "tls/tls_context.h"
 
-/* 0 = none. */
 typedef struct AccountLimits {
-    uint64_t max_connections, max_subs, max_payload;
+    uint64_t max_connections;
+    uint64_t max_subs, max_payload; /* 0 = none */
+    bool has_max_connections;
 } AccountLimits;
 
 /* TLS of one of the doors that clients come by. */

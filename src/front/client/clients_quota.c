@@ -14,11 +14,10 @@ static uint64_t *open_of(Clients *main, size_t account) {
     return &own->open_by_account.at[account];
 }
 
-/* 0 = none. */
-static uint64_t limit_of(const Clients *main, size_t account) {
+static bool has_limit(const Clients *main, size_t account) {
     const ClientOptions *options = main->options;
-    return account < options->account_limit_count ? options->account_limits[account].max_connections
-                                                  : 0;
+    return account < options->account_limit_count &&
+           options->account_limits[account].has_max_connections;
 }
 
 /* Accounts come only while no worker runs. */
@@ -27,10 +26,10 @@ static Slice name_of(const Clients *main, size_t account) {
 }
 
 static ConnectionRoom room_of(const Clients *main, size_t account) {
-    uint64_t max = limit_of(main, account);
-    return max ? connection_counts_room(main->home->cluster, name_of(main, account),
-                                        CONNECTION_CLIENT, max)
-               : (ConnectionRoom){UINT64_MAX, UINT64_MAX};
+    if (!has_limit(main, account))
+        return (ConnectionRoom){UINT64_MAX, UINT64_MAX};
+    return connection_counts_room(main->home->cluster, name_of(main, account), CONNECTION_CLIENT,
+                                  main->options->account_limits[account].max_connections);
 }
 
 /* ---- clients that come and go ---- */
@@ -148,7 +147,7 @@ void clients_trim_account(Clients *main, size_t account) {
 void clients_on_new_quotas(Clients *main) {
     for (size_t i = 0; i < main->main->open_by_account.len; i++) {
         connection_counts_set(main->home->cluster, name_of(main, i), CONNECTION_CLIENT,
-                              limit_of(main, i) ? *open_of(main, i) : 0);
+                              has_limit(main, i) ? *open_of(main, i) : 0);
         clients_trim_account(main, i);
     }
 }

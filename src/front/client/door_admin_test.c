@@ -74,7 +74,8 @@ static bool has_ended(Peer *peer) {
 static void a_reload_closes_who_is_too_many(void **state) {
     (void)state;
     enum { COUNT = 6 };
-    static const AccountLimits limits[] = {{0}, {0}, {.max_connections = 2}};
+    static const AccountLimits limits[] = {
+        {0}, {0}, {.has_max_connections = true, .max_connections = 2}};
     UserOptions users[] = {
         {.name = LIT("ann"), .password = LIT("pw"), .account = 2},
         {.name = LIT("bob"), .password = LIT("pw"), .account = 3},

@@ -295,7 +295,8 @@ static void users_may_ask_who_they_are(void **state) {
 
 static void an_account_has_only_so_many_connections(void **state) {
     (void)state;
-    static const AccountLimits limits[] = {{0}, {0}, {.max_connections = 2, .max_payload = 10}};
+    static const AccountLimits limits[] = {
+        {0}, {0}, {.has_max_connections = true, .max_connections = 2, .max_payload = 10}};
     DoorRig rig;
     with_users(&rig);
     rig.options.account_limits = limits;

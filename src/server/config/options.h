@@ -72,7 +72,8 @@ typedef struct AccountOptions {
     AccountJetStreamOptions jetstream;
     AccountJetStreamOptions tiers[CLAIM_TIERS]; /* by replicas, from 1 */
     unsigned tier_set;                          /* bit i: tiers[i] is there; 0: it has no tiers */
-    int64_t max_connections, max_subs, max_payload, max_leafs; /* 0 or -1 = none of its own */
+    int64_t max_connections, max_leafs;         /* -1 = none of its own; 0 = nobody may come */
+    int64_t max_subs, max_payload;              /* 0 or -1 = none of its own */
     PermissionsOptions default_permissions;
     MappingList mappings;
     ExportList exports;
@@ -81,6 +82,13 @@ typedef struct AccountOptions {
     Slice trace_dest;      /* empty: none */
     int64_t trace_percent; /* 0: not said */
 } AccountOptions;
+
+static inline AccountOptions account_options_unlimited(Slice name) {
+    return (AccountOptions){.name = name,
+                            .max_connections = -1,
+                            .max_leafs = -1,
+                            .jetstream = {-1, -1, -1, -1, -1, -1, -1, false, true}};
+}
 
 typedef struct AuthorizationOptions {
     Slice user, password, token;

@@ -85,8 +85,7 @@ size_t reader_account(OptionsReader *reader, Slice name) {
     if (known > 0)
         return known - 1;
 
-    AccountOptions account = {.name = name, .jetstream = {-1, -1, -1, -1, -1, -1, -1, false, true}};
-    vec_push(&reader->options->accounts, account);
+    vec_push(&reader->options->accounts, account_options_unlimited(name));
     size_t index = reader->options->accounts.len;
     (void)map_put(&reader->accounts, name, (void *)(uintptr_t)index);
     return index - 1;
