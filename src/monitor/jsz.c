@@ -378,7 +378,10 @@ static void write_recovering(Page *page, const MonitorFacts *facts) {
 void jsz_page(Page *page, void *cookie) {
     const MonitorFacts *facts = cookie;
     if (facts->jetstream == NULL) {
-        write_disabled(page, facts);
+        Jsz unused = {0};
+        if (read_parameters(page, &unused))
+            write_disabled(page, facts);
+        buf_done(&unused.only);
         return;
     }
     if (monitor_is_recovering(facts)) {

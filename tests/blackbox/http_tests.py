@@ -84,6 +84,10 @@ def a_server_without_jetstream_is_well(context):
     with Server(context.binary, monitor=True, jetstream=False) as server:
         for query in ("", "?js-enabled-only=true", "?js-enabled=true", "?js-server-only=true", "?js-meta-only=1", "?account=A&stream=S"):
             assert status(server, "/healthz" + query) == (200, {"status": "ok"}), query
+        try:
+            raise AssertionError(server.get("/jsz?accounts=x"))
+        except urllib.error.HTTPError as error:
+            assert error.code == 400
 
 
 @test()
