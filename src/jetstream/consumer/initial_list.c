@@ -6,13 +6,16 @@ enum {
     SLOTS_PER_STEP = 4096,
     AT_ONCE_SUBJECTS = 16384,
     /* The walk visits every message, so a longer history makes it too dear. */
-    MESSAGES_PER_SUBJECT_MAX = 16,
+    MESSAGES_PER_SUBJECT_MAX = 64,
+    /* Its steps compare each subject with each filter. */
+    FILTERS_MAX = 16,
 };
 
 struct InitialList {
     Link link; /* in set->initial_lists */
     ConsumerSet *set;
     Task task;
+    Filters filters; /* borrowed from the config */
     uint64_t upto;
     uint64_t at; /* the next sequence to look at; 0 = the list is whole */
     VEC(uint64_t) seqs;
@@ -34,8 +37,8 @@ static void step(Task *task) {
     InitialList *list = CONTAINER_OF(task, InitialList, task);
     ConsumerSet *set = list->set;
     vec_reserve(&list->seqs, SLOTS_PER_STEP);
-    list->seqs.len += stream_some_lasts(set->stream, &list->at, list->upto, SLOTS_PER_STEP,
-                                        list->seqs.at + list->seqs.len);
+    list->seqs.len += stream_some_lasts(set->stream, &list->filters, &list->at, list->upto,
+                                        SLOTS_PER_STEP, list->seqs.at + list->seqs.len);
     while (list->is_gone.len < list->seqs.len)
         vec_push(&list->is_gone, false);
     wake_first(set);
@@ -51,13 +54,16 @@ InitialList *initial_list_begin(ConsumerSet *set, const ConsumerConfig *config) 
     if (config->deliver_policy != DELIVER_LAST_PER_SUBJECT ||
         stream->config->max_msgs_per_subject == 1 ||
         stream->config->retention != RETENTION_LIMITS || consumer_set_logs(set, config) ||
-        state->num_subjects <= AT_ONCE_SUBJECTS ||
-        state->messages / MESSAGES_PER_SUBJECT_MAX > state->num_subjects ||
-        !stream_covers_all(stream, &(Filters){config->filters, config->filter_count}))
+        state->num_subjects <= AT_ONCE_SUBJECTS || config->filter_count > FILTERS_MAX)
+        return NULL;
+    const Filters filters = {config->filters, config->filter_count};
+    uint64_t subjects = stream_guess_subjects(stream, &filters);
+    if (subjects <= AT_ONCE_SUBJECTS || state->messages / MESSAGES_PER_SUBJECT_MAX > subjects)
         return NULL;
     InitialList *list = mem_alloc(sizeof *list);
-    *list = (InitialList){.set = set, .upto = state->last_seq, .at = state->first_seq};
-    vec_reserve(&list->seqs, state->num_subjects + SLOTS_PER_STEP);
+    *list = (InitialList){
+        .set = set, .filters = filters, .upto = state->last_seq, .at = state->first_seq};
+    vec_reserve(&list->seqs, subjects + SLOTS_PER_STEP);
     task_init(&list->task, step);
     list_push_back(&set->initial_lists, &list->link);
     wake_first(set);

@@ -1,4 +1,4 @@
-/* InitialList: the last message of each subject of a large stream, listed in steps before a
+/* InitialList: the last message of each of very many subjects, listed in steps before a
  * last_per_subject consumer is made. The consumer begins as of the moment the list began: later
  * messages follow the list, and those that go meanwhile are struck from it. */
 #pragma once
@@ -6,7 +6,8 @@
 #include "jetstream/consumer/consumer.h"
 
 /* NULL: the consumer lists by subject when it is made, which is quick or much cheaper in all. The
- * lists of a set take their steps one after the other; consumer_set_run_drafts follows each. */
+ * lists of a set take their steps one after the other; consumer_set_run_drafts follows each.
+ * config outlives the list. */
 InitialList *initial_list_begin(ConsumerSet *set, const ConsumerConfig *config);
 /* NULL-safe. */
 void initial_list_free(InitialList *list);

@@ -191,6 +191,14 @@ static void scans_find_what_the_pattern_covers(void **state) {
         for (unsigned n = 0; n < NAMES; n++)
             want += ids[n] && subject_matches(slice_of_text(pattern), slice_of_text(names[n]));
         assert_int_equal(found.count, want);
+        if (!subject_has_wildcard(slice_of_text(pattern)))
+            continue;
+        SubjectCursor cursor = subject_cursor_at(&index, 0);
+        found = (Found){0};
+        while (subject_index_scan_some(&index, slice_of_text(pattern), &cursor, 2 + round % 7, note,
+                                       &found) == SCAN_PAUSED)
+            continue;
+        assert_int_equal(found.count, want);
     }
     for (unsigned i = 0; i < NAMES; i++)
         if (ids[i])

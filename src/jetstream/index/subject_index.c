@@ -16,7 +16,7 @@ enum {
     BUCKET_IDS = 12,
     BUCKET_FULL = 10, /* on average, when the table grows */
     TABLE_LARGE_BYTES = 2 * 1024 * 1024,
-    MOVE_STEP = 2,  /* buckets of the old table moved with each insertion */
+    MOVE_STEP = 1,  /* buckets of the old table moved with each insertion */
     MOVE_AHEAD = 4, /* buckets whose texts are brought near before their turn */
 };
 #define IN_RING (1u << 31)
@@ -473,6 +473,7 @@ static SubjectId make_entry(SubjectIndex *index, Slice subject) {
     node_list_push(index, node_at(index, parent), id);
     hash_add(&index->subjects, index, key_of_subject, hash_slice(subject), id);
     index->entry_count++;
+    index->changes++;
     if (index->order)
         subject_order_on_added(index->order, id);
     return id;
@@ -596,6 +597,7 @@ static void remove_entry(SubjectIndex *index, SubjectId id) {
     node_list_remove(index, node_at(index, parent), entry->at);
     slab_free(index, id, offsetof(SubjectEntry, text) + entry->len);
     index->entry_count--;
+    index->changes++;
     node_release(index, parent);
 }
 

@@ -70,6 +70,7 @@ typedef struct SubjectIndex {
     uint32_t ring[SUBJECT_RING];
     unsigned ring_at;
     uint64_t entry_count; /* with those in the ring */
+    uint64_t changes;     /* entries that were made or removed */
     size_t list_bytes;
     struct SubjectOrder *order; /* subject_order.h; NULL = nobody asked for it */
     SubjectBase *base;          /* owned; NULL = none */
@@ -143,11 +144,27 @@ static inline Slice subject_entry_text(const SubjectEntry *entry) {
 typedef bool SubjectEach(void *cookie, SubjectId id, SubjectEntry *entry);
 bool subject_index_scan(SubjectIndex *index, Slice pattern, SubjectEach *each, void *cookie);
 
-/* The same for a caller that removes what it finds, in several goes: subjects of the index file
- * before *base_at are passed over, and *base_at says how far it came. 0 to begin with, and when
- * there is another index file. */
-bool subject_index_scan_rest(SubjectIndex *index, Slice pattern, uint32_t *base_at,
-                             SubjectEach *each, void *cookie);
+/* Where a scan in steps stands. */
+typedef struct SubjectCursor {
+    uint32_t base_at; /* subjects of the index file before it are passed over */
+    /* Private: */
+    uint32_t node, item;
+    unsigned part, depth;
+    uint64_t changes;
+    const void *below, *base;
+} SubjectCursor;
+
+/* base_at: 0, or, for a caller that has removed all that it found, where its last scan of the same
+ * index file stopped. */
+SubjectCursor subject_cursor_at(const SubjectIndex *index, uint32_t base_at);
+/* Subjects came, went or moved since it was made: the scan must begin anew. */
+bool subject_cursor_is_stale(const SubjectCursor *cursor, const SubjectIndex *index);
+
+/* subject_index_scan in steps, for a pattern with a wildcard: pauses when it has looked at so many
+ * subjects and nodes, at least 2. */
+typedef enum ScanEnd { SCAN_WHOLE, SCAN_STOPPED /* by each */, SCAN_PAUSED } ScanEnd;
+ScanEnd subject_index_scan_some(SubjectIndex *index, Slice pattern, SubjectCursor *cursor,
+                                uint64_t looks, SubjectEach *each, void *cookie);
 
 /* True when every subject begins with prefix, which ends with a dot. False may be wrong. O(tokens).
  */

@@ -89,50 +89,55 @@ void subject_index_each_of_heap(const SubjectIndex *index,
 
 /* ---- scan ---- */
 
+typedef enum ScanPart { PART_HEAP, PART_BELOW, PART_BASE } ScanPart;
+
 typedef struct Scan {
     SubjectIndex *index;
     Slice pattern;
     SubjectEach *each;
     void *cookie;
+    SubjectCursor *at;
+    uint64_t looks; /* that are left */
+    Slice tokens[NODE_DEPTH_MAX];
+    unsigned last; /* the last token's place; NODE_DEPTH_MAX: it lies deeper than the trie goes */
+    bool is_open;  /* the last token is ">" */
 } Scan;
 
+static void split_pattern(Scan *scan) {
+    Slice rest = scan->pattern;
+    for (scan->last = 0; scan->last < NODE_DEPTH_MAX; scan->last++) {
+        slice_cut(&rest, '.', &scan->tokens[scan->last]);
+        if (rest.ptr == NULL)
+            break;
+    }
+    scan->is_open = scan->last < NODE_DEPTH_MAX && slice_equal(scan->tokens[scan->last], LIT(">"));
+}
+
+/* The pattern takes any token below a node of that depth. */
+static bool takes_any(const Scan *scan, unsigned depth) {
+    if (depth >= scan->last && scan->is_open)
+        return true;
+    return slice_equal(scan->tokens[depth], LIT("*"));
+}
+
 /* Subjects that hang at the node; with is_checked only those that the whole pattern covers. */
-static bool scan_list(const Scan *scan, uint32_t id, bool is_checked) {
+static ScanEnd scan_list(Scan *scan, uint32_t id, bool is_checked) {
     SubjectNode *node = node_at(scan->index, id);
-    uint32_t *list = node_list(node);
-    for (uint32_t i = 0; i < node->count; i++) {
+    const uint32_t *list = node_list(node);
+    const uint32_t from = scan->at->item;
+    const uint32_t end =
+        node->count - from > scan->looks ? from + (uint32_t)scan->looks : node->count;
+    for (uint32_t i = from; i < end; i++) {
         SubjectEntry *entry = subject_index_entry(scan->index, list[i]);
         if (!is_there_below(entry) ||
             (is_checked && !subject_matches(scan->pattern, subject_entry_text(entry))))
             continue;
         if (!scan->each(scan->cookie, list[i], entry))
-            return false;
+            return SCAN_STOPPED;
     }
-    return true;
-}
-
-static bool scan_below(const Scan *scan, uint32_t top) {
-    uint32_t id = top;
-    for (;;) {
-        if (!scan_list(scan, id, false))
-            return false;
-        const SubjectNode *node = node_at(scan->index, id);
-        if (node->child) {
-            id = node->child;
-            continue;
-        }
-        while (id != top && !node_at(scan->index, id)->next)
-            id = node_at(scan->index, id)->parent;
-        if (id == top)
-            return true;
-        id = node_at(scan->index, id)->next;
-    }
-}
-
-static bool scan_literal(const Scan *scan, Slice subject) {
-    SubjectId id = subject_index_find(scan->index, subject);
-    SubjectEntry *entry = id ? subject_index_entry(scan->index, id) : NULL;
-    return !entry || !entry->count || scan->each(scan->cookie, id, entry);
+    scan->looks -= end - from;
+    scan->at->item = end < node->count ? end : 0;
+    return end < node->count ? SCAN_PAUSED : SCAN_WHOLE;
 }
 
 /* The subject one token below the node. */
@@ -153,65 +158,108 @@ static bool scan_child(const Scan *scan, uint32_t id, Slice token) {
     return !entry || !is_there_below(entry) || scan->each(scan->cookie, found, entry);
 }
 
-/* Recursion goes as deep as the trie. */
-static bool scan_node(const Scan *scan, uint32_t id, unsigned depth, Slice rest) {
-    Slice token;
-    if (depth == NODE_DEPTH_MAX)
-        return scan_list(scan, id, true);
-    slice_cut(&rest, '.', &token);
-    bool is_last = rest.ptr == NULL;
-    if (is_last && slice_equal(token, LIT(">")))
-        return scan_below(scan, id);
-    if (!slice_equal(token, LIT("*"))) {
-        if (is_last)
-            return scan_child(scan, id, token);
-        uint32_t child = subject_index_find_node(scan->index, id, token);
-        return !child || scan_node(scan, child, depth + 1, rest);
-    }
-    if (is_last)
-        return scan_list(scan, id, false);
-    for (uint32_t child = node_at(scan->index, id)->child; child;
-         child = node_at(scan->index, child)->next)
-        if (!scan_node(scan, child, depth + 1, rest))
-            return false;
-    return true;
+static ScanEnd scan_node(Scan *scan, uint32_t id, unsigned depth) {
+    if (depth < scan->last)
+        return SCAN_WHOLE;
+    if (scan->last == NODE_DEPTH_MAX || takes_any(scan, depth))
+        return scan_list(scan, id, scan->last == NODE_DEPTH_MAX);
+    return scan_child(scan, id, scan->tokens[depth]) ? SCAN_WHOLE : SCAN_STOPPED;
 }
 
-static bool scan_base(const Scan *scan, uint32_t *at) {
-    SubjectBase *base = scan->index->base;
+/* The next node that the pattern leads to, parents before their children; 0 = none. */
+static uint32_t next_node(const Scan *scan, uint32_t id, unsigned *depth) {
+    const SubjectNode *node = node_at(scan->index, id);
+    uint32_t child = *depth < scan->last || scan->is_open ? node->child : 0;
+    if (child && !takes_any(scan, *depth))
+        child = subject_index_find_node(scan->index, id, scan->tokens[*depth]);
+    if (child) {
+        ++*depth;
+        return child;
+    }
+    for (; *depth; --*depth, node = node_at(scan->index, node->parent))
+        if (node->next && takes_any(scan, *depth - 1))
+            return node->next;
+    return 0;
+}
+
+/* index may be NULL. */
+static ScanEnd scan_trie(Scan *scan, SubjectIndex *index) {
+    SubjectCursor *at = scan->at;
+    scan->index = index;
+    if (!at->node && index)
+        at->node = index->root;
+    for (; at->node; at->node = next_node(scan, at->node, &at->depth)) {
+        if (scan->looks-- == 0)
+            return SCAN_PAUSED;
+        ScanEnd end = scan_node(scan, at->node, at->depth);
+        if (end != SCAN_WHOLE)
+            return end;
+    }
+    at->part++;
+    return SCAN_WHOLE;
+}
+
+static ScanEnd scan_base(const Scan *scan, SubjectBase *base) {
     IndexFileScan file;
-    uint32_t ordinal;
+    uint32_t ordinal, *at = &scan->at->base_at;
+    uint64_t looks = scan->looks;
     Slice text;
-    bool is_all = slice_equal(scan->pattern, LIT(">")), goes_on = true;
+    bool is_all = slice_equal(scan->pattern, LIT(">"));
+    ScanEnd end = SCAN_WHOLE;
     index_file_scan_begin(&file, base->file, subject_literal_begin(scan->pattern));
     index_file_scan_skip(&file, *at);
-    while (goes_on && index_file_scan_next(&file, &ordinal, &text)) {
-        *at = ordinal;
-        if (subject_base_is_changed(base, ordinal) ||
-            (!is_all && !subject_matches(scan->pattern, text)))
+    while (end == SCAN_WHOLE && index_file_scan_next(&file, &ordinal, &text)) {
+        if (ordinal < *at)
             continue;
-        goes_on = scan->each(scan->cookie, ordinal | SUBJECT_OF_BASE,
-                             subject_base_copy_as(base, ordinal, text));
+        *at = ordinal;
+        if (looks-- == 0)
+            end = SCAN_PAUSED;
+        else if (!subject_base_is_changed(base, ordinal) &&
+                 (is_all || subject_matches(scan->pattern, text)) &&
+                 !scan->each(scan->cookie, ordinal | SUBJECT_OF_BASE,
+                             subject_base_copy_as(base, ordinal, text)))
+            end = SCAN_STOPPED;
     }
     index_file_scan_done(&file);
-    return goes_on;
+    return end;
 }
 
-bool subject_index_scan_rest(SubjectIndex *index, Slice pattern, uint32_t *base_at,
-                             SubjectEach *each, void *cookie) {
-    Scan scan = {index, pattern, each, cookie};
-    if (pattern.len == 0)
-        return true;
-    if (!subject_has_wildcard(pattern))
-        return scan_literal(&scan, pattern);
-    if (index->root && !scan_node(&scan, index->root, 0, pattern))
-        return false;
-    Scan below = {index->below, pattern, each, cookie};
-    if (below.index && below.index->root && !scan_node(&below, below.index->root, 0, pattern))
-        return false;
-    return !index->base || scan_base(&scan, base_at);
+SubjectCursor subject_cursor_at(const SubjectIndex *index, uint32_t base_at) {
+    return (SubjectCursor){
+        .base_at = base_at, .changes = index->changes, .below = index->below, .base = index->base};
+}
+
+bool subject_cursor_is_stale(const SubjectCursor *cursor, const SubjectIndex *index) {
+    return cursor->changes != index->changes || cursor->below != index->below ||
+           cursor->base != index->base;
+}
+
+ScanEnd subject_index_scan_some(SubjectIndex *index, Slice pattern, SubjectCursor *cursor,
+                                uint64_t looks, SubjectEach *each, void *cookie) {
+    Scan scan; /* split_pattern fills in the rest */
+    scan.pattern = pattern;
+    scan.each = each;
+    scan.cookie = cookie;
+    scan.at = cursor;
+    scan.looks = looks;
+    split_pattern(&scan);
+    ScanEnd end = cursor->part == PART_HEAP ? scan_trie(&scan, index) : SCAN_WHOLE;
+    if (cursor->part == PART_BELOW)
+        end = scan_trie(&scan, index->below);
+    return cursor->part == PART_BASE && index->base ? scan_base(&scan, index->base) : end;
+}
+
+static bool scan_literal(SubjectIndex *index, Slice subject, SubjectEach *each, void *cookie) {
+    SubjectId id = subject_index_find(index, subject);
+    SubjectEntry *entry = id ? subject_index_entry(index, id) : NULL;
+    return !entry || !entry->count || each(cookie, id, entry);
 }
 
 bool subject_index_scan(SubjectIndex *index, Slice pattern, SubjectEach *each, void *cookie) {
-    return subject_index_scan_rest(index, pattern, &(uint32_t){0}, each, cookie);
+    if (pattern.len == 0)
+        return true;
+    if (!subject_has_wildcard(pattern))
+        return scan_literal(index, pattern, each, cookie);
+    SubjectCursor cursor = subject_cursor_at(index, 0);
+    return subject_index_scan_some(index, pattern, &cursor, UINT64_MAX, each, cookie) == SCAN_WHOLE;
 }

@@ -9,9 +9,11 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "jetstream/index/subject_index_private.h"
 #include "jetstream/stream/stream_parts.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
+#include "store/index_file/index_file.h"
 
 enum {
     MESSAGES = 30000,
@@ -27,7 +29,8 @@ WRAP(void, mem_free, void *ptr) {
     __real_mem_free(ptr);
 }
 
-static uint64_t looks; /* at messages or subjects */
+static uint64_t looks;         /* at messages or subjects */
+static uint64_t subjects_seen; /* in a scan */
 
 WRAP(MsgSlot *, msg_scan_next_up, MsgScan *scan, uint64_t *out_seq) {
     looks++;
@@ -39,6 +42,26 @@ WRAP(size_t, stream_last_per_subject, Stream *stream, const Filters *filters, ui
     size_t len = __real_stream_last_per_subject(stream, filters, upto, out_seqs);
     looks += len;
     return len;
+}
+
+WRAP(SubjectEntry *, subject_index_entry, const SubjectIndex *index, SubjectId id) {
+    subjects_seen++;
+    return __real_subject_index_entry(index, id);
+}
+
+WRAP(bool, index_file_scan_next, IndexFileScan *scan, uint32_t *out_ordinal, Slice *out_text) {
+    subjects_seen++;
+    return __real_index_file_scan_next(scan, out_ordinal, out_text);
+}
+
+WRAP(SubjectId, subject_index_find_heap, const SubjectIndex *index, Slice subject) {
+    subjects_seen++;
+    return __real_subject_index_find_heap(index, subject);
+}
+
+/* Looking at four takes as long as one of the other things that are counted. */
+static uint64_t count_subjects_seen(void) {
+    return subjects_seen / 4;
 }
 
 static uint64_t count_looks(void) {
@@ -267,6 +290,36 @@ static void all_messages_give_their_space_back_in_steps(void **state) {
     }
 }
 
+/* The subjects lie on the heap, are set aside, move to an index file meanwhile, or lie in one. */
+static void a_purge_looks_for_few_subjects_in_steps(void **state) {
+    for (unsigned way = 0; way < 4; way++) {
+        succeed("$JS.API.STREAM.CREATE.S", config(""));
+        for (unsigned i = 0; i < MESSAGES; i++) {
+            char subject[24];
+            (void)snprintf(subject, sizeof subject, "s.%u.%s", i, i % 1000 ? "common" : "rare");
+            world_tell(subject, "", "x");
+        }
+        world_step(STEPS);
+        if (way >= 1)
+            begin_index_file();
+        world.holds_jobs &= way < 3;
+        world_step(STEPS);
+        uint64_t before = subjects_seen;
+        world_tell("$JS.API.STREAM.PURGE.S", "_INBOX.x", "{\"filter\":\"s.*.rare\",\"keep\":3}");
+        while (way == 2 && subjects_seen == before)
+            world_step(1);
+        world.holds_jobs &= way < 2;
+        if (way == 2)
+            world_step(STEPS);
+        (void)step_and_watch(count_subjects_seen, NULL);
+        assert_int_equal(count_messages(), MESSAGES - MESSAGES / 1000 + 3);
+        world.holds_jobs = false;
+        world_step(STEPS);
+        world.got_seen = world.got_count;
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
 static void many_consumers_are_freed_in_steps(void **state) {
     for (unsigned way = 0; way < 2; way++) {
         succeed("$JS.API.STREAM.CREATE.S", config(""));
@@ -313,6 +366,21 @@ static void watchers_of_many_keys_start_in_steps(void **state) {
         world_step(STEPS);
         expect_after_restart(MESSAGES); /* then from the index file */
     }
+}
+
+static void a_watcher_of_most_keys_starts_in_steps(void **state) {
+    fill("", MESSAGES);
+    world_tell("s.00000", "", "newer");
+    succeed("s.not.watched", "x");
+    create_consumer("a", ",\"mem_storage\":true,\"filter_subjects\":[\"s.*\",\"s.no.*\"],"
+                         "\"deliver_policy\":\"last_per_subject\"");
+    looks = 0;
+    while (looks == 0)
+        world_step(1);
+    assert_in_range(looks, 1, MOST_PER_TURN);
+    world_tell("s.meanwhile", "", "x");
+    (void)step_and_watch(count_subjects_seen, NULL);
+    expect_watcher("a", 2, MESSAGES + 1);
 }
 
 static void messages_may_come_and_go_while_a_watcher_starts(void **state) {
@@ -396,8 +464,10 @@ int main(void) {
         TEST(what_only_a_deleted_consumer_wanted_goes_in_steps),
         TEST(a_stream_may_go_between_the_steps),
         TEST(all_messages_give_their_space_back_in_steps),
+        TEST(a_purge_looks_for_few_subjects_in_steps),
         TEST(many_consumers_are_freed_in_steps),
         TEST(watchers_of_many_keys_start_in_steps),
+        TEST(a_watcher_of_most_keys_starts_in_steps),
         TEST(messages_may_come_and_go_while_a_watcher_starts),
         TEST(a_small_put_waits_behind_little_of_the_uploads),
     };

@@ -16,6 +16,9 @@ enum {
     SUBJECTS_FEW = 64, /* up to so many matching subjects are sought one by one */
     VERDICTS = 512,
     RADIX_MIN = 2048,
+    SUBJECTS_PER_SLOT = 4, /* counting them takes as long as matching its subject to a filter */
+    SAMPLES = 64,
+    SAMPLE_HITS_MIN = 4, /* fewer may be chance */
 };
 
 bool filters_match(const Filters *filters, Slice subject) {
@@ -23,6 +26,13 @@ bool filters_match(const Filters *filters, Slice subject) {
         return true;
     for (size_t i = 0; i < filters->count; i++)
         if (subject_matches(filters->patterns[i], subject))
+            return true;
+    return false;
+}
+
+static bool has_wildcard(const Filters *filters) {
+    for (size_t i = 0; i < filters->count; i++)
+        if (subject_has_wildcard(filters->patterns[i]))
             return true;
     return false;
 }
@@ -235,10 +245,7 @@ uint64_t stream_last(Stream *stream, const Filters *filters, uint64_t upto) {
     if (covers_all(stream, filters))
         return msg_index_prev(stream->index, newest.upto);
 
-    bool has_wildcard = false;
-    for (size_t i = 0; i < filters->count; i++)
-        has_wildcard |= subject_has_wildcard(filters->patterns[i]);
-    if (has_wildcard) {
+    if (has_wildcard(filters)) {
         Verdicts verdicts;
         MsgScan scan;
         const MsgSlot *slot;
@@ -267,6 +274,7 @@ uint64_t stream_seq_at_time(Stream *stream, int64_t time_ns) {
 typedef struct Count {
     Stream *stream;
     uint64_t from, total;
+    uint64_t subjects_left; /* beyond them it is cheaper to look at the messages */
 } Count;
 
 static bool add_count(void *cookie, SubjectId id, SubjectEntry *entry) {
@@ -274,7 +282,19 @@ static bool add_count(void *cookie, SubjectId id, SubjectEntry *entry) {
     Count *count = cookie;
     count->total +=
         subject_chain_count(count->stream->index, &count->stream->subjects, id, count->from);
-    return true;
+    return count->subjects_left-- > 0;
+}
+
+static uint64_t count_by_slots(Stream *stream, const Filters *filters, uint64_t from) {
+    Verdicts verdicts;
+    MsgScan scan;
+    const MsgSlot *slot;
+    uint64_t seq, count = 0;
+    verdicts_init(&verdicts, stream, filters);
+    msg_scan_up(&scan, stream->index, from);
+    while ((slot = msg_scan_next_up(&scan, &seq)))
+        count += slot->subject && verdict_of(&verdicts, slot->subject);
+    return count;
 }
 
 /* Newest first: until all of the stream's are found. */
@@ -301,11 +321,13 @@ uint64_t stream_count(Stream *stream, const Filters *filters, uint64_t from) {
     bool is_all = covers_all(stream, filters);
     if (from > stream->state.last_seq)
         return 0;
-    Count count = {stream, from, 0};
+    uint64_t slots = stream->state.last_seq - from + 1;
+    Count count = {stream, from, 0,
+                   slots < UINT32_MAX ? slots * filters->count * SUBJECTS_PER_SLOT : UINT64_MAX};
     if (is_all)
         count.total = msg_index_count_from(stream->index, from);
-    else
-        each_match(stream, filters, add_count, &count);
+    else if (!each_match(stream, filters, add_count, &count))
+        count.total = count_by_slots(stream, filters, from);
     return count.total - count_damaged(stream, filters, from, is_all);
 }
 
@@ -384,8 +406,24 @@ size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint6
     return lasts.len;
 }
 
-size_t stream_some_lasts(const Stream *stream, uint64_t *at, uint64_t upto, size_t max,
-                         uint64_t *out_seqs) {
+uint64_t stream_guess_subjects(Stream *stream, const Filters *filters) {
+    const StreamState *state = &stream->state;
+    if (covers_all(stream, filters))
+        return state->num_subjects;
+    if (!has_wildcard(filters) || state->messages == 0)
+        return 0;
+    uint64_t stride = (state->last_seq - state->first_seq) / SAMPLES, hits = 0;
+    for (uint64_t i = 0; i < SAMPLES; i++) {
+        uint64_t seq = msg_index_next(stream->index, state->first_seq + i * stride);
+        const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;
+        hits += slot && slot->subject && filters_match(filters, stream_slot_subject(stream, slot));
+    }
+    return hits < SAMPLE_HITS_MIN ? 0 : state->num_subjects * hits / SAMPLES;
+}
+
+size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, uint64_t upto,
+                         size_t max, uint64_t *out_seqs) {
+    bool is_all = covers_all(stream, filters);
     MsgScan scan;
     const MsgSlot *slot;
     uint64_t seq;
@@ -399,7 +437,8 @@ size_t stream_some_lasts(const Stream *stream, uint64_t *at, uint64_t upto, size
         if (!slot->subject)
             continue;
         uint64_t next = subject_chain_next(stream->index, seq, slot);
-        if (next == 0 || next > upto)
+        if ((next == 0 || next > upto) &&
+            (is_all || filters_match(filters, stream_slot_subject(stream, slot))))
             out_seqs[len++] = seq;
     }
     *at = 0;

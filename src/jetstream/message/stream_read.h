@@ -128,10 +128,12 @@ size_t stream_last_per_subject(Stream *stream, const Filters *filters, uint64_t 
 /* The same, but it gives up as soon as more than max of them are at or above from. */
 size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
                                    uint64_t from, size_t max, uint64_t **out_seqs);
-/* The same for all subjects, in steps: looks at up to max messages from *at on, and returns how
- * many of them it put into out_seqs. *at is where to go on; 0 at the end. */
-size_t stream_some_lasts(const Stream *stream, uint64_t *at, uint64_t upto, size_t max,
-                         uint64_t *out_seqs);
+/* The same in steps: looks at up to max messages from *at on, and returns how many of them it put
+ * into out_seqs. *at is where to go on; 0 at the end. */
+size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, uint64_t upto,
+                         size_t max, uint64_t *out_seqs);
+/* About how many subjects the filters cover, by a sample of the messages. 0: a small share. */
+uint64_t stream_guess_subjects(Stream *stream, const Filters *filters);
 /* Live messages of one subject. */
 typedef struct SubjectState {
     Slice subject;

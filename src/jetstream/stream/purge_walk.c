@@ -10,15 +10,16 @@
 enum {
     /* Sequences that are collected before they are removed: then subjects are asked anew. */
     FOUND_MAX = 8192,
-    /* Messages that are looked at for each one that might be removed. */
+    /* Messages or subjects that are looked at for each one that might be removed. */
     LOOKS = 16,
 };
 
 typedef enum PurgePhase {
-    PURGE_FIND, /* collects sequences by subject */
-    PURGE_TAKE, /* removes them */
-    PURGE_CUT,  /* of very many some stay: looks for the oldest of these, from the newest on */
-    PURGE_SWEEP /* removes what lies below it, by sequence */
+    PURGE_FIND,      /* collects sequences by subject */
+    PURGE_FIND_MORE, /* goes on with that */
+    PURGE_TAKE,      /* removes them */
+    PURGE_CUT,       /* of very many some stay: looks for the oldest of these, from the newest on */
+    PURGE_SWEEP      /* removes what lies below it, by sequence */
 } PurgePhase;
 
 struct PurgeWalk {
@@ -33,6 +34,7 @@ struct PurgeWalk {
     uint64_t at;                  /* PURGE_CUT, PURGE_SWEEP: the next sequence */
     const struct IndexFile *file; /* where base_at counts */
     uint32_t base_at;
+    SubjectCursor cursor; /* PURGE_FIND_MORE */
 };
 
 PurgeWalk *purge_walk_new(Slice filter, uint64_t below_seq, uint64_t keep) {
@@ -130,7 +132,7 @@ static int by_seq(const void *a, const void *b) {
     return (x > y) - (x < y);
 }
 
-static void find(PurgeWalk *walk, Stream *stream) {
+static void begin_search(PurgeWalk *walk, const Stream *stream) {
     const struct IndexFile *file = subject_index_file(&stream->subjects);
     if (file != walk->file) {
         walk->file = file;
@@ -138,8 +140,22 @@ static void find(PurgeWalk *walk, Stream *stream) {
     }
     vec_clear(&walk->found);
     walk->taken = 0;
-    walk->is_all_found = subject_index_scan_rest(&stream->subjects, filter_of(walk), &walk->base_at,
-                                                 collect, &(Collect){walk, stream->index});
+    walk->cursor = subject_cursor_at(&stream->subjects, walk->base_at);
+    walk->phase = PURGE_FIND_MORE;
+}
+
+static void find(PurgeWalk *walk, Stream *stream, uint64_t looks) {
+    if (subject_cursor_is_stale(&walk->cursor,
+                                &stream->subjects)) { /* an index file was finished */
+        begin_search(walk, stream);
+        looks = UINT64_MAX; /* or it might never end */
+    }
+    ScanEnd end = subject_index_scan_some(&stream->subjects, filter_of(walk), &walk->cursor, looks,
+                                          collect, &(Collect){walk, stream->index});
+    if (end == SCAN_PAUSED)
+        return;
+    walk->base_at = walk->cursor.base_at;
+    walk->is_all_found = end == SCAN_WHOLE;
     walk->phase = PURGE_TAKE;
     if (walk->is_all_found) {
         if (walk->found.len)
@@ -203,8 +219,11 @@ static bool sweep(PurgeWalk *walk, Stream *stream, uint64_t looks, uint64_t max)
 static bool purge_pattern(PurgeWalk *walk, Stream *stream, uint64_t max) {
     uint64_t looks = max < UINT64_MAX / LOOKS ? max * LOOKS : UINT64_MAX;
     switch (walk->phase) {
-    case PURGE_FIND: /* a small one is over at once */
-        find(walk, stream);
+    case PURGE_FIND:
+    case PURGE_FIND_MORE: /* a small one is over at once */
+        if (walk->phase == PURGE_FIND)
+            begin_search(walk, stream);
+        find(walk, stream, looks);
         return walk->phase == PURGE_TAKE && walk->found.len <= max && take_found(walk, stream, max);
     case PURGE_TAKE:
         return take_found(walk, stream, max);
