@@ -9,7 +9,7 @@
 #include "base/vec.h"
 #include "jetstream_sim.h"
 
-enum { REQUESTS_MAX = 8192, WAIT_MS = 5000, TEXT_BYTES = 512 };
+enum { REQUESTS_MAX = 8192, WAIT_MS = 5000, TEXT_BYTES = 512, MIXED_CONSUMERS = 6 };
 
 typedef struct Answer {
     const char *headers, *payload;
@@ -394,27 +394,33 @@ static void publish_with_features(unsigned via, Book *book) {
                   ledger_payload(value, payload));
 }
 
+/* D0 to D5. The last one pushes to the client of server 0. */
 static const char *any_consumer(const Book *book, unsigned number) {
-    return text(
-        "{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"D%u\",%s,%s,\"filter_subject\":\"s%"
-        "u.%s\"}}",
-        book->name, number,
-        (const char *[]){"\"ack_policy\":\"explicit\"", "\"ack_policy\":\"all\"",
-                         "\"ack_policy\":\"explicit\",\"deliver_policy\":\"last_per_subject\"",
-                         "\"ack_policy\":\"none\""}[number],
-        ANY_OF("\"ack_wait\":400000000", "\"ack_wait\":400000000,\"max_deliver\":2",
-               "\"inactive_threshold\":1000000000"),
-        book->number, ANY_OF("*", "*", "0"));
+    static const char *const kinds[MIXED_CONSUMERS] = {
+        "\"ack_policy\":\"explicit\"",
+        "\"ack_policy\":\"all\"",
+        "\"ack_policy\":\"explicit\",\"deliver_policy\":\"last_per_subject\"",
+        "\"ack_policy\":\"none\"",
+        "\"ack_policy\":\"explicit\",\"mem_storage\":true,\"num_replicas\":1",
+        "\"ack_policy\":\"explicit\",\"max_deliver\":3,\"deliver_subject\":\"r.0.0\""};
+    const char *limit =
+        ANY_OF("\"ack_wait\":400000000", "\"ack_wait\":400000000,\"max_ack_pending\":2",
+               "\"inactive_threshold\":1000000000,\"ack_wait\":400000000");
+    return text("{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"D%u\",%s,%s%s,\"filter_"
+                "subject\":\"s%u.%s\"}}",
+                book->name, number, kinds[number], limit,
+                number < 2 && pick(2) ? ",\"max_deliver\":2" : "", book->number,
+                ANY_OF("*", "*", "0"));
 }
 
 static void use_features(unsigned via, Book *book) {
-    unsigned what = pick(24), consumer = pick(4);
+    unsigned what = pick(24), consumer = pick(MIXED_CONSUMERS);
     const char *endpoint = ANY_OF("DELETE", "RESET");
-    if (what < 2)
+    if (what < 3)
         (void)ask(via, (Request){book},
                   text("$JS.API.CONSUMER.CREATE.%s.D%u", book->name, consumer), "",
                   any_consumer(book, consumer));
-    else if (what < 3)
+    else if (what < 4)
         (void)ask(via, (Request){book},
                   text("$JS.API.CONSUMER.%s.%s.D%u", endpoint, book->name, consumer), "", "");
     else if (what < 7)
@@ -430,7 +436,7 @@ static void use_features(unsigned via, Book *book) {
         (void)client_scale(via, book, book->replicas);
     else if (what < 12)
         (void)call(via, (Request){book}, "HW.TOUCH",
-                   text("{\"subject\":\"s%u.%u\",\"ttl\":\"2s\"}", book->number, consumer));
+                   text("{\"subject\":\"s%u.%u\",\"ttl\":\"2s\"}", book->number, pick(KEYS)));
     else if (what < 13)
         publish_batch(via, book);
     else
