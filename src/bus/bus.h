@@ -250,6 +250,8 @@ struct InterestWatch {
     Slice subject, queue; /* borrowed from the owner while it is added */
     uint64_t count;       /* now; read-only for the owner */
     void (*changed)(InterestWatch *watch);
+    bool tells_of_newcomers;        /* changed also runs when the count has risen */
+    bool has_newcomer;              /* private */
     InterestWatch *previous, *next; /* private: of the same subject */
     Account *account;               /* private */
     Link due;                       /* private */

@@ -8,7 +8,9 @@ static void tell_due(Task *task) {
     for (Link *link; (link = list_pop_front(&bus->due_watches));) {
         InterestWatch *watch = CONTAINER_OF(link, InterestWatch, due);
         bool is_wanted = watch->count > 0;
-        if (is_wanted == watch->was_wanted)
+        bool has_newcomer = is_wanted && watch->has_newcomer;
+        watch->has_newcomer = false;
+        if (is_wanted == watch->was_wanted && !has_newcomer)
             continue;
         watch->was_wanted = is_wanted;
         watch->changed(watch);
@@ -30,7 +32,9 @@ static void tell_watches(Account *account, Slice subject, Slice queue, int64_t d
             continue;
         uint64_t before = watch->count;
         watch->count = delta < 0 && before < (uint64_t)-delta ? 0 : before + (uint64_t)delta;
-        if ((before == 0) == (watch->count == 0) || link_is_listed(&watch->due))
+        watch->has_newcomer |= delta > 0 && watch->tells_of_newcomers;
+        if (((before == 0) == (watch->count == 0) && !watch->has_newcomer) ||
+            link_is_listed(&watch->due))
             continue;
         if (list_is_empty(&bus->due_watches))
             worker_run_this_turn(bus->home, &bus->watch_task);
@@ -95,6 +99,7 @@ void interest_watch_add(Account *account, InterestWatch *watch) {
         buf_done(&room);
     }
     watch->was_wanted = watch->count > 0;
+    watch->has_newcomer = false;
     link_init(&watch->due);
     watch->previous = watch->next = NULL;
     InterestWatch *first = map_get(&account->watches, watch->subject);

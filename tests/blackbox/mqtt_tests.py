@@ -266,6 +266,58 @@ def a_resumed_mqtt_session_gets_at_once_what_it_has_not_acknowledged(context):
 
 
 @test()
+def a_resumed_mqtt_session_gets_at_once_what_was_on_its_way_to_the_former_connection(context):
+    for is_former_gone in (True, False):
+        with broker(context) as server, Wire(server.port) as former:
+            one, sender = device(server, "one", clean=False), device(server)
+            one.subscribe(("a", 2))
+            sender.publish("a", "released", 2)
+            released = one.next()
+            one.drop()
+            inboxes = [former.api(f"CONSUMER.LIST.$MQTT_{name}")["consumers"][0]["config"]["deliver_subject"] for name in ("msgs", "out")]
+            sids = [former.sub(inbox) for inbox in inboxes]  # they take what the session never sees
+            former.flush()
+            for qos in (1, 2):
+                sender.publish("a", f"with {qos}", qos)
+            former.take(lambda op: isinstance(op, Msg) and op.data == b"with 2")
+            stored = former.api("CONSUMER.LIST.$MQTT_out")["consumers"][0]["config"]["filter_subject"]
+            former.request(stored, b"", {"Nmqtt-PubRel": "77"})
+            if is_former_gone:
+                former.send("".join(f"UNSUB {sid}\r\n" for sid in sids).encode())
+            former.flush()
+            again = device(server, "one", clean=False, present=True)
+            assert again.answer(mq.PUBREL) == mq.number(77)
+            got = [again.next() for _ in range(3)]
+            assert got[0] == released._replace(dup=True)
+            assert [message[:3] for message in got[1:]] == [("a", b"with 1", 1), ("a", b"with 2", 2)]
+
+
+@test()
+def unacknowledged_mqtt_messages_come_first_after_a_restart(context):
+    with broker(context) as server:
+        one, sender = device(server, "one", clean=False), device(server)
+        one.subscribe(("a", 1))
+        sender.publish("a", "first", 1)
+        one.next()
+        server.stop()
+        device(server.start()).publish("a", "second", 1)
+        again = device(server, "one", clean=False, present=True)
+        assert [again.receive().payload for _ in range(2)] == [b"first", b"second"]
+
+
+@test()
+def retained_mqtt_messages_in_the_layout_before_2_10_are_refused_with_advice(context):
+    with broker(context) as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.$MQTT_rmsgs", {"name": "$MQTT_rmsgs", "subjects": ["$MQTT.rmsgs"]})
+        one = MqttWire(mqtt_port(server))
+        one.send(connect_packet("one"))
+        assert one.until_closed() == []
+        until(lambda: "the layout of nats-server before 2.10: let an MQTT client connect to a newer" in server.log_text())
+        wire.api("STREAM.DELETE.$MQTT_rmsgs")
+        device(server).publish("a", "kept", 1, retain=True)
+
+
+@test()
 def the_window_of_an_mqtt_session_holds_over_its_filters(context):
     with broker(context, "max_ack_pending: 2") as server:
         one, sender = device(server), device(server)

@@ -21,6 +21,13 @@ def connected(member, *args, then=lambda one: True, **options):
     return until(attempt, member.log_text)
 
 
+def until_it_has(one, messages):
+    """Acknowledges nothing. An election may repeat messages."""
+    missing = set(messages)
+    while missing:
+        missing.discard(one.next()[:3])
+
+
 @test()
 def an_mqtt_session_moves_to_the_server_that_its_client_connects_to(context):
     with healthy_cluster(context.binary, conf=MQTT) as cluster:
@@ -31,6 +38,19 @@ def an_mqtt_session_moves_to_the_server_that_its_client_connects_to(context):
         assert second.receive()[:3] == ("a/b", b"moved", 2)
         with cluster["n1"].wire() as wire:
             assert [one["config"]["num_replicas"] for one in ask(wire, "STREAM.LIST")["streams"]] == [3] * 5
+
+
+@test(only_ours=True)
+def an_mqtt_session_that_moves_gets_at_once_what_it_has_not_acknowledged(context):
+    with healthy_cluster(context.binary, conf=MQTT.replace("2s", "1h")) as cluster:
+        one = connected(cluster["n1"], "one", clean=False, present=None, then=lambda one: one.subscribe(("a", 2)) == [2])
+        sent = []
+        for name, qos in (("n2", 1), ("n3", 2), ("n1", 1)):
+            connected(cluster[name], then=lambda sender, name=name, qos=qos: sender.publish("a", name, qos))
+            sent.append(("a", name.encode(), qos))
+            until_it_has(one, sent[-1:])
+            one = connected(cluster[name], "one", clean=False, present=True)
+            until_it_has(one, sent)
 
 
 @test(only_ours=True)

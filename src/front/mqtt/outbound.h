@@ -42,5 +42,6 @@ void outbound_on_pubcomp(Session *session, uint16_t id);
 void outbound_forget(Session *session, Slice inbox);
 /* The client has left. */
 void outbound_suspend(Session *session);
-/* A client has come: the consumers repeat at once what the last one has not acknowledged. */
+/* A client has come. Our consumers repeat all that is pending when it subscribes to their inboxes.
+ * Those of nats-server are asked here for what the last client has not acknowledged. */
 void outbound_resume(Session *session);

@@ -79,7 +79,10 @@ static void check_config(Broker *broker, size_t i, Slice config) {
                     STREAMS[i].purpose, (unsigned long long)replicas, wanted,
                     SLICE_ARG(account_name(broker->requests.account)), STREAMS[i].name);
     if (slice_equal(json_member(config, LIT("subjects")), LIT("[\"$MQTT.rmsgs\"]")))
-        fail(broker, "use", LIT("it has the layout of nats-server before 2.10"));
+        fail(broker, "use",
+             LIT("it has the layout of nats-server before 2.10: let an MQTT client connect to a "
+                 "newer nats-server before the takeover, or delete the stream " RETAINED_STREAM
+                 " with its retained messages"));
 }
 
 static void on_found(void *cookie, const Answer *answer) {

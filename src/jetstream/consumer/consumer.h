@@ -329,6 +329,8 @@ void consumer_apply_ack_all(Consumer *consumer, uint64_t dseq, uint64_t sseq);
 void consumer_apply_max_delivered(Consumer *consumer, uint64_t sseq);
 void consumer_ack_refused(Consumer *consumer, DeltaKind kind, uint64_t sseq);
 void consumer_queue(Consumer *consumer, PendingEntry *entry);
+/* All that is pending is due again, in the order of the stream. O(pending). */
+void consumer_queue_all(Consumer *consumer);
 void consumer_give_up(Consumer *consumer, PendingEntry *entry);
 /* Removes an entry for good; keeps the counters. */
 void consumer_forget(Consumer *consumer, PendingEntry *entry);

@@ -66,6 +66,18 @@ void consumer_queue(Consumer *consumer, PendingEntry *entry) {
     seq_queue_push(&acks->queue, entry->sseq);
 }
 
+void consumer_queue_all(Consumer *consumer) {
+    Acks *acks = consumer->acks;
+    if (acks == NULL)
+        return;
+    seq_queue_done(&acks->queue);
+    for (PendingEntry *entry = pending_above(&acks->pending, 0); entry;
+         entry = pending_above(&acks->pending, entry->sseq)) {
+        unqueue(acks, entry);
+        consumer_queue(consumer, entry);
+    }
+}
+
 static void insert_max_delivered(Acks *acks, MaxDelivered max_delivered) {
     vec_push(&acks->max_delivered, max_delivered);
     for (size_t i = acks->max_delivered.len - 1;

@@ -11,6 +11,14 @@ static void interest_changed(InterestWatch *watch);
 static void drained(DrainWait *wait);
 static void ask(Consumer *consumer);
 
+/* The inbox of an MQTT session has one subscriber at a time. A new one is a new connection, and the
+ * session cannot know what was on its way to the former one. So the consumer repeats all that is
+ * pending. */
+static bool serves_mqtt_session(const Consumer *consumer, Slice subject) {
+    return slice_starts_with(subject, LIT("$MQTT.")) &&
+           slice_starts_with(stream_name(consumer_stream(consumer)), LIT("$MQTT_"));
+}
+
 void push_new(Consumer *consumer, Slice subject, Slice queue) {
     ASSERT(consumer->push == NULL);
     Push *push = mem_zalloc(sizeof *push + subject.len + queue.len);
@@ -23,6 +31,7 @@ void push_new(Consumer *consumer, Slice subject, Slice queue) {
     push->watch.subject = slice_from(push->text, subject.len);
     push->watch.queue = slice_from(push->text + subject.len, queue.len);
     push->watch.changed = interest_changed;
+    push->watch.tells_of_newcomers = serves_mqtt_session(consumer, subject);
     push->drain.drained = drained;
     link_init(&push->drain.link);
     consumer->push = push;
@@ -52,6 +61,8 @@ static void set_active(Consumer *consumer) {
     push->out_bytes = push->asked_bytes = 0;
     push->is_asking = false;
     consumer_set_active(consumer, push->is_active);
+    if (push->is_active && push->watch.tells_of_newcomers)
+        consumer_queue_all(consumer);
 }
 
 void push_start(Consumer *consumer) {
