@@ -11,6 +11,7 @@ auth_sources = files(
   'nonce.c',
   'permissions.c',
   'reads.c',
+  'responses.c',
   'template.c',
   'token_user.c',
   'trust.c',
@@ -25,6 +26,7 @@ auth_tests = [
   'networks_test',
   'permissions_test',
   'reads_test',
+  'responses_test',
 ]
 foreach name : auth_tests
   test(name, executable(name, name + '.c', dependencies: [auth_dep, cmocka]), suite: 'unit')

@@ -59,8 +59,10 @@ void leaf_guests_free(LeafGuests *guests) {
 static bool is_same_permissions(const AuthUser *a, const AuthUser *b) {
     if (!a->permissions || !b->permissions)
         return a->permissions == b->permissions;
-    return permissions_options_equal(permissions_options(a->permissions),
-                                     permissions_options(b->permissions));
+    const PermissionsOptions *x = permissions_options(a->permissions),
+                             *y = permissions_options(b->permissions);
+    return permissions_options_equal(x, y) && x->has_responses == y->has_responses &&
+           x->responses_max == y->responses_max && x->responses_expire_ns == y->responses_expire_ns;
 }
 
 /* As long as its token holds; the clock may be set meanwhile. */

@@ -107,12 +107,17 @@ static LeafAdmission *make_admission(LeafGuest *guest, const AuthUser *user) {
         parts.send = own->subscribe;
         parts.interest = parts.accept = own->publish;
         parts.has_accept = true;
+        if (own->has_responses && own->publish.allow_count == 0) /* any subject may be a reply's */
+            parts.interest.has_allow = false;
     }
     if (leaf_rules_make(guests->main->facts, user->account, hello->domain, &parts, NULL, &rules) !=
         OK) {
         leaf_guest_close(guest, "Protocol Violation", "invalid subject in permissions");
         return NULL;
     }
+    uint64_t max, expire_ns;
+    if (user->permissions && permissions_responses(user->permissions, &max, &expire_ns))
+        rules.responses = responses_new(max, expire_ns);
     LeafAdmission *admission = mem_zalloc(sizeof *admission);
     Buf info = {0};
     append_connected(&info, guest, user);

@@ -152,6 +152,8 @@ static void send(LeafConn *leaf, const Forwarding *forwarding, const Message *me
         *to++ = '\n';
         conn_commit(&leaf->conn, (size_t)(to - start));
     }
+    if (leaf->rules.responses && message->reply.len)
+        responses_permit(leaf->rules.responses, message->reply, leaf->port.home->now_ns);
     leaf->out_msgs++;
     leaf->out_bytes += size;
 }
@@ -170,6 +172,12 @@ static bool is_accepted(const LeafConn *leaf, Slice subject) {
     return leaf->rules.accept == NULL || permissions_may_publish(leaf->rules.accept, subject);
 }
 
+/* Counts it. */
+static bool is_permitted_response(LeafConn *leaf, Slice subject) {
+    return leaf->rules.responses &&
+           responses_use(leaf->rules.responses, subject, leaf->port.home->now_ns);
+}
+
 static bool is_restricted(Port *port) {
     const LeafConn *leaf = leaf_of(port);
     return leaf->is_spoke || leaf->rules.accept != NULL;
@@ -184,6 +192,10 @@ static bool may_publish(Port *port, Slice subject, bool is_told) {
 static void refuse(LeafConn *leaf, Slice subject) {
     if (leaf->is_spoke)
         return;
+    if (leaf->rules.responses) { /* a spoke cannot know which responses are permitted */
+        LEAF_LOG(leaf, LOG_ERROR, "Publish Violation on \"%.*s\"", SLICE_ARG(subject));
+        return;
+    }
     leaf->reconnect_delay_ns = LEAF_LONG_DELAY_NS;
     leaf_send_error(leaf, "Permissions Violation for Publish to \"%.*s\"", SLICE_ARG(subject));
     LEAF_LOG(leaf, LOG_ERROR, "Publish Violation on \"%.*s\" - Check other side configuration",
@@ -288,7 +300,7 @@ void leaf_on_message(LeafConn *leaf, const LeafOp *op) {
 
     leaf->in_msgs++;
     leaf->in_bytes += size;
-    if (!is_accepted(leaf, op->subject)) {
+    if (!is_accepted(leaf, op->subject) && !is_permitted_response(leaf, op->subject)) {
         refuse(leaf, op->subject);
         return;
     }

@@ -1,6 +1,7 @@
 /* LeafConn and Leafnodes from the inside: for the files of this folder only. */
 #pragma once
 
+#include "auth/responses.h"
 #include "base/arena.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -51,10 +52,11 @@ enum {
 
 /* What one connection may send and hear. */
 typedef struct LeafRules {
-    Permissions *send;   /* publish: messages to the other side; subscribe: interest told to it */
-    Permissions *cover;  /* subscribe: false for patterns of which send lets nothing through */
-    Permissions *accept; /* publish: messages from the other side; NULL = all */
-    Shared *denials;     /* for Port.denials: of single queue groups there; NULL = none */
+    Permissions *send;    /* publish: messages to the other side; subscribe: interest told to it */
+    Permissions *cover;   /* subscribe: false for patterns of which send lets nothing through */
+    Permissions *accept;  /* publish: messages from the other side; NULL = all */
+    Shared *denials;      /* for Port.denials: of single queue groups there; NULL = none */
+    Responses *responses; /* what it may answer beyond accept; NULL without allow_responses */
 } LeafRules;
 void leaf_rules_free(LeafRules *rules);
 bool leaf_rules_may_tell(const LeafRules *rules, Slice subject);

@@ -20,6 +20,7 @@ void leaf_rules_free(LeafRules *rules) {
     permissions_free(rules->cover);
     permissions_free(rules->accept);
     shared_unref(rules->denials);
+    responses_free(rules->responses);
     *rules = (LeafRules){0};
 }
 

@@ -108,7 +108,9 @@ void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *part
     json_add_u64(out, "api_lvl", facts->api_level);
     if (parts->permissions) {
         add_rules(out, "import", &parts->permissions->subscribe);
-        add_rules(out, "export", &parts->permissions->publish);
+        SubjectRules export = parts->permissions->publish;
+        export.has_allow &= !parts->permissions->has_responses; /* an empty list would stop them */
+        add_rules(out, "export", &export);
     }
     json_add_bool(out, "info_on_connect", true);
     /* Also when it is empty: by this list nats-server knows a port for leafnodes. */

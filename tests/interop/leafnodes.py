@@ -328,6 +328,29 @@ async def permissions_of_the_hubs_user_and_denials_of_the_remote_hold(pair):
     assert other.pending_msgs == 0 and pair.hub.linked() == 1
 
 
+@test(hub='accounts { A { users [{user: a, password: a}, {user: l, password: l, permissions: {subscribe: "help", allow_responses: true}}] } }\n', user="l:l@")
+async def allow_responses_lets_a_leafnode_answer_once(pair):
+    if pair.hub.binary != pair.ours:  # the genuine hub tells the leafnode of no reply subject
+        return
+    await until(lambda: pair.hub.linked() == 1, "linked")
+    a, b = await pair.client(pair.hub, user="a", password="a"), await pair.client(pair.leaf)
+    asker, numbers = await pair.client(pair.hub, user="a", password="a"), itertools.count()
+    requests, answers = await b.subscribe("help"), await a.subscribe("answer.*")
+    await a.flush()
+
+    async def ask():
+        await asker.publish("help", b"", reply=f"answer.{next(numbers)}")
+        with contextlib.suppress(nats.errors.TimeoutError):
+            return (await requests.next_msg(0.1)).reply
+
+    for _ in range(2):
+        reply = await until(ask, "a request crosses")
+        for subject, data in (("answer.unasked", b"no"), (reply, b"first"), (reply, b"second")):
+            await b.publish(subject, data)
+        answer = await answers.next_msg()
+        assert (answer.subject, answer.data) == (reply, b"first")
+
+
 TRACED = """accounts { A { users: [{user: a, password: a}, {user: l, password: l, permissions: {
   publish: ["up.>", "trace.>", "_INBOX.>"], subscribe: {allow: ["down.>", "trace.>", "_INBOX.>"], deny: down.secret}}}] } }
 """

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "auth/nonce.h"
+#include "auth/responses.h"
 #include "base/log.h"
 #include "base/vec.h"
 #include "bus/bus.h"
@@ -9,7 +10,6 @@
 #include "front/client/clients.h"
 #include "front/client/close_reason.h"
 #include "front/client/dialect.h"
-#include "front/client/responses.h"
 #include "front/client/sub_table.h"
 #include "io/broadcast.h"
 #include "io/clock.h"

@@ -28,14 +28,13 @@ client_sources = files(
   'closed_client.c',
   'connz.c',
   'kick.c',
-  'responses.c',
   'sub_table.c',
 )
 client_lib = static_library('client', client_sources, include_directories: inc, dependencies: [monitor_dep])
 client_dep = declare_dependency(link_with: client_lib, include_directories: inc, dependencies: [monitor_dep])
 
 client_tests = [
-  'responses_test', 'sub_table_test',
+  'sub_table_test',
 ]
 foreach name : client_tests
   test(name, executable(name, name + '.c', dependencies: [client_dep, cmocka]), suite: 'unit')

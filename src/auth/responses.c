@@ -1,4 +1,4 @@
-#include "front/client/responses.h"
+#include "auth/responses.h"
 
 #include "base/list.h"
 #include "base/map.h"

@@ -1,4 +1,4 @@
-#include "front/client/responses.h"
+#include "auth/responses.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

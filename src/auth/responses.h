@@ -1,4 +1,4 @@
-/* Responses: reply subjects a client may answer once or a few times (allow_responses). Bounded:
+/* Responses: reply subjects a connection may answer once or a few times (allow_responses). Bounded:
  * when there are RESPONSES_MAX, the oldest permit goes. */
 #pragma once
 
