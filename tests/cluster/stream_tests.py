@@ -6,8 +6,8 @@ import json
 import signal
 
 from patient import nats
-from replicas import configure, error_of
-from rig import Cluster, ask, healthy_cluster
+from replicas import configure, error_of, lead_from
+from rig import Cluster, ask, healthy_cluster, store
 from run import test
 from server import until
 
@@ -219,3 +219,27 @@ def account_info_counts_the_api_errors_of_all_servers(context):
         for member in cluster:
             assert error_of(wire, f"CONSUMER.INFO.{member.name}.NONE") == 10014
         ask(wire, "INFO", wanted=lambda info: info["api"]["errors"] >= before + 3)
+
+
+@test(only_ours=True)
+def all_replicas_follow_rollups_and_a_change_to_interest(context):
+    limits = {"allow_rollup_hdrs": True, "discard": "new", "discard_new_per_subject": True, "max_msgs_per_subject": 1, "subjects": ["s.*"]}
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3, **limits)
+        for at in range(2500):  # more than one turn removes
+            wire.pub(f"s.{at}")
+        store(wire, "s.full", "first")
+        store(wire, "s.full", "second", {"Nats-Rollup": "sub"})
+        ask(wire, "CONSUMER.DURABLE.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C", "ack_policy": "explicit", "deliver_policy": "last"}})
+        assert configure(wire, "UPDATE", "S", 3, retention="interest", **limits)["state"]["messages"] == 1
+        for member in cluster:
+            lead_from(wire, "S", member.name)
+            assert ask(wire, "STREAM.INFO.S")["state"]["messages"] == 1
+
+
+@test(only_ours=True)
+def a_change_to_interest_keeps_what_no_consumer_has_had(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        store(wire, "S", "unread")
+        assert configure(wire, "UPDATE", "S", 3, retention="interest")["state"]["messages"] == 1

@@ -112,3 +112,77 @@ table("new filters of a last_per_subject consumer", [
     ("wider, at the start", ["s.a"], ["s.a", "s.b"], 0), ("wider, under way", ["s.a", "s.c"], ["s.a", "s.b", "s.c"], 1), ("wider, at the end", ["s.b"], ["s.>"], 1),
     ("other ones", ["s.a", "s.c"], ["s.b"], 1), ("fewer", ["s.a", "s.b", "s.c"], ["s.b"], 1),
 ], refilter)
+
+
+def left(trial, name="S"):
+    state = trial.main.api(f"STREAM.INFO.{name}", {"subjects_filter": ">"})["state"]
+    trial.note(name, [state.get(key) for key in ("messages", "first_seq", "last_seq", "subjects")])
+
+
+def to_interest(trial, name, storage, consumers):
+    """consumers: a config, and what it answers to its first messages."""
+    config = trial.stream(storage=storage)["config"]
+    for subject in "abcabcab":
+        trial.publish(f"s.{subject}", "x")
+    for at, (more, answers) in enumerate(consumers):
+        trial.consumer(name=f"C{at}", **more)
+        for answer in answers:
+            inbox = trial.main.new_inbox()
+            trial.main.pub(f"$JS.API.CONSUMER.MSG.NEXT.S.C{at}", "", inbox)
+            reply = trial.main.take().reply
+            if answer:
+                trial.main.request(reply, answer)
+    trial.api("STREAM.UPDATE.S", {**config, "retention": "interest"}, quiet=True)
+    left(trial)
+
+
+ACK = "+ACK"
+table("from limits to interest", [
+    (f"{name}, {storage}", storage, consumers) for storage in ("file", "memory") for name, consumers in (
+        ("a floor and a gap", [({}, [ACK, ACK, None, ACK])]),
+        ("the slower one counts", [({}, [ACK] * 5), ({}, [ACK] * 2)]),
+        ("what no filter covers stays", [({"filter_subject": "s.a"}, [ACK, ACK]), ({"filter_subject": "s.b"}, [ACK])]),
+        ("all acknowledged", [({}, [ACK] * 8)]),
+    )
+], to_interest)
+
+
+def roll_up_full(trial, name, storage, how, limits):
+    config = {"storage": storage, "allow_rollup_hdrs": True, "discard": "new", "discard_new_per_subject": True, "max_msgs_per_subject": 2, **limits}
+    trial.stream(**config)
+    trial.publish("s.a", "1", "2"), trial.publish("s.b", "3")
+    trial.request("s.a", "4")
+    trial.request("s.a", "longer", {"Nats-Rollup": how})
+    left(trial)
+
+
+table("a rollup on a full subject", [
+    (f"{name}, {storage}", storage, how, limits) for storage in ("file", "memory") for name, how, limits in (
+        ("of it", "sub", {}), ("of all", "all", {}), ("at max_msgs", "sub", {"max_msgs": 3}), ("at max_bytes", "sub", {"max_bytes": 110}),
+    )
+], roll_up_full)
+
+
+@scenario()
+def a_rollup_on_a_full_subject_in_a_batch_and_from_a_source(trial):
+    config = {"allow_rollup_hdrs": True, "discard": "new", "discard_new_per_subject": True, "max_msgs_per_subject": 1}
+    trial.stream(allow_atomic=True, **config)
+    trial.stream("COPY", sources=[{"name": "S"}], **config)
+    watcher = trial.wire()
+    for seq, more in enumerate(({}, {"Nats-Rollup": "sub", "Nats-Batch-Id": "b", "Nats-Batch-Sequence": "1", "Nats-Batch-Commit": "1"}), 1):
+        trial.request("s.a", "x", more or None)
+        trial.until(lambda seq=seq: watcher.api("STREAM.INFO.COPY")["state"]["last_seq"] == seq)
+    left(trial), left(trial, "COPY")
+
+
+def roll_up_unwanted(trial, name, storage, how):
+    config = trial.stream(storage=storage, allow_rollup_hdrs=True)["config"]
+    trial.publish("s.a", "1", "2"), trial.publish("s.b", "3")
+    trial.consumer(filter_subject="s.b")
+    trial.api("STREAM.UPDATE.S", {**config, "retention": "interest"}, quiet=True)
+    trial.request("s.a", "4", {"Nats-Rollup": how})
+    left(trial)
+    trial.info("S", "C", "num_pending")
+
+
+table("a rollup that nobody wants", [(f"{how}, {storage}", storage, how) for storage in ("file", "memory") for how in ("sub", "all")], roll_up_unwanted)

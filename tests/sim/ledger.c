@@ -57,7 +57,7 @@ bool ledger_is_full_for(const LedgerStream *stream, unsigned name, const LedgerP
     uint64_t any_first, any_last;
     if (!config->is_new)
         return false;
-    if (is_subject_full && config->is_new_per_subject)
+    if (is_subject_full && config->is_new_per_subject && !pub->rollup)
         return true;
     if (config->max_msgs && !is_subject_full &&
         ledger_count(stream, -1, &any_first, &any_last) >= config->max_msgs)

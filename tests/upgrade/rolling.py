@@ -23,6 +23,20 @@ def flood(member):
         wire.flush()
 
 
+def roll_up_alike(cluster):
+    """Releases differ in whether a full subject takes a rollup; the replicas of a stream must not."""
+    with cluster["n1"].wire() as wire:
+        limits = {"max_msgs_per_subject": 1, "discard": "new", "discard_new_per_subject": True}
+        configure(wire, "CREATE", "FULL", 3, allow_rollup_hdrs=True, **limits)
+        last_seq = store(wire, "FULL", "first")["seq"]
+        for leader in [*cluster] * 2:
+            lead_from(wire, "FULL", leader.name)
+            assert ask(wire, "STREAM.INFO.FULL")["state"]["last_seq"] == last_seq
+            wire.request("FULL", "", {"Nats-Rollup": "sub"}, timeout=2)
+            last_seq = ask(wire, "STREAM.INFO.FULL")["state"]["last_seq"]
+        ask(wire, "STREAM.DELETE.FULL")
+
+
 def use_each_leader(cluster, messages):
     for leader in cluster:
         for client in cluster:
@@ -56,6 +70,7 @@ def main():
                 member.start()
                 cluster.until_healthy()
             use_each_leader(cluster, messages)
+            roll_up_alike(cluster)
             print(f"{member.name} is upgraded; {len(messages)} messages are there", flush=True)
         alarms = [line for member in cluster for line in member.log_text().splitlines() if any(alarm in line for alarm in ALARMS)]
         assert not alarms, "\n".join(alarms)

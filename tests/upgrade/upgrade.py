@@ -7,6 +7,7 @@
 
 A fixture is made once, by the version that wrote that format, and never again. Kinds: plain-killed (a log behind the last checkpoint),
 plain-stopped (all in the checkpoint), key-killed (encrypted), clock-stopped (the clock was ahead for a while), repeat-stopped (a schedule recurs),
+unflagged-killed, flagged-killed (rollups and a change of retention, before and since their entries have flags),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
 cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies).
 Payloads are below the size from which they are stored as chunks."""
@@ -178,6 +179,19 @@ def after(wire):
     wire.flush()
 
 
+def roll_up(wire):
+    """Entries that releases before the flags 0x01 of a config and 0x02 of a message applied otherwise."""
+    create(wire, "FULL", ["full.>"], allow_rollup_hdrs=True, discard="new", discard_new_per_subject=True, max_msgs_per_subject=1)
+    create(wire, "LATE", ["late.>"], allow_rollup_hdrs=True)
+    wire.send("PUB full.a 0\r\n\r\n" + "HPUB full.a 30 30\r\nNATS/1.0\r\nNats-Rollup: sub\r\n\r\n\r\n" * 3)
+    for subject in ("full.b", "late.a", "late.a", "late.b"):
+        ask(wire, subject)
+    consumer(wire, "LATE", "C", filter_subject="late.a")
+    pull(wire, "LATE", "C", 1, ("+ACK",))
+    wire.api("STREAM.UPDATE.LATE", {**wire.api("STREAM.INFO.LATE")["config"], "retention": "interest"})
+    ask(wire, "late.b", b"", {"Nats-Rollup": "sub"})
+
+
 def settle(wire):
     """Copies have caught up."""
     until(lambda: wire.api("STREAM.INFO.MIR")["state"]["last_seq"] >= wire.api("STREAM.INFO.DUP")["state"]["last_seq"], "the mirror")
@@ -196,7 +210,7 @@ def make(binary, name):
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if "-key-" in name else 5)
+                fill(wire, 1 if "-key-" in name or "flagged-" in name else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:
@@ -205,6 +219,8 @@ def make(binary, name):
                 for _ in range(5):
                     wire.take(lambda op: isinstance(op, Msg) and op.subject == given_up)
                 after(wire)
+                if "flagged-" in name:
+                    roll_up(wire)
                 for seconds in (30 * 86400, 0) if is_clock_wrong else ():
                     server.shift_clock(seconds)
                     assert "seq" in ask(wire, "$KV.big.clock", f"{seconds} s ahead")

@@ -12,7 +12,8 @@ typedef struct FarServer {
     /* Set by the catalog's worker. Monotonic time of its last report, 0: none yet; whether the
      * link has gone down since. */
     AtomicCount reported_ns, is_lost;
-    AtomicCount unfit_until_ns; /* likewise: it wants to be given no lead before */
+    AtomicCount unfit_until_ns;   /* likewise: it wants to be given no lead before */
+    AtomicCount knows_rule_flags; /* likewise: it has RULE_FLAGS_LEVEL, or has left the cluster */
     uint16_t name_len;
     char name[];
 } FarServer;

@@ -78,12 +78,20 @@ Member *members_find_peer(const Members *members, Slice peer) {
     return NULL;
 }
 
+static uint8_t level_of(const Member *member) {
+    return member->status.level ? member->status.level : member->level;
+}
+
+void member_share_level(const Member *member) {
+    atomic_count_set(&member->server->knows_rule_flags,
+                     level_of(member) >= RULE_FLAGS_LEVEL || member_is_gone(member));
+}
+
 /* One that is unseated gets no entries, and only a release of level 2 asks for a seat again. */
 const Member *members_find_outdated(const Members *members, uint32_t but) {
     for (size_t i = 0; i < members->all.len; i++) {
         const Member *member = &members->all.at[i];
-        uint8_t level = member->status.level ? member->status.level : member->level;
-        if (level < CATALOG_LEVEL && member->state == MEMBER_ACTIVE &&
+        if (level_of(member) < CATALOG_LEVEL && member->state == MEMBER_ACTIVE &&
             member->server->number != but)
             return member;
     }
@@ -167,6 +175,7 @@ const Member *members_report(Members *members, const MemberReport *report, uint6
     if (!member)
         return NULL;
     member->status = report->status;
+    member_share_level(member);
     forget_report(member);
     member->cluster = slice_to_text(report->cluster);
     member->tags = mem_alloc((report->tag_count + 1) * sizeof *member->tags);
@@ -299,6 +308,7 @@ Status members_load(Members *members, Slice *from) {
         member->is_given_up = saved.is_given_up;
         member->seat = saved.seat;
         member->seat_request = saved.request;
+        member_share_level(member);
     }
     vec_done(&numbers);
     return is_whole ? OK : ERR_CORRUPT;

@@ -16,6 +16,8 @@ typedef struct Members Members;
 /* What a release understands of the catalog. No entry is written that a member would not.
  * 1: streams, and servers that join. 2: RECORD_ASSIGNMENT and RECORD_SERVER. */
 enum { CATALOG_LEVEL = 2 };
+/* Level 3 adds nothing to the catalog: streams apply RECORD_ROLLS_UP and RECORD_DROPS_CONSUMED. */
+enum { RULE_FLAGS_LEVEL = 3, OWN_LEVEL = RULE_FLAGS_LEVEL };
 
 /* The values are stored. */
 typedef enum MemberState {
@@ -68,6 +70,9 @@ static inline bool member_is_gone(const Member *member) {
 static inline bool member_is_staying(const Member *member) {
     return member->state == MEMBER_ACTIVE || member->state == MEMBER_UNSEATED;
 }
+
+/* After its level or state has changed: tells the other workers, by its FarServer. */
+void member_share_level(const Member *member);
 
 /* cluster: its id; name, store: of this server. */
 Members *members_new(uint64_t cluster, Slice name, uint64_t store);

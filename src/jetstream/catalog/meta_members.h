@@ -14,7 +14,7 @@ enum {
 
 /* The values are stored. */
 typedef enum ServerChangeKind {
-    SERVER_LEVEL = 1,    /* value: CATALOG_LEVEL of its release */
+    SERVER_LEVEL = 1,    /* value: OWN_LEVEL of its release */
     SERVER_EVACUATE = 2, /* its replicas move to others */
     SERVER_LEAVE = 3,    /* and then it is removed */
     SERVER_REMOVE = 4,

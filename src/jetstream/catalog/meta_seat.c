@@ -20,7 +20,7 @@ MemberStatus meta_seat_status(const Catalog *catalog) {
     LastEntry last = journal_last_entry(group);
 
     return (MemberStatus){
-        .level = CATALOG_LEVEL,
+        .level = OWN_LEVEL,
         .has_leader = journal_leader(group) != 0,
         .is_damaged = journal_is_damaged(group),
         .seat = replica_life(journal_replica(group)),

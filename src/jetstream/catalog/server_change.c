@@ -45,6 +45,7 @@ static void change_assignments(Catalog *catalog, const Member *member, int64_t n
 
 static void set_state(const Catalog *catalog, Member *member, MemberState state, const char *text) {
     member->state = state;
+    member_share_level(member);
     member->seat += state != MEMBER_LEAVING;
     if (catalog->is_started)
         LOG_INFO("JetStream server changed", "name=%.*s now=%s", SLICE_ARG(member_name(member)),
@@ -107,6 +108,7 @@ void server_change_apply(Catalog *catalog, const Record *record, ApiCall *call) 
     Member *member = catalog->members ? members_find(catalog->members, change.number) : NULL;
     if (member && change.kind == SERVER_LEVEL) {
         member->level = (uint8_t)change.value;
+        member_share_level(member);
     } else if (member && member->state != MEMBER_REMOVED) {
         catalog->has_changed_members = true;
         change_member(catalog, member, change, record->time_ns);

@@ -40,6 +40,9 @@ static void apply_config(Stream *stream, const Record *record, const ProposalCon
         journal_ask_pack(stream->js->journal, true);
     }
     removal_add_trim(stream, old, record->time_ns);
+    if ((record->flags & RECORD_DROPS_CONSUMED) && old->retention == RETENTION_LIMITS &&
+        config->retention == RETENTION_INTEREST)
+        removal_add_consumed(stream);
     stream_config_free(old);
 }
 

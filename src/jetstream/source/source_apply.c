@@ -58,7 +58,7 @@ static void act(Stream *stream, SourceVerdict verdict, const SourceEntry *entry,
     if (entry->is_mirror && verdict != SOURCE_REFUSE)
         skip_to(stream, verdict == SOURCE_PASS ? entry->seq + 1 : entry->seq);
     if (verdict == SOURCE_SKIP)
-        stream_take_sequence(stream, store->time_ns);
+        stream_pass_by(stream, store);
     else if (verdict == SOURCE_STORE)
         stream_store_and_notify(stream, store, context);
     if (!entry->is_mirror && verdict != SOURCE_REFUSE)

@@ -125,6 +125,12 @@ static bool is_full(Stream *stream, const Record *draft) {
     return config->sealed || stream_check_discard_new(stream, draft, NULL);
 }
 
+static bool rolls_up(const Stream *stream, Slice headers) {
+    Slice value;
+    return stream->config->allow_rollup_hdrs && header_get(headers, LIT("Nats-Rollup"), &value) &&
+           value.len > 0 && stream_may_flag_rules(stream);
+}
+
 static void append(SourceOrigin *source, const Message *message, const Delivered *delivered) {
     Sources *copies = source->copies;
     Stream *stream = copies->stream;
@@ -141,6 +147,8 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
                     .subject = make_subject(source, message->subject),
                     .headers = make_headers(source, message, delivered->sseq),
                     .payload = message->payload};
+    if (rolls_up(stream, draft.headers))
+        draft.flags |= SOURCE_ROLLS_UP;
     if (is_full(stream, &draft)) {
         source_origin_restart(source);
         return;

@@ -12,7 +12,10 @@ static void arm(Stream *stream) {
 }
 
 void stream_append_config(Stream *stream, Slice json, ApiCall *call) {
-    Record draft = {.type = RECORD_STREAM_CONFIG, .time_ns = stream_clock(stream), .payload = json};
+    Record draft = {.type = RECORD_STREAM_CONFIG,
+                    .flags = stream_may_flag_rules(stream) ? RECORD_DROPS_CONSUMED : 0,
+                    .time_ns = stream_clock(stream),
+                    .payload = json};
     ProposalContext context = {.kind = PROPOSED_CALL, .pointer = call};
     stream->parts->config_retry.in_flight++;
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);

@@ -156,3 +156,24 @@ void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from)
         text += pattern.len;
     }
 }
+
+/* ---- what was acknowledged before the stream got interest retention ---- */
+
+static bool drop_consumed(Stream *stream, Removal *removal) {
+    Slice subject;
+    for (unsigned looks = 0; looks < STREAM_DROPS_PER_TURN; looks++) {
+        const uint64_t seq = msg_index_next(stream->index, removal->at);
+        if (seq == 0)
+            return true;
+        removal->at = seq + 1;
+        if (stream_subject_of(stream, seq, &subject) == OK &&
+            consumer_set_wants(stream->consumers, subject) &&
+            !consumer_set_needs(stream->consumers, seq, subject))
+            stream_drop(stream, seq, false);
+    }
+    return false;
+}
+
+void removal_add_consumed(Stream *stream) {
+    (void)add(stream, drop_consumed, 0);
+}

@@ -10,6 +10,8 @@ void removal_add_trim(Stream *stream, const StreamConfig *before, int64_t now_ns
 void removal_add_rollup(Stream *stream, Slice filter, uint64_t seq);
 /* What filters cover from that sequence on, unless a consumer needs it. Few go at once. */
 void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from);
+/* What the filter of a consumer covers, unless a consumer needs it. */
+void removal_add_consumed(Stream *stream);
 
 /* The following need stream->removals, which is NULL when there are none. */
 

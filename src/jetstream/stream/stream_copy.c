@@ -91,7 +91,8 @@ StoreMsg stream_copy_of(const Entry *entry, const Record *message, const PubHead
                       .place = entry->place,
                       .owner = entry->owner,
                       .blob = entry->ref ? entry->ref->blob : NULL,
-                      .is_copy = true};
+                      .is_copy = true,
+                      .rolls_up = stream_record_rolls_up(message)};
 }
 
 void stream_apply_copy(Stream *stream, const Entry *entry) {

@@ -303,7 +303,7 @@ const char *stream_check_discard_new(Stream *stream, const Record *message, cons
         config->max_msgs_per_subject > 0 && of_subject >= (uint64_t)config->max_msgs_per_subject;
     uint64_t messages = state->messages + (view ? view->messages : 0);
     uint64_t used = state->bytes + (view ? view->bytes : 0);
-    if (is_full && config->discard_new_per_subject)
+    if (is_full && config->discard_new_per_subject && !stream_record_rolls_up(message))
         return "maximum messages per subject exceeded";
     if (view)
         is_full = false;
@@ -331,6 +331,15 @@ static bool is_object_too_large(Stream *stream, const Record *message, const Bat
 }
 
 /* ---- the decision ---- */
+
+bool stream_may_flag_rules(const Stream *stream) {
+    uint64_t number;
+    void *server;
+    for (size_t i = 0; map64_next(&stream->js->servers, &i, &number, &server);)
+        if (!atomic_count_get(&((FarServer *)server)->knows_rule_flags))
+            return false;
+    return true;
+}
 
 static ApiError decide(const PubCase *pub, PubVerdict *verdict) {
     Stream *stream = pub->stream;

@@ -223,7 +223,7 @@ static bool model_refuses(const Record *record) {
         return false;
     bool is_full =
         config->max_msgs_per_subject > 0 && of_subject >= (uint64_t)config->max_msgs_per_subject;
-    if (is_full && config->discard_new_per_subject)
+    if (is_full && config->discard_new_per_subject && !get(h, "Nats-Rollup", value))
         return refuse(503, 10077, "maximum messages per subject exceeded"), true;
     model_sum(&count, &bytes);
     if (config->max_msgs > 0 && count >= (uint64_t)config->max_msgs && !is_full)
@@ -242,7 +242,8 @@ static void model_publish(const Record *record) {
     if (model_refuses(record))
         return;
     uint64_t seq = model.last + 1;
-    if (model.config->retention == RETENTION_INTEREST && !wants(record->subject)) {
+    bool is_unwanted = model.config->retention == RETENTION_INTEREST && !wants(record->subject);
+    if (is_unwanted) {
         ModelMsg none = {.subject = known_text(record->subject)};
         model.last++;
         if (model.messages.len == 0)
@@ -251,12 +252,12 @@ static void model_publish(const Record *record) {
         model_settle_first();
     } else {
         model_store(record->subject, record->headers, record->payload, record->time_ns);
-        if (model_is_live(seq) && get(record->headers, "Nats-Rollup", value))
-            for (uint64_t s = model.first; s < seq; s++)
-                if (model_is_live(s) &&
-                    (strcmp(value, "all") == 0 || model_at(s)->subject == model_at(seq)->subject))
-                    model_drop(s);
     }
+    if ((is_unwanted || model_is_live(seq)) && get(record->headers, "Nats-Rollup", value))
+        for (uint64_t s = model.first; s < seq; s++)
+            if (model_is_live(s) &&
+                (strcmp(value, "all") == 0 || model_at(s)->subject == known_text(record->subject)))
+                model_drop(s);
     model.last_id[0] = 0;
     if (get(record->headers, "Nats-Msg-Id", value)) {
         ModelId id = {.seq = seq, .time_ns = record->time_ns};

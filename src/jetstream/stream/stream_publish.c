@@ -125,6 +125,8 @@ Record stream_draft(Stream *stream, const Message *message, const PubHeaders *as
         draft.flags = RECORD_SCHEDULED;
         draft.headers = schedules_stored_headers(stream, draft.headers, ask);
     }
+    if (ask && ask->rollup.len && stream_may_flag_rules(stream))
+        draft.flags |= RECORD_ROLLS_UP;
     if (__builtin_expect(message->trace != NULL, 0))
         draft.headers = stream_trace_headers(stream, draft.headers);
     return draft;

@@ -121,6 +121,12 @@ static void roll_up(Stream *stream, const StoreMsg *store, uint64_t seq) {
             stream_drop(stream, entry->first, false);
 }
 
+void stream_pass_by(Stream *stream, const StoreMsg *msg) {
+    stream_take_sequence(stream, msg->time_ns);
+    if (msg->rolls_up && msg->ask && msg->ask->rollup.len)
+        roll_up(stream, msg, stream->state.last_seq);
+}
+
 /* Messages lie under the subjects that they were published to: republished there, those of a copy
  * would come back to the origin for ever. */
 static bool keeps_subjects(const StreamConfig *config) {
@@ -217,7 +223,7 @@ void stream_store_and_notify(Stream *stream, const StoreMsg *store,
     StoredMsg msg;
 
     if (store->is_unwanted)
-        stream_take_sequence(stream, store->time_ns);
+        stream_pass_by(stream, store);
     else
         is_live = stream_store(stream, store, &msg);
     if (is_live && ask && ask->rollup.len)
@@ -241,7 +247,8 @@ StoreMsg stream_msg_of(const Entry *entry, const PubHeaders *ask, bool is_unwant
                       .place = entry->place,
                       .owner = entry->owner,
                       .blob = entry->ref ? entry->ref->blob : NULL,
-                      .is_unwanted = is_unwanted};
+                      .is_unwanted = is_unwanted,
+                      .rolls_up = stream_record_rolls_up(record)};
 }
 
 /* ---- RECORD_PUBLISH ---- */

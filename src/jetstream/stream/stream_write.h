@@ -100,8 +100,11 @@ typedef struct StoreMsg {
     Blob *blob;       /* of its payload, when place has MSG_REF */
     bool is_copy;     /* the record at place is a RECORD_COPY */
     bool is_unwanted; /* it takes the sequence, and is not stored */
+    bool rolls_up;    /* even then */
     bool is_alone;    /* in its entry: a large rollup may go on in steps (removal.h) */
 } StoreMsg;
+/* An unwanted message takes its sequence. */
+void stream_pass_by(Stream *stream, const StoreMsg *msg);
 /* The message of a publish that was decided on. */
 StoreMsg stream_msg_of(const Entry *entry, const PubHeaders *ask, bool is_unwanted);
 /* Stores, enforces limits; *out_msg (its hold borrowed) as consumers shall see it. False: limits
@@ -115,6 +118,12 @@ void stream_store_and_notify(Stream *stream, const StoreMsg *msg, const Proposal
 static inline bool stream_passes_by(const Stream *stream, Slice subject) {
     return stream->config->retention == RETENTION_INTEREST &&
            !consumer_set_wants(stream->consumers, subject);
+}
+/* Whether entries may have the flags that change how they are applied. A replica of an older
+ * release would pass over them, and then differ. */
+bool stream_may_flag_rules(const Stream *stream);
+static inline bool stream_record_rolls_up(const Record *record) {
+    return record->flags & (record->type == RECORD_COPY ? SOURCE_ROLLS_UP : RECORD_ROLLS_UP);
 }
 /* The next sequence is taken and not stored. */
 void stream_take_sequence(Stream *stream, int64_t time_ns);

@@ -75,11 +75,17 @@ bool record_type_is_known(uint8_t type);
 /* Record.flags of RECORD_PUBLISH. */
 enum {
     RECORD_FAST = 0x01,      /* of a fast batch: Nats-Batch-* headers mean nothing */
+    RECORD_ROLLS_UP = 0x02,  /* its rollup acts on a full subject too, and if nobody wants it */
     RECORD_COUNTED = 0x10,   /* a counter's increment; the payload is the total */
     RECORD_SCHEDULED = 0x20, /* its schedule was checked */
     RECORD_FIRED = 0x40,     /* what a schedule makes */
     RECORD_REF = 0x80,       /* the payload is a blob; here stands which one (RecordRef). Of
                                 RECORD_COPY too */
+};
+
+/* Record.flags of RECORD_STREAM_CONFIG. */
+enum {
+    RECORD_DROPS_CONSUMED = 0x01, /* a change to interest retention removes what was acknowledged */
 };
 
 /* Record.flags of RECORD_BLOB. */
