@@ -46,7 +46,7 @@ world_lib = static_library(
 own_wraps = {
   'jsz_test': ['-Wl,--wrap=consumer_info_write'],
   'turns_test': ['-Wl,--wrap=mem_free,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
-    '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_heap,--wrap=index_file_scan_next'],
+    '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next'],
 }
 foreach source : world_tests
   name = fs.stem(source)

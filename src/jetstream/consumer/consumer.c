@@ -92,7 +92,7 @@ static void initial_build(Consumer *consumer) {
 /* With one message per subject at most, the last of each subject are all there are. */
 static uint64_t start_at_last_per_subject(Consumer *consumer, InitialList *list) {
     Stream *stream = consumer_stream(consumer);
-    if (stream->config->max_msgs_per_subject == 1)
+    if (stream->config->max_msgs_per_subject == 1 && !list)
         return stream->state.first_seq;
     if (list) {
         consumer->initial = initial_list_take(list, &consumer->initial_upto);

@@ -52,13 +52,14 @@ InitialList *initial_list_begin(ConsumerSet *set, const ConsumerConfig *config) 
     Stream *stream = set->stream;
     const StreamState *state = &stream->state;
     if (config->deliver_policy != DELIVER_LAST_PER_SUBJECT ||
-        stream->config->max_msgs_per_subject == 1 ||
         stream->config->retention != RETENTION_LIMITS || consumer_set_logs(set, config) ||
         state->num_subjects <= AT_ONCE_SUBJECTS || config->filter_count > FILTERS_MAX)
         return NULL;
     const Filters filters = {config->filters, config->filter_count};
-    uint64_t subjects = stream_guess_subjects(stream, &filters);
-    if (subjects <= AT_ONCE_SUBJECTS || state->messages / MESSAGES_PER_SUBJECT_MAX > subjects)
+    if (stream->config->max_msgs_per_subject == 1 && stream_covers_all(stream, &filters))
+        return NULL; /* it delivers all messages, whose number is known */
+    uint64_t subjects = stream_guess_scan(stream, &filters, AT_ONCE_SUBJECTS);
+    if (subjects == 0 || state->messages / MESSAGES_PER_SUBJECT_MAX > subjects)
         return NULL;
     InitialList *list = mem_alloc(sizeof *list);
     *list = (InitialList){

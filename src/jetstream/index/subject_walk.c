@@ -140,8 +140,8 @@ static ScanEnd scan_list(Scan *scan, uint32_t id, bool is_checked) {
     return end < node->count ? SCAN_PAUSED : SCAN_WHOLE;
 }
 
-/* The subject one token below the node. */
-static bool scan_child(const Scan *scan, uint32_t id, Slice token) {
+/* The subject one token below the node, by its whole text. 0 = none. */
+static SubjectId find_by_text(const Scan *scan, uint32_t id, Slice token) {
     Slice path[NODE_DEPTH_MAX];
     unsigned depth = 0;
     for (; id != scan->index->root; id = node_at(scan->index, id)->parent)
@@ -154,6 +154,25 @@ static bool scan_child(const Scan *scan, uint32_t id, Slice token) {
     buf_append(&text, token);
     SubjectId found = subject_index_find_heap(scan->index, buf_slice(&text));
     buf_done(&text);
+    return found;
+}
+
+static SubjectId find_in_list(const Scan *scan, SubjectNode *node, Slice token) {
+    for (uint32_t i = 0; i < node->count; i++) {
+        Slice text = subject_entry_text(slab_at(scan->index, node_list(node)[i]));
+        if (text.len > token.len && text.ptr[text.len - token.len - 1] == '.' &&
+            slice_equal(slice_from_at(text, text.len - token.len), token))
+            return node_list(node)[i];
+    }
+    return 0;
+}
+
+/* The subject one token below the node, which is not the root. */
+static bool scan_child(const Scan *scan, uint32_t id, Slice token) {
+    enum { SHORT_LIST = 8 };
+    SubjectNode *node = node_at(scan->index, id);
+    SubjectId found =
+        node->count <= SHORT_LIST ? find_in_list(scan, node, token) : find_by_text(scan, id, token);
     SubjectEntry *entry = found ? slab_at(scan->index, found) : NULL;
     return !entry || !is_there_below(entry) || scan->each(scan->cookie, found, entry);
 }

@@ -54,14 +54,14 @@ WRAP(bool, index_file_scan_next, IndexFileScan *scan, uint32_t *out_ordinal, Sli
     return __real_index_file_scan_next(scan, out_ordinal, out_text);
 }
 
-WRAP(SubjectId, subject_index_find_heap, const SubjectIndex *index, Slice subject) {
+WRAP(uint32_t, subject_index_find_node, const SubjectIndex *index, uint32_t parent, Slice token) {
     subjects_seen++;
-    return __real_subject_index_find_heap(index, subject);
+    return __real_subject_index_find_node(index, parent, token);
 }
 
-/* Looking at four takes as long as one of the other things that are counted. */
+/* Looking at five takes as long as one of the other things that are counted. */
 static uint64_t count_subjects_seen(void) {
-    return subjects_seen / 4;
+    return subjects_seen / 5;
 }
 
 static uint64_t count_looks(void) {
@@ -290,22 +290,26 @@ static void all_messages_give_their_space_back_in_steps(void **state) {
     }
 }
 
+static void fill_with_few_rare(const char *more) {
+    succeed("$JS.API.STREAM.CREATE.S", config(more));
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        char subject[24];
+        (void)snprintf(subject, sizeof subject, "s.%u.%s.x", i, i % 1000 ? "common" : "rare");
+        world_tell(subject, "", "x");
+    }
+    world_step(STEPS);
+}
+
 /* The subjects lie on the heap, are set aside, move to an index file meanwhile, or lie in one. */
 static void a_purge_looks_for_few_subjects_in_steps(void **state) {
     for (unsigned way = 0; way < 4; way++) {
-        succeed("$JS.API.STREAM.CREATE.S", config(""));
-        for (unsigned i = 0; i < MESSAGES; i++) {
-            char subject[24];
-            (void)snprintf(subject, sizeof subject, "s.%u.%s", i, i % 1000 ? "common" : "rare");
-            world_tell(subject, "", "x");
-        }
-        world_step(STEPS);
+        fill_with_few_rare("");
         if (way >= 1)
             begin_index_file();
         world.holds_jobs &= way < 3;
         world_step(STEPS);
         uint64_t before = subjects_seen;
-        world_tell("$JS.API.STREAM.PURGE.S", "_INBOX.x", "{\"filter\":\"s.*.rare\",\"keep\":3}");
+        world_tell("$JS.API.STREAM.PURGE.S", "_INBOX.x", "{\"filter\":\"s.*.rare.x\",\"keep\":3}");
         while (way == 2 && subjects_seen == before)
             world_step(1);
         world.holds_jobs &= way < 2;
@@ -381,6 +385,17 @@ static void a_watcher_of_most_keys_starts_in_steps(void **state) {
     world_tell("s.meanwhile", "", "x");
     (void)step_and_watch(count_subjects_seen, NULL);
     expect_watcher("a", 2, MESSAGES + 1);
+}
+
+static void a_watcher_looks_for_few_keys_in_steps(void **state) {
+    fill_with_few_rare(",\"max_msgs_per_subject\":1");
+    create_consumer("a", ",\"mem_storage\":true,\"filter_subject\":\"s.*.rare.x\","
+                         "\"deliver_policy\":\"last_per_subject\"");
+    (void)step_and_watch(count_subjects_seen, NULL);
+    expect_watcher("a", 1, MESSAGES / 1000);
+    world.got_seen = world.got_count;
+    succeed("s.0.rare.x", "newer");
+    expect_watcher("a", 1, MESSAGES / 1000);
 }
 
 static void messages_may_come_and_go_while_a_watcher_starts(void **state) {
@@ -468,6 +483,7 @@ int main(void) {
         TEST(many_consumers_are_freed_in_steps),
         TEST(watchers_of_many_keys_start_in_steps),
         TEST(a_watcher_of_most_keys_starts_in_steps),
+        TEST(a_watcher_looks_for_few_keys_in_steps),
         TEST(messages_may_come_and_go_while_a_watcher_starts),
         TEST(a_small_put_waits_behind_little_of_the_uploads),
     };

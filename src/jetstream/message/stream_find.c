@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/index/subject_chain.h"
 #include "jetstream/message/messages.h"
@@ -406,19 +407,46 @@ size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint6
     return lasts.len;
 }
 
-uint64_t stream_guess_subjects(Stream *stream, const Filters *filters) {
+static bool begins_like_a_filter(const Filters *filters, Slice subject) {
+    for (size_t i = 0; i < filters->count; i++)
+        if (slice_starts_with(subject, subject_literal_begin(filters->patterns[i])))
+            return true;
+    return false;
+}
+
+/* By a sample of the messages, at uneven distances: subjects often take turns. */
+static uint64_t guess_subjects_below(Stream *stream, const Filters *filters) {
     const StreamState *state = &stream->state;
-    if (covers_all(stream, filters))
-        return state->num_subjects;
-    if (!has_wildcard(filters) || state->messages == 0)
-        return 0;
-    uint64_t stride = (state->last_seq - state->first_seq) / SAMPLES, hits = 0;
-    for (uint64_t i = 0; i < SAMPLES; i++) {
-        uint64_t seq = msg_index_next(stream->index, state->first_seq + i * stride);
+    uint64_t span = state->last_seq - state->first_seq + 1, hits = 0;
+    for (uint64_t i = 0; state->messages && i < SAMPLES; i++) {
+        uint64_t seq = msg_index_next(stream->index, state->first_seq + hash_u64(i) % span);
         const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;
-        hits += slot && slot->subject && filters_match(filters, stream_slot_subject(stream, slot));
+        hits += slot && slot->subject &&
+                begins_like_a_filter(filters, stream_slot_subject(stream, slot));
     }
     return hits < SAMPLE_HITS_MIN ? 0 : state->num_subjects * hits / SAMPLES;
+}
+
+static bool go_on(void *cookie, SubjectId id, SubjectEntry *entry) {
+    return true;
+}
+
+static bool is_scan_longer(Stream *stream, const Filters *filters, uint64_t looks) {
+    for (size_t i = 0; i < filters->count; i++) {
+        SubjectCursor cursor = subject_cursor_at(&stream->subjects, 0);
+        if (subject_has_wildcard(filters->patterns[i]) &&
+            subject_index_scan_some(&stream->subjects, filters->patterns[i], &cursor,
+                                    looks / filters->count, go_on, NULL) == SCAN_PAUSED)
+            return true;
+    }
+    return false;
+}
+
+uint64_t stream_guess_scan(Stream *stream, const Filters *filters, uint64_t few) {
+    if (covers_all(stream, filters))
+        return stream->state.num_subjects > few ? stream->state.num_subjects : 0;
+    uint64_t subjects = has_wildcard(filters) ? guess_subjects_below(stream, filters) : 0;
+    return subjects > few && is_scan_longer(stream, filters, few) ? subjects : 0;
 }
 
 size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, uint64_t upto,

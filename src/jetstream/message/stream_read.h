@@ -132,8 +132,9 @@ size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint6
  * into out_seqs. *at is where to go on; 0 at the end. */
 size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, uint64_t upto,
                          size_t max, uint64_t *out_seqs);
-/* About how many subjects the filters cover, by a sample of the messages. 0: a small share. */
-uint64_t stream_guess_subjects(Stream *stream, const Filters *filters);
+/* About how many subjects a search by these filters looks at. 0: no more than few, or a small share
+ * of all. */
+uint64_t stream_guess_scan(Stream *stream, const Filters *filters, uint64_t few);
 /* Live messages of one subject. */
 typedef struct SubjectState {
     Slice subject;
