@@ -87,7 +87,7 @@ static void stall_disk(unsigned n) {
 }
 
 static void fail_disk(unsigned n) {
-    if (!world.servers[n].is_up)
+    if (!world.servers[n].is_up || world.keeps_unsynced)
         return;
     seed_tell("the disk of n%u is going to fail\n", n);
     uint64_t after = 1 + pick(4);

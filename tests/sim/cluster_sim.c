@@ -177,7 +177,7 @@ void cluster_run_random(void) {
     theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
     if (!theme.has_damage && pick(6) == 0) {
         world.sync_interval_ns = (uint64_t)(1 + pick(3)) * NS_PER_S;
-        world.has_steady_power = true;
+        world.keeps_unsynced = true;
     }
     bool needs_spare = theme.has_moves && (theme.has_damage || theme.has_removal);
     world_begin(needs_spare ? 4 + pick(2) : 3 + pick(2) * pick(3));

@@ -127,7 +127,7 @@ static void watch_replica(unsigned n, const Replica *replica) {
               n, group->id, last->applied, stream->state.messages, stream->state.first_seq,
               stream->state.last_seq);
     if (world.sync_interval_ns &&
-        !world.has_steady_power) /* a majority may lose what was applied; the audit compares */
+        !world.keeps_unsynced) /* a majority may lose what was applied; the audit compares */
         return;
     watch_serving(stream);
     agree(MESSAGES_AT, group->id, last->applied, 0, digest_messages(stream));
@@ -137,8 +137,7 @@ static void watch_replica(unsigned n, const Replica *replica) {
 void watch_worker(unsigned n, Worker *worker) {
     LIST_FOR_EACH(link, &worker->journal->replicas) {
         const Replica *replica = CONTAINER_OF(link, Replica, link);
-        /* Without syncs, a write that has failed may leave a torn block before a whole one. */
-        if (replica->has_forgotten && !world.has_damage && !world.sync_interval_ns)
+        if (replica->has_forgotten && !world.has_damage)
             seed_fail("n%u takes its replica of group %u for damaged", n, replica->group->id);
         if (!replica->is_damaged && !replica->quiet.is_quiet)
             watch_replica(n, replica);

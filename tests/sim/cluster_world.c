@@ -110,7 +110,7 @@ void server_end(unsigned n, ServerEnd how) {
     if (!server->is_up)
         return;
     machine_enter(n);
-    how = how == END_POWER_CUT && world.has_steady_power ? END_KILL : how;
+    how = how == END_POWER_CUT && world.keeps_unsynced ? END_KILL : how;
     seed_tell("n%u %s\n", n, words[how]);
     server->is_up = server->is_paused = server->is_disk_stalled = server->is_checkpointing = false;
     link_sim_silence();

@@ -35,7 +35,7 @@ typedef struct World {
     uint64_t now_ms;
     uint64_t checkpoint_bytes; /* 0 before world_begin: by the seed */
     uint64_t sync_interval_ns;
-    bool has_steady_power; /* a power cut is only a kill */
+    bool keeps_unsynced; /* a power cut is only a kill, and no disk fails */
     bool is_encrypted;
     Rand network;
     bool is_never_cleaned, sends_entries_singly;
