@@ -1,5 +1,5 @@
 """Keys and tokens instead of passwords."""
-import http.server, os, shutil, signal, ssl, subprocess, tempfile, threading, time
+import http.server, os, shutil, signal, socket, ssl, subprocess, tempfile, threading, time
 from backup_tests import cli
 from certs import Certs
 from identity import Key, answer, body, creds, enter
@@ -275,7 +275,8 @@ authorization { timeout: 20, auth_callout { issuer: %s, account: AUTH, auth_user
         server.signal(signal.SIGHUP)
         until(lambda: "Reloaded server configuration" in server.log_text(), server.log_text)
         plain.flush(), spy.flush()
-        desk.close()
+        desk.socket.shutdown(socket.SHUT_WR)
+        desk.until_closed()
         until(lambda: not comes_in(server, user="joe", **{"pass": "secret"}) and "could not be asked" in server.log_text(), server.log_text)
         assert "secret" not in server.log_text()
         spy.close(), plain.close()
