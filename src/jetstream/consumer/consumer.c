@@ -67,23 +67,23 @@ static void initial_free(Consumer *consumer) {
     consumer->initial = NULL;
 }
 
-/* The last message of each subject up to initial_upto, those not delivered yet. */
 static void leave_out_damaged(const Stream *stream, Initial *initial) {
-    size_t kept = 0;
-    for (size_t i = 0; i < initial->len; i++)
+    size_t kept = initial->at;
+    if (!stream->state.damaged)
+        return;
+    for (size_t i = initial->at; i < initial->len; i++)
         if (!stream_is_damaged(stream, initial->seqs[i]))
             initial->seqs[kept++] = initial->seqs[i];
     initial->len = kept;
 }
 
+/* The last message of each subject up to initial_upto, those not delivered yet. */
 static void initial_build(Consumer *consumer) {
     initial_free(consumer);
     Initial *initial = mem_zalloc(sizeof *initial);
     Filters filters = consumer_filters(consumer);
     initial->len = stream_last_per_subject(consumer_stream(consumer), &filters,
                                            consumer->initial_upto, &initial->seqs);
-    if (consumer_stream(consumer)->state.damaged)
-        leave_out_damaged(consumer_stream(consumer), initial);
     while (initial->at < initial->len && initial->seqs[initial->at] <= consumer->delivered.sseq)
         initial->at++;
     consumer->initial = initial;
@@ -96,8 +96,6 @@ static uint64_t start_at_last_per_subject(Consumer *consumer, InitialList *list)
         return stream->state.first_seq;
     if (list) {
         consumer->initial = initial_list_take(list, &consumer->initial_upto);
-        if (stream->state.damaged)
-            leave_out_damaged(stream, consumer->initial);
     } else {
         consumer->initial_upto = stream->state.last_seq;
         initial_build(consumer);
@@ -105,6 +103,7 @@ static uint64_t start_at_last_per_subject(Consumer *consumer, InitialList *list)
     Initial *initial = consumer->initial;
     uint64_t start = initial->len ? initial->seqs[0] : consumer->initial_upto + 1;
     consumer->is_initial = initial->len > 0;
+    leave_out_damaged(stream, initial); /* only now: all replicas must begin at the same place */
     if (!consumer->is_initial || !consumer->set->is_started)
         initial_free(consumer);
     return start;
@@ -336,8 +335,10 @@ void consumer_recount(Consumer *consumer) {
     Stream *stream = consumer_stream(consumer);
     Filters filters = consumer_filters(consumer);
     if (consumer->is_initial && consumer->delivered.sseq < consumer->initial_upto) {
-        if (consumer->initial == NULL)
+        if (consumer->initial == NULL) {
             initial_build(consumer);
+            leave_out_damaged(stream, consumer->initial);
+        }
         consumer->next_seq = consumer->initial_upto + 1;
         consumer->num_pending = consumer->initial->len - consumer->initial->at;
     } else {
