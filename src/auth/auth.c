@@ -3,8 +3,8 @@
 #include <crypt.h>
 
 #include "auth/callout.h"
+#include "auth/jwt_user.h"
 #include "auth/nonce.h"
-#include "auth/token_user.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "io/clock.h"
@@ -360,8 +360,8 @@ static const AuthUser *find_claimed(const Credentials *credentials, const AuthCl
 AuthClaim auth_with_defaults(const Credentials *credentials, const AuthClaim *claim) {
     const AuthUser *user = login_of(credentials, claim->way)->no_auth_user;
     AuthClaim whole = *claim;
-    if (credentials->trust && !creds_is_token(slice_trim(claim->token_of_user)))
-        whole.token_of_user = trust_sentinel(credentials->trust);
+    if (credentials->trust && !creds_is_token(slice_trim(claim->user_jwt)))
+        whole.user_jwt = trust_sentinel(credentials->trust);
     if (user && claim->user.len == 0 && find_claimed(credentials, claim) == user) {
         *(user->has_key ? &whole.key : &whole.user) = user->name;
         whole.password = user->password;
@@ -399,7 +399,7 @@ bool auth_callout(const Credentials *credentials, Slice issuer, CalloutOptions *
         return out->issuer.len > 0;
     }
     size_t index;
-    const AccountToken *account = trust_find_account(credentials->trust, issuer, &index);
+    const AccountJwt *account = trust_find_account(credentials->trust, issuer, &index);
     if (!account || account->claims.auth_users.count == 0)
         return false;
     const AccountClaims *claims = &account->claims;
@@ -422,18 +422,17 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
                              const AuthClaim *claim, Slice user_key,
                              size_t (*find_account)(void *cookie, Slice name), void *cookie,
                              Buf *out_why) {
-    const TokenClaim shown = {.token = claim->token_of_user,
+    const TokenClaim shown = {.token = claim->user_jwt,
                               .address = claim->address,
                               .way = claim->way,
                               .is_proxied = claim->is_proxied,
                               .now_s = clock_wall_ns() / NS_PER_S,
                               .is_vouched = true};
-    TokenUser *user = NULL;
+    JwtUser *user = NULL;
     Slice account;
-    Status status =
-        credentials->trust
-            ? token_user_new(credentials->trust, &shown, claim->arena, out_why, &account, &user)
-            : token_user_vouched(&shown, callout->issuer, out_why, &user);
+    Status status = credentials->trust ? jwt_user_new(credentials->trust, &shown, claim->arena,
+                                                      out_why, &account, &user)
+                                       : jwt_user_vouched(&shown, callout->issuer, out_why, &user);
     if (status != OK)
         return NULL;
     const char *why = NULL;
@@ -451,30 +450,29 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
             why = "No valid account for auth callout response";
     }
     if (!why) {
-        token_user_vouch(user, callout_claimed_name(claim, (Slice){0}),
-                         user->user.account == callout->account);
+        jwt_user_vouch(user, callout_claimed_name(claim, (Slice){0}),
+                       user->user.account == callout->account);
         return &user->user;
     }
     buf_printf(out_why, "%s", why);
-    token_user_free(user);
+    jwt_user_free(user);
     return NULL;
 }
 
 static AuthVerdict check_token(const Credentials *credentials, const AuthClaim *claim,
                                const AuthUser **out_user, Slice *out_secret, Buf *out_why) {
-    TokenClaim shown = {.token = auth_with_defaults(credentials, claim).token_of_user,
+    TokenClaim shown = {.token = auth_with_defaults(credentials, claim).user_jwt,
                         .signature = claim->signature,
                         .nonce = claim->nonce,
                         .address = claim->address,
                         .way = claim->way,
                         .is_proxied = claim->is_proxied,
                         .now_s = clock_wall_ns() / NS_PER_S};
-    TokenUser *user = NULL;
+    JwtUser *user = NULL;
     Buf why = {0};
     if (shown.token.len == 0)
         return AUTH_DENIED;
-    Status status =
-        token_user_new(credentials->trust, &shown, claim->arena, &why, out_secret, &user);
+    Status status = jwt_user_new(credentials->trust, &shown, claim->arena, &why, out_secret, &user);
     if (status == OK)
         *out_user = &user->user;
     else if (out_why)
@@ -537,25 +535,25 @@ bool auth_hash_matches(Slice hash, Slice secret) {
 
 void auth_release(const AuthUser *user) {
     if (user)
-        token_user_free(user->token);
+        jwt_user_free(user->token);
 }
 
-static const AuthUser *renew(const Credentials *now, const TokenUser *old, Status *out_why) {
+static const AuthUser *renew(const Credentials *now, const JwtUser *old, Status *out_why) {
     const TokenClaim shown = {.token = old->text,
                               .is_vouched = old->is_vouched,
                               .now_s = clock_wall_ns() / NS_PER_S,
                               .before = old};
-    TokenUser *user = NULL;
+    JwtUser *user = NULL;
     Slice account;
     Arena *arena = arena_new_small();
     Buf why = {0};
     if (now->trust)
-        *out_why = token_user_new(now->trust, &shown, arena, &why, &account, &user);
+        *out_why = jwt_user_new(now->trust, &shown, arena, &why, &account, &user);
     else if (old->is_vouched && now->callout.issuer.len)
-        *out_why = token_user_vouched(&shown, now->callout.issuer, &why, &user);
+        *out_why = jwt_user_vouched(&shown, now->callout.issuer, &why, &user);
     if (user && old->is_vouched) {
         user->user.account = old->user.account;
-        token_user_vouch(user, old->user.name, old->is_beside_callout);
+        jwt_user_vouch(user, old->user.name, old->is_beside_callout);
     }
     arena_free(arena);
     buf_done(&why);

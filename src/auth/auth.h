@@ -2,7 +2,7 @@
  *
  * A user of the configuration shows a password, or has a key (proto/nkey.h) and signs the nonce
  * of the server's INFO. With operators (trust.h) there are no such users: a client shows a JWT that
- * an account has signed (token_user.h).
+ * an account has signed (jwt_user.h).
  *
  * The server hands over plain data (AuthOptions); each worker builds its own immutable Credentials
  * from a copy of it, so nothing is shared. A reload builds new Credentials; a connection that holds
@@ -35,7 +35,7 @@ typedef enum AuthConnection {
 } AuthConnection;
 
 typedef struct Trust Trust;
-typedef struct TokenUser TokenUser;
+typedef struct JwtUser JwtUser;
 typedef struct CalloutOptions CalloutOptions;
 
 /* "STANDARD", "WEBSOCKET" ... in any case; 0 = no such way. */
@@ -86,7 +86,7 @@ typedef struct AuthUser {
     size_t account;
     unsigned connections;     /* AuthConnection; 0 = all */
     Permissions *permissions; /* NULL = everything is permitted */
-    TokenUser *token;         /* NULL = of the table; else the connection owns it: auth_release */
+    JwtUser *token;           /* NULL = of the table; else the connection owns it: auth_release */
 } AuthUser;
 
 /* Later users of the same name or key replace earlier ones. ERR_NOT_FOUND: no_auth_user is no user.
@@ -124,7 +124,7 @@ typedef struct AuthClaim {
     bool is_certified;    /* user is who a certificate says: auth_find_certified */
     Slice key, signature; /* a public key; of the nonce, in base64 */
     Slice nonce;          /* of the INFO that it got */
-    Slice token_of_user;  /* a JWT */
+    Slice user_jwt;       /* a JWT */
     Slice address;        /* where it comes from */
     bool is_proxied;      /* a trusted proxy has signed the nonce: auth_find_proxy */
     unsigned way;         /* AuthConnection */

@@ -136,7 +136,7 @@ static void a_name_alone_is_no_certificate(void **state) {
     Credentials *credentials = make(&options);
     const AuthUser *user = NULL;
     Slice secret;
-    AuthClaim claim = {.user = LIT("ann"), .key = LIT("x"), .token_of_user = LIT("x")};
+    AuthClaim claim = {.user = LIT("ann"), .key = LIT("x"), .user_jwt = LIT("x")};
     assert_true(auth_goes_by_name(credentials, &claim));
     assert_int_equal(auth_check(credentials, &claim, &user, &secret, NULL), AUTH_DENIED);
     claim.is_certified = true;

@@ -80,8 +80,8 @@ static void write_client(const CalloutAsk *ask, Arena *arena, Buf *out) {
     const AuthClaim *claim = &ask->claim;
     const bool is_leafnode = claim->way & (AUTH_LEAFNODE | AUTH_LEAFNODE_WEBSOCKET);
     UserClaims token = {0};
-    if (ask->has_verified_token &&
-        claims_read_user(slice_trim(claim->token_of_user), arena, NULL, &token) != OK)
+    if (ask->has_verified_jwt &&
+        claims_read_user(slice_trim(claim->user_jwt), arena, NULL, &token) != OK)
         token = (UserClaims){0};
     json_add_name(out, "client_info");
     buf_append_char(out, '{');
@@ -106,7 +106,7 @@ static void write_client(const CalloutAsk *ask, Arena *arena, Buf *out) {
 static void write_connect(const CalloutAsk *ask, Buf *out) {
     json_add_name(out, "connect_opts");
     buf_append_char(out, '{');
-    json_add_text_unless_empty(out, "jwt", ask->claim.token_of_user);
+    json_add_text_unless_empty(out, "jwt", ask->claim.user_jwt);
     json_add_text_unless_empty(out, "nkey", ask->claim.key);
     json_add_text_unless_empty(out, "sig", ask->claim.signature);
     json_add_text_unless_empty(out, "auth_token", ask->claim.token);

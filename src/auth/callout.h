@@ -38,7 +38,7 @@ typedef struct CalloutAsk {
     const ConnCodec *codec; /* for its TLS session and certificates; may be NULL */
     uint64_t connection;
     /* The rest is set by callout_call_new. */
-    bool has_verified_token; /* an operator vouches for claim.token_of_user */
+    bool has_verified_jwt; /* an operator vouches for claim.user_jwt */
     int64_t now_s, expires_s;
     Slice id;                      /* of the request: unique */
     uint8_t user_seed[NKEY_BYTES]; /* random: the answer has to name its key */

@@ -39,7 +39,7 @@ CalloutCall *callout_call_new(Worker *here, const Credentials *credentials, Slic
     nuid_write(&here->rand, id, sizeof id);
     whole.id = slice_from(id, sizeof id);
     whole.claim = auth_with_defaults(credentials, &ask->claim);
-    whole.has_verified_token = auth_has_operators(credentials);
+    whole.has_verified_jwt = auth_has_operators(credentials);
     whole.now_s = clock_wall_ns() / NS_PER_S;
     whole.expires_s = whole.now_s + (int64_t)((timeout_ns + NS_PER_S - 1) / NS_PER_S);
     process_random(whole.user_seed, sizeof whole.user_seed);
@@ -154,7 +154,7 @@ const AuthUser *callout_call_user(const CalloutCall *call, Worker *here,
     else if (!auth_callout(credentials, buf_slice(&call->issuer), &callout))
         buf_append_lit(out_why, "The auth callout was removed");
     else if (callout_read(&callout, call->keys, buf_slice(&call->response), user_key, claim.arena,
-                          out_why, &claim.token_of_user) == OK)
+                          out_why, &claim.user_jwt) == OK)
         return auth_vouched(credentials, &callout, &claim, user_key, find_account, bus, out_why);
     return NULL;
 }

@@ -13,7 +13,7 @@ auth_sources = files(
   'reads.c',
   'responses.c',
   'template.c',
-  'token_user.c',
+  'jwt_user.c',
   'trust.c',
 )
 auth_lib = static_library('auth', auth_sources, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep, tls_dep, bus_dep, crypt, openssl])
@@ -33,6 +33,6 @@ foreach name : auth_tests
 endforeach
 
 # Tests that make tokens.
-foreach name : ['callout_test', 'claims_test', 'template_test', 'token_user_test']
+foreach name : ['callout_test', 'claims_test', 'template_test', 'jwt_user_test']
   test(name, executable(name, name + '.c', 'token_rig.c', dependencies: [auth_dep, cmocka]), suite: 'unit')
 endforeach

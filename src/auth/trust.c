@@ -5,7 +5,7 @@
 #include "io/clock.h"
 
 typedef struct Known {
-    AccountToken *token;
+    AccountJwt *token;
     size_t index;
 } Known;
 
@@ -20,8 +20,8 @@ struct Trust {
     Map by_key; /* -> Known */
 };
 
-Status account_token_read(Slice text, Buf *out_error, AccountToken **out_token) {
-    AccountToken *token = mem_zalloc(sizeof *token);
+Status account_jwt_read(Slice text, Buf *out_error, AccountJwt **out_token) {
+    AccountJwt *token = mem_zalloc(sizeof *token);
     token->arena = arena_new_small();
     token->text = arena_copy(token->arena, slice_trim(text));
     token->read_ns = clock_wall_ns();
@@ -30,12 +30,12 @@ Status account_token_read(Slice text, Buf *out_error, AccountToken **out_token) 
     if (status == OK)
         *out_token = token;
     else
-        account_token_unref(token);
+        account_jwt_unref(token);
     return status;
 }
 
-AccountToken *account_token_stand_in(Slice key, Slice issuer) {
-    AccountToken *token = mem_zalloc(sizeof *token);
+AccountJwt *account_jwt_stand_in(Slice key, Slice issuer) {
+    AccountJwt *token = mem_zalloc(sizeof *token);
     token->arena = arena_new_small();
     token->read_ns = clock_wall_ns();
     token->claims =
@@ -46,12 +46,12 @@ AccountToken *account_token_stand_in(Slice key, Slice issuer) {
     return token;
 }
 
-AccountToken *account_token_ref(AccountToken *token) {
+AccountJwt *account_jwt_ref(AccountJwt *token) {
     (void)atomic_count_add(&token->refs, 1);
     return token;
 }
 
-void account_token_unref(AccountToken *token) {
+void account_jwt_unref(AccountJwt *token) {
     if (!token || atomic_count_sub(&token->refs, 1) > 0)
         return;
     arena_free(token->arena);
@@ -72,7 +72,7 @@ Trust *trust_new(const TrustOptions *options) {
         if (!options->accounts[i])
             continue;
         Known *known = &trust->known[trust->known_count++];
-        *known = (Known){account_token_ref(options->accounts[i]), i};
+        *known = (Known){account_jwt_ref(options->accounts[i]), i};
         (void)map_put(&trust->by_key, known->token->claims.jwt.subject, known);
     }
     return trust;
@@ -88,7 +88,7 @@ void trust_unref(Trust *trust) {
         return;
     map_done(&trust->by_key);
     for (size_t i = 0; i < trust->known_count; i++)
-        account_token_unref(trust->known[i].token);
+        account_jwt_unref(trust->known[i].token);
     arena_free(trust->arena);
     mem_free(trust);
 }
@@ -97,12 +97,12 @@ bool trust_has_issuer(const Trust *trust, Slice key) {
     return claim_list_has(&trust->issuers, key);
 }
 
-bool trust_takes_own_key(const Trust *trust, const AccountToken *account) {
+bool trust_takes_own_key(const Trust *trust, const AccountJwt *account) {
     return account->text.len == 0 ||
            !claim_list_has(&trust->strict_issuers, account->claims.jwt.issuer);
 }
 
-const AccountToken *trust_find_account(const Trust *trust, Slice key, size_t *out_index) {
+const AccountJwt *trust_find_account(const Trust *trust, Slice key, size_t *out_index) {
     const Known *known = map_get(&trust->by_key, key);
     if (!known)
         return NULL;

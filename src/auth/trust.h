@@ -11,22 +11,22 @@
 #include "io/atomic_count.h"
 
 /* The JWT of an account, read. */
-typedef struct AccountToken {
+typedef struct AccountJwt {
     AtomicCount refs;
     Arena *arena;
     AccountClaims claims;
     Slice text;
     int64_t read_ns; /* wall */
-} AccountToken;
+} AccountJwt;
 
 /* Count 1. ERR_SYNTAX, ERR_DENIED: as claims_read_account. Who signed it is not asked. */
-MUST_CHECK Status account_token_read(Slice text, Buf *out_error, AccountToken **out_token);
+MUST_CHECK Status account_jwt_read(Slice text, Buf *out_error, AccountJwt **out_token);
 /* Count 1. It stands for a system account whose JWT has not come yet, and has no text: users that
  * the account's own key has signed come in, without limits, and can push the JWT. */
-AccountToken *account_token_stand_in(Slice key, Slice issuer);
-AccountToken *account_token_ref(AccountToken *token);
+AccountJwt *account_jwt_stand_in(Slice key, Slice issuer);
+AccountJwt *account_jwt_ref(AccountJwt *token);
 /* NULL-safe. */
-void account_token_unref(AccountToken *token);
+void account_jwt_unref(AccountJwt *token);
 
 /* Plain data, borrowed for trust_new. */
 typedef struct TrustOptions {
@@ -34,7 +34,7 @@ typedef struct TrustOptions {
     size_t issuer_count;
     const Slice *strict_issuers; /* those of operators with strict_signing_key_usage */
     size_t strict_issuer_count;
-    AccountToken *const *accounts; /* by index in the bus; NULL = not known by a JWT */
+    AccountJwt *const *accounts; /* by index in the bus; NULL = not known by a JWT */
     size_t account_count;
     bool is_configured; /* the configuration has all accounts; no resolver deletes one */
     Slice sentinel;     /* the JWT of those who show none; empty = they are refused */
@@ -49,8 +49,8 @@ void trust_unref(Trust *trust);
 
 bool trust_has_issuer(const Trust *trust, Slice key);
 /* False: only the account's signing keys may sign users, because its operator is strict. */
-bool trust_takes_own_key(const Trust *trust, const AccountToken *account);
+bool trust_takes_own_key(const Trust *trust, const AccountJwt *account);
 /* By public key; NULL when it is not known. Borrowed. */
-const AccountToken *trust_find_account(const Trust *trust, Slice key, size_t *out_index);
+const AccountJwt *trust_find_account(const Trust *trust, Slice key, size_t *out_index);
 Slice trust_sentinel(const Trust *trust);
 bool trust_is_configured(const Trust *trust);

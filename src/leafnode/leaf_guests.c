@@ -1,5 +1,5 @@
 /* The port for leafnodes, on the main worker: its options, and the connections that it let in. */
-#include "auth/token_user.h"
+#include "auth/jwt_user.h"
 #include "leafnode/leaf_guest.h"
 
 #define AUTH_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
@@ -68,7 +68,7 @@ static bool is_same_permissions(const AuthUser *a, const AuthUser *b) {
 /* As long as its token holds; the clock may be set meanwhile. */
 static void limit_stay(Admitted *admitted) {
     Worker *main = admitted->guests->main->home;
-    const TokenUser *user = admitted->user->token;
+    const JwtUser *user = admitted->user->token;
     if (!user || !user->until_s)
         return;
     int64_t left_s = user->until_s - clock_wall_ns() / NS_PER_S;
@@ -78,7 +78,7 @@ static void limit_stay(Admitted *admitted) {
 
 static void on_stay_over(Timer *timer) {
     Admitted *admitted = CONTAINER_OF(timer, Admitted, timer);
-    const TokenUser *user = admitted->user ? admitted->user->token : NULL;
+    const JwtUser *user = admitted->user ? admitted->user->token : NULL;
     if (user && clock_wall_ns() / NS_PER_S < user->until_s)
         limit_stay(admitted);
     else

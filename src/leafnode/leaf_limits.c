@@ -1,6 +1,6 @@
 /* The limits of an account at the home of its leafnodes. The main worker knows them, and what the
  * other servers of the cluster leave of them. */
-#include "auth/token_user.h"
+#include "auth/jwt_user.h"
 #include "leafnode/leaf_private.h"
 
 typedef struct LimitsMail {

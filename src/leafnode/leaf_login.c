@@ -200,7 +200,7 @@ static AuthClaim claim_of(const LeafGuest *guest) {
                        .key = hello->nkey,
                        .signature = hello->sig,
                        .nonce = slice_from(guest->nonce, sizeof guest->nonce),
-                       .token_of_user = hello->jwt,
+                       .user_jwt = hello->jwt,
                        .is_proxied = guest->proxy.len > 0,
                        .address = slice_of_text(guest->ip),
                        .way = guest->way,

@@ -10,7 +10,7 @@
 
 typedef struct Entry {
     char key[NKEY_TEXT_LEN + 1];
-    AccountToken *token;            /* NULL: it was removed */
+    AccountJwt *token;              /* NULL: it was removed */
     size_t index;                   /* in the accounts of the options; SIZE_MAX until it is there */
     size_t refused, refused_before; /* of its imports: the log tells when they become more */
     unsigned age;                   /* calls of account_book_age since its token came */
@@ -32,7 +32,7 @@ void account_book_free(AccountBook *book) {
         return;
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
         Entry *entry = value;
-        account_token_unref(entry->token);
+        account_jwt_unref(entry->token);
         mem_free(entry);
     }
     map_done(&book->by_key);
@@ -82,28 +82,28 @@ static Status check(const OperatorOptions *operators, const AccountClaims *claim
 }
 
 Status account_book_read(const OperatorOptions *operators, Slice token, Slice subject,
-                         Buf *out_error, AccountToken **out_token) {
-    AccountToken *read;
-    Status status = account_token_read(token, out_error, &read);
+                         Buf *out_error, AccountJwt **out_token) {
+    AccountJwt *read;
+    Status status = account_jwt_read(token, out_error, &read);
     if (status != OK)
         return status;
     status = check(operators, &read->claims, subject, out_error);
     if (status == OK)
         *out_token = read;
     else
-        account_token_unref(read);
+        account_jwt_unref(read);
     return status;
 }
 
 /* ---- entries ---- */
 
-bool account_book_put(AccountBook *book, AccountToken *token) {
+bool account_book_put(AccountBook *book, AccountJwt *token) {
     Slice key = token->claims.jwt.subject;
     Entry *entry = map_get(&book->by_key, key);
     if (entry)
         entry->age = 0;
     if (entry && entry->token && slice_equal(entry->token->text, token->text)) {
-        account_token_unref(token);
+        account_jwt_unref(token);
         return false;
     }
     if (!entry) {
@@ -112,7 +112,7 @@ bool account_book_put(AccountBook *book, AccountToken *token) {
         memcpy(entry->key, key.ptr, NKEY_TEXT_LEN);
         (void)map_put(&book->by_key, slice_from(entry->key, NKEY_TEXT_LEN), entry);
     }
-    account_token_unref(entry->token);
+    account_jwt_unref(entry->token);
     if (token->claims.data > 0)
         LOG_WARNING("Limit has no effect, as in nats-server:", "account=%s data=%lld", entry->key,
                     (long long)token->claims.data);
@@ -125,18 +125,18 @@ bool account_book_remove(AccountBook *book, Slice key) {
     Entry *entry = map_get(&book->by_key, key);
     if (!entry || !entry->token)
         return false;
-    account_token_unref(entry->token);
+    account_jwt_unref(entry->token);
     entry->token = NULL;
     return true;
 }
 
-const AccountToken *account_book_find(const AccountBook *book, Slice key) {
+const AccountJwt *account_book_find(const AccountBook *book, Slice key) {
     const Entry *entry = map_get(&book->by_key, key);
     return entry ? entry->token : NULL;
 }
 
-void account_book_each(const AccountBook *book,
-                       void (*each)(void *cookie, const AccountToken *token), void *cookie) {
+void account_book_each(const AccountBook *book, void (*each)(void *cookie, const AccountJwt *token),
+                       void *cookie) {
     Slice key;
     void *value;
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
@@ -150,14 +150,14 @@ static bool has_storage(const AccountJetStreamClaims *claims) {
     return claims->memory != 0 || claims->disk != 0;
 }
 
-bool account_token_has_jetstream(const AccountToken *token) {
+bool account_jwt_has_jetstream(const AccountJwt *token) {
     bool has_any = has_storage(&token->claims.jetstream);
     for (size_t i = 0; i < CLAIM_TIERS; i++)
         has_any |= has_storage(&token->claims.tiers[i]);
     return has_any;
 }
 
-void account_book_age(AccountBook *book, void (*each)(void *cookie, const AccountToken *token),
+void account_book_age(AccountBook *book, void (*each)(void *cookie, const AccountJwt *token),
                       void *cookie) {
     Slice key;
     void *value;
@@ -168,7 +168,7 @@ void account_book_age(AccountBook *book, void (*each)(void *cookie, const Accoun
     }
 }
 
-static void add_to_sum(void *cookie, const AccountToken *token) {
+static void add_to_sum(void *cookie, const AccountJwt *token) {
     uint8_t *sum = cookie;
     unsigned char hash[EVP_MAX_MD_SIZE];
     if (EVP_Digest(token->text.ptr, token->text.len, hash, NULL, EVP_sha256(), NULL) == 1)
@@ -203,11 +203,11 @@ static AccountJetStreamOptions jetstream_of(const AccountJetStreamClaims *claims
 }
 
 /* With tiers, the account as a whole has no limits. */
-static void fill_jetstream(AccountOptions *account, const AccountToken *token) {
+static void fill_jetstream(AccountOptions *account, const AccountJwt *token) {
     const AccountClaims *claims = &token->claims;
     static const AccountJetStreamClaims unlimited = {.memory = -1, .disk = -1};
     bool dedup = account->jetstream.dedup;
-    account->has_jetstream = account_token_has_jetstream(token);
+    account->has_jetstream = account_jwt_has_jetstream(token);
     account->jetstream = jetstream_of(claims->tier_set ? &unlimited : &claims->jetstream, dedup);
     account->tier_set = claims->tier_set;
     for (size_t i = 0; i < CLAIM_TIERS; i++)
@@ -224,7 +224,7 @@ static void fill_mappings(MappingList *list, const AccountClaims *claims) {
 }
 
 /* True when JetStream may do something else than before. */
-static bool fill_account(AccountOptions *account, const AccountToken *token, size_t index) {
+static bool fill_account(AccountOptions *account, const AccountJwt *token, size_t index) {
     const AccountClaims *claims = &token->claims;
     const AccountOptions before = *account;
 
@@ -311,16 +311,16 @@ bool account_book_apply(AccountBook *book, Options *options) {
         entry->refused_before = entry->refused;
         entry->refused = 0;
     }
-    AccountToken **tokens = mem_zalloc((options->accounts.len + 1) * sizeof *tokens);
+    AccountJwt **tokens = mem_zalloc((options->accounts.len + 1) * sizeof *tokens);
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
         const Entry *entry = value;
         tokens[entry->index] =
             account_book_is_pinned_out(operators, key) ? NULL : entry->token; /* by a reload */
     }
-    AccountToken *stand_in = NULL;
+    AccountJwt *stand_in = NULL;
     if (account_book_awaits_system(book, options))
         tokens[ACCOUNT_SYSTEM] = stand_in =
-            account_token_stand_in(options->system_account, operators->keys.at[0]);
+            account_jwt_stand_in(options->system_account, operators->keys.at[0]);
     const TrustOptions trust = {.issuers = operators->keys.at,
                                 .issuer_count = operators->keys.count,
                                 .strict_issuers = operators->strict_keys.at,
@@ -332,7 +332,7 @@ bool account_book_apply(AccountBook *book, Options *options) {
     Trust *before = options->trust;
     options->trust = trust_new(&trust);
     trust_unref(before);
-    account_token_unref(stand_in);
+    account_jwt_unref(stand_in);
     mem_free(tokens);
     book->due_s = options_grant_imports(options, clock_wall_ns() / NS_PER_S, log_refusal,
                                         &(Refusals){book, options});

@@ -15,24 +15,24 @@ void account_book_free(AccountBook *book);
  * cannot do. subject: whose it has to be; empty = anybody's. ERR_SYNTAX, ERR_DENIED: out_error says
  * why. */
 MUST_CHECK Status account_book_read(const OperatorOptions *operators, Slice token, Slice subject,
-                                    Buf *out_error, AccountToken **out_token);
+                                    Buf *out_error, AccountJwt **out_token);
 
 bool account_book_is_pinned_out(const OperatorOptions *operators, Slice account);
 
 /* Takes JWT, in the place of the one before. False when that was the same. */
-bool account_book_put(AccountBook *book, AccountToken *token);
+bool account_book_put(AccountBook *book, AccountJwt *token);
 /* The account has no JWT any more: nobody comes in. Its place stays. False: there was none. */
 bool account_book_remove(AccountBook *book, Slice key);
 
 /* NULL when it is not known. Borrowed until it is put or removed. */
-const AccountToken *account_book_find(const AccountBook *book, Slice key);
-void account_book_each(const AccountBook *book,
-                       void (*each)(void *cookie, const AccountToken *token), void *cookie);
+const AccountJwt *account_book_find(const AccountBook *book, Slice key);
+void account_book_each(const AccountBook *book, void (*each)(void *cookie, const AccountJwt *token),
+                       void *cookie);
 /* A period has ended. Calls each, once, for a JWT that was not put during this whole period. */
-void account_book_age(AccountBook *book, void (*each)(void *cookie, const AccountToken *token),
+void account_book_age(AccountBook *book, void (*each)(void *cookie, const AccountJwt *token),
                       void *cookie);
 
-bool account_token_has_jetstream(const AccountToken *token);
+bool account_jwt_has_jetstream(const AccountJwt *token);
 
 /* The resolver has yet to get the system account's JWT. Meanwhile the trust has a stand-in. */
 bool account_book_awaits_system(const AccountBook *book, const Options *options);

@@ -30,7 +30,7 @@ typedef struct ResolverRequest {
     AccountDone *done;
     void *cookie;
     char key[NKEY_TEXT_LEN + 1];
-    AccountToken *token; /* of an update; owned */
+    AccountJwt *token; /* of an update; owned */
     /* Of the options, as they were when it began. */
     ResolverKind resolver;
     char *dir, *url;
@@ -65,7 +65,7 @@ static void on_expiry(Timer *timer);
 static void on_search(Timer *timer);
 static void on_bootstrap(Timer *timer);
 static void watch_imports(AccountDirectory *directory);
-static void seek_exporters(AccountDirectory *directory, const AccountToken *token,
+static void seek_exporters(AccountDirectory *directory, const AccountJwt *token,
                            ResolverRequest *importer);
 
 AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
@@ -80,7 +80,7 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
 }
 
 static void free_request(ResolverRequest *request) {
-    account_token_unref(request->token);
+    account_jwt_unref(request->token);
     mem_free(request->dir);
     mem_free(request->url);
     tls_context_unref(request->tls);
@@ -141,7 +141,7 @@ static Slice key_of(const ResolverRequest *request) {
  */
 static void finish(ResolverRequest *request) {
     AccountDirectory *directory = request->directory;
-    const AccountToken *token = account_book_find(directory->book, key_of(request));
+    const AccountJwt *token = account_book_find(directory->book, key_of(request));
     if (map_get(&directory->sought, key_of(request)) == request)
         (void)map_remove(&directory->sought, key_of(request));
     if (token && !directory->facts->is_stopping(directory->facts->cookie))
@@ -200,7 +200,7 @@ void account_directory_on_spread(AccountDirectory *directory) {
 static void take_found(ResolverRequest *request) {
     AccountDirectory *directory = request->directory;
     const OperatorOptions *operators = &(*directory->facts->options)->operators;
-    AccountToken *token;
+    AccountJwt *token;
     if (request->status != OK)
         return;
     if (account_book_read(operators, buf_slice(&request->text), key_of(request), &request->error,
@@ -216,7 +216,7 @@ static void on_answer(void *cookie, Slice text) {
     const OperatorOptions *operators = &(*request->directory->facts->options)->operators;
     if (text.len > 0) {
         buf_clear(&request->error);
-        account_token_unref(request->token);
+        account_jwt_unref(request->token);
         request->token = NULL;
         (void)(account_book_read(operators, text, key_of(request), &request->error,
                                  &request->token) == OK);
@@ -348,7 +348,7 @@ static size_t count_accounts(const AccountBook *book);
 void account_directory_update(AccountDirectory *directory, Slice token, Slice subject,
                               AccountDone *done, void *cookie) {
     const OperatorOptions *operators = &(*directory->facts->options)->operators;
-    AccountToken *read = NULL;
+    AccountJwt *read = NULL;
     Buf why = {0};
     Status status = account_book_read(operators, token, subject, &why, &read);
     Slice key = read ? read->claims.jwt.subject : subject;
@@ -359,7 +359,7 @@ void account_directory_update(AccountDirectory *directory, Slice token, Slice su
     } else if (limit > 0 && operators->resolver.kind == RESOLVER_FULL &&
                !account_book_find(directory->book, key) &&
                count_accounts(directory->book) >= (size_t)limit) {
-        account_token_unref(read);
+        account_jwt_unref(read);
         refuse_request(request, "the resolver's limit of accounts is reached");
     } else {
         request->token = read;
@@ -399,7 +399,7 @@ static void seek(AccountDirectory *directory, Slice key, ResolverRequest *import
     send_request(request);
 }
 
-static void seek_exporters(AccountDirectory *directory, const AccountToken *token,
+static void seek_exporters(AccountDirectory *directory, const AccountJwt *token,
                            ResolverRequest *importer) {
     const ImportList *imports = &token->claims.imports;
     if ((*directory->facts->options)->operators.resolver.kind == RESOLVER_MEMORY)
@@ -418,7 +418,7 @@ static void on_bootstrap(Timer *timer) {
     timer_set(facts->main, timer, facts->main->now_ns + BOOTSTRAP_NS);
 }
 
-static void seek_for(void *cookie, const AccountToken *token) {
+static void seek_for(void *cookie, const AccountJwt *token) {
     seek_exporters(cookie, token, NULL);
 }
 
@@ -461,7 +461,7 @@ void account_directory_start(AccountDirectory *directory) {
         account_sync_start(&directory->sync, directory, facts, directory->book);
 }
 
-static void count_one(void *cookie, const AccountToken *token) {
+static void count_one(void *cookie, const AccountJwt *token) {
     (void)token;
     ++*(size_t *)cookie;
 }

@@ -14,7 +14,7 @@ typedef struct Loading {
 /* A file that is damaged or another operator's is of no use; its account stays out. */
 static void take_file(void *cookie, Slice key, Slice text) {
     const Loading *loading = cookie;
-    AccountToken *token;
+    AccountJwt *token;
     Buf why = {0};
     if (account_book_read(loading->operators, text, key, &why, &token) == OK)
         (void)account_book_put(loading->book, token);
@@ -51,7 +51,7 @@ static Status take_preload(AccountBook *book, const OperatorOptions *operators, 
     char *dir = slice_to_text(operators->resolver.dir);
     Status status = OK;
     for (size_t i = 0; status == OK && i + 1 < pairs->count; i += 2) {
-        AccountToken *token;
+        AccountJwt *token;
         buf_printf(error, "account %.*s of resolver_preload: ", SLICE_ARG(pairs->at[i]));
         status = account_book_read(operators, pairs->at[i + 1], pairs->at[i], error, &token);
         if (status != OK && is_signed(pairs->at[i + 1])) {
@@ -63,9 +63,9 @@ static Status take_preload(AccountBook *book, const OperatorOptions *operators, 
         if (status != OK)
             break;
         buf_clear(error);
-        const AccountToken *known = account_book_find(book, pairs->at[i]);
+        const AccountJwt *known = account_book_find(book, pairs->at[i]);
         if (has_folder && known && known->claims.jwt.issued_s >= token->claims.jwt.issued_s) {
-            account_token_unref(token);
+            account_jwt_unref(token);
             continue;
         }
         if (has_folder && account_folder_write(dir, pairs->at[i], token->text) != OK) {
@@ -84,7 +84,7 @@ typedef struct Unlisted {
 } Unlisted;
 
 /* The system account stays: without it there is no server. */
-static void remove_unless_preloaded(void *cookie, const AccountToken *token) {
+static void remove_unless_preloaded(void *cookie, const AccountJwt *token) {
     const Unlisted *all = cookie;
     const TextPairs *pairs = &all->options->operators.preload;
     Slice key = token->claims.jwt.subject;
@@ -149,7 +149,7 @@ static void read_kept(AccountBook *book, const OperatorOptions *operators, const
 static Status fetch_system_account(AccountBook *book, const Options *now, Buf *error) {
     const OperatorOptions *operators = &now->operators;
     Buf text = {0}, why = {0};
-    AccountToken *token;
+    AccountJwt *token;
     if (!accounts_have_url(operators) || !nkey_is_public(now->system_account, NKEY_ACCOUNT) ||
         account_book_find(book, now->system_account))
         return OK;

@@ -28,7 +28,7 @@ static void on_pack(void *cookie, Slice text) {
             arena_free(arena);
             continue;
         }
-        const AccountToken *known = account_book_find(sync->book, key);
+        const AccountJwt *known = account_book_find(sync->book, key);
         if (!known || known->claims.jwt.issued_s < jwt.issued_s)
             account_directory_update(sync->directory, line, key, on_synced, NULL);
         arena_free(arena);
@@ -41,14 +41,14 @@ static void on_fresh(void *cookie, Slice text) {
     Arena *arena = arena_new_small();
     Jwt jwt;
     if (text.len > 0 && jwt_read(text, arena, NULL, &jwt) == OK) {
-        const AccountToken *known = account_book_find(sync->book, jwt.subject);
+        const AccountJwt *known = account_book_find(sync->book, jwt.subject);
         if (known && known->claims.jwt.issued_s < jwt.issued_s)
             account_directory_update(sync->directory, text, jwt.subject, on_synced, NULL);
     }
     arena_free(arena);
 }
 
-static void refresh(void *cookie, const AccountToken *token) {
+static void refresh(void *cookie, const AccountJwt *token) {
     AccountSync *sync = cookie;
     Buf subject = {0};
     buf_printf(&subject, "$SYS.REQ.ACCOUNT.%.*s.CLAIMS.LOOKUP",
@@ -67,10 +67,10 @@ typedef struct Eviction {
 } Eviction;
 
 /* A start needs the system account, and opens streams only for accounts that it knows. */
-static void add_unless_needed(void *cookie, const AccountToken *token) {
+static void add_unless_needed(void *cookie, const AccountJwt *token) {
     Eviction *eviction = cookie;
     const Slice key = token->claims.jwt.subject;
-    if (!account_token_has_jetstream(token) && !slice_equal(key, eviction->system_account))
+    if (!account_jwt_has_jetstream(token) && !slice_equal(key, eviction->system_account))
         buf_append(&eviction->keys, key);
 }
 

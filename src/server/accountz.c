@@ -63,7 +63,7 @@ static void write_head(Buf *out, const MonitorFacts *facts) {
     json_add_text_unless_empty(out, "system_account", facts->system_account);
 }
 
-static void write_token(Buf *out, const AccountToken *token) {
+static void write_token(Buf *out, const AccountJwt *token) {
     const AccountClaims *claims = &token->claims;
     json_add_text(out, "jwt", token->text);
     json_add_text(out, "issuer_key", claims->jwt.issuer);
@@ -75,7 +75,7 @@ static void write_token(Buf *out, const AccountToken *token) {
     accountz_write_revocations(out, "revoked_user", claims->revocations, claims->revocation_count);
 }
 
-static bool is_expired(const AccountToken *token) {
+static bool is_expired(const AccountJwt *token) {
     int64_t expires_s = token ? token->claims.jwt.expires_s : 0;
     return expires_s != 0 && expires_s <= clock_wall_ns() / NS_PER_S;
 }
@@ -88,7 +88,7 @@ static void finish(Gather *gather) {
     Slice name = account_name(detail->account);
     size_t index = account_index(detail->account);
     const AccountOptions *account = &options->accounts.at[index];
-    const AccountToken *token =
+    const AccountJwt *token =
         options->trust ? trust_find_account(options->trust, name, &index) : NULL;
     Buf *out = &detail->page->body;
     write_head(out, facts);

@@ -209,15 +209,15 @@ static void delete_accounts(ClaimsCall *call) {
 
 /* ---- LIST, PACK, LOOKUP ---- */
 
-typedef VEC(const AccountToken *) Tokens;
+typedef VEC(const AccountJwt *) Tokens;
 
-static void collect(void *cookie, const AccountToken *token) {
+static void collect(void *cookie, const AccountJwt *token) {
     Tokens *tokens = cookie;
     vec_push(tokens, token);
 }
 
 static int by_key(const void *a, const void *b) {
-    const AccountToken *const *left = a, *const *right = b;
+    const AccountJwt *const *left = a, *const *right = b;
     return slice_compare((*left)->claims.jwt.subject, (*right)->claims.jwt.subject);
 }
 
@@ -263,8 +263,8 @@ static void pack_accounts(ClaimsCall *call) {
 }
 
 static void look_up(ClaimsCall *call) {
-    const AccountToken *token = account_book_find(account_directory_book(call->service->directory),
-                                                  slice_of_text(call->account));
+    const AccountJwt *token = account_book_find(account_directory_book(call->service->directory),
+                                                slice_of_text(call->account));
     if (token)
         buf_append(&call->answer, token->text);
     end_message(call);

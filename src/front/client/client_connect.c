@@ -1,5 +1,5 @@
 /* CONNECT: authenticates a client, and binds it to its account and limits. */
-#include "auth/token_user.h"
+#include "auth/jwt_user.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
@@ -142,7 +142,7 @@ void client_connect(Client *client, Slice json) {
                        .key = args.nkey,
                        .signature = args.sig,
                        .nonce = slice_from(nonce, client->dialect ? 0 : sizeof nonce),
-                       .token_of_user = args.jwt,
+                       .user_jwt = args.jwt,
                        .address = client_ip(client),
                        .way = client_way(client),
                        .arena = clients->home->turn};
@@ -288,7 +288,7 @@ static void limit_messages(Client *client) {
 }
 
 /* There 0 is nothing, not no limit. */
-static void apply_token_limits(Client *client, const TokenUser *user) {
+static void apply_token_limits(Client *client, const JwtUser *user) {
     if (user->payload_max >= 0 && (uint64_t)user->payload_max < client->payload_max)
         client->payload_max = (uint64_t)user->payload_max;
     if (user->subs_max >= 0 && user->subs_max < client->subs_max)

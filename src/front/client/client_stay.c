@@ -1,5 +1,5 @@
 /* A token says how long it holds: the connection that showed it ends with it. */
-#include "auth/token_user.h"
+#include "auth/jwt_user.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
 
@@ -21,7 +21,7 @@ static void wait(ClientStay *stay) {
 
 static void on_timer(Timer *timer) {
     ClientStay *stay = CONTAINER_OF(timer, ClientStay, timer);
-    const TokenUser *user = stay->client->user->token;
+    const JwtUser *user = stay->client->user->token;
     if (clock_wall_ns() / NS_PER_S < user->until_s)
         wait(stay);
     else
@@ -31,7 +31,7 @@ static void on_timer(Timer *timer) {
 }
 
 void client_limit_stay(Client *client) {
-    const TokenUser *user = client->user ? client->user->token : NULL;
+    const JwtUser *user = client->user ? client->user->token : NULL;
     bool has_end = user && user->until_s > 0;
     if (client->stay && !has_end) {
         timer_cancel(client->clients->home, &client->stay->timer);

@@ -1,6 +1,6 @@
 /* Says who a client is: to other parts of the server, and to itself ($SYS.REQ.USER.INFO). */
 #include "auth/callout.h"
-#include "auth/token_user.h"
+#include "auth/jwt_user.h"
 #include "front/client/client_private.h"
 #include "proto/json_members.h"
 
@@ -90,17 +90,17 @@ uint64_t client_rtt_ns(Port *port) {
 
 /* Whoever reads a bearer token can log in with it. */
 Slice client_jwt(Port *port) {
-    const TokenUser *user = CONTAINER_OF(port, Client, port)->user->token;
+    const JwtUser *user = CONTAINER_OF(port, Client, port)->user->token;
     return user && !user->is_vouched && !user->claims.grant.is_bearer ? user->text : (Slice){0};
 }
 
-static uint64_t left_ns(const TokenUser *user) {
+static uint64_t left_ns(const JwtUser *user) {
     int64_t left = user->until_s * NS_PER_S - clock_wall_ns();
     return left > 0 ? (uint64_t)left : 0;
 }
 
 void client_answer_user_info(Client *client, Slice reply) {
-    const TokenUser *token = client->user->token;
+    const JwtUser *token = client->user->token;
     Buf body = {0};
     Slice account = account_name(client->account);
 

@@ -1,9 +1,9 @@
 /* Stats of clients, for monitoring. */
-#include "auth/token_user.h"
+#include "auth/jwt_user.h"
 #include "front/client/client_private.h"
 #include "front/client/clients.h"
 
-static void add_token(const TokenUser *user, ClientInfo *out) {
+static void add_token(const JwtUser *user, ClientInfo *out) {
     if (!user->claims.grant.is_bearer) /* who has that comes in */
         out->jwt = user->text;
     if (user->claims.issuer_account.len) /* signed with another key than the account's own */

@@ -72,7 +72,7 @@ static const char *find_cycle(Granting *granting, size_t importer, const ImportS
 
 static bool is_key_of(const Options *options, Slice account, Slice key) {
     size_t index;
-    const AccountToken *token =
+    const AccountJwt *token =
         options->trust ? trust_find_account(options->trust, account, &index) : NULL;
     for (size_t i = 0; token && i < token->claims.key_count; i++)
         if (slice_equal(token->claims.keys[i].key, key))

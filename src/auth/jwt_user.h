@@ -1,11 +1,11 @@
-/* TokenUser: a user that no configuration names: an account has signed what it may do, and an
+/* JwtUser: a user that no configuration names: an account has signed what it may do, and an
  * operator has vouched for the account. Made for one connection, which owns it. */
 #pragma once
 
 #include "auth/auth.h"
 #include "auth/trust.h"
 
-typedef struct TokenUser {
+typedef struct JwtUser {
     AuthUser user; /* first; its name is his public key */
     Arena *arena;
     UserClaims claims; /* the grant as it holds: a scope's, if there is one */
@@ -18,17 +18,17 @@ typedef struct TokenUser {
     bool is_account_ending;        /* because its account does */
     bool is_vouched;               /* a callout has answered with its JWT */
     bool is_beside_callout;        /* the user is in the callout's account */
-} TokenUser;
+} JwtUser;
 
 /* What a connection shows, and how it came. */
 typedef struct TokenClaim {
     Slice token, signature, nonce;
-    Slice address;           /* of the other side */
-    unsigned way;            /* AuthConnection */
-    int64_t now_s;           /* Unix time */
-    bool is_proxied;         /* it came through a trusted proxy */
-    bool is_vouched;         /* a callout has answered with it: nothing is to be signed */
-    const TokenUser *before; /* NULL, or who it is since it was let in: then only what accounts and
+    Slice address;         /* of the other side */
+    unsigned way;          /* AuthConnection */
+    int64_t now_s;         /* Unix time */
+    bool is_proxied;       /* it came through a trusted proxy */
+    bool is_vouched;       /* a callout has answered with it: nothing is to be signed */
+    const JwtUser *before; /* NULL, or who it is since it was let in: then only what accounts and
                                 operators may have changed is checked */
 } TokenClaim;
 
@@ -38,14 +38,14 @@ typedef struct TokenClaim {
  * ERR_UNSUPPORTED: it needs a trusted proxy. ERR_SYNTAX, ERR_DENIED: it may not connect. out_why
  * says why, for the log; it shows no secret. About 0.3 ms.
  */
-MUST_CHECK Status token_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena,
-                                 Buf *out_why, Slice *out_account, TokenUser **out_user);
+MUST_CHECK Status jwt_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena,
+                               Buf *out_why, Slice *out_account, JwtUser **out_user);
 /* Of a callout of the configuration, whose answers key signs: the account is the one that the
  * user's JWT names as its audience; its index is not set yet. */
-MUST_CHECK Status token_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why,
-                                     TokenUser **out_user);
+MUST_CHECK Status jwt_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why,
+                                   JwtUser **out_user);
 /* A callout has answered with this JWT. The user goes by the JWT's name, else by the one that
  * it claimed. In the callout's own account it can neither ask nor listen. */
-void token_user_vouch(TokenUser *user, Slice claimed, bool is_beside_callout);
+void jwt_user_vouch(JwtUser *user, Slice claimed, bool is_beside_callout);
 /* NULL-safe. */
-void token_user_free(TokenUser *user);
+void jwt_user_free(JwtUser *user);

@@ -1,4 +1,4 @@
-#include "auth/token_user.h"
+#include "auth/jwt_user.h"
 
 #include "auth/callout.h"
 #include "auth/hours.h"
@@ -41,7 +41,7 @@ static bool has_own_grant(const UserGrant *grant) {
            grant->connections || grant->needs_proxy;
 }
 
-static Status apply_scope(const SigningKey *key, const AccountClaims *account, TokenUser *user,
+static Status apply_scope(const SigningKey *key, const AccountClaims *account, JwtUser *user,
                           Buf *why) {
     UserGrant grant = key->scope;
     if (has_own_grant(&user->claims.grant))
@@ -55,8 +55,7 @@ static Status apply_scope(const SigningKey *key, const AccountClaims *account, T
     return OK;
 }
 
-static Status check_issuer(const Trust *trust, const AccountToken *token, TokenUser *user,
-                           Buf *why) {
+static Status check_issuer(const Trust *trust, const AccountJwt *token, JwtUser *user, Buf *why) {
     const AccountClaims *account = &token->claims;
     Slice issuer = user->claims.jwt.issuer;
     if (slice_equal(issuer, account->jwt.subject) && trust_takes_own_key(trust, token))
@@ -111,14 +110,14 @@ static void lift_unset_limits(UserLimits *limits) {
     limits->payload = limits->payload ? limits->payload : -1;
 }
 
-static void set_end(TokenUser *user, int64_t end_s, bool is_account) {
+static void set_end(JwtUser *user, int64_t end_s, bool is_account) {
     if (end_s > 0 && (user->until_s == 0 || end_s < user->until_s)) {
         user->until_s = end_s;
         user->is_account_ending = is_account;
     }
 }
 
-static Status fill_user(TokenUser *user, const AccountToken *account, size_t index, Buf *why) {
+static Status fill_user(JwtUser *user, const AccountJwt *account, size_t index, Buf *why) {
     const AccountClaims *claims = &account->claims;
     const UserGrant *grant = &user->claims.grant;
     const PermissionsOptions *permissions =
@@ -142,7 +141,7 @@ static Status fill_user(TokenUser *user, const AccountToken *account, size_t ind
 
 /* In steps, each of which may refuse. */
 static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Buf *why,
-                   Slice *out_account, TokenUser *user) {
+                   Slice *out_account, JwtUser *user) {
     size_t index;
     int64_t left_s = INT64_MAX;
     Status status = claims_read_user(user->text, user->arena, why, &user->claims);
@@ -152,7 +151,7 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     Slice key = claims->issuer_account.len ? claims->issuer_account : claims->jwt.issuer;
     if (!nkey_is_public(key, NKEY_ACCOUNT))
         return deny(why, "User JWT was issued by no account");
-    const AccountToken *account = trust_find_account(trust, key, &index);
+    const AccountJwt *account = trust_find_account(trust, key, &index);
     if (!account && claim->before && trust_is_configured(trust))
         return deny(why, "Account was removed from the configuration");
     if (!account || check_time("Account", &account->claims.jwt, claim->now_s, why) != OK) {
@@ -198,7 +197,7 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     return status;
 }
 
-static Status vouch(const TokenClaim *claim, Slice key, Buf *why, TokenUser *user) {
+static Status vouch(const TokenClaim *claim, Slice key, Buf *why, JwtUser *user) {
     int64_t left_s = INT64_MAX;
     Status status = claims_read_user(user->text, user->arena, why, &user->claims);
     if (status != OK)
@@ -228,33 +227,33 @@ static Status vouch(const TokenClaim *claim, Slice key, Buf *why, TokenUser *use
     return status == OK ? OK : ERR_DENIED;
 }
 
-static TokenUser *user_of(const TokenClaim *claim) {
-    TokenUser *user = mem_zalloc(sizeof *user);
+static JwtUser *user_of(const TokenClaim *claim) {
+    JwtUser *user = mem_zalloc(sizeof *user);
     user->arena = arena_new_small();
     user->text = arena_copy(user->arena, slice_trim(claim->token));
     return user;
 }
 
-static Status give(Status status, TokenUser *user, TokenUser **out_user) {
+static Status give(Status status, JwtUser *user, JwtUser **out_user) {
     if (status == OK)
         *out_user = user;
     else
-        token_user_free(user);
+        jwt_user_free(user);
     return status;
 }
 
-Status token_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena, Buf *out_why,
-                      Slice *out_account, TokenUser **out_user) {
-    TokenUser *user = user_of(claim);
+Status jwt_user_new(const Trust *trust, const TokenClaim *claim, Arena *arena, Buf *out_why,
+                    Slice *out_account, JwtUser **out_user) {
+    JwtUser *user = user_of(claim);
     return give(make(trust, claim, arena, out_why, out_account, user), user, out_user);
 }
 
-Status token_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why, TokenUser **out_user) {
-    TokenUser *user = user_of(claim);
+Status jwt_user_vouched(const TokenClaim *claim, Slice key, Buf *out_why, JwtUser **out_user) {
+    JwtUser *user = user_of(claim);
     return give(vouch(claim, key, out_why, user), user, out_user);
 }
 
-void token_user_vouch(TokenUser *user, Slice claimed, bool is_beside_callout) {
+void jwt_user_vouch(JwtUser *user, Slice claimed, bool is_beside_callout) {
     const Jwt *jwt = &user->claims.jwt;
     user->is_vouched = true;
     user->is_beside_callout = is_beside_callout;
@@ -266,7 +265,7 @@ void token_user_vouch(TokenUser *user, Slice claimed, bool is_beside_callout) {
         callout_guard(&user->user.permissions, true);
 }
 
-void token_user_free(TokenUser *user) {
+void jwt_user_free(JwtUser *user) {
     if (!user)
         return;
     permissions_free(user->user.permissions);

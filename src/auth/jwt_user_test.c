@@ -1,4 +1,4 @@
-#include "auth/token_user.h"
+#include "auth/jwt_user.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -28,26 +28,26 @@ static World world_new(void) {
 
 static Trust *trust_in(World *world, const RigKey *operators, const char *more, const char *nats) {
     Buf text = {0};
-    AccountToken *token;
+    AccountJwt *token;
     buf_printf(&text,
                "%s%s\"signing_keys\":[\"%s\",{\"kind\":\"user_scope\",\"key\":\"%s\",\"template\":"
                "{\"pub\":{\"allow\":[\"{{name()}}.>\"]},\"subs\":3,\"payload\":-1}}]",
                nats, nats[0] ? "," : "", world->signer.text, world->scoped.text);
     Slice jwt =
         rig_token(world->arena, operators, world->account.text, "account", more, buf_text(&text));
-    assert_int_equal(account_token_read(jwt, NULL, &token), OK);
+    assert_int_equal(account_jwt_read(jwt, NULL, &token), OK);
     Slice issuer = slice_of_text(world->operators.text);
-    AccountToken *accounts[] = {NULL, NULL, token};
+    AccountJwt *accounts[] = {NULL, NULL, token};
     const TrustOptions options = {
         .issuers = &issuer, .issuer_count = 1, .accounts = accounts, .account_count = 3};
     Trust *trust = trust_new(&options);
-    account_token_unref(token);
+    account_jwt_unref(token);
     buf_done(&text);
     return trust;
 }
 
 static Status come(World *world, Trust *trust, const RigKey *issuer, const char *more,
-                   const char *nats, const TokenClaim *how, TokenUser **out_user) {
+                   const char *nats, const TokenClaim *how, JwtUser **out_user) {
     uint8_t signature[NKEY_SIGNATURE_BYTES];
     Buf text = {0}, why = {0};
     Slice account = {0};
@@ -63,7 +63,7 @@ static Status come(World *world, Trust *trust, const RigKey *issuer, const char 
     claim.address = LIT("10.1.1.1");
     claim.way = claim.way ? claim.way : AUTH_STANDARD;
     *out_user = NULL;
-    Status status = token_user_new(trust, &claim, world->arena, &why, &account, out_user);
+    Status status = jwt_user_new(trust, &claim, world->arena, &why, &account, out_user);
     assert_true(status == OK || why.len > 0);
     buf_done(&text);
     buf_done(&why);
@@ -75,7 +75,7 @@ static Status come(World *world, Trust *trust, const RigKey *issuer, const char 
 static void a_chain_of_signatures_lets_in(void **state) {
     World world = world_new();
     Buf by_signer = {0};
-    TokenUser *user;
+    JwtUser *user;
     const TokenClaim plain = {0}, other_nonce = {.nonce = LIT("x")};
     buf_printf(&by_signer, "\"issuer_account\":\"%s\"", world.account.text);
     Trust *trust = trust_in(&world, &world.operators, "", CONN);
@@ -84,15 +84,15 @@ static void a_chain_of_signatures_lets_in(void **state) {
     assert_int_equal(user->user.account, 2);
     assert_int_equal(user->payload_max, 5);
     assert_int_equal(user->until_s, 0);
-    token_user_free(user);
+    jwt_user_free(user);
     assert_int_equal(come(&world, trust, &world.signer, "", buf_text(&by_signer), &plain, &user),
                      OK);
-    token_user_free(user);
+    jwt_user_free(user);
     assert_int_equal(come(&world, trust, &world.signer, "", "", &plain, &user), ERR_NOT_FOUND);
     assert_int_equal(come(&world, trust, &world.account, "", "", &other_nonce, &user), ERR_DENIED);
     assert_int_equal(
         come(&world, trust, &world.account, "", "\"bearer_token\":true", &other_nonce, &user), OK);
-    token_user_free(user);
+    jwt_user_free(user);
     trust_unref(trust);
 
     trust = trust_in(&world, &world.stranger, "", CONN);
@@ -105,7 +105,7 @@ static void a_chain_of_signatures_lets_in(void **state) {
 static void a_scope_gives_all_rights_there_are(void **state) {
     World world = world_new();
     Buf claims = {0};
-    TokenUser *user;
+    JwtUser *user;
     const TokenClaim plain = {0};
     buf_printf(&claims, "\"issuer_account\":\"%s\"", world.account.text);
     Trust *trust = trust_in(&world, &world.operators, "", CONN);
@@ -113,7 +113,7 @@ static void a_scope_gives_all_rights_there_are(void **state) {
     assert_int_equal(user->subs_max, 3);
     assert_true(permissions_may_publish(user->user.permissions, LIT("user-name.a")));
     assert_false(permissions_may_publish(user->user.permissions, LIT("b")));
-    token_user_free(user);
+    jwt_user_free(user);
     static const char *const own[] = {",\"subs\":-1", ",\"proxy_required\":true"};
     for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
         size_t len = claims.len;
@@ -158,10 +158,10 @@ static void limits_of_time_place_and_way_hold(void **state) {
          "\"02:00:00\"}]",
          ERR_DENIED, 0, false},
     };
-    const TokenUser before = {0};
+    const JwtUser before = {0};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         World world = world_new();
-        TokenUser *user;
+        JwtUser *user;
         const TokenClaim claim = {.before = cases[i].is_again ? &before : NULL};
         Trust *trust = trust_in(&world, &world.operators, cases[i].account_more, cases[i].account);
         assert_int_equal(
@@ -169,7 +169,7 @@ static void limits_of_time_place_and_way_hold(void **state) {
             cases[i].want);
         if (user)
             assert_int_equal(user->until_s, cases[i].until_s);
-        token_user_free(user);
+        jwt_user_free(user);
         trust_unref(trust);
         arena_free(world.arena);
     }
