@@ -1,14 +1,14 @@
 #include "cluster/jetstream_links.h"
 
 #include "base/mem.h"
-#include "cluster/far_calls.h"
+#include "cluster/remote_calls.h"
 #include "cluster/replica_link.h"
 
 struct JetStreamLinkSet {
     unsigned workers;
     AtomicCount named;
     Pulses *pulses;
-    FarCalls *calls[LIMIT_WORKERS + 1]; /* the main worker's too */
+    RemoteCalls *calls[LIMIT_WORKERS + 1]; /* the main worker's too */
     ReplicaLink *replicas[LIMIT_WORKERS];
     JetStreamLinks links[LIMIT_WORKERS];
 };
@@ -17,13 +17,13 @@ JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named) {
     JetStreamLinkSet *set = mem_zalloc(sizeof *set);
     set->workers = all[0]->count;
     atomic_count_set(&set->named, named);
-    set->pulses = pulses_new(all[set->workers], far_calls_send_pulse);
+    set->pulses = pulses_new(all[set->workers], remote_calls_send_pulse);
     for (unsigned i = 0; i <= set->workers; i++)
-        set->calls[i] = far_calls_new(all[i]->cluster, all[i], &set->named, set->pulses);
+        set->calls[i] = remote_calls_new(all[i]->cluster, all[i], &set->named, set->pulses);
     for (unsigned i = 0; i < set->workers; i++) {
         set->replicas[i] = replica_link_new(all[i]->cluster, all[i], set->pulses);
         set->links[i] =
-            (JetStreamLinks){far_calls_ops(set->calls[i]), replica_link_wire(set->replicas[i])};
+            (JetStreamLinks){remote_calls_ops(set->calls[i]), replica_link_wire(set->replicas[i])};
     }
     return set;
 }
@@ -36,7 +36,7 @@ void jetstream_links_free(JetStreamLinkSet *set) {
     if (set == NULL)
         return;
     for (unsigned i = 0; i <= set->workers; i++)
-        far_calls_free(set->calls[i]);
+        remote_calls_free(set->calls[i]);
     for (unsigned i = 0; i < set->workers; i++)
         replica_link_free(set->replicas[i]);
     pulses_free(set->pulses);

@@ -1,7 +1,7 @@
 cluster_sources = files(
   'cluster.c',
   'connection_counts.c',
-  'far_calls.c',
+  'remote_calls.c',
   'greeting.c',
   'greeting_accept.c',
   'greeting_dial.c',

@@ -26,7 +26,7 @@ struct ReplicaLink {
 };
 
 typedef struct Way {
-    const FarServer *to;
+    const RemoteServer *to;
     unsigned lane;
     bool is_urgent;
 } Way;
@@ -54,7 +54,7 @@ static unsigned lane_of_notice(const Worker *here, uint32_t group) {
 
 static void send_here(const Cluster *cluster, Way way, const Slice *parts, size_t count,
                       Shared *owner) {
-    Peer *peer = cluster_find_peer(cluster, far_server_name(way.to));
+    Peer *peer = cluster_find_peer(cluster, remote_server_name(way.to));
     PeerLink *link = peer ? peer_lane(peer, way.lane) : NULL;
     if (link)
         (way.is_urgent ? link_send : link_send_paced)(link, FRAME_REPLICA, parts, count, owner);
@@ -86,7 +86,7 @@ static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
                  const RecordSpan *records, size_t count, bool is_urgent) {
     const ReplicaLink *replicas = cookie;
     Worker *here = replicas->home;
-    const FarServer *to = jetstream_server(here->jetstream, replica_server(message->to));
+    const RemoteServer *to = jetstream_server(here->jetstream, replica_server(message->to));
     bool is_notice = message->asker == REPLICA_NOTICE;
     unsigned lane = is_notice ? lane_of_notice(here, group) : lane_of(here, group);
     const Way way = {to, lane, is_urgent};
@@ -205,8 +205,8 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
 
 static uint64_t epoch(void *cookie, uint32_t number) {
     const ReplicaLink *replicas = cookie;
-    const FarServer *server = jetstream_server(replicas->home->jetstream, number);
-    return server ? pulses_epoch(replicas->pulses, far_server_name(server)) : 0;
+    const RemoteServer *server = jetstream_server(replicas->home->jetstream, number);
+    return server ? pulses_epoch(replicas->pulses, remote_server_name(server)) : 0;
 }
 
 ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses) {

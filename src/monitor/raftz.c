@@ -24,10 +24,10 @@ static void write_peers(Buf *out, const GroupView *view) {
     buf_append_lit(out, ",\"peers\":{");
     for (size_t i = 0; i < view->count; i++) {
         const PeerView *peer = &view->peers[i];
-        char id[FAR_SERVER_ID_LEN + 1];
+        char id[SERVER_ID_LEN + 1];
         if (peer->is_self)
             continue;
-        far_server_id(peer->name, id);
+        server_peer_id(peer->name, id);
         json_add_name(out, id);
         buf_append_char(out, '{');
         json_add_text(out, "name", peer->name);

@@ -47,7 +47,7 @@ static void log_operators(const OperatorOptions *operators) {
 
 void server_log_start(const Server *server) {
     const Options *options = server->options;
-    char node[FAR_SERVER_ID_LEN + 1];
+    char node[SERVER_ID_LEN + 1];
 
     if (server->line->is_nats_server) {
         LOG_INFO("Starting nats-server", "%s", "");
@@ -61,7 +61,7 @@ void server_log_start(const Server *server) {
         LOG_INFO("  Cluster: ", "%.*s", SLICE_ARG(options->cluster.name));
     LOG_INFO("  Name:    ", "%.*s", SLICE_ARG(server->facts.name));
     if (options->jetstream.is_enabled) {
-        far_server_id(server->facts.name, node);
+        server_peer_id(server->facts.name, node);
         LOG_INFO("  Node:    ", "%s", node);
     }
     LOG_INFO("  ID:      ", "%s", server->keys.id);

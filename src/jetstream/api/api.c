@@ -19,7 +19,7 @@
 enum { ON_API, ON_ACK, ON_FLOW, ON_DOMAIN, PREFIX_COUNT };
 
 static void on_message(Port *port, Sub *sub, const Message *message);
-static void on_api(ApiPort *port, const Message *message, const FarRequest *request);
+static void on_api(ApiPort *port, const Message *message, const RemoteRequest *request);
 
 static const PortOps port_ops = {.kind = PORT_API, .deliver = on_message};
 
@@ -177,7 +177,7 @@ void api_on_relayed(JetStream *js, Account *account, const Message *message) {
     ApiPort *port = CONTAINER_OF(js->api, ApiPorts, api)->at[account_index(account)];
 
     /* A server that has yet to join the others would act besides their leader. */
-    if (!jetstream_is_clustered(js) && js->far_ops->named(js->far_ops->cookie) > 1)
+    if (!jetstream_is_clustered(js) && js->remote_ops->named(js->remote_ops->cookie) > 1)
         return;
     for (size_t i = 0; i < PREFIX_COUNT; i++) {
         const Sub *door = port->subs[i];
@@ -350,7 +350,7 @@ static void run_call(ApiPort *port, const Message *message) {
 }
 
 /* Checked where the client is. */
-static void run_far_call(ApiPort *port, const Message *message, const FarRequest *request) {
+static void run_remote_call(ApiPort *port, const Message *message, const RemoteRequest *request) {
     ApiCall *call = new_call(port, message, request->client, request->presence);
 
     if (!call)
@@ -366,7 +366,7 @@ static void run_far_call(ApiPort *port, const Message *message, const FarRequest
 }
 
 /* request: what came from another server; NULL: from a client. */
-static void on_api(ApiPort *port, const Message *message, const FarRequest *request) {
+static void on_api(ApiPort *port, const Message *message, const RemoteRequest *request) {
     static const Slice direct = LIT("DIRECT.GET."), pull = LIT("CONSUMER.MSG.NEXT."),
                        bare = LIT("DIRECT.GET");
     Slice tail = slice_from_at(message->subject, API_PREFIX.len);
@@ -375,7 +375,7 @@ static void on_api(ApiPort *port, const Message *message, const FarRequest *requ
     if ((!is_direct && !is_pull && !slice_starts_with(tail, bare)) ||
         is_refused_in_system(port, NULL)) {
         if (request)
-            run_far_call(port, message, request);
+            run_remote_call(port, message, request);
         else
             run_call(port, message);
         return;
@@ -388,7 +388,7 @@ static void on_api(ApiPort *port, const Message *message, const FarRequest *requ
         consumer_route_pull(port, message);
 }
 
-void api_on_far_request(JetStream *js, Account *account, const FarRequest *request) {
+void api_on_remote_request(JetStream *js, Account *account, const RemoteRequest *request) {
     ApiPort *port = CONTAINER_OF(js->api, ApiPorts, api)->at[account_index(account)];
     Message message = {.subject = request->subject,
                        .reply = request->reply,

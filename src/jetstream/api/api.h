@@ -13,7 +13,7 @@ void api_free(Api *api);
 void api_on_accounts(Api *api);
 
 /* What another server of the cluster has passed on, on the home of account. */
-void api_on_far_request(JetStream *js, Account *account, const FarRequest *request);
+void api_on_remote_request(JetStream *js, Account *account, const RemoteRequest *request);
 /* The same for any message that a member without JetStream has sent for one of its clients. It
  * sends requests to all servers with JetStream, and one of them acts (shared_request.h). */
 void api_on_relayed(JetStream *js, Account *account, const Message *message);

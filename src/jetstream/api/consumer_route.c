@@ -55,7 +55,7 @@ static bool await_leader(ApiPort *port, Slice stream, const Message *message) {
 }
 
 static void send_far(ApiPort *port, StreamRef *ref, Slice stream, const Message *message) {
-    if (!forward_far(port, ref->far, message))
+    if (!forward_to_server(port, ref->remote, message))
         (void)await_leader(port, stream, message); /* else the client asks again */
     else if (slice_starts_with(message->subject, API_PREFIX))
         far_pulls_note(ref, message);
@@ -71,7 +71,7 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
         forward_to(port, ref->home, message, route);
         return NULL;
     }
-    if (ref && ref->far) {
+    if (ref && ref->remote) {
         send_far(port, ref, stream, message);
         return NULL;
     }

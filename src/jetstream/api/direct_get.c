@@ -119,7 +119,7 @@ static bool is_behind_its_origin(const Stream *stream) {
 static Stream *stream_here(const DirectGet *get) {
     Stream *stream = get->ref ? get->ref->stream : NULL;
 
-    if (stream && get->ref->far) {
+    if (stream && get->ref->remote) {
         journal_note_reader(&stream->group);
         /* The leader answers for a replica that may lack what this client has just written. */
         if (journal_is_behind(&stream->group))
@@ -171,9 +171,9 @@ static void pass_on(ApiPort *port, const Message *message) {
     const StreamRef *ref = jetstream_find(port->api->js, port->account, name);
 
     if (ref && ref->home != port->port.home)
-        forward_to(port, ref->home, message, ref->far ? pass_on : direct_get_on_message);
-    else if (ref && ref->far)
-        (void)forward_far(port, ref->far, message); /* else the client asks again */
+        forward_to(port, ref->home, message, ref->remote ? pass_on : direct_get_on_message);
+    else if (ref && ref->remote)
+        (void)forward_to_server(port, ref->remote, message); /* else the client asks again */
     else if (!mirror_direct_pass(port->account, name, message))
         api_send_no_responders(port->api, port->account, message);
 }

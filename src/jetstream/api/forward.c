@@ -75,8 +75,8 @@ void forward_to(ApiPort *port, Worker *to, const Message *message,
     worker_post(port->port.home, to, &forward->mail);
 }
 
-bool forward_far(ApiPort *port, const FarServer *to, const Message *message) {
-    FarRequest request = {
+bool forward_to_server(ApiPort *port, const RemoteServer *to, const Message *message) {
+    RemoteRequest request = {
         .subject = message->subject,
         .reply = message->reply,
         .headers = message->headers,
@@ -84,5 +84,5 @@ bool forward_far(ApiPort *port, const FarServer *to, const Message *message) {
         .hops = 1,
     };
     return stand_in(message) != &peer_port && stand_in(message) != &hub_port /* it tells all */ &&
-           far_request_send(port->api->js, port->account, to, &request);
+           remote_request_send(port->api->js, port->account, to, &request);
 }

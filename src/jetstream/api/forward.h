@@ -9,6 +9,6 @@ void forward_to(ApiPort *port, Worker *to, const Message *message,
 
 /* To the server that leads the stream, from the account's home. What a server of the cluster sent
  * goes no further. False: it was not sent. */
-bool forward_far(ApiPort *port, const FarServer *to, const Message *message);
+bool forward_to_server(ApiPort *port, const RemoteServer *to, const Message *message);
 /* Stands for a server of the cluster that sent a message. */
 Port *forward_peer(void);

@@ -28,6 +28,6 @@ bool shared_request_is_ours(const ApiPort *port, Slice stream) {
         return true;
     const StreamRef *ref = jetstream_find(js, port->account, stream);
     if (ref) /* nobody stands in for a leader: two might act, and clients ask again */
-        return !ref->far && !ref->is_unled;
+        return !ref->remote && !ref->is_unled;
     return atomic_count_get(&js->home->all[0]->jetstream->leads_catalog);
 }

@@ -10,8 +10,8 @@
 #include "bus/bus.h"
 #include "jetstream/call/api_error.h"
 #include "jetstream/call/endpoint.h"
-#include "jetstream/call/far_request.h"
 #include "jetstream/call/jetstream_root.h"
+#include "jetstream/call/remote_request.h"
 #include "proto/json.h"
 
 enum {
@@ -58,9 +58,9 @@ struct ApiCall {
     Slice presence; /* HW.TOUCH that asks for it: subject with interest while who asks is there */
     Slice stream, consumer,
         rest; /* tokens of the subject: stream name, consumer name, the remaining ones */
-    uint64_t catalog_index; /* what the catalog has to have applied before it is looked at */
-    const FarServer *far;   /* private to api_pass_on */
-    uint8_t hops;           /* servers that have passed it on */
+    uint64_t catalog_index;     /* what the catalog has to have applied before it is looked at */
+    const RemoteServer *remote; /* private to api_pass_on */
+    uint8_t hops;               /* servers that have passed it on */
     ApiStage stage;
     uint64_t held_until_ns;    /* 0, or it has waited for a leader: no longer than this */
     bool is_unsure;            /* the answer says what is not certain yet (late_answer.h) */
@@ -90,7 +90,7 @@ void api_detach(ApiCall *call);
 void api_attach(ApiCall *call, Worker *here);
 
 /* Takes call and forwards it to another server. */
-void api_pass_on(ApiCall *call, const FarServer *to);
+void api_pass_on(ApiCall *call, const RemoteServer *to);
 
 /* Begins a JSON reply in a buffer of the turn: {"type":"io.nats.jetstream.api.v1.<suffix of the
  * endpoint>" */

@@ -34,13 +34,13 @@ void far_pulls_note(StreamRef *ref, const Message *pull) {
     mem_free(map64_put(ref->far_pulls, key | 1, slice_to_text(pull->reply)));
 }
 
-void far_pulls_end(JetStream *js, StreamRef *ref, const FarServer *before) {
+void far_pulls_end(JetStream *js, StreamRef *ref, const RemoteServer *before) {
     uint64_t now_ns = js->home->now_ns, key;
     Map64 *pulls = ref->far_pulls;
     void *inbox;
 
     /* A leader that lives has ended them itself. */
-    if (!pulls || (far_server_is_online(before, now_ns) &&
+    if (!pulls || (remote_server_is_online(before, now_ns) &&
                    now_ns < atomic_count_get(&before->reported_ns) + MISSED_REPORT_NS)) {
         far_pulls_forget(ref);
         return;

@@ -9,5 +9,5 @@
  * without a pause, so that pull is still open. */
 void far_pulls_note(StreamRef *ref, const Message *pull);
 /* The stream has another leader than `before`, or none. */
-void far_pulls_end(JetStream *js, StreamRef *ref, const FarServer *before);
+void far_pulls_end(JetStream *js, StreamRef *ref, const RemoteServer *before);
 void far_pulls_forget(StreamRef *ref);

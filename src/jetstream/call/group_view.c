@@ -6,8 +6,8 @@
 #include "proto/json_members.h"
 
 Slice replica_server_name(const JetStream *js, uint64_t replica) {
-    const FarServer *far = jetstream_server(js, far_server_of(replica));
-    return far ? far_server_name(far) : js->options->server_name;
+    const RemoteServer *remote = jetstream_server(js, replica_server_of(replica));
+    return remote ? remote_server_name(remote) : js->options->server_name;
 }
 
 static PeerView view_self(const JetStream *js, const ReplicaStatus *status) {
@@ -17,10 +17,10 @@ static PeerView view_self(const JetStream *js, const ReplicaStatus *status) {
                       .is_current = status->keeps_up};
 }
 
-static PeerView view_other(const FarServer *server, const ReplicaStatus *status,
+static PeerView view_other(const RemoteServer *server, const ReplicaStatus *status,
                            const ReplicaPeer *peer, uint64_t now_ns) {
-    PeerView view = {.name = far_server_name(server),
-                     .is_offline = !far_server_is_online(server, now_ns),
+    PeerView view = {.name = remote_server_name(server),
+                     .is_offline = !remote_server_is_online(server, now_ns),
                      .is_unfit = now_ns < atomic_count_get(&server->unfit_until_ns)};
     bool leads = status->role == CONSENSUS_LEADER;
     uint64_t heard_ns = peer->heard_ns, reported_ns = atomic_count_get(&server->reported_ns);
@@ -51,7 +51,7 @@ bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *
     out_view->count = out_view->voters = 0;
     for (size_t i = 0; i < status->peer_count; i++) {
         const ReplicaPeer *peer = &status->peers[i];
-        const FarServer *server = jetstream_server(js, far_server_of(peer->replica));
+        const RemoteServer *server = jetstream_server(js, replica_server_of(peer->replica));
         out_view->voters += !peer->is_learner;
         if (!server && peer->replica != status->replica)
             continue; /* the catalog has yet to name its server, or this replica replaces it */
@@ -66,19 +66,19 @@ bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *
 }
 
 void group_view_add_pending(const JetStream *js, GroupView *view, uint64_t replica) {
-    const FarServer *server = jetstream_server(js, far_server_of(replica));
+    const RemoteServer *server = jetstream_server(js, replica_server_of(replica));
 
     if (!server || view->count == REPLICA_PEERS_MAX)
         return;
     for (size_t i = 0; i < view->count; i++)
-        if (slice_equal(view->peers[i].name, far_server_name(server)))
+        if (slice_equal(view->peers[i].name, remote_server_name(server)))
             return;
     view->peers[view->count++] =
-        (PeerView){.name = far_server_name(server),
+        (PeerView){.name = remote_server_name(server),
                    .replica = replica,
                    .is_learner = true,
                    .is_pending = true,
-                   .is_offline = !far_server_is_online(server, js->home->now_ns)};
+                   .is_offline = !remote_server_is_online(server, js->home->now_ns)};
     qsort(view->peers, view->count, sizeof view->peers[0], by_name);
 }
 
@@ -118,12 +118,12 @@ const char *group_view_trouble(const GroupView *view) {
 }
 
 void json_add_peer_id(Buf *out, const char *member, Slice server_name) {
-    char id[FAR_SERVER_ID_LEN + 1];
+    char id[SERVER_ID_LEN + 1];
 
     if (server_name.len == 0)
         return;
-    far_server_id(server_name, id);
-    json_add_text(out, member, slice_from(id, FAR_SERVER_ID_LEN));
+    server_peer_id(server_name, id);
+    json_add_text(out, member, slice_from(id, SERVER_ID_LEN));
 }
 
 void group_view_write_peers(Buf *out, const GroupView *view, bool with_self) {

@@ -26,7 +26,7 @@ StreamRef *jetstream_find(JetStream *js, const Account *account, Slice name) {
 }
 
 void jetstream_add_ref(JetStream *js, Account *account, Slice name, uint32_t group,
-                       const FarServer *far) {
+                       const RemoteServer *remote) {
     ASSERT_HOME(js);
     ASSERT(name.len > 0 && name.len <= LIMIT_NAME_BYTES && !jetstream_find(js, account, name));
     StreamRef *ref = mem_alloc(sizeof *ref + KEY_PREFIX_BYTES + name.len);
@@ -34,8 +34,8 @@ void jetstream_add_ref(JetStream *js, Account *account, Slice name, uint32_t gro
     *ref = (StreamRef){
         .account = account,
         .group = group,
-        .home = far ? account_home(account) : jetstream_home_of(js->home, group),
-        .far = far,
+        .home = remote ? account_home(account) : jetstream_home_of(js->home, group),
+        .remote = remote,
         .name_len = (uint16_t)name.len,
     };
     map_put(&js->directory, make_key(account, name, ref->key), ref);
@@ -43,14 +43,14 @@ void jetstream_add_ref(JetStream *js, Account *account, Slice name, uint32_t gro
         js->on_ref(js, ref, true);
 }
 
-void jetstream_lead_ref(JetStream *js, StreamRef *ref, const FarServer *far, bool is_led) {
+void jetstream_lead_ref(JetStream *js, StreamRef *ref, const RemoteServer *remote, bool is_led) {
     ASSERT_HOME(js);
-    const FarServer *before = ref->far;
+    const RemoteServer *before = ref->remote;
 
-    ref->far = far;
-    ref->home = far ? account_home(ref->account) : jetstream_home_of(js->home, ref->group);
+    ref->remote = remote;
+    ref->home = remote ? account_home(ref->account) : jetstream_home_of(js->home, ref->group);
     ref->is_unled = !is_led;
-    if (before && before != far)
+    if (before && before != remote)
         far_pulls_end(js, ref, before);
 }
 

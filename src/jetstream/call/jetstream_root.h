@@ -11,7 +11,7 @@
 #include "base/map.h"
 #include "bus/bus.h"
 #include "io/worker.h"
-#include "jetstream/call/far_request.h"
+#include "jetstream/call/remote_request.h"
 #include "jetstream/config/jetstream_options.h"
 #include "journal/journal.h"
 
@@ -36,10 +36,11 @@ typedef struct StreamRef { /* directory entry; owned by the directory of its wor
     Account *account;
     uint32_t group;
     Worker *home;
-    Stream *stream;       /* on home only; NULL elsewhere */
-    const FarServer *far; /* it is led there, and home is the account's; NULL: on this server */
-    bool is_unled;        /* a stream with several replicas, and nobody is known to lead it */
-    Map64 *far_pulls;     /* far_pulls.h; NULL: none */
+    Stream *stream; /* on home only; NULL elsewhere */
+    const RemoteServer
+        *remote;      /* it is led there, and home is the account's; NULL: on this server */
+    bool is_unled;    /* a stream with several replicas, and nobody is known to lead it */
+    Map64 *far_pulls; /* far_pulls.h; NULL: none */
     uint16_t name_len;
     char key[]; /* account index (u32) and name: the directory's key */
 } StreamRef;
@@ -62,8 +63,8 @@ struct JetStream {
     struct BlobTable *blobs;          /* one for all workers */
     const struct LeaseOps *leases;    /* stream/lease_ops.h */
     struct FrameCache *frames;        /* frame_read.h; NULL until the first was read */
-    const FarOps *far_ops;            /* NULL: there are no other servers */
-    Map64 servers;                    /* number -> FarServer: other members of the cluster */
+    const RemoteOps *remote_ops;      /* NULL: there are no other servers */
+    Map64 servers;                    /* number -> RemoteServer: other members of the cluster */
     Account *system;                  /* the system account on this worker */
     Map mirrors;                      /* catalog/alternates.c */
     Map64 step_downs;                 /* catalog/step_down.c: those under way */
@@ -92,15 +93,15 @@ static inline bool jetstream_is_clustered(const JetStream *js) {
 }
 
 /* The other server of that number; NULL when there is none. */
-static inline const FarServer *jetstream_server(const JetStream *js, uint32_t number) {
+static inline const RemoteServer *jetstream_server(const JetStream *js, uint32_t number) {
     return js ? map64_get(&js->servers, number) : NULL;
 }
 
 /* Directory changes, on each worker (mailed by the catalog; called directly in set-up). */
 void jetstream_add_ref(JetStream *js, Account *account, Slice name, uint32_t group,
-                       const FarServer *far);
+                       const RemoteServer *remote);
 /* Another server leads it now (NULL: this one, or nobody). */
-void jetstream_lead_ref(JetStream *js, StreamRef *ref, const FarServer *far, bool is_led);
+void jetstream_lead_ref(JetStream *js, StreamRef *ref, const RemoteServer *remote, bool is_led);
 void jetstream_remove_ref(JetStream *js, Account *account, Slice name);
 
 static inline Worker *jetstream_home_of(const Worker *any, uint32_t group) {

@@ -7,7 +7,7 @@ jetstream_sources += files(
   'api_error.c',
   'call.c',
   'far_pulls.c',
-  'far_request.c',
+  'remote_request.c',
   'group_view.c',
   'jetstream_root.c',
   'late_answer.c',

@@ -3,14 +3,14 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "jetstream/catalog/call_route.h"
-#include "jetstream/catalog/far_ask.h"
+#include "jetstream/catalog/remote_ask.h"
 
 /* A server that stands still delays the answer by so much. */
 #define BARRIER_WAIT_NS ((uint64_t)500 * NS_PER_MS)
 
 typedef struct Barrier {
     Mail mail; /* to the catalog's worker */
-    FarAsk ask;
+    RemoteAsk ask;
     size_t account;
     ApiCall *call; /* NULL: then is called on home */
     Buf answer;
@@ -24,19 +24,19 @@ typedef struct RequestMail {
     Mail mail; /* to the account's home */
     size_t account;
     uint64_t ask, catalog_index;
-    VEC(const FarServer *) servers;
+    VEC(const RemoteServer *) servers;
 } RequestMail;
 
 static void send_requests(Worker *here, Mail *mail) {
     RequestMail *all = CONTAINER_OF(mail, RequestMail, mail);
-    const FarRequest request = {.subject = BARRIER_SUBJECT,
-                                .reply = here->jetstream->options->server_name,
-                                .payload = slice_from(&all->ask, sizeof all->ask),
-                                .catalog_index = all->catalog_index};
+    const RemoteRequest request = {.subject = BARRIER_SUBJECT,
+                                   .reply = here->jetstream->options->server_name,
+                                   .payload = slice_from(&all->ask, sizeof all->ask),
+                                   .catalog_index = all->catalog_index};
 
     for (size_t i = 0; i < all->servers.len; i++)
-        (void)far_request_send(here->jetstream, bus_account(here->bus, all->account),
-                               all->servers.at[i], &request);
+        (void)remote_request_send(here->jetstream, bus_account(here->bus, all->account),
+                                  all->servers.at[i], &request);
     vec_done(&all->servers);
     mem_free(all);
 }
@@ -48,7 +48,7 @@ static void on_passed(Worker *here, Mail *mail) {
     mem_free(barrier);
 }
 
-static void on_end(FarAsk *ask) {
+static void on_end(RemoteAsk *ask) {
     Barrier *barrier = CONTAINER_OF(ask, Barrier, ask);
     JetStream *js = ask->catalog->js;
 
@@ -72,14 +72,15 @@ static void begin(Worker *here, Mail *mail) {
         api_attach(barrier->call, here);
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         if (member->server->number != members_own_number(catalog->members) &&
-            member->status.level >= 2 && far_server_is_online(member->server, here->now_ns))
+            member->status.level >= 2 && remote_server_is_online(member->server, here->now_ns))
             vec_push(&requests->servers, member->server);
     Worker *home = account_home(bus_account(here->bus, barrier->account));
     requests->mail.arrive = send_requests;
     requests->account = barrier->account;
     requests->catalog_index = barrier->catalog_index;
     barrier->ask.end = on_end;
-    requests->ask = far_ask_await(&barrier->ask, catalog, requests->servers.len, BARRIER_WAIT_NS);
+    requests->ask =
+        remote_ask_await(&barrier->ask, catalog, requests->servers.len, BARRIER_WAIT_NS);
     worker_post(here, home, &requests->mail);
 }
 
@@ -120,7 +121,7 @@ void barrier_finish_delete(ApiCall *call, uint64_t catalog_index) {
 
 static void confirm(JetStream *js, Slice server, Slice ask) {
     worker_fence(js->home); /* all workers hear of the change before the answer goes */
-    js->far_ops->tell(js->far_ops->cookie, server, CATALOG_ANSWER, ask);
+    js->remote_ops->tell(js->remote_ops->cookie, server, CATALOG_ANSWER, ask);
 }
 
 static void confirm_applied(ApiCall *call) {
@@ -128,7 +129,7 @@ static void confirm_applied(ApiCall *call) {
     api_drop(call);
 }
 
-void barrier_on_request(JetStream *js, Account *account, const FarRequest *request) {
+void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request) {
     static const ApiEndpoint applied = {.place = API_CATALOG, .run = confirm_applied};
 
     if (request->catalog_index == 0 || js->api->calls >= API_CALLS_MAX / 2) {

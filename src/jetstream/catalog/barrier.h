@@ -18,4 +18,4 @@ void barrier_finish_delete(ApiCall *call, uint64_t catalog_index);
 void barrier_pass(JetStream *js, Account *account, uint32_t group,
                   void (*then)(JetStream *js, uint32_t group));
 /* Another server's request. On the account's home. */
-void barrier_on_request(JetStream *js, Account *account, const FarRequest *request);
+void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request);

@@ -33,25 +33,25 @@ static void wait_for_leader(ApiCall *call) {
 }
 
 /* Another server leads its stream, or none does. True: call was taken. */
-static bool is_for_far(ApiCall *call) {
+static bool is_for_remote(ApiCall *call) {
     const StreamRef *ref = call->endpoint->place == API_STREAM
                                ? jetstream_find(call->js, call->account, call->stream)
                                : NULL;
-    if (ref && !ref->far && ref->home != call->home) { /* the lead came here while call moved */
+    if (ref && !ref->remote && ref->home != call->home) { /* the lead came here while call moved */
         api_move(call, ref->home);
         return true;
     }
-    if (!ref || (!ref->far && !ref->is_unled))
+    if (!ref || (!ref->remote && !ref->is_unled))
         return false;
-    if (ref->far)
-        api_pass_on(call, ref->far);
+    if (ref->remote)
+        api_pass_on(call, ref->remote);
     else
         api_continue(call, call->home->all[0], wait_for_leader);
     return true;
 }
 
 void api_run(ApiCall *call) {
-    if (is_for_catalog(call) || is_for_far(call))
+    if (is_for_catalog(call) || is_for_remote(call))
         return;
     Stream *stream = call->endpoint->place == API_STREAM ? api_call_stream(call) : NULL;
     bool has_left = !stream && call->endpoint->place == API_STREAM &&
@@ -71,7 +71,7 @@ void api_move(ApiCall *call, Worker *to) {
 }
 
 void api_retry(ApiCall *call) {
-    if (++call->hops < FAR_HOPS_MAX / 2) /* the catalog's worker hears of the change first */
+    if (++call->hops < REMOTE_HOPS_MAX / 2) /* the catalog's worker hears of the change first */
         api_move(call, call->home->all[0]);
     else
         api_reply_error(call, api_error(JSClusterNotAvailErr));

@@ -7,9 +7,9 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/catalog/far_ask.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/remote_ask.h"
 #include "jetstream/extension/txn.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/replica.h"
@@ -92,7 +92,7 @@ void catalog_free(Catalog *catalog) {
         return;
     journal_remove_group(catalog->js->journal, &catalog->group);
     catalog_settle_done(catalog);
-    far_asks_drop(catalog);
+    remote_asks_drop(catalog);
     catalog_drop_held(catalog);
     catalog_leave_cluster(catalog);
     txns_free(catalog);
@@ -448,7 +448,7 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
     for (unsigned i = 0; i < first->count; i++) {
         JetStream *js = first->all[i]->jetstream;
         jetstream_add_ref(js, bus_account(js->home->bus, account_index(asset->account)),
-                          asset->config->name, asset->group, catalog_far_of(catalog, asset));
+                          asset->config->name, asset->group, catalog_remote_of(catalog, asset));
         jetstream_find(js, bus_account(js->home->bus, account_index(asset->account)),
                        asset->config->name)
             ->is_unled = !catalog_is_led(catalog, asset);
@@ -518,6 +518,6 @@ void catalog_start(Catalog *catalog) {
         catalog_note_ready(catalog, value);
     }
     catalog->is_started = true;
-    if (catalog->js->far_ops != NULL)
+    if (catalog->js->remote_ops != NULL)
         catalog_join_cluster(catalog);
 }

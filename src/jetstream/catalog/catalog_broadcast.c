@@ -36,7 +36,8 @@ typedef struct Broadcast {
     int64_t created_ns;
     StreamConfig *config; /* for the home: added, config */
     ApiCall *call;        /* for the home; may be NULL */
-    const FarServer *far; /* added, led: the server that leads it; NULL: this one, or nobody */
+    const RemoteServer
+        *remote; /* added, led: the server that leads it; NULL: this one, or nobody */
     bool is_led;
     uint64_t term;    /* config: for whose leader the catalog is current; 0: unreplicated */
     uint64_t replica; /* added, for the home: its replica, when there are others */
@@ -79,7 +80,7 @@ static void tell_others(Catalog *catalog, BroadcastKind kind, const Asset *asset
         if (first->all[i] == home)
             continue;
         Broadcast *broadcast = new_broadcast(kind, asset);
-        broadcast->far = catalog_far_of(catalog, asset);
+        broadcast->remote = catalog_remote_of(catalog, asset);
         broadcast->is_led = catalog_is_led(catalog, asset);
         worker_post(first, first->all[i], &broadcast->mail);
     }
@@ -89,7 +90,7 @@ static void tell_others(Catalog *catalog, BroadcastKind kind, const Asset *asset
 typedef struct ServersBroadcast {
     Mail mail;
     size_t count;
-    const FarServer *list[CLUSTER_PEERS_MAX];
+    const RemoteServer *list[CLUSTER_PEERS_MAX];
 } ServersBroadcast;
 
 static void servers_arrived(Worker *here, Mail *mail) {
@@ -105,7 +106,8 @@ void catalog_tell_servers(Catalog *catalog) {
     for (unsigned i = 0; i < first->count; i++) {
         ServersBroadcast *broadcast = mem_zalloc(sizeof *broadcast);
         broadcast->mail.arrive = servers_arrived;
-        broadcast->count = members_each_far(catalog->members, broadcast->list, CLUSTER_PEERS_MAX);
+        broadcast->count =
+            members_each_remote(catalog->members, broadcast->list, CLUSTER_PEERS_MAX);
         if (catalog->is_started)
             worker_post(first, first->all[i], &broadcast->mail);
         else
@@ -115,7 +117,7 @@ void catalog_tell_servers(Catalog *catalog) {
 
 /* Whether the home of the stream on this server is to answer. */
 static bool is_answered_here(const Catalog *catalog, const Asset *asset) {
-    return !catalog_far_of(catalog, asset) && catalog_is_led(catalog, asset);
+    return !catalog_remote_of(catalog, asset) && catalog_is_led(catalog, asset);
 }
 
 /* True: this server lacks the account, so only the catalog keeps the stream, and call is taken. */
@@ -139,7 +141,7 @@ static void tell_all(Catalog *catalog, BroadcastKind kind, const Asset *asset, A
     if (is_here) {
         Broadcast *broadcast = new_broadcast(kind, asset);
         broadcast->config = kind == BROADCAST_ADDED ? stream_config_copy(asset->config) : NULL;
-        broadcast->far = catalog_far_of(catalog, asset);
+        broadcast->remote = catalog_remote_of(catalog, asset);
         broadcast->is_led = catalog_is_led(catalog, asset);
         broadcast->replica = catalog_own_replica(catalog, asset);
         broadcast->assignment = asset->assignment;
@@ -198,12 +200,12 @@ void catalog_tell_shown(Catalog *catalog, const Asset *asset, ApiCall *call) {
 }
 
 void catalog_ask_home(Catalog *catalog, const Asset *asset, StreamConfig *config, ApiCall *call) {
-    const FarServer *far = catalog_far_of(catalog, asset);
+    const RemoteServer *remote = catalog_remote_of(catalog, asset);
 
-    if (far) {
+    if (remote) {
         stream_config_free(config);
         call->stage = API_IN_QUESTION;
-        api_pass_on(call, far);
+        api_pass_on(call, remote);
         return;
     }
     if (!catalog_is_led(catalog, asset)) {
@@ -254,7 +256,7 @@ static void answer_info(ApiCall *call, Stream *stream, bool is_create) {
 static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
     Slice name = slice_from(broadcast->name, broadcast->name_len);
 
-    jetstream_add_ref(js, account, name, broadcast->group, broadcast->far);
+    jetstream_add_ref(js, account, name, broadcast->group, broadcast->remote);
     StreamRef *ref = jetstream_find(js, account, name);
     ref->is_unled = !broadcast->is_led;
     if (!broadcast->config)
@@ -302,7 +304,7 @@ static void on_revealed(JetStream *js, Account *account, Broadcast *broadcast) {
     Stream *stream = map64_get(&js->streams, broadcast->group);
 
     ASSERT(stream != NULL);
-    jetstream_add_ref(js, account, name, broadcast->group, broadcast->far);
+    jetstream_add_ref(js, account, name, broadcast->group, broadcast->remote);
     jetstream_find(js, account, name)->stream = stream;
     stream->created_ns = broadcast->created_ns;
     stream_reveal(stream);
@@ -323,7 +325,7 @@ static void on_dropped(JetStream *js, Broadcast *broadcast) {
 static void on_led(JetStream *js, Account *account, const Broadcast *broadcast) {
     StreamRef *ref = jetstream_find(js, account, slice_from(broadcast->name, broadcast->name_len));
     if (ref)
-        jetstream_lead_ref(js, ref, broadcast->far, broadcast->is_led);
+        jetstream_lead_ref(js, ref, broadcast->remote, broadcast->is_led);
 }
 
 static void on_config(JetStream *js, Account *account, Broadcast *broadcast) {

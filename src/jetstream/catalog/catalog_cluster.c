@@ -70,7 +70,7 @@ static FoundingServer own_facts(const CatalogCluster *cluster) {
         .store = cluster->store,
         .cluster = catalog->members ? members_cluster(catalog->members) : 0,
         .index_last = catalog->group.index_last,
-        .named = catalog->js->far_ops->named(catalog->js->far_ops->cookie),
+        .named = catalog->js->remote_ops->named(catalog->js->remote_ops->cookie),
         .has_streams = catalog->assets.len + catalog->hidden.len > 0,
     };
 }
@@ -106,8 +106,8 @@ static void tell_report(const CatalogCluster *cluster) {
         append_text(&body, options->tags[i]);
     const MemberStatus status = meta_seat_status(catalog);
     buf_append_bytes(&body, &status, sizeof status);
-    catalog->js->far_ops->tell(catalog->js->far_ops->cookie, (Slice){0}, CATALOG_REPORT,
-                               buf_slice(&body));
+    catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, (Slice){0}, CATALOG_REPORT,
+                                  buf_slice(&body));
     if (catalog->members) {
         MemberReport report = {.name = own.name,
                                .cluster = options->cluster_name,
@@ -303,8 +303,8 @@ static void invite(const CatalogCluster *cluster, Slice name) {
     const Catalog *catalog = cluster->catalog;
     Buf body = {0};
     write_promise(&body, catalog->members, catalog->founding_index, catalog->founders);
-    catalog->js->far_ops->tell(catalog->js->far_ops->cookie, name, CATALOG_INVITE,
-                               buf_slice(&body));
+    catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie, name, CATALOG_INVITE,
+                                  buf_slice(&body));
     buf_done(&body);
 }
 
@@ -640,7 +640,7 @@ void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body) {
         survey_on_question(catalog, server, body);
     else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {
         memcpy(&number, body.ptr, sizeof number);
-        far_ask_on_answer(catalog, number, slice_from_at(body, sizeof number));
+        remote_ask_on_answer(catalog, number, slice_from_at(body, sizeof number));
     }
 }
 

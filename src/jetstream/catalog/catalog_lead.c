@@ -34,8 +34,8 @@ bool catalog_is_led(const Catalog *catalog, const Asset *asset) {
 }
 
 static void tell(const Catalog *catalog, Slice server, const LeadSaid *said, size_t count) {
-    const FarOps *far = catalog->js->far_ops;
-    far->tell(far->cookie, server, CATALOG_LEADS, slice_from(said, count * sizeof *said));
+    const RemoteOps *remote = catalog->js->remote_ops;
+    remote->tell(remote->cookie, server, CATALOG_LEADS, slice_from(said, count * sizeof *said));
 }
 
 /* False: it is known already. */

@@ -97,7 +97,7 @@ void catalog_on_stream_list(ApiCall *call) {
     survey->offset = page.offset;
     for (size_t i = 0; i < page.count; i++) {
         survey->items[i].group = page.assets[i]->group;
-        survey->items[i].far = catalog_far_of(call->js->catalog, page.assets[i]);
+        survey->items[i].remote = catalog_remote_of(call->js->catalog, page.assets[i]);
     }
     survey_start(survey);
 }

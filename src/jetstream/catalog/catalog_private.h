@@ -18,7 +18,7 @@ typedef struct CatalogCluster CatalogCluster;
 typedef enum CatalogWord {
     CATALOG_REPORT = 1, /* a server's status, each second */
     CATALOG_INVITE = 2, /* asks a server to promise itself to a cluster */
-    CATALOG_ASK = 3,    /* far_ask.h, survey.h */
+    CATALOG_ASK = 3,    /* remote_ask.h, survey.h */
     CATALOG_ANSWER = 4,
     CATALOG_LEADS = 5,    /* which streams a server leads */
     CATALOG_UNFIT = 10,   /* unfit.h */
@@ -109,9 +109,9 @@ struct Catalog {
     bool has_changed_members; /* its state needs a release of level 2 */
     Map64 by_group;           /* group -> Asset, of those in assets */
     Leads leads;              /* of streams with several replicas */
-    List asks;                /* FarAsk */
+    List asks;                /* RemoteAsk */
     uint64_t last_ask;        /* its number */
-    List held;                /* calls that came while nobody led the catalog (catalog_far.c) */
+    List held;                /* calls that came while nobody led the catalog (catalog_remote.c) */
     Timer held_timer;
     int64_t led_ns;          /* wall: when this server last became the leader */
     uint64_t quorum_look_ns; /* leader_advisory.c */
@@ -257,12 +257,12 @@ void catalog_on_leads(Catalog *catalog, Slice body);
 /* Sends a server that has just come the list of streams that this one leads. */
 void catalog_tell_own_leads(const Catalog *catalog, Slice server);
 
-/* catalog_far.c. This server has a replica of it. */
+/* catalog_remote.c. This server has a replica of it. */
 bool catalog_is_here(const Catalog *catalog, const Asset *asset);
 /* Its id; 0: there is none here, or the stream is not replicated. */
 uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset);
 /* The server that leads it; NULL: this one. */
-const FarServer *catalog_far_of(const Catalog *catalog, const Asset *asset);
+const RemoteServer *catalog_remote_of(const Catalog *catalog, const Asset *asset);
 bool catalog_is_online(const Catalog *catalog, uint32_t server);
 /* Whether this server decides changes: it is alone, or the meta leader. */
 bool catalog_is_leading(const Catalog *catalog);

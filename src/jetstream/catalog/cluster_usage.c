@@ -37,7 +37,7 @@ static void tell_own(JetStream *js) {
         buf_append_bytes(&body, &said, sizeof said);
         buf_append(&body, name);
     }
-    js->far_ops->tell(js->far_ops->cookie, (Slice){0}, CATALOG_USAGE, buf_slice(&body));
+    js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_USAGE, buf_slice(&body));
     buf_done(&body);
 }
 
@@ -69,7 +69,7 @@ void catalog_share_usage(Catalog *catalog) {
     tell_own(js);
     memset(sums, 0, count * sizeof *sums);
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
-        if (!member_is_gone(member) && far_server_is_online(member->server, js->home->now_ns))
+        if (!member_is_gone(member) && remote_server_is_online(member->server, js->home->now_ns))
             add_up(js, buf_slice(&member->usage), sums);
     for (size_t i = 0; i < count; i++) {
         size_t account = i / SUMS_OF_ACCOUNT;

@@ -72,7 +72,7 @@ static Member *find_store(const Members *members, Slice name, uint64_t store) {
 Member *members_find_peer(const Members *members, Slice peer) {
     for (size_t i = members->all.len; i-- > 0;) {
         Member *member = &members->all.at[i];
-        if (!member_is_gone(member) && far_server_is_called(member_name(member), peer))
+        if (!member_is_gone(member) && remote_server_is_called(member_name(member), peer))
             return member;
     }
     return NULL;
@@ -130,12 +130,12 @@ uint32_t members_number_of(const Members *members, Slice name, uint64_t store) {
     return member ? member->server->number : 0;
 }
 
-const FarServer *members_far(const Members *members, uint32_t number) {
+const RemoteServer *members_remote(const Members *members, uint32_t number) {
     const Member *member = number == members->own_number ? NULL : members_find(members, number);
     return member ? member->server : NULL;
 }
 
-size_t members_each_far(const Members *members, const FarServer **list, size_t max) {
+size_t members_each_remote(const Members *members, const RemoteServer **list, size_t max) {
     size_t count = 0;
     for (int gone = 0; gone < 2; gone++) /* if not all fit, gone ones are left out */
         for (size_t i = 0; i < members->all.len && count < max; i++)
@@ -205,7 +205,7 @@ void members_note_lost(Members *members, Slice name) {
 void members_note_unfit(Members *members, Slice name, uint64_t now_ns) {
     Member *member = members_find_peer(members, name);
     if (member)
-        atomic_count_set(&member->server->unfit_until_ns, now_ns + FAR_SILENCE_NS / 2);
+        atomic_count_set(&member->server->unfit_until_ns, now_ns + SERVER_SILENCE_NS / 2);
 }
 
 bool members_has_tag(const Members *members, uint32_t number, Slice tag) {
@@ -226,9 +226,9 @@ size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Are
         if (!member_is_staying(member))
             continue;
         bool is_heard =
-            member->state == MEMBER_ACTIVE && far_server_is_online(member->server, now_ns);
+            member->state == MEMBER_ACTIVE && remote_server_is_online(member->server, now_ns);
         (*out)[count] = (PlacementServer){
-            .name = far_server_name(member->server),
+            .name = remote_server_name(member->server),
             .cluster = member->cluster ? slice_of_text(member->cluster) : (Slice){0},
             .tags = member->tag_slices,
             .tag_count = member->tag_count,
@@ -253,13 +253,13 @@ void members_save(const Members *members, Buf *out) {
     uint32_t count = (uint32_t)members->all.len;
     buf_append_bytes(out, &count, sizeof count);
     for (size_t i = 0; i < members->all.len; i++) {
-        const FarServer *server = members->all.at[i].server;
+        const RemoteServer *server = members->all.at[i].server;
         uint8_t state = (uint8_t)members->all.at[i].state;
         buf_append_bytes(out, &server->number, sizeof server->number);
         buf_append_bytes(out, &members->all.at[i].store, sizeof members->all.at[i].store);
         buf_append_bytes(out, &state, sizeof state);
         buf_append_bytes(out, &server->name_len, sizeof server->name_len);
-        buf_append(out, far_server_name(server));
+        buf_append(out, remote_server_name(server));
     }
     for (size_t i = 0; i < members->all.len; i++) {
         const Member *member = &members->all.at[i];

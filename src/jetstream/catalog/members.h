@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/status.h"
-#include "jetstream/call/far_request.h"
+#include "jetstream/call/remote_request.h"
 #include "jetstream/catalog/placement.h"
 #include "jetstream/config/assignment.h"
 #include "journal/consensus.h"
@@ -39,7 +39,7 @@ typedef struct __attribute__((packed)) MemberStatus {
 
 /* Valid until the next one is added. */
 typedef struct Member {
-    FarServer *server; /* owned; stays when it is gone, as pointers to it may be about */
+    RemoteServer *server; /* owned; stays when it is gone, as pointers to it may be about */
     uint64_t store;
     MemberState state;
     uint8_t level;
@@ -58,7 +58,7 @@ typedef struct Member {
 } Member;
 
 static inline Slice member_name(const Member *member) {
-    return far_server_name(member->server);
+    return remote_server_name(member->server);
 }
 static inline uint64_t member_replica(const Member *member) {
     return replica_of(member->server->number, member->seat);
@@ -71,7 +71,7 @@ static inline bool member_is_staying(const Member *member) {
     return member->state == MEMBER_ACTIVE || member->state == MEMBER_UNSEATED;
 }
 
-/* After its level or state has changed: tells the other workers, by its FarServer. */
+/* After its level or state has changed: tells the other workers, by its RemoteServer. */
 void member_share_level(const Member *member);
 
 /* cluster: its id; name, store: of this server. */
@@ -96,10 +96,10 @@ uint32_t members_last_number(const Members *members);
 /* 0: there is none of that name and store. */
 uint32_t members_number_of(const Members *members, Slice name, uint64_t store);
 /* NULL: this server itself, or unknown. */
-const FarServer *members_far(const Members *members, uint32_t number);
+const RemoteServer *members_remote(const Members *members, uint32_t number);
 
 /* All that were ever known, without this one; returns how many there are. */
-size_t members_each_far(const Members *members, const FarServer **list, size_t max);
+size_t members_each_remote(const Members *members, const RemoteServer **list, size_t max);
 
 /* Who leads the catalog: 0 = nobody is known to. */
 void members_set_leader(Members *members, uint32_t number);

@@ -18,7 +18,7 @@ typedef struct Seats {
 } Seats;
 
 static bool is_online(const Catalog *catalog, const Member *member) {
-    return far_server_is_online(member->server, catalog->js->home->now_ns);
+    return remote_server_is_online(member->server, catalog->js->home->now_ns);
 }
 
 static const ConsensusProgress *seat_of(const Seats *seats, const Member *member) {

@@ -23,7 +23,7 @@ typedef struct Voters {
 static bool is_present(const Catalog *catalog, const Member *member) {
     return member && !member_is_gone(member) && member->status.seat >= member->seat &&
            !member->status.seat_request &&
-           far_server_is_online(member->server, catalog->js->home->now_ns);
+           remote_server_is_online(member->server, catalog->js->home->now_ns);
 }
 
 static Voters count_voters(const Catalog *catalog) {
@@ -64,7 +64,7 @@ static bool is_rescuer(const Catalog *catalog) {
         return false;
     for (size_t i = 0; (other = members_at(catalog->members, i)) != NULL; i++) {
         if (other->status.level < CATALOG_LEVEL && !member_is_gone(other) &&
-            far_server_is_online(other->server, catalog->js->home->now_ns))
+            remote_server_is_online(other->server, catalog->js->home->now_ns))
             return false;
         if (is_present(catalog, other) && (other->status.has_leader || goes_before(other, own)))
             return false;
@@ -180,18 +180,18 @@ static void answer(ApiCall *call) {
 }
 
 static void pass_to_all(ApiCall *call) {
-    const FarRequest request = {.subject = call->subject,
-                                .reply = call->reply,
-                                .headers = call->headers,
-                                .payload = call->body,
-                                .client = call->client,
-                                .hops = 1};
+    const RemoteRequest request = {.subject = call->subject,
+                                   .reply = call->reply,
+                                   .headers = call->headers,
+                                   .payload = call->body,
+                                   .client = call->client,
+                                   .hops = 1};
     uint64_t number;
     void *server;
 
     for (size_t at = 0; call->hops == 0 && map64_next(&call->js->servers, &at, &number, &server);)
-        if (far_server_is_online(server, call->home->now_ns))
-            (void)far_request_send(call->js, call->account, server, &request);
+        if (remote_server_is_online(server, call->home->now_ns))
+            (void)remote_request_send(call->js, call->account, server, &request);
     api_continue(call, call->home->all[0], answer);
 }
 

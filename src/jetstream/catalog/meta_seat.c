@@ -37,14 +37,15 @@ bool meta_seat_accepts(const JournalGroup *group, uint64_t from) {
 }
 
 void meta_seat_check(Catalog *catalog, const Member *member) {
-    const FarOps *far = catalog->js->far_ops;
+    const RemoteOps *remote = catalog->js->remote_ops;
     const SeatSaid said = {members_cluster(catalog->members), member_replica(member),
                            member->state == MEMBER_ACTIVE ? member->seat_request : 0,
                            member->state == MEMBER_REMOVED};
 
     if (member->status.seat && member->status.seat < member->seat &&
         !journal_is_stopped(&catalog->group))
-        far->tell(far->cookie, member_name(member), CATALOG_SEAT, slice_from(&said, sizeof said));
+        remote->tell(remote->cookie, member_name(member), CATALOG_SEAT,
+                     slice_from(&said, sizeof said));
 }
 
 static void stop_streams(Worker *here, Mail *mail) {

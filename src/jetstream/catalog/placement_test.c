@@ -7,12 +7,12 @@
 #include <cmocka.h>
 
 static const Slice east[] = {LIT("az:1"), LIT("ssd")}, west[] = {LIT("az:2"), LIT("SSD")},
-                   far[] = {LIT("az:2")}, closed[] = {LIT("!jetstream")};
+                   remote[] = {LIT("az:2")}, closed[] = {LIT("!jetstream")};
 
 static const PlacementServer servers[] = {
     {LIT("n1"), LIT("C"), east, 2, true, 1000, 5, true, 0},
     {LIT("n2"), LIT("C"), west, 2, true, 900, 2, true, 0},
-    {LIT("n3"), LIT("C"), far, 1, true, 10, 2, true, 0},
+    {LIT("n3"), LIT("C"), remote, 1, true, 10, 2, true, 0},
     {LIT("n4"), LIT("C"), NULL, 0, false, 1000, 0, true, 0},
     {LIT("n5"), LIT("C"), closed, 1, true, 1000, 0, true, 0},
 };

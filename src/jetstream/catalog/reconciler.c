@@ -94,7 +94,7 @@ static bool visit(Reconciler *reconciler, Asset *asset) {
     reconciler->is_busy = true;
     if (!catalog_is_here(catalog, asset))
         return true;
-    if (!catalog_is_led(catalog, asset) || catalog_far_of(catalog, asset))
+    if (!catalog_is_led(catalog, asset) || catalog_remote_of(catalog, asset))
         replica_probe(catalog, asset, 0);
     else if (!link_is_listed(&reconciler->read.link))
         vec_push(&reconciler->led,

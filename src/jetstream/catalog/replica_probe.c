@@ -66,10 +66,10 @@ static bool is_seed_verified(Stream *stream) {
     size_t count = 0;
 
     for (size_t i = 0; i < assignment->count; i++) {
-        const FarServer *far =
+        const RemoteServer *remote =
             jetstream_server(stream->js, replica_server(assignment->replicas[i]));
-        if (assignment->marks[i] & MARK_LOST && far &&
-            far_server_is_online(far, stream->js->home->now_ns))
+        if (assignment->marks[i] & MARK_LOST && remote &&
+            remote_server_is_online(remote, stream->js->home->now_ns))
             survivors[count++] = assignment->replicas[i];
     }
     return stream_repair_verify(stream, assignment->rescue_epoch, survivors, count);
@@ -166,12 +166,12 @@ static void probe_arrived(Worker *here, Mail *mail) {
 static void probe_returned(Worker *here, Mail *mail) {
     Probe *probe = CONTAINER_OF(mail, Probe, mail);
     Catalog *catalog = here->jetstream->catalog;
-    const FarServer *leader = members_far(catalog->members, members_leader(catalog->members));
-    const FarOps *far = catalog->js->far_ops;
+    const RemoteServer *leader = members_remote(catalog->members, members_leader(catalog->members));
+    const RemoteOps *remote = catalog->js->remote_ops;
     Slice report = slice_from(&probe->report, sizeof probe->report);
 
     if (probe->has_report && leader)
-        far->tell(far->cookie, far_server_name(leader), CATALOG_REPLICA, report);
+        remote->tell(remote->cookie, remote_server_name(leader), CATALOG_REPLICA, report);
     else if (probe->has_report)
         repair_on_report(catalog, report);
     mem_free(probe);

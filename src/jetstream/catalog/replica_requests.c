@@ -237,7 +237,7 @@ static const Member *find_peer(const Catalog *catalog, const Assignment *assignm
         const Member *member =
             members_find(catalog->members, replica_server(assignment->replicas[i]));
         if (member && !(assignment->marks[i] & MARK_ABANDONED) &&
-            far_server_is_called(member_name(member), peer))
+            remote_server_is_called(member_name(member), peer))
             return member;
     }
     return NULL;

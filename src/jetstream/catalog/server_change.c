@@ -183,7 +183,7 @@ void catalog_on_server_remove(ApiCall *call) {
     if (is_last(call->js->catalog->members, member))
         api_reply_error(call, api_error_with(api_arena(call), JSRaftGeneralErrF,
                                              LIT("raft: cannot remove the last peer")));
-    else if (far_server_is_online(member->server, call->home->now_ns))
+    else if (remote_server_is_online(member->server, call->home->now_ns))
         request_change(call, member, SERVER_LEAVE);
     else
         request_change(call, member, SERVER_REMOVE);

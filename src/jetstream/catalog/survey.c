@@ -114,8 +114,9 @@ static void tell_asker(Survey *survey, Catalog *catalog) {
         buf_append_bytes(&body, survey->tiers, sizeof survey->tiers);
         buf_append_bytes(&body, &survey->sum.api_errors, sizeof survey->sum.api_errors);
     }
-    catalog->js->far_ops->tell(catalog->js->far_ops->cookie, slice_from_at(asker, NUMBER_BYTES),
-                               CATALOG_ANSWER, buf_slice(&body));
+    catalog->js->remote_ops->tell(catalog->js->remote_ops->cookie,
+                                  slice_from_at(asker, NUMBER_BYTES), CATALOG_ANSWER,
+                                  buf_slice(&body));
     buf_done(&body);
     survey_free(survey);
 }
@@ -137,7 +138,7 @@ static void take_streams(Survey *survey, Slice answer) {
     }
 }
 
-static void on_answer(FarAsk *ask, Slice answer) {
+static void on_answer(RemoteAsk *ask, Slice answer) {
     Survey *survey = CONTAINER_OF(ask, Survey, ask);
     uint64_t value;
 
@@ -163,14 +164,14 @@ static void on_answer(FarAsk *ask, Slice answer) {
     }
 }
 
-static void on_end(FarAsk *ask) {
+static void on_end(RemoteAsk *ask) {
     Survey *survey = CONTAINER_OF(ask, Survey, ask);
     survey->end(survey, survey->call);
     survey_free(survey);
 }
 
 /* About the streams that server leads. */
-static void write_question(const Survey *survey, const FarServer *server, Buf *out,
+static void write_question(const Survey *survey, const RemoteServer *server, Buf *out,
                            size_t *out_groups) {
     Slice account = account_name(survey->call->account);
     uint8_t kind = (uint8_t)survey->kind;
@@ -181,7 +182,7 @@ static void write_question(const Survey *survey, const FarServer *server, Buf *o
     buf_append(out, account);
     *out_groups = 0;
     for (size_t i = 0; i < survey->item_count; i++) {
-        if (survey->items[i].far != server)
+        if (survey->items[i].remote != server)
             continue;
         buf_append_bytes(out, &survey->items[i].group, sizeof survey->items[i].group);
         ++*out_groups;
@@ -189,17 +190,17 @@ static void write_question(const Survey *survey, const FarServer *server, Buf *o
 }
 
 static void ask_others(Survey *survey, Catalog *catalog) {
-    const FarServer *all[CLUSTER_PEERS_MAX], *asked[CLUSTER_PEERS_MAX];
+    const RemoteServer *all[CLUSTER_PEERS_MAX], *asked[CLUSTER_PEERS_MAX];
     Slice questions[CLUSTER_PEERS_MAX];
     Arena *arena = catalog->js->home->turn;
-    size_t count = 0, far_count = 0;
+    size_t count = 0, remote_count = 0;
 
     if (catalog->members)
-        far_count = members_each_far(catalog->members, all, CLUSTER_PEERS_MAX);
-    for (size_t i = 0; i < far_count; i++) {
+        remote_count = members_each_remote(catalog->members, all, CLUSTER_PEERS_MAX);
+    for (size_t i = 0; i < remote_count; i++) {
         Buf question = {0};
         size_t groups;
-        if (!far_server_is_online(all[i], catalog->js->home->now_ns))
+        if (!remote_server_is_online(all[i], catalog->js->home->now_ns))
             continue;
         write_question(survey, all[i], &question, &groups);
         if (groups > 0 || survey->kind == SURVEY_ACCOUNT) {
@@ -210,7 +211,7 @@ static void ask_others(Survey *survey, Catalog *catalog) {
     }
     survey->ask.answer = on_answer;
     survey->ask.end = on_end;
-    far_ask_start(&survey->ask, catalog, asked, questions, count);
+    remote_ask_start(&survey->ask, catalog, asked, questions, count);
 }
 
 static void arrived(Worker *here, Mail *mail) {

@@ -2,11 +2,11 @@
  * workers of this server, then from the other servers. */
 #pragma once
 
-#include "jetstream/catalog/far_ask.h"
+#include "jetstream/catalog/remote_ask.h"
 
 typedef struct SurveyItem {
     uint32_t group;
-    const FarServer *far; /* it leads the stream; NULL: this one */
+    const RemoteServer *remote; /* it leads the stream; NULL: this one */
     Buf info; /* JSON; stays empty when the stream went meanwhile, or its server is not there */
 } SurveyItem;
 
@@ -19,7 +19,7 @@ typedef struct TierUsage {
 
 typedef struct Survey {
     Mail mail;     /* private */
-    FarAsk ask;    /* private */
+    RemoteAsk ask; /* private */
     ApiCall *call; /* NULL: another server asks */
     Buf asker;     /* private: its name, and the number of its question */
     unsigned next; /* private */

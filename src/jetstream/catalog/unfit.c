@@ -14,7 +14,7 @@ void unfit_tick(Catalog *catalog) {
 
     if (!catalog->members || journal_health(js->journal) == OK)
         return;
-    js->far_ops->tell(js->far_ops->cookie, (Slice){0}, CATALOG_UNFIT, (Slice){0});
+    js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_UNFIT, (Slice){0});
     for (unsigned i = 0; i < js->home->count; i++) {
         Mail *mail = mem_zalloc(sizeof *mail);
         mail->arrive = step_down_here;

@@ -32,7 +32,7 @@ typedef struct BatchLimits {
 
 /* How one worker reaches other servers. */
 typedef struct JetStreamLinks {
-    const struct FarOps *calls;
+    const struct RemoteOps *calls;
     const struct ReplicaWire *replicas;
 } JetStreamLinks;
 

@@ -314,8 +314,8 @@ void api_on_hw_object_get(ApiCall *call) {
         api_move(call, ref->home);
         return;
     }
-    if (ref && ref->far) {
-        api_pass_on(call, ref->far);
+    if (ref && ref->remote) {
+        api_pass_on(call, ref->remote);
         return;
     }
     ObjectBody body = {0};

@@ -126,7 +126,7 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalS
         all[i]->jetstream->system =
             bus_account(all[i]->bus, has_system ? JETSTREAM_SYSTEM_ACCOUNT : 0);
         if (options->links) {
-            all[i]->jetstream->far_ops = options->links[i].calls;
+            all[i]->jetstream->remote_ops = options->links[i].calls;
             journal_set_wire(all[i]->journal, options->links[i].replicas);
         }
     }

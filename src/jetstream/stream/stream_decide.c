@@ -336,7 +336,7 @@ bool stream_may_flag_rules(const Stream *stream) {
     uint64_t number;
     void *server;
     for (size_t i = 0; map64_next(&stream->js->servers, &i, &number, &server);)
-        if (!atomic_count_get(&((FarServer *)server)->knows_rule_flags))
+        if (!atomic_count_get(&((RemoteServer *)server)->knows_rule_flags))
             return false;
     return true;
 }

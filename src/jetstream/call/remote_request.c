@@ -1,16 +1,16 @@
-#include "jetstream/call/far_request.h"
+#include "jetstream/call/remote_request.h"
 
 #include "jetstream/call/call.h"
 
-bool far_request_send(const JetStream *js, Account *account, const FarServer *server,
-                      const FarRequest *request) {
+bool remote_request_send(const JetStream *js, Account *account, const RemoteServer *server,
+                         const RemoteRequest *request) {
     ASSERT(account_home(account) == js->home);
-    return js->far_ops != NULL && request->hops < FAR_HOPS_MAX &&
-           js->far_ops->send(js->far_ops->cookie, account, server, request);
+    return js->remote_ops != NULL && request->hops < REMOTE_HOPS_MAX &&
+           js->remote_ops->send(js->remote_ops->cookie, account, server, request);
 }
 
 static void send_call(ApiCall *call) {
-    FarRequest request = {
+    RemoteRequest request = {
         .subject = call->subject,
         .reply = call->reply,
         .headers = call->headers,
@@ -21,17 +21,17 @@ static void send_call(ApiCall *call) {
         .stage = (uint8_t)call->stage,
         .hops = (uint8_t)(call->hops + 1),
     };
-    if (far_request_send(call->js, call->account, call->far, &request) || !call->js->on_stranded ||
-        request.hops >= FAR_HOPS_MAX)
+    if (remote_request_send(call->js, call->account, call->remote, &request) ||
+        !call->js->on_stranded || request.hops >= REMOTE_HOPS_MAX)
         api_drop(call);
     else
         call->js->on_stranded(call);
 }
 
-void api_pass_on(ApiCall *call, const FarServer *to) {
+void api_pass_on(ApiCall *call, const RemoteServer *to) {
     Worker *home = account_home(call->account);
 
-    call->far = to;
+    call->remote = to;
     if (home == call->home)
         send_call(call);
     else

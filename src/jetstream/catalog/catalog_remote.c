@@ -24,12 +24,12 @@ uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset) {
     return assignment_replica_on(&asset->assignment, members_own_number(catalog->members));
 }
 
-const FarServer *catalog_far_of(const Catalog *catalog, const Asset *asset) {
+const RemoteServer *catalog_remote_of(const Catalog *catalog, const Asset *asset) {
     if (!catalog->members || !catalog_is_led(catalog, asset))
         return NULL;
-    return members_far(catalog->members, assignment_is_replicated(&asset->assignment)
-                                             ? leads_server(&catalog->leads, asset->group)
-                                             : replica_server(asset->assignment.replicas[0]));
+    return members_remote(catalog->members, assignment_is_replicated(&asset->assignment)
+                                                ? leads_server(&catalog->leads, asset->group)
+                                                : replica_server(asset->assignment.replicas[0]));
 }
 
 bool catalog_is_leading(const Catalog *catalog) {
@@ -65,8 +65,8 @@ static void set_timer(Catalog *catalog) {
 }
 
 bool catalog_is_online(const Catalog *catalog, uint32_t server) {
-    const FarServer *far = members_far(catalog->members, server);
-    return !far || far_server_is_online(far, catalog->js->home->now_ns);
+    const RemoteServer *remote = members_remote(catalog->members, server);
+    return !remote || remote_server_is_online(remote, catalog->js->home->now_ns);
 }
 
 /* The call is for a stream whose servers are all offline. */
@@ -153,7 +153,7 @@ static bool answer_by_own_replica(Catalog *catalog, ApiCall *call) {
 
     if (!asset || !is_read || !catalog_is_here(catalog, asset))
         return false;
-    const FarServer *leader = catalog_far_of(catalog, asset);
+    const RemoteServer *leader = catalog_remote_of(catalog, asset);
     if (leader && catalog_is_online(catalog, leader->number))
         return false;
     api_continue(call, jetstream_home_of(call->home, asset->group), run_here);
@@ -238,15 +238,15 @@ void catalog_drop_held(Catalog *catalog) {
 /* The entry is applied here: whoever leads the stream answers. */
 static void answer_decided(Catalog *catalog, ApiCall *call) {
     const Asset *asset = asset_of_call(call);
-    const FarServer *far = asset ? catalog_far_of(catalog, asset) : NULL;
+    const RemoteServer *remote = asset ? catalog_remote_of(catalog, asset) : NULL;
 
     if (call->endpoint->run == catalog_on_stream_delete ||
         call->endpoint->run == catalog_on_account_purge)
         api_reply_success(call);
     else if (!asset)
         api_reply_error(call, api_error(JSStreamNotFoundErr));
-    else if (far)
-        api_pass_on(call, far);
+    else if (remote)
+        api_pass_on(call, remote);
     else if (!catalog_is_led(catalog, asset))
         catalog_hold(catalog, call);
     else if (call_is_update(call))
@@ -272,7 +272,7 @@ bool catalog_route(Catalog *catalog, ApiCall *call) {
     }
     if (call->stage == API_IN_QUESTION || catalog_is_leading(catalog))
         return false;
-    const FarServer *leader = members_far(catalog->members, members_leader(catalog->members));
+    const RemoteServer *leader = members_remote(catalog->members, members_leader(catalog->members));
     if (leader)
         api_pass_on(call, leader);
     else

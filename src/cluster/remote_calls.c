@@ -1,4 +1,4 @@
-#include "cluster/far_calls.h"
+#include "cluster/remote_calls.h"
 
 #include <string.h>
 
@@ -23,18 +23,18 @@ typedef struct __attribute__((packed)) CallHead {
     uint8_t stage, hops;
 } CallHead;
 
-struct FarCalls {
+struct RemoteCalls {
     Cluster *cluster;
     Worker *home;
-    FarOps ops;
+    RemoteOps ops;
     AtomicCount *named;
     Pulses *pulses;
 };
 
-static bool send(void *cookie, Account *account, const FarServer *server,
-                 const FarRequest *request) {
-    const FarCalls *calls = cookie;
-    const Peer *peer = cluster_find_peer(calls->cluster, far_server_name(server));
+static bool send(void *cookie, Account *account, const RemoteServer *server,
+                 const RemoteRequest *request) {
+    const RemoteCalls *calls = cookie;
+    const Peer *peer = cluster_find_peer(calls->cluster, remote_server_name(server));
     PeerLink *link = peer ? peer_lane(peer, account_lane(account_name(account))) : NULL;
     if (!link)
         return false;
@@ -93,7 +93,7 @@ static void tell_others(Worker *main, Mail *mail) {
 }
 
 static void tell(void *cookie, Slice server, uint8_t kind, Slice body) {
-    const FarCalls *calls = cookie;
+    const RemoteCalls *calls = cookie;
     Worker *here = calls->home;
     TellMail *mail = new_tell(server, kind, body, tell_others);
     mail->named = calls->named;
@@ -101,7 +101,7 @@ static void tell(void *cookie, Slice server, uint8_t kind, Slice body) {
 }
 
 static uint32_t named(void *cookie) {
-    const FarCalls *calls = cookie;
+    const RemoteCalls *calls = cookie;
     return (uint32_t)atomic_count_get(calls->named);
 }
 
@@ -113,7 +113,7 @@ static void told(Worker *here, Mail *mail) {
     mem_free(tell);
 }
 
-static bool read_call(Slice body, Slice *out_account, FarRequest *out) {
+static bool read_call(Slice body, Slice *out_account, RemoteRequest *out) {
     CallHead head;
     Slice *const to[CALL_PARTS] = {out_account,    &out->subject, &out->reply,  &out->client,
                                    &out->presence, &out->headers, &out->payload};
@@ -135,8 +135,8 @@ static bool read_call(Slice body, Slice *out_account, FarRequest *out) {
 }
 
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
-    FarCalls *calls = cookie;
-    FarRequest request = {0};
+    RemoteCalls *calls = cookie;
+    RemoteRequest request = {0};
     Slice name;
 
     (void)owner;
@@ -156,10 +156,10 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
     }
     Account *account = bus_account_by_name(calls->home->bus, name);
     if (account && calls->home->jetstream && calls->home->jetstream->api)
-        api_on_far_request(calls->home->jetstream, account, &request);
+        api_on_remote_request(calls->home->jetstream, account, &request);
 }
 
-void far_calls_send_pulse(PeerLink *link) {
+void remote_calls_send_pulse(PeerLink *link) {
     *link_reserve(link, FRAME_TELL, 1) = TELL_PULSE;
     link_commit(link, 1);
 }
@@ -172,7 +172,7 @@ static void linked(Worker *here, Mail *mail) {
 }
 
 static void on_up(void *cookie, PeerLink *link) {
-    const FarCalls *calls = cookie;
+    const RemoteCalls *calls = cookie;
     pulses_on_link(calls->pulses, link, true);
     if (!link_is_control(link))
         return;
@@ -188,7 +188,7 @@ static void unlinked(Worker *here, Mail *mail) {
 }
 
 static void on_down(void *cookie, PeerLink *link) {
-    const FarCalls *calls = cookie;
+    const RemoteCalls *calls = cookie;
     pulses_on_link(calls->pulses, link, false);
     if (!link_is_control(link))
         return;
@@ -196,19 +196,19 @@ static void on_down(void *cookie, PeerLink *link) {
     worker_post(calls->home, calls->home->all[0], &tell->mail);
 }
 
-FarCalls *far_calls_new(Cluster *cluster, Worker *home, AtomicCount *count, Pulses *pulses) {
-    FarCalls *calls = mem_zalloc(sizeof *calls);
+RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, AtomicCount *count, Pulses *pulses) {
+    RemoteCalls *calls = mem_zalloc(sizeof *calls);
     LinkHandler handler = {.cookie = calls, .up = on_up, .frame = on_frame, .down = on_down};
 
-    *calls = (FarCalls){cluster, home, {calls, send, tell, named}, count, pulses};
+    *calls = (RemoteCalls){cluster, home, {calls, send, tell, named}, count, pulses};
     cluster_handle(cluster, FRAME_CALL_FIRST, FRAME_CALL_LAST, &handler);
     return calls;
 }
 
-void far_calls_free(FarCalls *calls) {
+void remote_calls_free(RemoteCalls *calls) {
     mem_free(calls);
 }
 
-const FarOps *far_calls_ops(const FarCalls *calls) {
+const RemoteOps *remote_calls_ops(const RemoteCalls *calls) {
     return &calls->ops;
 }

@@ -1,21 +1,21 @@
-#include "jetstream/catalog/far_ask.h"
+#include "jetstream/catalog/remote_ask.h"
 
 #include "base/mem.h"
 #include "io/clock.h"
 
 #define ANSWER_WAIT_NS ((uint64_t)2 * NS_PER_S)
 
-static void finish(FarAsk *ask) {
+static void finish(RemoteAsk *ask) {
     list_remove(&ask->link);
     timer_cancel(ask->catalog->js->home, &ask->timer);
     ask->end(ask);
 }
 
 static void on_timer(Timer *timer) {
-    finish(CONTAINER_OF(timer, FarAsk, timer));
+    finish(CONTAINER_OF(timer, RemoteAsk, timer));
 }
 
-uint64_t far_ask_await(FarAsk *ask, Catalog *catalog, size_t count, uint64_t wait_ns) {
+uint64_t remote_ask_await(RemoteAsk *ask, Catalog *catalog, size_t count, uint64_t wait_ns) {
     Worker *home = catalog->js->home;
     uint64_t id = ++catalog->last_ask;
 
@@ -31,23 +31,23 @@ uint64_t far_ask_await(FarAsk *ask, Catalog *catalog, size_t count, uint64_t wai
     return id;
 }
 
-void far_ask_start(FarAsk *ask, Catalog *catalog, const FarServer *const *servers,
-                   const Slice *questions, size_t count) {
-    const FarOps *far = catalog->js->far_ops;
-    uint64_t id = far_ask_await(ask, catalog, count, ANSWER_WAIT_NS);
+void remote_ask_start(RemoteAsk *ask, Catalog *catalog, const RemoteServer *const *servers,
+                      const Slice *questions, size_t count) {
+    const RemoteOps *remote = catalog->js->remote_ops;
+    uint64_t id = remote_ask_await(ask, catalog, count, ANSWER_WAIT_NS);
 
     for (size_t i = 0; i < count; i++) {
         Buf body = {0};
         buf_append_bytes(&body, &id, sizeof id);
         buf_append(&body, questions[i]);
-        far->tell(far->cookie, far_server_name(servers[i]), CATALOG_ASK, buf_slice(&body));
+        remote->tell(remote->cookie, remote_server_name(servers[i]), CATALOG_ASK, buf_slice(&body));
         buf_done(&body);
     }
 }
 
-void far_ask_on_answer(Catalog *catalog, uint64_t id, Slice answer) {
+void remote_ask_on_answer(Catalog *catalog, uint64_t id, Slice answer) {
     LIST_FOR_EACH(link, &catalog->asks) {
-        FarAsk *ask = CONTAINER_OF(link, FarAsk, link);
+        RemoteAsk *ask = CONTAINER_OF(link, RemoteAsk, link);
         if (ask->id != id)
             continue;
         if (ask->answer)
@@ -58,7 +58,7 @@ void far_ask_on_answer(Catalog *catalog, uint64_t id, Slice answer) {
     }
 }
 
-void far_asks_drop(Catalog *catalog) {
+void remote_asks_drop(Catalog *catalog) {
     while (!list_is_empty(&catalog->asks))
-        finish(CONTAINER_OF(catalog->asks.next, FarAsk, link));
+        finish(CONTAINER_OF(catalog->asks.next, RemoteAsk, link));
 }
