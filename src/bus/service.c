@@ -83,7 +83,7 @@ static bool cross_with_trace(Crossing *crossing, bool is_allowed, Slice to, Slic
         return !trace->is_only;
     }
     /* Other servers report in the exporter's account: their events come back as responses. */
-    Slice dest = trace_wish(crossing->source, next->headers, false).dest;
+    Slice dest = trace_request_of(crossing->source, next->headers, false).dest;
     if (dest.len) {
         Response *events = response_new(crossing, dest, RESPONSE_IS_MANY);
         message_set_headers(next, trace_redirect(next->headers, events->subject, turn));

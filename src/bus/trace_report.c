@@ -152,26 +152,27 @@ static bool has_sampled_parent(Slice headers) {
     return false;
 }
 
-TraceRequest trace_wish(Account *account, Slice headers, bool is_first) {
-    TraceRequest wish = {0};
+TraceRequest trace_request_of(Account *account, Slice headers, bool is_first) {
+    TraceRequest trace_request = {0};
     Slice dest, origin;
     Slice account_dest = account_trace_dest(account);
     if (header_get(headers, dest_name, &dest)) {
         if (!subject_is_valid(dest) || !subject_is_literal(dest))
-            return wish;
+            return trace_request;
     } else if (account_dest.len && has_sampled_parent(headers)) {
         dest = account_dest;
-        wish.is_external = true;
-        wish.is_off = is_first &&
-                      rand_below(&account->bus->home->rand, 100) >= account_trace_percent(account);
+        trace_request.is_external = true;
+        trace_request.is_off = is_first && rand_below(&account->bus->home->rand, 100) >=
+                                               account_trace_percent(account);
     } else {
-        return wish;
+        return trace_request;
     }
     /* Servers of earlier versions marked their traces so: a trace that says it is refused. */
-    wish.is_off = wish.is_off || header_get(headers, LIT("Nats-Trace-Origin-Account"), &origin);
-    if (!wish.is_off)
-        wish.dest = dest;
-    return wish;
+    trace_request.is_off =
+        trace_request.is_off || header_get(headers, LIT("Nats-Trace-Origin-Account"), &origin);
+    if (!trace_request.is_off)
+        trace_request.dest = dest;
+    return trace_request;
 }
 
 static bool is_dest(Slice name, void *cookie) {
@@ -201,9 +202,9 @@ static Slice hop_of(const TracedMessage *message) {
     return hop;
 }
 
-Trace *trace_report_new(const TracedMessage *message, const TraceRequest *wish) {
-    Slice only = {0}, dest = wish->dest, hop = hop_of(message);
-    if (!wish->is_external)
+Trace *trace_report_new(const TracedMessage *message, const TraceRequest *trace_request) {
+    Slice only = {0}, dest = trace_request->dest, hop = hop_of(message);
+    if (!trace_request->is_external)
         (void)header_get(message->headers, LIT("Nats-Trace-Only"), &only);
     TraceReport *report = mem_zalloc(sizeof *report + dest.len + hop.len);
     trace_init(&report->trace, message->from->home, is_yes(only), finish);

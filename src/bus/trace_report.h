@@ -14,7 +14,7 @@ typedef struct TraceRequest {
 
 /* is_first: the message has not been on another server, so that it may be one of those that the
  * account does not want to hear of. O(length). */
-TraceRequest trace_wish(Account *account, Slice headers, bool is_first);
+TraceRequest trace_request_of(Account *account, Slice headers, bool is_first);
 
 /* Of a message whose trace is off: its headers say so to other servers. In arena. */
 Slice trace_switch_off(Slice headers, Arena *arena);
@@ -33,5 +33,5 @@ typedef struct TracedMessage {
     void *cookie;
 } TracedMessage;
 
-/* Copies. wish->dest is not empty, and from may publish there. Release it after bus_publish. */
-Trace *trace_report_new(const TracedMessage *message, const TraceRequest *wish);
+/* Copies. goal->dest is not empty, and from may publish there. Release it after bus_publish. */
+Trace *trace_report_new(const TracedMessage *message, const TraceRequest *trace_request);

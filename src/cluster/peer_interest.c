@@ -73,11 +73,11 @@ static void on_stream_comes(InterestTap *tap) {
 
 /* ---- what leafnodes of this server want ---- */
 
-typedef struct LeafWishes {
+typedef struct LeafInterests {
     Slice origin;
     const Sub *except;
     uint64_t members;
-} LeafWishes;
+} LeafInterests;
 
 /* What a hub of ours wants it tells the other servers itself. */
 static bool is_of_leafnode(const Sub *sub) {
@@ -88,18 +88,19 @@ static Slice origin_of(const Sub *sub) {
     return sub->port->ops->origin(sub->port);
 }
 
-static void add_wish(void *cookie, Sub *sub) {
-    LeafWishes *wishes = cookie;
-    if (sub != wishes->except && is_of_leafnode(sub) && slice_equal(origin_of(sub), wishes->origin))
-        wishes->members += sub_members(sub);
+static void add_interest(void *cookie, Sub *sub) {
+    LeafInterests *interests = cookie;
+    if (sub != interests->except && is_of_leafnode(sub) &&
+        slice_equal(origin_of(sub), interests->origin))
+        interests->members += sub_members(sub);
 }
 
 /* Of all leafnodes of that cluster. */
 static uint64_t wanted_by_leafnodes(Account *account, Slice subject, Slice queue, Slice origin,
                                     const Sub *except) {
-    LeafWishes wishes = {origin, except, 0};
-    account_each_server_sub(account, subject, queue, add_wish, &wishes);
-    return wishes.members;
+    LeafInterests interests = {origin, except, 0};
+    account_each_server_sub(account, subject, queue, add_interest, &interests);
+    return interests.members;
 }
 
 static void on_server_changed(InterestTap *tap, const Sub *sub, uint32_t before, uint32_t after) {

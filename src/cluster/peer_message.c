@@ -147,8 +147,8 @@ static void write_server(void *cookie, Buf *out) {
 
 /* Where the message came in, it was seen whether it may tell of itself there. */
 static Trace *begin_trace(PeerPort *peer, const MessageFrame *frame) {
-    TraceRequest wish = trace_wish(peer->account->account, frame->headers, false);
-    if (wish.dest.len == 0)
+    TraceRequest trace_request = trace_request_of(peer->account->account, frame->headers, false);
+    if (trace_request.dest.len == 0)
         return NULL;
     return trace_report_new(&(TracedMessage){.from = &peer->port,
                                              .account = peer->account->account,
@@ -157,7 +157,7 @@ static Trace *begin_trace(PeerPort *peer, const MessageFrame *frame) {
                                              .size = frame->headers.len + frame->payload.len,
                                              .write_server = write_server,
                                              .cookie = peer->account->ports},
-                            &wish);
+                            &trace_request);
 }
 
 static void relay(const PeerPort *peer, Slice to, Message message) {

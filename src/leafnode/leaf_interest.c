@@ -37,30 +37,30 @@ static bool is_passed_on_of_peer(const Sub *sub, const LeafConn *to) {
                                (!to->is_isolated || is_loop_subject(sub_subject(sub))));
 }
 
-typedef struct PeerWishes {
+typedef struct PeerInterests {
     const LeafConn *to;
     const Sub *except, *first;
     uint64_t sum;
-} PeerWishes;
+} PeerInterests;
 
 static void add_of_peer(void *cookie, Sub *sub) {
-    PeerWishes *wishes = cookie;
-    if (sub == wishes->except || !is_passed_on_of_peer(sub, wishes->to))
+    PeerInterests *interests = cookie;
+    if (sub == interests->except || !is_passed_on_of_peer(sub, interests->to))
         return;
-    wishes->first = wishes->first ? wishes->first : sub;
-    wishes->sum += sub_members(sub);
+    interests->first = interests->first ? interests->first : sub;
+    interests->sum += sub_members(sub);
 }
 
 /* What the other leafnodes and servers want, as far as to hears of it. */
 static uint64_t wanted_by_others_but(const LeafAccount *account, const LeafConn *to, Slice subject,
                                      Slice queue, const Sub *except) {
     bool is_loop = is_loop_subject(subject);
-    PeerWishes wishes = {.to = to, .except = except};
-    account_each_server_sub(account->account, subject, queue, add_of_peer, &wishes);
+    PeerInterests interests = {.to = to, .except = except};
+    account_each_server_sub(account->account, subject, queue, add_of_peer, &interests);
     for (size_t i = 0; i < account->leafs.len; i++)
         if (is_passed_on(account->leafs.at[i], to, is_loop))
-            wishes.sum += wanted_by(account->leafs.at[i], subject, queue);
-    return wishes.sum;
+            interests.sum += wanted_by(account->leafs.at[i], subject, queue);
+    return interests.sum;
 }
 
 static uint64_t wanted_by_others(const LeafAccount *account, const LeafConn *to, Slice subject,
@@ -231,11 +231,11 @@ static void tell_of_peer(void *cookie, Sub *sub) {
     if (!is_passed_on_of_peer(sub, leaf))
         return;
     Slice subject = sub_subject(sub), queue = queue_name(sub_queue(sub));
-    PeerWishes wishes = {.to = leaf};
-    account_each_server_sub(account->account, subject, queue, add_of_peer, &wishes);
-    if (wishes.first == sub && !is_told_of_leafs(leaf, subject, queue) &&
+    PeerInterests interests = {.to = leaf};
+    account_each_server_sub(account->account, subject, queue, add_of_peer, &interests);
+    if (interests.first == sub && !is_told_of_leafs(leaf, subject, queue) &&
         near_of(account, subject, queue, account_interest(account->account, subject, queue)) == 0)
-        tell(leaf, subject, queue, 0, wishes.sum);
+        tell(leaf, subject, queue, 0, interests.sum);
 }
 
 /* The subjects of a stream, short and long, to one connection or all. */

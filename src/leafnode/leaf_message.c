@@ -239,13 +239,14 @@ static void write_server(void *cookie, Buf *out) {
  * side may not publish, and goes nowhere. */
 static bool begin_trace(LeafConn *leaf, const LeafOp *op, Message *message) {
     Account *account = leaf->account->account;
-    TraceRequest wish = trace_wish(account, op->header, false);
-    if (wish.is_off)
+    TraceRequest trace_request = trace_request_of(account, op->header, false);
+    if (trace_request.is_off)
         message->headers = trace_switch_off(message->headers, leaf->port.home->turn);
-    if (wish.dest.len == 0)
+    if (trace_request.dest.len == 0)
         return true;
-    if (!is_accepted(leaf, wish.dest)) {
-        LEAF_LOG(leaf, LOG_ERROR, "Publish Violation - Subject \"%.*s\"", SLICE_ARG(wish.dest));
+    if (!is_accepted(leaf, trace_request.dest)) {
+        LEAF_LOG(leaf, LOG_ERROR, "Publish Violation - Subject \"%.*s\"",
+                 SLICE_ARG(trace_request.dest));
         return false;
     }
     message->trace = trace_report_new(&(TracedMessage){.from = &leaf->port,
@@ -255,7 +256,7 @@ static bool begin_trace(LeafConn *leaf, const LeafOp *op, Message *message) {
                                                        .size = op->header.len + op->payload.len,
                                                        .write_server = write_server,
                                                        .cookie = leaf->leafnodes},
-                                      &wish);
+                                      &trace_request);
     return true;
 }
 

@@ -371,10 +371,10 @@ void clients_on_closing_timer(Timer *timer);
 void clients_on_end_timer(Timer *timer);
 
 /* client_tracing.c */
-/* The trace of a message that is wanted by whoever may publish to wish->dest; release it after
+/* The trace of a message that is wanted by whoever may publish to goal->dest; release it after
  * bus_publish. to: its subject, mapped. error empty: it goes on; else why it does not. */
-Trace *client_trace_message(Client *client, const NatsOp *op, Slice to, const TraceRequest *wish,
-                            Slice error);
+Trace *client_trace_message(Client *client, const NatsOp *op, Slice to,
+                            const TraceRequest *trace_request, Slice error);
 /* A message over the limit, of which only the beginning is there. */
 void client_trace_too_big(Client *client, const NatsOp *op);
 void client_describe(Port *port, Buf *out);

@@ -6,7 +6,8 @@
 #include "proto/subject.h"
 
 static Slice map_subject(const Client *client, Slice subject);
-static bool is_permitted(Client *client, const NatsOp *op, Slice to, const TraceRequest *wish);
+static bool is_permitted(Client *client, const NatsOp *op, Slice to,
+                         const TraceRequest *trace_request);
 
 static bool is_user_info(Slice subject) {
     const Slice name = LIT("$SYS.REQ.USER.INFO");
@@ -25,10 +26,10 @@ void client_publish(Client *client, const NatsOp *op) {
     client_count_in(client, size);
     if (client->is_pedantic && !subject_is_literal(op->subject))
         client_send_error(client, "Invalid Publish Subject");
-    TraceRequest wish =
-        op->header.len ? trace_wish(client->account, op->header, true) : (TraceRequest){0};
+    TraceRequest trace_request =
+        op->header.len ? trace_request_of(client->account, op->header, true) : (TraceRequest){0};
     Slice to = map_subject(client, op->subject);
-    if (!is_permitted(client, op, to, &wish))
+    if (!is_permitted(client, op, to, &trace_request))
         return;
     if (client->is_verbose)
         client_send_ok(client);
@@ -43,9 +44,9 @@ void client_publish(Client *client, const NatsOp *op) {
     MessageCopy copy = {0};
     if (size >= CLIENT_SHARED_PAYLOAD_BYTES)
         message.copy = &copy;
-    if (__builtin_expect(wish.dest.len != 0, 0))
-        message.trace = client_trace_message(client, op, to, &wish, (Slice){0});
-    else if (__builtin_expect(wish.is_off, 0))
+    if (__builtin_expect(trace_request.dest.len != 0, 0))
+        message.trace = client_trace_message(client, op, to, &trace_request, (Slice){0});
+    else if (__builtin_expect(trace_request.is_off, 0))
         message.headers = trace_switch_off(op->header, clients->home->turn);
     if (__builtin_expect(op->header.len && client->user->permissions, 0))
         message.headers =
@@ -133,7 +134,7 @@ bool client_may_publish(Port *port, Slice subject, bool is_told) {
 }
 
 /* To the client, and to whoever traces it. with: "" or " with Reply of". */
-static void refuse(Client *client, const NatsOp *op, Slice to, const TraceRequest *wish,
+static void refuse(Client *client, const NatsOp *op, Slice to, const TraceRequest *trace_request,
                    const char *with, Slice subject) {
     Buf text = {0};
     CLIENT_LOG(client, LOG_ERROR, "Publish Violation - %s \"%.*s\"", *with ? "Reply" : "Subject",
@@ -141,20 +142,21 @@ static void refuse(Client *client, const NatsOp *op, Slice to, const TraceReques
     buf_printf(&text, "Permissions Violation for Publish%s \"%.*s\"", *with ? with : " to",
                SLICE_ARG(subject));
     client_send_error(client, "%.*s", SLICE_ARG(buf_slice(&text)));
-    if (wish->dest.len)
-        trace_release(client_trace_message(client, op, to, wish, buf_slice(&text)));
+    if (trace_request->dest.len)
+        trace_release(client_trace_message(client, op, to, trace_request, buf_slice(&text)));
     buf_done(&text);
 }
 
 /* What is said of a traced message is a message of the client's as well. */
-static bool is_permitted(Client *client, const NatsOp *op, Slice to, const TraceRequest *wish) {
-    if (__builtin_expect(wish->dest.len != 0, 0) &&
-        !client_may_publish(&client->port, wish->dest, true))
+static bool is_permitted(Client *client, const NatsOp *op, Slice to,
+                         const TraceRequest *trace_request) {
+    if (__builtin_expect(trace_request->dest.len != 0, 0) &&
+        !client_may_publish(&client->port, trace_request->dest, true))
         return false;
     if (!may_publish(client, to))
-        refuse(client, op, to, wish, "", to);
+        refuse(client, op, to, trace_request, "", to);
     else if (__builtin_expect(is_reserved_reply(op->reply), 0))
-        refuse(client, op, to, wish, " with Reply of", op->reply);
+        refuse(client, op, to, trace_request, " with Reply of", op->reply);
     else
         return true;
     return false;

@@ -18,8 +18,8 @@ static void write_server(void *cookie, Buf *out) {
     clients_write_server(cookie, out);
 }
 
-Trace *client_trace_message(Client *client, const NatsOp *op, Slice to, const TraceRequest *wish,
-                            Slice error) {
+Trace *client_trace_message(Client *client, const NatsOp *op, Slice to,
+                            const TraceRequest *trace_request, Slice error) {
     Trace *trace = trace_report_new(&(TracedMessage){.from = &client->port,
                                                      .account = client->account,
                                                      .subject = op->subject,
@@ -28,7 +28,7 @@ Trace *client_trace_message(Client *client, const NatsOp *op, Slice to, const Tr
                                                      .error = error,
                                                      .write_server = write_server,
                                                      .cookie = client->clients},
-                                    wish);
+                                    trace_request);
     if (to.ptr != op->subject.ptr)
         trace_mapping(trace, to);
     return trace;
@@ -37,8 +37,8 @@ Trace *client_trace_message(Client *client, const NatsOp *op, Slice to, const Tr
 void client_trace_too_big(Client *client, const NatsOp *op) {
     if (op->header.len == 0 || !client->user || !client->has_headers)
         return;
-    TraceRequest wish = trace_wish(client->account, op->header, true);
-    if (wish.dest.len && client_may_publish(&client->port, wish.dest, true))
-        trace_release(
-            client_trace_message(client, op, op->subject, &wish, LIT("maximum payload exceeded")));
+    TraceRequest trace_request = trace_request_of(client->account, op->header, true);
+    if (trace_request.dest.len && client_may_publish(&client->port, trace_request.dest, true))
+        trace_release(client_trace_message(client, op, op->subject, &trace_request,
+                                           LIT("maximum payload exceeded")));
 }

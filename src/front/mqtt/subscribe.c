@@ -13,17 +13,17 @@
 enum { RETAINED_BYTES_AHEAD = 256 * 1024 };
 
 /* One filter of the packet. */
-typedef struct Wish {
+typedef struct FilterRequest {
     Slice subject;
     uint8_t code;       /* of SUBACK */
     uint8_t qos_before; /* MQTT_SUBSCRIBE_FAILED: the filter is new */
-} Wish;
+} FilterRequest;
 
 struct Subscribing {
     MqttType type;
     uint16_t id;
     Arena *arena;
-    VEC(Wish) wishes;
+    VEC(FilterRequest) filters;
     size_t scanned; /* wishes times FILTER_PARTS_MAX, plus parts */
     Scan scan;
     Buf sid;      /* that scan is for */
@@ -35,7 +35,7 @@ void subscribing_free(Subscribing *subscribing) {
     if (!subscribing)
         return;
     arena_free(subscribing->arena);
-    vec_done(&subscribing->wishes);
+    vec_done(&subscribing->filters);
     scan_done(&subscribing->scan);
     buf_done(&subscribing->sid);
     buf_done(&subscribing->retained);
@@ -74,10 +74,12 @@ static bool scan_next_part(Session *session) {
     Worker *home = session_worker(session);
     FilterPart parts[FILTER_PARTS_MAX];
 
-    while (subscribing->scanned < subscribing->wishes.len * FILTER_PARTS_MAX) {
-        const Wish *wish = &subscribing->wishes.at[subscribing->scanned / FILTER_PARTS_MAX];
+    while (subscribing->scanned < subscribing->filters.len * FILTER_PARTS_MAX) {
+        const FilterRequest *request =
+            &subscribing->filters.at[subscribing->scanned / FILTER_PARTS_MAX];
         const size_t i = subscribing->scanned++ % FILTER_PARTS_MAX;
-        if (wish->code == MQTT_SUBSCRIBE_FAILED || i >= filter_parts(home, wish->subject, parts))
+        if (request->code == MQTT_SUBSCRIBE_FAILED ||
+            i >= filter_parts(home, request->subject, parts))
             continue;
         buf_clear(&subscribing->sid);
         buf_append(&subscribing->sid, parts[i].sid);
@@ -93,8 +95,8 @@ static bool scan_next_part(Session *session) {
 static void flush(Subscribing *subscribing, Client *client) {
     if (!subscribing->is_answered) {
         Buf codes = {0}, packet = {0};
-        for (size_t i = 0; i < subscribing->wishes.len; i++)
-            buf_append_char(&codes, (char)subscribing->wishes.at[i].code);
+        for (size_t i = 0; i < subscribing->filters.len; i++)
+            buf_append_char(&codes, (char)subscribing->filters.at[i].code);
         mqtt_write_suback(&packet, subscribing->id, buf_slice(&codes));
         CLIENT_LOG(client, LOG_TRACE_LEVEL, "->> [SUBACK pi=%u]", subscribing->id);
         conn_append(&client->conn, buf_slice(&packet));
@@ -138,14 +140,15 @@ void subscribe_on_drained(Session *session) {
 static void undo_failures(Session *session) {
     if (is_abandoned(session))
         return;
-    for (size_t i = session->subscribing->wishes.len; i-- > 0;) {
-        Wish *wish = &session->subscribing->wishes.at[i];
-        if (wish->code == MQTT_SUBSCRIBE_FAILED || subscriptions_are_served(session, wish->subject))
+    for (size_t i = session->subscribing->filters.len; i-- > 0;) {
+        FilterRequest *request = &session->subscribing->filters.at[i];
+        if (request->code == MQTT_SUBSCRIBE_FAILED ||
+            subscriptions_are_served(session, request->subject))
             continue;
-        wish->code = MQTT_SUBSCRIBE_FAILED;
-        if (wish->qos_before == MQTT_SUBSCRIBE_FAILED ||
-            !subscriptions_add(session, wish->subject, wish->qos_before))
-            subscriptions_remove(session, wish->subject);
+        request->code = MQTT_SUBSCRIBE_FAILED;
+        if (request->qos_before == MQTT_SUBSCRIBE_FAILED ||
+            !subscriptions_add(session, request->subject, request->qos_before))
+            subscriptions_remove(session, request->subject);
     }
     Durable *releases = durable_of(session, RELEASES_SID);
     if (releases && !releases->exists)
@@ -178,12 +181,13 @@ static void save(Session *session) {
 static void add(Session *session, Slice subject, uint8_t qos) {
     Subscribing *subscribing = session->subscribing;
     const Filter *before = map_get(&session->record.filters, subject);
-    Wish wish = {.subject = arena_copy(subscribing->arena, subject),
-                 .code = qos == 2 && session_settings(session)->downgrades_qos2 ? 1 : qos,
-                 .qos_before = before ? before->qos : MQTT_SUBSCRIBE_FAILED};
-    if (!subscriptions_add(session, subject, wish.code))
-        wish.code = MQTT_SUBSCRIBE_FAILED;
-    vec_push(&subscribing->wishes, wish);
+    FilterRequest request = {.subject = arena_copy(subscribing->arena, subject),
+                             .code =
+                                 qos == 2 && session_settings(session)->downgrades_qos2 ? 1 : qos,
+                             .qos_before = before ? before->qos : MQTT_SUBSCRIBE_FAILED};
+    if (!subscriptions_add(session, subject, request.code))
+        request.code = MQTT_SUBSCRIBE_FAILED;
+    vec_push(&subscribing->filters, request);
 }
 
 void subscribe_begin(Session *session, MqttPacket *packet) {
@@ -202,7 +206,7 @@ void subscribe_begin(Session *session, MqttPacket *packet) {
             CLIENT_LOG(session->client->base, LOG_ERROR,
                        "invalid topic \"%.*s\": character not supported for MQTT topics",
                        SLICE_ARG(topic));
-            vec_push(&subscribing->wishes, ((Wish){.code = MQTT_SUBSCRIBE_FAILED}));
+            vec_push(&subscribing->filters, ((FilterRequest){.code = MQTT_SUBSCRIBE_FAILED}));
         } else if (packet->type == MQTT_SUBSCRIBE) {
             add(session, buf_slice(&subject), qos);
         } else {

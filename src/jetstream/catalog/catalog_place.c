@@ -93,8 +93,8 @@ bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes)
     return true;
 }
 
-ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, const PlaceWish *wish,
-                        uint32_t *out_servers) {
+ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
+                        const PlacementGoal *goal, uint32_t *out_servers) {
     Servers servers = list_servers(catalog, config->storage);
     size_t kept[ASSIGNED_MAX], avoided, chosen[STREAM_REPLICAS_MAX];
     Buf why = {0};
@@ -103,25 +103,25 @@ ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, cons
         .tags = config->placement_tags,
         .tag_count = config->placement_tag_count,
         .unique_tag = catalog->js->options->unique_tag,
-        .replicas = wish->count,
+        .replicas = goal->count,
         .bytes = stream_config_reserves(config),
         .kept = kept,
-        .kept_count = find_servers(&servers, wish->kept, wish->kept_count, kept),
-        .keeps_all = wish->keeps_all,
+        .kept_count = find_servers(&servers, goal->kept, goal->kept_count, kept),
+        .keeps_all = goal->keeps_all,
         .avoided = &avoided,
-        .avoided_count = find_servers(&servers, &wish->avoided, 1, &avoided),
-        .takes_offline = wish->takes_offline,
+        .avoided_count = find_servers(&servers, &goal->avoided, 1, &avoided),
+        .takes_offline = goal->takes_offline,
         .ha_assets_max = config->num_replicas > 1 ? catalog->js->options->max_ha_assets : 0,
     };
 
-    if (wish->count > STREAM_REPLICAS_MAX ||
+    if (goal->count > STREAM_REPLICAS_MAX ||
         placement_choose(servers.at, servers.count, &ask, chosen, &why) != OK) {
         ApiError error =
             api_error_with(catalog->js->home->turn, JSClusterNoPeersErrF, buf_slice(&why));
         buf_done(&why);
         return error;
     }
-    for (size_t i = 0; i < wish->count; i++)
+    for (size_t i = 0; i < goal->count; i++)
         out_servers[i] = servers.numbers[chosen[i]];
     return API_OK;
 }
@@ -139,16 +139,16 @@ static void put_leader_first(const Catalog *catalog, uint32_t *servers, size_t c
 }
 
 ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
-    const PlaceWish wish = {.count = (size_t)config->num_replicas, .takes_offline = true};
+    const PlacementGoal goal = {.count = (size_t)config->num_replicas, .takes_offline = true};
     uint32_t servers[STREAM_REPLICAS_MAX];
 
     if (!call->js->catalog->members)
         return API_OK;
-    ApiError error = catalog_choose(call->js->catalog, config, &wish, servers);
+    ApiError error = catalog_choose(call->js->catalog, config, &goal, servers);
     if (api_failed(error))
         return error;
-    put_leader_first(call->js->catalog, servers, wish.count);
-    (void)assignment_want(&facts->assignment, servers, wish.count);
+    put_leader_first(call->js->catalog, servers, goal.count);
+    (void)assignment_want(&facts->assignment, servers, goal.count);
     return API_OK;
 }
 

@@ -225,17 +225,17 @@ void catalog_remove_others(Catalog *catalog, const Map64 *kept);
 
 /* catalog_place.c. In a cluster: where the replicas of a new stream go. */
 ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts);
-typedef struct PlaceWish {
+typedef struct PlacementGoal {
     size_t count;
     uint32_t kept[ASSIGNED_MAX]; /* servers that are chosen first, if they suit */
     size_t kept_count;
     bool keeps_all;     /* or not */
     uint32_t avoided;   /* 0: none */
     bool takes_offline; /* as in PlacementAsk */
-} PlaceWish;
-/* wish->count servers for replicas of a stream. The error's text is in the turn's arena. */
-ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config, const PlaceWish *wish,
-                        uint32_t *out_servers);
+} PlacementGoal;
+/* goal->count servers for replicas of a stream. The error's text is in the turn's arena. */
+ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
+                        const PlacementGoal *goal, uint32_t *out_servers);
 /* What the catalog has placed on a server, and is about to. */
 typedef struct ServerLoad {
     uint32_t replicas, ha_assets; /* of all streams, and of those with several replicas */

@@ -114,11 +114,11 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
  * the stream's placement excludes it. */
 static Assignment assign_here(const Catalog *catalog, const StreamConfig *config) {
     uint32_t here = members_own_number(catalog->members), chosen;
-    const PlaceWish wish = {.count = 1, .kept = {here}, .kept_count = 1};
+    const PlacementGoal goal = {.count = 1, .kept = {here}, .kept_count = 1};
     Assignment assignment = {0};
 
     (void)assignment_want(&assignment, &here, 1);
-    if (!api_failed(catalog_choose(catalog, config, &wish, &chosen)) && chosen != here)
+    if (!api_failed(catalog_choose(catalog, config, &goal, &chosen)) && chosen != here)
         assignment.evacuated = here;
     return assignment;
 }

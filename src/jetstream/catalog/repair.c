@@ -33,21 +33,21 @@ static bool may_stay(const Catalog *catalog, const Asset *asset, uint32_t server
 }
 
 /* Returns how many replicas are wanted; wish keeps the servers of those that may stay. */
-static size_t keep_wanted(const Catalog *catalog, const Asset *asset, PlaceWish *wish) {
+static size_t keep_wanted(const Catalog *catalog, const Asset *asset, PlacementGoal *goal) {
     uint32_t wanted[ASSIGNED_MAX];
     size_t count = assignment_wanted(&asset->assignment, wanted);
 
-    *wish = (PlaceWish){.avoided = asset->assignment.evacuated, .keeps_all = true};
+    *goal = (PlacementGoal){.avoided = asset->assignment.evacuated, .keeps_all = true};
     for (size_t i = 0; i < count; i++)
         if (may_stay(catalog, asset, wanted[i]))
-            wish->kept[wish->kept_count++] = wanted[i];
+            goal->kept[goal->kept_count++] = wanted[i];
     return count;
 }
 
 bool repair_is_due(const Catalog *catalog, const Asset *asset) {
-    PlaceWish wish;
-    size_t wanted = keep_wanted(catalog, asset, &wish);
-    return wish.kept_count < wanted || wanted < (size_t)asset->config->num_replicas;
+    PlacementGoal goal;
+    size_t wanted = keep_wanted(catalog, asset, &goal);
+    return goal.kept_count < wanted || wanted < (size_t)asset->config->num_replicas;
 }
 
 static bool has_survivor(const Assignment *assignment) {
@@ -59,19 +59,19 @@ static bool has_survivor(const Assignment *assignment) {
 
 bool repair_is_coming(const Catalog *catalog, const Asset *asset) {
     uint32_t servers[STREAM_REPLICAS_MAX];
-    PlaceWish wish;
+    PlacementGoal goal;
 
-    (void)keep_wanted(catalog, asset, &wish);
-    wish.count = (size_t)asset->config->num_replicas;
-    return wish.kept_count < wish.count && has_survivor(&asset->assignment) &&
-           !api_failed(catalog_choose(catalog, asset->config, &wish, servers));
+    (void)keep_wanted(catalog, asset, &goal);
+    goal.count = (size_t)asset->config->num_replicas;
+    return goal.kept_count < goal.count && has_survivor(&asset->assignment) &&
+           !api_failed(catalog_choose(catalog, asset->config, &goal, servers));
 }
 
 static void consider_rescue(Catalog *catalog, Asset *asset);
 
 void repair_placement(Catalog *catalog, Asset *asset) {
     uint32_t servers[STREAM_REPLICAS_MAX];
-    PlaceWish wish;
+    PlacementGoal goal;
 
     if (!may_propose(catalog, asset))
         return;
@@ -79,19 +79,19 @@ void repair_placement(Catalog *catalog, Asset *asset) {
         consider_rescue(catalog, asset);
         return;
     }
-    size_t wanted = keep_wanted(catalog, asset, &wish);
-    wish.count = (size_t)asset->config->num_replicas;
-    while (wish.count > 0 && api_failed(catalog_choose(catalog, asset->config, &wish, servers)))
-        wish.count--;
-    if (wish.count == 0 && wanted == 0) /* nowhere to go: what was leaving stays */
-        for (size_t i = 0; i < asset->assignment.count && wish.count == 0; i++)
+    size_t wanted = keep_wanted(catalog, asset, &goal);
+    goal.count = (size_t)asset->config->num_replicas;
+    while (goal.count > 0 && api_failed(catalog_choose(catalog, asset->config, &goal, servers)))
+        goal.count--;
+    if (goal.count == 0 && wanted == 0) /* nowhere to go: what was leaving stays */
+        for (size_t i = 0; i < asset->assignment.count && goal.count == 0; i++)
             if (!(asset->assignment.marks[i] & MARK_LOST))
-                servers[wish.count++] = replica_server(asset->assignment.replicas[i]);
-    if (wish.count == 0 || wish.count < wish.kept_count ||
-        (wish.count == wanted && wish.kept_count == wanted))
+                servers[goal.count++] = replica_server(asset->assignment.replicas[i]);
+    if (goal.count == 0 || goal.count < goal.kept_count ||
+        (goal.count == wanted && goal.kept_count == wanted))
         return;
     Assignment next = next_of(asset);
-    if (assignment_want(&next, servers, wish.count))
+    if (assignment_want(&next, servers, goal.count))
         reassign_propose(catalog, asset, &next, NULL, NULL);
 }
 
@@ -125,7 +125,8 @@ static void propose_seed(Catalog *catalog, Asset *asset, const Census *census) {
     term = census->term > term ? census->term : term;
     term = next.rescue_term > term ? next.rescue_term : term;
     if (!census->best) {
-        if (api_failed(catalog_choose(catalog, asset->config, &(PlaceWish){.count = 1}, &server)))
+        if (api_failed(
+                catalog_choose(catalog, asset->config, &(PlacementGoal){.count = 1}, &server)))
             return;
         next.count = 0;
         (void)assignment_want(&next, &server, 1);

@@ -30,29 +30,29 @@ bool call_is_update(const ApiCall *call) {
 }
 
 /* Keeps the wanted servers but `avoided`: the leader first, offline ones last. */
-static PlaceWish wish_to_keep(const Catalog *catalog, const Asset *asset, uint32_t avoided) {
+static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, uint32_t avoided) {
     uint32_t wanted[ASSIGNED_MAX], leader = leads_server(&catalog->leads, asset->group);
     size_t count = assignment_wanted(&asset->assignment, wanted);
-    PlaceWish wish = {
+    PlacementGoal goal = {
         .count = (size_t)asset->config->num_replicas, .avoided = avoided, .keeps_all = true};
 
     for (int rank = 0; rank < 3; rank++)
         for (size_t i = 0; i < count; i++) {
             int has = !catalog_is_online(catalog, wanted[i]) ? 2 : wanted[i] != leader;
             if (has == rank && wanted[i] != avoided)
-                wish.kept[wish.kept_count++] = wanted[i];
+                goal.kept[goal.kept_count++] = wanted[i];
         }
-    return wish;
+    return goal;
 }
 
-static ApiError place(const Catalog *catalog, const StreamConfig *config, const PlaceWish *wish,
+static ApiError place(const Catalog *catalog, const StreamConfig *config, const PlacementGoal *goal,
                       Assignment *next) {
     uint32_t servers[STREAM_REPLICAS_MAX];
-    ApiError error = catalog_choose(catalog, config, wish, servers);
+    ApiError error = catalog_choose(catalog, config, goal, servers);
 
     if (api_failed(error))
         return error;
-    if (!assignment_want(next, servers, wish->count))
+    if (!assignment_want(next, servers, goal->count))
         return api_error(JSStreamReconfigureInProgressErr);
     return API_OK;
 }
@@ -105,11 +105,11 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
         }
         return API_OK;
     }
-    PlaceWish wish = wish_to_keep(catalog, asset, 0);
+    PlacementGoal goal = goal_to_keep(catalog, asset, 0);
     Assignment next = assignment_next(now, is_move ? CHANGE_MOVE : CHANGE_SCALE, clock_wall_ns());
-    wish.count = (size_t)config->num_replicas;
-    wish.keeps_all = wish.takes_offline = is_scale;
-    ApiError error = place(catalog, config, &wish, &next);
+    goal.count = (size_t)config->num_replicas;
+    goal.keeps_all = goal.takes_offline = is_scale;
+    ApiError error = place(catalog, config, &goal, &next);
     if (api_failed(error) || (is_move && next.count == now->count)) /* its servers suit */
         return error;
     *out_next = next;
@@ -177,8 +177,8 @@ static ApiError plan_move(const Catalog *catalog, const Asset *asset, const Move
         config.placement_tags[i] = i < request->tag_count
                                        ? request->tags[i]
                                        : asset->config->placement_tags[i - request->tag_count];
-    PlaceWish wish = wish_to_keep(catalog, asset, from);
-    return place(catalog, &config, &wish, next);
+    PlacementGoal goal = goal_to_keep(catalog, asset, from);
+    return place(catalog, &config, &goal, next);
 }
 
 void catalog_on_stream_move(ApiCall *call) {
@@ -203,7 +203,7 @@ void catalog_on_cancel_move(ApiCall *call) {
         return;
     }
     Assignment next = assignment_next(&asset->assignment, CHANGE_MOVE, clock_wall_ns());
-    PlaceWish wish = {
+    PlacementGoal goal = {
         .count = next.origin_count, .kept_count = next.origin_count, .keeps_all = true};
     StreamConfig config = *asset->config; /* borrows; other updates since then stay */
     config.num_replicas = asset->origin->num_replicas;
@@ -211,8 +211,8 @@ void catalog_on_cancel_move(ApiCall *call) {
     config.placement_cluster = asset->origin->placement_cluster;
     config.placement_tags = asset->origin->placement_tags;
     config.placement_tag_count = asset->origin->placement_tag_count;
-    memcpy(wish.kept, next.origin, next.origin_count * sizeof *next.origin);
-    conclude(call, place(call->js->catalog, &config, &wish, &next), &next, &config);
+    memcpy(goal.kept, next.origin, next.origin_count * sizeof *next.origin);
+    conclude(call, place(call->js->catalog, &config, &goal, &next), &next, &config);
 }
 
 static const JsonField peer_rows[] = {JSON_ROW(MoveRequest, server, "peer", JSON_STRING)};
@@ -259,12 +259,12 @@ static void replace_peer(ApiCall *call, bool gives_up) {
     }
     uint32_t server = member->server->number;
     Assignment next = assignment_next(&asset->assignment, CHANGE_REPLACE, clock_wall_ns());
-    PlaceWish wish = wish_to_keep(catalog, asset, server);
+    PlacementGoal goal = goal_to_keep(catalog, asset, server);
     if (gives_up && !catalog_is_online(catalog, server) &&
         (asset->assignment.count > 1 || member_is_gone(member)))
         assignment_mark(&next, server,
                         MARK_LEAVING | MARK_LOST | (member_is_gone(member) ? MARK_ABANDONED : 0));
-    bool is_placed = !api_failed(place(catalog, asset->config, &wish, &next));
+    bool is_placed = !api_failed(place(catalog, asset->config, &goal, &next));
     conclude(call, is_placed ? API_OK : api_error(JSPeerRemapErr), &next, NULL);
 }
 
