@@ -57,7 +57,7 @@ static void identify(Port *port, Buf *out) {
     buf_append_char(out, '}');
 }
 
-/* All servers are joined with all, and to a hub each has a connection: who sends from there does so
+/* All servers are joined with all, and to a hub each has a connection: a sender there sends
  * to each that wants it. */
 static const char *objection(Port *port, Slice to, const Message *message, const Port *from) {
     (void)to;
@@ -145,7 +145,7 @@ static void write_server(void *cookie, Buf *out) {
     ports->facts->write_server(ports->home, out);
 }
 
-/* Where the message came in, it was seen whether it may tell of itself there. */
+/* The first server has checked that the publisher may send to the trace's destination. */
 static Trace *begin_trace(PeerPort *peer, const MessageFrame *frame) {
     TraceRequest trace_request = trace_request_of(peer->account->account, frame->headers, false);
     if (trace_request.dest.len == 0)

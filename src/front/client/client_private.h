@@ -239,7 +239,7 @@ void client_refuse(Client *client);
 void client_refuse_for(Client *client, CloseReason reason);
 /* Only the advisories of that; see ClientsEvents. */
 void client_report_refusal(Client *client, CloseReason reason, size_t account, const char *why);
-/* Takes user, if he has a token. */
+/* Takes user, if it came with a JWT. */
 void client_connect_as(Client *client, const AuthUser *user);
 /* Who it said it is. */
 void client_log_refusal(const Client *client);

@@ -1,18 +1,19 @@
-/* RemoteRequest: what a client asks here and another server of the cluster answers, since the
- * stream, or the catalog, is led there. Its answer goes to the client as any message does. */
+/* RemoteRequest: a client's request that this server forwards to the leader of the stream or of the
+ * catalog. The leader's answer goes to the client as any message does. */
 #pragma once
 
 #include "bus/bus.h"
 #include "io/atomic_count.h"
 #include "io/clock.h"
 
-/* Named by the catalog, which keeps them until it is freed: any worker may hold a pointer. */
+/* Another member of the cluster. The catalog owns it until it is freed itself, so any worker may
+ * hold a pointer. */
 typedef struct RemoteServer {
     uint32_t number; /* of the member; never given twice */
     /* Set by the catalog's worker. Monotonic time of its last report, 0: none yet; whether the
      * link has gone down since. */
     AtomicCount reported_ns, is_lost;
-    AtomicCount unfit_until_ns;   /* likewise: it wants to be given no lead before */
+    AtomicCount unfit_until_ns;   /* until then it asks for no lead */
     AtomicCount knows_rule_flags; /* likewise: it has RULE_FLAGS_LEVEL, or has left the cluster */
     uint16_t name_len;
     char name[];
@@ -50,25 +51,24 @@ typedef struct RemoteRequest {
     uint8_t hops;           /* servers that have passed it on */
 } RemoteRequest;
 
-/* To the catalog's leader, to the stream's with a question, back, and there again for the answer;
- * the others are for leaders that change meanwhile. */
+/* An update takes four hops: to the meta leader, to the stream's leader for a check, back, and
+ * there again for the answer. The rest allows for leaders that change meanwhile. */
 enum { REMOTE_HOPS_MAX = 8 };
 
 /* How JetStream reaches other servers; cluster/ sets it. */
 typedef struct RemoteOps RemoteOps;
 struct RemoteOps {
     void *cookie;
-    /* On account's home. False: there is no way to it now. Copies. */
+    /* On the account's home. Copies the request. False: there is no link to that server now. */
     bool (*send)(void *cookie, Account *account, const RemoteServer *server,
                  const RemoteRequest *request);
-    /* What catalogs say to each other (catalog_cluster.c). server empty:
-     * to all. Copies; may be lost. */
+    /* Sends a message to the catalog of a server (catalog_cluster.c); with an empty name, to all.
+     * Copies body. The message may be lost. */
     void (*tell)(void *cookie, Slice server, uint8_t kind, Slice body);
     /* Servers that the configuration names, with this one. */
     uint32_t (*named)(void *cookie);
 };
 
-/* The message of a request, as it is. On the account's home. False: there is no way to that server.
- */
+/* Forwards a request unchanged. On the account's home. False: there is no link to that server. */
 bool remote_request_send(const struct JetStream *js, Account *account, const RemoteServer *server,
                          const RemoteRequest *request);

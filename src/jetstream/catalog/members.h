@@ -13,8 +13,9 @@
 
 typedef struct Members Members;
 
-/* What a release understands of the catalog. No entry is written that a member would not.
- * 1: streams, and servers that join. 2: RECORD_ASSIGNMENT and RECORD_SERVER. */
+/* The version of the catalog's entries that a release understands. The leader writes no entry that
+ * a member would not understand. 1: streams, and servers that join. 2: RECORD_ASSIGNMENT and
+ * RECORD_SERVER. */
 enum { CATALOG_LEVEL = 2 };
 /* Level 3 adds nothing to the catalog: streams apply RECORD_ROLLS_UP and RECORD_DROPS_CONSUMED. */
 enum { RULE_FLAGS_LEVEL = 3, OWN_LEVEL = RULE_FLAGS_LEVEL };
@@ -39,13 +40,13 @@ typedef struct __attribute__((packed)) MemberStatus {
 
 /* Valid until the next one is added. */
 typedef struct Member {
-    RemoteServer *server; /* owned; stays when it is gone, as pointers to it may be about */
+    RemoteServer *server; /* owned; outlives the membership, as workers may point to it */
     uint64_t store;
     MemberState state;
     uint8_t level;
     bool is_given_up; /* by META.RESCUE: if it is replaced, streams do not wait for its store */
-    uint32_t seat;    /* the life of its replica of the meta group */
-    uint64_t seat_request; /* for which it got that */
+    uint32_t seat;    /* the incarnation of its replica of the meta group */
+    uint64_t seat_request; /* the request that gave it this seat */
 
     /* Of its last report. */
     MemberStatus status;
@@ -79,15 +80,15 @@ Members *members_new(uint64_t cluster, Slice name, uint64_t store);
 uint64_t members_cluster(const Members *members);
 void members_free(Members *members); /* NULL-safe */
 
-/* As an entry says; what is known already changes nothing. The number of this server follows from
- * its name and store. */
+/* Adds the member of an entry, unless it is known. This server recognises its own number by name
+ * and store. */
 void members_add(Members *members, uint32_t number, uint64_t store, Slice name);
-/* Gone ones too. NULL: unknown; past the last. */
+/* These find removed members too. NULL: the number is unknown; the position is past the last. */
 Member *members_find(const Members *members, uint32_t number);
 Member *members_at(const Members *members, size_t position);
 /* By name or peer id, of those that are not gone; NULL: none. */
 Member *members_find_peer(const Members *members, Slice peer);
-/* One other than `but` that is not known to have CATALOG_LEVEL; NULL: all have. */
+/* A member other than `but` that is not known to have CATALOG_LEVEL; NULL: all have it. */
 const Member *members_find_outdated(const Members *members, uint32_t but);
 /* 0: not known, as this server is no member yet. */
 uint32_t members_own_number(const Members *members);
@@ -101,14 +102,14 @@ const RemoteServer *members_remote(const Members *members, uint32_t number);
 /* All that were ever known, without this one; returns how many there are. */
 size_t members_each_remote(const Members *members, const RemoteServer **list, size_t max);
 
-/* Who leads the catalog: 0 = nobody is known to. */
+/* The number of the meta leader; 0 = none is known. */
 void members_set_leader(Members *members, uint32_t number);
 uint32_t members_leader(const Members *members);
 
 /* Replicas of the meta group as it was founded: of the servers up to that number. */
 size_t members_founders(const Members *members, uint32_t last, ConsensusMember *list, size_t max);
 
-/* What a member says of itself each second; copies. */
+/* What a member reports each second. members_report copies it. */
 typedef struct MemberReport {
     Slice name, cluster;
     const Slice *tags;
@@ -119,15 +120,16 @@ typedef struct MemberReport {
 } MemberReport;
 /* NULL: that store is no member. */
 const Member *members_report(Members *members, const MemberReport *report, uint64_t now_ns);
-/* Of its last report; 0: there was none. */
+/* The last index of its last report; 0: it has sent none. */
 uint64_t members_index_last(const Members *members, uint32_t number);
 /* The link to it is down: it is offline until its next report. */
 void members_note_lost(Members *members, Slice name);
 /* It asks to be given no lead (unfit.h). */
 void members_note_unfit(Members *members, Slice name, uint64_t now_ns);
 bool members_has_tag(const Members *members, uint32_t number, Slice tag);
-/* Those heard of within the last seconds are online. The caller counts replicas and takes
- * reservations off free_bytes. *out is in arena and borrows from members; out_numbers: of each. */
+/* Lists the members for placement; those that have reported in the last seconds are online. The
+ * caller counts replicas and takes reservations off free_bytes. *out is in arena and borrows from
+ * members; out_numbers has the number of each. */
 size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Arena *arena,
                     PlacementServer **out, uint32_t **out_numbers);
 

@@ -6,8 +6,7 @@
 #include "journal/replica_renew.h"
 
 enum {
-    /* A rescued group goes on so many terms later than is known: above the servers that are lost.
-     */
+    /* A rescue raises the term by so much, to be above that of any server that is lost. */
     RESCUE_TERM_GAP = 1024,
     META_SEATS_MAX = 64, /* further members get none */
 };
@@ -42,7 +41,7 @@ bool meta_members_tick(Catalog *catalog);
 
 /* meta_seat.c */
 MemberStatus meta_seat_status(const Catalog *catalog);
-/* A member has reported: it is told when its seat is not the one that the catalog knows. */
+/* A member has reported. Tells it its seat if the catalog knows another one. */
 void meta_seat_check(Catalog *catalog, const Member *member);
 void meta_seat_on_told(Catalog *catalog, Slice body);
 /* GroupOps.accepts */

@@ -108,7 +108,7 @@ static void apply_blob(Stream *stream, const Entry *entry) {
     stream_move_completed(stream, OK);
 }
 
-/* Who serves knows already what it delivered; the others learn it from the entry. */
+/* The leader knows already what it delivered; the followers learn it from the entry. */
 static void apply_consumer(Stream *stream, const Record *record, const ProposalContext *context) {
     ApiCall *call = context ? context->pointer : NULL;
     Slice ack_replies = context ? context->data : (Slice){0};

@@ -84,7 +84,7 @@ static bool holds_up_log(const Stream *stream) {
            log_submitted_bytes(journal_log(stream->js->journal)) >= STREAM_LOG_QUEUE_BYTES_MAX;
 }
 
-/* Where the options set a limit, who passes it is refused: that is what it is for. */
+/* Where the options set a limit, a publish beyond it is refused: that is what it is for. */
 bool stream_is_congested(Port *port) {
     StreamParts *parts = CONTAINER_OF(CONTAINER_OF(port, Intake, port), StreamParts, intake);
     const JetStreamOptions *options = parts->stream->js->options;

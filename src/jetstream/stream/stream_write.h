@@ -1,7 +1,7 @@
 /* How messages come into a stream, and go: what the files of stream/ and the rooms above it call.
  *
- * A message is decided on, stored, and who waits for it is told. All of it happens when its entry
- * is applied, from the state alone, so that recovery does the same. */
+ * The stream decides on a message, stores it, and tells its publisher and consumers. All of it
+ * happens when its entry is applied, from the state alone, so that recovery does the same. */
 #pragma once
 
 #include "jetstream/blob/stream_blob.h"

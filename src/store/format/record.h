@@ -4,8 +4,9 @@
  * On disk, little endian, padded to 8 bytes:
  *   u32 len (header, subject, headers and payload; without padding)
  *   u32 crc32c (of everything else in the record, the length included)
- *   u32 group | u8 type | u8 flags | u16 subject_len | u64 index | u32 term | u32 headers_len | i64
- * time_ns subject | headers | payload */
+ *   u32 group | u8 type | u8 flags | u16 subject_len | u64 index | u32 term | u32 headers_len
+ *   i64 time_ns
+ *   subject | headers | payload */
 #pragma once
 
 #include <stdbool.h>
@@ -30,8 +31,8 @@ typedef enum RecordType {
     RECORD_STREAM_CONFIG =
         10, /* group: stream. A change of its config, in order with its messages; payload: JSON */
     RECORD_COPY = 11, /* group: stream. A message of another stream (mirror, source), or a restored
-                         one: subject, headers; payload: prefix (jetstream/source/copy_entry.h), the
-                         message's */
+                         one: subject, headers; payload: prefix (jetstream/message/copy_entry.h),
+                         the message's */
     RECORD_SKIP = 12, /* group: stream. Sequences that hold nothing; payload: u64 the last of them,
                          i64 time_ns of that one */
     RECORD_CONSUMER_RESTORE = 13, /* group: stream. One consumer with its state; payload as in a
