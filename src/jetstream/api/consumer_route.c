@@ -4,7 +4,7 @@
 
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
-#include "jetstream/call/far_pulls.h"
+#include "jetstream/call/remote_pulls.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/consumer/consumer_set.h"
 
@@ -58,7 +58,7 @@ static void send_far(ApiPort *port, StreamRef *ref, Slice stream, const Message 
     if (!forward_to_server(port, ref->remote, message))
         (void)await_leader(port, stream, message); /* else the client asks again */
     else if (slice_starts_with(message->subject, API_PREFIX))
-        far_pulls_note(ref, message);
+        remote_pulls_note(ref, message);
 }
 
 /* The consumer when it lives here; else NULL, and the message was forwarded to its home, held or

@@ -4,7 +4,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
-#include "jetstream/call/far_pulls.h"
+#include "jetstream/call/remote_pulls.h"
 
 enum { KEY_PREFIX_BYTES = sizeof(uint32_t), KEY_BYTES_MAX = KEY_PREFIX_BYTES + LIMIT_NAME_BYTES };
 
@@ -51,7 +51,7 @@ void jetstream_lead_ref(JetStream *js, StreamRef *ref, const RemoteServer *remot
     ref->home = remote ? account_home(ref->account) : jetstream_home_of(js->home, ref->group);
     ref->is_unled = !is_led;
     if (before && before != remote)
-        far_pulls_end(js, ref, before);
+        remote_pulls_end(js, ref, before);
 }
 
 void jetstream_remove_ref(JetStream *js, Account *account, Slice name) {
@@ -62,6 +62,6 @@ void jetstream_remove_ref(JetStream *js, Account *account, Slice name) {
     if (ref && js->on_ref)
         js->on_ref(js, ref, false);
     if (ref)
-        far_pulls_forget(ref);
+        remote_pulls_forget(ref);
     mem_free(ref);
 }

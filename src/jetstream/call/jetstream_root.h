@@ -38,9 +38,9 @@ typedef struct StreamRef { /* directory entry; owned by the directory of its wor
     Worker *home;
     Stream *stream; /* on home only; NULL elsewhere */
     const RemoteServer
-        *remote;      /* it is led there, and home is the account's; NULL: on this server */
-    bool is_unled;    /* a stream with several replicas, and nobody is known to lead it */
-    Map64 *far_pulls; /* far_pulls.h; NULL: none */
+        *remote;         /* it is led there, and home is the account's; NULL: on this server */
+    bool is_unled;       /* a stream with several replicas, and nobody is known to lead it */
+    Map64 *remote_pulls; /* remote_pulls.h; NULL: none */
     uint16_t name_len;
     char key[]; /* account index (u32) and name: the directory's key */
 } StreamRef;

@@ -6,7 +6,7 @@ jetstream_sources += files(
   'advisory.c',
   'api_error.c',
   'call.c',
-  'far_pulls.c',
+  'remote_pulls.c',
   'remote_request.c',
   'group_view.c',
   'jetstream_root.c',

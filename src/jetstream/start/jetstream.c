@@ -8,7 +8,7 @@
 #include "base/vec.h"
 #include "io/chore.h"
 #include "jetstream/api/api.h"
-#include "jetstream/call/far_pulls.h"
+#include "jetstream/call/remote_pulls.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/step_down.h"
@@ -242,7 +242,7 @@ static void free_on_worker(Worker *worker) {
     step_downs_done(js);
     alternates_done(js);
     for (size_t at = 0; map_next(&js->directory, &at, &key, &value);) {
-        far_pulls_forget(value);
+        remote_pulls_forget(value);
         mem_free(value);
     }
     map_done(&js->directory);

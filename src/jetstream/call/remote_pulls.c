@@ -1,11 +1,11 @@
-#include "jetstream/call/far_pulls.h"
+#include "jetstream/call/remote_pulls.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/call/call.h"
 
 /* Of one stream. One more makes this server forget the others until they pull again. */
-enum { FAR_PULLS_MAX = 4096 };
+enum { REMOTE_PULLS_MAX = 4096 };
 
 /* Servers report each second, and followers elect after a second of silence. */
 #define MISSED_REPORT_NS ((uint64_t)1 * NS_PER_S)
@@ -22,43 +22,43 @@ static Slice subscription_of(Slice inbox) {
     return dots >= 2 ? slice_first(inbox, last) : inbox;
 }
 
-void far_pulls_note(StreamRef *ref, const Message *pull) {
+void remote_pulls_note(StreamRef *ref, const Message *pull) {
     if (pull->reply.len == 0 ||
         slice_find_slice(pull->payload, LIT("\"idle_heartbeat\"")) >= pull->payload.len)
         return;
-    if (ref->far_pulls && ref->far_pulls->len >= FAR_PULLS_MAX)
-        far_pulls_forget(ref);
-    if (!ref->far_pulls)
-        ref->far_pulls = mem_zalloc(sizeof *ref->far_pulls);
+    if (ref->remote_pulls && ref->remote_pulls->len >= REMOTE_PULLS_MAX)
+        remote_pulls_forget(ref);
+    if (!ref->remote_pulls)
+        ref->remote_pulls = mem_zalloc(sizeof *ref->remote_pulls);
     uint64_t key = (hash_slice(pull->subject) ^ hash_slice(subscription_of(pull->reply))) >> 1;
-    mem_free(map64_put(ref->far_pulls, key | 1, slice_to_text(pull->reply)));
+    mem_free(map64_put(ref->remote_pulls, key | 1, slice_to_text(pull->reply)));
 }
 
-void far_pulls_end(JetStream *js, StreamRef *ref, const RemoteServer *before) {
+void remote_pulls_end(JetStream *js, StreamRef *ref, const RemoteServer *before) {
     uint64_t now_ns = js->home->now_ns, key;
-    Map64 *pulls = ref->far_pulls;
+    Map64 *pulls = ref->remote_pulls;
     void *inbox;
 
     /* A leader that lives has ended them itself. */
     if (!pulls || (remote_server_is_online(before, now_ns) &&
                    now_ns < atomic_count_get(&before->reported_ns) + MISSED_REPORT_NS)) {
-        far_pulls_forget(ref);
+        remote_pulls_forget(ref);
         return;
     }
     for (size_t at = 0; map64_next(pulls, &at, &key, &inbox);)
         api_send_status(js->api, ref->account, slice_of_text(inbox), LIT("409 Leadership Change"));
-    far_pulls_forget(ref);
+    remote_pulls_forget(ref);
 }
 
-void far_pulls_forget(StreamRef *ref) {
+void remote_pulls_forget(StreamRef *ref) {
     uint64_t key;
     void *inbox;
 
-    if (!ref->far_pulls)
+    if (!ref->remote_pulls)
         return;
-    for (size_t at = 0; map64_next(ref->far_pulls, &at, &key, &inbox);)
+    for (size_t at = 0; map64_next(ref->remote_pulls, &at, &key, &inbox);)
         mem_free(inbox);
-    map64_done(ref->far_pulls);
-    mem_free(ref->far_pulls);
-    ref->far_pulls = NULL;
+    map64_done(ref->remote_pulls);
+    mem_free(ref->remote_pulls);
+    ref->remote_pulls = NULL;
 }

@@ -7,7 +7,7 @@
 
 /* Keeps the latest pull of each subscription, if it asks for heartbeats: such a client pulls
  * without a pause, so that pull is still open. */
-void far_pulls_note(StreamRef *ref, const Message *pull);
+void remote_pulls_note(StreamRef *ref, const Message *pull);
 /* The stream has another leader than `before`, or none. */
-void far_pulls_end(JetStream *js, StreamRef *ref, const RemoteServer *before);
-void far_pulls_forget(StreamRef *ref);
+void remote_pulls_end(JetStream *js, StreamRef *ref, const RemoteServer *before);
+void remote_pulls_forget(StreamRef *ref);
