@@ -85,7 +85,7 @@ static void match_tags(Worker *here, Mail *mail) {
     ASSERT(is_read); /* as it was on the group's home */
     for (size_t i = 0; i < tags->view.count && !tags->server; i++) {
         const PeerView *peer = &tags->view.peers[i];
-        uint32_t server = replica_server_of(peer->replica);
+        uint32_t server = replica_server(peer->replica);
         if (!peer->is_self && !peer->is_learner && !peer->is_offline &&
             catalog_server_has_tags(here->jetstream->catalog, server, request.tags,
                                     request.tag_count))
@@ -116,7 +116,7 @@ static void step_down_by_name(ApiCall *call, const GroupView *view, Slice name) 
     else if (peer->is_self)
         refuse_preferred(call, name, "is already leader");
     else
-        reply(call, step_down(call->js, group_of(call), replica_server_of(peer->replica)));
+        reply(call, step_down(call->js, group_of(call), replica_server(peer->replica)));
 }
 
 static void answer(ApiCall *call) {
@@ -170,7 +170,7 @@ static bool lead_away(Stream *stream, const GroupView *view, size_t replicas, Sl
     for (size_t i = 0; i < view->count; i++) {
         const PeerView *next = &view->peers[i];
         if (!next->is_unfit && !is_shown_on(*view, next->name, replicas, peer) &&
-            step_down(stream->js, &stream->group, replica_server_of(next->replica)) == OK)
+            step_down(stream->js, &stream->group, replica_server(next->replica)) == OK)
             return true;
     }
     return false;

@@ -6,7 +6,7 @@
 #include "proto/json_members.h"
 
 Slice replica_server_name(const JetStream *js, uint64_t replica) {
-    const RemoteServer *remote = jetstream_server(js, replica_server_of(replica));
+    const RemoteServer *remote = jetstream_server(js, replica_server(replica));
     return remote ? remote_server_name(remote) : js->options->server_name;
 }
 
@@ -51,7 +51,7 @@ bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *
     out_view->count = out_view->voters = 0;
     for (size_t i = 0; i < status->peer_count; i++) {
         const ReplicaPeer *peer = &status->peers[i];
-        const RemoteServer *server = jetstream_server(js, replica_server_of(peer->replica));
+        const RemoteServer *server = jetstream_server(js, replica_server(peer->replica));
         out_view->voters += !peer->is_learner;
         if (!server && peer->replica != status->replica)
             continue; /* the catalog has yet to name its server, or this replica replaces it */
@@ -66,7 +66,7 @@ bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *
 }
 
 void group_view_add_pending(const JetStream *js, GroupView *view, uint64_t replica) {
-    const RemoteServer *server = jetstream_server(js, replica_server_of(replica));
+    const RemoteServer *server = jetstream_server(js, replica_server(replica));
 
     if (!server || view->count == REPLICA_PEERS_MAX)
         return;

@@ -5,6 +5,7 @@
 #include "bus/bus.h"
 #include "io/atomic_count.h"
 #include "io/clock.h"
+#include "jetstream/config/assignment.h"
 
 /* Another member of the cluster. The catalog owns it until it is freed itself, so any worker may
  * hold a pointer. */
@@ -30,11 +31,6 @@ static inline bool remote_server_is_online(const RemoteServer *server, uint64_t 
 
 static inline Slice remote_server_name(const RemoteServer *server) {
     return slice_from(server->name, server->name_len);
-}
-
-/* The number in the id of a replica that it has (catalog/members.h). */
-static inline uint32_t replica_server_of(uint64_t replica) {
-    return (uint32_t)(replica >> 32);
 }
 
 /* How tools know a server: eight characters of its name's SHA-256, and a zero. */

@@ -1,14 +1,11 @@
 /* How tools know a server: by characters of its name's hash. */
+#include "jetstream/call/account_hash.h"
 #include "jetstream/call/remote_request.h"
-#include "store/format/sha256.h"
+
+_Static_assert((int)SERVER_ID_LEN == (int)ACCOUNT_HASH_LEN, "the id is the hash of the name");
 
 void server_peer_id(Slice name, char out[SERVER_ID_LEN + 1]) {
-    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    uint8_t hash[SHA256_BYTES];
-
-    sha256(name, hash);
-    for (int i = 0; i < SERVER_ID_LEN; i++)
-        out[i] = digits[hash[i] % 62];
+    account_hash_write(name, out);
     out[SERVER_ID_LEN] = '\0';
 }
 

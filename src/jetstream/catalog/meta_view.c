@@ -15,7 +15,7 @@ static bool awaits_placement(const Catalog *catalog) {
 
 static bool has_vote(const GroupView *group, uint32_t server) {
     for (size_t i = 0; i < group->status.peer_count; i++)
-        if (replica_server_of(group->status.peers[i].replica) == server &&
+        if (replica_server(group->status.peers[i].replica) == server &&
             !group->status.peers[i].is_learner)
             return true;
     return false;
@@ -58,8 +58,8 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     (void)group_view_take(catalog->js, &catalog->group, &out_view->group);
     add_members(catalog, out_view);
     for (size_t i = 0; i < out_view->group.count; i++)
-        out_view->reported[i] = members_index_last(
-            catalog->members, replica_server_of(out_view->group.peers[i].replica));
+        out_view->reported[i] =
+            members_index_last(catalog->members, replica_server(out_view->group.peers[i].replica));
 }
 
 const char *meta_view_trouble(const MetaView *view) {
@@ -70,7 +70,7 @@ const char *meta_view_trouble(const MetaView *view) {
     if (view->is_replacing)
         return "JetStream is waiting for the replicas of its former store";
     if (view->group.voters < META_VOTERS &&
-        !has_vote(&view->group, replica_server_of(view->group.status.replica)))
+        !has_vote(&view->group, replica_server(view->group.status.replica)))
         return "JetStream has no vote in the meta group yet";
     return view->group.status.keeps_up ? NULL : "JetStream is not current with the meta leader";
 }

@@ -90,7 +90,7 @@ static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t prefer
         const PeerView *peer = &view.peers[(first + i) % view.count];
         if (peer->is_self || peer->is_learner || peer->is_offline)
             continue;
-        if (preferred ? replica_server_of(peer->replica) != preferred : peer->is_unfit)
+        if (preferred ? replica_server(peer->replica) != preferred : peer->is_unfit)
             continue;
         if (!best || peer->lag < best->lag)
             best = peer;
