@@ -108,8 +108,8 @@ static uint32_t named(void *cookie) {
 static void told(Worker *here, Mail *mail) {
     TellMail *tell = CONTAINER_OF(mail, TellMail, mail);
     if (here->jetstream)
-        catalog_on_told(here->jetstream->catalog, slice_from(tell->bytes, tell->name_len),
-                        tell->kind, slice_from(tell->bytes + tell->name_len, tell->size));
+        catalog_on_message(here->jetstream->catalog, slice_from(tell->bytes, tell->name_len),
+                           tell->kind, slice_from(tell->bytes + tell->name_len, tell->size));
     mem_free(tell);
 }
 

@@ -296,7 +296,7 @@ void leaf_account_init(LeafAccount *account, Leafnodes *leafnodes, size_t index)
                              .account = bus_account(home->bus, index)};
     memcpy(account->loop, LEAF_LOOP_PREFIX.ptr, LEAF_LOOP_PREFIX.len);
     nuid_write(&home->rand, account->loop + LEAF_LOOP_PREFIX.len, NUID_LEN);
-    account_place_write(&account->place, leafnodes->facts->domain, account_name(account->account));
+    account_prefix_write(&account->place, leafnodes->facts->domain, account_name(account->account));
 }
 
 void leaf_account_done(LeafAccount *account) {

@@ -18,7 +18,7 @@ void account_hash_write(Slice account, char out[ACCOUNT_HASH_LEN]) {
         out[i] = digits[sum[i] % 62];
 }
 
-void account_place_write(Buf *out, Slice domain, Slice account) {
+void account_prefix_write(Buf *out, Slice domain, Slice account) {
     char hash[ACCOUNT_HASH_LEN];
 
     account_hash_write(account, hash);

@@ -11,4 +11,4 @@ enum { ACCOUNT_HASH_LEN = 8 };
 void account_hash_write(Slice account, char out[ACCOUNT_HASH_LEN]);
 
 /* "<domain>.<hash>.": stands before the stream's name in their subjects. No domain is "_". */
-void account_place_write(Buf *out, Slice domain, Slice account);
+void account_prefix_write(Buf *out, Slice domain, Slice account);

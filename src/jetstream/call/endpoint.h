@@ -8,11 +8,11 @@
 
 typedef struct ApiCall ApiCall;
 
-typedef enum ApiPlace {
+typedef enum ApiHome {
     API_ANYWHERE, /* where the request came in */
     API_CATALOG,  /* worker 0 */
     API_STREAM,   /* the home of the stream; the catalog's when there is none of that name */
-} ApiPlace;
+} ApiHome;
 
 typedef enum ApiBody {
     API_BODY_FREE,     /* the handler looks itself */

@@ -43,7 +43,7 @@ bool catalog_server_has_tags(const Catalog *catalog, uint32_t server, const Slic
                              size_t count);
 
 /* On the catalog's worker: a message from the catalog of another server (catalog_cluster.c). */
-void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body);
+void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body);
 /* The link to that server is new, so it may have missed earlier messages. */
 void catalog_on_linked(Catalog *catalog, Slice server);
 void catalog_on_unlinked(Catalog *catalog, Slice server);

@@ -617,7 +617,7 @@ void catalog_on_unlinked(Catalog *catalog, Slice server) {
         members_note_lost(catalog->members, server);
 }
 
-void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body) {
+void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body) {
     uint64_t number;
 
     if (!catalog->cluster)
@@ -633,7 +633,7 @@ void catalog_on_told(Catalog *catalog, Slice server, uint8_t kind, Slice body) {
     else if (kind == CATALOG_REPLICA)
         repair_on_report(catalog, body);
     else if (kind == CATALOG_SEAT)
-        meta_seat_on_told(catalog, body);
+        meta_seat_on_message(catalog, body);
     else if (kind == CATALOG_USAGE && catalog->members)
         catalog_on_usage(catalog, server, body);
     else if (kind == CATALOG_ASK)

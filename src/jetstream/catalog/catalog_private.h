@@ -15,7 +15,7 @@
 
 typedef struct CatalogCluster CatalogCluster;
 /* The messages between the catalogs of servers; on the wire. */
-typedef enum CatalogWord {
+typedef enum CatalogMessageType {
     CATALOG_REPORT = 1, /* a server's status, each second */
     CATALOG_INVITE = 2, /* asks a server to promise itself to a cluster */
     CATALOG_ASK = 3,    /* remote_ask.h, survey.h */
@@ -25,7 +25,7 @@ typedef enum CatalogWord {
     CATALOG_REPLICA = 20, /* ReplicaReport, to the meta leader */
     CATALOG_SEAT = 21,    /* meta_seat.c */
     CATALOG_USAGE = 22,   /* cluster_usage.c */
-} CatalogWord;
+} CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */
 typedef struct Reserves {

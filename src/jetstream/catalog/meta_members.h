@@ -43,7 +43,7 @@ bool meta_members_tick(Catalog *catalog);
 MemberStatus meta_seat_status(const Catalog *catalog);
 /* A member has reported. Tells it its seat if the catalog knows another one. */
 void meta_seat_check(Catalog *catalog, const Member *member);
-void meta_seat_on_told(Catalog *catalog, Slice body);
+void meta_seat_on_message(Catalog *catalog, Slice body);
 /* GroupOps.accepts */
 bool meta_seat_accepts(const JournalGroup *group, uint64_t from);
 

@@ -89,7 +89,7 @@ static void take_seat(Catalog *catalog, uint64_t replica) {
         LOG_ERR("JetStream cannot be part of a cluster", "%s", status_text(status));
 }
 
-void meta_seat_on_told(Catalog *catalog, Slice body) {
+void meta_seat_on_message(Catalog *catalog, Slice body) {
     uint64_t own = journal_replica(&catalog->group);
     SeatSaid said;
 

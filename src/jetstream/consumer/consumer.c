@@ -25,7 +25,7 @@ static Consumer *new_with_text(const Stream *stream, Slice name) {
     Buf text = {0};
     buf_append_lit(&text, "$JS.ACK.");
     if (options->has_long_acks)
-        account_place_write(&text, options->domain, account_name(stream->account));
+        account_prefix_write(&text, options->domain, account_name(stream->account));
     buf_append(&text, stream_name(stream));
     buf_append_char(&text, '.');
     size_t name_at = text.len;

@@ -34,8 +34,8 @@ static void write_reply(SourceOrigin *source, Buf *out) {
     buf_append_lit(&prefix, "$JSC.R");
     if (source_stream(source)->js->options->has_long_replies) {
         buf_append_char(&prefix, '.');
-        account_place_write(&prefix, subject_token(config->external_api, 1),
-                            account_name(source_stream(source)->account));
+        account_prefix_write(&prefix, subject_token(config->external_api, 1),
+                             account_name(source_stream(source)->account));
         buf_append(&prefix, config->name);
         buf_append_char(&prefix, '.');
         buf_append(&prefix, config->has_consumer ? config->consumer_name : source_name(source));
