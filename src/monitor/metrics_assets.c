@@ -76,34 +76,34 @@ static const char *const mirror_texts[3] = {"mirror_name", "mirror_api", "mirror
 static const char *const source_texts[3] = {"source_name", "source_api", "source_deliver"};
 
 /* What a stream's info says of its mirror and sources. */
-typedef struct CopyInfo {
+typedef struct SourceInfo {
     Slice name, api, deliver;
     uint64_t lag;
-} CopyInfo;
+} SourceInfo;
 
-typedef struct CopiesInfo {
-    CopyInfo mirror, *sources;
+typedef struct SourcesInfo {
+    SourceInfo mirror, *sources;
     size_t source_count;
     bool has_mirror;
-} CopiesInfo;
+} SourcesInfo;
 
 static const JsonField external_fields[] = {
-    JSON_ROW(CopyInfo, api, "api", JSON_STRING),
-    JSON_ROW(CopyInfo, deliver, "deliver", JSON_STRING),
+    JSON_ROW(SourceInfo, api, "api", JSON_STRING),
+    JSON_ROW(SourceInfo, deliver, "deliver", JSON_STRING),
 };
 static const JsonSchema external_schema = JSON_SCHEMA("ExternalStream", external_fields);
-static const JsonField copy_fields[] = {
-    JSON_ROW(CopyInfo, name, "name", JSON_STRING),
-    JSON_ROW(CopyInfo, lag, "lag", JSON_UINT),
+static const JsonField source_fields[] = {
+    JSON_ROW(SourceInfo, name, "name", JSON_STRING),
+    JSON_ROW(SourceInfo, lag, "lag", JSON_UINT),
     JSON_OBJECT_ROW("external", &external_schema, JSON_NONE),
 };
-static const JsonSchema copy_schema = JSON_SCHEMA("StreamSourceInfo", copy_fields);
-static const JsonField copies_fields[] = {
-    JSON_STRUCT_ROW(CopiesInfo, mirror, has_mirror, "mirror", &copy_schema),
-    JSON_STRUCTS_ROW(CopiesInfo, sources, source_count, CopyInfo, "sources", &copy_schema,
+static const JsonSchema source_schema = JSON_SCHEMA("StreamSourceInfo", source_fields);
+static const JsonField sources_fields[] = {
+    JSON_STRUCT_ROW(SourcesInfo, mirror, has_mirror, "mirror", &source_schema),
+    JSON_STRUCTS_ROW(SourcesInfo, sources, source_count, SourceInfo, "sources", &source_schema,
                      "[]*server.StreamSourceInfo"),
 };
-static const JsonSchema copies_schema = JSON_SCHEMA("StreamInfo", copies_fields);
+static const JsonSchema sources_schema = JSON_SCHEMA("StreamInfo", sources_fields);
 
 /* --- on each worker --- */
 
@@ -138,7 +138,7 @@ static void add_stream(AssetSamples *samples, const Stream *stream) {
     vec_push(&samples->of_streams, sample);
 }
 
-static AssetSample sample_of_copy(const Stream *stream, const CopyInfo *info) {
+static AssetSample sample_of_source(const Stream *stream, const SourceInfo *info) {
     AssetSample sample = sample_of(stream);
     const Slice texts[] = {info->name, info->api, info->deliver};
     for (size_t i = 0; i < 3; i++)
@@ -147,21 +147,21 @@ static AssetSample sample_of_copy(const Stream *stream, const CopyInfo *info) {
     return sample;
 }
 
-static void add_copies(AssetSamples *samples, Stream *stream) {
-    CopiesInfo info = {0};
+static void add_sources(AssetSamples *samples, Stream *stream) {
+    SourcesInfo info = {0};
     Buf text = {0};
     if (!stream->config->has_mirror && stream->config->source_count == 0)
         return;
     buf_append_lit(&text, "{\"copies\":true");
     sources_info_write(&text, stream);
     buf_append_char(&text, '}');
-    Status status = json_read(buf_slice(&text), &copies_schema, JSON_LOOSE, stream->js->home->turn,
+    Status status = json_read(buf_slice(&text), &sources_schema, JSON_LOOSE, stream->js->home->turn,
                               &info, NULL);
     ASSERT(status == OK);
     if (info.has_mirror)
-        vec_push(&samples->of_mirrors, sample_of_copy(stream, &info.mirror));
+        vec_push(&samples->of_mirrors, sample_of_source(stream, &info.mirror));
     for (size_t i = 0; i < info.source_count; i++)
-        vec_push(&samples->of_sources, sample_of_copy(stream, &info.sources[i]));
+        vec_push(&samples->of_sources, sample_of_source(stream, &info.sources[i]));
     buf_done(&text);
 }
 
@@ -230,7 +230,7 @@ void asset_samples_take(AssetSamples *samples, Worker *here) {
     for (size_t i = 0; i < all.len; i++) {
         if (takes(&samples->streams)) {
             add_stream(samples, all.at[i]);
-            add_copies(samples, all.at[i]);
+            add_sources(samples, all.at[i]);
         }
         add_consumers(samples, all.at[i]);
     }

@@ -224,7 +224,7 @@ void stream_free(Stream *stream) {
     if (stream->serving != stream->consumers)
         consumer_set_free(stream->serving);
     consumer_set_free(stream->consumers);
-    sources_free(stream->copies);
+    sources_free(stream->sources);
     mirror_direct_free(stream->mirror_direct);
     mem_free(stream->direct_mirrors);
     messages_free(stream);

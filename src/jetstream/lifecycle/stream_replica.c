@@ -15,8 +15,8 @@ static Status reset(Stream *stream) {
         return status;
     consumer_set_free(stream->consumers);
     stream->consumers = stream->serving = consumer_set_new(stream);
-    sources_free(stream->copies);
-    stream->copies = NULL;
+    sources_free(stream->sources);
+    stream->sources = NULL;
     sources_configure(stream);
     return OK;
 }

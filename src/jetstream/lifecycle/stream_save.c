@@ -34,10 +34,10 @@ static Status load_fill(Stream *stream, Slice bytes) {
     return is_whole ? OK : ERR_CORRUPT;
 }
 
-enum { COPY_SECTION = 2 };
+enum { SOURCES_SECTION = 2 };
 static const Section sections[] = {
     {3, counters_save, counters_load},
-    {COPY_SECTION, sources_save, sources_load},
+    {SOURCES_SECTION, sources_save, sources_load},
     {20, retained_save, retained_load},
     {21, stream_dues_save, stream_dues_load},
     {22, leases_save, leases_load},

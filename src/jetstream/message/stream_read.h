@@ -71,7 +71,7 @@ struct Stream {
     struct Removals *removals;            /* likewise; NULL: none are under way */
     struct StreamMove *move;              /* compact/; NULL: none under way */
     bool is_unpackable;                   /* likewise: compression was tried, and saved nothing */
-    struct Sources *copies;               /* source/; NULL: takes nothing from other streams */
+    struct Sources *sources;              /* source/; NULL: takes nothing from other streams */
     struct MirrorDirect *mirror_direct;   /* likewise; NULL: answers for no other stream */
     struct DirectMirrors *direct_mirrors; /* likewise; NULL: no mirror shares its gets */
     struct Restore *restore;              /* archive/; NULL: it is not being filled by one */

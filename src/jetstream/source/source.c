@@ -20,7 +20,7 @@ static bool has_same_consumer(const SourceConfig *a, const SourceConfig *b) {
            slice_equal(a->consumer_deliver, b->consumer_deliver);
 }
 
-static void put(Sources *copies, SourceOrigin **old, size_t old_len, const SourceConfig *config,
+static void put(Sources *sources, SourceOrigin **old, size_t old_len, const SourceConfig *config,
                 bool is_mirror) {
     SourceOrigin *source = take(old, old_len, source_key(config), is_mirror);
     if (source && !has_same_consumer(source->config, config))
@@ -28,88 +28,88 @@ static void put(Sources *copies, SourceOrigin **old, size_t old_len, const Sourc
     if (source)
         source->config = config;
     else
-        source = source_origin_new(copies, config, is_mirror);
-    copies->at[copies->len++] = source;
+        source = source_origin_new(sources, config, is_mirror);
+    sources->at[sources->len++] = source;
 }
 
 void sources_configure(Stream *stream) {
     const StreamConfig *config = stream->config;
-    Sources *copies = stream->copies;
+    Sources *sources = stream->sources;
 
-    if (!copies && !config->has_mirror && !config->source_count)
+    if (!sources && !config->has_mirror && !config->source_count)
         return;
-    if (!copies) {
-        copies = stream->copies = mem_zalloc(sizeof *copies);
-        copies->stream = stream;
-        copies->is_started = stream->is_started;
+    if (!sources) {
+        sources = stream->sources = mem_zalloc(sizeof *sources);
+        sources->stream = stream;
+        sources->is_started = stream->is_started;
     }
-    SourceOrigin **old = copies->at;
-    size_t old_len = copies->len;
-    copies->at = mem_zalloc((config->source_count + 1) * sizeof(SourceOrigin *));
-    copies->len = 0;
+    SourceOrigin **old = sources->at;
+    size_t old_len = sources->len;
+    sources->at = mem_zalloc((config->source_count + 1) * sizeof(SourceOrigin *));
+    sources->len = 0;
     if (config->has_mirror)
-        put(copies, old, old_len, &config->mirror, true);
+        put(sources, old, old_len, &config->mirror, true);
     for (size_t i = 0; i < config->source_count; i++)
-        put(copies, old, old_len, &config->sources[i], false);
+        put(sources, old, old_len, &config->sources[i], false);
     for (size_t i = 0; i < old_len; i++)
         if (old[i]) {
             source_origin_stop(old[i]);
             source_origin_free(old[i]);
         }
     mem_free(old);
-    for (size_t i = 0; copies->is_started && i < copies->len; i++)
-        if (copies->at[i]->state == SOURCE_STOPPED)
-            source_origin_start(copies->at[i]);
+    for (size_t i = 0; sources->is_started && i < sources->len; i++)
+        if (sources->at[i]->state == SOURCE_STOPPED)
+            source_origin_start(sources->at[i]);
 }
 
 void sources_start(Stream *stream) {
-    Sources *copies = stream->copies;
-    if (!copies)
+    Sources *sources = stream->sources;
+    if (!sources)
         return;
-    copies->is_started = true;
-    for (size_t i = 0; i < copies->len; i++)
-        source_origin_start(copies->at[i]);
+    sources->is_started = true;
+    for (size_t i = 0; i < sources->len; i++)
+        source_origin_start(sources->at[i]);
 }
 
 void sources_stop(Stream *stream) {
-    Sources *copies = stream->copies;
-    if (!copies)
+    Sources *sources = stream->sources;
+    if (!sources)
         return;
-    copies->is_started = false;
-    for (size_t i = 0; i < copies->len; i++)
-        source_origin_stop(copies->at[i]);
+    sources->is_started = false;
+    for (size_t i = 0; i < sources->len; i++)
+        source_origin_stop(sources->at[i]);
 }
 
 void sources_hand_over(Stream *stream) {
-    for (size_t i = 0; stream->copies && i < stream->copies->len; i++)
-        buf_clear(&stream->copies->at[i]->consumer);
+    for (size_t i = 0; stream->sources && i < stream->sources->len; i++)
+        buf_clear(&stream->sources->at[i]->consumer);
     sources_stop(stream);
 }
 
-void sources_free(Sources *copies) {
-    if (!copies)
+void sources_free(Sources *sources) {
+    if (!sources)
         return;
-    for (size_t i = 0; i < copies->len; i++)
-        source_origin_free(copies->at[i]);
-    mem_free(copies->at);
-    source_positions_done(&copies->positions);
-    buf_done(&copies->subject);
-    buf_done(&copies->headers);
-    buf_done(&copies->payload);
-    mem_free(copies);
+    for (size_t i = 0; i < sources->len; i++)
+        source_origin_free(sources->at[i]);
+    mem_free(sources->at);
+    source_positions_done(&sources->positions);
+    buf_done(&sources->subject);
+    buf_done(&sources->headers);
+    buf_done(&sources->payload);
+    mem_free(sources);
 }
 
 static Sources *need_copies(Stream *stream) {
-    if (!stream->copies) {
-        stream->copies = mem_zalloc(sizeof *stream->copies);
-        stream->copies->stream = stream;
+    if (!stream->sources) {
+        stream->sources = mem_zalloc(sizeof *stream->sources);
+        stream->sources->stream = stream;
     }
-    return stream->copies;
+    return stream->sources;
 }
 
 void sources_save(Stream *stream, Buf *out) {
-    if (stream->copies)
-        source_positions_save(&stream->copies->positions, out);
+    if (stream->sources)
+        source_positions_save(&stream->sources->positions, out);
 }
 
 Status sources_load(Stream *stream, Slice bytes) {
@@ -173,19 +173,19 @@ static void write_source(const SourceOrigin *source, Buf *out) {
 }
 
 void sources_info_write(Buf *out, Stream *stream) {
-    const Sources *copies = stream->copies;
-    if (!copies || !copies->len)
+    const Sources *sources = stream->sources;
+    if (!sources || !sources->len)
         return;
-    if (copies->at[0]->is_mirror) {
+    if (sources->at[0]->is_mirror) {
         buf_append_lit(out, ",\"mirror\":");
-        write_source(copies->at[0], out);
+        write_source(sources->at[0], out);
         return;
     }
     buf_append_lit(out, ",\"sources\":[");
-    for (size_t i = 0; i < copies->len; i++) {
+    for (size_t i = 0; i < sources->len; i++) {
         if (i)
             buf_append_char(out, ',');
-        write_source(copies->at[i], out);
+        write_source(sources->at[i], out);
     }
     buf_append_char(out, ']');
 }

@@ -27,7 +27,7 @@ void sources_stop(Stream *stream);
 /* Another server goes on, with the same consumers where they have a name of their own. */
 void sources_hand_over(Stream *stream);
 /* NULL-safe; without effects. */
-void sources_free(Sources *copies);
+void sources_free(Sources *sources);
 
 /* ,"mirror":{...} or ,"sources":[...] of stream info; nothing for other streams. */
 void sources_info_write(Buf *out, Stream *stream);

@@ -9,17 +9,17 @@ typedef enum SourceVerdict {
     SOURCE_DETACHED /* does not follow what was copied, or is of a source that is gone */
 } SourceVerdict;
 
-static SourceOrigin *find_source(const Sources *copies, const SourceEntry *entry) {
-    for (size_t i = 0; copies && i < copies->len; i++)
-        if (copies->at[i]->key == entry->key && copies->at[i]->is_mirror == entry->is_mirror)
-            return copies->at[i];
+static SourceOrigin *find_source(const Sources *sources, const SourceEntry *entry) {
+    for (size_t i = 0; sources && i < sources->len; i++)
+        if (sources->at[i]->key == entry->key && sources->at[i]->is_mirror == entry->is_mirror)
+            return sources->at[i];
     return NULL;
 }
 
 static bool follows(const SourceOrigin *source, const SourceEntry *entry) {
     if (source->is_mirror)
         return entry->before == source_stream(source)->state.last_seq && entry->seq > entry->before;
-    const SourcePosition *position = source_positions_find(&source->copies->positions, entry->key);
+    const SourcePosition *position = source_positions_find(&source->sources->positions, entry->key);
     bool is_same = position && (!entry->identity[0] || memcmp(position->identity, entry->identity,
                                                               SOURCE_IDENTITY_LEN) == 0);
     return entry->before == (is_same ? position->seq : 0) && entry->seq > entry->before;
@@ -62,7 +62,7 @@ static void act(Stream *stream, SourceVerdict verdict, const SourceEntry *entry,
     else if (verdict == SOURCE_STORE)
         stream_store_and_notify(stream, store, context);
     if (!entry->is_mirror && verdict != SOURCE_REFUSE)
-        source_positions_set(&stream->copies->positions, entry);
+        source_positions_set(&stream->sources->positions, entry);
 }
 
 static void come_back(SourceOrigin *source, SourceVerdict verdict) {
@@ -87,7 +87,7 @@ void source_apply(Stream *stream, const Entry *applied) {
     if (source_entry_read(record, &entry) || !stream_unwrap(&message, &entry.seq) ||
         message.subject.len == 0 || entry.seq == UINT64_MAX)
         return;
-    SourceOrigin *source = find_source(stream->copies, &entry);
+    SourceOrigin *source = find_source(stream->sources, &entry);
     if (!source) {
         if (context && record->flags & RECORD_COUNTED)
             counters_completed(stream, &message);
@@ -119,7 +119,7 @@ void source_refused(Stream *stream, const Record *record) {
         return;
     if (record->flags & RECORD_COUNTED)
         counters_completed(stream, &message);
-    SourceOrigin *source = find_source(stream->copies, &entry);
+    SourceOrigin *source = find_source(stream->sources, &entry);
     if (source)
         come_back(source, SOURCE_REFUSE);
 }

@@ -66,7 +66,7 @@ static void write_source_header(const SourceOrigin *source, const Message *messa
 }
 
 static Slice make_headers(SourceOrigin *source, const Message *message, uint64_t sseq) {
-    Buf *out = &source->copies->headers;
+    Buf *out = &source->sources->headers;
     if (source->is_mirror && !has_dropped(message->headers))
         return message->headers;
     buf_clear(out);
@@ -80,7 +80,7 @@ static Slice make_headers(SourceOrigin *source, const Message *message, uint64_t
 }
 
 static Slice make_subject(SourceOrigin *source, Slice subject) {
-    Buf *out = &source->copies->subject;
+    Buf *out = &source->sources->subject;
     for (size_t i = 0; i < source->transform_count; i++) {
         buf_clear(out);
         if (transform_apply(source->transforms[i], subject, &source_home(source)->rand, out)) {
@@ -132,8 +132,8 @@ static bool rolls_up(const Stream *stream, Slice headers) {
 }
 
 static void append(SourceOrigin *source, const Message *message, const Delivered *delivered) {
-    Sources *copies = source->copies;
-    Stream *stream = copies->stream;
+    Sources *sources = source->sources;
+    Stream *stream = sources->stream;
     SourceEntry entry = {.seq = delivered->sseq,
                          .before = source->taken_seq,
                          .key = source->key,
@@ -155,10 +155,10 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
     }
     if (stream->config->allow_msg_counter && !count(source, &draft))
         return;
-    buf_clear(&copies->payload);
-    source_entry_write(&copies->payload, &entry);
-    buf_append(&copies->payload, draft.payload);
-    draft.payload = buf_slice(&copies->payload);
+    buf_clear(&sources->payload);
+    source_entry_write(&sources->payload, &entry);
+    buf_append(&sources->payload, draft.payload);
+    draft.payload = buf_slice(&sources->payload);
     ProposalContext context = {.kind = PROPOSED_COPY};
     source->taken_seq = delivered->sseq;
     source->in_flight++;

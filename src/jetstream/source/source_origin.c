@@ -113,10 +113,10 @@ static void write_name(SourceOrigin *source) {
     buf_done(&text);
 }
 
-SourceOrigin *source_origin_new(Sources *copies, const SourceConfig *config, bool is_mirror) {
+SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, bool is_mirror) {
     SourceOrigin *source = mem_zalloc(sizeof *source);
-    source->port = (Port){.ops = &port_ops, .home = copies->stream->group.home};
-    source->copies = copies;
+    source->port = (Port){.ops = &port_ops, .home = sources->stream->group.home};
+    source->sources = sources;
     source->config = config;
     source->is_mirror = is_mirror;
     write_parts(config, &source->origin, &source->filters, &source->dests);
@@ -152,7 +152,8 @@ void source_origin_free(SourceOrigin *source) {
 uint64_t source_position(const SourceOrigin *source) {
     if (source->is_mirror)
         return source_stream(source)->state.last_seq;
-    const SourcePosition *position = source_positions_find(&source->copies->positions, source->key);
+    const SourcePosition *position =
+        source_positions_find(&source->sources->positions, source->key);
     return position && !source->has_forgotten ? position->seq : 0;
 }
 

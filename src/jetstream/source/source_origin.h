@@ -29,7 +29,7 @@ typedef struct SourceFlow {
 
 struct SourceOrigin {
     Port port; /* first */
-    Sources *copies;
+    Sources *sources;
     const SourceConfig *config; /* in the stream's config */
     bool is_mirror;
     Buf origin; /* as the header names it: the stream, and the API when that is another one's */
@@ -80,14 +80,14 @@ static inline Worker *source_home(const SourceOrigin *source) {
     return source->port.home;
 }
 static inline Stream *source_stream(const SourceOrigin *source) {
-    return source->copies->stream;
+    return source->sources->stream;
 }
 
 /* The last sequence of the origin that is applied. */
 uint64_t source_position(const SourceOrigin *source);
 
 /* source_origin.c */
-SourceOrigin *source_origin_new(Sources *copies, const SourceConfig *config, bool is_mirror);
+SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, bool is_mirror);
 /* After source_origin_stop, or when the bus goes too. */
 void source_origin_free(SourceOrigin *source);
 uint64_t source_key(const SourceConfig *config);

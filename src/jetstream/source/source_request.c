@@ -146,7 +146,7 @@ static void write_headers(const SourceOrigin *source, Buf *out) {
         header_append_u64(out, LIT("Nats-Required-Api-Level"), 4);
     } else {
         const SourcePosition *position =
-            source_positions_find(&source->copies->positions, source->key);
+            source_positions_find(&source->sources->positions, source->key);
         Slice identity = {0};
         if (position && !source->has_forgotten && position->identity[0])
             identity = slice_from(position->identity, SOURCE_IDENTITY_LEN);

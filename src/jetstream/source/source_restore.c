@@ -7,25 +7,26 @@
 
 /* The position becomes seq, if there was none or none of an origin with identity. */
 static void adopt(SourceOrigin *source, uint64_t seq, const char identity[SOURCE_IDENTITY_LEN]) {
-    Sources *copies = source->copies;
+    Sources *sources = source->sources;
     SourceEntry entry = {.seq = seq, .key = source->key};
     memcpy(entry.identity, identity, SOURCE_IDENTITY_LEN);
-    buf_clear(&copies->payload);
-    source_entry_write(&copies->payload, &entry);
+    buf_clear(&sources->payload);
+    source_entry_write(&sources->payload, &entry);
     ProposalContext context = {.kind = PROPOSED_COPY};
     source->in_flight++;
     source->appended++;
-    stream_submit(copies->stream,
+    stream_submit(sources->stream,
                   &(Record){.type = RECORD_COPY,
                             .flags = SOURCE_OF_SOURCE | SOURCE_NOTHING,
-                            .time_ns = stream_clock(copies->stream),
+                            .time_ns = stream_clock(sources->stream),
                             .subject = source->config->name,
-                            .payload = buf_slice(&copies->payload)},
+                            .payload = buf_slice(&sources->payload)},
                   &context);
 }
 
 void source_adopt_identity(SourceOrigin *source) {
-    const SourcePosition *position = source_positions_find(&source->copies->positions, source->key);
+    const SourcePosition *position =
+        source_positions_find(&source->sources->positions, source->key);
     if (!source->is_mirror && position && position->seq && !position->identity[0] &&
         source->identity[0] && !source->has_forgotten)
         adopt(source, position->seq, source->identity);
@@ -39,12 +40,12 @@ static void note(SourceOrigin *source, uint64_t seq, Slice identity) {
 }
 
 void sources_note_position(Stream *stream, Slice name, uint64_t seq, Slice identity) {
-    const Sources *copies = stream->copies;
+    const Sources *sources = stream->sources;
     uint64_t key = hash_checksum(name.ptr, name.len);
-    for (size_t i = 0; copies && i < copies->len; i++)
-        if (!copies->at[i]->is_mirror &&
-            (copies->at[i]->key == key || slice_equal(buf_slice(&copies->at[i]->origin), name)))
-            note(copies->at[i], seq, identity);
+    for (size_t i = 0; sources && i < sources->len; i++)
+        if (!sources->at[i]->is_mirror &&
+            (sources->at[i]->key == key || slice_equal(buf_slice(&sources->at[i]->origin), name)))
+            note(sources->at[i], seq, identity);
 }
 
 /* "<origin> <seq> <filters> <destinations> <subject> <identity>"; nats-server before 2.10 wrote the
@@ -67,8 +68,8 @@ void sources_note_header(Stream *stream, Slice header) {
 }
 
 void sources_propose_noted(Stream *stream) {
-    const Sources *copies = stream->copies;
-    for (size_t i = 0; copies && i < copies->len; i++)
-        if (copies->at[i]->restored_seq)
-            adopt(copies->at[i], copies->at[i]->restored_seq, copies->at[i]->restored_identity);
+    const Sources *sources = stream->sources;
+    for (size_t i = 0; sources && i < sources->len; i++)
+        if (sources->at[i]->restored_seq)
+            adopt(sources->at[i], sources->at[i]->restored_seq, sources->at[i]->restored_identity);
 }

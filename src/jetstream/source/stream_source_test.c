@@ -128,7 +128,7 @@ static void what_an_archive_says_is_deleted_goes_though_clients_may_not(void **s
 }
 
 static SourceOrigin *origin_of(Stream *stream) {
-    return stream->copies->at[0];
+    return stream->sources->at[0];
 }
 
 static void an_origin_that_is_not_there_is_not_asked(void **state) {

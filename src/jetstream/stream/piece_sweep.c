@@ -197,7 +197,7 @@ static void on_retry(Timer *timer) {
 static bool is_swept(const Stream *stream) {
     const StreamConfig *config = stream->config;
     return slice_starts_with(config->name, LIT("OBJ_")) && !config->sealed && !config->deny_purge &&
-           !stream->copies;
+           !stream->sources;
 }
 
 static void begin(Stream *stream) {
