@@ -149,10 +149,10 @@ static void new_line(Buf *out, size_t depth) {
         buf_append_lit(out, "  ");
 }
 
-void json_indent(Buf *out, Slice compact) {
-    size_t depth = 0;
-    bool in_text = false;
-    for (size_t i = 0; i < compact.len; i++) {
+void json_indent_some(JsonIndent *indent, Buf *out, Slice compact, size_t bytes_max) {
+    size_t i = indent->at, depth = indent->depth;
+    bool in_text = indent->in_text;
+    for (; i < compact.len && i - indent->at < bytes_max; i++) {
         char c = compact.ptr[i];
         char next = i + 1 < compact.len ? compact.ptr[i + 1] : '\0';
         if (in_text) {
@@ -182,4 +182,5 @@ void json_indent(Buf *out, Slice compact) {
             buf_append_char(out, c);
         }
     }
+    *indent = (JsonIndent){i, depth, in_text};
 }

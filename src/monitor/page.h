@@ -59,5 +59,10 @@ void page_finish(Page *page);
 void page_fail(Page *page, unsigned status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Indents compact JSON by two blanks. */
-void json_indent(Buf *out, Slice compact);
+/* Zero-initialised at the beginning. */
+typedef struct JsonIndent {
+    size_t at, depth;
+    bool in_text;
+} JsonIndent;
+/* Indents about bytes_max more of compact JSON by two blanks. indent->at is how far it came. */
+void json_indent_some(JsonIndent *indent, Buf *out, Slice compact, size_t bytes_max);

@@ -6,6 +6,7 @@ import urllib.error
 import urllib.request
 from run import test
 from server import HANG_S, Server
+from wire import Wire
 
 
 def open_socket(server):
@@ -96,3 +97,20 @@ def probes_of_the_server_ask_for_no_stream(context):
         assert status(server, "/healthz?account=NONE")[0] == 404
         for query in ("js-enabled-only=true", "js-enabled=true", "js-server-only=true"):
             assert status(server, "/healthz?account=NONE&" + query) == (200, {"status": "ok"}), query
+
+
+@test()
+def a_page_of_many_pieces_is_whole_and_its_client_may_leave(context):
+    subjects = {f'a.{{"\\,{i}' for i in range(20_000)}
+    request = b"GET /connz?subs=detail HTTP/1.1\r\nHost: x\r\n\r\n"
+    with Server(context.binary, monitor=True, jetstream=False) as server, Wire(server.port) as wire:
+        wire.send("".join(f"SUB {subject} {i}\r\n" for i, subject in enumerate(subjects)))
+        wire.flush()
+        with open_socket(server) as sock:
+            sock.sendall(request)
+        with open_socket(server) as sock:
+            sock.sendall(request * 2)
+            for _, body in answers(sock, 2):
+                page = json.loads(body)
+                assert {sub["subject"] for sub in page["connections"][0]["subscriptions_list_detail"]} == subjects
+                assert body.decode() == json.dumps(page, indent=2)

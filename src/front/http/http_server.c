@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/vec.h"
 #include "io/clock.h"
 #include "io/conn.h"
 #include "io/listener.h"
@@ -15,6 +16,7 @@ enum {
     HTTP_HEADER_BYTES = 1024,         /* of a name or value; the rest is dropped */
     HTTP_CONNECTIONS = 1024,          /* one more: the one that is idle longest is closed */
     HTTP_CONGESTED_BYTES = 256 << 10, /* unsent: the next request waits */
+    HTTP_PIECE_BYTES = 128 << 10,     /* of a page, made ready in one turn */
     HTTP_PENDING_BYTES = 256 << 20,   /* of one connection */
 };
 
@@ -53,13 +55,18 @@ typedef struct HttpConn {
     llhttp_t parser;
     Timer deadline; /* of the request that comes */
     Buf url, header_name, headers[HTTP_HEADER_COUNT];
-    Buf *header; /* takes the value that is being read; NULL: nobody wants it */
-    Page *page;  /* being made */
+    Buf *header;          /* takes the value that is being read; NULL: nobody wants it */
+    Page *page;           /* being made */
+    VEC(Shared *) pieces; /* of its body, as it is sent */
+    JsonIndent indent;    /* how far these reach */
+    Task piece_task;
     bool is_head, keep_alive, is_closed, is_url_too_long;
     bool has_begun; /* a request is awaited by its deadline */
 } HttpConn;
 
 static void on_accept(Listener *listener, int fd);
+static void on_piece_task(Task *task);
+static void forget_page(HttpConn *http);
 static int on_url(llhttp_t *parser, const char *at, size_t len);
 static int on_header_field(llhttp_t *parser, const char *at, size_t len);
 static int on_header_field_complete(llhttp_t *parser);
@@ -155,6 +162,7 @@ static void on_accept(Listener *listener, int fd) {
     http->server = server;
     llhttp_init(&http->parser, HTTP_REQUEST, &settings);
     http->parser.data = http;
+    task_init(&http->piece_task, on_piece_task);
     timer_init(&http->deadline, on_deadline);
     if (conn_open(&http->conn, server->home, fd, &conn_ops) != OK) {
         mem_free(http);
@@ -188,6 +196,8 @@ static void on_closed(Conn *conn, ConnEnd end) {
     http->is_closed = true;
     if (--server->conn_count == 0 && server->is_closing)
         server_free(server);
+    if (task_is_listed(&http->piece_task))
+        forget_page(http);
     if (http->page == NULL)
         http_free(http);
 }
@@ -217,8 +227,8 @@ static const char *reason_of(unsigned status) {
     }
 }
 
-static void send_response(HttpConn *http, unsigned status, const char *type, Slice headers,
-                          Slice body) {
+static void send_head(HttpConn *http, unsigned status, const char *type, Slice headers,
+                      size_t body_len) {
     Buf head = {0};
     char date[64];
     time_t now = (time_t)(clock_wall_ns() / NS_PER_S);
@@ -228,46 +238,99 @@ static void send_response(HttpConn *http, unsigned status, const char *type, Sli
     buf_printf(&head, "HTTP/1.1 %u %s\r\n", status, reason_of(status));
     buf_append(&head, headers);
     buf_printf(&head, "Content-Type: %s\r\nDate: %s\r\nContent-Length: %zu\r\n%s\r\n", type, date,
-               body.len, http->keep_alive ? "" : "Connection: close\r\n");
+               body_len, http->keep_alive ? "" : "Connection: close\r\n");
     conn_append(&http->conn, buf_slice(&head));
-    if (!http->is_head)
-        conn_append(&http->conn, body);
     buf_done(&head);
+}
+
+static void end_response(HttpConn *http) {
     if (!http->keep_alive)
         conn_close_after_flush(&http->conn);
 }
 
-static void send_page(HttpConn *http, Page *page) {
-    Buf indented = {0};
-    Slice body = buf_slice(&page->body);
+static void send_response(HttpConn *http, unsigned status, const char *type, Slice headers,
+                          Slice body) {
+    send_head(http, status, type, headers, body.len);
+    if (!http->is_head)
+        conn_append(&http->conn, body);
+    end_response(http);
+}
+
+static void send_page(HttpConn *http, const Page *page) {
     const char *type = page->is_text      ? "text/plain; charset=utf-8"
                        : page->is_metrics ? "text/plain; version=0.0.4; charset=utf-8"
                                           : "application/json";
-    if (!page->is_text && !page->is_compact && !page->is_metrics) {
-        json_indent(&indented, body);
-        body = buf_slice(&indented);
-    } else if (page->is_text) {
-        buf_append_char(&page->body, '\n');
-        body = buf_slice(&page->body);
+    size_t len = 0;
+    for (size_t i = 0; i < http->pieces.len; i++)
+        len += shared_len(http->pieces.at[i]);
+    send_head(http, page->status, type,
+              page->is_text ? LIT("") : LIT("Access-Control-Allow-Origin: *\r\n"), len);
+    for (size_t i = 0; i < http->pieces.len && !http->is_head; i++) {
+        Shared *piece = http->pieces.at[i];
+        conn_append_shared(&http->conn, piece, slice_from(shared_bytes(piece), shared_len(piece)));
     }
-    send_response(http, page->status, type,
-                  page->is_text ? LIT("") : LIT("Access-Control-Allow-Origin: *\r\n"), body);
+    end_response(http);
+}
+
+static void forget_page(HttpConn *http) {
+    task_cancel(&http->piece_task);
+    while (http->pieces.len)
+        shared_unref(vec_pop(&http->pieces));
+    vec_done(&http->pieces);
+    http->indent = (JsonIndent){0};
+    buf_done(&http->page->body);
+    mem_free(http->page);
+    http->page = NULL;
+}
+
+/* True: it was the last one. */
+static bool add_piece(HttpConn *http) {
+    const Page *page = http->page;
+    Slice body = buf_slice(&page->body), text = slice_from_at(body, http->indent.at);
+    Buf indented = {0};
+    if (page->is_text || page->is_compact || page->is_metrics) {
+        text.len = text.len < HTTP_PIECE_BYTES ? text.len : HTTP_PIECE_BYTES;
+        http->indent.at += text.len;
+    } else {
+        json_indent_some(&http->indent, &indented, body, HTTP_PIECE_BYTES);
+        text = buf_slice(&indented);
+    }
+    if (text.len) {
+        Shared *piece = shared_new(text.len);
+        memcpy(shared_bytes(piece), text.ptr, text.len);
+        vec_push(&http->pieces, piece);
+    }
     buf_done(&indented);
+    return http->indent.at == body.len;
+}
+
+/* The main worker also sends the pulses of a cluster, so a large page gets one piece a turn. */
+static void on_piece_task(Task *task) {
+    HttpConn *http = CONTAINER_OF(task, HttpConn, piece_task);
+    if (!add_piece(http)) {
+        worker_run_next_turn(http->page->home, task);
+        return;
+    }
+    if (conn_is_open(&http->conn))
+        send_page(http, http->page);
+    forget_page(http);
+    if (!conn_is_open(&http->conn))
+        return;
+    await_request(http, HTTP_IDLE_NS);
+    if (http->keep_alive)
+        conn_resume_reading(&http->conn);
 }
 
 static void page_done(Page *page) {
     HttpConn *http = page->door;
-    http->page = NULL;
-    if (!http->is_closed && conn_is_open(&http->conn)) {
-        send_page(http, page);
-        await_request(http, HTTP_IDLE_NS);
-        if (http->keep_alive)
-            conn_resume_reading(&http->conn);
-    }
-    buf_done(&page->body);
-    mem_free(page);
-    if (http->is_closed)
+    if (http->is_closed) {
+        forget_page(http);
         http_free(http);
+        return;
+    }
+    if (page->is_text)
+        buf_append_char(&page->body, '\n');
+    on_piece_task(&http->piece_task);
 }
 
 static void refuse(HttpConn *http, unsigned status) {
