@@ -16,7 +16,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len) {
     AccountFrame account;
     InterestFrame interest;
     MessageFrame message;
+    CongestionFrame congestion;
     Buf out = {0};
+    if (congestion_frame_read(body, &congestion) == OK) {
+        char *at = buf_reserve(&out, congestion_frame_room(&congestion));
+        out.len += (size_t)(congestion_frame_write(at, &congestion) - at);
+        check_same(body, &out);
+        buf_clear(&out);
+    }
     if (account_frame_read(body, &account) == OK) {
         char *at = buf_reserve(&out, account_frame_room(&account));
         out.len += (size_t)(account_frame_write(at, &account) - at);

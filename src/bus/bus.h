@@ -92,6 +92,9 @@ typedef struct PortOps {
     /* May be NULL: never. Too much is pending: whoever can wait (a consumer) should; publishers are
      * slowed down. */
     bool (*is_congested)(Port *port);
+    /* May be NULL: never. The server behind the port has said that a stream of that subject is
+     * congested. bus_port_drained tells the end. */
+    bool (*has_congested_stream)(Port *port, Slice subject);
     /* May be NULL. Members of a JSON object, a comma in front of each: who that is, in traces. */
     void (*describe)(Port *port, Buf *out);
     /* May be NULL. A JSON object: who that is, in advisories. */
@@ -235,9 +238,11 @@ bool bus_has_other_interest(Account *account, Slice literal, const Port *port);
 /* Whether one of the local receivers of `literal`, or one that another worker has reported, is
  * congested. */
 bool bus_is_congested(Account *account, Slice literal);
-/* The same for streams alone. What they have is stored soon, or refused: who publishes can wait for
- * the end (bus_wait_for_drain). */
+/* The same for streams, here or on another server, and for workers that are behind with their mail.
+ * These catch up soon, so a publisher can wait for the end (bus_wait_for_drain). */
 bool bus_is_stream_congested(Account *account, Slice literal);
+/* The same for a message from another server: it looks neither at a third nor through imports. */
+bool bus_is_congested_here(Account *account, Slice literal);
 
 /* The local plain subscription of that port that covers literal, or NULL (503 to a requester). */
 Sub *bus_find_sub(Account *account, Port *port, Slice literal);

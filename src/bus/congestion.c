@@ -78,10 +78,9 @@ static Report *report_new(Bus *bus, unsigned worker, Account *account, Slice to,
     return report;
 }
 
-void congestion_report(Account *account, unsigned from, Slice to, Sub *sub) {
+void congestion_report(Account *account, unsigned from, Slice to, Sub *sub, bool of_stream) {
     Bus *bus = account->bus;
     Map *reports = &bus->congestion.reports;
-    bool of_stream = sub->port->ops->kind == PORT_STREAM;
     Buf buf = {0};
     Report *report = map_get(reports, make_key(&buf, from, account, of_stream, to));
     if (report == NULL && reports->len >= CONGESTION_REPORTS_MAX) {

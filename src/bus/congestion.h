@@ -27,7 +27,7 @@ void congestion_init(Bus *bus);
 void congestion_done(Bus *bus);
 
 /* After delivery of a message that worker `from` sent, to a receiver that is congested. */
-void congestion_report(Account *account, unsigned from, Slice to, Sub *sub);
+void congestion_report(Account *account, unsigned from, Slice to, Sub *sub, bool of_stream);
 /* The subscription is removed: the senders that waited for it go on. */
 void congestion_forget_sub(Sub *sub);
 

@@ -454,11 +454,14 @@ static void deliver_arrived(Arrival *arrival, Sub *sub) {
     if (sub->flags & SUB_GONE)
         return;
     Port *port = sub->port;
-    if (port->ops->is_congested && port->ops->is_congested(port)) {
-        congestion_report(arrival->account, arrival->from, arrival->to, sub);
+    if (port->ops->has_congested_stream && port->ops->has_congested_stream(port, arrival->to)) {
+        congestion_report(arrival->account, arrival->from, arrival->to, sub, true);
+    } else if (port->ops->is_congested && port->ops->is_congested(port)) {
+        congestion_report(arrival->account, arrival->from, arrival->to, sub,
+                          port->ops->kind == PORT_STREAM);
     } else if ((sub->flags & SUB_IMPORT) && service_is_congested(sub, arrival->to, false)) {
         Bus *bus = arrival->account->bus;
-        congestion_report(arrival->account, arrival->from, arrival->to, sub);
+        congestion_report(arrival->account, arrival->from, arrival->to, sub, false);
         bus_wait_for_drain(bus, &bus->imports.drain);
     }
 }

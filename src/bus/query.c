@@ -102,15 +102,21 @@ bool bus_is_congested(Account *account, Slice literal) {
            congestion_is_known(account, literal, true, &workers);
 }
 
-/* Streams are plain subscribers. */
-static bool has_congested_stream(Ref ref, Slice literal, WorkerSet *workers) {
+static bool leads_to_congested_stream(const Sub *sub, Slice literal) {
+    if (sub->port->ops->has_congested_stream)
+        return sub->port->ops->has_congested_stream(sub->port, literal);
+    return (sub->flags & SUB_IMPORT) && service_is_congested(sub, literal, true);
+}
+
+/* Streams are plain subscribers. goes_on: the message may go to other servers and accounts. */
+static bool has_congested_stream(Ref ref, Slice literal, bool goes_on, WorkerSet *workers) {
     Receivers receivers;
     for (uint32_t i = 0; ref_next_receivers(ref, &i, &receivers);) {
         for (uint32_t k = 0; k < receivers.remote_len; k++)
             worker_set_add(workers, receivers.remote[k].worker);
         for (uint32_t k = 0; k < receivers.own_len; k++) {
             const Sub *sub = receivers.own[k];
-            if (sub && (sub->flags & SUB_IMPORT) && service_is_congested(sub, literal, true))
+            if (sub && goes_on && leads_to_congested_stream(sub, literal))
                 return true;
             if (sub && sub->port->ops->kind == PORT_STREAM && is_sub_congested(sub, literal))
                 return true;
@@ -119,18 +125,26 @@ static bool has_congested_stream(Ref ref, Slice literal, WorkerSet *workers) {
     return false;
 }
 
-bool bus_is_stream_congested(Account *account, Slice literal) {
+static bool is_stream_congested(Account *account, Slice literal, bool goes_on) {
     ASSERT_HOME(account->bus);
     WorkerSet workers = {0};
     Matched matched;
     bool is_congested = false;
     interest_match(&account->interest, literal, &matched);
     for (size_t i = 0; i < matched.len && !is_congested; i++)
-        is_congested = has_congested_stream(matched.at[i], literal, &workers);
+        is_congested = has_congested_stream(matched.at[i], literal, goes_on, &workers);
     matched_done(&matched);
     for (unsigned i = 0; i <= account->bus->home->count && !is_congested; i++)
         is_congested = worker_set_has(&workers, i) && exchange_is_behind(account->bus, i);
     return is_congested || congestion_is_known(account, literal, true, &workers);
+}
+
+bool bus_is_stream_congested(Account *account, Slice literal) {
+    return is_stream_congested(account, literal, true);
+}
+
+bool bus_is_congested_here(Account *account, Slice literal) {
+    return is_stream_congested(account, literal, false);
 }
 
 static Sub *plain_of_port(Ref ref, const Port *port) {

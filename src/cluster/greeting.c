@@ -69,6 +69,7 @@ Hello greeting_own_hello(const Greeting *greeting) {
         .version = facts->version,
         .cluster = slice_of_text(main->name),
         .dynamic = main->is_name_dynamic,
+        .congestion = true,
         .nonce = greeting->nonce,
     };
 }
@@ -284,6 +285,7 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .peer_name = greeting->hello.server_name,
         .ip = greeting->ip,
         .port = greeting->port,
+        .takes_congestion = greeting->hello.congestion,
         .is_dialled = purpose != NULL,
         .is_configured = routes_lead_to(cluster, greeting->hello.server_id),
         .ping_interval_ns =

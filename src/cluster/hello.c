@@ -17,6 +17,7 @@ static const JsonField hello_fields[] = {
     TEXT(version),
     TEXT(cluster),
     FLAG(dynamic),
+    FLAG(congestion),
     TEXT(nonce),
     FLAG(auth_required),
     FLAG(agreed),

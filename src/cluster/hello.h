@@ -22,7 +22,8 @@ typedef struct Hello {
     int64_t link; /* version; 0 = the other side is no Holdwater route */
     Slice server_id, server_name, version;
     Slice cluster;
-    bool dynamic; /* the cluster's name is generated */
+    bool dynamic;    /* the cluster's name is generated */
+    bool congestion; /* it understands FRAME_CONGESTION */
     Slice nonce;
     bool auth_required, agreed;
     Slice salt; /* of the password, which is bcrypt: the proof is made with its hash */

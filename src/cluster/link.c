@@ -40,6 +40,10 @@ bool link_is_control(const PeerLink *link) {
     return link->setup->lane == LANE_CONTROL;
 }
 
+bool link_takes_congestion(const PeerLink *link) {
+    return link->setup->takes_congestion;
+}
+
 unsigned link_lane(const PeerLink *link) {
     ASSERT(!link_is_control(link));
     return link->setup->lane;

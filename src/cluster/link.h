@@ -106,6 +106,8 @@ Peer *link_peer(const PeerLink *link);
 bool link_is_control(const PeerLink *link);
 /* Below CLUSTER_LANES; not for the control link. */
 unsigned link_lane(const PeerLink *link);
+/* The other server understands FRAME_CONGESTION; older releases do not. */
+bool link_takes_congestion(const PeerLink *link);
 
 /* Below CLUSTER_PEERS_MAX, and the same on all workers. Another peer gets it only when all links to
  * this one are down. */

@@ -10,6 +10,7 @@ cluster_sources = files(
   'link.c',
   'link_pace.c',
   'members.c',
+  'peer_congestion.c',
   'peer_interest.c',
   'peer_message.c',
   'peer_port.c',

@@ -16,6 +16,7 @@ static Slice origin_of(const Port *port);
 
 const PortOps PEER_PORT_OPS = {.kind = PORT_PEER,
                                .is_congested = is_congested,
+                               .has_congested_stream = peer_has_congested_stream,
                                .describe = describe,
                                .identify = identify,
                                .forward = forward,
@@ -210,5 +211,8 @@ bool peer_on_message(PeerLane *lane, Slice body, Shared *owner) {
     lane->counts->in_bytes += frame.headers.len + frame.payload.len;
     if (__builtin_expect(permissions == NULL, 1) || permissions_may_publish(permissions, frame.to))
         publish(peer, &frame, owner);
+    lane->unchecked_bytes += body.len + PEER_CHECK_BYTES_PER_MESSAGE;
+    if (__builtin_expect(lane->unchecked_bytes >= PEER_BYTES_PER_CHECK, 0))
+        peer_check_congestion(peer, frame.to);
     return true;
 }

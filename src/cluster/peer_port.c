@@ -88,6 +88,7 @@ static PeerPort *port_new(PeerLane *lane, PeerAccount *account, uint32_t number)
 }
 
 static void port_free(PeerPort *peer) {
+    peer_congestion_done(peer);
     shared_unref(peer->port.denials);
     vec_done(&peer->left);
     buf_done(&peer->untold);
@@ -199,6 +200,7 @@ static void leave(PeerPort *peer) {
     if (account->peers.len == 0)
         account_remove_tap(account->account, &account->tap);
     peer->lane = NULL;
+    peer_congestion_done(peer);
     bus_port_drained(&peer->port);
     account_each_sub(account->account, note_left, peer);
     vec_push(&ports->gone, peer);
@@ -286,6 +288,15 @@ static bool take_interest(const PeerLane *lane, Slice body) {
     return peer != NULL;
 }
 
+static bool take_congestion(const PeerLane *lane, Slice body) {
+    CongestionFrame frame;
+    PeerPort *peer =
+        congestion_frame_read(body, &frame) == OK ? port_at(lane, frame.account) : NULL;
+    if (peer)
+        peer_on_congestion(peer, &frame);
+    return peer != NULL;
+}
+
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
     PeerLane *lane = link_is_control(link) ? NULL : *lane_of(cookie, link);
     AccountFrame account;
@@ -296,6 +307,9 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         break;
     case FRAME_INTEREST:
         is_good = take_interest(lane, body);
+        break;
+    case FRAME_CONGESTION:
+        is_good = take_congestion(lane, body);
         break;
     case FRAME_ACCOUNT:
         is_good = account_frame_read(body, &account) == OK;

@@ -36,7 +36,7 @@ struct PeerLink {
     Buf room; /* of link_reserve */
     FrameType type;
     LinkCounts counts;
-    bool is_congested, has_failed;
+    bool is_congested, has_failed, is_of_old_release;
 };
 
 struct Cluster {
@@ -103,6 +103,9 @@ Peer *link_peer(const PeerLink *link) {
 bool link_is_control(const PeerLink *link) {
     (void)link;
     return false;
+}
+bool link_takes_congestion(const PeerLink *link) {
+    return !link->is_of_old_release;
 }
 unsigned link_lane(const PeerLink *link) {
     return link->lane;
@@ -451,6 +454,76 @@ static void a_server_that_comes_back_hears_of_all_interest(void **state) {
     assert_int_equal(publish(other, "gone", ""), 0);
 }
 
+static bool is_stream_congested;
+
+static bool on_is_congested(Port *port) {
+    return is_stream_congested;
+}
+
+static const PortOps stream_ops = {
+    .kind = PORT_STREAM, .deliver = on_deliver, .is_congested = on_is_congested};
+
+static Client *congested_stream(Fixture *fixture, unsigned worker) {
+    Client *stream = client_at(fixture, 1, worker, 1);
+    stream->port.ops = &stream_ops;
+    is_stream_congested = true;
+    return stream;
+}
+
+static bool must_wait(const Client *client, const char *subject) {
+    return bus_is_stream_congested(bus_account(client->port.home->bus, 0), slice_of_text(subject));
+}
+
+/* Returns false when it never has to wait. */
+static bool publish_until_paused(Fixture *fixture, Client *client, unsigned subjects) {
+    char subject[16];
+    for (unsigned i = 0; i < 20000; i++) {
+        (void)snprintf(subject, sizeof subject, "s.%u", i % subjects);
+        if (must_wait(client, subject))
+            return true;
+        (void)publish(client, subject, "");
+        if (i % 100 == 0)
+            settle(fixture);
+    }
+    return false;
+}
+
+static void publishers_wait_for_a_stream_on_another_server(void **state) {
+    Fixture *fixture = *state;
+    for (unsigned way = 0; way < 2 * WORKERS * WORKERS; way++) {
+        Client *client = client_at(fixture, 0, way % WORKERS, 0);
+        Client *stream = congested_stream(fixture, way / WORKERS % WORKERS);
+        bool has_one_subject = way < WORKERS * WORKERS;
+        Sub *sub = subscribe(stream, "s.*", "");
+        Sub *other = subscribe(client_at(fixture, 1, 0, 0), ">", "");
+        settle(fixture);
+        assert_true(publish_until_paused(fixture, client, has_one_subject ? 1 : UINT32_MAX));
+        settle(fixture);
+        assert_false(has_one_subject && must_wait(client, "other"));
+        is_stream_congested = false;
+        bus_port_drained(&stream->port);
+        settle(fixture);
+        assert_false(must_wait(client, "s.0") || must_wait(client, "s.99999"));
+        sub_remove(sub);
+        sub_remove(other);
+    }
+}
+
+static void nobody_waits_for_a_server_that_is_gone_or_was_not_told(void **state) {
+    Fixture *fixture = *state;
+    Client *client = client_at(fixture, 0, 1, 0);
+    (void)subscribe(congested_stream(fixture, 0), "s.*", "");
+    settle(fixture);
+    assert_true(publish_until_paused(fixture, client, 1));
+    part(fixture, 0, 1);
+    settle(fixture);
+    assert_false(must_wait(client, "s.0"));
+    join(fixture, 0, 1);
+    fixture->nodes[1].links[0][account_lane(LIT("$G"))].is_of_old_release = true;
+    settle(fixture);
+    assert_false(publish_until_paused(fixture, client, 1));
+}
+
 static void accounts_are_apart_and_may_come_later(void **state) {
     Fixture *fixture = *state;
     Client *client = client_at(fixture, 0, 1, 0);
@@ -626,6 +699,8 @@ int main(void) {
         TEST(members_of_a_group_have_the_same_share_wherever_they_are),
         TEST(the_inbox_is_known_before_the_request),
         TEST(a_server_that_comes_back_hears_of_all_interest),
+        TEST(publishers_wait_for_a_stream_on_another_server),
+        TEST(nobody_waits_for_a_server_that_is_gone_or_was_not_told),
         TEST(accounts_are_apart_and_may_come_later),
         TEST(a_large_payload_and_headers_arrive_whole),
         TEST(leafnodes_get_a_message_once),

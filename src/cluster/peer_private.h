@@ -12,6 +12,7 @@ enum {
     FRAME_ACCOUNT = FRAME_BUS_FIRST,
     FRAME_INTEREST,
     FRAME_MESSAGE,
+    FRAME_CONGESTION,
 };
 
 enum {
@@ -20,10 +21,16 @@ enum {
     /* A turn sends so many subjects to a new peer, and removes so many subscriptions of one that
      * has gone. */
     PEER_SUBS_PER_TURN = 4096,
+    /* A lane asks for congestion after so many bytes of messages; each counts the second more. */
+    PEER_BYTES_PER_CHECK = 128 * 1024,
+    PEER_CHECK_BYTES_PER_MESSAGE = 1024,
+    /* With so many congested subjects of an account, all publishers to that server wait. */
+    PEER_CONGESTED_SUBJECTS_MAX = 64,
 };
 
 typedef struct PeerLane PeerLane;
 typedef struct PeerAccount PeerAccount;
+typedef VEC(Slice) PeerSubjects; /* owns their texts */
 
 /* Another server in one account. */
 typedef struct PeerPort {
@@ -35,7 +42,9 @@ typedef struct PeerPort {
     Slice origin; /* of the message that it publishes now */
     Buf untold;   /* interest that is not sent yet, see peer_interest.c */
     size_t untold_at;
-    VEC(Sub *) left; /* when its link is down: what is to be removed */
+    VEC(Sub *) left;                              /* when its link is down: what is to be removed */
+    PeerSubjects congested_here, congested_there; /* see peer_congestion.c */
+    DrainWait stream_wait;                        /* for the end of congested_here */
 } PeerPort;
 
 /* One lane to another server, while it is up. */
@@ -45,6 +54,7 @@ struct PeerLane {
     LinkCounts *counts; /* of link */
     PeerPort **at;      /* by account index; NULL: the other server does not have it */
     size_t count;
+    size_t unchecked_bytes;  /* see PEER_BYTES_PER_CHECK */
     VEC(PeerPort *) telling; /* those with something in untold */
     Task tell_task;
     bool
@@ -77,6 +87,14 @@ struct PeerPorts {
 extern const PortOps PEER_PORT_OPS;
 /* False: the body was no message. */
 bool peer_on_message(PeerLane *lane, Slice body, Shared *owner);
+
+/* peer_congestion.c */
+/* After a message to subject came from peer: tells it when its publishers are to wait. */
+void peer_check_congestion(PeerPort *peer, Slice subject);
+void peer_on_congestion(PeerPort *peer, const CongestionFrame *frame);
+bool peer_has_congested_stream(Port *port, Slice subject);
+/* Forgets what either side has told. Harmless when repeated. */
+void peer_congestion_done(PeerPort *peer);
 
 /* peer_interest.c */
 void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_account);

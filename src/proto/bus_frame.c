@@ -139,3 +139,23 @@ Status message_frame_read(Slice body, MessageFrame *out) {
     *out = frame;
     return OK;
 }
+
+/* ---- congestion ---- */
+
+size_t congestion_frame_room(const CongestionFrame *frame) {
+    return CONGESTION_FRAME_HEAD + frame->subject.len;
+}
+
+char *congestion_frame_write(char *to, const CongestionFrame *frame) {
+    to = put_u32(to, frame->account);
+    *to++ = (char)frame->is_congested;
+    return put(to, frame->subject);
+}
+
+Status congestion_frame_read(Slice body, CongestionFrame *out) {
+    if (body.len < CONGESTION_FRAME_HEAD || (unsigned char)body.ptr[4] > 1)
+        return ERR_SYNTAX;
+    *out = (CongestionFrame){bytes_get_u32(body.ptr), body.ptr[4] != 0,
+                             slice_from_at(body, CONGESTION_FRAME_HEAD)};
+    return OK;
+}

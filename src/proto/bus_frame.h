@@ -1,11 +1,12 @@
 /* Frames of the bus between two servers of a cluster: accounts, interest, messages. Numbers are
  * little-endian; what has no length of its own takes the rest.
  *
- *     account    number 4 | asks 1 | name
- *     interest   account 4 | members 4 | length of subject 2 | of queue 2 |
- *                subject | queue | origin
- *     message    account 4 | lengths of to, subject, reply, origin, queues, headers, 4 each |
- *                to | subject | reply | origin | queues | headers | payload
+ *     account     number 4 | asks 1 | name
+ *     interest    account 4 | members 4 | length of subject 2 | of queue 2 |
+ *                 subject | queue | origin
+ *     message     account 4 | lengths of to, subject, reply, origin, queues, headers, 4 each |
+ *                 to | subject | reply | origin | queues | headers | payload
+ *     congestion  account 4 | is_congested 1 | subject
  *
  * An account is named by the number that it has at the receiver, which has said it before. queues:
  * for each its length in 2 bytes, and its name. */
@@ -41,8 +42,16 @@ typedef struct MessageFrame {
     Slice headers, payload;
 } MessageFrame;
 
+/* The publishers of that subject are to wait for a stream, or may go on. */
+typedef struct CongestionFrame {
+    uint32_t account;
+    bool is_congested;
+    Slice subject;
+} CongestionFrame;
+
 enum {
     ACCOUNT_FRAME_HEAD = 5,
+    CONGESTION_FRAME_HEAD = 5,
     INTEREST_FRAME_HEAD = 12,
     MESSAGE_FRAME_HEAD = 28,
     FRAME_NAME_BYTES_MAX = UINT16_MAX, /* of a subject and a queue in an interest */
@@ -52,10 +61,12 @@ enum {
 size_t account_frame_room(const AccountFrame *frame);
 size_t interest_frame_room(const InterestFrame *frame);
 size_t message_frame_room(const MessageFrame *frame);
+size_t congestion_frame_room(const CongestionFrame *frame);
 /* Return the end. */
 char *account_frame_write(char *to, const AccountFrame *frame);
 char *interest_frame_write(char *to, const InterestFrame *frame);
 char *message_frame_write(char *to, const MessageFrame *frame);
+char *congestion_frame_write(char *to, const CongestionFrame *frame);
 
 /* Into queues: size is what all of them need. */
 size_t frame_queues_room(const Slice *names, size_t count);
@@ -67,3 +78,4 @@ bool frame_cut_queue(Slice *queues, Slice *out_name);
 MUST_CHECK Status account_frame_read(Slice body, AccountFrame *out);
 MUST_CHECK Status interest_frame_read(Slice body, InterestFrame *out);
 MUST_CHECK Status message_frame_read(Slice body, MessageFrame *out);
+MUST_CHECK Status congestion_frame_read(Slice body, CongestionFrame *out);

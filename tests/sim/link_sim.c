@@ -334,6 +334,10 @@ bool link_is_control(const PeerLink *link) {
     return link->lane == CONTROL;
 }
 
+bool link_takes_congestion(const PeerLink *link) {
+    return true;
+}
+
 unsigned link_lane(const PeerLink *link) {
     return link->lane;
 }
