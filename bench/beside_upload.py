@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """How long small durable puts take while other clients upload objects.
 
-  beside_upload.py BINARY [BINARY ...] [--uploads 1] [--megabytes 400] [--rounds 3]
+  beside_upload.py BINARY [BINARY ...] [--uploads 1] [--megabytes 400] [--rounds 3] [--rate MB/s]
 
 Each server syncs before it acknowledges. One client puts 128 bytes into a bucket, one put at a
 time with a pause of 1 ms. Each upload sends new content in pieces of 128 KiB to a bucket of its
-own, and like `nats object put` runs far ahead of the acknowledgements."""
+own, and like `nats object put` runs far ahead of the acknowledgements. --rate compares servers
+under the same load: else the one that stores faster has more to do."""
 
 import argparse
 import json
@@ -26,8 +27,8 @@ PIECES_AHEAD = 512
 PAUSE_S = 0.001
 
 
-def upload(port: int, bucket: int, pieces: int) -> None:
-    content = os.urandom(PIECE_BYTES - 8)
+def upload(port: int, bucket: int, pieces: int, piece_s: float) -> None:
+    content, began = os.urandom(PIECE_BYTES - 8), time.monotonic()
     with Wire(port) as wire:
         reply = wire.new_inbox()
         for number in range(pieces + PIECES_AHEAD):
@@ -35,18 +36,21 @@ def upload(port: int, bucket: int, pieces: int) -> None:
                 answer = json.loads(wire.next().data)
                 assert "error" not in answer, answer
             if number < pieces:
+                if (early_s := began + number * piece_s - time.monotonic()) > 0:
+                    time.sleep(early_s)
                 wire.pub(f"$O.{bucket}.C.object", number.to_bytes(8, "big") + content, reply)
 
 
-def measure(binary: str, uploads: int, megabytes: int) -> tuple[list[float], float]:
+def measure(binary: str, uploads: int, megabytes: int, rate: float) -> tuple[list[float], float]:
     """The times of the puts in ms, and the MB/s of all uploads together."""
     with Server(binary, jetstream=" sync_interval: always\n") as server, Wire(server.port) as wire:
         wire.api("STREAM.CREATE.KV", {"name": "KV", "subjects": ["key"], "max_msgs_per_subject": 1})
         for i in range(uploads):
             wire.api(f"STREAM.CREATE.OBJ_{i}", {"name": f"OBJ_{i}", "subjects": [f"$O.{i}.>"]})
         pieces = megabytes * 10**6 // PIECE_BYTES // uploads
+        piece_s = PIECE_BYTES * uploads / (rate * 10**6)
         senders = [
-            multiprocessing.Process(target=upload, args=(server.port, i, pieces))
+            multiprocessing.Process(target=upload, args=(server.port, i, pieces, piece_s))
             for i in range(uploads)
         ]
         for sender in senders:
@@ -67,12 +71,13 @@ def main() -> None:
     parser.add_argument("--uploads", type=int, default=1)
     parser.add_argument("--megabytes", type=int, default=400, help="of all uploads together")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rate", type=float, default=float("inf"), help="MB/s of all at most")
     options = parser.parse_args()
     times: dict[str, list[float]] = {binary: [] for binary in options.binaries}
     rates: dict[str, list[float]] = {binary: [] for binary in options.binaries}
     for _ in range(options.rounds):
         for binary in options.binaries:
-            taken, rate = measure(binary, options.uploads, options.megabytes)
+            taken, rate = measure(binary, options.uploads, options.megabytes, options.rate)
             times[binary] += taken
             rates[binary].append(rate)
     for binary, taken in times.items():
