@@ -327,7 +327,7 @@ def nobody_is_refused_for_being_quick(context):
         server.start()
         with Wire(server.port) as wire:
             wire.api("STREAM.CREATE.O", {"name": "O", "subjects": ["o.>"]})
-        server.rule(SYNC, kind=WAIT, error=200, pattern=".log")
+        server.rule(SYNC, kind=WAIT, error=60, pattern=".log")
 
         def upload(number):
             payload = os.urandom(1_000_000)
