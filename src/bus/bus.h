@@ -42,11 +42,11 @@ typedef struct Message {
     Slice payload;
     Shared *owner; /* owns headers and payload when not NULL: receivers may keep a reference instead
                      of copying */
-    MessageCopy *copy; /* NULL = bodies without hold are not worth keeping */
-    Trace *trace;      /* NULL = nobody asked where it goes (trace.h) */
-    Port *from;        /* the client of this worker that sent it, or NULL */
-    uint64_t many;     /* set by the bus. Not 0: many here get this message one after the other, and
-                          no other has the number: what one made of it may do for the next */
+    MessageCopy *copy;     /* NULL = bodies without hold are not worth keeping */
+    Trace *trace;          /* NULL = nobody asked where it goes (trace.h) */
+    Port *from;            /* the client of this worker that sent it, or NULL */
+    uint64_t broadcast_id; /* set by the bus. Not 0: many here get this message one after the other,
+                      and no other has the number: what one made of it may do for the next */
     /* Set by the bus, for imports, which may act on a worker where from is not known. */
     uint32_t origin; /* hash of PortOps.origin; 0 = none */
     uint32_t via;    /* VIA_* */
@@ -55,7 +55,7 @@ typedef struct Message {
 } Message;
 
 /* The message, or *room made from it, so that it has a hold. NULL: there is none to be had. */
-const Message *message_with_hold(const Message *message, Message *room);
+const Message *message_with_owner(const Message *message, Message *room);
 
 typedef enum PortKind {
     PORT_CLIENT,

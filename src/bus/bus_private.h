@@ -42,8 +42,8 @@ struct Bus {
     Congestion congestion;
     List due_watches;
     Task watch_task;
-    Buf mapped;         /* what account_map_subject returned last */
-    uint64_t last_many; /* Message.many */
+    Buf mapped;                 /* what account_map_subject returned last */
+    uint64_t last_broadcast_id; /* Message.broadcast_id */
     Imports imports;
 };
 

@@ -223,7 +223,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     Bus *bus = account->bus;
     Message room;
     const Message *held =
-        message->payload.len >= EXCHANGE_SHARE_BYTES ? message_with_hold(message, &room) : NULL;
+        message->payload.len >= EXCHANGE_SHARE_BYTES ? message_with_owner(message, &room) : NULL;
     bool is_shared = held != NULL;
     if (is_shared)
         message = held;
@@ -243,7 +243,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     item->sent_after_ns = message->sent_after_ns;
     item->trace = message->trace;
     if (message->trace) {
-        trace_owner(message->trace);
+        trace_hold(message->trace);
         item->is_trace_only = message->trace->is_only;
     }
     item->to_len = (uint32_t)to.len;

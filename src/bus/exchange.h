@@ -10,7 +10,7 @@
 #include "bus/bus.h"
 
 enum {
-    /* Payloads from here on cross by reference when the message has a hold. */
+    /* Payloads from here on cross by reference when the message has an owner. */
     EXCHANGE_SHARE_BYTES = 1024,
 
     /* Message bytes on their way to one worker. Above it everything there counts as congested:

@@ -51,7 +51,7 @@ static inline size_t count_receivers(Bus *bus, size_t receivers) {
 /* The one subscription of this worker that gets the message without a fan-out, or NULL. */
 static inline Sub *only_receiver(const Matched *matched, const Message *message, const Port *from) {
     if (matched->len != 1 || ref_kind(matched->own[0]) != REF_SUB || message->trace ||
-        message->many)
+        message->broadcast_id)
         return NULL;
     Sub *sub = ref_ptr(matched->own[0]);
     if ((sub->flags & SUB_SHADOW) && sub_is_of_server(sub))
@@ -126,7 +126,7 @@ size_t bus_publish_directed(Account *account, Slice to, const Message *message, 
     return route(account, mapped, &arrived, from, is_mapped && !queue_count ? NULL : &directions);
 }
 
-const Message *message_with_hold(const Message *message, Message *room) {
+const Message *message_with_owner(const Message *message, Message *room) {
     MessageCopy *copy = message->copy;
     if (message->owner || copy == NULL)
         return message->owner ? message : NULL;
@@ -185,7 +185,7 @@ static inline const Message *message_for(uint32_t receivers, const Message *mess
     if (receivers < RECEIVERS_MANY)
         return message;
     *room = *message;
-    room->many = ++bus->last_many;
+    room->broadcast_id = ++bus->last_broadcast_id;
     return room;
 }
 
@@ -395,9 +395,10 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
                       const Directions *directions, Matched *matched) {
     Bus *bus = account->bus;
     Message anew;
-    if (__builtin_expect(message->many != 0, 0)) { /* by one of those who got it, maybe changed */
+    if (__builtin_expect(message->broadcast_id != 0,
+                         0)) { /* by one of those who got it, maybe changed */
         anew = *message;
-        anew.many = 0;
+        anew.broadcast_id = 0;
         message = &anew;
     }
 

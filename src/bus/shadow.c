@@ -125,7 +125,7 @@ static inline Message imported(const Message *message, Slice to, Slice local) {
     seen.from = NULL;
     if (local.ptr != to.ptr && (to.ptr == seen.subject.ptr || slice_equal(to, seen.subject))) {
         seen.subject = local;
-        seen.many = 0;
+        seen.broadcast_id = 0;
     }
     return seen;
 }

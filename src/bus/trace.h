@@ -19,7 +19,7 @@ struct Trace {
 
 /* holds is 1. Embedded: the owner calls buf_done(&trace->events). */
 void trace_init(Trace *trace, Worker *home, bool is_only, void (*finish)(Trace *trace));
-static inline void trace_owner(Trace *trace) {
+static inline void trace_hold(Trace *trace) {
     trace->holds++;
 }
 void trace_release(Trace *trace);

@@ -98,7 +98,7 @@ static void send(PeerPort *peer, const Forwarding *forwarding, const Message *me
     size_t head_room = message_frame_room(&frame);
     Message room;
     const Message *held =
-        payload.len >= PEER_SHARED_PAYLOAD_BYTES ? message_with_hold(message, &room) : NULL;
+        payload.len >= PEER_SHARED_PAYLOAD_BYTES ? message_with_owner(message, &room) : NULL;
     if (held) {
         char *head = arena_alloc(lane->ports->home->turn, head_room);
         char *end = message_frame_write(head, &frame);

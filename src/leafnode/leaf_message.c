@@ -123,7 +123,7 @@ static void send(LeafConn *leaf, const Forwarding *forwarding, const Message *me
 
     Message room;
     const Message *held = message->payload.len >= LEAF_SHARED_PAYLOAD_BYTES
-                              ? message_with_hold(message, &room)
+                              ? message_with_owner(message, &room)
                               : NULL;
     const LeafMessageLine line = {
         .subject = forwarding->to,

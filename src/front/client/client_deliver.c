@@ -142,13 +142,13 @@ static bool deliver_with_others(Client *client, const Message *message, Slice si
     SharedEncoding *said = &client->clients->said[lane];
     if (headers.len != message->headers.len || log_wants(LOG_TRACE_LEVEL))
         return false;
-    if (said->many != message->many) {
+    if (said->broadcast_id != message->broadcast_id) {
         if (room > BROADCAST_BYTES_MAX)
             return false;
         Worker *home = client->clients->home;
         char *start = broadcast_reserve(home, lane, room);
         size_t len = (size_t)(put_message(start, client, message, sid, headers) - start);
-        said->many = message->many;
+        said->broadcast_id = message->broadcast_id;
         said->text = broadcast_commit(home, lane, len);
         /* MSG subject sid, or HMSG subject sid */
         size_t sid_at = (headers.len ? 5 : 4) + message->subject.len + 1;
@@ -187,14 +187,14 @@ static void deliver(Port *port, Sub *sub, const Message *message) {
 
     Message with_hold;
     const Message *held = message->payload.len >= CLIENT_SHARED_PAYLOAD_BYTES
-                              ? message_with_hold(message, &with_hold)
+                              ? message_with_owner(message, &with_hold)
                               : NULL;
     Slice sid = sub_sid(sub);
     size_t room =
         message->subject.len + sid.len + message->reply.len + LINE_EXTRA + headers.len + 2;
     if (held)
         deliver_held(client, held, sid, headers, room);
-    else if (message->many == 0 ||
+    else if (message->broadcast_id == 0 ||
              !deliver_with_others(client, message, sid, headers, room + message->payload.len))
         deliver_copy(client, message, sid, headers, room + message->payload.len);
     client_count_out(client, size);

@@ -97,8 +97,8 @@ struct Client {
 
 /* A message as clients with that sid are sent it. */
 typedef struct SharedEncoding {
-    uint64_t many; /* Message.many */
-    Slice sid;     /* in text */
+    uint64_t broadcast_id; /* Message.broadcast_id */
+    Slice sid;             /* in text */
     Slice text;
 } SharedEncoding;
 

@@ -175,7 +175,7 @@ static void send_message(Session *session, MqttPublish *publish, Slice subject,
         sparkplug_stamp(message->payload, (uint64_t)clock_wall_ns() / NS_PER_MS, &stamped);
         publish->payload = buf_slice(&stamped);
     } else if (message->payload.len >= CLIENT_SHARED_PAYLOAD_BYTES &&
-               (held = message_with_hold(message, &with_hold))) {
+               (held = message_with_owner(message, &with_hold))) {
         publish->payload = held->payload;
     }
     mqtt_client_send(session->client, publish, held ? held->owner : NULL);

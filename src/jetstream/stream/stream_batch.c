@@ -236,7 +236,7 @@ static void only_decide(Stream *stream, const Record *entry, Slice reply, Trace 
         verdict.verdict.error = stream_check_server(stream, entry);
     if (api_failed(verdict.verdict.error))
         puback_refuse(stream, reply, verdict.verdict.error);
-    trace_owner(trace);
+    trace_hold(trace);
     stream_tell_batch_trace(stream, trace, &verdict);
 }
 
@@ -246,7 +246,7 @@ static void propose(Stream *stream, const Record *entry, Slice reply, Trace *tra
                                .data = stream->config->no_ack ? (Slice){0} : reply,
                                .pointer = trace};
     if (trace)
-        trace_owner(trace);
+        trace_hold(trace);
     if (stream_decides_early(stream)) {
         stream_expire_quietly(stream, entry->time_ns);
         stream_decide_batch(stream, entry, stream->group.home->turn, &verdict);

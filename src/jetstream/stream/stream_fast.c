@@ -371,7 +371,7 @@ static void owner(Stream *stream, FastBatch *batch, const Message *message) {
                               .payload = copy_to(&to, message->payload),
                               .trace = message->trace};
     if (message->trace)
-        trace_owner(message->trace);
+        trace_hold(message->trace);
     link_init(&held->link);
     list_push_back(&batch->held, &held->link);
     fast->held_count++;
@@ -516,7 +516,7 @@ static void submit(Stream *stream, FastBatch *batch, const FastControl *control,
         ProposalContext context = {.kind = PROPOSED_FAST, .pointer = event};
         draft.flags |= RECORD_FAST;
         if (message->trace) {
-            trace_owner(message->trace);
+            trace_hold(message->trace);
             event->trace = message->trace;
         }
         bool is_admitted = stream_admit(stream, &draft, ask, &verdict);

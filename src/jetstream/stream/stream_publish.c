@@ -197,7 +197,7 @@ static void publish_one(Stream *stream, const Message *message, const PubHeaders
     ProposalContext context = {.kind = PROPOSED_PUBLISH,
                                .data = stream->config->no_ack ? (Slice){0} : reply};
     if (__builtin_expect(message->trace != NULL, 0)) {
-        trace_owner(message->trace);
+        trace_hold(message->trace);
         context.pointer = message->trace;
     }
     if (ask && update_race_is_lost(stream, &draft, ask, &context))

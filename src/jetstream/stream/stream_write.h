@@ -107,7 +107,7 @@ typedef struct StoreMsg {
 void stream_pass_by(Stream *stream, const StoreMsg *msg);
 /* The message of a publish that was decided on. */
 StoreMsg stream_msg_of(const Entry *entry, const PubHeaders *ask, bool is_unwanted);
-/* Stores, enforces limits; *out_msg (its hold borrowed) as consumers shall see it. False: limits
+/* Stores, enforces limits; *out_msg (its owner borrowed) as consumers shall see it. False: limits
  * took it at once. */
 bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg);
 /* Stores with all that follows: rollup, duplicates, leases, schedules; and with a context:
