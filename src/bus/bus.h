@@ -1,5 +1,5 @@
-/* Bus: who wants a subject, and handing it over. One Bus per worker; each account is a subject
- * space of its own, present on every worker.
+/* Bus: keeps the subscriptions, and routes messages to them. One Bus per worker; each account is a
+ * subject space of its own, present on every worker.
  *
  * Each worker knows its own subscriptions in detail and those of other workers as counts per
  * subject and queue. A message that other workers want is mailed once per worker, which then
@@ -25,16 +25,16 @@ typedef struct Port Port;
 typedef struct Sub Sub;
 typedef struct Trace Trace;
 
-/* Of a message without hold: the copy that the first who wanted to keep its body has made, for the
- * others too. */
+/* For a message without an owner: the first receiver that keeps the body makes this copy, and later
+ * ones share it. */
 typedef struct MessageCopy {
-    Shared *owner; /* NULL = nobody did; whoever made the message unrefs it after the call */
+    Shared *owner;                 /* NULL = no copy yet; the publisher unrefs it after the call */
     const char *headers, *payload; /* what it is a copy of */
 } MessageCopy;
 
 enum { VIA_PEER = 1, VIA_HUB = 2, VIA_SERVICE = 4 /* it crossed a service import */ };
 
-/* What is handed over. All bytes are borrowed for the call. */
+/* A message on the bus. All bytes are borrowed for the call. */
 typedef struct Message {
     Slice subject; /* as the receiver shall see it */
     Slice reply;   /* empty = none */
@@ -42,11 +42,11 @@ typedef struct Message {
     Slice payload;
     Shared *owner; /* owns headers and payload when not NULL: receivers may keep a reference instead
                      of copying */
-    MessageCopy *copy;     /* NULL = bodies without hold are not worth keeping */
+    MessageCopy *copy;     /* NULL = a body without an owner is too small to keep */
     Trace *trace;          /* NULL = nobody asked where it goes (trace.h) */
     Port *from;            /* the client of this worker that sent it, or NULL */
-    uint64_t broadcast_id; /* set by the bus. Not 0: many here get this message one after the other,
-                      and no other has the number: what one made of it may do for the next */
+    uint64_t broadcast_id; /* set by the bus. Not 0: names a message with many receivers, which may
+                              share one encoding of it */
     /* Set by the bus, for imports, which may act on a worker where from is not known. */
     uint32_t origin; /* hash of PortOps.origin; 0 = none */
     uint32_t via;    /* VIA_* */
@@ -54,7 +54,8 @@ typedef struct Message {
     uint64_t sent_after_ns;
 } Message;
 
-/* The message, or *room made from it, so that it has a hold. NULL: there is none to be had. */
+/* The message if it has an owner, else a copy in *room that has one. NULL: it has neither owner nor
+ * `copy`. */
 const Message *message_with_owner(const Message *message, Message *room);
 
 typedef enum PortKind {
@@ -89,39 +90,40 @@ typedef struct PortOps {
     /* On the port's home worker. Must not add or remove subscriptions of other ports, nor publish
      * re-entrantly more than a reply. */
     void (*deliver)(Port *port, Sub *sub, const Message *message);
-    /* May be NULL: never. Too much is pending: whoever can wait (a consumer) should; publishers are
-     * slowed down. */
+    /* Optional. True: too much is pending. Consumers then wait, and publishers are slowed down. */
     bool (*is_congested)(Port *port);
     /* May be NULL: never. The server behind the port has said that a stream of that subject is
      * congested. bus_port_drained tells the end. */
     bool (*has_congested_stream)(Port *port, Slice subject);
-    /* May be NULL. Members of a JSON object, a comma in front of each: who that is, in traces. */
+    /* Optional. Describes the port in traces: members of a JSON object, a comma in front of
+     * each. */
     void (*describe)(Port *port, Buf *out);
-    /* May be NULL. A JSON object: who that is, in advisories. */
+    /* Optional. Describes the port in advisories: a JSON object. */
     void (*identify)(Port *port, Buf *out);
-    /* May be NULL. For services of other accounts: its round trip time (0 = not known), and the
-     * token of its user (empty = none that may be shown). */
+    /* Optional, for services of other accounts: the port's round trip time (0 = not known), and its
+     * user's JWT (empty = none that may be shown). */
     uint64_t (*rtt_ns)(Port *port);
     Slice (*jwt)(Port *port);
-    /* May be NULL. What it publishes now enters another account through a service import. */
+    /* Optional. The message that the port is publishing enters another account through a service
+     * import. */
     void (*on_crossing)(Port *port, Account *exporter, const Message *message);
-    /* May be NULL. Appends a subject that has a subscriber, from the end of this turn on, exactly
-     * as long as the one behind the port is connected. */
+    /* Optional. Appends a subject that has a subscriber from the end of this turn until the port's
+     * client disconnects. */
     void (*presence)(Port *port, Buf *out);
-    /* May be NULL: no. The one behind the port may not publish everywhere. */
+    /* Optional. True: the port's client has permissions that restrict its publishes. */
     bool (*is_restricted)(Port *port);
-    /* Together with is_restricted. Asked where a request makes others write in its name: whether
-     * the one behind the port may publish there itself; if not, is_told tells it that. */
+    /* Together with is_restricted: whether the client may publish to subject itself. Asked when a
+     * request writes in its name. With is_told a client that may not gets the -ERR. */
     bool (*may_publish)(Port *port, Slice subject, bool is_told);
     /* Not NULL for another server: takes the place of deliver. Called once for each message,
      * however many of its subscriptions cover it; queues: the groups that were left to it. from:
      * who published it on this worker, or NULL. */
     void (*forward)(Port *port, const Forwarding *forwarding);
-    /* With forward. NULL: it may have that message. Else why not, as traces tell it; "": it is no
-     * loss, as it has the message already. */
+    /* With forward. NULL: that server may get the message. Else the reason, as traces show it; "":
+     * it has the message already. */
     const char *(*objection)(Port *port, Slice to, const Message *message, const Port *from);
-    /* May be NULL. With forward: the cluster of leafnodes that what it publishes now comes from,
-     * and where it is known already; empty = none. */
+    /* Optional, with forward: the leafnode cluster from which the port's current message comes, and
+     * which must not get it back; empty = none. */
     Slice (*origin)(const Port *port);
     bool is_unrouted; /* the other servers of the cluster are not told of its subscriptions */
 } PortOps;
@@ -223,9 +225,9 @@ void port_set_denials(Port *port, Shared *denials, Sub *const *subs, size_t sub_
  * 0 = no responders. */
 size_t bus_publish(Account *account, Slice to, const Message *message, Port *from);
 
-/* What another server sent: of the queue groups only those that it names have it. Mappings apply
- * unless it is of this cluster, where they have been applied; of a message that is mapped and names
- * none, the groups choose as always, none of them when it is not. */
+/* Publishes a message from another server. Only the queue groups that it names get it. Mappings
+ * apply unless it comes from this cluster, whose server has applied them. If a mapping changes a
+ * message that names no groups, all groups choose a member as usual. */
 size_t bus_publish_directed(Account *account, Slice to, const Message *message, Port *from,
                             const Slice *queues, size_t queue_count);
 
@@ -265,7 +267,7 @@ struct InterestWatch {
 void interest_watch_add(Account *account, InterestWatch *watch);
 void interest_watch_remove(Account *account, InterestWatch *watch);
 
-/* Told of changes of interest in an account, for whoever passes it on to other servers. They must
+/* Hears of changes of interest in an account, to pass them on to other servers. The callbacks must
  * not change interest. */
 typedef struct InterestTap InterestTap;
 struct InterestTap {
@@ -333,13 +335,13 @@ void account_each_mapping(const Account *account,
                                        size_t count),
                           void *cookie);
 
-/* Where it is told what becomes of messages with a sampled traceparent, of percent in a hundred of
- * them; dest empty: of none. Set at start and by reload. */
+/* Sets where the account gets the traces of messages with a sampled traceparent, and of how many
+ * percent of them; dest empty: of none. At the start and by a reload. */
 void account_set_trace(Account *account, Slice dest, unsigned percent);
 Slice account_trace_dest(const Account *account);
 unsigned account_trace_percent(const Account *account);
 
-/* Figures of this worker for monitoring. */
+/* Stats of this worker for monitoring. */
 typedef struct BusStats {
     uint64_t subscriptions; /* own, not other workers' */
     uint64_t cache_entries, inserts, removes, matches, cache_hits;
