@@ -64,16 +64,12 @@ typedef enum PortKind {
     PORT_API,
     PORT_CONSUMER,
     PORT_SYSTEM,
-    PORT_WORKER,
     PORT_IMPORT, /* another account, behind a service import */
     /* Other servers: */
     PORT_PEER, /* of this cluster */
     PORT_LEAF, /* a leafnode of this one */
     PORT_HUB,  /* this one is a leafnode of it */
 } PortKind;
-static inline bool port_kind_is_server(PortKind kind) {
-    return kind >= PORT_PEER;
-}
 
 /* A message for another server. */
 typedef struct Forwarding {
@@ -354,6 +350,3 @@ void account_each_sub(Account *account, void (*each)(void *cookie, Sub *sub), vo
  * A subscription that stays from the first part to the last comes exactly once. */
 bool account_each_sub_part(Account *account, uint32_t *at, void (*each)(void *cookie, Sub *sub),
                            void *cookie);
-/* Those that cover literal; returns how many. */
-size_t bus_test_subject(Account *account, Slice literal, void (*each)(void *cookie, Sub *sub),
-                        void *cookie);

@@ -737,9 +737,6 @@ static void stats_and_listings_count_own_subscriptions(void **state) {
     size_t count = 0;
     account_each_sub(account_of(fixture, 0), count_sub, &count);
     assert_int_equal(count, 4);
-    count = 0;
-    assert_int_equal(bus_test_subject(account_of(fixture, 0), LIT("a.b"), count_sub, &count), 3);
-    assert_int_equal(count, 3);
     for (int i = 0; i < 10; i++)
         assert_int_equal(publish(fixture, 0, "a.b", NULL), 4);
     BusStats stats;
@@ -750,8 +747,8 @@ static void stats_and_listings_count_own_subscriptions(void **state) {
     assert_int_equal(stats.fanout_sum, 40);
     assert_int_equal(stats.fanout_max, 4);
     assert_int_equal(stats.cache_entries, 1);
-    assert_int_equal(stats.matches, 11);
-    assert_int_equal(stats.cache_hits, 9);
+    assert_int_equal(stats.matches, 10);
+    assert_int_equal(stats.cache_hits, 8);
     fixture_free(fixture);
 }
 

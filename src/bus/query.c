@@ -194,15 +194,3 @@ bool account_each_sub_part(Account *account, uint32_t *at, void (*each)(void *co
     ASSERT_HOME(account->bus);
     return interest_each_part(&account->interest, at, count_one, &(Counted){each, cookie, 0});
 }
-
-size_t bus_test_subject(Account *account, Slice literal, void (*each)(void *cookie, Sub *sub),
-                        void *cookie) {
-    ASSERT_HOME(account->bus);
-    Matched matched;
-    Counted counted = {each, cookie, 0};
-    interest_match(&account->interest, literal, &matched);
-    for (size_t i = 0; i < matched.len; i++)
-        ref_each_sub(matched.at[i], count_one, &counted);
-    matched_done(&matched);
-    return counted.count;
-}

@@ -297,23 +297,6 @@ void link_discard(PeerLink *link) {
     free_link(link);
 }
 
-static const char *reason_of(const PeerLink *link, ConnEnd end) {
-    switch (end) {
-    case CONN_END_READ_ERROR:
-        return "Read Error";
-    case CONN_END_WRITE_ERROR:
-        return "Write Error";
-    case CONN_END_PENDING_BYTES:
-        return "Slow Consumer (Pending Bytes)";
-    case CONN_END_WRITE_DEADLINE:
-        return "Slow Consumer (Write Deadline)";
-    case CONN_END_PEER:
-    case CONN_END_OURS:
-        break;
-    }
-    return link->reason ? link->reason : "Client Closed";
-}
-
 static void on_closed(Conn *conn, ConnEnd conn_end) {
     PeerLink *link = link_of(conn);
     Cluster *cluster = link->cluster;
@@ -324,7 +307,7 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
                  "Slow Consumer Detected: %zu bytes pending for %.*s; messages are lost",
                  conn->pending_bytes, SLICE_ARG(link->peer->name));
     }
-    end(link, reason_of(link, conn_end));
+    end(link, conn_end_text(conn_end, link->reason));
     for (size_t i = 0; i < cluster->links.len; i++)
         if (cluster->links.at[i] == link) {
             vec_remove_unordered(&cluster->links, i);

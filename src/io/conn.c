@@ -585,3 +585,20 @@ Status conn_peer(const Conn *conn, char *out_ip, uint16_t *out_port) {
     }
     return inet_ntop(family, bytes, out_ip, INET6_ADDRSTRLEN) ? OK : ERR_IO;
 }
+
+const char *conn_end_text(ConnEnd end, const char *own_reason) {
+    switch (end) {
+    case CONN_END_READ_ERROR:
+        return "Read Error";
+    case CONN_END_WRITE_ERROR:
+        return "Write Error";
+    case CONN_END_PENDING_BYTES:
+        return "Slow Consumer (Pending Bytes)";
+    case CONN_END_WRITE_DEADLINE:
+        return "Slow Consumer (Write Deadline)";
+    case CONN_END_PEER:
+    case CONN_END_OURS:
+        break;
+    }
+    return own_reason ? own_reason : "Client Closed";
+}

@@ -30,6 +30,9 @@ typedef enum ConnEnd {
     CONN_END_OURS,           /* conn_close, conn_close_after_flush */
 } ConnEnd;
 
+/* In nats-server's words. own_reason: why the owner has closed the connection, or NULL. */
+const char *conn_end_text(ConnEnd end, const char *own_reason);
+
 typedef struct ConnOps {
     /* data: every byte not yet used. Returns how many were used (<= len). May call conn_want. The
      * bytes may be changed in place. Not called while reading is paused or after a close. */

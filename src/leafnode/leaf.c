@@ -277,23 +277,6 @@ void leaf_discard(LeafConn *leaf) {
     free_leaf(leaf);
 }
 
-static const char *reason_of(const LeafConn *leaf, ConnEnd end) {
-    switch (end) {
-    case CONN_END_READ_ERROR:
-        return "Read Error";
-    case CONN_END_WRITE_ERROR:
-        return "Write Error";
-    case CONN_END_PENDING_BYTES:
-        return "Slow Consumer (Pending Bytes)";
-    case CONN_END_WRITE_DEADLINE:
-        return "Slow Consumer (Write Deadline)";
-    case CONN_END_PEER:
-    case CONN_END_OURS:
-        break;
-    }
-    return leaf->reason ? leaf->reason : "Client Closed";
-}
-
 static void on_closed(Conn *conn, ConnEnd conn_end) {
     LeafConn *leaf = leaf_of(conn);
     Leafnodes *leafnodes = leaf->leafnodes;
@@ -303,7 +286,7 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
             LEAF_LOG(leaf, LOG_INFO_LEVEL, "Slow Consumer Detected: %zu bytes pending",
                      conn->pending_bytes);
         }
-        end(leaf, reason_of(leaf, conn_end));
+        end(leaf, conn_end_text(conn_end, leaf->reason));
     }
     if (leaf->target)
         leaf_remotes_tell_end(leafnodes, leaf->target->remote, leaf->reconnect_delay_ns,

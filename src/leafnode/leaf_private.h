@@ -190,7 +190,6 @@ struct LeafAccount {
     LeafStats ended;         /* of those that are gone */
     Buf place;               /* "<domain>.<account>.", before the stream in long acks */
     char loop[5 + NUID_LEN]; /* "$LDS." and what is ours alone; empty until used */
-    bool has_loop;
 };
 
 typedef struct LeafMain LeafMain;
@@ -283,7 +282,6 @@ void leaf_remotes_free(LeafRemotes *remotes);
 void leaf_remotes_configure(LeafRemotes *remotes, const LeafOptions *options);
 void leaf_remotes_start(LeafRemotes *remotes);
 void leaf_remotes_stop(LeafRemotes *remotes);
-size_t leaf_remotes_count(const LeafRemotes *remotes);
 const Slice *leaf_copy_list(Arena *arena, const Slice *from, size_t count);
 /* From a home: the connection of that remote has ended. is_unreached: no INFO had come. */
 void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, bool is_unreached);

@@ -61,10 +61,6 @@ void leaf_remotes_free(LeafRemotes *remotes) {
     mem_free(remotes);
 }
 
-size_t leaf_remotes_count(const LeafRemotes *remotes) {
-    return remotes->all.len;
-}
-
 void leaf_target_free(LeafTarget *target) {
     tls_context_unref(target->options.tls.context);
     arena_free(target->arena); /* target lies in it */

@@ -34,6 +34,5 @@ void monitor_write_head(Buf *out, const MonitorFacts *facts);
 void monitor_write_js_config(Buf *out, const MonitorFacts *facts, bool has_dir);
 void monitor_write_js_limits(Buf *out, const MonitorFacts *facts);
 
-/* Adds up the usage of the streams at home on here, all accounts; accounts_used counts accounts
- * with JetStream. On here. */
+/* Adds up the usage of the streams at home on here, of all accounts. On here. */
 void monitor_add_usage(Worker *here, JetStreamUsage *sum);

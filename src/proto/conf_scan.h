@@ -40,8 +40,7 @@ static inline bool scan_is_space(int c) {
 /* Steps over the next byte, counting lines. */
 void scan_step(ConfScan *scan);
 
-/* "Parse error on line 5: '...' (file:5:12)". Returns false. The format's last "%s" stands for the
- * next character when shows_next. */
+/* "Parse error on line 5: '...' (file:5:12)". Returns false. */
 bool scan_fail(ConfScan *scan, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* The same, where the text ended within a string, block or array that began in line opened. */

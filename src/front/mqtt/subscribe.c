@@ -24,7 +24,7 @@ struct Subscribing {
     uint16_t id;
     Arena *arena;
     VEC(FilterRequest) filters;
-    size_t scanned; /* wishes times FILTER_PARTS_MAX, plus parts */
+    size_t scanned; /* filters times FILTER_PARTS_MAX, plus parts */
     Scan scan;
     Buf sid;      /* that scan is for */
     Buf retained; /* packets */

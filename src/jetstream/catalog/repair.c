@@ -32,7 +32,7 @@ static bool may_stay(const Catalog *catalog, const Asset *asset, uint32_t server
     return server != asset->assignment.evacuated && member && member_is_staying(member);
 }
 
-/* Returns how many replicas are wanted; wish keeps the servers of those that may stay. */
+/* Returns how many replicas are wanted; goal keeps the servers of those that may stay. */
 static size_t keep_wanted(const Catalog *catalog, const Asset *asset, PlacementGoal *goal) {
     uint32_t wanted[ASSIGNED_MAX];
     size_t count = assignment_wanted(&asset->assignment, wanted);
