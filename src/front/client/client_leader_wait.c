@@ -1,11 +1,12 @@
 /* A publish to a stream that is between two leaders reaches nobody. It is stored nowhere, so the
  * server may keep it and publish it again when the next leader has subscribed. The client is not
  * read meanwhile, which keeps its order. Only the catalog knows the subjects of streams, so the
- * server asks there first. */
+ * server asks there first, unless the prefix filter rules the subject out. */
 #include "base/hash.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/index/prefix_filter.h"
 #include "proto/subject.h"
 
 #define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
@@ -114,8 +115,9 @@ static bool may_wait(const Client *client, const Message *message) {
     const JetStream *js = home->jetstream;
     const LeaderWait *wait = client->leader_wait;
 
-    if (!js || !jetstream_is_clustered(js) || js->directory.len == 0 || message->trace ||
-        !client_is_open(client) || !subject_is_literal(message->subject))
+    if (!js || !jetstream_is_clustered(js) || message->trace || !client_is_open(client) ||
+        !prefix_filter_may_match(js->subjects, account_name(client->account), message->subject) ||
+        !subject_is_literal(message->subject))
         return false;
     return !wait || (home->now_ns >= wait->impatient_until_ns &&
                      (home->now_ns >= wait->plain_until_ns ||

@@ -59,6 +59,7 @@ struct JetStream {
     size_t account_count;
     struct UsageTable *held; /* usage.h: the bytes among it, as other workers may read them */
     struct BatchCounts *batch_counts; /* batch_counts.h; one for all workers */
+    struct PrefixFilter *subjects;    /* of all streams; one for all workers */
     struct DamageWatch *damage;       /* damage.h; on worker 0 */
     struct BlobTable *blobs;          /* one for all workers */
     const struct LeaseOps *leases;    /* stream/lease_ops.h */

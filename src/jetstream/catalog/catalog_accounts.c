@@ -4,6 +4,7 @@
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/index/prefix_filter.h"
 #include "journal/progress.h"
 #include "proto/subject.h"
 
@@ -117,9 +118,11 @@ static void reserve(Reserves *reserves, const StreamConfig *config, int64_t sign
 static void index_config(Catalog *catalog, Asset *asset) {
     const StreamConfig *config = asset->config;
     asset->links = mem_zalloc((config->subject_count + 1) * sizeof *asset->links);
-    for (size_t i = 0; i < config->subject_count; i++)
+    for (size_t i = 0; i < config->subject_count; i++) {
         filter_index_add(&asset->account_assets->subjects, config->subjects[i], asset,
                          &asset->links[i]);
+        prefix_filter_add(catalog->js->subjects, asset_account(asset), config->subjects[i]);
+    }
     reserve(&asset->account_assets->reserves, config, 1);
     reserve(&catalog->reserves, config, 1);
     catalog_count_replicas(catalog, asset, 1);
@@ -127,8 +130,11 @@ static void index_config(Catalog *catalog, Asset *asset) {
 }
 
 static void unindex_config(Catalog *catalog, Asset *asset) {
-    for (size_t i = 0; i < asset->config->subject_count; i++)
+    for (size_t i = 0; i < asset->config->subject_count; i++) {
         filter_index_remove(&asset->account_assets->subjects, &asset->links[i]);
+        prefix_filter_remove(catalog->js->subjects, asset_account(asset),
+                             asset->config->subjects[i]);
+    }
     mem_free(asset->links);
     asset->links = NULL;
     reserve(&asset->account_assets->reserves, asset->config, -1);

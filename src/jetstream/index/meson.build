@@ -6,6 +6,7 @@ jetstream_sources += files(
   'filter_index.c',
   'msg_base.c',
   'msg_index.c',
+  'prefix_filter.c',
   'subject_base.c',
   'subject_chain.c',
   'subject_index.c',
@@ -16,6 +17,7 @@ jetstream_sources += files(
 )
 jetstream_tests += files(
   'filter_index_test.c',
+  'prefix_filter_test.c',
   'stream_index_test.c',
   'subject_order_test.c',
 )

@@ -14,6 +14,7 @@
 #include "jetstream/catalog/step_down.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/extension/lease.h"
+#include "jetstream/index/prefix_filter.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/message/frame_read.h"
 #include "jetstream/stream/batch_counts.h"
@@ -153,9 +154,11 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalSto
     ASSERT(options->is_enabled);
     journal_progress_forget(options->journal.progress);
     BatchCounts *counts = batch_counts_new();
+    PrefixFilter *subjects = prefix_filter_new();
     for (unsigned i = 0; i < all[0]->count; i++) {
         new_on_worker(options, all[i]);
         all[i]->jetstream->batch_counts = counts;
+        all[i]->jetstream->subjects = subjects;
         all[i]->jetstream->leases = &lease_ops;
     }
     Status status = open_store(options, all, &store);
@@ -259,12 +262,14 @@ void jetstream_close(Worker **all, JournalStore *store) {
     unsigned count = all[0]->count;
     JetStream *first = all[0]->jetstream;
     BatchCounts *counts = first ? first->batch_counts : NULL;
+    PrefixFilter *subjects = first ? first->subjects : NULL;
     BlobTable *blobs = first ? first->blobs : NULL;
 
     /* Groups leave before their journals go; what they appended is still committed. */
     for (unsigned i = 0; i < count; i++)
         free_on_worker(all[i]);
     batch_counts_free(counts);
+    prefix_filter_free(subjects);
     blob_table_free(blobs);
     if (store)
         journal_store_close(store);

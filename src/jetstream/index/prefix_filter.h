@@ -1,0 +1,21 @@
+/* PrefixFilter: a counting Bloom filter of the subjects of all streams. It tells any worker,
+ * without a mail to the catalog, that no stream takes a subject. It knows of each subject the
+ * account and the tokens before the first wildcard. Any thread. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/slice.h"
+
+typedef struct PrefixFilter PrefixFilter;
+
+PrefixFilter *prefix_filter_new(void);
+/* NULL-safe. */
+void prefix_filter_free(PrefixFilter *filter);
+
+/* subject may have wildcards. A caller removes only what it has added. */
+void prefix_filter_add(PrefixFilter *filter, Slice account, Slice subject);
+void prefix_filter_remove(PrefixFilter *filter, Slice account, Slice subject);
+
+/* False: no subject in the filter covers that literal one. O(tokens). */
+bool prefix_filter_may_match(const PrefixFilter *filter, Slice account, Slice literal);
