@@ -1,10 +1,12 @@
 #include "server/account_book.h"
 
 #include <openssl/evp.h>
+#include <stdlib.h>
 
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/vec.h"
 #include "io/clock.h"
 #include "server/config/import_grants.h"
 
@@ -14,11 +16,13 @@ typedef struct Entry {
     size_t index;                   /* in the accounts of the options; SIZE_MAX until it is there */
     size_t refused, refused_before; /* of its imports: the log tells when they become more */
     unsigned age;                   /* calls of account_book_age since its token came */
+    uint64_t put_number;            /* of the last account_book_put; 0: its file was evicted */
 } Entry;
 
 struct AccountBook {
     Map by_key; /* -> Entry, owned */
     int64_t due_s;
+    uint64_t puts;
 };
 
 AccountBook *account_book_new(void) {
@@ -100,17 +104,17 @@ Status account_book_read(const OperatorOptions *operators, Slice token, Slice su
 bool account_book_put(AccountBook *book, AccountJwt *token) {
     Slice key = token->claims.jwt.subject;
     Entry *entry = map_get(&book->by_key, key);
-    if (entry)
-        entry->age = 0;
-    if (entry && entry->token && slice_equal(entry->token->text, token->text)) {
-        account_jwt_unref(token);
-        return false;
-    }
     if (!entry) {
         entry = mem_zalloc(sizeof *entry);
         entry->index = SIZE_MAX;
         memcpy(entry->key, key.ptr, NKEY_TEXT_LEN);
         (void)map_put(&book->by_key, slice_from(entry->key, NKEY_TEXT_LEN), entry);
+    }
+    entry->age = 0;
+    entry->put_number = ++book->puts;
+    if (entry->token && slice_equal(entry->token->text, token->text)) {
+        account_jwt_unref(token);
+        return false;
     }
     account_jwt_unref(entry->token);
     if (token->claims.data > 0)
@@ -157,15 +161,41 @@ bool account_jwt_has_jetstream(const AccountJwt *token) {
     return has_any;
 }
 
-void account_book_age(AccountBook *book, void (*each)(void *cookie, const AccountJwt *token),
-                      void *cookie) {
+void account_book_age(AccountBook *book, AccountEvict *evict, void *cookie) {
     Slice key;
     void *value;
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
         Entry *entry = value;
-        if (++entry->age == 2 && entry->token)
-            each(cookie, entry->token);
+        if (++entry->age == 2 && entry->token && entry->put_number && evict(cookie, entry->token))
+            entry->put_number = 0;
     }
+}
+
+static int by_put_number(const void *a, const void *b) {
+    const Entry *const *left = a, *const *right = b;
+    return ((*left)->put_number > (*right)->put_number) -
+           ((*left)->put_number < (*right)->put_number);
+}
+
+void account_book_trim(AccountBook *book, size_t limit, AccountEvict *evict, void *cookie) {
+    VEC(Entry *) kept = {0};
+    Slice key;
+    void *value;
+    for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
+        Entry *entry = value;
+        if (entry->token && entry->put_number)
+            vec_push(&kept, entry);
+    }
+    size_t excess = kept.len > limit ? kept.len - limit : 0;
+    if (excess > 0)
+        qsort(kept.at, kept.len, sizeof(Entry *), by_put_number);
+    for (size_t i = 0; i < kept.len && excess > 0; i++) {
+        if (evict(cookie, kept.at[i]->token)) {
+            kept.at[i]->put_number = 0;
+            excess--;
+        }
+    }
+    vec_done(&kept);
 }
 
 static void add_to_sum(void *cookie, const AccountJwt *token) {

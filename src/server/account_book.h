@@ -28,9 +28,13 @@ bool account_book_remove(AccountBook *book, Slice key);
 const AccountJwt *account_book_find(const AccountBook *book, Slice key);
 void account_book_each(const AccountBook *book, void (*each)(void *cookie, const AccountJwt *token),
                        void *cookie);
-/* A period has ended. Calls each, once, for a JWT that was not put during this whole period. */
-void account_book_age(AccountBook *book, void (*each)(void *cookie, const AccountJwt *token),
-                      void *cookie);
+
+/* Of a cache. True: the account's file goes, and the book offers it no more until it is put. */
+typedef bool AccountEvict(void *cookie, const AccountJwt *token);
+/* A period has ended. Calls evict, once, for a JWT that was not put during this whole period. */
+void account_book_age(AccountBook *book, AccountEvict *evict, void *cookie);
+/* Calls evict for the JWTs that were put longest ago, until limit are left. */
+void account_book_trim(AccountBook *book, size_t limit, AccountEvict *evict, void *cookie);
 
 bool account_jwt_has_jetstream(const AccountJwt *token);
 

@@ -256,6 +256,7 @@ static void request_done(Worker *here, OffloadJob *job) {
     } else if (request->kind == REQUEST_UPDATE) {
         directory->is_changed |= account_book_put(directory->book, request->token);
         request->token = NULL;
+        account_sync_on_stored(&directory->sync);
     } else {
         directory->is_changed |= account_book_remove(directory->book, key_of(request));
     }

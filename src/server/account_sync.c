@@ -58,7 +58,8 @@ static void refresh(void *cookie, const AccountJwt *token) {
     buf_done(&subject);
 }
 
-/* Files of a cache whose ttl is over. The accounts stay known until the server ends. */
+/* Files of a cache whose ttl is over, or that exceed its limit. The accounts stay known until the
+ * server ends. */
 typedef struct Eviction {
     OffloadJob job;       /* first */
     Slice system_account; /* only while the keys are collected */
@@ -67,11 +68,13 @@ typedef struct Eviction {
 } Eviction;
 
 /* A start needs the system account, and opens streams only for accounts that it knows. */
-static void add_unless_needed(void *cookie, const AccountJwt *token) {
+static bool add_unless_needed(void *cookie, const AccountJwt *token) {
     Eviction *eviction = cookie;
     const Slice key = token->claims.jwt.subject;
-    if (!account_jwt_has_jetstream(token) && !slice_equal(key, eviction->system_account))
-        buf_append(&eviction->keys, key);
+    if (account_jwt_has_jetstream(token) || slice_equal(key, eviction->system_account))
+        return false;
+    buf_append(&eviction->keys, key);
+    return true;
 }
 
 static void run_eviction(OffloadJob *job) {
@@ -90,14 +93,20 @@ static void eviction_done(Worker *here, OffloadJob *job) {
     mem_free(eviction);
 }
 
-static void evict(AccountSync *sync) {
+static void evict(AccountSync *sync, bool has_ttl_passed) {
     const AccountDirectoryFacts *facts = sync->facts;
     const Options *options = *facts->options;
+    const int64_t limit = options->operators.resolver.limit;
+    if (facts->is_stopping(facts->cookie) || (!has_ttl_passed && limit == 0))
+        return;
     Eviction *eviction = mem_alloc(sizeof *eviction);
     *eviction = (Eviction){.job = {.run = run_eviction, .done = eviction_done, .home = facts->main},
                            .system_account = options->system_account,
                            .dir = slice_to_text(options->operators.resolver.dir)};
-    account_book_age(sync->book, add_unless_needed, eviction);
+    if (has_ttl_passed)
+        account_book_age(sync->book, add_unless_needed, eviction);
+    if (limit > 0)
+        account_book_trim(sync->book, (size_t)limit, add_unless_needed, eviction);
     offload_submit(facts->offload, &eviction->job);
 }
 
@@ -114,13 +123,17 @@ static void synchronise(Timer *timer) {
     } else if (resolver->kind == RESOLVER_CACHE) {
         account_book_each(sync->book, refresh, sync);
         interval_ns = resolver->ttl_ns;
-        if (interval_ns > 0 && !facts->is_stopping(facts->cookie))
-            evict(sync);
+        evict(sync, interval_ns > 0);
     } else {
         return;
     }
     uint64_t interval = interval_ns > 0 ? (uint64_t)interval_ns : SYNC_NS;
     timer_set(facts->main, timer, facts->main->now_ns + interval);
+}
+
+void account_sync_on_stored(AccountSync *sync) {
+    if (sync->facts && (*sync->facts->options)->operators.resolver.kind == RESOLVER_CACHE)
+        evict(sync, false);
 }
 
 void account_sync_start(AccountSync *sync, AccountDirectory *directory,

@@ -15,3 +15,5 @@ typedef struct AccountSync { /* private */
 /* Once, when the workers run. facts and book are those of directory; facts->ask is not NULL. */
 void account_sync_start(AccountSync *sync, AccountDirectory *directory,
                         const AccountDirectoryFacts *facts, AccountBook *book);
+/* The resolver has written a file: a cache keeps to its limit. Harmless before the start. */
+void account_sync_on_stored(AccountSync *sync);

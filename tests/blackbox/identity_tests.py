@@ -335,6 +335,19 @@ def a_cache_removes_old_files_but_those_that_a_start_needs(context):
 
 
 @test()
+def a_cache_removes_the_oldest_files_beyond_its_limit(context):
+    world = Operated(context, resolver="{ type: cache, limit: 4, dir: $HW_ACCOUNTS }", more='leafnodes { listen: "127.0.0.1:-1" }\n')
+    folder = world.server.env["HW_ACCOUNTS"] = f"{world.server.dir}/accounts"
+    first, second, third = Key("A"), Key("A"), Key("A")
+    with world.server as server:
+        for key in (first, second, first, third):
+            assert b"updated" in world.ask("$SYS.REQ.CLAIMS.UPDATE", world.operator.account(key, "plain")).data
+        until(lambda: not os.path.exists(f"{folder}/{second.public}.jwt"))
+        assert sorted(os.listdir(folder)) == sorted(f"{key.public}.jwt" for key in (world.system, world.app, first, third))
+        assert comes_in(server, world.user, second.user(world.user))
+
+
+@test()
 def an_account_keeps_its_streams_when_its_limits_exceed_the_servers(context):
     world = Operated(context, jetstream="max_file_store: 10MB\n")
     with world.server, world.enter() as wire:
