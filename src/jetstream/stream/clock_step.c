@@ -10,6 +10,11 @@ int64_t clock_step_stored_ns(const Stream *stream, uint64_t seq, int64_t time_ns
     return seq <= step->seq && time_ns > step->at_ns ? step->at_ns : time_ns;
 }
 
+int64_t clock_step_reached_ns(const Stream *stream) {
+    bool is_by_timer = !stream_expires_by_entry(stream) && stream->clock_ns > stream->applied_ns;
+    return is_by_timer ? stream->clock_ns : stream->applied_ns;
+}
+
 static void find_dues(Stream *stream) {
     const TtlQueue *ttls = &stream->parts->expiry.ttls;
     ClockStep *step = &stream->parts->clock_step;

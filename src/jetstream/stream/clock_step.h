@@ -19,6 +19,9 @@ typedef struct ClockStep {
 void clock_step_on_entry(Stream *stream, int64_t time_ns);
 /* When a message with that time was stored, as far as is known. */
 int64_t clock_step_stored_ns(const Stream *stream, uint64_t seq, int64_t time_ns);
+/* The latest time by which messages may have expired. Where only entries expire them, this server's
+ * clock has no part in it: all replicas must see the same steps. */
+int64_t clock_step_reached_ns(const Stream *stream);
 
 /* A section of the stream's checkpoint. */
 void clock_step_save(Stream *stream, Buf *out);

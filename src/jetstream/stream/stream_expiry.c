@@ -209,7 +209,7 @@ static void propose_expire(Stream *stream, int64_t now_ns) {
 /* What expired by the wrong time is gone: replay shall see that too. Then an entry says which time
  * it is, before anything is decided by it. */
 void stream_set_clock_back(Stream *stream, int64_t now_ns) {
-    int64_t before_ns = stream->clock_ns;
+    int64_t before_ns = clock_step_reached_ns(stream);
     stream->clock_ns = now_ns;
     if (stream->parts->expiry.is_in_flight)
         return;

@@ -22,9 +22,7 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
     packed_write_u64(out, STREAM_STATE_VERSION);
     packed_write_slice(out, buf_slice(&json));
     packed_write_i64(out, stream->created_ns);
-    /* Set back and not applied yet: the entry that does it comes later. */
-    packed_write_i64(out,
-                     stream->applied_ns > stream->clock_ns ? stream->applied_ns : stream->clock_ns);
+    packed_write_i64(out, clock_step_reached_ns(stream));
     packed_write_u64(out, stream->state.first_seq);
     packed_write_u64(out, stream->state.last_seq);
     packed_write_i64(out, stream->state.last_time_ns);
