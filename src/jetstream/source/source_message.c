@@ -173,13 +173,14 @@ static void on_data(SourceOrigin *source, const Message *message) {
     if (source->state != SOURCE_RUNNING || !parse_ack(message->reply, &delivered))
         return;
     source->heard_ns = source_home(source)->now_ns;
-    if (source->has_dseq && delivered.dseq <= source->dseq)
+    /* An origin that has lost its last deliveries in a crash repeats them. If it has removed a
+     * message meanwhile, a known number comes with a new message. */
+    if (delivered.dseq <= source->dseq && delivered.sseq <= source->taken_seq)
         return;
-    if (source->has_dseq && delivered.dseq != source->dseq + 1) {
+    if (delivered.dseq != source->dseq + 1) {
         source_origin_restart(source);
         return;
     }
-    source->has_dseq = true;
     source->dseq = delivered.dseq;
     source->lag = delivered.pending;
     if (delivered.sseq <= source->taken_seq) /* delivered once more */
@@ -193,6 +194,8 @@ static void on_data(SourceOrigin *source, const Message *message) {
 
 void source_answer_flow(SourceOrigin *source) {
     SourceFlow *flow = &source->flow;
+    if (source->state != SOURCE_RUNNING) /* its entries may have been refused */
+        buf_clear(&flow->reply);
     if (!flow->reply.len || source->applied < flow->appended_at)
         return;
     Buf headers = {0};
@@ -214,7 +217,7 @@ static void on_question(SourceOrigin *source, Slice reply) {
     buf_clear(&flow->reply);
     buf_append(&flow->reply, reply);
     flow->appended_at = source->appended;
-    flow->dseq = source->has_dseq ? source->dseq : 0;
+    flow->dseq = source->dseq;
     flow->sseq = source->taken_seq;
     source_answer_flow(source);
 }
@@ -223,7 +226,7 @@ static void on_heartbeat(SourceOrigin *source, const Message *message) {
     Slice text;
     uint64_t dseq;
     if (header_get(message->headers, LIT("Nats-Last-Consumer"), &text) &&
-        slice_parse_u64(text, &dseq) == OK && source->has_dseq && dseq > source->dseq) {
+        slice_parse_u64(text, &dseq) == OK && dseq > source->dseq) {
         source_origin_restart(source);
         return;
     }

@@ -51,8 +51,7 @@ struct SourceOrigin {
     unsigned failures;  /* in a row */
     uint64_t heard_ns;  /* mono; 0 = never */
     uint64_t lag;
-    uint64_t dseq; /* of the last message; with has_dseq */
-    bool has_dseq;
+    uint64_t dseq; /* of the last delivery */
     char identity[SOURCE_IDENTITY_LEN];
     uint64_t taken_seq;    /* position with what is in flight */
     uint64_t restored_seq; /* while the stream is restored: the newest that its archive tells */

@@ -220,7 +220,7 @@ void source_ask(SourceOrigin *source) {
     subscribe(source, &reply, &deliver);
     source->tried_ns = source_home(source)->now_ns;
     source->state = SOURCE_ASKING;
-    source->has_dseq = source->has_missed = false;
+    source->has_missed = false;
     source->taken_seq = source_position(source);
     write_headers(source, &headers);
     write_question(source, &subject);
@@ -352,19 +352,13 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
     buf_clear(&source->consumer);
     buf_append(&source->consumer, answer.name);
     note_error(source, 0, 0, (Slice){0});
-    if (!source->acks_by_flow && !source->has_dseq) {
-        source->dseq = answer.delivered_dseq;
-        source->has_dseq = true;
-    }
+    source->dseq = source->acks_by_flow ? 0 : answer.delivered_dseq; /* a durable one was reset */
     source->lag = answer.num_pending;
     source->failures = 0;
     source->state = SOURCE_RUNNING;
     /* A subscriber makes a named consumer deliver at once, so what came early is mostly from before
      * the reset. The reset numbers deliveries from 1 again, and a gap shows if it was not. */
-    if (source->has_missed && source->config->has_consumer) {
-        source->dseq = 0;
-        source->has_dseq = true;
-    } else if (source->has_missed) {
+    if (source->has_missed && !source->config->has_consumer) {
         source_origin_restart(source);
         return;
     }
