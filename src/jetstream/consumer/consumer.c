@@ -512,7 +512,6 @@ void consumer_reset(Consumer *consumer, uint64_t seq) {
     consumer->is_initial = consumer_config(consumer)->deliver_policy == DELIVER_LAST_PER_SUBJECT &&
                            consumer_stream(consumer)->config->max_msgs_per_subject != 1;
     consumer->initial_upto = consumer->is_initial ? consumer_stream(consumer)->state.last_seq : 0;
-    consumer->is_resetting = false;
     if (!consumer->is_started)
         return;
     consumer_recount(consumer);

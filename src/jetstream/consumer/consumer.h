@@ -72,6 +72,7 @@ typedef struct Delta {
     Buf replies; /* NUL separated: who asked for the answer to an ack */
     Task soon;
     uint64_t consumed_sseq; /* ack none: the entries up to here are applied */
+    uint32_t resets;        /* proposed, and not applied yet */
 } Delta;
 
 typedef struct Pull Pull;
@@ -99,7 +100,6 @@ struct Consumer {
     bool has_given_name : 1; /* config.name is shown */
     bool is_deleting : 1;    /* proposed */
     bool is_gone : 1;        /* freed soon */
-    bool is_resetting : 1;   /* proposed */
     bool is_untold : 1;      /* the log refused what was delivered */
     bool is_paused : 1;
     bool is_fetching : 1;
@@ -175,6 +175,12 @@ static inline void consumer_will_change(Consumer *consumer) {
 /* What its consumers have done with decides what the stream keeps. */
 static inline bool consumer_set_decides(const ConsumerSet *set) {
     return set == set->stream->consumers;
+}
+
+/* Then it neither delivers nor takes acknowledgements. Their entry would follow the reset in the
+ * log, and the replicas would apply it to another state. */
+static inline bool consumer_is_resetting(const Consumer *consumer) {
+    return consumer->delta && consumer->delta->resets > 0;
 }
 
 /* The wall clock for what happens now. */

@@ -271,7 +271,8 @@ static void ack_all(Consumer *consumer, uint64_t dseq, uint64_t sseq, Slice repl
 }
 
 void consumer_ack_up_to(Consumer *consumer, uint64_t dseq, uint64_t sseq, Slice reply) {
-    if (sseq <= consumer->delivered.sseq && dseq <= consumer->delivered.dseq)
+    if (sseq <= consumer->delivered.sseq && dseq <= consumer->delivered.dseq &&
+        !consumer_is_resetting(consumer))
         ack_all(consumer, dseq, sseq, reply);
 }
 
@@ -449,7 +450,7 @@ bool consumer_on_ack(Consumer *consumer, Slice tokens, const Message *message) {
     if (consumer->is_gone)
         return true;
     consumer_note_work(consumer);
-    if (status != OK || parsed.sseq > consumer->delivered.sseq) {
+    if (status != OK || parsed.sseq > consumer->delivered.sseq || consumer_is_resetting(consumer)) {
         act_beyond(consumer, message);
         consumer_pump(consumer);
         return true;

@@ -108,12 +108,17 @@ void consumer_log_reply(Consumer *consumer, Slice reply) {
     buf_append_char(&consumer->delta->replies, 0);
 }
 
+static void end_reset(Consumer *consumer) {
+    if (consumer_is_resetting(consumer))
+        consumer->delta->resets--;
+}
+
 static void refuse_ops(Consumer *consumer, Slice payload) {
     DeltaReader reader = delta_read(payload);
     DeltaOp op;
     while (delta_next(&reader, &op)) {
         if (op.kind == DELTA_RESET)
-            consumer->is_resetting = false;
+            end_reset(consumer);
         else
             consumer_ack_refused(consumer, op.kind, op.sseq);
         consumer->is_untold |= op.kind == DELTA_DELIVERED || op.kind == DELTA_REDELIVERED ||
@@ -183,7 +188,7 @@ void consumer_propose_reset(Consumer *consumer, uint64_t seq, ApiCall *call) {
     }
     DeltaWriter writer = {0};
     delta_add(&writer, &(DeltaOp){DELTA_RESET, 0, seq, 0});
-    consumer->is_resetting = true; /* nothing is delivered until it is applied */
+    consumer_need_delta(consumer)->resets++;
     ConsumerProposal proposal = {
         .type = RECORD_CONSUMER_STATE,
         .name = consumer_name(consumer),
@@ -291,6 +296,7 @@ static void apply_op(Consumer *consumer, const DeltaOp *op, int64_t time_ns, boo
             replay_delay(consumer, op);
         break;
     case DELTA_RESET:
+        end_reset(consumer);
         if (op->sseq > 0)
             consumer_reset(consumer, op->sseq);
         break;

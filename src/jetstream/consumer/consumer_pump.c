@@ -39,7 +39,7 @@ void consumer_pump_after_input(Consumer *consumer) {
 
 /* Whether anything may go out, leaving aside what there is to send. */
 static bool may_send(Consumer *consumer) {
-    if (!consumer->is_started || consumer->is_paused || consumer->is_resetting ||
+    if (!consumer->is_started || consumer->is_paused || consumer_is_resetting(consumer) ||
         consumer->is_fetching || consumer->is_gone)
         return false;
     if (consumer->pacing && consumer->pacing->due_ns > consumer->home->now_ns)
