@@ -27,6 +27,9 @@ ConsumerSet *consumer_set_copy(ConsumerSet *set);
 /* The stream has become replicated, so more of its consumers have entries. True: there were some.
  */
 bool consumer_set_log_more(ConsumerSet *set);
+/* The stream is to keep only what its consumers want, so every replica and every replay must know
+ * them all. Proposes the state of each one that the log does not keep. */
+void consumer_set_log_all(ConsumerSet *set);
 
 /* After recovery or for a new stream: timers, interest, first pump. */
 void consumer_set_start(ConsumerSet *set);

@@ -168,6 +168,12 @@ ConsumerSet *consumer_set_copy(ConsumerSet *set) {
     return copy;
 }
 
+static void begin_logging(Consumer *consumer) {
+    consumer->is_logged = true;
+    if (consumer->ack_policy == ACK_NONE)
+        consumer_need_delta(consumer);
+}
+
 bool consumer_set_log_more(ConsumerSet *set) {
     bool has_more = false;
     for (size_t i = 0; i < set->all.len; i++) {
@@ -176,11 +182,28 @@ bool consumer_set_log_more(ConsumerSet *set) {
         consumer_log_flush(consumer); /* a copy of the set must have nothing that no entry tells */
         if (consumer->is_logged || !consumer_set_logs(set, &config))
             continue;
-        consumer->is_logged = has_more = true;
-        if (consumer->ack_policy == ACK_NONE)
-            consumer_need_delta(consumer);
+        begin_logging(consumer);
+        has_more = true;
     }
     return has_more;
+}
+
+void consumer_set_log_all(ConsumerSet *set) {
+    Buf state = {0};
+    for (size_t i = 0; i < set->all.len; i++) {
+        Consumer *consumer = set->all.at[i];
+        if (consumer->is_logged)
+            continue;
+        consumer_log_flush(consumer);
+        begin_logging(consumer);
+        buf_clear(&state);
+        buf_append_char(&state, STATE_VERSION);
+        consumer_save(consumer, &state);
+        stream_propose_consumer(set->stream, &(ConsumerProposal){.type = RECORD_CONSUMER_RESTORE,
+                                                                 .name = consumer_name(consumer),
+                                                                 .payload = buf_slice(&state)});
+    }
+    buf_done(&state);
 }
 
 typedef struct ConsumerSaving {
@@ -358,8 +381,11 @@ static bool is_known(Slice saved) {
 void consumer_set_apply_restore(ConsumerSet *set, const Record *record, bool is_recovery) {
     Slice rest = slice_from_at(record->payload, 1);
     Status status = ERR_VERSION;
+    bool is_of_archive = record->subject.len == 0;
+    if (!is_of_archive && consumer_set_find(set, record->subject))
+        return; /* this set has proposed it, or a checkpoint had it */
     if (is_known(record->payload))
-        status = load_one(set, &rest, record->payload.ptr[0], true, is_recovery);
+        status = load_one(set, &rest, record->payload.ptr[0], is_of_archive, is_recovery);
     if (status != OK)
         LOG_ERR("restored consumer not understood", "stream=%.*s status=%s",
                 SLICE_ARG(stream_name(set->stream)), status_text(status));

@@ -5,7 +5,7 @@
 
 /* Proposes an entry of a consumer in the stream's group. call and ack_reply may be empty. */
 typedef struct ConsumerProposal {
-    RecordType type; /* RECORD_CONSUMER_PUT, _DELETE, _STATE */
+    RecordType type; /* RECORD_CONSUMER_PUT, _DELETE, _STATE, _RESTORE */
     Slice name, payload;
     ApiCall *call;     /* answered by consumer_apply */
     Slice ack_replies; /* RECORD_CONSUMER_STATE: reply subjects to answer with an empty message, NUL

@@ -238,9 +238,16 @@ void stream_free(Stream *stream) {
     mem_free(stream);
 }
 
+void stream_log_consumers_for(Stream *stream, const StreamConfig *config) {
+    if (stream->is_started && !stream->group.is_memory && config->retention != RETENTION_LIMITS)
+        consumer_set_log_all(stream->serving);
+}
+
 void stream_propose_config(Stream *stream, StreamConfig *config, ApiCall *call) {
     ASSERT_HOME(&stream->group);
     Buf json = {0};
+    if (stream_may_flag_rules(stream)) /* else finish_config does it */
+        stream_log_consumers_for(stream, config);
     stream_config_write(&json, config, false);
     stream_config_free(config);
     stream_append_config(stream, buf_slice(&json), call);

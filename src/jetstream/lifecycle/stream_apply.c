@@ -48,6 +48,7 @@ static void apply_config(Stream *stream, const Record *record, const ProposalCon
 
 /* The stream is within its new limits. */
 static void finish_config(Stream *stream, ApiCall *call) {
+    stream_log_consumers_for(stream, stream->config); /* some may be newer than the proposal */
     consumer_set_on_config(stream->serving);
     if (!call)
         return;
