@@ -74,6 +74,10 @@ static Request *call(unsigned via, Request draft, const char *endpoint, const ch
     return ask(via, draft, text("$JS.API.%s.%s", endpoint, draft.book->name), "", payload);
 }
 
+Request *client_ask(unsigned via, Book *book, const char *subject, const char *payload) {
+    return ask(via, (Request){book}, subject, "", payload);
+}
+
 bool client_wait(const Request *request) {
     for (uint64_t until_ms = world.now_ms + WAIT_MS;
          !request->is_answered && world.now_ms < until_ms;)

@@ -17,7 +17,8 @@ typedef struct ClusterScenario {
     ClusterRun *run;
 } ClusterScenario;
 /* The last one of each has no name. */
-extern const ClusterScenario cluster_scenarios[], cluster_loss_scenarios[];
+extern const ClusterScenario cluster_scenarios[], cluster_loss_scenarios[],
+    cluster_state_scenarios[];
 
 /* For runs. A stream that exists. */
 Book *cluster_make_book(BookKind kind, unsigned replicas);

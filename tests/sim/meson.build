@@ -63,6 +63,7 @@ if has_clusters
     'cluster_mutants.c',
     'cluster_scenarios.c',
     'cluster_sim.c',
+    'cluster_state_scenarios.c',
     'cluster_watch.c',
     'cluster_world.c',
     'link_sim.c',

@@ -1,0 +1,218 @@
+/* Runs in which a server's memory differs from its log: clocks, consumers, sources. */
+#include <stdio.h>
+
+#include "clock_sim.h"
+#include "cluster_stage.h"
+
+enum { TEXT_BYTES = 128, FOLLOW_MS = 15 * 1000 };
+
+/* more: members of the stream's config. */
+static void begin_with(BookKind kind, const char *more) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    book = client_new_book(kind, 3);
+    book->storage = more;
+    must(client_create(0, book), "a create");
+    a = watch_leader_of(book);
+    b = next_replica(a);
+    c = next_replica(b);
+}
+
+static void give_lead_to(unsigned n) {
+    char subject[TEXT_BYTES], body[TEXT_BYTES];
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.LEADER.STEPDOWN.%s", book->name);
+    (void)snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"n%u\"}}", n);
+    watch_until_settled(SETTLE_MS);
+    if (watch_leader_of(book) != n)
+        must(client_ask(n, book, subject, body), "a step-down");
+    watch_until_settled(SETTLE_MS);
+}
+
+/* ---- clocks ---- */
+
+static void set_clock(unsigned n, int64_t seconds) {
+    machine_enter(n);
+    clock_sim_set_wall(seconds * NS_PER_S);
+}
+
+/* B reads its wrong clock only to save a consumer. */
+static void follower_was_a_day_ahead(void) {
+    enum { DAY_S = 24 * 3600 };
+    begin_with(BOOK_LOG, "\"max_age\":3600000000000");
+    must(client_add_consumer(a, book), "a consumer");
+    publish(a, book, 3);
+    watch_until_settled(SETTLE_MS);
+    set_clock(b, DAY_S);
+    checkpoint(b);
+    set_clock(b, -DAY_S);
+    give_lead_to(b);
+    publish(b, book, 1);
+    cluster_finish();
+}
+
+/* B saves its state minutes after the entries that it has yet to get. No clock is wrong. */
+static void late_follower_sees_no_clock_step(void) {
+    enum { AWAY_MS = 150 * 1000 };
+    char body[TEXT_BYTES];
+    begin_with(BOOK_LOG, "\"allow_msg_ttl\":true");
+    must(client_add_consumer(a, book), "a consumer");
+    publish(a, book, 1);
+    (void)snprintf(body, sizeof body, "{\"subject\":\"s0.%u\",\"ttl\":\"200s\"}", book->at[1]->key);
+    must(client_ask(a, book, "$JS.API.HW.TOUCH.S0", body), "a touch");
+    Book *single = cluster_make_book(BOOK_LOG, 1);
+    b = watch_leader_of(single);
+    give_lead_to(a = next_replica(b));
+    fault_isolate(b);
+    publish(a, book, 1);
+    world_run(AWAY_MS);
+    for (unsigned i = 0; i < 2; i++) {
+        publish(b, single, 1); /* a checkpoint needs something new in the log */
+        checkpoint(b);
+    }
+    restart(b, END_KILL);
+    cluster_finish();
+}
+
+/* ---- resets ---- */
+
+/* The consumer has delivered all six messages, and a pull waits. */
+static void begin_with_a_pull(void) {
+    begin(3);
+    must(client_add_consumer(a, book), "a consumer");
+    (void)client_pull(a, book, 100);
+    world_run(RETRY_MS);
+}
+
+static Request *reset(const char *body) {
+    return client_ask(a, book, "$JS.API.CONSUMER.RESET.S0.C", body);
+}
+
+static void two_resets_are_in_flight(void) {
+    begin_with_a_pull();
+    (void)reset("{\"seq\":5}");
+    must(reset("{\"seq\":1}"), "a reset");
+    world_run(RETRY_MS);
+    give_lead_to(b);
+    cluster_finish();
+}
+
+static void ack_follows_a_reset(void) {
+    static const char ack[] = "$JS.ACK.S0.C.1.1.1.0.0";
+    begin_with_a_pull();
+    (void)reset("{\"seq\":1}");
+    (void)client_ask(a, book, ack, "+ACK");
+    world_run(RETRY_MS);
+    must(client_ask(a, book, ack, "+ACK"), "an ack");
+    book->at[1]->acked = YES;
+    give_lead_to(b);
+    cluster_finish();
+}
+
+/* ---- origins that remove what their mirror or source has acknowledged ---- */
+
+static Book *follower;
+
+/* A leads the origin. C has the only replica of the follower. */
+static void begin_with_a_follower(BookKind kind) {
+    begin_with(kind, "\"storage\":\"file\"");
+    book->purge_asked = VALUES_MAX; /* the follower's acks remove messages */
+    follower = client_new_follower(book, 1);
+    must(client_create(a, follower), "a create");
+    c = watch_leader_of(follower);
+    a = next_replica(c);
+    b = next_replica(a);
+    give_lead_to(a);
+    world_run(FOLLOW_MS);
+}
+
+static void finish_following(void) {
+    fault_heal_all();
+    world_run(FOLLOW_MS);
+    uint64_t has = server_stream(c, follower->name)->state.messages;
+    uint64_t due = server_stream(watch_leader_of(book), book->name)->state.last_seq;
+    if (has != due)
+        seed_fail("%s has %" PRIu64 " of %" PRIu64 " messages", follower->name, has, due);
+    cluster_finish();
+}
+
+static void first_deliveries_are_lost(void) {
+    begin_with_a_follower(BOOK_QUEUE);
+    link_sim_cut(a, c, true);
+    publish(a, book, 2);
+    link_sim_break(a, c);
+    link_sim_cut(a, c, false);
+    world_run(RETRY_MS);
+    publish(a, book, 2);
+    finish_following();
+}
+
+/* A delivers a message and applies its delete. The next leader never hears of the delivery, and
+ * gives its number to another message. */
+static void next_leader_numbers_deliveries_anew(void) {
+    begin_with_a_follower(BOOK_QUEUE);
+    publish(a, book, 1);
+    world.servers[a].is_disk_stalled = true;
+    (void)client_publish(a, book);
+    world_run(RETRY_MS);
+    (void)client_ask(a, book, "$JS.API.STREAM.MSG.DELETE.S0", "{\"seq\":2,\"no_erase\":true}");
+    world_run(RETRY_MS);
+    Stream *stream = server_stream(a, book->name);
+    journal_pause(stream->js->journal, &stream->group, NULL, NULL);
+    world.servers[a].is_disk_stalled = false;
+    world_run(RETRY_MS);
+    server_end(a, END_KILL);
+    publish_within(b, book, FAILOVER_MS);
+    publish(b, book, 2);
+    finish_following();
+}
+
+/* A has the queue, and leads its follower. The queue asks for an ack of messages that the follower
+ * never commits, and then A loses that lead. */
+static void deposed_follower_is_asked_for_an_ack(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    Book *queue = cluster_make_book(BOOK_QUEUE, 1);
+    queue->purge_asked = VALUES_MAX;
+    must(client_create(0, book = follower = client_new_follower(queue, 3)), "a create");
+    give_lead_to(a = watch_leader_of(queue));
+    b = next_replica(a);
+    c = next_replica(b);
+    book = queue;
+    world_run(FOLLOW_MS);
+    world.servers[b].is_disk_stalled = world.servers[c].is_disk_stalled = true;
+    publish(a, queue, 2);
+    world_run(FAILOVER_MS);
+    fault_isolate(a);
+    restart(b, END_POWER_CUT);
+    restart(c, END_POWER_CUT);
+    world_run(ELECTIONS_MS);
+    finish_following();
+}
+
+/* The log does not keep the follower's consumer while the origin has limits retention. */
+static void origin_gets_interest_retention(void) {
+    begin_with_a_follower(BOOK_LOG);
+    book->storage = "\"retention\":\"interest\"";
+    (void)client_scale(a, book, 3);
+    for (unsigned i = 0; i < 20; i++) {
+        (void)client_publish(a, book);
+        world_run(pick(3));
+    }
+    world_run(RETRY_MS);
+    if (pick(2))
+        restart(pick(2) ? a : b, END_KILL);
+    publish_within(b, book, FAILOVER_MS);
+    finish_following();
+}
+
+const ClusterScenario cluster_state_scenarios[] = {
+    SCENARIO(follower_was_a_day_ahead),
+    SCENARIO(late_follower_sees_no_clock_step),
+    SCENARIO(two_resets_are_in_flight),
+    SCENARIO(ack_follows_a_reset),
+    SCENARIO(first_deliveries_are_lost),
+    SCENARIO(next_leader_numbers_deliveries_anew),
+    SCENARIO(deposed_follower_is_asked_for_an_ack),
+    SCENARIO(origin_gets_interest_retention),
+    {0},
+};
