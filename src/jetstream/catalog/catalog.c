@@ -505,6 +505,16 @@ void catalog_on_accounts(Catalog *catalog) {
     }
 }
 
+/* The meta leader decides what becomes of a restore. One in memory is empty until then. */
+static void make_hidden_streams(const Catalog *catalog) {
+    uint64_t group;
+    void *asset;
+
+    for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &asset);)
+        if (catalog_is_here(catalog, asset) && !catalog_stream_of(catalog, (uint32_t)group))
+            stream_hide(make_empty(catalog, asset));
+}
+
 void catalog_start(Catalog *catalog) {
     Slice key;
     void *value;
@@ -513,6 +523,7 @@ void catalog_start(Catalog *catalog) {
         forget_memory_streams(catalog);
         catalog_forget_hidden(catalog);
     }
+    make_hidden_streams(catalog);
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
         start_stream(catalog, value);
         catalog_note_ready(catalog, value);

@@ -201,9 +201,14 @@ void catalog_apply_hidden(Catalog *catalog, Slice key, const AssetFacts *facts,
         stream_hide(stream);
 }
 
+/* A running server leaves alone the streams of an account that it lacks. */
+static bool is_open_here(const Catalog *catalog, const Asset *asset) {
+    return catalog_is_here(catalog, asset) && (asset->account || !catalog->is_started);
+}
+
 static void drop(Catalog *catalog, Asset *asset, unsigned code, ApiCall *call) {
     map64_remove(&catalog->hidden, asset->group);
-    if (!catalog_is_here(catalog, asset)) {
+    if (!is_open_here(catalog, asset)) {
         asset_free(asset);
         return;
     }
@@ -229,14 +234,15 @@ void catalog_apply_reveal(Catalog *catalog, Slice key, const AssetFacts *facts, 
         drop(catalog, asset, JSStreamNameExistErr, call);
         return;
     }
-    if (catalog_overlaps(catalog, asset_account(asset), asset->config)) {
+    /* A snapshot's facts are no request: streams that overlap are about to go or to change. */
+    if (facts->is_reveal && catalog_overlaps(catalog, asset_account(asset), asset->config)) {
         drop(catalog, asset, JSStreamSubjectOverlapErr, call);
         return;
     }
     map64_remove(&catalog->hidden, asset->group);
     asset->created_ns = facts->created_ns;
     catalog_insert(catalog, asset);
-    if (catalog->is_started && !catalog_is_here(catalog, asset)) {
+    if (catalog->is_started && !is_open_here(catalog, asset)) {
         catalog_tell_added(catalog, asset, NULL);
         return;
     }

@@ -36,6 +36,11 @@ Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
 
     if (named && named != known) /* deleted, and made anew */
         remove_asset(catalog, named);
+    if (!facts->is_hidden &&
+        map64_get(&catalog->hidden, facts->group)) { /* its restore has ended */
+        catalog_apply_reveal(catalog, key, facts, NULL);
+        known = map64_get(&catalog->by_group, facts->group);
+    }
     if (known && facts->assignment.epoch > 0 &&
         !assignment_equal(&known->assignment, &facts->assignment)) {
         asset_read_origin(known, facts);
@@ -65,7 +70,11 @@ void catalog_remove_others(Catalog *catalog, const Map64 *kept) {
     for (size_t at = 0; map64_next(&catalog->by_group, &at, &group, &asset);)
         if (!map64_get(kept, group))
             vec_push(&gone, asset);
+    for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &asset);)
+        if (!map64_get(kept, group))
+            vec_push(&gone, asset);
     for (size_t i = 0; i < gone.len; i++)
-        remove_asset(catalog, gone.at[i]);
+        if (!catalog_apply_drop_hidden(catalog, gone.at[i]->group, NULL))
+            remove_asset(catalog, gone.at[i]);
     vec_done(&gone);
 }
