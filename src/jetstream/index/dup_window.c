@@ -209,17 +209,16 @@ void dup_window_save(const DupWindow *window, Buf *out) {
 
 Status dup_window_load(DupWindow *window, Slice *saved) {
     uint64_t count, seq;
-    int64_t time_ns, last_ns = INT64_MIN;
+    int64_t time_ns;
     Slice id;
 
     if (!packed_read_u64(saved, &count))
         return ERR_CORRUPT;
     for (; count; count--) {
         if (!packed_read_u64(saved, &seq) || !packed_read_i64(saved, &time_ns) ||
-            !packed_read_slice(saved, &id) || id.len > UINT16_MAX || time_ns < last_ns)
+            !packed_read_slice(saved, &id) || id.len > UINT16_MAX)
             return ERR_CORRUPT;
         dup_window_add(window, id, seq, time_ns);
-        last_ns = time_ns;
     }
     return OK;
 }

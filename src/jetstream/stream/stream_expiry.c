@@ -210,6 +210,10 @@ static void propose_expire(Stream *stream, int64_t now_ns) {
  * it is, before anything is decided by it. */
 void stream_set_clock_back(Stream *stream, int64_t now_ns) {
     int64_t before_ns = clock_step_reached_ns(stream);
+    if (before_ns - now_ns <= CLOCK_STEP_NS_MIN) { /* no message has met the wrong time */
+        stream->clock_ns = before_ns > now_ns ? before_ns : now_ns;
+        return;
+    }
     stream->clock_ns = now_ns;
     if (stream->parts->expiry.is_in_flight)
         return;
