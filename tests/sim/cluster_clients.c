@@ -8,6 +8,8 @@
 
 #include "base/vec.h"
 #include "jetstream_sim.h"
+#include "proto/archive.h"
+#include "proto/s2.h"
 
 enum { REQUESTS_MAX = 8192, WAIT_MS = 5000, TEXT_BYTES = 512, MIXED_CONSUMERS = 6 };
 
@@ -156,6 +158,36 @@ static const char *config_of(const Book *book, unsigned replicas) {
 Request *client_create(unsigned via, Book *book) {
     return call(via, (Request){book, .confirms = &book->created}, "STREAM.CREATE",
                 config_of(book, book->replicas));
+}
+
+static char restore_subject[TEXT_BYTES];
+
+static void on_restore_begun(const Request *request, const Answer *answer) {
+    const char *subject = strstr(answer->payload, "$JS.SNAPSHOT.RESTORE.");
+    if (subject)
+        (void)snprintf(restore_subject, TEXT_BYTES, "%.*s", (int)strcspn(subject, "\""), subject);
+}
+
+Request *client_begin_restore(unsigned via, Book *book) {
+    return call(via, (Request){book, on_restore_begun}, "STREAM.RESTORE",
+                text("{\"config\":%s,\"state\":{}}", config_of(book, book->replicas)));
+}
+
+Request *client_end_restore(unsigned via, Book *book) {
+    Buf plain = {0}, packed = {0};
+    archive_write_magic(&plain);
+    archive_write_head(&plain, &(ArchiveEntry){.name = LIT("state.json"), .payload_len = 2});
+    buf_append_lit(&plain, "{}");
+    archive_write_end(&plain);
+    s2_write_magic(&packed);
+    s2_write_chunk(&packed, buf_slice(&plain));
+    server_publish(via, false,
+                   &(Message){.subject = slice_of_text(restore_subject),
+                              .reply = LIT("nobody"),
+                              .payload = buf_slice(&packed)});
+    buf_done(&plain);
+    buf_done(&packed);
+    return ask(via, (Request){book, .confirms = &book->created}, restore_subject, "", "");
 }
 
 Request *client_scale(unsigned via, Book *book, unsigned replicas) {

@@ -1,4 +1,4 @@
-/* Runs in which a server's memory differs from its log: clocks, consumers, sources. */
+/* Runs in which a server's memory differs from its log: clocks, consumers, sources, restores. */
 #include <stdio.h>
 
 #include "clock_sim.h"
@@ -205,6 +205,65 @@ static void origin_gets_interest_retention(void) {
     finish_following();
 }
 
+/* The follower remembers the ids of messages whose times go back. */
+static void origin_was_an_hour_ahead(void) {
+    enum { HOUR_S = 3600 };
+    begin(3);
+    follower = client_new_follower(book, 1);
+    follower->is_mirror = true;
+    follower->storage = "\"duplicate_window\":7200000000000";
+    must(client_create(a, follower), "a create");
+    set_clock(a, HOUR_S);
+    publish(a, book, 10);
+    set_clock(a, -HOUR_S);
+    publish(a, book, 10);
+    world_run(FOLLOW_MS);
+    c = watch_leader_of(follower);
+    checkpoint(c);
+    publish(a, book, 1);
+    checkpoint(c);
+    restart(c, END_STOP);
+    finish_following();
+}
+
+/* ---- restores ---- */
+
+/* A leads the catalog, and so restores the stream. */
+static void begin_restore(const char *storage) {
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    for (a = 0; !leads_catalog(a);)
+        a++;
+    b = (a + 1) % 3;
+    book = client_new_book(BOOK_LOG, 2);
+    book->storage = storage;
+    must(client_begin_restore(a, book), "a restore");
+    world_run(FAILOVER_MS);
+}
+
+/* B learns from a snapshot of the catalog that the restore has ended. */
+static void server_misses_the_end_of_a_restore(void) {
+    begin_restore("\"storage\":\"file\"");
+    server_end(b, END_STOP);
+    must(client_end_restore(a, book), "the end of a restore");
+    world_run(ELECTIONS_MS);
+    publish(a, book, 300); /* the log of the catalog is let go */
+    server_start(b);
+    watch_until_settled(SETTLE_MS);
+    while (!leads_catalog(b)) {
+        (void)client_step_down(a, NULL);
+        world_run(FAILOVER_MS);
+    }
+    cluster_finish();
+}
+
+static void restore_of_a_memory_stream_is_killed(void) {
+    begin_restore("\"storage\":\"memory\"");
+    restart(a, END_KILL);
+    cluster_finish();
+}
+
 const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(follower_was_a_day_ahead),
     SCENARIO(late_follower_sees_no_clock_step),
@@ -214,5 +273,8 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(next_leader_numbers_deliveries_anew),
     SCENARIO(deposed_follower_is_asked_for_an_ack),
     SCENARIO(origin_gets_interest_retention),
+    SCENARIO(origin_was_an_hour_ahead),
+    SCENARIO(server_misses_the_end_of_a_restore),
+    SCENARIO(restore_of_a_memory_stream_is_killed),
     {0},
 };
