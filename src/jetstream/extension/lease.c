@@ -32,6 +32,11 @@ static int64_t ends_at(const Lease *lease) {
 
 /* ---- time ---- */
 
+/* A touch may give any time to live. INT64_MAX: never. */
+static int64_t after(int64_t time_ns, int64_t ttl_ns) {
+    return time_ns > INT64_MAX - ttl_ns ? INT64_MAX : time_ns + ttl_ns;
+}
+
 static void arm(Stream *stream) {
     Leases *leases = stream->leases;
     if (!stream->is_started || !leases->dues.len)
@@ -128,7 +133,7 @@ static void watch_bind(Lease *lease, int64_t grace_ns) {
     lease->watch = (InterestWatch){.subject = lease->bind, .changed = on_interest};
     interest_watch_add(stream->account, &lease->watch);
     lease->is_watched = true;
-    lease->unbound_ns = lease->watch.count ? INT64_MAX : stream_clock(stream) + grace_ns;
+    lease->unbound_ns = lease->watch.count ? INT64_MAX : after(stream_clock(stream), grace_ns);
     queue(stream, lease->seq, lease->unbound_ns);
 }
 
@@ -267,7 +272,7 @@ static void on_stored(Stream *stream, const StoreMsg *msg, uint64_t before, uint
 void lease_refresh(Lease *lease, int64_t now_ns, int64_t ttl_ns, Slice bind) {
     if (ttl_ns > 0)
         lease->ttl_ns = ttl_ns;
-    lease->due_ns = now_ns + lease->ttl_ns;
+    lease->due_ns = after(now_ns, lease->ttl_ns);
     if (bind.len && !slice_equal(bind, lease->bind))
         set_bind(lease, bind);
     tend(lease);
@@ -332,7 +337,7 @@ static Status load(Stream *stream, Slice bytes) {
     for (; count; count--) {
         if (!packed_read_u64(&bytes, &seq) || !packed_read_i64(&bytes, &ttl_ns) ||
             !packed_read_i64(&bytes, &due_ns) || !packed_read_slice(&bytes, &bind) ||
-            ttl_ns < ns_per_second || ttl_ns > ttl_max_ns || bind.len > LEASE_BIND_BYTES_MAX ||
+            ttl_ns < ns_per_second || bind.len > LEASE_BIND_BYTES_MAX ||
             !msg_index_get(stream->index, seq) || lease_find(stream, seq))
             return ERR_CORRUPT;
         put(stream, seq, ttl_ns, due_ns, bind);
@@ -345,10 +350,11 @@ static void set_back(Stream *stream, int64_t now_ns) {
     void *value;
     for (size_t at = 0; map64_next(&stream->leases->by_seq, &at, &seq, &value);) {
         Lease *lease = value;
-        if (lease->due_ns - lease->ttl_ns > now_ns)
-            lease->due_ns = now_ns + lease->ttl_ns;
-        if (lease->unbound_ns != INT64_MAX && lease->unbound_ns > now_ns + lease->ttl_ns)
-            lease->unbound_ns = now_ns + lease->ttl_ns;
+        int64_t latest_ns = after(now_ns, lease->ttl_ns);
+        if (lease->due_ns > latest_ns)
+            lease->due_ns = latest_ns;
+        if (lease->unbound_ns != INT64_MAX && lease->unbound_ns > latest_ns)
+            lease->unbound_ns = latest_ns;
         queue(stream, seq, ends_at(lease));
     }
 }

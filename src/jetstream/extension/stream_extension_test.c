@@ -88,6 +88,22 @@ static void checkpoints_keep_what_extensions_know(void **state) {
     buf_done(&saved);
 }
 
+static void checkpoints_keep_a_lease_that_was_touched_for_centuries(void **state) {
+    (void)state;
+    Buf saved = {0};
+    Stream *stream = filled();
+    refresh(stream, LIT("s.lease"), INT64_MAX, "");
+    stream_save(&stream->group, &saved);
+    Account *account = stream->account;
+    stream_free(stream);
+
+    stream = stream_new(script.js, account, 7, world_config(CONFIG), 0);
+    assert_int_equal(stream_load(&stream->group, buf_slice(&saved)), OK);
+    assert_int_equal(lease_find(stream, 5)->due_ns, INT64_MAX);
+    stream_free(stream);
+    buf_done(&saved);
+}
+
 /* What the state says is there can be found, and nothing else. */
 static void check_count(const Stream *stream) {
     uint64_t found = 0;
@@ -137,6 +153,7 @@ static void a_purge_takes_leases_and_touched_times_along(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(checkpoints_keep_what_extensions_know),
+        TEST(checkpoints_keep_a_lease_that_was_touched_for_centuries),
         TEST(damaged_checkpoints_break_nothing),
         TEST(a_purge_takes_leases_and_touched_times_along),
     };
