@@ -38,6 +38,7 @@ void jetstream_add_ref(JetStream *js, Account *account, Slice name, uint32_t gro
         .remote = remote,
         .name_len = (uint16_t)name.len,
     };
+    list_init(&ref->lead_waits);
     map_put(&js->directory, make_key(account, name, ref->key), ref);
     if (js->on_ref)
         js->on_ref(js, ref, true);
@@ -52,6 +53,8 @@ void jetstream_lead_ref(JetStream *js, StreamRef *ref, const RemoteServer *remot
     ref->is_unled = !is_led;
     if (before && before != remote)
         remote_pulls_end(js, ref, before);
+    if (is_led)
+        waits_end(&ref->lead_waits, WAIT_READY);
 }
 
 void jetstream_remove_ref(JetStream *js, Account *account, Slice name) {
@@ -61,7 +64,9 @@ void jetstream_remove_ref(JetStream *js, Account *account, Slice name) {
     StreamRef *ref = map_remove(&js->directory, make_key(account, name, key));
     if (ref && js->on_ref)
         js->on_ref(js, ref, false);
-    if (ref)
+    if (ref) {
+        waits_end(&ref->lead_waits, WAIT_GONE);
         remote_pulls_forget(ref);
+    }
     mem_free(ref);
 }

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "base/map.h"
+#include "base/wait.h"
 #include "bus/bus.h"
 #include "io/worker.h"
 #include "jetstream/call/remote_request.h"
@@ -41,6 +42,7 @@ typedef struct StreamRef { /* directory entry; owned by the directory of its wor
         *remote;         /* it is led there, and home is the account's; NULL: on this server */
     bool is_unled;       /* a stream with several replicas, and nobody is known to lead it */
     Map64 *remote_pulls; /* remote_pulls.h; NULL: none */
+    List lead_waits;     /* they end when the stream has a new leader, or its only server is back */
     uint16_t name_len;
     char key[]; /* account index (u32) and name: the directory's key */
 } StreamRef;

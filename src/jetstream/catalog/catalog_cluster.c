@@ -605,11 +605,28 @@ void catalog_apply_promise(Catalog *catalog, const Record *record) {
 
 /* ---- from and to the others ---- */
 
+/* That server may have restarted, which ends the consumers that mirrors have there. */
+static void tell_back(Catalog *catalog, Slice server) {
+    Slice key;
+    void *value;
+
+    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
+        const Asset *asset = value;
+        if (!asset->account || assignment_is_replicated(&asset->assignment))
+            continue;
+        const RemoteServer *remote = catalog_remote_of(catalog, asset);
+        if (remote && slice_equal(remote_server_name(remote), server))
+            catalog_tell_led(catalog, asset);
+    }
+}
+
 void catalog_on_linked(Catalog *catalog, Slice server) {
     if (catalog->cluster)
         tell_report(catalog->cluster);
-    if (catalog->cluster && catalog->members)
+    if (catalog->cluster && catalog->members) {
         catalog_tell_own_leads(catalog, server);
+        tell_back(catalog, server);
+    }
 }
 
 void catalog_on_unlinked(Catalog *catalog, Slice server) {

@@ -6,7 +6,7 @@
 #include "jetstream/call/account_hash.h"
 
 static const uint64_t retry_ns = 2000ull * NS_PER_MS, retry_max_ns = 10000ull * NS_PER_MS,
-                      answer_ns = 5000ull * NS_PER_MS,
+                      retry_soon_ns = 20ull * NS_PER_MS, answer_ns = 5000ull * NS_PER_MS,
                       look_ns = 500ull * NS_PER_MS; /* for one that is not there */
 
 static void on_deliver(Port *port, Sub *sub, const Message *message) {
@@ -19,13 +19,39 @@ static void on_deliver(Port *port, Sub *sub, const Message *message) {
 
 static const PortOps port_ops = {.kind = PORT_CONSUMER, .deliver = on_deliver};
 
+static bool is_near(const SourceOrigin *source) {
+    return jetstream_is_clustered(source_stream(source)->js) && !source->config->has_external &&
+           !source->config->has_consumer;
+}
+
 /* After so long without a heartbeat the origin's consumer is taken for gone. Within a cluster it
  * goes whenever the origin changes its leader, and the network is near. */
 static uint64_t silence_ns(const SourceOrigin *source) {
-    const SourceConfig *config = source->config;
-    bool is_near = jetstream_is_clustered(source_stream(source)->js) && !config->has_external &&
-                   !config->has_consumer;
-    return (is_near ? 2500ull : 10000ull) * NS_PER_MS;
+    return (is_near(source) ? 2500ull : 10000ull) * NS_PER_MS;
+}
+
+static void watch_lead(SourceOrigin *source) {
+    const Stream *stream = source_stream(source);
+    StreamRef *origin = jetstream_find(stream->js, stream->account, source->config->name);
+
+    wait_cancel(&source->lead_wait);
+    if (origin && is_near(source))
+        wait_add(&origin->lead_waits, &source->lead_wait);
+}
+
+/* The consumer went with the last leader, and the next one can be asked at once. A request that is
+ * under way has waited for this leader. */
+static void on_origin_led(Wait *wait, WaitEnd end) {
+    SourceOrigin *source = CONTAINER_OF(wait, SourceOrigin, lead_wait);
+
+    if (end != WAIT_READY)
+        return;
+    if (source->state == SOURCE_ASKING) {
+        watch_lead(source);
+        return;
+    }
+    source_origin_restart(source);
+    source_origin_start(source);
 }
 
 static void on_timer(Timer *timer) {
@@ -39,8 +65,10 @@ static void on_timer(Timer *timer) {
             timer_set(source_home(source), timer, now_ns + look_ns);
             break;
         }
-        if (source->in_flight == 0)
+        if (source->in_flight == 0) {
+            watch_lead(source);
             source_ask(source);
+        }
         if (source->state == SOURCE_ASKING)
             timer_set(source_home(source), timer, now_ns + answer_ns);
         break;
@@ -129,6 +157,8 @@ SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, bo
             source->transform_count++;
     timer_init(&source->timer, on_timer);
     link_init(&source->counter_wait.link);
+    link_init(&source->lead_wait.link);
+    source->lead_wait.done = on_origin_led;
     return source;
 }
 
@@ -137,6 +167,7 @@ void source_origin_free(SourceOrigin *source) {
         return;
     timer_cancel(source_home(source), &source->timer);
     wait_cancel(&source->counter_wait);
+    wait_cancel(&source->lead_wait);
     for (size_t i = 0; i < source->transform_count; i++)
         transform_free(source->transforms[i]);
     mem_free(source->transforms);
@@ -162,6 +193,16 @@ void source_origin_start(SourceOrigin *source) {
     timer_set(source_home(source), &source->timer, source_home(source)->now_ns);
 }
 
+/* A stream may be made at any time, and a server of this cluster is ready soon after its start. */
+static uint64_t backoff_ns(const SourceOrigin *source) {
+    if (source->error_code == JSStreamNotFoundErr)
+        return retry_ns;
+    bool is_starting = source->error_code == JSClusterNotAvailErr && is_near(source);
+    uint64_t wait_ns = (is_starting ? retry_soon_ns : retry_ns)
+                       << (source->failures < 10 ? source->failures : 10);
+    return wait_ns < retry_max_ns ? wait_ns : retry_max_ns;
+}
+
 void source_origin_restart(SourceOrigin *source) {
     if (source->state == SOURCE_STOPPED)
         return;
@@ -170,17 +211,13 @@ void source_origin_restart(SourceOrigin *source) {
     source_unsubscribe(source);
     buf_clear(&source->flow.reply);
     source->state = SOURCE_WAITING;
-    bool is_absent = source->error_code == JSStreamNotFoundErr; /* it may be made any time */
-    uint64_t wait_ns =
-        is_absent ? retry_ns : retry_ns << (source->failures < 3 ? source->failures : 3);
-    if (wait_ns > retry_max_ns)
-        wait_ns = retry_max_ns;
-    uint64_t now_ns = source_home(source)->now_ns, due_ns = source->tried_ns + wait_ns;
+    uint64_t now_ns = source_home(source)->now_ns, due_ns = source->tried_ns + backoff_ns(source);
     timer_set(source_home(source), &source->timer, due_ns > now_ns ? due_ns : now_ns);
 }
 
 void source_origin_stop(SourceOrigin *source) {
     timer_cancel(source_home(source), &source->timer);
+    wait_cancel(&source->lead_wait);
     source_unsubscribe(source);
     if (source->consumer.len)
         source_give_up_consumer(source);

@@ -59,6 +59,7 @@ struct SourceOrigin {
     uint64_t in_flight, appended, applied;
     SourceFlow flow;
     Wait counter_wait;
+    Wait lead_wait; /* for the next leader of an origin in this cluster */
     uint16_t error_http, error_code;
     Buf error; /* text; empty = none */
 };
@@ -92,7 +93,7 @@ void source_origin_free(SourceOrigin *source);
 uint64_t source_key(const SourceConfig *config);
 /* First try, now. */
 void source_origin_start(SourceOrigin *source);
-/* No more from this consumer; the next one not before two seconds after the last try. */
+/* No more from this consumer; the next try keeps a distance to the last, as a rule two seconds. */
 void source_origin_restart(SourceOrigin *source);
 /* For good. */
 void source_origin_stop(SourceOrigin *source);

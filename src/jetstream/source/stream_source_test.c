@@ -150,6 +150,47 @@ static void an_origin_that_is_not_there_is_not_asked(void **state) {
     stream_free(stream);
 }
 
+/* True: it has asked its origin for a consumer without waiting. */
+static bool asks_at_once(SourceOrigin *source) {
+    if (source->state != SOURCE_WAITING || source->timer.due_ns > script.worker->now_ns + NS_PER_MS)
+        return false;
+    timer_cancel(script.worker, &source->timer);
+    source->timer.fire(&source->timer);
+    return source->state == SOURCE_ASKING;
+}
+
+static void a_mirror_asks_the_next_leader_of_its_origin_at_once(void **state) {
+    RemoteServer other = {.number = 2};
+    (void)state;
+    map64_put(&script.js->servers, other.number, &other);
+    jetstream_add_ref(script.js, script.account, LIT("O"), 8, NULL);
+    StreamRef *origin = jetstream_find(script.js, script.account, LIT("O"));
+    Stream *stream = world_stream("{\"name\":\"M\",\"mirror\":{\"name\":\"O\"}}");
+    SourceOrigin *source = origin_of(stream);
+    assert_true(asks_at_once(source));
+
+    jetstream_lead_ref(script.js, origin, NULL, true); /* it answers the open request */
+    assert_false(asks_at_once(source));
+    source->state = SOURCE_RUNNING;
+    jetstream_lead_ref(script.js, origin, NULL, false);
+    assert_false(asks_at_once(source));
+    jetstream_lead_ref(script.js, origin, NULL, true);
+    assert_true(asks_at_once(source));
+
+    source_origin_restart(source); /* it was refused, and backs off */
+    assert_false(asks_at_once(source));
+    jetstream_lead_ref(script.js, origin, NULL, true);
+    assert_true(asks_at_once(source));
+
+    source->error_code = JSClusterNotAvailErr; /* its server has only just started */
+    source_origin_restart(source);
+    assert_true(source->timer.due_ns < source->tried_ns + NS_PER_S);
+
+    jetstream_remove_ref(script.js, script.account, LIT("O"));
+    stream_free(stream);
+    map64_done(&script.js->servers);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
 int main(void) {
@@ -158,6 +199,7 @@ int main(void) {
         TEST(skipped_sequences_hold_nothing),
         TEST(sources_come_back_from_a_checkpoint),
         TEST(a_refused_copy_is_remembered),
+        TEST(a_mirror_asks_the_next_leader_of_its_origin_at_once),
         TEST(an_origin_that_is_not_there_is_not_asked),
         TEST(what_an_archive_says_is_deleted_goes_though_clients_may_not),
     };
