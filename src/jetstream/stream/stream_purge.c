@@ -61,7 +61,8 @@ void stream_propose_purge(Stream *stream, Slice filter, uint64_t below_seq, uint
         return;
     }
     char payload[PURGE_BYTES];
-    bytes_put_u64(payload, below_seq);
+    /* The stream would go on from there, and could run out of sequences: such a one means "all". */
+    bytes_put_u64(payload, below_seq > INT64_MAX ? 0 : below_seq);
     bytes_put_u64(payload + 8, keep);
     append(stream,
            &(Record){.type = RECORD_PURGE,

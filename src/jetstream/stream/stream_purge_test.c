@@ -16,11 +16,21 @@ static void purge_takes_by_filter_sequence_and_keep(void **state) {
         const char *filter;
         uint64_t seq, keep, purged, first, last, messages;
     } cases[] = {
-        {"", 4, 0, 3, 4, 10, 7},     {"s.x", 0, 0, 0, 1, 10, 10},   {"s.a", 0, 0, 5, 2, 10, 5},
-        {"s.a", 0, 2, 3, 2, 10, 7},  {"s.a", 6, 0, 3, 2, 10, 7},    {"", 0, 1, 9, 10, 10, 1},
-        {"", 0, 20, 0, 1, 10, 10},   {"", 0, 0, 10, 11, 10, 0},     {"", 20, 0, 10, 20, 19, 0},
-        {">", 40, 0, 10, 40, 39, 0}, {"s.>", 40, 0, 10, 11, 10, 0}, {"a..b", 0, 0, 0, 1, 10, 10},
-        {"", 1, 0, 0, 1, 10, 10},    {"s.*", 0, 1, 9, 10, 10, 1},
+        {"", 4, 0, 3, 4, 10, 7},
+        {"s.x", 0, 0, 0, 1, 10, 10},
+        {"s.a", 0, 0, 5, 2, 10, 5},
+        {"s.a", 0, 2, 3, 2, 10, 7},
+        {"s.a", 6, 0, 3, 2, 10, 7},
+        {"", 0, 1, 9, 10, 10, 1},
+        {"", 0, 20, 0, 1, 10, 10},
+        {"", 0, 0, 10, 11, 10, 0},
+        {"", 20, 0, 10, 20, 19, 0},
+        {">", 40, 0, 10, 40, 39, 0},
+        {"s.>", 40, 0, 10, 11, 10, 0},
+        {"a..b", 0, 0, 0, 1, 10, 10},
+        {"", 1, 0, 0, 1, 10, 10},
+        {"s.*", 0, 1, 9, 10, 10, 1},
+        {"", UINT64_MAX, 0, 10, 11, 10, 0},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         char want[128];
@@ -38,6 +48,14 @@ static void purge_takes_by_filter_sequence_and_keep(void **state) {
         assert_int_equal(stream->state.messages, cases[i].messages);
         stream_free(stream);
     }
+}
+
+static void sequences_do_not_wrap(void **state) {
+    (void)state;
+    Stream *stream =
+        world_stream("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"first_seq\":18446744073709551615}");
+    assert_non_null(strstr(world_request(stream, "s.a", NULL, "x"), "no sequences left"));
+    stream_free(stream);
 }
 
 static uint64_t removed_before, steps;
@@ -131,6 +149,7 @@ static void what_very_many_messages_took_is_given_back(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(purge_takes_by_filter_sequence_and_keep),
+        TEST(sequences_do_not_wrap),
         TEST(long_purges_go_in_steps),
         TEST(what_very_many_messages_took_is_given_back),
     };
