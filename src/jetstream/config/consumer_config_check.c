@@ -213,7 +213,8 @@ static ApiError check_push(Check *check) {
 
     if (subject_has_wildcard(deliver))
         return api_error(JSConsumerDeliverToWildcardsErr);
-    if (!subject_is_valid(deliver))
+    if (!subject_is_valid(deliver) || deliver.len > UINT16_MAX ||
+        config->deliver_group.len > UINT16_MAX)
         return api_error(JSConsumerInvalidDeliverSubject);
     for (size_t i = 0; i < check->stream->subject_count; i++)
         if (subject_matches(check->stream->subjects[i], deliver))

@@ -410,9 +410,22 @@ static void a_name_may_not_hold_separators(void **state) {
     arena_free(arena);
 }
 
+static void deliver_subjects_and_groups_are_refused_rather_than_cut(void **state) {
+    (void)state;
+    static const char *const before[] = {"\"deliver_subject\"",
+                                         "\"deliver_subject\":\"d\",\"deliver_group\""};
+    for (size_t i = 0; i < sizeof before / sizeof before[0]; i++) {
+        Buf request = {0};
+        buf_printf(&request, "\"config\":{%s:\"%065536d\"}", before[i], 0);
+        assert_outcome(buf_text(&request), &plain, "10112 invalid push consumer deliver subject");
+        buf_done(&request);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(defaults_are_filled_in),
+        cmocka_unit_test(deliver_subjects_and_groups_are_refused_rather_than_cut),
         cmocka_unit_test(each_rule_has_its_error),
         cmocka_unit_test(the_streams_limits_are_defaults_and_ceilings),
         cmocka_unit_test(a_work_queue_asks_for_explicit_acks_of_everything),

@@ -336,12 +336,35 @@ static ApiError check_single_server(Check *check) {
                : API_OK;
 }
 
+/* A mirror or source subscribes to subjects that it makes of these names and a few tokens. */
+static bool source_is_too_long(const SourceConfig *source) {
+    enum { NAMES_BYTES_MAX = 64000 };
+    return source->name.len + source->external_api.len + source->external_deliver.len +
+               source->consumer_name.len + source->consumer_deliver.len >
+           NAMES_BYTES_MAX;
+}
+
+/* The bus takes no subscription whose subject has more than UINT16_MAX bytes. */
+static ApiError check_lengths(Check *check) {
+    const StreamConfig *config = check->config;
+
+    for (size_t i = 0; i < config->subject_count; i++)
+        if (config->subjects[i].len > UINT16_MAX)
+            return INVALID("stream subject is too long");
+    if (config->has_mirror && source_is_too_long(&config->mirror))
+        return INVALID("names and subjects of the mirror are too long");
+    for (size_t i = 0; i < config->source_count; i++)
+        if (source_is_too_long(&config->sources[i]))
+            return INVALID("names and subjects of a source are too long");
+    return API_OK;
+}
+
 static ApiError check_all(Check *check) {
     static ApiError (*const checks[])(Check *) = {
         check_names,     check_replicas,  check_unlimited, check_age,       check_rollups,
         check_counter,   check_discard,   check_markers,   check_schedules, check_persist,
         check_mirror,    check_sources,   check_externals, check_cycle,     check_subjects,
-        check_max_bytes, check_transform, check_republish, check_placement,
+        check_max_bytes, check_transform, check_republish, check_placement, check_lengths,
     };
 
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {

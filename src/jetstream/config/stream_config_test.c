@@ -427,6 +427,27 @@ static void object_stores_take_names_of_their_own(void **state) {
     arena_free(arena);
 }
 
+static void subjects_that_no_subscription_can_have_are_refused(void **state) {
+    (void)state;
+    static const char *const around[][2] = {
+        {"\"subjects\":[\"s\",\"", "\"]"},
+        {"\"mirror_direct\":true,\"mirror\":{\"name\":\"", "\"}"},
+        {"\"mirror\":{\"name\":\"o\",\"external\":{\"api\":\"$JS.", ".API\"}}"},
+        {"\"sources\":[{\"name\":\"o\",\"external\":{\"deliver\":\"", "\"}}]"},
+        {"\"sources\":[{\"name\":\"o\",\"consumer\":{\"name\":\"c\",\"deliver_subject\":\"",
+         "\"}}]"},
+        {"\"sources\":[{\"name\":\"o\",\"consumer\":{\"deliver_subject\":\"d\",\"name\":\"",
+         "\"}}]"},
+    };
+    for (size_t i = 0; i < sizeof around / sizeof around[0]; i++) {
+        char *json = text_of("{\"name\":\"a\",%s%065536d%s}", around[i][0], 0, around[i][1]);
+        char *got = outcome(json, NULL, &limits);
+        assert_non_null(strstr(got, "too long"));
+        mem_free(got);
+        mem_free(json);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_config_is_shown_with_its_defaults_in_the_order_of_the_api),
@@ -437,6 +458,7 @@ int main(void) {
         cmocka_unit_test(origins_that_are_known_are_held_against_the_config),
         cmocka_unit_test(sources_outlive_the_config_they_were_copied_from),
         cmocka_unit_test(object_stores_take_names_of_their_own),
+        cmocka_unit_test(subjects_that_no_subscription_can_have_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
