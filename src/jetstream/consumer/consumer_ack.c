@@ -246,7 +246,10 @@ static void ack_explicit(Consumer *consumer, const AckTokens *tokens, Slice repl
     }
     if (entry)
         flag_acking(consumer, entry);
-    consumer_log_op(consumer, DELTA_ACK, tokens->dseq, tokens->sseq, 0);
+    /* A client can send any consumer sequence, and an entry cannot hold the largest. */
+    uint64_t last_dseq = consumer->delivered.dseq;
+    consumer_log_op(consumer, DELTA_ACK, tokens->dseq < last_dseq ? tokens->dseq : last_dseq,
+                    tokens->sseq, 0);
     consumer_log_reply(consumer, reply);
 }
 

@@ -115,6 +115,19 @@ static void ack_all_goes_by_the_consumer_sequence(void **state) {
     }
 }
 
+static void ack_counts_whatever_its_consumer_sequence(void **state) {
+    (void)state;
+    FOR_EACH_STORAGE(RETENTION_LIMITS) {
+        rig_sub(rig, "in");
+        store("a");
+        create("C", "{" EXPLICIT "}");
+        rig_pull(rig, "C", "in", "1");
+        rig_ack(rig, "C", "1.1.18446744073709551615", "", "r");
+        sent("in s.a 1.1.1.0 x\nr -\n");
+        info("C", "delivered 1/1 floor 1/1 ack 0 redelivered 0 waiting 0 pending 0");
+    }
+}
+
 static void what_is_answered(void **state) {
     (void)state;
     static const struct {
@@ -742,6 +755,7 @@ int main(void) {
         cmocka_unit_test(floor_of_explicit_acks),
         cmocka_unit_test(floor_ignores_redelivered_copies),
         cmocka_unit_test(ack_all_goes_by_the_consumer_sequence),
+        cmocka_unit_test(ack_counts_whatever_its_consumer_sequence),
         cmocka_unit_test(what_is_answered),
         cmocka_unit_test(acks_count_when_they_are_durable),
         cmocka_unit_test(what_the_disk_does_not_give_is_delivered_later),
