@@ -328,17 +328,17 @@ static void save(Stream *stream, Buf *out) {
     }
 }
 
+/* Takes more leases and longer binds than check allows: not every stored message passes there. */
 static Status load(Stream *stream, Slice bytes) {
     uint64_t count, seq;
     int64_t ttl_ns, due_ns;
     Slice bind;
-    if (!packed_read_u64(&bytes, &count) || count > LEASES_MAX)
+    if (!packed_read_u64(&bytes, &count))
         return ERR_CORRUPT;
     for (; count; count--) {
         if (!packed_read_u64(&bytes, &seq) || !packed_read_i64(&bytes, &ttl_ns) ||
             !packed_read_i64(&bytes, &due_ns) || !packed_read_slice(&bytes, &bind) ||
-            ttl_ns < ns_per_second || bind.len > LEASE_BIND_BYTES_MAX ||
-            !msg_index_get(stream->index, seq) || lease_find(stream, seq))
+            ttl_ns < ns_per_second || !msg_index_get(stream->index, seq) || lease_find(stream, seq))
             return ERR_CORRUPT;
         put(stream, seq, ttl_ns, due_ns, bind);
     }

@@ -104,6 +104,28 @@ static void checkpoints_keep_a_lease_that_was_touched_for_centuries(void **state
     buf_done(&saved);
 }
 
+/* A message that ends one lease is not checked as the next one, which it may be too. */
+static void checkpoints_keep_a_lease_with_a_bind_beyond_the_limit(void **state) {
+    (void)state;
+    Buf saved = {0}, headers = {0};
+    Stream *stream = filled();
+    buf_printf(&headers,
+               "HW-Lease-Ended: gone other\nNats-Expected-Last-Subject-Sequence: 6\n"
+               "HW-Lease: 30s\nHW-Lease-Bind: %0*d\n",
+               LEASE_BIND_BYTES_MAX + 1, 0);
+    (void)world_request(stream, "s.bound", buf_text(&headers), "x");
+    stream_save(&stream->group, &saved);
+    Account *account = stream->account;
+    stream_free(stream);
+
+    stream = stream_new(script.js, account, 7, world_config(CONFIG), 0);
+    assert_int_equal(stream_load(&stream->group, buf_slice(&saved)), OK);
+    assert_non_null(lease_find(stream, 9));
+    stream_free(stream);
+    buf_done(&headers);
+    buf_done(&saved);
+}
+
 /* What the state says is there can be found, and nothing else. */
 static void check_count(const Stream *stream) {
     uint64_t found = 0;
@@ -154,6 +176,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(checkpoints_keep_what_extensions_know),
         TEST(checkpoints_keep_a_lease_that_was_touched_for_centuries),
+        TEST(checkpoints_keep_a_lease_with_a_bind_beyond_the_limit),
         TEST(damaged_checkpoints_break_nothing),
         TEST(a_purge_takes_leases_and_touched_times_along),
     };
