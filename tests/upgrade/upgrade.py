@@ -8,6 +8,7 @@
 A fixture is made once, by the version that wrote that format, and never again. Kinds: plain-killed (a log behind the last checkpoint),
 plain-stopped (all in the checkpoint), key-killed (encrypted), clock-stopped (the clock was ahead for a while), repeat-stopped (a schedule recurs),
 unflagged-killed, flagged-killed (rollups and a change of retention, before and since their entries have flags),
+logged-killed (a consumer came into the log when its stream got interest retention),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
 cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies).
 Payloads are below the size from which they are stored as chunks."""
@@ -192,6 +193,17 @@ def roll_up(wire):
     ask(wire, "late.b", b"", {"Nats-Rollup": "sub"})
 
 
+def get_interest(wire):
+    """Only an entry 13 with a subject tells of the consumer, which holds back two messages."""
+    create(wire, "HELD", ["held.>"])
+    for i in range(4):
+        ask(wire, f"held.{i}")
+    consumer(wire, "HELD", "C", mem_storage=True)
+    pull(wire, "HELD", "C", 3, ("+ACK", None, "+ACK"))
+    wire.api("STREAM.UPDATE.HELD", {**wire.api("STREAM.INFO.HELD")["config"], "retention": "interest"})
+    assert wire.api("STREAM.INFO.HELD")["state"]["messages"] == 2
+
+
 def settle(wire):
     """Copies have caught up."""
     until(lambda: wire.api("STREAM.INFO.MIR")["state"]["last_seq"] >= wire.api("STREAM.INFO.DUP")["state"]["last_seq"], "the mirror")
@@ -210,7 +222,7 @@ def make(binary, name):
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if "-key-" in name or "flagged-" in name else 5)
+                fill(wire, 1 if "-key-" in name or "flagged-" in name or "-logged-" in name else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:
@@ -221,6 +233,8 @@ def make(binary, name):
                 after(wire)
                 if "flagged-" in name:
                     roll_up(wire)
+                if "-logged-" in name:
+                    get_interest(wire)
                 for seconds in (30 * 86400, 0) if is_clock_wrong else ():
                     server.shift_clock(seconds)
                     assert "seq" in ask(wire, "$KV.big.clock", f"{seconds} s ahead")
