@@ -130,6 +130,10 @@ static Status tally_load(JournalGroup *group, Slice state) {
     memcpy(&tally->entries, state.ptr + 8, 8);
     memcpy(tally->live, state.ptr + 16, sizeof tally->live);
     group->needs_log = does_load_ask_for_records;
+    for (size_t i = 0; !group->needs_log && i < LIVE_MAX; i++)
+        if (tally->live[i].place) /* else a checkpoint would let its segment go */
+            log_add_live(journal_log(group->home->journal), tally->live[i].place,
+                         tally->live[i].bytes);
     return OK;
 }
 

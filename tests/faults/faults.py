@@ -213,7 +213,7 @@ def a_commit_is_one_call_where_the_file_system_keeps_its_promise(context):
         async def during():
             server.rule(DURABLE, kind=WAIT, error=0, pattern=".log")
             server.rule(SYNC, kind=WAIT, error=0, pattern=".log", slot=1)
-            await hit(server, 1, 21)
+            await hit(server, 1, 25)  # a commit under way may meet only the second rule
             server.heal()
         run_load(server, load, during)
         durable, synced = server.hits(), server.hits(1)
