@@ -80,3 +80,10 @@ bool source_config_is_same(const SourceConfig *a, const SourceConfig *b) {
     }
     return true;
 }
+
+bool source_config_is_too_long(const SourceConfig *source) {
+    enum { NAMES_BYTES_MAX = 64000 };
+    return source->name.len + source->external_api.len + source->external_deliver.len +
+               source->consumer_name.len + source->consumer_deliver.len >
+           NAMES_BYTES_MAX;
+}

@@ -37,3 +37,6 @@ bool source_config_equal(const SourceConfig *a, const SourceConfig *b);
 /* The same messages of the same stream: name, external API, consumer, filter and transforms are
  * equal, where empty is ">". Two such sources in a stream are one too many. */
 bool source_config_is_same(const SourceConfig *a, const SourceConfig *b);
+/* A mirror or source subscribes to subjects that it makes of its names and prefixes. True: the bus
+ * might not take them. */
+bool source_config_is_too_long(const SourceConfig *source);

@@ -336,14 +336,6 @@ static ApiError check_single_server(Check *check) {
                : API_OK;
 }
 
-/* A mirror or source subscribes to subjects that it makes of these names and a few tokens. */
-static bool source_is_too_long(const SourceConfig *source) {
-    enum { NAMES_BYTES_MAX = 64000 };
-    return source->name.len + source->external_api.len + source->external_deliver.len +
-               source->consumer_name.len + source->consumer_deliver.len >
-           NAMES_BYTES_MAX;
-}
-
 /* The bus takes no subscription whose subject has more than UINT16_MAX bytes. */
 static ApiError check_lengths(Check *check) {
     const StreamConfig *config = check->config;
@@ -351,10 +343,10 @@ static ApiError check_lengths(Check *check) {
     for (size_t i = 0; i < config->subject_count; i++)
         if (config->subjects[i].len > UINT16_MAX)
             return INVALID("stream subject is too long");
-    if (config->has_mirror && source_is_too_long(&config->mirror))
+    if (config->has_mirror && source_config_is_too_long(&config->mirror))
         return INVALID("names and subjects of the mirror are too long");
     for (size_t i = 0; i < config->source_count; i++)
-        if (source_is_too_long(&config->sources[i]))
+        if (source_config_is_too_long(&config->sources[i]))
             return INVALID("names and subjects of a source are too long");
     return API_OK;
 }

@@ -207,7 +207,8 @@ void source_ask(SourceOrigin *source) {
     Buf subject = {0}, reply = {0}, deliver = {0}, headers = {0}, body = {0};
 
     source_unsubscribe(source);
-    if (!subject_is_literal(config->name)) { /* of another server: nobody checked it */
+    /* Nobody checks the name of a stream of another server; a stored config may be too long. */
+    if (!subject_is_literal(config->name) || source_config_is_too_long(config)) {
         ApiError error =
             api_error(source->is_mirror ? JSMirrorInvalidStreamName : JSSourceInvalidStreamName);
         note_error(source, error.http, error.code, error.text);

@@ -193,6 +193,29 @@ static void a_mirror_asks_the_next_leader_of_its_origin_at_once(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
+/* Earlier releases have logged such configs. */
+static void stored_configs_with_overlong_subjects_start(void **state) {
+    (void)state;
+    static const char *const around[][2] = {
+        {"\"subjects\":[\"", "\"]"},
+        {"\"mirror_direct\":true,\"mirror\":{\"name\":\"", "\"}"},
+        {"\"sources\":[{\"name\":\"o\",\"external\":{\"deliver\":\"", "\"}}]"},
+    };
+    for (size_t i = 0; i < sizeof around / sizeof around[0]; i++) {
+        Buf json = {0};
+        StreamConfig *config;
+        buf_printf(&json, "{\"name\":\"S\",%s%065536d%s}", around[i][0], 0, around[i][1]);
+        assert_int_equal(stream_config_parse_stored(buf_slice(&json), &config), OK);
+        Stream *stream = stream_new(script.js, script.account, 7, config, world.wall_ns);
+        stream_start(stream);
+        assert_true(stream->is_started);
+        if (stream->sources)
+            assert_false(asks_at_once(stream->sources->at[0]));
+        stream_free(stream);
+        buf_done(&json);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(sources_keep_sequence_time_and_bytes),
@@ -202,6 +225,7 @@ int main(void) {
         TEST(a_mirror_asks_the_next_leader_of_its_origin_at_once),
         TEST(an_origin_that_is_not_there_is_not_asked),
         TEST(what_an_archive_says_is_deleted_goes_though_clients_may_not),
+        TEST(stored_configs_with_overlong_subjects_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,7 +67,8 @@ void stream_subscribe(Stream *stream) {
     if (stream->group.replica && intake->sub_count == 0) /* the new subscriptions cause pings */
         intake->lead_ns = clock_mono_ns();
     for (size_t i = 0; i < config->subject_count; i++)
-        (void)map_put(&missing, config->subjects[i], &config->subjects[i]);
+        if (config->subjects[i].len <= UINT16_MAX) /* a stored config may have a longer one */
+            (void)map_put(&missing, config->subjects[i], &config->subjects[i]);
     for (size_t i = intake->sub_count; i-- > 0;)
         if (!map_remove(&missing, sub_subject(intake->subs[i]))) {
             sub_remove(intake->subs[i]);
