@@ -287,7 +287,11 @@ def a_resumed_mqtt_session_gets_at_once_what_was_on_its_way_to_the_former_connec
             former.flush()
             again = device(server, "one", clean=False, present=True)
             assert again.answer(mq.PUBREL) == mq.number(77)
-            got = [again.next() for _ in range(3)]
+            by_id = {}  # while the inbox has two subscribers, a message may come twice with its identifier
+            while len(by_id) < 3:
+                message = again.next()
+                assert by_id.setdefault(message.id, message) == message
+            got = list(by_id.values())
             assert got[0] == released._replace(dup=True)
             assert [message[:3] for message in got[1:]] == [("a", b"with 1", 1), ("a", b"with 2", 2)]
 
