@@ -113,4 +113,4 @@ def a_page_of_many_pieces_is_whole_and_its_client_may_leave(context):
             for _, body in answers(sock, 2):
                 page = json.loads(body)
                 assert {sub["subject"] for sub in page["connections"][0]["subscriptions_list_detail"]} == subjects
-                assert body.decode() == json.dumps(page, indent=2)
+                assert body.decode() == json.dumps(page, indent=2, ensure_ascii=False)
