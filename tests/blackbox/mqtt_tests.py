@@ -287,13 +287,22 @@ def a_resumed_mqtt_session_gets_at_once_what_was_on_its_way_to_the_former_connec
             former.flush()
             again = device(server, "one", clean=False, present=True)
             assert again.answer(mq.PUBREL) == mq.number(77)
-            by_id = {}  # while the inbox has two subscribers, a message may come twice with its identifier
-            while len(by_id) < 3:
-                message = again.next()
-                assert by_id.setdefault(message.id, message) == message
-            got = list(by_id.values())
+            got = [again.next() for _ in range(3)]
             assert got[0] == released._replace(dup=True)
             assert [message[:3] for message in got[1:]] == [("a", b"with 1", 1), ("a", b"with 2", 2)]
+
+
+@test()
+def an_mqtt_connection_gets_no_message_twice_before_ack_wait(context):
+    with broker(context) as server, Wire(server.port) as other:
+        one, sender = device(server, "one", clean=False), device(server)
+        one.subscribe(("a", 1))
+        sender.publish("a", "first", 1)
+        assert one.next().payload == b"first"
+        other.sub(other.api("CONSUMER.LIST.$MQTT_msgs")["consumers"][0]["config"]["deliver_subject"])
+        other.take(lambda op: isinstance(op, Msg) and op.data == b"first")  # the consumer has repeated it
+        sender.publish("a", "second", 1)
+        assert one.next().payload == b"second"
 
 
 @test()

@@ -32,6 +32,7 @@ typedef struct Delivery {
     Session *session;
     uint64_t consumer; /* hash of its inbox */
     uint64_t seq;      /* in $MQTT_msgs; 0: a retained message, or only a PUBREL is known */
+    uint64_t sent_ns;  /* when this connection got its PUBLISH, or then its PUBREL; 0: not yet */
     DeliveryState state;
     uint16_t id;
     uint8_t qos;
@@ -60,6 +61,16 @@ static void set_state(Delivery *delivery, DeliveryState state) {
     Outbound *outbound = &delivery->session->outbound;
     outbound->in_flight += (state == IN_FLIGHT) - (delivery->state == IN_FLIGHT);
     delivery->state = state;
+    delivery->sent_ns = state == IN_FLIGHT ? session_worker(delivery->session)->now_ns : 0;
+}
+
+/* A consumer repeats what is pending for a NAK, for a new subscriber and under a new leader, and
+ * these may come together. A connection needs a packet again only when ack_wait is over; half of it
+ * allows for the time between the consumer and the session. */
+static bool was_just_sent(const Delivery *delivery) {
+    const Session *session = delivery->session;
+    return delivery->sent_ns && session_worker(session)->now_ns - delivery->sent_ns <
+                                    session_settings(session)->ack_wait_ns / 2;
 }
 
 static void drop_copy(Delivery *delivery) {
@@ -260,6 +271,8 @@ static void deliver_stored(Session *session, const Sub *sub, const Message *mess
         delivery = delivery_new(session, consumer, seq, qos);
     }
     set_ack(&delivery->ack, message->reply);
+    if (was_just_sent(delivery))
+        return;
     if (delivery->id) {
         set_state(delivery, IN_FLIGHT);
     } else if (has_room(session)) {
@@ -288,6 +301,9 @@ static void deliver_release(Session *session, const Message *message) {
     if (delivery->state != RELEASED) /* another message has the identifier: it comes again */
         return;
     set_ack(&delivery->release_ack, message->reply);
+    if (was_just_sent(delivery))
+        return;
+    delivery->sent_ns = session_worker(session)->now_ns;
     mqtt_client_send_ack(session->client, MQTT_PUBREL, delivery->id);
 }
 
@@ -418,6 +434,7 @@ void outbound_forget(Session *session, Slice inbox) {
 }
 
 static void suspend(Delivery *delivery) {
+    delivery->sent_ns = 0;
     drop_copy(delivery);
     if (delivery->state == IN_FLIGHT && delivery->seq == 0)
         delivery_free(delivery);
