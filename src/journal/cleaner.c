@@ -72,6 +72,7 @@ struct Cleaner {
     uint64_t tidied_used, tidied_live; /* when segments were chosen last while clients were idle */
     uint64_t live_most;                /* at any look since the last large removal */
     uint64_t removed_ns;               /* when that was seen; 0 = never */
+    WriteBatch filler;                 /* its bytes are NULL unless the log has it */
     VEC(Tried) tried;
 };
 
@@ -97,6 +98,7 @@ void cleaner_free(Cleaner *cleaner) {
         return;
     timer_cancel(cleaner->store->all[0], &cleaner->timer);
     clean_round_free(cleaner->round);
+    shared_unref(cleaner->filler.bytes);
     vec_done(&cleaner->tried);
     mem_free(cleaner);
 }
@@ -262,14 +264,16 @@ static bool begin(Cleaner *cleaner) {
 static void filler_done(Worker *home, WriteBatch *batch) {
     (void)home;
     shared_unref(batch->bytes);
-    mem_free(batch);
+    *batch = (WriteBatch){0};
 }
 
 /* A record that nobody reads makes the log go on. */
 static void append_filler(Cleaner *cleaner) {
     const Record filler = {
         .type = RECORD_MOVED, .group = RECORD_FILLER_GROUP, .index = 1, .time_ns = clock_wall_ns()};
-    WriteBatch *batch = mem_zalloc(sizeof *batch);
+    WriteBatch *batch = &cleaner->filler;
+    if (batch->bytes)
+        return;
     batch->home = cleaner->store->all[0];
     batch->len = record_bytes(&filler);
     batch->bytes = shared_new(batch->len);

@@ -454,9 +454,8 @@ void journal_store_close(JournalStore *store) {
     if (store->is_started)
         log_stop(store->log);
     unsigned count = store->all[0]->count;
-    for (unsigned i = 0; i < count && !store->is_started; i++)
-        if (store->journals[i].submitted) /* a stepped log has no thread that would take them */
-            log_commit_now(store->log);
+    if (!store->is_started && log_submitted_bytes(store->log))
+        log_commit_now(store->log); /* a stepped log has no thread that would take them */
     for (unsigned i = 0; i < count; i++)
         journal_done(&store->journals[i]);
     scrubber_free(store->scrubber);
