@@ -86,6 +86,8 @@ static void watch_entries(const Replica *replica, Seen *last) {
     uint64_t from = replica->group->index_applied, to = replica_tail_last(&replica->tail);
     if (replica->is_leading && replica->durable.term < replica->term)
         return; /* a lone voter sends nothing before its vote is durable, and may forget the term */
+    if (replica->is_forced) /* likewise the seed of a rescue, which then writes its entries anew */
+        return;
     if (replica->term == last->term && last->last > from)
         from = last->last;
     for (uint64_t index = from + 1; index <= to; index++) {
