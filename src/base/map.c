@@ -60,7 +60,7 @@ static inline MapSlot *find(const Map *map, uint64_t hash, Slice key) {
 }
 
 /* True: it took a slot that was never used. */
-static bool place(Map *map, MapSlot entry) {
+static bool insert(Map *map, MapSlot entry) {
     size_t i = entry.hash & (map->cap - 1);
     while (map->slots[i].hash > REMOVED)
         i = (i + 1) & (map->cap - 1);
@@ -75,7 +75,7 @@ static void move_slots(Map *map, size_t n) {
         MapSlot *slot = &old->slots[old->moved];
         if (slot->hash <= REMOVED)
             continue;
-        (void)place(map, *slot);
+        (void)insert(map, *slot);
         slot->hash = REMOVED;
     }
     if (old->moved == old->cap)
@@ -118,7 +118,7 @@ void *map_put(Map *map, Slice key, void *value) {
         grow(map);
     if (map->old)
         move_slots(map, MOVE_STEP);
-    map->used += place(map, (MapSlot){hash, key, value});
+    map->used += insert(map, (MapSlot){hash, key, value});
     map->len++;
     return NULL;
 }

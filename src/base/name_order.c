@@ -33,8 +33,8 @@ static size_t find_block(const NameOrder *order, Slice name) {
     return low;
 }
 
-/* The first place in block that is not before name. */
-static size_t find_place(const NameOrder *order, const NameBlock *block, Slice name) {
+/* The first index in block that is not before name. */
+static size_t lower_bound(const NameOrder *order, const NameBlock *block, Slice name) {
     size_t low = 0, high = block->len;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -56,7 +56,7 @@ static NameBlock *insert_block(NameOrder *order, size_t at) {
     return block;
 }
 
-/* Items from a place on go to a new block behind. Names that come in order leave full blocks. */
+/* Items from an index on go to a new block behind. Names that come in order leave full blocks. */
 static void split(NameOrder *order, size_t at, size_t keep) {
     NameBlock *block = order->blocks.at[at], *next = insert_block(order, at + 1);
     next->len = block->len - keep;
@@ -70,17 +70,17 @@ void name_order_add(NameOrder *order, void *item) {
         insert_block(order, 0);
     size_t at = find_block(order, name);
     NameBlock *block = order->blocks.at[at];
-    size_t place = find_place(order, block, name);
+    size_t index = lower_bound(order, block, name);
     if (block->len == BLOCK_ITEMS) {
-        size_t keep = place == BLOCK_ITEMS ? BLOCK_ITEMS : BLOCK_ITEMS / 2;
+        size_t keep = index == BLOCK_ITEMS ? BLOCK_ITEMS : BLOCK_ITEMS / 2;
         split(order, at, keep);
-        if (place >= keep) {
+        if (index >= keep) {
             block = order->blocks.at[at + 1];
-            place -= keep;
+            index -= keep;
         }
     }
-    memmove(block->items + place + 1, block->items + place, (block->len - place) * sizeof(void *));
-    block->items[place] = item;
+    memmove(block->items + index + 1, block->items + index, (block->len - index) * sizeof(void *));
+    block->items[index] = item;
     block->len++;
     order->len++;
 }
@@ -107,10 +107,10 @@ void name_order_remove(NameOrder *order, const void *item) {
     ASSERT(order->len > 0);
     size_t at = find_block(order, name);
     NameBlock *block = order->blocks.at[at];
-    size_t place = find_place(order, block, name);
-    ASSERT(place < block->len && block->items[place] == item);
+    size_t index = lower_bound(order, block, name);
+    ASSERT(index < block->len && block->items[index] == item);
     block->len--;
-    memmove(block->items + place, block->items + place + 1, (block->len - place) * sizeof(void *));
+    memmove(block->items + index, block->items + index + 1, (block->len - index) * sizeof(void *));
     order->len--;
     if (block->len == 0) {
         drop_block(order, at);
@@ -137,15 +137,15 @@ size_t name_order_page(const NameOrder *order, size_t from, size_t max, void **o
     return count;
 }
 
-size_t name_order_place_after(const NameOrder *order, Slice name) {
+size_t name_order_index_after(const NameOrder *order, Slice name) {
     if (order->len == 0)
         return 0;
     size_t at = find_block(order, name);
     const NameBlock *block = order->blocks.at[at];
-    size_t place = find_place(order, block, name);
-    if (place < block->len && slice_equal(order->name(block->items[place]), name))
-        place++;
+    size_t index = lower_bound(order, block, name);
+    if (index < block->len && slice_equal(order->name(block->items[index]), name))
+        index++;
     for (size_t i = 0; i < at; i++)
-        place += order->blocks.at[i]->len;
-    return place;
+        index += order->blocks.at[i]->len;
+    return index;
 }

@@ -1,4 +1,4 @@
-/* NameOrder: items in the order of their names, found by place too. Blocks of pointers: a change
+/* NameOrder: items in the order of their names, found by index too. Blocks of pointers: a change
  * costs O(log n) comparisons and moves 2 KB at most, an item takes 8 to 16 bytes. */
 #pragma once
 
@@ -23,7 +23,7 @@ void name_order_add(NameOrder *order, void *item);
 /* It must be there. */
 void name_order_remove(NameOrder *order, const void *item);
 
-/* Copies up to max items from a place on; how many. O(n / 128 + what is copied). */
+/* Copies up to max items from an index on; how many. O(n / 128 + what is copied). */
 size_t name_order_page(const NameOrder *order, size_t from, size_t max, void **out_items);
-/* The place of the first item whose name comes after name. O(n / 128). */
-size_t name_order_place_after(const NameOrder *order, Slice name);
+/* The index of the first item whose name comes after name. O(n / 128). */
+size_t name_order_index_after(const NameOrder *order, Slice name);

@@ -35,9 +35,9 @@ static void make_items(void) {
 
 static void must_be_as_marked(const NameOrder *order, size_t from, size_t max) {
     static void *page[ITEMS];
-    size_t count = name_order_page(order, from, max, page), at = 0, place = 0;
+    size_t count = name_order_page(order, from, max, page), at = 0, index = 0;
     for (size_t i = 0; i < ITEMS && at < max; i++)
-        if (items[i].is_in && place++ >= from)
+        if (items[i].is_in && index++ >= from)
             assert_ptr_equal(page[at++], &items[i]);
     assert_int_equal(count, at);
 }

@@ -147,7 +147,7 @@ struct Sub {
     void *set;              /* private: where it is listed; NULL = the only one of its subject */
     uint64_t delivered;     /* counted by the bus, before deliver */
     uint64_t max;           /* 0 = none; the port acts when delivered reaches it. Far: members */
-    uint32_t place;         /* private: where in set */
+    uint32_t index;         /* private: where in set */
     uint32_t account_index; /* private: see sub_account */
     uint16_t cookie;        /* the port's own use */
     uint16_t subject_len, queue_len, sid_len;

@@ -127,8 +127,8 @@ static void they_speak_of_subjects_and_queues(void **state) {
 static void another_member_gets_what_one_must_not(void **state) {
     (void)state;
     /* Where the member that may have it is; on the worker of a member that may not, and alone. */
-    static const unsigned places[] = {0, 1, 2};
-    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+    static const unsigned workers[] = {0, 1, 2};
+    for (size_t i = 0; i < sizeof workers / sizeof workers[0]; i++) {
         Fixture fixture;
         set_up(&fixture);
         Receiver *denied[] = {
@@ -136,7 +136,7 @@ static void another_member_gets_what_one_must_not(void **state) {
             subscribe(&fixture, 1, 0, "a.>", "q", deny("a.secret", "q")),
         };
         Receiver *allowed =
-            subscribe(&fixture, places[i], 1, "a.*", "q", deny("a.secret", "other"));
+            subscribe(&fixture, workers[i], 1, "a.*", "q", deny("a.secret", "other"));
         settle(&fixture);
         assert_int_equal(publish_all(&fixture, "a.secret", "a.secret"), WORKERS * MESSAGES);
         assert_int_equal(allowed->received, WORKERS * MESSAGES);

@@ -14,17 +14,17 @@
 enum { WALK_CHEAP_NODES = 4 };
 
 /* Where the Ref of a subject is, or would be. */
-typedef struct LogPosition {
+typedef struct SubjectSlot {
     TrieNode *node; /* NULL = in literals */
     bool is_tail;
     bool is_there;
     uint32_t at;   /* in literals */
     uint64_t hash; /* of a literal */
-} LogPosition;
+} SubjectSlot;
 
-static LogPosition find_place(Interest *interest, Slice subject, bool make);
-static Ref get(const Interest *interest, const LogPosition *place);
-static void put(Interest *interest, const LogPosition *place, Slice subject, Ref ref);
+static SubjectSlot find_slot(Interest *interest, Slice subject, bool make);
+static Ref get(const Interest *interest, const SubjectSlot *slot);
+static void put(Interest *interest, const SubjectSlot *slot, Slice subject, Ref ref);
 static unsigned walk(const Interest *interest, Slice subject, Matched *out);
 static void drop_if_empty(Interest *interest, SubjectInterest *entry);
 
@@ -85,12 +85,12 @@ static SubjectInterest *make_subject_interest(Slice subject, Ref old) {
 
 void interest_add(Interest *interest, Sub *sub) {
     Slice subject = sub_subject(sub);
-    LogPosition place = find_place(interest, subject, true);
-    Ref ref = get(interest, &place);
+    SubjectSlot slot = find_slot(interest, subject, true);
+    Ref ref = get(interest, &slot);
 
     sub->set = NULL;
     if (ref == 0) {
-        put(interest, &place, subject, ref_make(sub, REF_SUB));
+        put(interest, &slot, subject, ref_make(sub, REF_SUB));
         return;
     }
     if (ref_kind(ref) == REF_SUBJECT) {
@@ -104,12 +104,12 @@ void interest_add(Interest *interest, Sub *sub) {
                                        remote->count);
         vec_push(&interest->busy->dead, remote);
         subject_interest_add_sub(entry, sub);
-        put(interest, &place, subject, ref_make(entry, REF_SUBJECT));
+        put(interest, &slot, subject, ref_make(entry, REF_SUBJECT));
         return;
     }
     SubjectInterest *entry = make_subject_interest(subject, ref);
     subject_interest_add_sub(entry, sub);
-    put(interest, &place, subject, ref_make(entry, REF_SUBJECT));
+    put(interest, &slot, subject, ref_make(entry, REF_SUBJECT));
 }
 
 void busy_free(Busy *busy, void *ptr) {
@@ -124,9 +124,9 @@ void interest_remove(Interest *interest, Sub *sub) {
 
     sub->flags |= SUB_GONE;
     if (sub->set == NULL) {
-        LogPosition place = find_place(interest, sub_subject(sub), false);
-        ASSERT(get(interest, &place) == ref_make(sub, REF_SUB));
-        put(interest, &place, sub_subject(sub), 0);
+        SubjectSlot slot = find_slot(interest, sub_subject(sub), false);
+        ASSERT(get(interest, &slot) == ref_make(sub, REF_SUB));
+        put(interest, &slot, sub_subject(sub), 0);
     } else {
         SubjectInterest *entry = sub_subject_interest(sub);
         subject_interest_remove_sub(entry, sub, busy->depth > 0);
@@ -144,22 +144,22 @@ void interest_remove(Interest *interest, Sub *sub) {
 static void drop_if_empty(Interest *interest, SubjectInterest *entry) {
     if (!subject_interest_is_empty(entry))
         return;
-    LogPosition place = find_place(interest, subject_interest_subject(entry), false);
-    ASSERT(get(interest, &place) == ref_make(entry, REF_SUBJECT));
-    put(interest, &place, subject_interest_subject(entry), 0);
+    SubjectSlot slot = find_slot(interest, subject_interest_subject(entry), false);
+    ASSERT(get(interest, &slot) == ref_make(entry, REF_SUBJECT));
+    put(interest, &slot, subject_interest_subject(entry), 0);
     subject_interest_free(entry);
 }
 
 void interest_change_remote(Interest *interest, Slice subject, Slice queue, unsigned worker,
                             Shared *denials, int64_t delta) {
     ASSERT(interest->busy->depth == 0);
-    LogPosition place = find_place(interest, subject, delta > 0);
-    Ref ref = get(interest, &place);
+    SubjectSlot slot = find_slot(interest, subject, delta > 0);
+    Ref ref = get(interest, &slot);
 
     if (ref == 0 && delta <= 0)
         return;
     if (ref == 0 && denials == NULL) {
-        put(interest, &place, subject,
+        put(interest, &slot, subject,
             ref_make(remote_new(subject, queue, worker, (uint32_t)delta), REF_REMOTE));
         return;
     }
@@ -171,7 +171,7 @@ void interest_change_remote(Interest *interest, Slice subject, Slice queue, unsi
                 remote->count = (uint32_t)count;
                 return;
             }
-            put(interest, &place, subject, 0);
+            put(interest, &slot, subject, 0);
             mem_free(remote);
             return;
         }
@@ -181,7 +181,7 @@ void interest_change_remote(Interest *interest, Slice subject, Slice queue, unsi
         if (delta <= 0)
             return;
         entry = ref ? make_subject_interest(subject, ref) : subject_interest_new(subject);
-        put(interest, &place, subject, ref_make(entry, REF_SUBJECT));
+        put(interest, &slot, subject, ref_make(entry, REF_SUBJECT));
     }
     subject_interest_change_remote(entry, queue, worker, denials, delta);
     drop_if_empty(interest, entry);
@@ -262,8 +262,8 @@ void interest_look_up(Interest *interest, Slice literal, Matched *out) {
 }
 
 Ref interest_exact(Interest *interest, Slice subject) {
-    LogPosition place = find_place(interest, subject, false);
-    return get(interest, &place);
+    SubjectSlot slot = find_slot(interest, subject, false);
+    return get(interest, &slot);
 }
 
 bool interest_receivers(Interest *interest, Slice subject, Slice queue, Receivers *out) {
@@ -338,7 +338,7 @@ void interest_each(Interest *interest, void (*each)(void *cookie, Sub *sub), voi
     visit_between(interest, 0, UINT32_MAX, &(Tour){each, NULL, cookie});
 }
 
-/* The place is a hash, which keeps its meaning when the tables change. */
+/* The cursor is a hash, which keeps its meaning when the tables change. */
 bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *cookie, Sub *sub),
                         void *cookie) {
     enum { PART_SLOTS = 256 };
@@ -436,60 +436,60 @@ static void prune(Interest *interest, TrieNode *node) {
     }
 }
 
-static LogPosition find_place(Interest *interest, Slice subject, bool make) {
-    LogPosition place = {0};
+static SubjectSlot find_slot(Interest *interest, Slice subject, bool make) {
+    SubjectSlot slot = {0};
     if (!subject_has_wildcard(subject)) {
-        place.hash = hash_slice(subject);
-        place.is_there = find_literal(interest, place.hash, subject, &place.at) != 0;
-        return place;
+        slot.hash = hash_slice(subject);
+        slot.is_there = find_literal(interest, slot.hash, subject, &slot.at) != 0;
+        return slot;
     }
     Slice token;
-    place.node = interest->root;
-    place.is_there = true;
+    slot.node = interest->root;
+    slot.is_there = true;
     while (slice_cut(&subject, '.', &token)) {
         if (slice_equal(token, LIT(">")) && subject.ptr == NULL) {
-            place.is_tail = true;
+            slot.is_tail = true;
             break;
         }
-        TrieNode *child = slice_equal(token, LIT("*")) ? place.node->star
-                                                       : find_child(interest, place.node, token);
+        TrieNode *child =
+            slice_equal(token, LIT("*")) ? slot.node->star : find_child(interest, slot.node, token);
         if (child == NULL && !make) {
-            place.is_there = false;
+            slot.is_there = false;
             break;
         }
-        place.node = child ? child : make_child(interest, place.node, token);
+        slot.node = child ? child : make_child(interest, slot.node, token);
     }
-    return place;
+    return slot;
 }
 
-static Ref get(const Interest *interest, const LogPosition *place) {
-    if (!place->is_there)
+static Ref get(const Interest *interest, const SubjectSlot *slot) {
+    if (!slot->is_there)
         return 0;
-    if (place->node == NULL)
-        return ref_table_get_at(&interest->literals, place->at);
-    return place->is_tail ? place->node->tail : place->node->here;
+    if (slot->node == NULL)
+        return ref_table_get_at(&interest->literals, slot->at);
+    return slot->is_tail ? slot->node->tail : slot->node->here;
 }
 
 /* Also tells the caches. */
-static void put(Interest *interest, const LogPosition *place, Slice subject, Ref ref) {
+static void put(Interest *interest, const SubjectSlot *slot, Slice subject, Ref ref) {
     interest->last.subject_len = 0;
-    if (place->node == NULL) {
-        match_cache_drop(&interest->cache, place->hash, subject);
-        if (!place->is_there)
-            ref_table_add(&interest->literals, ref_hash(place->hash), ref);
+    if (slot->node == NULL) {
+        match_cache_drop(&interest->cache, slot->hash, subject);
+        if (!slot->is_there)
+            ref_table_add(&interest->literals, ref_hash(slot->hash), ref);
         else if (ref)
-            ref_table_set_at(&interest->literals, place->at, ref);
+            ref_table_set_at(&interest->literals, slot->at, ref);
         else
-            ref_table_remove_at(&interest->literals, place->at);
+            ref_table_remove_at(&interest->literals, slot->at);
         return;
     }
-    Ref *where = place->is_tail ? &place->node->tail : &place->node->here;
+    Ref *where = slot->is_tail ? &slot->node->tail : &slot->node->here;
     interest->pattern_count += (ref != 0);
     interest->pattern_count -= (*where != 0);
     *where = ref;
     match_cache_outdate(&interest->cache, subject);
     if (ref == 0)
-        prune(interest, place->node);
+        prune(interest, slot->node);
 }
 
 /* A subject with an empty token is covered by nothing. */

@@ -126,7 +126,7 @@ static CacheEntry *entry_new(const MatchCache *cache, uint32_t tag, Slice subjec
     return entry;
 }
 
-/* Whether it was asked for not long ago; from now on it was. Several share a place, or two hot ones
+/* Whether it was asked for not long ago; from now on it was. Several share a slot, or two hot ones
  * would for ever make each other forgotten. */
 static bool was_seen(MatchCache *cache, uint64_t hash, uint32_t tag) {
     if (cache->seen == NULL)

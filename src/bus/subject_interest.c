@@ -112,10 +112,10 @@ uint32_t queue_hash(Slice name) {
     return ref_hash(hash_slice(name));
 }
 
-static void put_at(const SubSet *set, uint32_t place, Sub *sub) {
-    set->at[place] = sub;
+static void put_at(const SubSet *set, uint32_t index, Sub *sub) {
+    set->at[index] = sub;
     if (sub)
-        sub->place = place;
+        sub->index = index;
 }
 
 static void set_add(SubSet *set, Sub *sub) {
@@ -123,13 +123,13 @@ static void set_add(SubSet *set, Sub *sub) {
         set->cap = set->cap ? set->cap * 2 : 2;
         set->at = mem_realloc(set->at, set->cap * sizeof *set->at);
     }
-    uint32_t place = set->len++;
+    uint32_t index = set->len++;
     if (sub->flags & SUB_SERVER) {
-        if (set->servers < place)
-            put_at(set, place, set->at[set->servers]);
-        place = set->servers++;
+        if (set->servers < index)
+            put_at(set, index, set->at[set->servers]);
+        index = set->servers++;
     }
-    put_at(set, place, sub);
+    put_at(set, index, sub);
 }
 
 /* A set that has become much too large gives memory back. */
@@ -141,19 +141,19 @@ static void set_trim(SubSet *set) {
 }
 
 static void set_remove(SubSet *set, Sub *sub, bool leave_hole) {
-    ASSERT(set->at[sub->place] == sub);
+    ASSERT(set->at[sub->index] == sub);
     if (leave_hole) {
-        set->at[sub->place] = NULL;
+        set->at[sub->index] = NULL;
         set->holes++;
         return;
     }
-    uint32_t place = sub->place;
-    if (place < set->servers) {
-        put_at(set, place, set->at[--set->servers]);
-        place = set->servers;
+    uint32_t index = sub->index;
+    if (index < set->servers) {
+        put_at(set, index, set->at[--set->servers]);
+        index = set->servers;
     }
-    if (place != --set->len)
-        put_at(set, place, set->at[set->len]);
+    if (index != --set->len)
+        put_at(set, index, set->at[set->len]);
     set_trim(set);
 }
 
@@ -213,7 +213,7 @@ static QueueGroup *queue_group_new(SubjectInterest *entry, Slice name) {
         entry->group_cap = entry->group_cap ? entry->group_cap * 2 : 2;
         entry->groups = mem_realloc(entry->groups, entry->group_cap * sizeof *entry->groups);
     }
-    group->place = entry->group_count;
+    group->index = entry->group_count;
     entry->groups[entry->group_count++] = group;
     return group;
 }
@@ -221,8 +221,8 @@ static QueueGroup *queue_group_new(SubjectInterest *entry, Slice name) {
 static void queue_group_free(QueueGroup *group) {
     SubjectInterest *entry = group->interest;
     QueueGroup *last = entry->groups[--entry->group_count];
-    entry->groups[group->place] = last;
-    last->place = group->place;
+    entry->groups[group->index] = last;
+    last->index = group->index;
     mem_free(group->members.at);
     remote_set_done(&group->remote);
     mem_free(group);

@@ -62,7 +62,7 @@ typedef struct QueueGroup {
     SubjectInterest *interest;
     SubSet members;
     RemoteSet remote;
-    uint32_t place; /* in interest->groups */
+    uint32_t index; /* in interest->groups */
     uint32_t name_hash;
     uint16_t name_len;
     char name[];

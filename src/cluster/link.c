@@ -186,16 +186,16 @@ static void tell_end(Cluster *cluster, const LinkSetup *setup, const char *reaso
     worker_post(cluster->home, cluster_main_worker(cluster), &end->mail);
 }
 
-static PeerLink **place_of(PeerLink *link) {
+static PeerLink **slot_of(PeerLink *link) {
     return link_is_control(link) ? &link->peer->control : &link->peer->lanes[link->setup->lane];
 }
 
 static void begin(PeerLink *link) {
     Cluster *cluster = link->cluster;
-    if (*place_of(link)) /* the other side has dialled anew */
-        link_close(*place_of(link), "Duplicate Route");
+    if (*slot_of(link)) /* the other side has dialled anew */
+        link_close(*slot_of(link), "Duplicate Route");
     link->is_up = true;
-    *place_of(link) = link;
+    *slot_of(link) = link;
     LINK_LOG(link, level_of(link), "Route connection created - Remote: %.*s",
              SLICE_ARG(link->peer->name));
     for (size_t i = 0; i < cluster->ranges.len && link->is_up; i++) {
@@ -211,8 +211,8 @@ static void end(PeerLink *link, const char *reason) {
     if (!link->is_up)
         return;
     link->is_up = false;
-    if (*place_of(link) == link)
-        *place_of(link) = NULL;
+    if (*slot_of(link) == link)
+        *slot_of(link) = NULL;
     timer_cancel(cluster->home, &link->timer);
     for (size_t i = 0; i < cluster->ranges.len; i++) {
         const LinkHandler *handler = &cluster->ranges.at[i].handler;

@@ -70,7 +70,7 @@ void cluster_handle(Cluster *cluster, FrameType first, FrameType last, const Lin
 void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count, Shared *owner);
 
 /* The same for a frame that is not urgent: under steady load it waits up to 5 ms for others. It
- * keeps its place in the link, so any later frame takes it along. */
+ * keeps its position in the link, so any later frame takes it along. */
 void link_send_paced(PeerLink *link, FrameType type, const Slice *parts, size_t count,
                      Shared *owner);
 

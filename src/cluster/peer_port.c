@@ -95,7 +95,7 @@ static void port_free(PeerPort *peer) {
     mem_free(peer);
 }
 
-static PeerPort **place_of(PeerLane *lane, size_t index) {
+static PeerPort **slot_of(PeerLane *lane, size_t index) {
     size_t count = lane->ports->account_count;
     if (lane->count < count) {
         lane->at = mem_realloc(lane->at, count * sizeof(PeerPort *));
@@ -116,13 +116,13 @@ static void on_account(PeerLane *lane, const AccountFrame *frame) {
                SLICE_ARG(peer_name(link_peer(lane->link))));
         return;
     }
-    PeerPort **place = place_of(lane, account_index(account));
+    PeerPort **slot = slot_of(lane, account_index(account));
     if (frame->asks || account_index(account) >= ports->announced)
         announce(lane, account_index(account), false);
-    if (*place == NULL)
-        *place = port_new(lane, ours, frame->number);
-    (*place)->number = frame->number;
-    peer_tell_all(*place);
+    if (*slot == NULL)
+        *slot = port_new(lane, ours, frame->number);
+    (*slot)->number = frame->number;
+    peer_tell_all(*slot);
 }
 
 /* ---- lanes ---- */
@@ -236,8 +236,8 @@ static void on_down(void *cookie, PeerLink *link) {
     PeerPorts *ports = cookie;
     if (link_is_control(link))
         return;
-    PeerLane **place = lane_of(ports, link), *lane = *place;
-    *place = NULL;
+    PeerLane **slot = lane_of(ports, link), *lane = *slot;
+    *slot = NULL;
     for (size_t i = 0; i < lane->count; i++)
         if (lane->at[i])
             leave(lane->at[i]);

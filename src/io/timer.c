@@ -9,17 +9,17 @@ void timer_init(Timer *timer, void (*fire)(Timer *timer)) {
     *timer = (Timer){.fire = fire};
 }
 
-static void place(TimerHeap *heap, size_t at, TimerSlot slot) {
+static void put_at(TimerHeap *heap, size_t at, TimerSlot slot) {
     heap->slots[at] = slot;
     slot.timer->heap_at = at;
 }
 
 static void sift_up(TimerHeap *heap, size_t at, TimerSlot slot) {
     while (at > 1 && slot.due_ns < heap->slots[at / 2].due_ns) {
-        place(heap, at, heap->slots[at / 2]);
+        put_at(heap, at, heap->slots[at / 2]);
         at /= 2;
     }
-    place(heap, at, slot);
+    put_at(heap, at, slot);
 }
 
 static void sift_down(TimerHeap *heap, size_t at, TimerSlot slot) {
@@ -31,10 +31,10 @@ static void sift_down(TimerHeap *heap, size_t at, TimerSlot slot) {
             child++;
         if (slot.due_ns <= heap->slots[child].due_ns)
             break;
-        place(heap, at, heap->slots[child]);
+        put_at(heap, at, heap->slots[child]);
         at = child;
     }
-    place(heap, at, slot);
+    put_at(heap, at, slot);
 }
 
 static void sift(TimerHeap *heap, size_t at, TimerSlot slot) {

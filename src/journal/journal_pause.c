@@ -1,4 +1,4 @@
-/* Groups whose entries wait before they are appended: behind a hold, or behind a reserved place. */
+/* Groups whose entries wait before they are appended: behind a hold, or behind a reserved slot. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -175,7 +175,7 @@ void journal_resume(Journal *journal, JournalGroup *group) {
         worker_run_next_turn(journal->home, first_of(group)->at_front);
 }
 
-/* --- reserved places --- */
+/* --- reserved slots --- */
 
 void journal_reserve_slot(Journal *journal, JournalGroup *group, Task *at_front) {
     ASSERT_HOME(journal);

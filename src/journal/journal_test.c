@@ -377,7 +377,7 @@ static void on_front(Task *task) {
     fronts++;
 }
 
-static void reserve_place(Tally *tally) {
+static void reserve_slot(Tally *tally) {
     journal_reserve_slot(all[0]->journal, &tally->group, &at_front);
 }
 
@@ -391,14 +391,14 @@ static void fill_place(Tally *tally, uint64_t value) {
     journal_leave_slot(journal, &tally->group);
 }
 
-static void entries_wait_behind_a_reserved_place(void **state) {
+static void entries_wait_behind_a_reserved_slot(void **state) {
     (void)state;
     open_store(0);
     Tally *one = tally_new(1, 0, false), *two = tally_new(2, 0, false);
     start();
-    reserve_place(one);
+    reserve_slot(one);
     append(one, 10);
-    reserve_place(one);
+    reserve_slot(one);
     append(one, 1000);
     turns(3);
     assert_true(one->sum == 0 && one->group.in_flight == 4 && one->group.held == 4);
@@ -411,14 +411,14 @@ static void entries_wait_behind_a_reserved_place(void **state) {
     assert_true(one->sum == 1212 && one->group.index_applied == 6);
     assert_string_equal(one->last_data, "reply.1000");
 
-    reserve_place(two);
+    reserve_slot(two);
     append(two, 7);
     journal_remove_group(all[0]->journal, &two->group);
     assert_true(two->refused == 1 && two->why == ERR_CLOSED && two->group.in_flight == 0);
     close_store();
 }
 
-static void a_hold_begins_behind_a_reserved_place(void **state) {
+static void a_pause_begins_behind_a_reserved_slot(void **state) {
     (void)state;
     open_store(0);
     Tally *one = tally_new(1, 0, false);
@@ -427,7 +427,7 @@ static void a_hold_begins_behind_a_reserved_place(void **state) {
     task_init(&at_front, on_front);
     for (unsigned way = 0; way < 3; way++) {
         one->sum = drained_count = fronts = 0;
-        reserve_place(one);
+        reserve_slot(one);
         journal_pause(journal, &one->group, on_drained, NULL);
         assert_true(journal_is_paused(&one->group));
         if (way < 2)
@@ -444,7 +444,7 @@ static void a_hold_begins_behind_a_reserved_place(void **state) {
             while (!drained_count)
                 turns(1);
             assert_true(one->sum == 2 && journal_is_paused(&one->group));
-            reserve_place(one);
+            reserve_slot(one);
             assert_false(journal_is_reserved_first(&one->group));
             journal_resume(journal, &one->group);
             assert_false(journal_is_paused(&one->group));
@@ -964,8 +964,8 @@ int main(void) {
         TEST(with_a_sync_interval_entries_are_applied_in_the_turn_that_made_them),
         TEST(entries_of_a_held_group_wait_in_order),
         TEST(a_log_with_entries_of_a_later_version_is_refused),
-        TEST(entries_wait_behind_a_reserved_place),
-        TEST(a_hold_begins_behind_a_reserved_place),
+        TEST(entries_wait_behind_a_reserved_slot),
+        TEST(a_pause_begins_behind_a_reserved_slot),
         TEST(entries_of_an_unknown_group_are_skipped),
         TEST(memory_entries_are_applied_in_the_same_turn_with_what_they_append),
         TEST(endless_echoes_do_not_hold_up_the_turn),

@@ -59,7 +59,7 @@ static size_t write_consumers(Jsz *all, Stream *stream, size_t max) {
     Draft *draft = &all->draft;
     Buf *out = &draft->text.json, *last = &draft->last_consumer;
     Consumer **list;
-    size_t from = consumer_set_place_after(stream->serving, buf_slice(last));
+    size_t from = consumer_set_index_after(stream->serving, buf_slice(last));
     size_t n = consumer_set_page(stream->serving, from, max, &list);
     for (size_t i = 0; i < n; i++) {
         buf_append(out, last->len ? LIT(",{") : LIT(",\"consumer_detail\":[{"));

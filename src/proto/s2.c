@@ -303,7 +303,7 @@ static size_t match_length(const uint8_t *a, const uint8_t *b, const uint8_t *b_
     return n;
 }
 
-/* Greedy: the last place of each four bytes is tried; where nothing is found, steps grow. */
+/* Greedy: the last offset of each four bytes is tried; where nothing is found, steps grow. */
 static uint8_t *compress(const uint8_t *from, size_t len, uint8_t *to) {
     uint16_t table[1 << HASH_BITS] = {0};
     size_t literal = 0, at = 1, misses = 0;
@@ -327,13 +327,13 @@ static uint8_t *compress(const uint8_t *from, size_t len, uint8_t *to) {
     return put_literal(to, from + literal, len - literal);
 }
 
-/* Every place of a block, chained to the last one before it with the same hash. */
+/* Every offset of a block, chained to the last one before it with the same hash. */
 typedef struct Chains {
     uint16_t last[1 << HASH_BITS];
     uint16_t before[];
 } Chains;
 
-/* The longest match of several earlier places. */
+/* The longest match of several earlier offsets. */
 static uint8_t *compress_more(const uint8_t *from, size_t len, unsigned tries, uint8_t *to) {
     Chains *chains = mem_zalloc(sizeof *chains + len * sizeof chains->before[0]);
     size_t literal = 0;

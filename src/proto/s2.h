@@ -22,7 +22,7 @@ void s2_write_magic(Buf *out);
 /* One chunk; at most S2_WRITE_BYTES_MAX. What does not shrink is stored plain. O(length). */
 void s2_write_chunk(Buf *out, Slice plain);
 
-/* How hard the writer looks for matches: how many earlier places it tries for each. */
+/* How hard the writer looks for matches: how many earlier offsets it tries for each. */
 typedef enum S2Level { S2_STORED = 0, S2_FAST = 1, S2_BETTER = 4, S2_BEST = 32 } S2Level;
 /* As s2_write_chunk, which is S2_FAST. */
 void s2_write_chunk_at(Buf *out, Slice plain, S2Level level);

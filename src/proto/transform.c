@@ -24,8 +24,8 @@ typedef enum OpKind {
 typedef struct Op {
     OpKind kind;
     int32_t number;
-    Slice text;           /* OP_TEXT, separator of OP_SPLIT; inside Transform.dest */
-    VEC(uint32_t) places; /* wildcard indexes while parsing, then tokens of the source */
+    Slice text;            /* OP_TEXT, separator of OP_SPLIT; inside Transform.dest */
+    VEC(uint32_t) indexes; /* wildcard indexes while parsing, then tokens of the source */
 } Op;
 
 struct Transform {
@@ -78,7 +78,7 @@ void transform_free(Transform *transform) {
     if (transform == NULL)
         return;
     for (size_t i = 0; i < transform->ops.len; i++)
-        vec_done(&transform->ops.at[i].places);
+        vec_done(&transform->ops.at[i].indexes);
     vec_done(&transform->ops);
     mem_free(transform->src_text);
     mem_free(transform->dest_text);
@@ -169,17 +169,17 @@ static bool sides_fit(const Transform *transform) {
 static Status resolve(Op *op, Slice token, const uint32_t *stars, size_t star_count,
                       bool has_wildcard, Buf *out_error) {
     if (!has_wildcard && op->kind != OP_TEXT && op->kind != OP_RANDOM &&
-        !(op->kind == OP_PARTITION && op->places.len == 0))
+        !(op->kind == OP_PARTITION && op->indexes.len == 0))
         return refuse(out_error, OUT_OF_RANGE, token);
-    for (size_t i = 0; i < op->places.len; i++) {
-        uint32_t number = op->places.at[i];
+    for (size_t i = 0; i < op->indexes.len; i++) {
+        uint32_t number = op->indexes.at[i];
         if (number > star_count) {
             Status status = refuse(out_error, OUT_OF_RANGE, token);
             if (out_error)
                 buf_printf(out_error, ": [%u]", number);
             return status;
         }
-        op->places.at[i] = number ? stars[number - 1] : 0;
+        op->indexes.at[i] = number ? stars[number - 1] : 0;
     }
     return OK;
 }
@@ -204,7 +204,7 @@ static Status resolve_all(Transform *transform, bool is_strict, Buf *out_error) 
                 "the only mapping function allowed for import transforms is {{Wildcard()}}", token);
         else
             status = resolve(op, token, stars.at, stars.len, has_wildcard, out_error);
-        used += op->places.len;
+        used += op->indexes.len;
     }
     if (status == OK && is_strict && used < stars.len)
         status = refuse(out_error, "not using all of the token wildcard(s)", transform->dest);
@@ -233,11 +233,11 @@ static bool parse_number(Slice text, int32_t *out_number) {
     return true;
 }
 
-static bool parse_place(Slice text, Op *op) {
+static bool parse_index(Slice text, Op *op) {
     int32_t number;
     if (!parse_number(text, &number))
         return false;
-    vec_push(&op->places, number < 0 ? 0 : (uint32_t)number);
+    vec_push(&op->indexes, number < 0 ? 0 : (uint32_t)number);
     return true;
 }
 
@@ -262,12 +262,12 @@ static const char *parse_arguments(Op *op, const Slice *args, size_t count) {
             return TOO_MANY_ARGUMENTS;
         if (args[0].len == 0)
             return NOT_ENOUGH_ARGUMENTS;
-        return parse_place(args[0], op) ? NULL : INVALID_ARGUMENT;
+        return parse_index(args[0], op) ? NULL : INVALID_ARGUMENT;
     case OP_PARTITION:
         if (!parse_number(args[0], &op->number))
             return INVALID_ARGUMENT;
         for (size_t i = 1; i < count; i++)
-            if (!parse_place(args[i], op))
+            if (!parse_index(args[i], op))
                 return INVALID_ARGUMENT;
         return NULL;
     case OP_RANDOM:
@@ -277,7 +277,7 @@ static const char *parse_arguments(Op *op, const Slice *args, size_t count) {
     default:
         if (count != 2)
             return count < 2 ? NOT_ENOUGH_ARGUMENTS : TOO_MANY_ARGUMENTS;
-        if (!parse_place(args[0], op))
+        if (!parse_index(args[0], op))
             return INVALID_ARGUMENT;
         if (op->kind == OP_SPLIT) {
             op->text = args[1];
@@ -336,7 +336,7 @@ static Status parse_op(Slice token, Op *op, Buf *out_error) {
     else if (looks_like_function(token))
         return parse_function(token, op, out_error);
     else if (token.len > 1 && token.ptr[0] == '$' && !has_blank(token) &&
-             parse_place(slice_from_at(token, 1), op))
+             parse_index(slice_from_at(token, 1), op))
         op->kind = OP_WILDCARD;
     return OK;
 }
@@ -364,10 +364,10 @@ static uint32_t partition(const Op *op, const Tokens *tokens) {
     uint32_t hash = 2166136261u;
     if (op->number == 0)
         return 0;
-    if (op->places.len == 0)
+    if (op->indexes.len == 0)
         hash = fnv1a(hash, tokens->subject);
-    for (size_t i = 0; i < op->places.len; i++)
-        hash = fnv1a(hash, token_at(tokens, op->places.at[i]));
+    for (size_t i = 0; i < op->indexes.len; i++)
+        hash = fnv1a(hash, token_at(tokens, op->indexes.at[i]));
     return hash % (uint32_t)op->number;
 }
 
@@ -454,7 +454,7 @@ static void apply_op(const Transform *transform, const Op *op, const Tokens *tok
         buf_append(out, tail_from(tokens->subject, transform->src_tokens - 1));
         return;
     case OP_WILDCARD:
-        buf_append(out, token_at(tokens, op->places.at[0]));
+        buf_append(out, token_at(tokens, op->indexes.at[0]));
         return;
     case OP_PARTITION:
         buf_append_u64(out, partition(op, tokens));
@@ -463,9 +463,9 @@ static void apply_op(const Transform *transform, const Op *op, const Tokens *tok
         buf_append_u64(out, op->number > 0 ? rand_below(rand, (uint64_t)op->number) : 0);
         return;
     case OP_SPLIT:
-        append_split(token_at(tokens, op->places.at[0]), op->text, out);
+        append_split(token_at(tokens, op->indexes.at[0]), op->text, out);
         return;
     default:
-        apply_cut(op, token_at(tokens, op->places.at[0]), out);
+        apply_cut(op, token_at(tokens, op->indexes.at[0]), out);
     }
 }

@@ -302,7 +302,7 @@ int64_t account_book_due_s(const AccountBook *book) {
 }
 
 /* Where its name already stands: the system account, those of an earlier configuration. */
-static size_t find_place(const Options *options, Slice key, bool *out_is_new) {
+static size_t find_index(const Options *options, Slice key, bool *out_is_new) {
     size_t index = options_find_account(options, key);
     *out_is_new = index == SIZE_MAX;
     return *out_is_new ? options->accounts.len : index;
@@ -328,7 +328,7 @@ bool account_book_apply(AccountBook *book, Options *options) {
         Entry *entry = value;
         bool is_new = false;
         if (entry->index >= options->accounts.len)
-            entry->index = find_place(options, key, &is_new);
+            entry->index = find_index(options, key, &is_new);
         if (is_new)
             vec_push(&options->accounts,
                      account_options_unlimited(arena_copy(options->arena, key)));

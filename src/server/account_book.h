@@ -21,7 +21,7 @@ bool account_book_is_pinned_out(const OperatorOptions *operators, Slice account)
 
 /* Takes JWT, in the place of the one before. False when that was the same. */
 bool account_book_put(AccountBook *book, AccountJwt *token);
-/* The account has no JWT any more: nobody comes in. Its place stays. False: there was none. */
+/* The account has no JWT any more: nobody comes in. Its index stays. False: there was none. */
 bool account_book_remove(AccountBook *book, Slice key);
 
 /* NULL when it is not known. Borrowed until it is put or removed. */

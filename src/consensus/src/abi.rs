@@ -4,7 +4,7 @@
 use std::ffi::c_void;
 use std::slice;
 
-/// Places in the host's table.
+/// Slots in the host's table.
 pub type Status = usize;
 pub const OK: Status = 0;
 pub const ERR_SYNTAX: Status = 1;

@@ -24,7 +24,7 @@ Sub *sub_table_get(const SubTable *table, Slice sid) {
     }
 }
 
-static void place(SubTable *table, Sub *sub) {
+static void insert(SubTable *table, Sub *sub) {
     uint32_t i = home_of(table, sub_sid(sub));
     while (table->slots[i])
         i = (i + 1) & (table->cap - 1);
@@ -39,7 +39,7 @@ static void resize(SubTable *table, uint32_t cap) {
         if (i + PREFETCH_AHEAD < old.cap && old.slots[i + PREFETCH_AHEAD])
             __builtin_prefetch(old.slots[i + PREFETCH_AHEAD]->text);
         if (old.slots[i])
-            place(table, old.slots[i]);
+            insert(table, old.slots[i]);
     }
     mem_free(old.slots);
 }
@@ -47,7 +47,7 @@ static void resize(SubTable *table, uint32_t cap) {
 void sub_table_add(SubTable *table, Sub *sub) {
     if ((table->len + 1) * 4 > table->cap * 3)
         resize(table, table->cap ? table->cap * 2 : CAP_MIN);
-    place(table, sub);
+    insert(table, sub);
     table->len++;
 }
 

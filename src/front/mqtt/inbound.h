@@ -27,7 +27,7 @@ void inbound_done(Inbound *inbound);
 /* These return false when the packet has to wait: it is offered again after mqtt_client_resume. */
 bool inbound_on_publish(Session *session, const MqttPublish *publish);
 bool inbound_on_pubrel(Session *session, uint16_t id);
-/* PINGRESP keeps its place among the acknowledgements, so a client can flush with it. */
+/* PINGRESP keeps its order among the acknowledgements, so a client can flush with it. */
 bool inbound_on_ping(Session *session);
 
 /* will->topic is a subject already. */

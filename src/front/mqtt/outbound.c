@@ -13,7 +13,7 @@
 enum {
     /* Of deferred messages. The consumer repeats those beyond after ack_wait. */
     DEFERRED_BYTES_MAX = 4 * 1024 * 1024,
-    /* With its ack subject and its places in the maps. */
+    /* With its ack subject and its slots in the maps. */
     DELIVERY_BYTES = 384,
 };
 

@@ -39,7 +39,7 @@ typedef struct StreamBlobs {
     bool is_awaiting;
     unsigned fetch_tries;           /* for the draft that is being decided on */
     struct FingerprintFetch *fetch; /* what it waits for otherwise; NULL: nothing */
-    List waiting;                   /* drafts, each with a reserved place in the journal */
+    List waiting;                   /* drafts, each with a reserved slot in the journal */
     Task put_task;
     uint64_t lost_index; /* recovery: of the entry that the disk lost last */
 } StreamBlobs;

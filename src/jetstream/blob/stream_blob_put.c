@@ -1,6 +1,6 @@
 /* A large payload on its way to the journal: is it known? The fingerprint says what may be like it,
  * and then the bytes are compared. When the other blob has to be read first, or is on its way
- * itself, the draft waits here. It reserves its place in the journal, so that all keep their order.
+ * itself, the draft waits here. It reserves its slot in the journal, so that all keep their order.
  */
 #include <string.h>
 

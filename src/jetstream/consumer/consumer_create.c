@@ -132,7 +132,7 @@ static ApiError check_unique(ConsumerSet *set, Consumer *self, const ConsumerCon
 /* How many more like config the stream may have. Exact only near a limit, where it takes
  * O(consumers). Its own limit (or the server's, where there is no other) counts all of its
  * consumers, the account's those of one tier. */
-static int64_t places_left(const ConsumerSet *set, const ConsumerConfig *config) {
+static int64_t consumers_left(const ConsumerSet *set, const ConsumerConfig *config) {
     const Stream *stream = set->stream;
     const JetStreamOptions *options = stream->js->options;
     const JetStreamAccountLimits *limits =
@@ -165,7 +165,7 @@ static ApiError check_new(ConsumerSet *set, const ConsumerDraft *draft) {
         return api_error(JSConsumerDoesNotExist);
     if (!is_counted(draft->config))
         return API_OK;
-    if (places_left(set, draft->config) <= 0)
+    if (consumers_left(set, draft->config) <= 0)
         return api_error(JSMaximumConsumersLimitErr);
     return stream->retention == RETENTION_WORKQUEUE ? check_unique(set, NULL, draft->config)
                                                     : API_OK;
@@ -306,7 +306,7 @@ static bool overlaps_one_in_flight(ConsumerSet *set, const ConsumerConfig *confi
 
 /* The limit on consumers is not reached, but would be with those in flight. */
 static bool is_on_the_brink(const ConsumerSet *set, const ConsumerConfig *config) {
-    int64_t left = places_left(set, config);
+    int64_t left = consumers_left(set, config);
     return left > 0 && (int64_t)set->creating.len >= left;
 }
 

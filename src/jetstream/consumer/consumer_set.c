@@ -142,10 +142,10 @@ void consumer_set_order_if_large(ConsumerSet *set) {
         make_order(set);
 }
 
-size_t consumer_set_place_after(ConsumerSet *set, Slice name) {
+size_t consumer_set_index_after(ConsumerSet *set, Slice name) {
     if (!set->is_ordered)
         make_order(set);
-    return name_order_place_after(&set->order, name);
+    return name_order_index_after(&set->order, name);
 }
 
 size_t consumer_set_page(ConsumerSet *set, size_t from, size_t max, Consumer ***out_consumers) {

@@ -16,11 +16,11 @@ size_t consumer_set_count(const ConsumerSet *set);
 /* Not counting direct (internal) ones. */
 size_t consumer_set_visible_count(const ConsumerSet *set);
 Consumer *consumer_set_find(const ConsumerSet *set, Slice name);
-/* Up to max of them in the order of their names, from a place on, without direct ones; how many. In
- * the turn arena. O(page + log n). */
+/* Up to max of them in the order of their names, from an index on, without direct ones; how many.
+ * In the turn arena. O(page + log n). */
 size_t consumer_set_page(ConsumerSet *set, size_t from, size_t max, Consumer ***out_consumers);
-/* The place, for a page, of the first one whose name comes after name. */
-size_t consumer_set_place_after(ConsumerSet *set, Slice name);
+/* The index, for a page, of the first one whose name comes after name. */
+size_t consumer_set_index_after(ConsumerSet *set, Slice name);
 
 /* The logged consumers of a set that has not started, once more. */
 ConsumerSet *consumer_set_copy(ConsumerSet *set);

@@ -12,7 +12,7 @@
 enum {
     SUBJECT_BASE_COPIES = 256,
     SUBJECT_BASE_KEPT = 96,   /* more may be asked for while one is in use */
-    SUBJECT_BASE_FOUND = 256, /* places to remember where the copy of one that was found is */
+    SUBJECT_BASE_FOUND = 256, /* slots to remember where the copy of one that was found is */
 };
 
 typedef struct SubjectFound {

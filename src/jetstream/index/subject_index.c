@@ -606,9 +606,9 @@ void subject_index_emptied(SubjectIndex *index, SubjectId id) {
     if (entry->parent & IN_RING)
         return;
     entry->parent |= IN_RING;
-    uint32_t *place = &index->ring[index->ring_at++ % SUBJECT_RING];
-    SubjectId oldest = *place;
-    *place = id;
+    uint32_t *slot = &index->ring[index->ring_at++ % SUBJECT_RING];
+    SubjectId oldest = *slot;
+    *slot = id;
     if (!oldest)
         return;
     SubjectEntry *old = subject_index_entry(index, oldest);

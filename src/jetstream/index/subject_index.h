@@ -1,7 +1,7 @@
 /* SubjectIndex: the subjects of a stream's live messages: subject -> {count, first, last}.
  *
  * Look-up is a hash table of ids in buckets of a cache line, with one byte of hash each (6 to 11
- * bytes a subject; it grows step by step, never all at once). An id is the place of the entry in a
+ * bytes a subject; it grows step by step, never all at once). An id is the index of the entry in a
  * slab of 8-byte units, so there is no table of pointers. Beside it stands a trie of the subjects'
  * tokens whose nodes hold only tokens that have something below them: a node lists the ids of the
  * subjects one token longer. So a scan of "a.b.>" touches what is below "a.b" and nothing else, and
@@ -33,7 +33,7 @@ typedef struct SubjectEntry {
     uint64_t first, last; /* live sequences; kept by the caller, meaningless when count is 0 */
     uint32_t count;       /* kept by the caller: tell subject_index_emptied when it falls to 0 */
     uint32_t parent;      /* private: node, and whether it waits in the ring */
-    uint32_t at;          /* private: place in the node's list */
+    uint32_t at;          /* private: index in the node's list */
     uint16_t len;
     char text[];
 } SubjectEntry;

@@ -54,8 +54,8 @@ static size_t block_of(const SubjectOrder *order, Slice text) {
     return low;
 }
 
-/* First place in the block that is not before text. */
-static size_t place_in(const SubjectOrder *order, const OrderBlock *block, Slice text) {
+/* First index in the block that is not before text. */
+static size_t lower_bound(const SubjectOrder *order, const OrderBlock *block, Slice text) {
     size_t low = 0, high = block->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -100,7 +100,7 @@ static void add(SubjectOrder *order, SubjectId id) {
         b = block_of(order, text);
     }
     OrderBlock *block = order->blocks[b];
-    size_t at = place_in(order, block, text);
+    size_t at = lower_bound(order, block, text);
     memmove(block->ids + at + 1, block->ids + at, (block->count - at) * sizeof(SubjectId));
     block->ids[at] = id;
     block->count++;
@@ -112,7 +112,7 @@ static bool take_away(SubjectOrder *order, SubjectId id) {
     Slice text = text_of(order, id);
     size_t b = block_of(order, text);
     OrderBlock *block = order->blocks[b];
-    size_t at = place_in(order, block, text);
+    size_t at = lower_bound(order, block, text);
     if (at == block->count || block->ids[at] != id)
         return false;
     block->count--;
@@ -217,7 +217,7 @@ OrderCursor subject_order_seek(const SubjectOrder *order, Slice text, bool is_af
         return cursor;
     cursor.block = block_of(order, text);
     const OrderBlock *block = order->blocks[cursor.block];
-    cursor.at = place_in(order, block, text);
+    cursor.at = lower_bound(order, block, text);
     if (is_after && cursor.at < block->count &&
         slice_equal(text_of(order, block->ids[cursor.at]), text))
         cursor.at++;

@@ -99,7 +99,7 @@ typedef struct Scan {
     SubjectCursor *at;
     uint64_t looks; /* that are left */
     Slice tokens[NODE_DEPTH_MAX];
-    unsigned last; /* the last token's place; NODE_DEPTH_MAX: it lies deeper than the trie goes */
+    unsigned last; /* the last token's depth; NODE_DEPTH_MAX: it lies deeper than the trie goes */
     bool is_open;  /* the last token is ">" */
 } Scan;
 

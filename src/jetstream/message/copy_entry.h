@@ -15,7 +15,7 @@ enum { SOURCE_IDENTITY_LEN = 8, COPY_PREFIX_BYTES = 40 };
 enum {
     SOURCE_OF_MIRROR = 1,   /* keeps sequence and time of the origin */
     SOURCE_OF_SOURCE = 2,   /* gets the next sequence, and the time of the record */
-    SOURCE_NOTHING = 8,     /* takes its place in the origin, is not stored; 4 means nothing */
+    SOURCE_NOTHING = 8,     /* has a sequence in the origin, is not stored; 4 means nothing */
     SOURCE_ROLLS_UP = 0x20, /* as RECORD_ROLLS_UP */
 };
 

@@ -3,7 +3,7 @@
 
 typedef enum SourceVerdict {
     SOURCE_STORE,
-    SOURCE_PASS,    /* takes its place in the origin, is not stored */
+    SOURCE_PASS,    /* has a sequence in the origin, is not stored */
     SOURCE_SKIP,    /* the same, and takes a sequence (interest streams that nobody listens to) */
     SOURCE_REFUSE,  /* the stream is full: asked for again later */
     SOURCE_DETACHED /* does not follow what was copied, or is of a source that is gone */

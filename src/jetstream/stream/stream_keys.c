@@ -31,11 +31,11 @@ static void marks_done(KeyOrder *keys) {
 
 void stream_keys_mark(Stream *stream, const KeyMark *mark) {
     KeyOrder *keys = &stream->parts->keys;
-    KeyMark *place = &keys->marks[keys->mark_at++ % KEY_MARKS];
-    mark_done(place);
-    *place = *mark;
-    place->filter.ptr = mem_copy(mark->filter.ptr, mark->filter.len);
-    place->after.ptr = mem_copy(mark->after.ptr, mark->after.len);
+    KeyMark *slot = &keys->marks[keys->mark_at++ % KEY_MARKS];
+    mark_done(slot);
+    *slot = *mark;
+    slot->filter.ptr = mem_copy(mark->filter.ptr, mark->filter.len);
+    slot->after.ptr = mem_copy(mark->after.ptr, mark->after.len);
 }
 
 const KeyMark *stream_keys_find_mark(const Stream *stream, Slice filter, uint64_t offset) {

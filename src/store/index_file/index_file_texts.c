@@ -229,7 +229,7 @@ static void begin_hash(IndexFileMerge *merge) {
     merge->buckets = (void *)io_memory_new(bucket_bytes(merge));
 }
 
-/* A dead one leaves its place; that others went past it stays counted, which costs a look at most.
+/* A dead one leaves its slot; that others went past it stays counted, which costs a look at most.
  */
 static void renumber(IndexFileMerge *merge) {
     const IndexFileBucket *from =

@@ -18,10 +18,10 @@ impl Engine {
         let mut voters: Vec<u64> =
             raft.prs().conf().voters().ids().iter().filter(|&id| id != replica).collect();
         voters.sort_unstable();
-        let Some(place) = voters.iter().position(|&id| id == raft.id) else { return };
+        let Some(index) = voters.iter().position(|&id| id == raft.id) else { return };
         let begins =
             voters.iter().fold(raft.term, |sum, id| sum.wrapping_add(*id)) % voters.len() as u64;
-        let turn = (place + voters.len() - begins as usize) % voters.len();
+        let turn = (index + voters.len() - begins as usize) % voters.len();
         self.raw.raft.leader_id = 0;
         self.settle();
         self.raw.raft.election_elapsed = self.time_out.saturating_sub(1 + TURN_TICKS * turn);
