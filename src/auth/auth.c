@@ -413,9 +413,9 @@ bool auth_callout(const Credentials *credentials, Slice issuer, CalloutOptions *
 }
 
 /* Of an operator's account: the user's own account has to be its, or an allowed one. */
-static bool may_place(const CalloutOptions *callout, const UserClaims *user) {
+static bool may_assign(const CalloutOptions *callout, const UserClaims *user) {
     Slice account = user->issuer_account.len ? user->issuer_account : user->jwt.issuer;
-    return slice_equal(account, callout->issuer) || callout_may_place(callout, account);
+    return slice_equal(account, callout->issuer) || callout_may_assign(callout, account);
 }
 
 const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOptions *callout,
@@ -438,7 +438,7 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
     const char *why = NULL;
     if (!slice_equal(user->claims.jwt.subject, user_key))
         why = "Auth callout violation: the user is not the expected one";
-    else if (credentials->trust && !may_place(callout, &user->claims))
+    else if (credentials->trust && !may_assign(callout, &user->claims))
         why = "Auth callout violation: the user's account is not allowed";
     else if (!credentials->trust && lacks_proxy(find_claimed(credentials, claim), claim))
         why = "Proxy connection required";

@@ -24,7 +24,7 @@ bool callout_may_sign(const CalloutOptions *callout, Slice key) {
     return slice_equal(callout->issuer, key) || claim_list_has(&callout->signing_keys, key);
 }
 
-bool callout_may_place(const CalloutOptions *callout, Slice account) {
+bool callout_may_assign(const CalloutOptions *callout, Slice account) {
     return claim_list_has(&callout->allowed_accounts, account) ||
            claim_list_has(&callout->allowed_accounts, LIT("*"));
 }

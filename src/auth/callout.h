@@ -59,7 +59,7 @@ bool callout_spares(const CalloutOptions *callout, Slice user);
 /* Whether it answers with that key. */
 bool callout_may_sign(const CalloutOptions *callout, Slice key);
 /* Whether allowed_accounts name that one. */
-bool callout_may_place(const CalloutOptions *callout, Slice account);
+bool callout_may_assign(const CalloutOptions *callout, Slice account);
 
 /* Who a client says it is. subject: that of its verified JWT, or empty. */
 Slice callout_claimed_name(const AuthClaim *claim, Slice subject);

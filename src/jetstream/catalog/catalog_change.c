@@ -121,7 +121,7 @@ void proposal_reserve(Proposal *proposal, const StreamConfig *config, const Stre
     proposal->replica_reserve = (int64_t)stream_config_reserves(config);
 }
 
-void proposal_place(Proposal *proposal, const Assignment *next, const Assignment *before) {
+void proposal_assign(Proposal *proposal, const Assignment *next, const Assignment *before) {
     for (size_t i = 0; i < next->count; i++) {
         uint32_t server = replica_server(next->replicas[i]);
         if (!before || assignment_find(before, server) < 0)
@@ -166,7 +166,7 @@ void catalog_propose_create(ApiCall *call, const AssetFacts *facts, const Stream
 
     asset_facts_write(&payload, facts, config);
     proposal_reserve(proposal, config, NULL);
-    proposal_place(proposal, &facts->assignment, NULL);
+    proposal_assign(proposal, &facts->assignment, NULL);
     propose(proposal, RECORD_STREAM_PUT, buf_slice(&payload));
     buf_done(&payload);
 }
@@ -246,7 +246,7 @@ void catalog_on_stream_create(ApiCall *call) {
         catalog_tell_shown(catalog, existing, call);
     } else {
         AssetFacts facts = {.created_ns = catalog_creation_time(config)};
-        error = catalog_place(call, config, &facts);
+        error = catalog_assign(call, config, &facts);
         if (api_failed(error)) {
             catalog_refuse(call, error);
         } else {

@@ -275,7 +275,7 @@ static void on_report(CatalogCluster *cluster, Slice name, Slice body) {
     const Member *member = members_report(catalog->members, &report, neighbour->heard_ns);
     if (member) {
         meta_seat_check(catalog, member);
-        catalog_place_again(catalog);
+        catalog_assign_again(catalog);
     }
     if (is_back)
         catalog_tell_own_leads(catalog, name);

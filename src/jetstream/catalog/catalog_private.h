@@ -156,7 +156,7 @@ MUST_CHECK Status catalog_take(JournalGroup *group, Slice state);
 Proposal *catalog_new_proposal(Catalog *catalog, ApiCall *call);
 /* old, before: NULL for a new stream. */
 void proposal_reserve(Proposal *proposal, const StreamConfig *config, const StreamConfig *old);
-void proposal_place(Proposal *proposal, const Assignment *next, const Assignment *before);
+void proposal_assign(Proposal *proposal, const Assignment *next, const Assignment *before);
 void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
                     Slice payload);
 /* The creation time of a new stream: now, unless `holdwater move` passes the old time in the
@@ -223,8 +223,8 @@ MUST_CHECK Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFac
 /* Deletes the assets whose group is not in kept. */
 void catalog_remove_others(Catalog *catalog, const Map64 *kept);
 
-/* catalog_place.c. In a cluster: where the replicas of a new stream go. */
-ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts);
+/* catalog_assign.c. In a cluster: where the replicas of a new stream go. */
+ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFacts *facts);
 typedef struct PlacementGoal {
     size_t count;
     uint32_t kept[ASSIGNED_MAX]; /* servers that are chosen first, if they suit */
@@ -236,7 +236,7 @@ typedef struct PlacementGoal {
 /* goal->count servers for replicas of a stream. The error's text is in the turn's arena. */
 ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
                         const PlacementGoal *goal, uint32_t *out_servers);
-/* What the catalog has placed on a server, and is about to. */
+/* What the catalog has assigned to a server, and is about to. */
 typedef struct ServerLoad {
     uint32_t replicas, ha_assets; /* of all streams, and of those with several replicas */
     Reserves reserves;
@@ -283,7 +283,7 @@ bool catalog_confirm_absence(Catalog *catalog, ApiCall *call);
  * the call again with each report, and answers with error after four seconds. */
 bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error);
 /* A member has reported: runs the calls that wait for servers. */
-void catalog_place_again(Catalog *catalog);
+void catalog_assign_again(Catalog *catalog);
 /* The stream has a leader now: runs the calls that wait for one. */
 void catalog_release(Catalog *catalog, const Asset *asset);
 

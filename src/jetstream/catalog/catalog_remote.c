@@ -41,7 +41,7 @@ bool catalog_is_leading(const Catalog *catalog) {
 typedef struct Held {
     Link link; /* in catalog->held */
     ApiCall *call;
-    bool lacks_servers; /* to place a stream on, instead */
+    bool lacks_servers; /* to assign a stream to, instead */
     JournalRead read;   /* catalog_confirm_absence */
     uint64_t term;      /* in which its stream was missing */
 } Held;
@@ -165,7 +165,7 @@ static void run_all(List *due) {
         api_run(end_held(CONTAINER_OF(link, Held, link)));
 }
 
-void catalog_place_again(Catalog *catalog) {
+void catalog_assign_again(Catalog *catalog) {
     List due;
     list_init(&due);
     LIST_FOR_EACH(link, &catalog->held) {
@@ -181,7 +181,7 @@ void catalog_on_held_timer(Timer *timer) {
     Catalog *catalog = CONTAINER_OF(timer, Catalog, held_timer);
     uint64_t now_ns = catalog->js->home->now_ns;
 
-    catalog_place_again(catalog);
+    catalog_assign_again(catalog);
     LIST_FOR_EACH(link, &catalog->held) {
         Held *held = CONTAINER_OF(link, Held, link);
         ApiCall *call = held->call;

@@ -107,7 +107,7 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
     if (catalog->hidden.len + count_coming(catalog) >= RESTORES_MAX)
         return api_error(JSInsufficientResourcesErr);
     error = catalog_check_limits(call, config, NULL);
-    return api_failed(error) ? error : catalog_place(call, config, &(AssetFacts){0});
+    return api_failed(error) ? error : catalog_assign(call, config, &(AssetFacts){0});
 }
 
 /* The meta leader reads the archive. Then repair.c adds the other replicas, and moves this one if

@@ -98,7 +98,7 @@ static Slice unique_prefix(const PlacementAsk *ask) {
     return unique_tag_of(&wanted, ask->unique_tag).len ? (Slice){0} : ask->unique_tag;
 }
 
-/* a is the better place for one more replica. */
+/* a is the better server for one more replica. */
 static bool is_better(const PlacementServer *a, const PlacementServer *b) {
     if (a->is_online != b->is_online)
         return a->is_online;

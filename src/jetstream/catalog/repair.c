@@ -1,5 +1,5 @@
-/* What the meta leader changes in assignments by itself: it places replicas that are missing, notes
- * what stream leaders have done, and rescues streams whose quorum cannot come back. */
+/* What the meta leader changes in assignments by itself: it assigns replicas that are missing,
+ * notes what stream leaders have done, and rescues streams whose quorum cannot come back. */
 #include <string.h>
 
 #include "base/log.h"

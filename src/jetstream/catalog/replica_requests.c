@@ -45,8 +45,8 @@ static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, ui
     return goal;
 }
 
-static ApiError place(const Catalog *catalog, const StreamConfig *config, const PlacementGoal *goal,
-                      Assignment *next) {
+static ApiError assign(const Catalog *catalog, const StreamConfig *config,
+                       const PlacementGoal *goal, Assignment *next) {
     uint32_t servers[STREAM_REPLICAS_MAX];
     ApiError error = catalog_choose(catalog, config, goal, servers);
 
@@ -109,7 +109,7 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
     Assignment next = assignment_next(now, is_move ? CHANGE_MOVE : CHANGE_SCALE, clock_wall_ns());
     goal.count = (size_t)config->num_replicas;
     goal.keeps_all = goal.takes_offline = is_scale;
-    ApiError error = place(catalog, config, &goal, &next);
+    ApiError error = assign(catalog, config, &goal, &next);
     if (api_failed(error) || (is_move && next.count == now->count)) /* its servers suit */
         return error;
     *out_next = next;
@@ -178,7 +178,7 @@ static ApiError plan_move(const Catalog *catalog, const Asset *asset, const Move
                                        ? request->tags[i]
                                        : asset->config->placement_tags[i - request->tag_count];
     PlacementGoal goal = goal_to_keep(catalog, asset, from);
-    return place(catalog, &config, &goal, next);
+    return assign(catalog, &config, &goal, next);
 }
 
 void catalog_on_stream_move(ApiCall *call) {
@@ -212,7 +212,7 @@ void catalog_on_cancel_move(ApiCall *call) {
     config.placement_tags = asset->origin->placement_tags;
     config.placement_tag_count = asset->origin->placement_tag_count;
     memcpy(goal.kept, next.origin, next.origin_count * sizeof *next.origin);
-    conclude(call, place(call->js->catalog, &config, &goal, &next), &next, &config);
+    conclude(call, assign(call->js->catalog, &config, &goal, &next), &next, &config);
 }
 
 static const JsonField peer_rows[] = {JSON_ROW(MoveRequest, server, "peer", JSON_STRING)};
@@ -264,8 +264,8 @@ static void replace_peer(ApiCall *call, bool gives_up) {
         (asset->assignment.count > 1 || member_is_gone(member)))
         assignment_mark(&next, server,
                         MARK_LEAVING | MARK_LOST | (member_is_gone(member) ? MARK_ABANDONED : 0));
-    bool is_placed = !api_failed(place(catalog, asset->config, &goal, &next));
-    conclude(call, is_placed ? API_OK : api_error(JSPeerRemapErr), &next, NULL);
+    bool is_assigned = !api_failed(assign(catalog, asset->config, &goal, &next));
+    conclude(call, is_assigned ? API_OK : api_error(JSPeerRemapErr), &next, NULL);
 }
 
 void catalog_on_peer_remove(ApiCall *call) {

@@ -32,8 +32,8 @@ void catalog_free_loads(Catalog *catalog) {
 
 /* What is on its way counts, or streams that come together would all go to one server. */
 ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server) {
-    const ServerLoad *placed = map64_get(&catalog->loads, server);
-    ServerLoad load = placed ? *placed : (ServerLoad){0};
+    const ServerLoad *assigned = map64_get(&catalog->loads, server);
+    ServerLoad load = assigned ? *assigned : (ServerLoad){0};
 
     LIST_FOR_EACH(link, &catalog->proposals) {
         const Proposal *proposal = CONTAINER_OF(link, Proposal, link);
@@ -138,7 +138,7 @@ static void put_leader_first(const Catalog *catalog, uint32_t *servers, size_t c
     servers[0] = leader;
 }
 
-ApiError catalog_place(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
+ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
     const PlacementGoal goal = {.count = (size_t)config->num_replicas, .takes_offline = true};
     uint32_t servers[STREAM_REPLICAS_MAX];
 
