@@ -190,7 +190,7 @@ static const JsonField user_fields[] = {
 };
 static const JsonSchema user_schema = JSON_SCHEMA("User", user_fields);
 
-static Slice place_of_rest(const Jwt *jwt) {
+static Slice json_of_rest(const Jwt *jwt) {
     return jwt->version == 1 ? jwt->payload : jwt->nats;
 }
 
@@ -201,8 +201,8 @@ Status claims_read_user(Slice token, Arena *arena, Buf *out_error, UserClaims *o
     if (status == OK && !nkey_is_public(claims.jwt.subject, NKEY_USER))
         status = claims_fail(out_error, "its subject is no user");
     if (status == OK)
-        status = json_read(place_of_rest(&claims.jwt), &user_schema, JSON_LOOSE, arena, &rest,
-                           out_error);
+        status =
+            json_read(json_of_rest(&claims.jwt), &user_schema, JSON_LOOSE, arena, &rest, out_error);
     if (status == OK)
         status = read_grant(claims.jwt.nats, claims.jwt.version == 1 ? -1 : 0, false, arena,
                             out_error, &claims.grant);

@@ -127,7 +127,7 @@ static void a_scope_gives_all_rights_there_are(void **state) {
     arena_free(world.arena);
 }
 
-static void limits_of_time_place_and_way_hold(void **state) {
+static void limits_of_time_address_and_way_hold(void **state) {
     static const struct {
         const char *account_more, *account, *more, *user;
         Status want;
@@ -179,7 +179,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chain_of_signatures_lets_in),
         cmocka_unit_test(a_scope_gives_all_rights_there_are),
-        cmocka_unit_test(limits_of_time_place_and_way_hold),
+        cmocka_unit_test(limits_of_time_address_and_way_hold),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -72,14 +72,14 @@ static Route *add_route(Cluster *main, const ClusterUrl *url, bool is_configured
     return route;
 }
 
-static bool is_same_place(const ClusterUrl *a, const ClusterUrl *b) {
+static bool is_same_address(const ClusterUrl *a, const ClusterUrl *b) {
     return a->port == b->port && slice_equal_ignoring_case(a->host, b->host);
 }
 
-static Route *find_place(const Cluster *main, const ClusterUrl *url) {
+static Route *find_by_address(const Cluster *main, const ClusterUrl *url) {
     for (size_t i = 0; i < main->main->routes.len; i++) {
         Route *route = main->main->routes.at[i];
-        if (!route->is_gone && is_same_place(&route->url, url))
+        if (!route->is_gone && is_same_address(&route->url, url))
             return route;
     }
     return NULL;
@@ -89,7 +89,7 @@ static Route *find_place(const Cluster *main, const ClusterUrl *url) {
 
 static bool is_wanted(const ClusterOptions *options, const Route *route) {
     for (size_t i = 0; i < options->route_count; i++)
-        if (is_same_place(&options->routes[i], &route->url) &&
+        if (is_same_address(&options->routes[i], &route->url) &&
             slice_equal(options->routes[i].user, route->url.user) &&
             slice_equal(options->routes[i].password, route->url.password))
             return true;
@@ -115,7 +115,7 @@ void routes_configure(Cluster *main) {
             remove_route(route);
     }
     for (size_t i = 0; i < options->route_count; i++) {
-        Route *known = find_place(main, &options->routes[i]);
+        Route *known = find_by_address(main, &options->routes[i]);
         if (known && known->is_configured)
             continue;
         if (known) { /* members told of it: its link stays */
@@ -151,7 +151,7 @@ void routes_free(Cluster *main) {
 void routes_learn(Cluster *main, Slice address, Slice id) {
     ClusterUrl url = {0};
     if (main->main->routes.len >= CLUSTER_ROUTES_MAX ||
-        !dial_parse_address(address, &url.host, &url.port) || find_place(main, &url))
+        !dial_parse_address(address, &url.host, &url.port) || find_by_address(main, &url))
         return;
     Route *route = add_route(main, &url, false);
     if (id.len)

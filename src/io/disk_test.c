@@ -109,15 +109,15 @@ static void what_is_written_in_many_parts_is_read_back(void **state) {
 
 static void direct_files_work_on_any_file_system(void **state) {
     (void)state;
-    const char *places[] = {path("direct"), "/dev/shm/disk_test.direct"};
-    char *copy = mem_copy(places[0], strlen(places[0]));
-    places[0] = copy;
+    const char *paths[] = {path("direct"), "/dev/shm/disk_test.direct"};
+    char *copy = mem_copy(paths[0], strlen(paths[0]));
+    paths[0] = copy;
     char *block = aligned_alloc(DISK_ALIGN, 2 * DISK_ALIGN);
     for (int i = 0; i < 2; i++) {
         DiskFile *file;
         int flags = DISK_READ | DISK_WRITE | DISK_CREATE | DISK_TRUNCATE | DISK_DIRECT;
-        if (disk_open(places[i], flags, &file) != OK)
-            continue; /* no such place here */
+        if (disk_open(paths[i], flags, &file) != OK)
+            continue; /* no such path here */
         memset(block, 'a' + i, 2 * DISK_ALIGN);
         struct iovec parts[2] = {{block, DISK_ALIGN}, {block + DISK_ALIGN, DISK_ALIGN}};
         assert_int_equal(disk_write(file, parts, 2, DISK_ALIGN), OK);
@@ -129,7 +129,7 @@ static void direct_files_work_on_any_file_system(void **state) {
         assert_int_equal(disk_read(file, block, DISK_ALIGN, 3 * DISK_ALIGN), ERR_RANGE);
         assert_int_equal(disk_read_cached(file, block, DISK_ALIGN, 0), ERR_AGAIN);
         disk_close(file);
-        assert_int_equal(disk_remove(places[i]), OK);
+        assert_int_equal(disk_remove(paths[i]), OK);
     }
     free(block);
     mem_free(copy);
@@ -139,7 +139,7 @@ static void what_is_written_durably_is_read_back_on_any_file_system(void **state
     (void)state;
     enum { PARTS = 130 };
     char *ours = mem_copy(path("durable"), strlen(path("durable")));
-    const char *places[] = {ours, "/dev/shm/disk_test.durable", "/dev/full"};
+    const char *paths[] = {ours, "/dev/shm/disk_test.durable", "/dev/full"};
     char *blocks = aligned_alloc(DISK_ALIGN, PARTS * DISK_ALIGN);
     struct iovec parts[PARTS];
     for (int i = 0; i < PARTS; i++) {
@@ -149,8 +149,8 @@ static void what_is_written_durably_is_read_back_on_any_file_system(void **state
     for (int i = 0; i < 2; i++) {
         DiskFile *file;
         int flags = DISK_READ | DISK_WRITE | DISK_CREATE | DISK_TRUNCATE | DISK_DIRECT;
-        if (disk_open(places[i], flags, &file) != OK)
-            continue; /* no such place here */
+        if (disk_open(paths[i], flags, &file) != OK)
+            continue; /* no such path here */
         for (int times = 0; times < 2; times++) {
             uint64_t at = (uint64_t)times * PARTS * DISK_ALIGN;
             assert_int_equal(disk_write_durably(file, parts, PARTS, at), OK);
@@ -161,10 +161,10 @@ static void what_is_written_durably_is_read_back_on_any_file_system(void **state
         }
         assert_int_equal(disk_write_durably(file, parts, 0, 0), OK);
         disk_close(file);
-        assert_int_equal(disk_remove(places[i]), OK);
+        assert_int_equal(disk_remove(paths[i]), OK);
     }
     DiskFile *full;
-    if (disk_open(places[2], DISK_WRITE, &full) == OK) {
+    if (disk_open(paths[2], DISK_WRITE, &full) == OK) {
         assert_int_equal(disk_write_durably(full, parts, 1, 0), ERR_FULL);
         disk_close(full);
     }

@@ -98,9 +98,9 @@ static bool repair(PageGuard *guard, const char *at) {
     char *page = mmap(NULL, PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (page == MAP_FAILED)
         return false;
-    void *place = (void *)(uintptr_t)(guard->mapped + lost * PAGE);
+    void *address = (void *)(uintptr_t)(guard->mapped + lost * PAGE);
     if (make_again(guard, lost, page) && mprotect(page, PAGE, PROT_READ) == 0 &&
-        mremap(page, PAGE, PAGE, MREMAP_MAYMOVE | MREMAP_FIXED, place) != MAP_FAILED) {
+        mremap(page, PAGE, PAGE, MREMAP_MAYMOVE | MREMAP_FIXED, address) != MAP_FAILED) {
         (void)atomic_count_add(&guard->repaired, 1);
         return true;
     }

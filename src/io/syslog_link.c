@@ -87,15 +87,15 @@ static bool open_own(SyslogLink *link) {
 }
 
 /* "host:port", "[::1]:514" */
-static Status open_host(SyslogLink *link, Slice place, Buf *error) {
-    size_t colon = place.len;
-    while (colon > 0 && place.ptr[colon - 1] != ':')
+static Status open_host(SyslogLink *link, Slice address, Buf *error) {
+    size_t colon = address.len;
+    while (colon > 0 && address.ptr[colon - 1] != ':')
         colon--;
-    Slice host = slice_first(place, colon ? colon - 1 : 0), port = slice_from_at(place, colon);
+    Slice host = slice_first(address, colon ? colon - 1 : 0), port = slice_from_at(address, colon);
     if (host.len > 2 && host.ptr[0] == '[' && host.ptr[host.len - 1] == ']')
         host = slice_from(host.ptr + 1, host.len - 2);
     if (colon == 0 || port.len == 0) {
-        buf_printf(error, "remote_syslog: no port in \"%.*s\"", SLICE_ARG(place));
+        buf_printf(error, "remote_syslog: no port in \"%.*s\"", SLICE_ARG(address));
         return ERR_SYNTAX;
     }
     struct addrinfo wanted = {.ai_socktype = link->kind}, *found = NULL;
@@ -104,7 +104,7 @@ static Status open_host(SyslogLink *link, Slice place, Buf *error) {
     mem_free(host_text);
     mem_free(port_text);
     if (why != 0) {
-        buf_printf(error, "error connecting to syslog: %.*s: %s", SLICE_ARG(place),
+        buf_printf(error, "error connecting to syslog: %.*s: %s", SLICE_ARG(address),
                    gai_strerror(why));
         return ERR_IO;
     }
@@ -116,19 +116,19 @@ static Status open_host(SyslogLink *link, Slice place, Buf *error) {
 
 static Status open_url(SyslogLink *link, Slice url, Buf *error) {
     size_t at = slice_find_slice(url, LIT("://"));
-    Slice scheme = slice_first(url, at), place = slice_from_at(url, at + 3);
+    Slice scheme = slice_first(url, at), address = slice_from_at(url, at + 3);
     bool is_done;
 
     if (url.len == 0) {
         is_done = open_own(link);
     } else if (slice_equal(scheme, LIT("unix"))) {
-        char *path = slice_to_text(place);
+        char *path = slice_to_text(address);
         is_done = open_path(link, path);
         mem_free(path);
     } else if (slice_equal(scheme, LIT("udp")) || slice_equal(scheme, LIT("tcp"))) {
         link->is_stream = slice_equal(scheme, LIT("tcp"));
         link->kind = link->is_stream ? SOCK_STREAM : SOCK_DGRAM;
-        Status status = open_host(link, place, error);
+        Status status = open_host(link, address, error);
         if (error->len)
             return status;
         is_done = status == OK;

@@ -82,9 +82,9 @@ static const StreamRef *stream_of(const LeafAccount *account, Slice subject) {
         return NULL;
     for (size_t i = 0; i < sizeof stream_prefixes / sizeof stream_prefixes[0]; i++) {
         Slice rest = slice_from_at(subject, stream_prefixes[i].len),
-              place = buf_slice(&account->place);
-        if (slice_starts_with(rest, place))
-            rest = slice_from_at(rest, place.len);
+              ack_prefix = buf_slice(&account->ack_prefix);
+        if (slice_starts_with(rest, ack_prefix))
+            rest = slice_from_at(rest, ack_prefix.len);
         if (slice_starts_with(subject, stream_prefixes[i]) && slice_ends_with(rest, LIT(".>")))
             return jetstream_find(js, account->account, slice_first(rest, rest.len - 2));
     }
@@ -242,10 +242,10 @@ static void tell_of_peer(void *cookie, Sub *sub) {
 static void tell_stream(LeafAccount *account, LeafConn *only, const StreamRef *ref, bool is_there) {
     Buf subject = {0};
     for (size_t i = 0; i < 2 * (sizeof stream_prefixes / sizeof stream_prefixes[0]); i++) {
-        Slice place = i % 2 ? buf_slice(&account->place) : (Slice){0};
+        Slice ack_prefix = i % 2 ? buf_slice(&account->ack_prefix) : (Slice){0};
         buf_clear(&subject);
-        buf_printf(&subject, "%.*s%.*s%.*s.>", SLICE_ARG(stream_prefixes[i / 2]), SLICE_ARG(place),
-                   SLICE_ARG(stream_ref_name(ref)));
+        buf_printf(&subject, "%.*s%.*s%.*s.>", SLICE_ARG(stream_prefixes[i / 2]),
+                   SLICE_ARG(ack_prefix), SLICE_ARG(stream_ref_name(ref)));
         Slice text = buf_slice(&subject);
         uint64_t others = account_interest(account->account, text, (Slice){0});
         for (size_t k = 0; k < account->leafs.len; k++) {
@@ -296,12 +296,13 @@ void leaf_account_init(LeafAccount *account, Leafnodes *leafnodes, size_t index)
                              .account = bus_account(home->bus, index)};
     memcpy(account->loop, LEAF_LOOP_PREFIX.ptr, LEAF_LOOP_PREFIX.len);
     nuid_write(&home->rand, account->loop + LEAF_LOOP_PREFIX.len, NUID_LEN);
-    account_prefix_write(&account->place, leafnodes->facts->domain, account_name(account->account));
+    account_prefix_write(&account->ack_prefix, leafnodes->facts->domain,
+                         account_name(account->account));
 }
 
 void leaf_account_done(LeafAccount *account) {
     vec_done(&account->leafs);
-    buf_done(&account->place);
+    buf_done(&account->ack_prefix);
 }
 
 void leaf_account_add(LeafAccount *account, LeafConn *leaf) {

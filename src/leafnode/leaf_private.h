@@ -188,7 +188,7 @@ struct LeafAccount {
     VEC(LeafConn *) leafs; /* opened ones */
     LeafLimits limits;
     LeafStats ended;         /* of those that are gone */
-    Buf place;               /* "<domain>.<account>.", before the stream in long acks */
+    Buf ack_prefix;          /* "<domain>.<account>.", before the stream in long acks */
     char loop[5 + NUID_LEN]; /* "$LDS." and what is ours alone; empty until used */
 };
 

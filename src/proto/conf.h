@@ -1,4 +1,4 @@
-/* Conf: the configuration language, parsed into a tree of values that know their place.
+/* Conf: the configuration language, parsed into a tree of values that know their line.
  *
  *     key = value, key: value, key value, key { map }, [ arrays ], "escaped", 'raw', bare words,
  *     (blocks), 64kb, 1.5, yes/no, 2026-01-02T03:04:05Z, $VARIABLE, # and // comments,

@@ -1,4 +1,4 @@
-/* ConfScan: a place in the text of one configuration file, and the values that need no other place:
+/* ConfScan: a cursor in the text of one configuration file, and the values that need no other file:
  * strings, numbers, dates, blocks. Part of conf; its functions return false after the first error,
  * whose text is in `error`. */
 #pragma once

@@ -9,14 +9,14 @@
 
 enum { DEPTH_MAX = 10000 };
 
-typedef enum LogPosition {
+typedef enum ScanState {
     AT_VALUE,        /* a value must begin */
     AT_VALUE_OR_END, /* first element of an array */
     AT_KEY,          /* a key must begin */
     AT_KEY_OR_END,   /* first key of an object */
     AFTER_KEY,       /* the colon */
     AFTER_VALUE,     /* comma or end */
-} LogPosition;
+} ScanState;
 
 typedef struct Scanner {
     Slice text;
@@ -218,22 +218,22 @@ static Status scan_scalar(Scanner *scan) {
     }
 }
 
-/* One step between blanks; *place says what may come and is moved on. */
-static Status scan_step(Scanner *scan, LogPosition *place) {
+/* One step between blanks; *state says what may come and is moved on. */
+static Status scan_step(Scanner *scan, ScanState *state) {
     int c = peek(scan);
     Status status = OK;
 
-    switch (*place) {
+    switch (*state) {
     case AT_VALUE_OR_END:
         if (c == ']')
             break;
         /* fall through */
     case AT_VALUE:
         if (c == '{' || c == '[') {
-            *place = c == '{' ? AT_KEY_OR_END : AT_VALUE_OR_END;
+            *state = c == '{' ? AT_KEY_OR_END : AT_VALUE_OR_END;
             return open_level(scan, c == '{');
         }
-        *place = AFTER_VALUE;
+        *state = AFTER_VALUE;
         return scan_scalar(scan);
     case AT_KEY_OR_END:
         if (c == '}')
@@ -242,17 +242,17 @@ static Status scan_step(Scanner *scan, LogPosition *place) {
     case AT_KEY:
         if (c != '"')
             return refuse(scan, "looking for beginning of object key string");
-        *place = AFTER_KEY;
+        *state = AFTER_KEY;
         return scan_string(scan);
     case AFTER_KEY:
         if (c != ':')
             return refuse(scan, "after object key");
-        *place = AT_VALUE;
+        *state = AT_VALUE;
         scan->at++;
         return status;
     case AFTER_VALUE:
         if (c == ',') {
-            *place = in_object(scan) ? AT_KEY : AT_VALUE;
+            *state = in_object(scan) ? AT_KEY : AT_VALUE;
             scan->at++;
             return status;
         }
@@ -263,7 +263,7 @@ static Status scan_step(Scanner *scan, LogPosition *place) {
     }
     scan->at++; /* a closing bracket */
     scan->depth--;
-    *place = AFTER_VALUE;
+    *state = AFTER_VALUE;
     return status;
 }
 
@@ -280,10 +280,10 @@ Status json_check(Slice text, size_t *at, bool with_offset, Buf *out_error) {
         *at = scan.at;
         return ERR_NOT_FOUND;
     }
-    LogPosition place = AT_VALUE;
+    ScanState state = AT_VALUE;
     do {
         skip_blanks(&scan);
-        Status status = scan_step(&scan, &place);
+        Status status = scan_step(&scan, &state);
         if (status != OK)
             return status;
     } while (scan.depth > 0);

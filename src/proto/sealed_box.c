@@ -20,8 +20,8 @@ Status sealed_box_write(Buf *out, Slice message, const uint8_t nonce[SEALED_BOX_
     size_t begin = out->len, len = message.len + crypto_box_MACBYTES;
     buf_append(out, MARK);
     buf_append_bytes(out, nonce, SEALED_BOX_NONCE_BYTES);
-    unsigned char *place = (unsigned char *)buf_reserve(out, len);
-    if (crypto_box_easy(place, (const unsigned char *)message.ptr, message.len, nonce, to,
+    unsigned char *room = (unsigned char *)buf_reserve(out, len);
+    if (crypto_box_easy(room, (const unsigned char *)message.ptr, message.len, nonce, to,
                         from_secret) != 0) {
         out->len = begin;
         return ERR_DENIED;
@@ -37,8 +37,8 @@ Status sealed_box_read(Buf *out, Slice box, const uint8_t from[NKEY_BYTES],
         return ERR_SYNTAX;
     const unsigned char *nonce = (const unsigned char *)box.ptr + MARK.len;
     size_t len = box.len - head - crypto_box_MACBYTES;
-    unsigned char *place = (unsigned char *)buf_reserve(out, len + 1);
-    if (crypto_box_open_easy(place, nonce + SEALED_BOX_NONCE_BYTES, box.len - head, nonce, from,
+    unsigned char *room = (unsigned char *)buf_reserve(out, len + 1);
+    if (crypto_box_open_easy(room, nonce + SEALED_BOX_NONCE_BYTES, box.len - head, nonce, from,
                              to_secret) != 0)
         return ERR_SYNTAX;
     out->len += len;

@@ -10,15 +10,15 @@
 static const int64_t STEPS_NS[] = {30 * DAY_NS, 7 * DAY_NS, 0};
 enum { STEPS = sizeof STEPS_NS / sizeof STEPS_NS[0] };
 
-static TlsTerm term_of(const TlsPlace *place) {
-    return place->tls->context ? tls_context_term(place->tls->context) : (TlsTerm){0};
+static TlsTerm term_of(const TlsSection *section) {
+    return section->tls->context ? tls_context_term(section->tls->context) : (TlsTerm){0};
 }
 
 void certificates_each(const Options *options, void (*each)(void *cookie, const TlsTerm *term),
                        void *cookie) {
-    TlsPlace place, earlier;
-    for (size_t i = 0; options_tls_at(options, i, &place); i++) {
-        TlsTerm term = term_of(&place);
+    TlsSection section, earlier;
+    for (size_t i = 0; options_tls_at(options, i, &section); i++) {
+        TlsTerm term = term_of(&section);
         bool is_known = term.ends_ns == 0;
         for (size_t k = 0; k < i && !is_known && options_tls_at(options, k, &earlier); k++)
             is_known = slice_equal(term_of(&earlier).file, term.file);

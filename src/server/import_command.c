@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/disk.h"
-#include "jetstream/takeover/takeover_place.h"
+#include "jetstream/takeover/takeover_dir.h"
 #include "proto/json_members.h"
 #include "server/check_command.h"
 #include "server/config/version.h"
@@ -205,7 +205,7 @@ static char *store_of(const char *dir, bool is_target) {
 static int take_over(Takeover *takeover, const Import *import, const char *to) {
     uint64_t needed = 0;
     Buf scratch = {0};
-    Status status = takeover_place_run(takeover, to, &needed);
+    Status status = takeover_dir_run(takeover, to, &needed);
     if (status == ERR_NOT_FOUND || status == ERR_IO)
         return not_done(import, "the target directory cannot be written");
     if (status == ERR_CORRUPT)

@@ -255,14 +255,14 @@ static OcspPeerOptions options_of(const Options *options, const TlsOptions *tls)
 Status ocsp_peers_configure(OcspPeers *peers, const Options *options) {
     OcspCacheOptions cache = options->ocsp_cache;
     bool is_needed = false, is_configured = false;
-    TlsPlace place;
-    for (size_t i = 0; options_tls_at(options, i, &place); i++) {
-        const TlsPeerJudge own = {peers->home, judge, peers, place.kind,
-                                  options_of(options, place.tls)};
+    TlsSection section;
+    for (size_t i = 0; options_tls_at(options, i, &section); i++) {
+        const TlsPeerJudge own = {peers->home, judge, peers, section.kind,
+                                  options_of(options, section.tls)};
         if (own.options.verify)
-            tls_context_set_judge(place.tls->context, &own);
+            tls_context_set_judge(section.tls->context, &own);
         is_needed = is_needed || own.options.verify;
-        is_configured = is_configured || place.tls->ocsp_peer.verify;
+        is_configured = is_configured || section.tls->ocsp_peer.verify;
     }
     if (is_needed && !peers->offload) {
         if (offload_start(THREADS, &peers->offload) != OK)

@@ -1,7 +1,7 @@
 /* The store directory may hold what nats-server has stored: its streams become ours before the
  * first start of our own store there. */
 #include "base/log.h"
-#include "jetstream/takeover/takeover_place.h"
+#include "jetstream/takeover/takeover_dir.h"
 #include "server/server_private.h"
 
 static void log_problems(const Takeover *takeover) {
@@ -64,7 +64,7 @@ static Status take_over(Server *server, Takeover *takeover) {
     takeover->is_partial = server->options->jetstream.takeover == TAKEOVER_PARTIAL;
     takeover->progress = &server->recovery;
     takeover->is_stopped = &server->is_store_unwanted;
-    Status status = takeover_place_run(takeover, server->store_dir, &needed);
+    Status status = takeover_dir_run(takeover, server->store_dir, &needed);
     if (status == ERR_BUSY) /* whoever has it does it; opening the store waits for that */
         return OK;
     log_problems(takeover);
@@ -80,7 +80,7 @@ Status server_take_over(Server *server) {
     bool is_there, was_taken;
     if (server->options->jetstream.takeover == TAKEOVER_OFF)
         return OK;
-    Status status = takeover_place_look(server->store_dir, &is_there, &was_taken);
+    Status status = takeover_dir_look(server->store_dir, &is_there, &was_taken);
     if (status != OK || was_taken)
         return status == ERR_BUSY ? OK : status;
     status = takeover_begin(&takeover, server->store_dir);

@@ -200,14 +200,14 @@ static void on_timer(Timer *timer) {
 
 /* ---- configuration ---- */
 
-static void add(Staples *staples, const Options *all, const TlsPlace *place, size_t index,
+static void add(Staples *staples, const Options *all, const TlsSection *section, size_t index,
                 const TlsOwnCert *own) {
     const OcspOptions *options = &all->ocsp;
     Staple *staple = mem_zalloc(sizeof *staple);
     staple->job = (OffloadJob){.run = run, .done = done, .home = staples->home};
     staple->staples = staples;
-    staple->context = tls_context_ref(place->tls->context);
-    staple->door = place->kind;
+    staple->context = tls_context_ref(section->tls->context);
+    staple->door = section->kind;
     staple->index = index;
     staple->own = *own;
     if (all->jetstream.store_dir.len) {
@@ -239,13 +239,13 @@ bool staples_are_wanted(const OcspOptions *options, const TlsContext *context) {
 }
 
 static void add_all(Staples *staples, const Options *options) {
-    TlsPlace place;
+    TlsSection section;
     TlsOwnCert own;
-    for (size_t i = 0; options_tls_at(options, i, &place); i++) {
-        const TlsContext *context = place.accepts ? place.tls->context : NULL;
+    for (size_t i = 0; options_tls_at(options, i, &section); i++) {
+        const TlsContext *context = section.accepts ? section.tls->context : NULL;
         for (size_t k = 0; context && tls_own_cert(context, k, &own); k++)
             if (is_wanted(&options->ocsp, &own))
-                add(staples, options, &place, k, &own);
+                add(staples, options, &section, k, &own);
             else if (own.must_staple)
                 LOG_WARNING("Certificate has MustStaple but OCSP is disabled:", "%s", own.file);
     }

@@ -10,7 +10,7 @@
 #include "proto/timefmt.h"
 #include "server/check_command.h"
 #include "store/tool/backup.h"
-#include "store/tool/store_place.h"
+#include "store/tool/store_path.h"
 
 typedef struct Words {
     const char *words[3]; /* without options */
@@ -55,7 +55,7 @@ static int backup(const Words *words) {
     Buf out = {0};
     if (words->count != 3)
         return usage();
-    char *dir = store_place_find(words->words[1]);
+    char *dir = store_path_find(words->words[1]);
     Status status = backup_run(dir, words->words[2], &report);
     mem_free(dir);
     if (status != OK)
@@ -98,7 +98,7 @@ static int not_restored(const Words *words, Status status, const RestoreReport *
 static int check(const Words *words) {
     if (words->count != 2)
         return usage();
-    char *dir = store_place_find(words->words[1]);
+    char *dir = store_path_find(words->words[1]);
     int code = check_command_run(dir, words->key, words->is_json);
     mem_free(dir);
     return code;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "io/process.h"
-#include "store/tool/store_place.h"
+#include "store/tool/store_path.h"
 
 static Slice environment_text(const char *name) {
     return slice_of_text(getenv(name));
@@ -24,9 +24,9 @@ void store_dir_choose(const Options *options, bool is_nats_server, Buf *out_path
     if (options->jetstream.store_dir.len > 0) {
         append_folder(out_path, options->jetstream.store_dir);
         size_t len = out_path->len;
-        bool is_in_itself = store_place_has(buf_text(out_path));
+        bool is_in_itself = store_path_has(buf_text(out_path));
         buf_append_lit(out_path, "/jetstream");
-        if (is_in_itself && !store_place_has(buf_text(out_path)))
+        if (is_in_itself && !store_path_has(buf_text(out_path)))
             out_path->len = len;
     } else if (is_nats_server) {
         *out_is_temporary = true;

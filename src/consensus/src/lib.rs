@@ -29,10 +29,10 @@ fn hear_panics() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         set_hook(Box::new(|panic| {
-            let place = panic
+            let location = panic
                 .location()
                 .map_or(String::new(), |at| format!(" ({}:{})", at.file(), at.line()));
-            WHERE.with(|text| text.replace(place));
+            WHERE.with(|text| text.replace(location));
         }));
     });
 }
@@ -40,7 +40,7 @@ fn hear_panics() {
 fn damage_of(panic: Box<dyn Any + Send>) -> Damage {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic");
-    text.to_owned() + &WHERE.with(|place| place.take())
+    text.to_owned() + &WHERE.with(|location| location.take())
 }
 
 fn contain<T>(work: impl FnOnce() -> Result<T, Damage>) -> Result<T, Damage> {

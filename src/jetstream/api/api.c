@@ -289,10 +289,10 @@ static bool is_refused_in_system(const ApiPort *port, const ApiEndpoint *endpoin
            (!endpoint || !(endpoint->flags & (API_SYSTEM | API_OF_ACCOUNT)));
 }
 
-static Worker *place_of_call(const ApiCall *call) {
-    if (call->endpoint->place == API_CATALOG)
+static Worker *worker_of_call(const ApiCall *call) {
+    if (call->endpoint->scope == API_CATALOG)
         return call->home->all[0];
-    if (call->endpoint->place == API_STREAM) {
+    if (call->endpoint->scope == API_STREAM) {
         StreamRef *ref = jetstream_find(call->js, call->account, call->stream);
         return ref ? ref->home : call->home->all[0]; /* it may be on its way */
     }
@@ -316,12 +316,12 @@ static void find_endpoint(ApiCall *call) {
     call->endpoint = api_find_endpoint(tail, &call->stream, &call->consumer, &call->rest);
 }
 
-static void send_to_place(ApiCall *call) {
-    Worker *place = place_of_call(call);
-    if (place == call->home)
+static void send_to_worker(ApiCall *call) {
+    Worker *worker = worker_of_call(call);
+    if (worker == call->home)
         api_run(call);
     else
-        api_move(call, place);
+        api_move(call, worker);
 }
 
 static void run_call(ApiPort *port, const Message *message) {
@@ -346,7 +346,7 @@ static void run_call(ApiPort *port, const Message *message) {
     }
     if (call->endpoint->flags & API_WRITES && !api_is_permitted(call, message->from))
         return;
-    send_to_place(call);
+    send_to_worker(call);
 }
 
 /* Checked where the client is. */
@@ -360,7 +360,7 @@ static void run_remote_call(ApiPort *port, const Message *message, const RemoteR
     call->stage = request->stage;
     call->hops = request->hops;
     if (call->endpoint && request->stage < API_STAGES)
-        send_to_place(call);
+        send_to_worker(call);
     else
         api_drop(call);
 }

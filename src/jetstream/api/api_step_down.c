@@ -60,7 +60,7 @@ static void reply(ApiCall *call, Status status) {
 
 /* NULL: the stream is gone. */
 static JournalGroup *group_of(ApiCall *call) {
-    if (call->endpoint->place == API_CATALOG)
+    if (call->endpoint->scope == API_CATALOG)
         return catalog_group(call->js->catalog);
     Stream *stream = api_call_stream(call);
     return stream ? &stream->group : NULL;

@@ -1,4 +1,4 @@
-/* The table of endpoints: subject, body, place and handler of each. */
+/* The table of endpoints: subject, body, scope and handler of each. */
 #include <string.h>
 
 #include "jetstream/api/api_private.h"

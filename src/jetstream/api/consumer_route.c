@@ -39,7 +39,7 @@ static void on_led(ApiCall *call) {
 /* No consumer has seen the request, so it may go to the next leader as an API request would.
  * stream: a part of its subject. False: it does not wait. */
 static bool await_leader(ApiPort *port, Slice stream, const Message *message) {
-    static const ApiEndpoint led = {.place = API_STREAM, .flags = API_NO_JSON, .run = on_led};
+    static const ApiEndpoint led = {.scope = API_STREAM, .flags = API_NO_JSON, .run = on_led};
     bool may_wait = message->reply.len && !is_from_hub(message) &&
                     !slice_starts_with(message->subject, API_FLOW_PREFIX) &&
                     port->api->calls < API_CALLS_MAX / 2;

@@ -18,7 +18,7 @@ Slice shared_request_stream(const ApiPort *port, Slice tail) {
         return stream;
     }
     const ApiEndpoint *endpoint = api_find_endpoint(tail, &stream, &consumer, &rest);
-    return endpoint && endpoint->place == API_STREAM ? stream : (Slice){0};
+    return endpoint && endpoint->scope == API_STREAM ? stream : (Slice){0};
 }
 
 bool shared_request_is_ours(const ApiPort *port, Slice stream) {

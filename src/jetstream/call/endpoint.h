@@ -38,7 +38,7 @@ enum {
 typedef struct ApiEndpoint {
     Slice verb;                     /* between "$JS.API." and the names */
     uint8_t tokens_min, tokens_max; /* behind the verb; more than two go to rest */
-    uint8_t body, place;
+    uint8_t body, scope;
     uint16_t flags;
     Slice type;         /* behind "io.nats.jetstream.api.v1." */
     Slice error_fields; /* what errors carry too, beginning with a comma */

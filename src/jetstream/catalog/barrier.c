@@ -130,7 +130,7 @@ static void confirm_applied(ApiCall *call) {
 }
 
 void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request) {
-    static const ApiEndpoint applied = {.place = API_CATALOG, .run = confirm_applied};
+    static const ApiEndpoint applied = {.scope = API_CATALOG, .run = confirm_applied};
 
     if (request->catalog_index == 0 || js->api->calls >= API_CALLS_MAX / 2) {
         confirm(js, request->reply, request->payload);

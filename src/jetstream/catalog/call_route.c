@@ -7,12 +7,12 @@
  * True: call was taken. */
 static bool is_for_catalog(ApiCall *call) {
     Catalog *catalog = call->js->catalog;
-    uint8_t place = call->endpoint->place;
+    uint8_t scope = call->endpoint->scope;
 
-    if (!catalog || (place != API_CATALOG && place != API_STREAM))
+    if (!catalog || (scope != API_CATALOG && scope != API_STREAM))
         return false;
     StreamRef *ref =
-        place == API_STREAM ? jetstream_find(call->js, call->account, call->stream) : NULL;
+        scope == API_STREAM ? jetstream_find(call->js, call->account, call->stream) : NULL;
     if (ref && ref->home != call->home) {
         api_move(call, ref->home);
         return true;
@@ -22,7 +22,7 @@ static bool is_for_catalog(ApiCall *call) {
     if (catalog_route(catalog, call) || catalog_defer(catalog, call) ||
         catalog_confirm_absence(catalog, call))
         return true;
-    if (place != API_STREAM || !asset_of_call(call))
+    if (scope != API_STREAM || !asset_of_call(call))
         return false;
     api_retry(call); /* the entry was applied in this turn, and its news is still in the mail */
     return true;
@@ -34,7 +34,7 @@ static void wait_for_leader(ApiCall *call) {
 
 /* Another server leads its stream, or none does. True: call was taken. */
 static bool is_for_remote(ApiCall *call) {
-    const StreamRef *ref = call->endpoint->place == API_STREAM
+    const StreamRef *ref = call->endpoint->scope == API_STREAM
                                ? jetstream_find(call->js, call->account, call->stream)
                                : NULL;
     if (ref && !ref->remote && ref->home != call->home) { /* the lead came here while call moved */
@@ -53,8 +53,8 @@ static bool is_for_remote(ApiCall *call) {
 void api_run(ApiCall *call) {
     if (is_for_catalog(call) || is_for_remote(call))
         return;
-    Stream *stream = call->endpoint->place == API_STREAM ? api_call_stream(call) : NULL;
-    bool has_left = !stream && call->endpoint->place == API_STREAM &&
+    Stream *stream = call->endpoint->scope == API_STREAM ? api_call_stream(call) : NULL;
+    bool has_left = !stream && call->endpoint->scope == API_STREAM &&
                     jetstream_is_clustered(call->js) &&
                     jetstream_find(call->js, call->account, call->stream);
 

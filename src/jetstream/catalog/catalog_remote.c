@@ -72,7 +72,7 @@ bool catalog_is_online(const Catalog *catalog, uint32_t server) {
 /* The call is for a stream whose servers are all offline. */
 static bool is_for_offline(const Catalog *catalog, const ApiCall *call) {
     const Asset *asset =
-        catalog->members && call->endpoint->place == API_STREAM ? asset_of_call(call) : NULL;
+        catalog->members && call->endpoint->scope == API_STREAM ? asset_of_call(call) : NULL;
     if (!asset)
         return false;
     for (size_t i = 0; i < asset->assignment.count; i++)
@@ -148,7 +148,7 @@ static void run_here(ApiCall *call) {
 static bool answer_by_own_replica(Catalog *catalog, ApiCall *call) {
     const Asset *asset = asset_of_call(call);
     /* Reads of messages promise the newest state, which only a leader has. */
-    bool is_read = call->endpoint->place == API_STREAM &&
+    bool is_read = call->endpoint->scope == API_STREAM &&
                    (call->endpoint->flags & (API_SETTLED | API_QUIET)) == API_SETTLED;
 
     if (!asset || !is_read || !catalog_is_here(catalog, asset))

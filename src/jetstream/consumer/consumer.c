@@ -103,7 +103,7 @@ static uint64_t start_at_last_per_subject(Consumer *consumer, InitialList *list)
     Initial *initial = consumer->initial;
     uint64_t start = initial->len ? initial->seqs[0] : consumer->initial_upto + 1;
     consumer->is_initial = initial->len > 0;
-    leave_out_damaged(stream, initial); /* only now: all replicas must begin at the same place */
+    leave_out_damaged(stream, initial); /* only now: all replicas must begin at the same sequence */
     if (!consumer->is_initial || !consumer->set->is_started)
         initial_free(consumer);
     return start;
@@ -135,7 +135,7 @@ static uint64_t start_sequence(Consumer *consumer, InitialList *list) {
     return stream->state.first_seq;
 }
 
-static void place_at_start(Consumer *consumer, InitialList *list) {
+static void seek_to_start(Consumer *consumer, InitialList *list) {
     uint64_t start = start_sequence(consumer, list);
     if (start < consumer_stream(consumer)->state.first_seq)
         start = consumer_stream(consumer)->state.first_seq;
@@ -172,7 +172,7 @@ Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
     consumer->options = consumer_options_take(&set->options, config);
     consumer->filters = consumer_filters_new(config);
     make_parts(consumer, config);
-    place_at_start(consumer, creation->initial);
+    seek_to_start(consumer, creation->initial);
     index_filters(consumer);
     consumer->set_at = (uint32_t)set->all.len;
     consumer->saved_in = set->save_round; /* what is being saved knows nothing of it */

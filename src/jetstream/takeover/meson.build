@@ -7,6 +7,6 @@ jetstream_sources += files(
   'nats_store.c',
   'nats_stream.c',
   'takeover.c',
+  'takeover_dir.c',
   'takeover_driver.c',
-  'takeover_place.c',
 )

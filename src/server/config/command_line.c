@@ -168,15 +168,15 @@ static Status check_value(const Flag *flag, Slice name, Slice value, Buf *error)
 
 static void keep(CommandLine *line, const Flag *flag, Slice value) {
     FlagSetting setting = {flag, slice_to_text(value)};
-    void *place = (char *)line + flag->offset;
+    void *field = (char *)line + flag->offset;
 
     vec_push(&line->settings, setting);
     if (!flag->is_ours)
         return;
     if (flag->kind == FLAG_BOOL)
-        *(bool *)place = is_on(&setting);
+        *(bool *)field = is_on(&setting);
     else
-        *(Slice *)place = slice_of_text(setting.value);
+        *(Slice *)field = slice_of_text(setting.value);
 }
 
 /* One flag at argv[*at]; moves *at behind it. */
@@ -287,21 +287,21 @@ void command_line_done(CommandLine *line) {
 static void apply_setting(const FlagSetting *setting, Options *options) {
     const Flag *flag = setting->flag;
     Slice value = slice_of_text(setting->value);
-    void *place = (char *)options + flag->offset;
+    void *field = (char *)options + flag->offset;
     bool on = is_on(setting);
 
     switch (flag->kind) {
     case FLAG_BOOL:
-        *(bool *)place = on;
+        *(bool *)field = on;
         break;
     case FLAG_INT:
-        if (slice_parse_i64(value, place) != OK)
+        if (slice_parse_i64(value, field) != OK)
             ASSERT(false); /* was checked */
         break;
     case FLAG_TEXT:
     case FLAG_USER:
     case FLAG_PASSWORD:
-        *(Slice *)place = value;
+        *(Slice *)field = value;
         break;
     case FLAG_LEVELS:
         options->debug = flag->levels & LEVEL_DEBUG ? on : options->debug;

@@ -357,36 +357,36 @@ static void read_integer(OptionsReader *reader, const Directive *row, const Conf
 
 static void read_row(OptionsReader *reader, const Directive *row, const ConfValue *map,
                      const ConfValue *value, void *target) {
-    void *place = (char *)target + row->offset;
+    void *field = (char *)target + row->offset;
 
     switch (row->kind) {
     case DIRECTIVE_BOOL:
-        (void)reader_flag(reader, value, place);
+        (void)reader_flag(reader, value, field);
         break;
     case DIRECTIVE_INT:
-        read_integer(reader, row, value, place);
+        read_integer(reader, row, value, field);
         break;
     case DIRECTIVE_SIZE:
-        (void)read_size(reader, value, place);
+        (void)read_size(reader, value, field);
         break;
     case DIRECTIVE_TEXT:
-        (void)reader_text(reader, value, place);
+        (void)reader_text(reader, value, field);
         break;
     case DIRECTIVE_USER:
-        read_user(reader, value, place);
+        read_user(reader, value, field);
         break;
     case DIRECTIVE_PASSWORD:
-        read_password(reader, map, value, place);
+        read_password(reader, map, value, field);
         break;
     case DIRECTIVE_TEXTS:
-        (void)reader_texts(reader, value, place);
+        (void)reader_texts(reader, value, field);
         break;
     case DIRECTIVE_DURATION:
     case DIRECTIVE_DURATION_TEXT:
-        (void)reader_duration(reader, value, row->kind == DIRECTIVE_DURATION, place);
+        (void)reader_duration(reader, value, row->kind == DIRECTIVE_DURATION, field);
         break;
     case DIRECTIVE_WHAT_HANDLER_SAYS:
-        row->handler(reader, value, place);
+        row->handler(reader, value, field);
         break;
     case DIRECTIVE_IGNORED:
         if (!value_asks_nothing(value))

@@ -18,7 +18,7 @@ typedef struct OptionsReader {
     Map accounts;              /* name -> index + 1 */
     Map users;                 /* name -> ConfValue where it was first */
     Map keys;                  /* the same of users with a key */
-    Map64 places;              /* address of an export or import -> its ConfValue */
+    Map64 origins;             /* address of an export or import -> its ConfValue */
     size_t account;            /* whose block is being read */
     LeafRemoteOptions *remote; /* that is being read, or NULL */
     const ConfValue *authorization_at;

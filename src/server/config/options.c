@@ -336,7 +336,7 @@ static Status build(const CommandLine *line, const Options *previous, Slice file
     map_done(&reader.accounts);
     map_done(&reader.users);
     map_done(&reader.keys);
-    map64_done(&reader.places);
+    map64_done(&reader.origins);
     if (status != OK) {
         options_free(options);
         return status;

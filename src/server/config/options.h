@@ -336,12 +336,12 @@ MUST_CHECK Status options_apply_tls_flags(Options *options, Buf *errors);
 void options_free_tls(Options *options);
 /* All tls blocks, also those that are not set: for (i = 0; options_tls_at(options, i, &one); i++)
  */
-typedef struct TlsPlace {
+typedef struct TlsSection {
     const TlsOptions *tls;
     const char *kind; /* of its connections, as logs and advisories say it: "Client" */
     bool accepts;
-} TlsPlace;
-bool options_tls_at(const Options *options, size_t index, TlsPlace *out);
+} TlsSection;
+bool options_tls_at(const Options *options, size_t index, TlsSection *out);
 /* For --help_tls. */
 void options_write_tls_names(Buf *out);
 

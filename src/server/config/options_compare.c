@@ -7,7 +7,7 @@ static DirectiveKind held_kind(const Directive *row) {
     return row->kind == DIRECTIVE_WHAT_HANDLER_SAYS ? row->held : row->kind;
 }
 
-static const void *log_position_of(const Directive *row, const void *base) {
+static const void *field_of(const Directive *row, const void *base) {
     return (const char *)base + row->offset;
 }
 
@@ -21,7 +21,7 @@ static bool is_same_list(const TextList *a, const TextList *b) {
 }
 
 static bool is_same(const Directive *row, const void *a, const void *b) {
-    const void *left = log_position_of(row, a), *right = log_position_of(row, b);
+    const void *left = field_of(row, a), *right = field_of(row, b);
     switch (held_kind(row)) {
     case DIRECTIVE_BOOL:
         return *(const bool *)left == *(const bool *)right;
@@ -50,24 +50,24 @@ static void write_list(Buf *out, const TextList *list) {
 }
 
 static void write_held(Buf *out, const Directive *row, const void *base) {
-    const void *place = log_position_of(row, base);
+    const void *field = field_of(row, base);
     switch (held_kind(row)) {
     case DIRECTIVE_BOOL:
-        buf_append(out, *(const bool *)place ? LIT("true") : LIT("false"));
+        buf_append(out, *(const bool *)field ? LIT("true") : LIT("false"));
         break;
     case DIRECTIVE_INT:
     case DIRECTIVE_SIZE:
-        buf_append_i64(out, *(const int64_t *)place);
+        buf_append_i64(out, *(const int64_t *)field);
         break;
     case DIRECTIVE_DURATION:
     case DIRECTIVE_DURATION_TEXT:
-        duration_write(out, *(const int64_t *)place);
+        duration_write(out, *(const int64_t *)field);
         break;
     case DIRECTIVE_TEXT:
-        buf_append(out, *(const Slice *)place);
+        buf_append(out, *(const Slice *)field);
         break;
     case DIRECTIVE_TEXTS:
-        write_list(out, place);
+        write_list(out, field);
         break;
     default:
         break;
@@ -83,7 +83,7 @@ static void copy_list(Arena *arena, TextList *to, const TextList *from) {
 
 /* What runs goes on. */
 static void keep(const Directive *row, const void *old, void *now, Arena *arena) {
-    const void *from = log_position_of(row, old);
+    const void *from = field_of(row, old);
     void *to = (char *)now + row->offset;
     switch (held_kind(row)) {
     case DIRECTIVE_BOOL:

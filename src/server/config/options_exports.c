@@ -6,11 +6,11 @@
 
 /* An entry is judged as a whole: at first its rows only note where their values stand. */
 static void note_value(OptionsReader *reader, const ConfValue *value, void *target) {
-    const ConfValue **place = target;
-    if (*place)
+    const ConfValue **field = target;
+    if (*field)
         reader_fail(reader, value, "\"%.*s\" repeats \"%.*s\"", SLICE_ARG(value->key),
-                    SLICE_ARG((*place)->key));
-    *place = value;
+                    SLICE_ARG((*field)->key));
+    *field = value;
 }
 
 #define ROW(T, name, kind, member)                                                                 \
@@ -57,12 +57,12 @@ static const char *kind_name(bool is_service) {
 }
 
 /* Where an export or import stands in the file, for what is found when all accounts are read. */
-static void note_place(OptionsReader *reader, const void *entry, const ConfValue *at) {
-    (void)map64_put(&reader->places, (uintptr_t)entry, (void *)(uintptr_t)at);
+static void note_origin(OptionsReader *reader, const void *entry, const ConfValue *at) {
+    (void)map64_put(&reader->origins, (uintptr_t)entry, (void *)(uintptr_t)at);
 }
 
-static const ConfValue *place_of(const OptionsReader *reader, const void *entry) {
-    return map64_get(&reader->places, (uintptr_t)entry);
+static const ConfValue *origin_of(const OptionsReader *reader, const void *entry) {
+    return map64_get(&reader->origins, (uintptr_t)entry);
 }
 
 /* ---- exports ---- */
@@ -198,7 +198,7 @@ static void read_export(OptionsReader *reader, const ConfValue *value, ExportLis
                     SLICE_ARG(subject));
     } else {
         ExportOptions *export = export_of(list, entry.service, subject);
-        note_place(reader, export, name);
+        note_origin(reader, export, name);
         add_importers(export, &entry.accounts, reader->options->arena);
         if (entry.position)
             export->account_position = entry.position;
@@ -274,7 +274,7 @@ static void read_import(OptionsReader *reader, const ConfValue *value, ImportLis
         ImportOptions *import = &list->at[list->count++];
         *import = (ImportOptions){.is_service = entry.service != NULL,
                                   .is_shared = entry.service && entry.is_shared};
-        note_place(reader, import, source);
+        note_origin(reader, import, source);
         directives_read(reader, DIRECTIVE_TABLE(source_rows), source, import);
         if (import->account.len == 0 || import->remote.len == 0)
             reader_fail(reader, source, "Expect an account name and a subject");
@@ -298,7 +298,7 @@ void read_imports(OptionsReader *reader, const ConfValue *value, void *target) {
 
 static void check_latency(OptionsReader *reader, ExportList all, const ExportOptions *export) {
     static const char failed[] = "Error adding service latency sampling for";
-    const ConfValue *at = place_of(reader, export);
+    const ConfValue *at = origin_of(reader, export);
     Slice results = export->terms.latency_subject;
     const char *reason = NULL;
     if (reader->options->no_system_account)
@@ -315,7 +315,7 @@ static void check_latency(OptionsReader *reader, ExportList all, const ExportOpt
 
 /* so_far: its account's exports up to this one. */
 static void check_export(OptionsReader *reader, ExportList so_far, const ExportOptions *export) {
-    const ConfValue *at = place_of(reader, export);
+    const ConfValue *at = origin_of(reader, export);
     for (size_t i = 0; i < export->account_count; i++) {
         size_t known = (size_t)(uintptr_t)map_get(&reader->accounts, export->accounts[i]);
         if (known == 0 || !reader->options->accounts.at[known - 1].is_configured)
@@ -332,7 +332,7 @@ static void check_export(OptionsReader *reader, ExportList so_far, const ExportO
 static void on_refused(void *cookie, const ImportRefusal *refusal) {
     OptionsReader *reader = cookie;
     const ImportOptions *import = refusal->import;
-    const ConfValue *at = place_of(reader, import);
+    const ConfValue *at = origin_of(reader, import);
     if (refusal->reason.len == 0)
         reader_fail(reader, at, "\"%.*s\" account not defined for %s import",
                     SLICE_ARG(import->account), kind_name(import->is_service));

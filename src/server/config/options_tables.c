@@ -342,32 +342,32 @@ static void read_feature_flags(OptionsReader *reader, const ConfValue *value, vo
 }
 
 static void read_store_dir(OptionsReader *reader, const ConfValue *value, void *target) {
-    Slice *place = target;
+    Slice *field = target;
     if (!reader_want(reader, value, CONF_STRING))
         return;
-    if (place->len > 0)
+    if (field->len > 0)
         reader_fail(reader, value, "Duplicate 'store_dir' configuration");
     else
-        *place = value->text;
+        *field = value->text;
 }
 
 static void read_sync(OptionsReader *reader, const ConfValue *value, void *target) {
-    int64_t *place = target;
+    int64_t *field = target;
     if (value->type == CONF_STRING && slice_equal_ignoring_case(value->text, LIT("always")))
-        *place = 0;
-    else if (reader_duration(reader, value, true, place) && *place < 0)
+        *field = 0;
+    else if (reader_duration(reader, value, true, field) && *field < 0)
         reader_fail(reader, value, "sync_interval can not be negative");
 }
 
 static void read_upload_timeout(OptionsReader *reader, const ConfValue *value, void *target) {
-    int64_t *place = target;
-    if (reader_duration(reader, value, true, place) && *place < INT64_C(1000000000))
+    int64_t *field = target;
+    if (reader_duration(reader, value, true, field) && *field < INT64_C(1000000000))
         reader_fail(reader, value, "upload_timeout must be at least a second");
 }
 
 /* A duration that may be given in days. */
 static void read_days(OptionsReader *reader, const ConfValue *value, void *target) {
-    int64_t *place = target, ns;
+    int64_t *field = target, ns;
     uint64_t days;
     Slice text = value->type == CONF_STRING ? value->text : (Slice){0};
     bool is_days = text.len > 1 && text.ptr[text.len - 1] == 'd' &&
@@ -379,18 +379,18 @@ static void read_days(OptionsReader *reader, const ConfValue *value, void *targe
     if (ns < INT64_C(1000000000))
         reader_fail(reader, value, "scrub interval must be at least a second");
     else
-        *place = ns;
+        *field = ns;
 }
 
 static void read_cipher(OptionsReader *reader, const ConfValue *value, void *target) {
-    Slice *place = target;
+    Slice *field = target;
     if (!reader_want(reader, value, CONF_STRING))
         return;
     if (slice_equal_ignoring_case(value->text, LIT("chacha")) ||
         slice_equal_ignoring_case(value->text, LIT("chachapoly")))
-        *place = CIPHER_NAME_CHACHA;
+        *field = CIPHER_NAME_CHACHA;
     else if (slice_equal_ignoring_case(value->text, LIT("aes")))
-        *place = CIPHER_NAME_AES;
+        *field = CIPHER_NAME_AES;
     else
         reader_fail(reader, value, "Unknown cipher type: \"%.*s\"", SLICE_ARG(value->text));
 }

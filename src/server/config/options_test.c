@@ -266,7 +266,7 @@ static void users_of_the_system_account_alone_let_others_in_without_any(void **s
     options_free(options);
 }
 
-static void what_is_wrong_is_said_with_its_place(void **state) {
+static void what_is_wrong_is_said_with_its_line(void **state) {
     static const char *const cases[][2] = {
         {"port 4222\nbogus: 1", "f.conf:2:1: unknown field \"bogus\"\n"},
         {"debug: 3", "f.conf:1:1: expected true or false for \"debug\", but got \"3\"\n"},
@@ -406,7 +406,7 @@ static void a_password_from_the_environment_is_text_whatever_it_looks_like(void 
 }
 
 static void a_secret_left_empty_by_its_variable_is_refused(void **state) {
-    static const char *const places[][2] = {
+    static const char *const uses[][2] = {
         {"authorization { token: $%s }", "\"token\""},
         {"authorization { user: u, password: $%s }", "\"password\""},
         {"authorization { user: $%s, password: p }", "\"user\""},
@@ -421,16 +421,16 @@ static void a_secret_left_empty_by_its_variable_is_refused(void **state) {
         {"jetstream { key: $%s }", "\"key\""},
     };
     static const char *const names[] = {"EMPTY", "EMPTY_QUOTED", "BLANK", "OF_THE_FILE"};
-    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++)
+    for (size_t i = 0; i < sizeof uses / sizeof uses[0]; i++)
         for (size_t k = 0; k < sizeof names / sizeof names[0]; k++) {
             Buf text = {0}, errors = {0};
             Options *options = NULL;
-            Slice place = slice_of_text(places[i][0]);
-            size_t at = slice_find(place, '%');
-            buf_printf(&text, "OF_THE_FILE: ''\n%.*s%s%s\nunused: $OF_THE_FILE", (int)at, place.ptr,
-                       names[k], place.ptr + at + 2);
+            Slice use = slice_of_text(uses[i][0]);
+            size_t at = slice_find(use, '%');
+            buf_printf(&text, "OF_THE_FILE: ''\n%.*s%s%s\nunused: $OF_THE_FILE", (int)at, use.ptr,
+                       names[k], use.ptr + at + 2);
             assert_int_equal(load_with_variables(buf_text(&text), &errors, &options), ERR_SYNTAX);
-            if (!strstr(buf_text(&errors), places[i][1]) || !strstr(buf_text(&errors), names[k]))
+            if (!strstr(buf_text(&errors), uses[i][1]) || !strstr(buf_text(&errors), names[k]))
                 fail_msg("%s\n%s", buf_text(&text), buf_text(&errors));
             buf_done(&text);
             buf_done(&errors);
@@ -902,7 +902,7 @@ int main(void) {
         cmocka_unit_test(accounts_and_users_are_read),
         cmocka_unit_test(authorization_gives_users_of_the_global_account),
         cmocka_unit_test(users_of_the_system_account_alone_let_others_in_without_any),
-        cmocka_unit_test(what_is_wrong_is_said_with_its_place),
+        cmocka_unit_test(what_is_wrong_is_said_with_its_line),
         cmocka_unit_test(options_of_later_releases_are_refused_by_name),
         cmocka_unit_test(a_password_from_the_environment_is_text_whatever_it_looks_like),
         cmocka_unit_test(a_secret_left_empty_by_its_variable_is_refused),

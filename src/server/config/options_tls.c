@@ -381,22 +381,23 @@ Status options_apply_tls_flags(Options *options, Buf *errors) {
     return status;
 }
 
-bool options_tls_at(const Options *options, size_t index, TlsPlace *out) {
-    const TlsPlace fixed[] = {
+bool options_tls_at(const Options *options, size_t index, TlsSection *out) {
+    const TlsSection fixed[] = {
         {&options->tls, "Client", true},         {&options->websocket.tls, "Client", true},
         {&options->mqtt.tls, "Client", true},    {&options->leafnodes.tls, "Leafnode", true},
         {&options->cluster.tls, "Router", true}, {&options->operators.tls, "Resolver", false},
     };
     if (index >= COUNT(fixed) + options->leafnodes.remote_count)
         return false;
-    *out = index < COUNT(fixed) ? fixed[index]
-                                : (TlsPlace){&options->leafnodes.remotes[index - COUNT(fixed)].tls,
-                                             "Leafnode", false};
+    *out = index < COUNT(fixed)
+               ? fixed[index]
+               : (TlsSection){&options->leafnodes.remotes[index - COUNT(fixed)].tls, "Leafnode",
+                              false};
     return true;
 }
 
 void options_free_tls(Options *options) {
-    TlsPlace place;
-    for (size_t i = 0; options_tls_at(options, i, &place); i++)
-        tls_context_unref(place.tls->context);
+    TlsSection section;
+    for (size_t i = 0; options_tls_at(options, i, &section); i++)
+        tls_context_unref(section.tls->context);
 }

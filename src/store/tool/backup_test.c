@@ -231,7 +231,7 @@ static void index_runs_are_taken_along_and_brought_back(void **state) {
     assert_true(access(none, F_OK) != 0);
 }
 
-static void wrong_places_are_refused(void **state) {
+static void wrong_paths_are_refused(void **state) {
     (void)state;
     BackupReport report;
     RestoreReport restored;
@@ -318,7 +318,7 @@ int main(void) {
         TEST(before_the_first_entry_there_is_nothing_to_restore),
         TEST(a_checkpoint_that_knows_more_is_not_taken),
         TEST(index_runs_are_taken_along_and_brought_back),
-        TEST(wrong_places_are_refused),
+        TEST(wrong_paths_are_refused),
         TEST(damage_is_counted_and_named),
         TEST(without_its_key_an_encrypted_store_is_verified_and_restored_as_a_whole),
     };

@@ -5,7 +5,7 @@ store_sources += files(
   'backup_restore.c',
   'store_check.c',
   'store_check_files.c',
-  'store_place.c',
+  'store_path.c',
   'store_scan.c',
 )
 store_tests += files(

@@ -5,6 +5,6 @@
 #include <stdbool.h>
 
 /* A store of ours lies in dir itself. */
-bool store_place_has(const char *dir);
+bool store_path_has(const char *dir);
 /* dir, or its folder jetstream when the store lies there alone. Owned: mem_free. */
-char *store_place_find(const char *dir);
+char *store_path_find(const char *dir);

@@ -1,4 +1,4 @@
-#include "store/tool/store_place.h"
+#include "store/tool/store_path.h"
 
 #include <string.h>
 
@@ -15,13 +15,13 @@ static bool has_file(const char *dir, const char *name) {
     return true;
 }
 
-bool store_place_has(const char *dir) {
+bool store_path_has(const char *dir) {
     return has_file(dir, "SUPER.a") || has_file(dir, "SUPER.b") || has_file(dir, "log/1.log");
 }
 
-char *store_place_find(const char *dir) {
+char *store_path_find(const char *dir) {
     char *inner = path_join(dir, "jetstream");
-    if (!store_place_has(dir) && store_place_has(inner))
+    if (!store_path_has(dir) && store_path_has(inner))
         return inner;
     path_free(inner);
     return mem_copy(dir, strlen(dir));

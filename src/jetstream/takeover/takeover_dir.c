@@ -1,4 +1,4 @@
-#include "jetstream/takeover/takeover_place.h"
+#include "jetstream/takeover/takeover_dir.h"
 
 #include "base/mem.h"
 #include "io/clock.h"
@@ -89,7 +89,7 @@ static Status go_on(const char *dir) {
     return status;
 }
 
-Status takeover_place_look(const char *dir, bool *out_is_there, bool *out_was_taken) {
+Status takeover_dir_look(const char *dir, bool *out_is_there, bool *out_was_taken) {
     Status status = is_there(dir, whole_name) ? go_on(dir) : OK;
     if (status != OK)
         return status;
@@ -184,7 +184,7 @@ static Status add(Takeover *takeover, const char *dir) {
     return status == OK && is_beside && is_whole(takeover) ? write_mark(takeover, dir) : status;
 }
 
-Status takeover_place_run(Takeover *takeover, const char *dir, uint64_t *out_needed) {
+Status takeover_dir_run(Takeover *takeover, const char *dir, uint64_t *out_needed) {
     CLEANUP(path_free) char *lock_path = join(dir, "LOCK");
     DiskFile *lock;
     bool has_store, was_taken;
@@ -193,7 +193,7 @@ Status takeover_place_run(Takeover *takeover, const char *dir, uint64_t *out_nee
         return ERR_EXISTS;
     Status status = disk_make_dirs(dir);
     if (status == OK)
-        status = takeover_place_look(dir, &has_store, &was_taken);
+        status = takeover_dir_look(dir, &has_store, &was_taken);
     if (status == OK && !has_room(takeover, dir, out_needed))
         status = ERR_FULL;
     if (status == OK && has_store)
