@@ -146,6 +146,24 @@ def restored_stream_goes_on_with_its_sources(context):
         assert messages() == 11, messages()
 
 
+@test()
+def mirrors_acknowledge_after_their_origin_gets_interest_retention(context):
+    storages = ("file", "memory")
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        state = lambda name: wire.api(f"STREAM.INFO.{name}")["state"]
+        for name in storages:
+            wire.api(f"STREAM.CREATE.{name}", {"name": name, "storage": name})
+            wire.api(f"STREAM.CREATE.of_{name}", {"name": f"of_{name}", "mirror": {"name": name}})
+            wire.request(name, "first")
+            until(lambda: state(f"of_{name}")["messages"] == 1)
+            assert "error" not in wire.api(f"STREAM.UPDATE.{name}", {"name": name, "storage": name, "retention": "interest"})
+            wire.request(name, "second")
+            consumers = wire.api(f"CONSUMER.LIST.{name}")["consumers"]
+            assert [consumer["config"]["ack_policy"] for consumer in consumers] == ["flow_control"], consumers
+        for name in storages:
+            until(lambda: (state(f"of_{name}")["messages"], state(name)["messages"]) == (2, 0))
+
+
 @test(workers=(1, 4))
 def half_a_restore_leaves_nothing(context, conf):
     with Server(context.binary, conf=conf) as server:

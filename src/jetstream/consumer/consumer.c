@@ -405,7 +405,8 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
     bool was_active = consumer->push && push_is_active(consumer);
     bool has_moved =
         consumer->push && !slice_equal(push_subject(consumer), config->deliver_subject);
-    /* Its receiver may have yet to answer a request of flow control. A copier begins anew. */
+    /* Its receiver may have yet to answer a request of flow control. A mirror or source begins
+     * anew. */
     bool keeps_push = consumer->push && !has_moved && !config->sourcing &&
                       slice_equal(consumer->push->watch.queue, config->deliver_group);
     set->direct_count += (uint32_t)config->direct - (uint32_t)old->config.direct;

@@ -364,6 +364,10 @@ void consumer_propose_reset(Consumer *consumer, uint64_t seq, ApiCall *call);
 /* By name. */
 void consumer_sort(Consumer **consumers, size_t n);
 
+/* consumer_sourcing.c */
+/* Fits the request of a mirror or source to the stream's retention; returns the name to use. */
+Slice consumer_prepare_sourcing(ConsumerSet *set, ConsumerConfig *config, Slice name);
+
 /* consumer_state.c */
 /* A stream that is being restored: not started yet. */
 void consumer_set_apply_restore(ConsumerSet *set, const Record *record, bool is_recovery);
@@ -393,6 +397,8 @@ ApiError consumer_check_identity(const ConsumerSet *set, const ApiCall *call);
 void consumer_reply_pause(const Consumer *consumer, ApiCall *call);
 
 /* consumer_create.c */
+/* Creates a consumer of config->name, unless one exists. False: the config is not valid. */
+bool consumer_set_ensure(ConsumerSet *set, ConsumerConfig *config);
 /* Whether such a consumer is kept in the log. */
 bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config);
 /* The pause of that config, with its effects. */

@@ -197,8 +197,8 @@ static void set_threshold(ConsumerConfig *config, bool is_durable) {
         config->inactive_threshold_ns = CONSUMER_EPHEMERAL_THRESHOLD_NS;
 }
 
-/* A copier begins anew behind what it acknowledged, and must have the answer before the first
- * message. */
+/* A sourcing consumer begins anew behind what it acknowledged, and must have the answer before the
+ * first message. */
 static void take_change(Consumer *consumer, const ConsumerConfig *config) {
     if (!config->sourcing) {
         consumer_change(consumer, config);
@@ -246,12 +246,12 @@ static size_t creating_links(const Creating *creating) {
     return creating->filters ? creating->filters->count : 1;
 }
 
-static void note_creating(ConsumerSet *set, const ConsumerDraft *draft) {
-    Creating *creating = mem_zalloc(sizeof *creating + draft->name_len);
-    creating->name_len = draft->name_len;
-    memcpy(creating->name, draft->name, draft->name_len);
+static void note_creating(ConsumerSet *set, const ConsumerConfig *config, Slice name) {
+    Creating *creating = mem_zalloc(sizeof *creating + name.len);
+    creating->name_len = (uint16_t)name.len;
+    memcpy(creating->name, name.ptr, name.len);
     if (set->stream->config->retention == RETENTION_WORKQUEUE) {
-        ConsumerFilters *filters = creating->filters = consumer_filters_new(draft->config);
+        ConsumerFilters *filters = creating->filters = consumer_filters_new(config);
         creating->links = mem_zalloc(creating_links(creating) * sizeof(FilterLink));
         for (size_t i = 0; i < creating_links(creating); i++)
             filter_index_add(&set->in_flight, filters ? filters->patterns[i] : (Slice){0}, creating,
@@ -270,6 +270,18 @@ static void creating_free(ConsumerSet *set, Creating *creating) {
     mem_free(creating);
 }
 
+/* initial and call may be NULL. */
+static void begin_creation(ConsumerSet *set, const ConsumerConfig *config, Slice name,
+                           InitialList *initial, ApiCall *call) {
+    ConsumerCreation creation = {name, consumer_set_logs(set, config), clock_wall_ns(), initial};
+    if (!creation.is_logged) {
+        install(set, config, &creation, call);
+        return;
+    }
+    note_creating(set, config, name);
+    propose_put(set, PUT_CREATE, name, config, creation.created_ns, call);
+}
+
 /* Takes draft. */
 static void put_new(ConsumerSet *set, ConsumerDraft *draft) {
     ApiError error = check_new(set, draft);
@@ -278,15 +290,7 @@ static void put_new(ConsumerSet *set, ConsumerDraft *draft) {
         return;
     }
     set_threshold(draft->config, draft->config->durable_name.len > 0);
-    ConsumerCreation creation = {draft_name(draft), consumer_set_logs(set, draft->config),
-                                 clock_wall_ns(), draft->initial};
-    if (!creation.is_logged) {
-        install(set, draft->config, &creation, draft->call);
-    } else {
-        note_creating(set, draft);
-        propose_put(set, PUT_CREATE, draft_name(draft), draft->config, creation.created_ns,
-                    draft->call);
-    }
+    begin_creation(set, draft->config, draft_name(draft), draft->initial, draft->call);
     draft_free(draft);
 }
 
@@ -356,7 +360,7 @@ void consumer_set_drop_drafts(ConsumerSet *set, bool has_answers) {
     for (Link *link; (link = list_pop_front(&set->drafts)) != NULL;) {
         ConsumerDraft *draft = CONTAINER_OF(link, ConsumerDraft, link);
         if (has_answers)
-            api_reply_error(draft->call, api_error(JSStreamNotFoundErr));
+            api_on_stream_gone(draft->call);
         else
             api_drop(draft->call);
         draft_free(draft);
@@ -375,49 +379,38 @@ static Slice generate_name(ConsumerSet *set, char *text) {
     return name;
 }
 
-/* What another server copies from, or this one. Where messages go with their acknowledgement it is
- * a durable consumer that acknowledges by flow control, else each has its own name. */
-static Slice prepare_copier(ConsumerSet *set, ConsumerConfig *config, Slice name) {
-    char suffix[1 + GENERATED_NAME_LEN] = {'-'};
-    if (!config->direct || !config->sourcing || !name.len)
-        return name;
-    if (set->stream->config->retention == RETENTION_LIMITS) {
-        nuid_write(&set->home->rand, suffix + 1, GENERATED_NAME_LEN);
-        Buf text = {0};
-        buf_append(&text, name);
-        buf_append_bytes(&text, suffix, sizeof suffix);
-        name = arena_copy(config->arena, buf_slice(&text));
-        buf_done(&text);
-        return name;
-    }
-    config->direct = false;
-    config->durable_name = name;
-    config->ack_policy = ACK_FLOW_CONTROL;
-    config->ack_wait_ns = config->max_deliver = config->inactive_threshold_ns = 0;
-    config->deliver_policy = DELIVER_ALL;
-    config->opt_start_seq = 0;
-    config->has_opt_start_time = false;
-    return name;
+static ApiError check_config(ConsumerSet *set, ConsumerConfig *config, bool is_pedantic) {
+    const Stream *stream = set->stream;
+    ConfigLimits limits = jetstream_config_limits(stream->js->options,
+                                                  account_index(stream->account), stream->config);
+    limits.is_clustered = jetstream_is_clustered(stream->js);
+    return consumer_config_check(config, stream->config, &limits, is_pedantic, set->home->turn);
+}
+
+bool consumer_set_ensure(ConsumerSet *set, ConsumerConfig *config) {
+    const Consumer *existing = consumer_set_find(set, config->name);
+    if ((existing && !existing->is_deleting) || map_get(&set->creating, config->name))
+        return true;
+    if (api_failed(check_config(set, config, false)))
+        return false;
+    consumer_set_note_time(set);
+    begin_creation(set, config, config->name, NULL, NULL);
+    return true;
 }
 
 void consumer_set_create(ConsumerSet *set, ConsumerRequest *request, Slice name, ApiCall *call) {
     ASSERT_HOME(set);
     ConsumerConfig *config = request->config;
-    const Stream *stream = set->stream;
-    ConfigLimits limits = jetstream_config_limits(stream->js->options,
-                                                  account_index(stream->account), stream->config);
     char generated[GENERATED_NAME_LEN];
-    limits.is_clustered = jetstream_is_clustered(stream->js);
     request->config = NULL;
-    name = prepare_copier(set, config, name);
+    name = consumer_prepare_sourcing(set, config, name);
     if (name.len)
         config->name = arena_copy(config->arena, name);
     ApiError error = config->sourcing ? consumer_check_identity(set, call) : API_OK;
     if (!api_failed(error) && name.len)
         error = consumer_name_check(name, set->home->turn);
     if (!api_failed(error))
-        error = consumer_config_check(config, stream->config, &limits, request->is_pedantic,
-                                      set->home->turn);
+        error = check_config(set, config, request->is_pedantic);
     if (api_failed(error)) {
         consumer_config_free(config);
         api_reply_error(call, error);

@@ -30,6 +30,8 @@ bool consumer_set_log_more(ConsumerSet *set);
 /* The stream is to keep only what its consumers want, so every replica and every replay must know
  * them all. Proposes the state of each one that the log does not keep. */
 void consumer_set_log_all(ConsumerSet *set);
+/* For the same change: mirrors and sources get consumers that keep what they have not stored. */
+void consumer_set_make_sourcing_durable(ConsumerSet *set);
 
 /* After recovery or for a new stream: timers, interest, first pump. */
 void consumer_set_start(ConsumerSet *set);

@@ -15,6 +15,7 @@ jetstream_sources += files(
   'consumer_options.c',
   'consumer_pump.c',
   'consumer_set.c',
+  'consumer_sourcing.c',
   'consumer_state.c',
   'consumer_timer.c',
   'initial_list.c',

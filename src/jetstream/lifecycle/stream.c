@@ -239,8 +239,11 @@ void stream_free(Stream *stream) {
 }
 
 void stream_log_consumers_for(Stream *stream, const StreamConfig *config) {
-    if (stream->is_started && !stream->group.is_memory && config->retention != RETENTION_LIMITS)
+    if (!stream->is_started || config->retention == RETENTION_LIMITS)
+        return;
+    if (!stream->group.is_memory)
         consumer_set_log_all(stream->serving);
+    consumer_set_make_sourcing_durable(stream->serving);
 }
 
 void stream_propose_config(Stream *stream, StreamConfig *config, ApiCall *call) {
