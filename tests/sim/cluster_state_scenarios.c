@@ -108,6 +108,28 @@ static void ack_follows_a_reset(void) {
     cluster_finish();
 }
 
+/* A still leads a stream that the others have deleted and made anew. */
+static void calls_wait_on_a_deleted_stream(void) {
+    begin(3);
+    if (leads_catalog(a))
+        give_lead_to(a = b);
+    b = next_replica(a);
+    world.servers[a].is_disk_stalled = true;
+    must(client_delete(b, book), "a delete");
+    bool is_made_anew = pick(2);
+    if (is_made_anew)
+        must(client_create(b, book = client_new_book(BOOK_LOG, 3)), "a create");
+    (void)client_purge(a, book);
+    (void)client_add_consumer(a, book);
+    (void)client_info(a, book);
+    world_run(RETRY_MS);
+    world.servers[a].is_disk_stalled = false;
+    world_run(FAILOVER_MS);
+    if (!is_made_anew && book->unanswered)
+        seed_fail("a call does not hear that the stream is gone");
+    cluster_finish();
+}
+
 /* ---- origins that remove what their mirror or source has acknowledged ---- */
 
 static Book *follower;
@@ -205,6 +227,18 @@ static void origin_gets_interest_retention(void) {
     finish_following();
 }
 
+/* The follower's consumer is of the time of limits retention, and acknowledges nothing. */
+static void follower_is_cut_off_after_interest_retention(void) {
+    begin_with_a_follower(BOOK_LOG);
+    book->storage = "\"retention\":\"interest\"";
+    must(client_scale(a, book, 3), "an update");
+    world_run(pick(2) ? 0 : FOLLOW_MS);
+    link_sim_cut(a, c, true);
+    publish(a, book, 4);
+    link_sim_break(a, c);
+    finish_following();
+}
+
 /* The follower remembers the ids of messages whose times go back. */
 static void origin_was_an_hour_ahead(void) {
     enum { HOUR_S = 3600 };
@@ -273,6 +307,8 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(next_leader_numbers_deliveries_anew),
     SCENARIO(deposed_follower_is_asked_for_an_ack),
     SCENARIO(origin_gets_interest_retention),
+    SCENARIO(follower_is_cut_off_after_interest_retention),
+    SCENARIO(calls_wait_on_a_deleted_stream),
     SCENARIO(origin_was_an_hour_ahead),
     SCENARIO(server_misses_the_end_of_a_restore),
     SCENARIO(restore_of_a_memory_stream_is_killed),

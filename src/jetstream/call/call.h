@@ -40,6 +40,7 @@ typedef enum ApiStage {
     API_IN_QUESTION = 1, /* STREAM.UPDATE: the stream's home checks its consumers */
     API_CHECKED = 2,     /* it has agreed */
     API_DECIDED = 3,     /* done: the stream's home only has to answer */
+    API_ORPHANED = 4,    /* its stream was deleted under it: the meta leader says if another came */
     API_STAGES,
 } ApiStage;
 
@@ -113,6 +114,8 @@ void api_reply_success(ApiCall *call);
 void api_drop(ApiCall *call);
 /* Takes call, whose entry was refused with ERR_LEAD_LOST. */
 void api_on_lead_lost(ApiCall *call, const Record *record);
+/* Takes call, whose stream was deleted while it waited. */
+void api_on_stream_gone(ApiCall *call);
 
 /* The API error for a refusal of the store. */
 ApiError api_error_of_status(Arena *arena, Status status);

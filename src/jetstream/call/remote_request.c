@@ -44,3 +44,12 @@ void api_on_lead_lost(ApiCall *call, const Record *record) {
     else /* the next leader may commit it, or not */
         api_drop(call);
 }
+
+void api_on_stream_gone(ApiCall *call) {
+    if (!call->js->retry_unwritten || !call->js->api) { /* a single server, or one that stops */
+        api_reply_error(call, api_error(JSStreamNotFoundErr));
+        return;
+    }
+    call->stage = API_ORPHANED;
+    call->js->retry_unwritten(call);
+}

@@ -50,7 +50,26 @@ static bool is_for_remote(ApiCall *call) {
     return true;
 }
 
+/* A server that is behind learns late of a delete. If the name has another stream by now, the call
+ * must neither hear "not found" nor act on that stream: it gets no answer. */
+static void answer_orphaned(ApiCall *call) {
+    Catalog *catalog = call->js->catalog;
+
+    if (!catalog)
+        api_move(call, call->home->all[0]);
+    else if (catalog_route(catalog, call) || catalog_confirm_absence(catalog, call))
+        return;
+    else if (asset_of_call(call))
+        api_drop(call);
+    else
+        api_reply_error(call, api_error(JSStreamNotFoundErr));
+}
+
 void api_run(ApiCall *call) {
+    if (call->stage == API_ORPHANED) {
+        answer_orphaned(call);
+        return;
+    }
     if (is_for_catalog(call) || is_for_remote(call))
         return;
     Stream *stream = call->endpoint->scope == API_STREAM ? api_call_stream(call) : NULL;

@@ -383,8 +383,6 @@ void consumer_set_apply(ConsumerSet *set, const Record *record, ApiCall *call, S
 static ApiError refusal(Status why) {
     if (why == ERR_FULL)
         return api_error(JSStorageResourcesExceededErr);
-    if (why == ERR_CLOSED)
-        return api_error(JSStreamNotFoundErr);
     ApiError error = api_error(JSInsufficientResourcesErr);
     error.is_unsure = why == ERR_UNSURE;
     return error;
@@ -402,7 +400,9 @@ void consumer_set_refused(ConsumerSet *set, const Record *record, ApiCall *call,
         refuse_ops(consumer, record->payload);
     else if (record->type == RECORD_CONSUMER_DELETE && consumer)
         consumer->is_deleting = false;
-    if (call)
+    if (call && why == ERR_CLOSED)
+        api_on_stream_gone(call);
+    else if (call)
         api_reply_error(call, refusal(why));
     if (record->type == RECORD_CONSUMER_PUT)
         consumer_set_forget_draft(set, record->subject);

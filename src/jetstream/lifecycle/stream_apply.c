@@ -307,6 +307,8 @@ static bool is_told(Status why) {
 static void refuse_call(Stream *stream, const Record *record, ApiCall *call, Status why) {
     if (why == ERR_LEAD_LOST)
         api_on_lead_lost(call, record);
+    else if (why == ERR_CLOSED)
+        api_on_stream_gone(call);
     else
         api_reply_error(call, refusal(stream, why));
 }

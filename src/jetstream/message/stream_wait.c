@@ -47,7 +47,7 @@ void stream_wake(Stream *stream) {
 
 void stream_end_call(ApiCall *call, WaitEnd end) {
     if (end == WAIT_GONE)
-        api_reply_error(call, api_error(JSStreamNotFoundErr));
+        api_on_stream_gone(call);
     else
         api_drop(call);
 }
