@@ -88,8 +88,10 @@ static Standing *standing_new(Schedules *schedules, Slice subject, uint64_t seq)
     return standing;
 }
 
+/* Only the leader's timer takes times out of the queue: elsewhere those that have fired stay. */
 static bool is_live(void *cookie, TtlDue due) {
-    return standing_of(cookie, due.seq) != NULL;
+    const Standing *standing = standing_of(cookie, due.seq);
+    return standing && standing->due_ns <= due.due_ns;
 }
 
 static void set_due(Schedules *schedules, Standing *standing, int64_t due_ns) {
@@ -536,6 +538,10 @@ void schedules_arm(Stream *stream) {
     if (wait_ns > SLEEP_MAX_NS)
         wait_ns = SLEEP_MAX_NS;
     timer_set(stream->group.home, &schedules->timer, clock_mono_ns() + (uint64_t)wait_ns);
+}
+
+size_t schedules_queue_len(const Stream *stream) {
+    return stream->parts->schedules ? stream->parts->schedules->queue.len : 0;
 }
 
 void schedules_stop(Schedules *schedules) {

@@ -51,6 +51,9 @@ void schedules_completed(Stream *stream, void *pointer);
 /* Sets the timer for what is due first. Cheap when nothing changed. */
 void schedules_arm(Stream *stream);
 
+/* The times that it watches, outdated ones included. */
+size_t schedules_queue_len(const Stream *stream);
+
 /* Section of the checkpoint: what may be fired by the next entry; sequence and due time of each. */
 void schedules_save(Stream *stream, Buf *out);
 MUST_CHECK Status schedules_load(Stream *stream, Slice bytes);
