@@ -3,6 +3,7 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/message/stream_wait.h"
 #include "proto/timefmt.h"
 
 /* CONSUMER.* on the stream's home. */
@@ -86,6 +87,13 @@ static void create(ApiCall *call, CreateForm form) {
     if (api_failed(error)) {
         consumer_config_free(request.config);
         api_reply_error(call, error);
+        return;
+    }
+    /* A repeated request needs no entry, which would prove the lead. Sources repeat none. */
+    if (request.config->name.len && !request.config->sourcing &&
+        consumer_set_find(stream->serving, request.config->name) &&
+        stream_confirm_lead(stream, call)) {
+        consumer_config_free(request.config);
         return;
     }
     consumer_set_create(stream->serving, &request, request.config->name, call);

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "jetstream/archive/snapshot_private.h"
 #include "jetstream/call/advisory.h"
+#include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_state_info.h"
 #include "proto/archive.h"
 #include "proto/headers.h"
@@ -335,6 +336,8 @@ void api_on_stream_snapshot(ApiCall *call) {
         api_reply_error(call, api_error(JSSnapshotDeliverSubjectInvalidErr));
         return;
     }
+    if (stream_confirm_lead(stream, call))
+        return;
     if (is_full(stream)) {
         api_reply_error(call, api_error_with(api_arena(call), JSStreamSnapshotErrF,
                                              LIT("too many snapshots of the stream")));

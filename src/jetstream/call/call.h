@@ -67,6 +67,7 @@ struct ApiCall {
     bool is_unsure;            /* the answer says what is not certain yet (late_answer.h) */
     bool has_waited;           /* it has waited once for the account's entries in flight */
     bool is_absence_confirmed; /* of its stream, by a quorum of the meta group */
+    bool is_lead_confirmed;    /* likewise, by a quorum of its stream (stream_confirm_lead) */
     char bytes[];              /* what the slices point into */
 };
 

@@ -335,12 +335,15 @@ static bool find_point(KeysWalk *walk) {
 }
 
 void api_on_hw_keys(ApiCall *call) {
+    Stream *stream = api_call_stream(call);
+    if (stream && stream_confirm_lead(stream, call))
+        return;
     KeysWalk *walk = mem_zalloc(sizeof *walk);
     Buf why = {0};
 
     walk->arena = arena_new();
     walk->call = call;
-    walk->stream = api_call_stream(call);
+    walk->stream = stream;
     walk->wait.done = on_waited;
 
     ApiError error = API_OK;

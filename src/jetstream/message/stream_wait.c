@@ -1,5 +1,6 @@
 #include "jetstream/message/stream_wait.h"
 
+#include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/call.h"
 #include "jetstream/message/messages_private.h"
@@ -141,6 +142,45 @@ Status stream_wait_for_state(Stream *stream, StateWait *wait, int64_t wait_ns_ma
         wait_for_entries(wait);
     }
     return OK;
+}
+
+/* ---- calls that only the true leader may answer ---- */
+
+#define CONFIRM_WAIT_NS ((int64_t)4 * NS_PER_S)
+
+typedef struct LeadWait {
+    StateWait wait;
+    ApiCall *call;
+} LeadWait;
+
+static void on_lead_confirmed(StateWait *wait, WaitEnd end) {
+    LeadWait *waiting = CONTAINER_OF(wait, LeadWait, wait);
+    ApiCall *call = waiting->call;
+    bool leads = wait->stream->is_started;
+
+    mem_free(waiting);
+    if (end == WAIT_TIMED_OUT) {
+        api_reply_error(call, api_error(JSClusterNotAvailErr));
+    } else if (end != WAIT_READY) {
+        stream_end_call(call, end);
+    } else if (leads) {
+        call->is_lead_confirmed = true;
+        call->endpoint->run(call);
+    } else {
+        api_on_lead_lost(call, &(Record){0});
+    }
+}
+
+bool stream_confirm_lead(Stream *stream, ApiCall *call) {
+    if (!stream->group.replica || call->is_lead_confirmed)
+        return false;
+    LeadWait *waiting = mem_alloc(sizeof *waiting);
+    *waiting = (LeadWait){{.wanted.is_linearizable = true, .done = on_lead_confirmed}, call};
+    if (stream_wait_for_state(stream, &waiting->wait, CONFIRM_WAIT_NS) != OK) {
+        mem_free(waiting);
+        api_reply_error(call, api_error(JSClusterNotAvailErr));
+    }
+    return true;
 }
 
 void stream_waits_init(Stream *stream) {

@@ -44,3 +44,8 @@ struct StateWait {
 };
 /* wanted and done are set, and the stream lacks that state. ERR_FULL: too many wait. */
 MUST_CHECK Status stream_wait_for_state(Stream *stream, StateWait *wait, int64_t wait_ns_max);
+
+/* A leader that is cut off does not know at once that another one has taken its place. True: it has
+ * taken call, and runs it again when a majority has confirmed the lead; else the answer is 10008.
+ */
+bool stream_confirm_lead(Stream *stream, ApiCall *call);
