@@ -44,6 +44,7 @@ typedef struct Acks {
     size_t acking;                   /* entries flagged so */
     size_t redelivered;              /* pending entries with more than one delivery */
     uint64_t acking_all;             /* ack all: entries up to here were flagged PENDING_ACKING */
+    uint64_t acking_dseq;            /* ack all: the consumer sequence of the last logged ack */
 } Acks;
 
 /* last_per_subject: what lay in the stream at the start. */
@@ -142,7 +143,7 @@ struct ConsumerSet {
     Map by_name;
     VEC(Consumer *) all;
     VEC(Consumer *) gone;  /* freed by sweep */
-    Map creating;          /* name -> ConsumerDraft whose entry is on its way */
+    Map creating;          /* name -> Creating: its creation or update is on its way */
     FilterIndex in_flight; /* of a work queue: what those want; owners are Creating */
     List drafts;           /* ConsumerDraft that wait for those */
     List initial_lists;    /* of drafts that wait for them */
@@ -205,6 +206,14 @@ static inline bool consumer_tracks_acks(const Consumer *consumer) {
 }
 static inline size_t consumer_pending_count(const Consumer *consumer) {
     return consumer->acks ? consumer->acks->pending.count : 0;
+}
+/* The ack floor as clients see it. Acks from before a failover can take the consumer sequence
+ * beyond the deliveries (consumer_ack.c). */
+static inline SeqPair consumer_shown_floor(const Consumer *consumer) {
+    SeqPair floor = consumer_tracks_acks(consumer) ? consumer->floor : consumer->delivered;
+    if (consumer_stream(consumer)->is_replicated && floor.dseq > consumer->delivered.dseq)
+        floor.dseq = consumer->delivered.dseq;
+    return floor;
 }
 /* Nothing of the stream below its end concerns it. */
 static inline bool consumer_is_caught_up(const Consumer *consumer) {
@@ -407,7 +416,7 @@ void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *cal
                             bool is_recovery);
 /* Creations that waited for another one are decided now. */
 void consumer_set_run_drafts(ConsumerSet *set);
-/* The creation of that name is over. */
-void consumer_set_forget_draft(ConsumerSet *set, Slice name);
+/* That RECORD_CONSUMER_PUT is applied or refused. */
+void consumer_set_end_put(ConsumerSet *set, const Record *record);
 /* Frees those that wait; has_answers: the stream is gone, they are told. */
 void consumer_set_drop_drafts(ConsumerSet *set, bool has_answers);

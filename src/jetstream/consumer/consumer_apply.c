@@ -405,7 +405,7 @@ void consumer_set_refused(ConsumerSet *set, const Record *record, ApiCall *call,
     else if (call)
         api_reply_error(call, refusal(why));
     if (record->type == RECORD_CONSUMER_PUT)
-        consumer_set_forget_draft(set, record->subject);
+        consumer_set_end_put(set, record);
     if (why != ERR_CLOSED)
         consumer_set_run_drafts(set);
 }

@@ -1,9 +1,9 @@
 /* Creation and change of consumers, from the request to the applied entry.
  *
  * The payload of RECORD_CONSUMER_PUT is {"op":"create"|"update"|"pause","created":<unix
- * ns>,"config":{...}}. A creation is decided when it is requested. Where another one in flight
- * could change the verdict (the same name, a limit on consumers, a work queue), it waits until that
- * one is applied. */
+ * ns>,"config":{...}}. A creation or an update is decided when it is requested. Where another one
+ * in flight could change the verdict (the same name, a limit on consumers, a work queue), it waits
+ * until that one is applied. */
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/nuid.h"
@@ -28,10 +28,11 @@ typedef struct ConsumerDraft {
     char name[];
 } ConsumerDraft;
 
-/* A name whose creation is in flight: key and value of set->creating. */
+/* A name whose creation or update is in flight: key and value of set->creating. */
 typedef struct Creating {
     ConsumerFilters *filters; /* NULL = everything */
     FilterLink *links;        /* in set->in_flight, on a work queue */
+    bool is_reset;            /* the update makes a copier begin anew: it counts in Delta.resets */
     uint16_t name_len;
     char name[];
 } Creating;
@@ -210,6 +211,35 @@ static void take_change(Consumer *consumer, const ConsumerConfig *config) {
     consumer->is_pumping = false;
 }
 
+static size_t creating_links(const Creating *creating) {
+    return creating->filters ? creating->filters->count : 1;
+}
+
+static Creating *note_creating(ConsumerSet *set, const ConsumerConfig *config, Slice name) {
+    Creating *creating = mem_zalloc(sizeof *creating + name.len);
+    creating->name_len = (uint16_t)name.len;
+    memcpy(creating->name, name.ptr, name.len);
+    if (set->stream->config->retention == RETENTION_WORKQUEUE) {
+        ConsumerFilters *filters = creating->filters = consumer_filters_new(config);
+        creating->links = mem_zalloc(creating_links(creating) * sizeof(FilterLink));
+        for (size_t i = 0; i < creating_links(creating); i++)
+            filter_index_add(&set->in_flight, filters ? filters->patterns[i] : (Slice){0}, creating,
+                             &creating->links[i]);
+    }
+    map_put(&set->creating, slice_from(creating->name, creating->name_len), creating);
+    return creating;
+}
+
+static void creating_free(ConsumerSet *set, Creating *creating) {
+    if (creating == NULL)
+        return;
+    for (size_t i = 0; creating->links && i < creating_links(creating); i++)
+        filter_index_remove(&set->in_flight, &creating->links[i]);
+    mem_free(creating->links);
+    mem_free(creating->filters);
+    mem_free(creating);
+}
+
 /* Takes draft. */
 static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *draft) {
     ConsumerConfig old = consumer_whole_config(consumer), *config = draft->config;
@@ -229,6 +259,9 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
     bool is_same = consumer_config_equal(config, &old);
     if (!is_same && consumer->is_logged) {
         consumer_log_flush(consumer);
+        note_creating(set, config, draft_name(draft))->is_reset = config->sourcing;
+        if (config->sourcing)
+            consumer_need_delta(consumer)->resets++;
         propose_put(set, PUT_UPDATE, consumer_name(consumer), config, consumer->created_ns,
                     draft->call);
         draft_free(draft);
@@ -242,34 +275,6 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
     draft_free(draft);
 }
 
-static size_t creating_links(const Creating *creating) {
-    return creating->filters ? creating->filters->count : 1;
-}
-
-static void note_creating(ConsumerSet *set, const ConsumerConfig *config, Slice name) {
-    Creating *creating = mem_zalloc(sizeof *creating + name.len);
-    creating->name_len = (uint16_t)name.len;
-    memcpy(creating->name, name.ptr, name.len);
-    if (set->stream->config->retention == RETENTION_WORKQUEUE) {
-        ConsumerFilters *filters = creating->filters = consumer_filters_new(config);
-        creating->links = mem_zalloc(creating_links(creating) * sizeof(FilterLink));
-        for (size_t i = 0; i < creating_links(creating); i++)
-            filter_index_add(&set->in_flight, filters ? filters->patterns[i] : (Slice){0}, creating,
-                             &creating->links[i]);
-    }
-    map_put(&set->creating, slice_from(creating->name, creating->name_len), creating);
-}
-
-static void creating_free(ConsumerSet *set, Creating *creating) {
-    if (creating == NULL)
-        return;
-    for (size_t i = 0; creating->links && i < creating_links(creating); i++)
-        filter_index_remove(&set->in_flight, &creating->links[i]);
-    mem_free(creating->links);
-    mem_free(creating->filters);
-    mem_free(creating);
-}
-
 /* initial and call may be NULL. */
 static void begin_creation(ConsumerSet *set, const ConsumerConfig *config, Slice name,
                            InitialList *initial, ApiCall *call) {
@@ -278,7 +283,7 @@ static void begin_creation(ConsumerSet *set, const ConsumerConfig *config, Slice
         install(set, config, &creation, call);
         return;
     }
-    note_creating(set, config, name);
+    (void)note_creating(set, config, name);
     propose_put(set, PUT_CREATE, name, config, creation.created_ns, call);
 }
 
@@ -317,11 +322,12 @@ static bool is_on_the_brink(const ConsumerSet *set, const ConsumerConfig *config
 /* Whether what is in flight may change what to say to the draft. */
 static bool must_wait(ConsumerSet *set, const ConsumerDraft *draft, const Consumer *existing) {
     const StreamConfig *stream = set->stream->config;
-    if (existing)
-        return existing->is_deleting;
+    if (existing && existing->is_deleting)
+        return true;
     if (set->creating.len == 0)
         return false;
-    return map_get(&set->creating, draft_name(draft)) || is_on_the_brink(set, draft->config) ||
+    return map_get(&set->creating, draft_name(draft)) ||
+           (!existing && is_on_the_brink(set, draft->config)) ||
            (stream->retention == RETENTION_WORKQUEUE && overlaps_one_in_flight(set, draft->config));
 }
 
@@ -348,8 +354,16 @@ void consumer_set_run_drafts(ConsumerSet *set) {
         decide(set, CONTAINER_OF(link, ConsumerDraft, link));
 }
 
-void consumer_set_forget_draft(ConsumerSet *set, Slice name) {
-    creating_free(set, map_remove(&set->creating, name));
+void consumer_set_end_put(ConsumerSet *set, const Record *record) {
+    if (slice_starts_with(record->payload, LIT("{\"op\":\"pause\"")))
+        return;
+    Creating *creating = map_remove(&set->creating, record->subject);
+    Consumer *consumer = consumer_set_find(set, record->subject);
+    if (creating && creating->is_reset && consumer && consumer_is_resetting(consumer)) {
+        consumer->delta->resets--;
+        consumer_pump_soon(consumer);
+    }
+    creating_free(set, creating);
     if (set->creating.len == 0)
         map_done(&set->creating); /* most streams have few consumers, made once */
 }
@@ -553,6 +567,6 @@ void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *cal
         apply_put(set, record->subject, &put, call, is_recovery);
         consumer_config_free(put.config);
     }
-    consumer_set_forget_draft(set, record->subject);
+    consumer_set_end_put(set, record);
     consumer_set_run_drafts(set);
 }
