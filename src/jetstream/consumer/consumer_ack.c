@@ -215,7 +215,7 @@ void consumer_ack_refused(Consumer *consumer, DeltaKind kind, uint64_t sseq) {
         for (PendingEntry *entry = pending_above(&acks->pending, 0); entry && entry->sseq <= sseq;
              entry = pending_above(&acks->pending, entry->sseq))
             unflag_acking(consumer, entry);
-        acks->acking_all = 0;
+        acks->acking_all = acks->acking_dseq = 0;
     }
 }
 
@@ -253,8 +253,29 @@ static void ack_explicit(Consumer *consumer, const AckTokens *tokens, Slice repl
     consumer_log_reply(consumer, reply);
 }
 
+/* The consumer sequence of the floor, when the acks in flight are applied. */
+static uint64_t coming_floor_dseq(const Consumer *consumer) {
+    uint64_t logged = consumer->acks ? consumer->acks->acking_dseq : 0;
+    return logged > consumer->floor.dseq ? logged : consumer->floor.dseq;
+}
+
+/* Each leader numbers deliveries from what the log tells it, so an ack may carry any consumer
+ * sequence. The entry gets one that every replica takes: above the floor, which a removal can raise
+ * to just below the first delivery of a pending message. */
+static uint64_t dseq_that_counts(const Consumer *consumer, uint64_t dseq, uint64_t sseq) {
+    const PendingEntry *entry = find_pending(consumer, sseq);
+    uint64_t least = coming_floor_dseq(consumer);
+    least += sseq > consumer->acks->acking_all; /* else it repeats an ack in flight */
+    if (entry && entry->dseq > least)
+        least = entry->dseq;
+    if (dseq > consumer->delivered.dseq)
+        dseq = consumer->delivered.dseq;
+    return dseq > least ? dseq : least;
+}
+
 static void ack_all(Consumer *consumer, uint64_t dseq, uint64_t sseq, Slice reply) {
-    if (dseq <= consumer->floor.dseq || sseq <= consumer->floor.sseq) {
+    bool is_replicated = consumer->is_logged && consumer_stream(consumer)->is_replicated;
+    if (sseq <= consumer->floor.sseq || (!is_replicated && dseq <= consumer->floor.dseq)) {
         consumer_send_empty(consumer, reply);
         return;
     }
@@ -264,11 +285,16 @@ static void ack_all(Consumer *consumer, uint64_t dseq, uint64_t sseq, Slice repl
         return;
     }
     Acks *acks = consumer_need_acks(consumer);
-    for (PendingEntry *entry = pending_above(&acks->pending, acks->acking_all);
-         entry && entry->sseq <= sseq; entry = pending_above(&acks->pending, entry->sseq))
-        flag_acking(consumer, entry);
-    if (sseq > acks->acking_all)
+    if (is_replicated)
+        dseq = dseq_that_counts(consumer, dseq, sseq);
+    /* An entry that will change nothing must not keep messages from being redelivered. */
+    if (dseq > coming_floor_dseq(consumer) && sseq > acks->acking_all) {
+        for (PendingEntry *entry = pending_above(&acks->pending, acks->acking_all);
+             entry && entry->sseq <= sseq; entry = pending_above(&acks->pending, entry->sseq))
+            flag_acking(consumer, entry);
         acks->acking_all = sseq;
+        acks->acking_dseq = dseq;
+    }
     consumer_log_op(consumer, DELTA_ACK_ALL, dseq, sseq, 0);
     consumer_log_reply(consumer, reply);
 }

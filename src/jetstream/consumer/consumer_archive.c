@@ -47,7 +47,7 @@ void consumer_archive_write(Buf *out, const Consumer *consumer) {
     buf_append_lit(out, ",\"state\":{\"delivered\":");
     write_pair(out, consumer->delivered);
     buf_append_lit(out, ",\"ack_floor\":");
-    write_pair(out, consumer_tracks_acks(consumer) ? consumer->floor : consumer->delivered);
+    write_pair(out, consumer_shown_floor(consumer));
     if (consumer_pending_count(consumer)) {
         write_pending(out, consumer);
         if (consumer->acks->redelivered)

@@ -19,7 +19,7 @@ static void write_sequences(Buf *out, SeqPair pair, int64_t active_ns) {
 
 void consumer_stats(Consumer *consumer, ConsumerStats *out_stats) {
     ASSERT_HOME(consumer);
-    SeqPair floor = consumer_tracks_acks(consumer) ? consumer->floor : consumer->delivered;
+    SeqPair floor = consumer_shown_floor(consumer);
     const Acks *acks = consumer->acks;
     *out_stats = (ConsumerStats){
         .delivered_dseq = consumer->delivered.dseq,

@@ -115,6 +115,21 @@ static void ack_all_goes_by_the_consumer_sequence(void **state) {
     }
 }
 
+static void ack_all_that_is_ignored_holds_back_no_redelivery(void **state) {
+    (void)state;
+    FOR_EACH_STORAGE(RETENTION_LIMITS) {
+        rig_sub(rig, "in");
+        store("aa");
+        create("C", "{\"ack_policy\":\"all\",\"ack_wait\":1000000000}");
+        rig_pull(rig, "C", "in", "10");
+        rig_ack(rig, "C", "1.1.1", "-NAK", "");
+        rig_collect_ack(rig, "C", "2.1.3", "", "");
+        rig_ack(rig, "C", "1.2.2", "", "");
+        rig_advance_ms(rig, 1000);
+        info("C", "delivered 4/2 floor 3/1 ack 1 redelivered 1 waiting 1 pending 0");
+    }
+}
+
 static void ack_counts_whatever_its_consumer_sequence(void **state) {
     (void)state;
     FOR_EACH_STORAGE(RETENTION_LIMITS) {
@@ -755,6 +770,7 @@ int main(void) {
         cmocka_unit_test(floor_of_explicit_acks),
         cmocka_unit_test(floor_ignores_redelivered_copies),
         cmocka_unit_test(ack_all_goes_by_the_consumer_sequence),
+        cmocka_unit_test(ack_all_that_is_ignored_holds_back_no_redelivery),
         cmocka_unit_test(ack_counts_whatever_its_consumer_sequence),
         cmocka_unit_test(what_is_answered),
         cmocka_unit_test(acks_count_when_they_are_durable),
