@@ -80,6 +80,11 @@ Request *client_ask(unsigned via, Book *book, const char *subject, const char *p
     return ask(via, (Request){book}, subject, "", payload);
 }
 
+Request *client_ask_with(unsigned via, Book *book, const char *subject, const char *header,
+                         const char *payload) {
+    return ask(via, (Request){book}, subject, header, payload);
+}
+
 bool client_wait(const Request *request) {
     for (uint64_t until_ms = world.now_ms + WAIT_MS;
          !request->is_answered && world.now_ms < until_ms;)

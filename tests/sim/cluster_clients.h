@@ -35,6 +35,9 @@ Request *client_add_consumer(unsigned via, Book *book);
 Request *client_pull(unsigned via, Book *book, unsigned batch);
 /* Any request. The ledger learns nothing from its answer. */
 Request *client_ask(unsigned via, Book *book, const char *subject, const char *payload);
+/* header: its lines, without the last line end. */
+Request *client_ask_with(unsigned via, Book *book, const char *subject, const char *header,
+                         const char *payload);
 /* A publish, a batch, a retry, a read, a removal, a pull or acks. */
 void client_do_anything(unsigned via, Book *book);
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "cluster_clients.h"
@@ -61,6 +62,28 @@ static inline void begin(unsigned servers) {
     world_begin(servers);
     watch_until_settled(SETTLE_MS);
     make_book(BOOK_LOG);
+}
+
+/* more: members of the stream's config. */
+static inline void begin_with(BookKind kind, const char *more) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    book = client_new_book(kind, 3);
+    book->storage = more;
+    must(client_create(0, book), "a create");
+    a = watch_leader_of(book);
+    b = next_replica(a);
+    c = next_replica(b);
+}
+
+static inline void give_lead_to(unsigned n) {
+    char subject[128], body[128];
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.LEADER.STEPDOWN.%s", book->name);
+    (void)snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"n%u\"}}", n);
+    watch_until_settled(SETTLE_MS);
+    if (watch_leader_of(book) != n)
+        must(client_ask(n, book, subject, body), "a step-down");
+    watch_until_settled(SETTLE_MS);
 }
 
 static inline void restart(unsigned n, ServerEnd how) {

@@ -6,28 +6,6 @@
 
 enum { TEXT_BYTES = 128, FOLLOW_MS = 15 * 1000 };
 
-/* more: members of the stream's config. */
-static void begin_with(BookKind kind, const char *more) {
-    world_begin(3);
-    watch_until_settled(SETTLE_MS);
-    book = client_new_book(kind, 3);
-    book->storage = more;
-    must(client_create(0, book), "a create");
-    a = watch_leader_of(book);
-    b = next_replica(a);
-    c = next_replica(b);
-}
-
-static void give_lead_to(unsigned n) {
-    char subject[TEXT_BYTES], body[TEXT_BYTES];
-    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.LEADER.STEPDOWN.%s", book->name);
-    (void)snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"n%u\"}}", n);
-    watch_until_settled(SETTLE_MS);
-    if (watch_leader_of(book) != n)
-        must(client_ask(n, book, subject, body), "a step-down");
-    watch_until_settled(SETTLE_MS);
-}
-
 /* ---- clocks ---- */
 
 static void set_clock(unsigned n, int64_t seconds) {

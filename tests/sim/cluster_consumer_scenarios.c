@@ -1,0 +1,213 @@
+/* Runs in which requests for a consumer overlap in the log, or meet a change of leader. */
+#include <stdio.h>
+
+#include "cluster_stage.h"
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/stream/schedules.h"
+#include "jetstream/stream/stream_repair.h"
+
+enum { TEXT_BYTES = 256 };
+
+#define EXPLICIT "\"ack_policy\":\"explicit\""
+
+/* Creates or updates it through A. config: the members beside its name. */
+static Request *put_consumer(const char *name, const char *config) {
+    char subject[TEXT_BYTES], body[TEXT_BYTES];
+    (void)snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S0.%s", name);
+    (void)snprintf(body, sizeof body,
+                   "{\"stream_name\":\"S0\",\"config\":{\"durable_name\":\"%s\",%s}}", name,
+                   config);
+    return client_ask(a, book, subject, body);
+}
+
+static void pull(const char *body) {
+    (void)client_ask(a, book, "$JS.API.CONSUMER.MSG.NEXT.S0.D", body);
+    world_run(RETRY_MS);
+}
+
+static const Consumer *consumer_on(unsigned n, const char *name) {
+    return consumer_set_find(server_stream(n, book->name)->consumers, slice_of_text(name));
+}
+
+static void expect_pending(size_t count) {
+    watch_until_settled(SETTLE_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (consumer_pending_count(consumer_on(n, "D")) != count)
+            seed_fail("n%u has %zu pending, not %zu", n,
+                      consumer_pending_count(consumer_on(n, "D")), count);
+}
+
+/* Meanwhile A proposes, and commits nothing. */
+static void stall_followers(bool is_stalled) {
+    world_run(RETRY_MS);
+    world.servers[b].is_disk_stalled = world.servers[c].is_disk_stalled = is_stalled;
+}
+
+/* ---- acks ---- */
+
+/* The acks carry the numbers of an earlier leader, whose deliveries the log never got. */
+static void acks_of_all_have_other_numbers(void) {
+    begin(3);
+    must(put_consumer("D", "\"ack_policy\":\"all\""), "a consumer");
+    pull("6");
+    must(client_ask(a, book, "$JS.ACK.S0.D.1.1.50.0.0", ""), "an ack");
+    must(client_ask(a, book, "$JS.ACK.S0.D.1.2.2.0.0", ""), "an ack");
+    expect_pending(4);
+    stall_followers(true);
+    (void)client_ask(a, book, "$JS.ACK.S0.D.1.3.60.0.0", "");
+    const Request *ack = client_ask(a, book, "$JS.ACK.S0.D.1.4.4.0.0", "");
+    stall_followers(false);
+    must(ack, "an ack");
+    give_lead_to(b);
+    expect_pending(2);
+    must(client_ask(a, book, "$JS.ACK.S0.D.1.6.6.0.0", ""), "an ack");
+    expect_pending(0);
+    cluster_finish();
+}
+
+/* ---- updates ---- */
+
+static void consumer_update_is_taken_back(void) {
+    begin(3);
+    must(put_consumer("D", EXPLICIT), "a consumer");
+    stall_followers(true);
+    (void)client_ask(a, book, "$JS.API.CONSUMER.PAUSE.S0.D", "");
+    (void)put_consumer("D", EXPLICIT ",\"description\":\"new\"");
+    world_run(RETRY_MS);
+    const Request *back = put_consumer("D", EXPLICIT);
+    stall_followers(false);
+    must(back, "an update");
+    watch_until_settled(SETTLE_MS);
+    if (consumer_config(consumer_on(b, "D"))->description.len)
+        seed_fail("an update has overtaken a later one");
+    cluster_finish();
+}
+
+static void two_consumers_ask_for_one_subject_of_a_queue(void) {
+    static const char wanted[] = EXPLICIT ",\"filter_subject\":\"s0.0\"";
+    begin_with(BOOK_QUEUE, "\"storage\":\"file\"");
+    must(put_consumer("D", EXPLICIT ",\"filter_subject\":\"s0.1\""), "a consumer");
+    if (pick(2))
+        must(put_consumer("E", EXPLICIT ",\"filter_subject\":\"s0.2\""), "a consumer");
+    stall_followers(true);
+    bool is_d_first = pick(2);
+    const Request *first = put_consumer(is_d_first ? "D" : "E", wanted);
+    const Request *second = put_consumer(is_d_first ? "E" : "D", wanted);
+    stall_followers(false);
+    if (client_wait(first) == client_wait(second))
+        seed_fail("not exactly one consumer gets the subject");
+}
+
+static void ignore(Port *port, Sub *sub, const Message *message) {
+}
+
+/* The update makes the consumer of a source begin anew. A message is applied just before it. */
+static void delivery_precedes_the_return_of_a_source(void) {
+#define COPIER "\"sourcing\":true,\"ack_policy\":\"flow_control\",\"deliver_subject\":\"to\""
+    static const PortOps ops = {.kind = PORT_CLIENT, .deliver = ignore};
+    static Port port = {.ops = &ops};
+    begin(3);
+    Stream *stream = server_stream(a, book->name);
+    port.home = stream->group.home;
+    (void)sub_add(stream->account, &port, LIT("to"), (Slice){0}, (Slice){0}, false);
+    must(put_consumer("D", COPIER), "a consumer");
+    expect_pending(6);
+    stall_followers(true);
+    (void)client_publish(a, book);
+    world_run(RETRY_MS);
+    const Request *update = put_consumer("D", COPIER ",\"description\":\"again\"");
+    stall_followers(false);
+    must(update, "an update");
+    expect_pending(7);
+    cluster_finish();
+}
+
+/* The log has the delivery behind the update. E alone has a filter for the message. */
+static void delivery_precedes_new_filters(void) {
+    begin(3);
+    must(put_consumer("D", EXPLICIT ",\"deliver_policy\":\"new\",\"filter_subject\":\"s0.*\""),
+         "a consumer");
+    must(put_consumer("E", EXPLICIT), "a consumer");
+    (void)client_ask(a, book, "$JS.API.CONSUMER.MSG.NEXT.S0.E", "1");
+    pull("1");
+    stall_followers(true);
+    (void)client_publish(a, book);
+    world_run(RETRY_MS);
+    (void)put_consumer("D", EXPLICIT ",\"deliver_policy\":\"new\",\"filter_subject\":\"s0.x\"");
+    stall_followers(false);
+    expect_pending(1);
+    must(client_remove_message(a, book->at[7]), "a delete");
+    expect_pending(0);
+    cluster_finish();
+}
+
+/* ---- what a replica has of its own ---- */
+
+/* B asks for a repair only after it has made the consumer. */
+static void last_of_a_subject_is_rotten(void) {
+    begin(3);
+    world.has_damage = true;
+    Stream *stream = server_stream(b, book->name);
+    void (*on_damaged)(Stream *, uint64_t, Slice, bool) = stream->on_damaged;
+    stream->on_damaged = NULL;
+    (void)stream_mark_damaged(stream, book->last_of_key[book->at[1]->key]);
+    (void)stream_mark_damaged(stream, book->last_of_key[book->at[2]->key]);
+    stream->on_damaged = on_damaged;
+    must(put_consumer("D", EXPLICIT
+                      ",\"deliver_policy\":\"last_per_subject\",\"filter_subject\":\"s0.*\""),
+         "a consumer");
+    world_run(FAILOVER_MS);
+    stream_repair_start(server_stream(b, book->name), 0);
+    give_lead_to(b);
+    pull("6");
+    expect_pending(server_stream(a, book->name)->state.num_subjects);
+}
+
+static void follower_sees_schedules_fire(void) {
+    enum { SCHEDULES = 200, FIRINGS = 2000 };
+    char subject[TEXT_BYTES];
+    begin_with(BOOK_LOG, "\"allow_msg_schedules\":true");
+    for (unsigned i = 0; i < SCHEDULES; i++) {
+        (void)snprintf(subject, sizeof subject, "s0.timer%u", i);
+        (void)client_ask_with(a, book, subject,
+                              "Nats-Schedule: @every 1s\r\nNats-Schedule-Target: s0.0", "");
+    }
+    for (unsigned i = 0; i < 60 && server_stream(b, "S0")->state.last_seq < SCHEDULES + FIRINGS;
+         i++)
+        world_run(1000);
+    if (server_stream(b, "S0")->state.last_seq < SCHEDULES + FIRINGS)
+        seed_fail("the schedules do not fire");
+    if (schedules_queue_len(server_stream(b, "S0")) >= FIRINGS)
+        seed_fail("a follower keeps every time at which a schedule was due");
+}
+
+/* ---- a leader that has yet to notice that it is none ---- */
+
+static void deposed_leader_is_asked(void) {
+    begin(3);
+    must(put_consumer("D", EXPLICIT), "a consumer");
+    fault_isolate(a);
+    world.servers[a].is_paused = true;
+    publish_within(b, book, ELECTIONS_MS);
+    must(client_ask(b, book, "$JS.API.CONSUMER.DELETE.S0.D", ""), "a delete");
+    world.servers[a].is_paused = false;
+    const Request *asked[] = {
+        put_consumer("D", EXPLICIT), client_ask(a, book, "$JS.API.HW.KEYS.S0", "{}"),
+        client_ask(a, book, "$JS.API.STREAM.SNAPSHOT.S0", "{\"deliver_subject\":\"nobody\"}")};
+    for (unsigned i = 0; i < 3; i++)
+        if (client_wait(asked[i]))
+            seed_fail("a deposed leader answers request %u from its old state", i);
+    cluster_finish();
+}
+
+const ClusterScenario cluster_consumer_scenarios[] = {
+    SCENARIO(acks_of_all_have_other_numbers),
+    SCENARIO(consumer_update_is_taken_back),
+    SCENARIO(two_consumers_ask_for_one_subject_of_a_queue),
+    SCENARIO(delivery_precedes_the_return_of_a_source),
+    SCENARIO(delivery_precedes_new_filters),
+    SCENARIO(last_of_a_subject_is_rotten),
+    SCENARIO(follower_sees_schedules_fire),
+    SCENARIO(deposed_leader_is_asked),
+    {0},
+};
