@@ -143,6 +143,7 @@ struct JournalGroup {
     const GroupOps *ops;
     uint32_t id; /* 0 = catalog; never used again after deletion */
     bool is_memory;
+    bool is_reluctant;   /* to lead: journal_set_reluctant */
     uint64_t index_last; /* given to the newest entry appended */
     uint64_t index_applied;
     uint64_t in_flight;      /* appended, not yet applied or refused */

@@ -69,6 +69,11 @@ MUST_CHECK Status journal_change_member(Journal *journal, JournalGroup *group, E
                                         uint64_t replica);
 MUST_CHECK Status journal_transfer(Journal *journal, JournalGroup *group, uint64_t to);
 
+/* This server could not serve the group. Its replica says so to the leader, and stands for election
+ * only when the others have failed to elect for some seconds: it may have entries that they lack.
+ * The catalog's replica stands as ever. The group need not be replicated yet. */
+void journal_set_reluctant(JournalGroup *group, bool is_reluctant);
+
 /* A linearizable read: it must see all that was acknowledged before it. */
 typedef struct JournalRead JournalRead;
 struct JournalRead {

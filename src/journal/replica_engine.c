@@ -157,6 +157,10 @@ static void on_send(void *cookie, const ConsensusMessage *message) {
     ConsensusMessage sent = *message;
     if (sent.asker == REPLICA_NOTICE) /* the reply to one */
         return;
+    if (sent.type == CONSENSUS_PREVOTE && replica_lets_others_stand(replica))
+        return;
+    if (sent.type == CONSENSUS_HEARTBEAT_REPLY)
+        sent.hint = replica->group->is_reluctant ? HINT_RELUCTANT : HINT_WILLING;
     /* A heartbeat's commit stops at what the follower has; this tells how far it is behind. */
     if (sent.type == CONSENSUS_HEARTBEAT)
         sent.hint = replica->committed;

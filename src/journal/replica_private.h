@@ -92,8 +92,11 @@ typedef struct LateNote {
 
 typedef struct ReplicaHeard {
     uint64_t replica, at_ns;
-    bool has_readers;
+    bool has_readers, is_reluctant;
 } ReplicaHeard;
+
+/* ConsensusMessage.hint of the reply to a heartbeat; 0 says nothing. */
+enum { HINT_RELUCTANT = 1, HINT_WILLING = 2 };
 
 /* What the peers' messages say of them. No commit and no election depends on it. */
 typedef struct ReplicaContact {

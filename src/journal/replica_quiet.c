@@ -12,6 +12,8 @@ enum {
     CALL_TICKS = 4,
     /* An unanswered offer is repeated seldom: more heartbeats do not help a busy server. */
     OFFER_TICKS = 7,
+    /* A reluctant replica stands for election after so many ticks without a leader. */
+    RELUCTANT_TICKS = 40,
     /* Over so many in one tick, further groups without a leader wait for their turn. */
     PREVOTES_PER_TICK = 1000,
 };
@@ -220,6 +222,18 @@ static bool tick_follower(Replica *replica) {
         call(replica, replica->leader);
     return replica->leader || replica->group->id == 0 ||
            replica->journal->ticks.prevotes < PREVOTES_PER_TICK;
+}
+
+bool replica_lets_others_stand(const Replica *replica) {
+    return replica->group->is_reluctant && replica->group->id != 0 &&
+           replica->quiet.silent_ticks < RELUCTANT_TICKS;
+}
+
+/* A follower that is awake calls its leader, and tells the news in its reply to a heartbeat. */
+void journal_set_reluctant(JournalGroup *group, bool is_reluctant) {
+    if (group->replica && group->is_reluctant != is_reluctant)
+        replica_wake(group->replica);
+    group->is_reluctant = is_reluctant;
 }
 
 /* --- ticks and messages --- */

@@ -27,6 +27,8 @@ static void note_heard(Replica *replica, const ConsensusMessage *message, uint64
     heard->at_ns = now_ns;
     if (message->type == CONSENSUS_APPEND_REPLY)
         heard->has_readers = message->is_forced;
+    if (message->type == CONSENSUS_HEARTBEAT_REPLY && message->hint)
+        heard->is_reluctant = message->hint == HINT_RELUCTANT;
 }
 
 static void note_commit(Replica *replica, uint64_t commit, uint64_t now_ns) {
@@ -78,6 +80,7 @@ static void list_peers(const Replica *replica, ReplicaStatus *status) {
                                          .durable = all[i].durable,
                                          .heard_ns = heard ? heard->at_ns : 0,
                                          .is_learner = all[i].is_learner,
+                                         .is_reluctant = heard && heard->is_reluctant,
                                          .needs_snapshot = all[i].needs_a_state};
     }
 }

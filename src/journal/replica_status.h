@@ -12,6 +12,7 @@ typedef struct ReplicaPeer {
     uint64_t durable;  /* the last index that it has; only the leader knows, else 0 */
     uint64_t heard_ns; /* monotonic: its last message to this replica; 0: none since the start */
     bool is_learner, needs_snapshot;
+    bool is_reluctant; /* journal_set_reluctant; only the leader knows */
 } ReplicaPeer;
 
 typedef struct ReplicaStatus {

@@ -155,3 +155,12 @@ def servers_of_two_foundings_say_what_to_do(context):
         n1.reload(routes=[n2.route, n3.route])
         for member in (n1, n3):
             member.until_logged("JetStream of another server was founded apart from this one")
+
+
+@test(only_ours=True)
+def a_restore_under_a_name_that_is_no_utf8_leaves_no_entry(context):
+    with healthy_cluster(context.binary, 2) as cluster, cluster["n1"].wire() as wire:
+        inbox, body = wire.new_inbox(), b'{"config":{},"state":{}}'
+        wire.send(b"PUB $JS.API.STREAM.RESTORE.\xff %s %d\r\n%s\r\n" % (inbox.encode(), len(body), body))
+        assert b"10096" in wire.take(lambda op: getattr(op, "subject", "") == inbox, timeout=30).data
+        assert not any("not understood" in member.log_text() for member in cluster)

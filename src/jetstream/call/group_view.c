@@ -59,6 +59,7 @@ bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *
         view.replica = peer->replica;
         view.durable = peer->durable;
         view.is_learner = peer->is_learner;
+        view.is_reluctant = peer->is_reluctant;
         out_view->peers[out_view->count++] = view;
     }
     qsort(out_view->peers, out_view->count, sizeof out_view->peers[0], by_name);

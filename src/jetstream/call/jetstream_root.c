@@ -25,6 +25,11 @@ StreamRef *jetstream_find(JetStream *js, const Account *account, Slice name) {
     return map_get(&js->directory, make_key(account, name, key));
 }
 
+Account *jetstream_enabled_account(const JetStream *js, Slice name) {
+    Account *account = bus_account_by_name(js->home->bus, name);
+    return account && js->options->account_is_enabled[account_index(account)] ? account : NULL;
+}
+
 void jetstream_add_ref(JetStream *js, Account *account, Slice name, uint32_t group,
                        const RemoteServer *remote) {
     ASSERT_HOME(js);

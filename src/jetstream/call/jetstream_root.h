@@ -91,6 +91,9 @@ static inline Slice stream_ref_name(const StreamRef *ref) {
 /* NULL when unknown. O(1). */
 StreamRef *jetstream_find(JetStream *js, const Account *account, Slice name);
 
+/* NULL: this server lacks that account, or it has no JetStream here. */
+Account *jetstream_enabled_account(const JetStream *js, Slice name);
+
 static inline bool jetstream_is_clustered(const JetStream *js) {
     return js->servers.len > 0;
 }

@@ -26,6 +26,7 @@ typedef enum BroadcastKind {
     BROADCAST_REVEALED,
     BROADCAST_DROPPED,
     BROADCAST_LED,
+    BROADCAST_DISCARDED, /* a stream that this server kept without its account is deleted */
 } BroadcastKind;
 
 typedef struct Broadcast {
@@ -54,7 +55,8 @@ static Broadcast *new_broadcast(BroadcastKind kind, const Asset *asset) {
 
     broadcast->mail.arrive = broadcast_arrived;
     broadcast->kind = kind;
-    broadcast->account = (uint32_t)account_index(asset->account);
+    broadcast->account =
+        asset->account ? (uint32_t)account_index(asset->account) : JETSTREAM_SYSTEM_ACCOUNT;
     broadcast->group = asset->group;
     broadcast->created_ns = asset->created_ns;
     broadcast->name_len = name.len;
@@ -124,7 +126,9 @@ static bool is_answered_here(const Catalog *catalog, const Asset *asset) {
 static bool is_parked(Catalog *catalog, const Asset *asset, ApiCall *call) {
     if (asset->account)
         return false;
-    if (call)
+    if (call && is_answered_here(catalog, asset))
+        api_reply_error(call, api_error(JSStreamOfflineErr));
+    else if (call)
         catalog_let_answer(catalog, call);
     return true;
 }
@@ -158,6 +162,8 @@ void catalog_tell_added(Catalog *catalog, const Asset *asset, ApiCall *call) {
 void catalog_tell_removed(Catalog *catalog, const Asset *asset, ApiCall *call) {
     bool has_barrier = call && jetstream_is_clustered(catalog->js);
 
+    if (!asset->account)
+        tell_home(catalog, new_broadcast(BROADCAST_DISCARDED, asset), NULL);
     tell_all(catalog, BROADCAST_REMOVED, asset, has_barrier ? NULL : call);
     if (has_barrier)
         barrier_finish_delete(call, catalog->group.index_applied);
@@ -193,10 +199,12 @@ void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call) {
 }
 
 void catalog_tell_shown(Catalog *catalog, const Asset *asset, ApiCall *call) {
-    if (is_answered_here(catalog, asset))
-        tell_home(catalog, new_broadcast(BROADCAST_SHOWN, asset), call);
-    else
+    if (!is_answered_here(catalog, asset))
         catalog_let_answer(catalog, call);
+    else if (!asset->account)
+        api_reply_error(call, api_error(JSStreamOfflineErr));
+    else
+        tell_home(catalog, new_broadcast(BROADCAST_SHOWN, asset), call);
 }
 
 void catalog_ask_home(Catalog *catalog, const Asset *asset, StreamConfig *config, ApiCall *call) {
@@ -211,6 +219,11 @@ void catalog_ask_home(Catalog *catalog, const Asset *asset, StreamConfig *config
     if (!catalog_is_led(catalog, asset)) {
         stream_config_free(config);
         catalog_hold(catalog, call);
+        return;
+    }
+    if (!asset->account) {
+        stream_config_free(config);
+        api_reply_error(call, api_error(JSStreamOfflineErr));
         return;
     }
     Broadcast *broadcast = new_broadcast(BROADCAST_ASKED, asset);
@@ -231,7 +244,8 @@ void catalog_tell_revealed(Catalog *catalog, const Asset *asset, ApiCall *call) 
 }
 
 void catalog_tell_dropped(Catalog *catalog, const Asset *asset, unsigned code, ApiCall *call) {
-    Broadcast *broadcast = new_broadcast(BROADCAST_DROPPED, asset);
+    Broadcast *broadcast =
+        new_broadcast(asset->account ? BROADCAST_DROPPED : BROADCAST_DISCARDED, asset);
 
     broadcast->code = code;
     tell_home(catalog, broadcast, call);
@@ -322,6 +336,12 @@ static void on_dropped(JetStream *js, Broadcast *broadcast) {
     stream_delete(stream);
 }
 
+static void on_discarded(JetStream *js, const Broadcast *broadcast) {
+    Stream *stream = map64_get(&js->streams, broadcast->group);
+    if (stream)
+        stream_delete_replica(stream);
+}
+
 static void on_led(JetStream *js, Account *account, const Broadcast *broadcast) {
     StreamRef *ref = jetstream_find(js, account, slice_from(broadcast->name, broadcast->name_len));
     if (ref)
@@ -404,6 +424,9 @@ static void broadcast_arrived(Worker *here, Mail *mail) {
         break;
     case BROADCAST_DROPPED:
         on_dropped(js, broadcast);
+        break;
+    case BROADCAST_DISCARDED:
+        on_discarded(js, broadcast);
         break;
     case BROADCAST_SHOWN: {
         Stream *stream = map64_get(&js->streams, broadcast->group);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "io/clock.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/catalog/catalog_private.h"
@@ -88,10 +89,14 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
     ConfigLimits limits =
         jetstream_config_limits(call->js->options, account_index(call->account), config);
 
+    if (!api_is_enabled(call)) /* it has come from a server where the account has JetStream */
+        return api_error(JSNotEnabledForAccountErr);
     if (config->name.len == 0)
         config->name = arena_copy(config->arena, call->stream);
     if (!slice_equal(config->name, call->stream))
         return api_error(JSStreamMismatchErr);
+    if (!utf8_is_valid(config->name)) /* JSON would store another name */
+        return api_error(JSStreamInvalidErr);
     fit_replicas(call, config);
     limits.is_clustered = catalog->members != NULL;
     bool has_level = find_level(config) < config->metadata_count, is_sealed = config->sealed;
@@ -208,7 +213,7 @@ static bool is_open_here(const Catalog *catalog, const Asset *asset) {
 
 static void drop(Catalog *catalog, Asset *asset, unsigned code, ApiCall *call) {
     map64_remove(&catalog->hidden, asset->group);
-    if (!is_open_here(catalog, asset)) {
+    if (!catalog_is_here(catalog, asset)) {
         asset_free(asset);
         return;
     }
@@ -241,6 +246,8 @@ void catalog_apply_reveal(Catalog *catalog, Slice key, const AssetFacts *facts, 
     }
     map64_remove(&catalog->hidden, asset->group);
     asset->created_ns = facts->created_ns;
+    if (!asset->account && !catalog_is_here(catalog, asset)) /* a reload may have brought it */
+        asset->account = jetstream_enabled_account(catalog->js, asset_account(asset));
     catalog_insert(catalog, asset);
     if (catalog->is_started && !is_open_here(catalog, asset)) {
         catalog_tell_added(catalog, asset, NULL);

@@ -8,7 +8,7 @@
 #include "jetstream/catalog/reassign.h"
 
 static void remove_asset(Catalog *catalog, Asset *asset) {
-    if (catalog->is_started && asset->account) {
+    if (catalog->is_started) {
         catalog_tell_removed(catalog, asset, NULL);
     } else {
         Stream *stream = catalog_stream_of(catalog, asset->group);

@@ -78,8 +78,13 @@ static void on_timer(Timer *timer) {
     mem_free(down);
 }
 
+static bool is_better(const PeerView *peer, const PeerView *than) {
+    return peer->is_reluctant == than->is_reluctant ? peer->lag < than->lag : than->is_reluctant;
+}
+
 /* The voter on the preferred server, or one of those that lack least. 0: none is online. */
-static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t preferred) {
+static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t preferred,
+                       bool must_be_willing) {
     const PeerView *best = NULL;
     GroupView view;
 
@@ -92,10 +97,10 @@ static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t prefer
             continue;
         if (preferred ? replica_server(peer->replica) != preferred : peer->is_unfit)
             continue;
-        if (!best || peer->lag < best->lag)
+        if (!best || is_better(peer, best))
             best = peer;
     }
-    return best ? best->replica : 0;
+    return best && !(must_be_willing && best->is_reluctant) ? best->replica : 0;
 }
 
 /* What the other servers sent before they knew is still on its way until the next look. */
@@ -116,9 +121,7 @@ static void withdraw(StepDown *down, Stream *stream) {
         barrier_pass(down->js, stream->account, down->group, on_withdrawn);
 }
 
-Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
-    uint64_t to = choose(js, group, preferred);
-
+static Status begin(JetStream *js, JournalGroup *group, uint64_t to) {
     if (to == 0)
         return ERR_NOT_FOUND;
     if (journal_is_paused(group) || map64_get(&js->step_downs, group->id))
@@ -139,21 +142,35 @@ Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
     return OK;
 }
 
-static void step_down_if_leading(JetStream *js, JournalGroup *group) {
-    if (journal_replica(group) && journal_leader(group) == journal_replica(group))
-        (void)(step_down(js, group, 0) == OK); /* else the others elect when this server is gone */
+Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
+    return begin(js, group, choose(js, group, preferred, false));
 }
 
-size_t step_down_all(JetStream *js) {
+/* If that fails, the others elect when this server is gone. */
+static void step_down_if_leading(JetStream *js, JournalGroup *group, bool if_reluctant) {
+    if ((group->is_reluctant || !if_reluctant) && journal_replica(group) &&
+        journal_leader(group) == journal_replica(group))
+        (void)(begin(js, group, choose(js, group, 0, if_reluctant)) == OK);
+}
+
+static void step_down_each(JetStream *js, bool if_reluctant) {
     uint64_t group;
     void *stream;
 
     if (js->catalog)
-        step_down_if_leading(js, catalog_group(js->catalog));
+        step_down_if_leading(js, catalog_group(js->catalog), if_reluctant);
     for (size_t at = 0;
          js->step_downs.len < STEP_DOWNS_AT_ONCE && map64_next(&js->streams, &at, &group, &stream);)
-        step_down_if_leading(js, &((Stream *)stream)->group);
+        step_down_if_leading(js, &((Stream *)stream)->group, if_reluctant);
+}
+
+size_t step_down_all(JetStream *js) {
+    step_down_each(js, false);
     return js->step_downs.len;
+}
+
+void step_down_reluctant(JetStream *js) {
+    step_down_each(js, true);
 }
 
 void step_downs_done(JetStream *js) {

@@ -12,6 +12,8 @@ MUST_CHECK Status step_down(JetStream *js, JournalGroup *group, uint32_t preferr
  * another server can take. Returns how many step-downs are under way; call it again until that is
  * 0. */
 size_t step_down_all(JetStream *js);
+/* The same for the groups that are reluctant here (journal_set_reluctant), and not elsewhere. */
+void step_down_reluctant(JetStream *js);
 
 /* JetStream ends on this worker. */
 void step_downs_done(JetStream *js);

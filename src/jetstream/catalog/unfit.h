@@ -1,5 +1,8 @@
 /* A server whose disk is full or has failed is unfit to lead: it would refuse writes that the other
- * replicas can take. It says so to the other servers, and steps down in favour of fit ones. */
+ * replicas can take. It says so to the other servers, and steps down in favour of fit ones.
+ *
+ * A server on which an account has streams and no JetStream steps down from those, and from the
+ * catalog. */
 #pragma once
 
 #include "jetstream/call/jetstream_root.h"

@@ -17,6 +17,7 @@
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_repair.h"
 #include "jetstream/stream/usage.h"
+#include "journal/replica.h"
 
 static uint64_t *reserved_of(Stream *stream) {
     JetStreamUsage *usage = stream->usage;
@@ -47,6 +48,13 @@ static void on_damaged(Stream *stream, uint64_t seq, Slice subject, bool is_dama
         stream_repair_start(stream, seq);
 }
 
+/* Another server shall lead a stream whose account has no JetStream here. */
+static void note_account(Stream *stream) {
+    const bool *is_enabled = stream->js->options->account_is_enabled;
+    journal_set_reluctant(&stream->group,
+                          is_enabled && !is_enabled[account_index(stream->account)]);
+}
+
 Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig *config,
                    int64_t created_ns) {
     Stream *stream = mem_zalloc(sizeof *stream);
@@ -60,6 +68,7 @@ Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig
     stream->js = js;
     stream->usage = &js->usage[account_index(account)];
     stream->account = account;
+    note_account(stream);
     stream->config = config;
     stream->created_ns = stream->clock_ns = stream->applied_ns = created_ns;
     stream->index = mem_zalloc(sizeof *stream->index);
@@ -159,6 +168,7 @@ void stream_serve(Stream *stream, bool is_served) {
 
 void stream_on_account(Stream *stream) {
     stream->usage = &stream->js->usage[account_index(stream->account)];
+    note_account(stream);
     stream_blobs_configure(stream);
 }
 
