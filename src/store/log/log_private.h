@@ -1,4 +1,4 @@
-/* What log.c, log_commit.c, log_segment.c and log_recovery.c share. Private to store/.
+/* What log.c, log_commit.c, log_segment.c and log_recovery.c share. Private to this room.
  *
  * After log_start everything here belongs to the log thread, except the counters, and what the
  * helper thread gets by mail. With sync_interval it belongs to whoever holds the try_lock: the log

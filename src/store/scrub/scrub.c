@@ -10,7 +10,6 @@
 #include "store/format/key_file.h"
 #include "store/format/path.h"
 #include "store/format/super.h"
-#include "store/log/log_private.h"
 #include "store/repair/bad.h"
 #include "store/scrub/scrub_private.h"
 
@@ -89,15 +88,13 @@ Status scrub_list(Scrub *scrub, ScrubFiles *out_files) {
 }
 
 bool scrub_next_segment(const Log *log, uint64_t from, ScrubFile *out_file) {
-    uint64_t head = log_position_segment(log_head(log));
-    for (uint64_t number = from < log->base ? log->base : from; number < head; number++) {
-        uint64_t bytes = log_size_of(log, number);
-        if (bytes == 0)
-            continue;
-        *out_file = (ScrubFile){.kind = SCRUB_SEGMENT, .number = number, .bytes = bytes};
-        return true;
-    }
-    return false;
+    const uint64_t head = log_position_segment(log_head(log));
+    LogSegment segment;
+    if (!log_segment_at(log, from, &segment) || segment.number >= head)
+        return false;
+    *out_file =
+        (ScrubFile){.kind = SCRUB_SEGMENT, .number = segment.number, .bytes = segment.bytes};
+    return true;
 }
 
 /* ---- reading ---- */

@@ -3,8 +3,9 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "io/io_memory.h"
+#include "store/log/log_cipher.h"
 #include "store/log/log_heal.h"
-#include "store/log/log_private.h"
 #include "store/repair/bad.h"
 #include "store/scrub/scrub_private.h"
 
@@ -115,7 +116,7 @@ static bool fits(const Scrub *scrub, const BlockHead *head) {
             head->epoch < previous->epoch)
             return false;
     }
-    return memcmp(head->store_id, scrub->log->super.store_id, STORE_ID_BYTES) == 0;
+    return memcmp(head->store_id, log_store_id(scrub->log), STORE_ID_BYTES) == 0;
 }
 
 /* A block begins. */
