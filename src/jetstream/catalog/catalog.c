@@ -66,6 +66,7 @@ Catalog *catalog_new(JetStream *js) {
     catalog->group = (JournalGroup){.home = js->home, .ops = &group_ops, .id = 0};
     link_init(&catalog->group.link);
     catalog->js = js;
+    catalog->txns = txns_new();
     list_init(&catalog->proposals);
     list_init(&catalog->deferred);
     list_init(&catalog->held);
@@ -95,7 +96,7 @@ void catalog_free(Catalog *catalog) {
     remote_asks_drop(catalog);
     catalog_drop_held(catalog);
     catalog_leave_cluster(catalog);
-    txns_free(catalog);
+    txns_free(catalog->txns);
     catalog_free_accounts(catalog);
     catalog_free_loads(catalog);
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);)
@@ -113,6 +114,19 @@ void catalog_free(Catalog *catalog) {
 
 JournalGroup *catalog_group(Catalog *catalog) {
     return &catalog->group;
+}
+
+Txns *catalog_txns(Catalog *catalog) {
+    return catalog->txns;
+}
+
+bool catalog_has_members(const Catalog *catalog) {
+    return catalog->members != NULL;
+}
+
+uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream) {
+    const Asset *asset = catalog_find(catalog, account, stream);
+    return asset ? asset->group : 0;
 }
 
 Asset *catalog_find(const Catalog *catalog, Slice account, Slice stream) {
@@ -356,7 +370,7 @@ static ApiCall *end_proposal(const ProposalContext *context) {
 static void apply(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
                   const ProposalContext *context) {
     if (record->type == RECORD_TRANSACTION) {
-        txn_apply(CONTAINER_OF(group, Catalog, group), record, place, owner, context);
+        txn_apply(CONTAINER_OF(group, Catalog, group)->js, record, place, owner, context);
         if (CONTAINER_OF(group, Catalog, group)->is_started)
             catalog_settle(CONTAINER_OF(group, Catalog, group));
         return;
@@ -404,12 +418,12 @@ static void refused(JournalGroup *group, const Record *record, const ProposalCon
 
 static void place_entry(JournalGroup *group, const Record *record, LogPosition place) {
     if (record->type == RECORD_TRANSACTION)
-        txn_replay(CONTAINER_OF(group, Catalog, group), record, place, NULL);
+        txn_replay(CONTAINER_OF(group, Catalog, group)->js, record, place, NULL);
 }
 
 static void lost_entry(JournalGroup *group, const Record *record, LogPosition place) {
     if (record->type == RECORD_TRANSACTION && place)
-        txn_lost(CONTAINER_OF(group, Catalog, group), record, place);
+        txn_lost(CONTAINER_OF(group, Catalog, group)->js, record, place);
 }
 
 /* Start. */

@@ -10,6 +10,14 @@
 Catalog *catalog_new(JetStream *js);
 void catalog_free(Catalog *catalog);
 JournalGroup *catalog_group(Catalog *catalog);
+/* Transactions are entries of the catalog's group (extension/txn.h). */
+typedef struct Txns Txns;
+Txns *catalog_txns(Catalog *catalog);
+
+/* Whether this server is a member of a meta group. */
+bool catalog_has_members(const Catalog *catalog);
+/* The number of a stream's group; 0: there is no such stream. */
+uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream);
 
 /* In recovery: the config of a stream as of the catalog's entries so far; NULL when there is
  * none. Borrowed. */

@@ -89,14 +89,14 @@ struct Catalog {
     JournalGroup group; /* first */
     JetStream *js;
     Map assets;          /* key -> Asset */
-    Map accounts;        /* account name -> Shelf */
+    Map accounts;        /* account name -> AccountAssets */
     Reserves reserves;   /* of all of them */
     Map64 hidden;        /* group -> Asset: being restored; their names are free */
     uint32_t group_last; /* newest group given to a stream */
     List proposals;      /* Proposal: appended, not applied yet */
     List deferred;       /* calls that wait for those (catalog_settle.c) */
     bool is_started;
-    struct Txns *txns;       /* txn.c; NULL until the first */
+    Txns *txns;
     Members *members;        /* members.h; NULL: this server is alone */
     VEC(Members *) given_up; /* clusters that it had promised itself to, and that never began */
     CatalogCluster *cluster; /* catalog_cluster.c; NULL: it stays alone */

@@ -6,13 +6,14 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/call.h"
-#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/catalog.h"
+#include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/usage.h"
 #include "proto/json.h"
 
 struct Txn {
     Link link; /* in Txns.waiting */
-    Catalog *catalog;
+    JetStream *js;
     ApiCall *call;
     Arena *arena;
     TxnRequest request;
@@ -36,7 +37,7 @@ struct Txns {
     Txn *running;
 };
 
-static void start_next(Catalog *catalog);
+static void start_next(JetStream *js);
 
 /* --- end --- */
 
@@ -91,12 +92,12 @@ static void answer(Txn *txn) {
 }
 
 static void finish(Txn *txn) {
-    Catalog *catalog = txn->catalog;
-    catalog->txns->running = NULL;
-    journal_resume(catalog->js->journal, &catalog->group);
+    JetStream *js = txn->js;
+    catalog_txns(js->catalog)->running = NULL;
+    journal_resume(js->journal, catalog_group(js->catalog));
     answer(txn);
     txn_free(txn);
-    start_next(catalog);
+    start_next(js);
 }
 
 static void on_ended(TxnPart *part) {
@@ -115,7 +116,7 @@ static void let_all_go(Txn *txn) {
 /* --- the entry --- */
 
 static void append_entry(Txn *txn) {
-    Catalog *catalog = txn->catalog;
+    JetStream *js = txn->js;
     Buf payload = {0};
     for (size_t i = 0; i < txn->part_count; i++) {
         TxnPart *part = txn->parts[i];
@@ -129,7 +130,7 @@ static void append_entry(Txn *txn) {
     Record draft = {
         .type = RECORD_TRANSACTION, .time_ns = clock_wall_ns(), .payload = buf_slice(&payload)};
     ProposalContext context = {.pointer = txn};
-    journal_append_past_pause(catalog->js->journal, &catalog->group, &draft, &context, false);
+    journal_append_past_pause(js->journal, catalog_group(js->catalog), &draft, &context, false);
     buf_done(&payload);
 }
 
@@ -149,8 +150,8 @@ static void check_sum(Txn *txn) {
         TxnPart *part = txn->parts[i];
         ApiError error = API_OK;
         if (part->bytes)
-            error = usage_check_bytes(txn->catalog->js, account_index(txn->call->account),
-                                      part->is_memory, bytes[part->is_memory]);
+            error = usage_check_bytes(txn->js, account_index(txn->call->account), part->is_memory,
+                                      bytes[part->is_memory]);
         if (!api_failed(error))
             continue;
         part->error_code = error.code;
@@ -184,10 +185,10 @@ void txn_refused(Txn *txn, Status why) {
     let_all_go(txn);
 }
 
-void txn_apply(Catalog *catalog, const Record *record, LogPosition place, Shared *owner,
+void txn_apply(JetStream *js, const Record *record, LogPosition place, Shared *owner,
                const ProposalContext *context) {
     if (!context) {
-        txn_replay(catalog, record, place, owner);
+        txn_replay(js, record, place, owner);
         return;
     }
     Txn *txn = context->pointer;
@@ -212,7 +213,7 @@ void txn_apply(Catalog *catalog, const Record *record, LogPosition place, Shared
 typedef void EachPart(Stream *stream, uint64_t index, Slice members, LogPosition place,
                       Shared *owner);
 
-static void each_part(Catalog *catalog, const Record *record, LogPosition place, Shared *owner,
+static void each_part(JetStream *js, const Record *record, LogPosition place, Shared *owner,
                       EachPart *each) {
     Slice rest = record->payload;
     PartHead head;
@@ -222,34 +223,34 @@ static void each_part(Catalog *catalog, const Record *record, LogPosition place,
         if (head.len > rest.len)
             return;
         size_t at = record->payload.len - rest.len;
-        JetStream *js = jetstream_home_of(catalog->js->home, head.group)->jetstream;
-        Stream *stream = map64_get(&js->streams, head.group);
+        JetStream *home = jetstream_home_of(js->home, head.group)->jetstream;
+        Stream *stream = map64_get(&home->streams, head.group);
         if (stream) /* else it was deleted later */
             each(stream, record->index, slice_first(rest, head.len), place + at, owner);
         rest = slice_from_at(rest, head.len);
     }
 }
 
-void txn_replay(Catalog *catalog, const Record *record, LogPosition place, Shared *owner) {
-    each_part(catalog, record, place, owner, stream_txn_replay);
+void txn_replay(JetStream *js, const Record *record, LogPosition place, Shared *owner) {
+    each_part(js, record, place, owner, stream_txn_replay);
 }
 
-void txn_lost(Catalog *catalog, const Record *record, LogPosition place) {
-    each_part(catalog, record, place, NULL, stream_txn_lost);
+void txn_lost(JetStream *js, const Record *record, LogPosition place) {
+    each_part(js, record, place, NULL, stream_txn_lost);
 }
 
 /* --- start --- */
 
-static TxnPart *part_of(Txn *txn, const Asset *asset, Slice name) {
+static TxnPart *part_of(Txn *txn, uint32_t group, Slice name) {
     for (size_t i = 0; i < txn->part_count; i++)
-        if (txn->parts[i]->group == asset->group)
+        if (txn->parts[i]->group == group)
             return txn->parts[i];
     TxnPart *part = mem_zalloc(sizeof *part);
     *part = (TxnPart){.txn = txn,
-                      .from = txn->catalog->js->home,
+                      .from = txn->js->home,
                       .stream = name,
-                      .group = asset->group,
-                      .home = jetstream_home_of(txn->catalog->js->home, asset->group),
+                      .group = group,
+                      .home = jetstream_home_of(txn->js->home, group),
                       .ops = arena_alloc(txn->arena, txn->request.count * sizeof(TxnOp))};
     txn->parts[txn->part_count++] = part;
     return part;
@@ -261,11 +262,11 @@ static bool make_parts(Txn *txn, size_t *out_number) {
     txn->parts = arena_alloc(txn->arena, txn->request.count * sizeof(TxnPart *));
     for (size_t i = 0; i < txn->request.count; i++) {
         Slice name = txn->request.streams[i];
-        const Asset *asset = catalog_find(txn->catalog, account, name);
+        const uint32_t group = catalog_group_of(txn->js->catalog, account, name);
         *out_number = i;
-        if (!asset)
+        if (!group)
             return false;
-        TxnPart *part = part_of(txn, asset, name);
+        TxnPart *part = part_of(txn, group, name);
         part->ops[part->op_count++] = txn->request.ops[i];
     }
     return true;
@@ -278,12 +279,12 @@ static void on_catalog_held(JournalGroup *group, void *cookie) {
     (void)group;
     if (!make_parts(txn, &number)) {
         ApiCall *call = txn->call;
-        Catalog *catalog = txn->catalog;
-        catalog->txns->running = NULL;
-        journal_resume(catalog->js->journal, &catalog->group);
+        JetStream *js = txn->js;
+        catalog_txns(js->catalog)->running = NULL;
+        journal_resume(js->journal, catalog_group(js->catalog));
         txn_refuse(call, number, api_error(JSStreamNotFoundErr), NULL);
         txn_free(txn);
-        start_next(catalog);
+        start_next(js);
         return;
     }
     txn->pending = txn->part_count;
@@ -293,28 +294,26 @@ static void on_catalog_held(JournalGroup *group, void *cookie) {
     }
 }
 
-static void start_next(Catalog *catalog) {
-    struct Txns *txns = catalog->txns;
+static void start_next(JetStream *js) {
+    Txns *txns = catalog_txns(js->catalog);
     Link *link = txns->running ? NULL : list_pop_front(&txns->waiting);
     if (!link)
         return;
     txns->waiting_count--;
     txns->running = CONTAINER_OF(link, Txn, link);
-    journal_pause(catalog->js->journal, &catalog->group, on_catalog_held, txns->running);
+    journal_pause(js->journal, catalog_group(js->catalog), on_catalog_held, txns->running);
 }
 
-static struct Txns *txns_of(Catalog *catalog) {
-    if (!catalog->txns) {
-        catalog->txns = mem_zalloc(sizeof *catalog->txns);
-        list_init(&catalog->txns->waiting);
-    }
-    return catalog->txns;
+Txns *txns_new(void) {
+    Txns *txns = mem_zalloc(sizeof *txns);
+    list_init(&txns->waiting);
+    return txns;
 }
 
 void txn_on_request(ApiCall *call) {
-    Catalog *catalog = call->js->catalog;
-    struct Txns *txns = txns_of(catalog);
-    if (catalog->members) {
+    JetStream *js = call->js;
+    Txns *txns = catalog_txns(js->catalog);
+    if (catalog_has_members(js->catalog)) {
         ApiError error = api_error(JSClusterUnSupportFeatureErr);
         error.text = LIT("transactions are not supported in a cluster yet");
         api_reply_error(call, error);
@@ -326,7 +325,7 @@ void txn_on_request(ApiCall *call) {
     }
     Txn *txn = mem_zalloc(sizeof *txn);
     txn->arena = arena_new();
-    txn->catalog = catalog;
+    txn->js = js;
     txn->call = call;
     link_init(&txn->link);
     if (!txn_request_read(call, txn->arena, &txn->request)) {
@@ -335,13 +334,10 @@ void txn_on_request(ApiCall *call) {
     }
     list_push_back(&txns->waiting, &txn->link);
     txns->waiting_count++;
-    start_next(catalog);
+    start_next(js);
 }
 
-void txns_free(Catalog *catalog) {
-    struct Txns *txns = catalog->txns;
-    if (!txns)
-        return;
+void txns_free(Txns *txns) {
     if (txns->running) {
         api_drop(txns->running->call);
         txn_free(txns->running);
@@ -352,5 +348,4 @@ void txns_free(Catalog *catalog) {
         txn_free(txn);
     }
     mem_free(txns);
-    catalog->txns = NULL;
 }

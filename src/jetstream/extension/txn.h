@@ -23,15 +23,17 @@ enum {
 void txn_on_request(ApiCall *call);
 
 /* Entries of group 0. */
-void txn_apply(Catalog *catalog, const Record *record, LogPosition place, Shared *owner,
+void txn_apply(JetStream *js, const Record *record, LogPosition place, Shared *owner,
                const ProposalContext *context);
 void txn_refused(Txn *txn, Status why);
-/* Recovery. hold may be NULL. */
-void txn_replay(Catalog *catalog, const Record *record, LogPosition place, Shared *owner);
+/* Recovery. owner may be NULL. */
+void txn_replay(JetStream *js, const Record *record, LogPosition place, Shared *owner);
 /* Recovery: the entry is damaged; record is what its bytes say. */
-void txn_lost(Catalog *catalog, const Record *record, LogPosition place);
-/* With the catalog. */
-void txns_free(Catalog *catalog);
+void txn_lost(JetStream *js, const Record *record, LogPosition place);
+
+/* The running transaction and those that wait. The catalog owns them. */
+Txns *txns_new(void);
+void txns_free(Txns *txns);
 
 /* txn_request.c: the operations of a body; false: answered. */
 typedef struct TxnRequest {
