@@ -266,6 +266,10 @@ static void end(Client *client, CloseReason reason) {
     }
 }
 
+bool client_is_open(const Client *client) {
+    return client->reason == CLOSE_NONE;
+}
+
 void client_close(Client *client, CloseReason reason, const char *error) {
     if (!client_is_open(client))
         return;

@@ -429,6 +429,7 @@ static void finish_connect(Client *client) {
     limit_messages(client);
     announce(client);
     if (client->dialect) {
+        timer_cancel(client->conn.home, &client->timer);
         client->dialect->ops->on_login(client);
         return;
     }

@@ -2,6 +2,19 @@
 #include "base/log.h"
 #include "front/client/client_private.h"
 
+void client_count_out(Client *client, size_t size) {
+    Clients *clients = client->clients;
+    client->out_msgs++;
+    client->out_bytes += size;
+    client->last_ns = clients->home->now_ns;
+    clients->stats.out_msgs++;
+    clients->stats.out_bytes += size;
+    if (client->conn.is_congested && !client->is_congested_counted) {
+        client->is_congested_counted = true;
+        clients->congested++;
+    }
+}
+
 static void deliver(Port *port, Sub *sub, const Message *message);
 static bool is_congested(Port *port);
 

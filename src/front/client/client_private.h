@@ -3,13 +3,11 @@
 
 #include "auth/nonce.h"
 #include "auth/responses.h"
-#include "base/log.h"
 #include "base/vec.h"
 #include "bus/bus.h"
 #include "bus/trace_report.h"
+#include "front/client/client.h"
 #include "front/client/clients.h"
-#include "front/client/close_reason.h"
-#include "front/client/dialect.h"
 #include "front/client/sub_table.h"
 #include "io/broadcast.h"
 #include "io/clock.h"
@@ -21,8 +19,6 @@ enum {
     /* Subscriptions that a client makes or ends in one turn. */
     CLIENT_SUBS_PER_TURN = 1024,
 
-    /* Payloads from here on are shared with receivers instead of copied for each. */
-    CLIENT_SHARED_PAYLOAD_BYTES = 4096,
     /* Outbox from which a client counts as congested: those who can wait, wait. */
     CLIENT_CONGESTED_BYTES_MAX = 8 * 1024 * 1024,
     /* A publisher that waits for a congested receiver goes on after this time in any case. */
@@ -189,14 +185,9 @@ static inline Slice client_mqtt_id(const Client *client) {
 static inline bool client_may_be(const Client *client, const AuthUser *user) {
     return user->connections == 0 || (user->connections & client_way(client)) != 0;
 }
-/* Ends it: -ERR text unless NULL, what is pending is flushed. */
-void client_close(Client *client, CloseReason reason, const char *error);
 /* After workers_join: frees it, without telling anyone. */
 void client_discard(Client *client);
 void client_free(Client *client);
-static inline bool client_is_open(const Client *client) {
-    return client->reason == CLOSE_NONE;
-}
 void client_send_error(Client *client, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void client_send_ok(Client *client);
@@ -227,7 +218,6 @@ size_t client_read_proxy_header(Client *client, Slice bytes);
 void client_begin(Client *client);
 
 /* client_connect.c */
-void client_connect(Client *client, Slice json);
 /* Binds the user of those who give no credentials. False: there is none, it was closed. */
 bool client_connect_anonymously(Client *client);
 void client_bind(Client *client, const AuthUser *user);
@@ -257,9 +247,6 @@ void client_forget_held(Client *client);
 bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer);
 
 /* client_move.c */
-/* Before it logs in, with no output pending. There on_data gets the input again that is not used.
- */
-void client_move(Client *client, Worker *to);
 /* Its connection has ended here. True: it goes on elsewhere, and is not this worker's any more. */
 bool client_depart(Client *client);
 
@@ -269,14 +256,6 @@ void client_limit_stay(Client *client);
 
 /* client_publish.c */
 void client_publish(Client *client, const NatsOp *op);
-static inline void client_count_in(Client *client, size_t size) {
-    client->in_msgs++;
-    client->in_bytes += size;
-    client->clients->stats.in_msgs++;
-    client->clients->stats.in_bytes += size;
-}
-/* After a publish to subject: may pause reading. */
-void client_stall_if_congested(Client *client, Slice subject, size_t payload_len);
 void client_go_on(Client *client); /* a stall ends */
 void client_on_stream_drained(DrainWait *wait);
 void client_resume_stalled(Clients *clients);
@@ -296,30 +275,12 @@ void client_write_server(const Clients *clients, unsigned flags, uint64_t sequen
 /* client_sub.c */
 void client_subscribe(Client *client, const NatsOp *op);
 void client_unsubscribe(Client *client, const NatsOp *op);
-/* Of a plain subscription: permissions and max_sub_tokens. */
-bool client_may_subscribe(const Client *client, Slice subject);
-/* Checks nothing; sid is new. */
-Sub *client_add_sub(Client *client, Slice subject, Slice queue, Slice sid);
-void client_remove_sub(Client *client, Sub *sub);
 void client_remove_subs(Client *client);
 /* New permissions: drops what is no longer allowed. */
 void client_recheck_subs(Client *client);
 
 /* client_deliver.c */
 extern const PortOps CLIENT_PORT_OPS;
-/* After a message has gone into its outbox. */
-static inline void client_count_out(Client *client, size_t size) {
-    Clients *clients = client->clients;
-    client->out_msgs++;
-    client->out_bytes += size;
-    client->last_ns = clients->home->now_ns;
-    clients->stats.out_msgs++;
-    clients->stats.out_bytes += size;
-    if (client->conn.is_congested && !client->is_congested_counted) {
-        client->is_congested_counted = true;
-        clients->congested++;
-    }
-}
 void client_send_no_responders(Client *client, Slice subject, Slice reply);
 
 /* client_info.c */
@@ -336,15 +297,7 @@ void client_on_pong(Client *client);
 /* client_trace.c: call only when log_wants. */
 void client_trace_in(const Client *client, const NatsOp *op);
 void client_trace_out(const Client *client, Slice line);
-void client_trace_payload(const Client *client, const char *arrow, Slice header, Slice payload);
 void client_trace_delsub(const Client *client, const Sub *sub);
-void client_log(const Client *client, LogLevel level, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-#define CLIENT_LOG(client, level, ...)                                                             \
-    do {                                                                                           \
-        if (log_wants(level))                                                                      \
-            client_log((client), (level), __VA_ARGS__);                                            \
-    } while (0)
 
 /* clients_quota.c */
 typedef enum AccountEvent { ACCOUNT_JOIN, ACCOUNT_LEAVE, ACCOUNT_ASK } AccountEvent;
@@ -377,14 +330,7 @@ Trace *client_trace_message(Client *client, const NatsOp *op, Slice to,
                             const TraceRequest *trace_request, Slice error);
 /* A message over the limit, of which only the beginning is there. */
 void client_trace_too_big(Client *client, const NatsOp *op);
-void client_describe(Port *port, Buf *out);
-void client_identify(Port *port, Buf *out);
 uint64_t client_rtt_ns(Port *port);
-Slice client_jwt(Port *port);
-
-/* client_publish.c */
-bool client_is_restricted(Port *port);
-bool client_may_publish(Port *port, Slice subject, bool is_told);
 
 /* client_presence.c */
 void client_presence(Port *port, Buf *out);

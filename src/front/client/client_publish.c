@@ -5,6 +5,13 @@
 #include "front/client/client_private.h"
 #include "proto/subject.h"
 
+void client_count_in(Client *client, size_t size) {
+    client->in_msgs++;
+    client->in_bytes += size;
+    client->clients->stats.in_msgs++;
+    client->clients->stats.in_bytes += size;
+}
+
 static Slice map_subject(const Client *client, Slice subject);
 static bool is_permitted(Client *client, const NatsOp *op, Slice to,
                          const TraceRequest *trace_request);

@@ -174,6 +174,10 @@ void clients_accept_mqtt(Clients *main, int fd, ConnCodec *codec, ClientDialect 
     accept_any(main, fd, codec, NULL, dialect);
 }
 
+const Credentials *clients_credentials(const Clients *clients) {
+    return clients->credentials;
+}
+
 bool clients_websocket_needs_login(const Clients *clients) {
     return auth_anonymous(clients->credentials, AUTH_WEBSOCKET) == NULL;
 }

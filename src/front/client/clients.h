@@ -78,6 +78,8 @@ void clients_kick(Clients *main, uint64_t cid);
 /* Sends INFO ldm:true to that client. */
 void clients_send_lame_duck(Clients *main, uint64_t cid);
 
+/* Those in force on this worker; borrowed until the next reload. */
+const Credentials *clients_credentials(const Clients *clients);
 /* A WebSocket client must show credentials: there are users, and none stands in for strangers. */
 bool clients_websocket_needs_login(const Clients *clients);
 

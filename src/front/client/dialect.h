@@ -12,8 +12,9 @@ typedef struct DialectOps {
     PortOps port;
     /* As ConnOps.on_data. The dialect logs in with client_connect. */
     size_t (*on_data)(Client *client, Slice data);
-    /* The client has its user and account. From now on its timer is the dialect's. */
+    /* The client has its user and account. The door sets no timer from now on. */
     void (*on_login)(Client *client);
+    void (*on_timer)(Client *client); /* see client_set_timer */
     void (*on_drained)(Client *client);
     /* The dialect removes the subscriptions that new permissions forbid. */
     void (*on_new_rights)(Client *client);

@@ -113,7 +113,7 @@ static void send_receipts(Session *session) {
         mem_free(receipt);
     }
     if (was_full && !is_full(inbound) && session->client)
-        mqtt_client_resume(session->client);
+        client_resume(session->client->base);
 }
 
 static bool has_text(const Answer *answer, Slice text) {
@@ -181,7 +181,7 @@ static void retain(Receipt *receipt, const MqttPublish *message) {
     RetainedMessage retained = {.subject = message->topic,
                                 .payload = message->payload,
                                 .origin = broker_origin(session->broker),
-                                .source = session->client->base->user->name,
+                                .source = client_user(session->client->base)->name,
                                 .flags = mqtt_publish_flags(message) | 1};
     if (!message->is_retained) {
         retained.subject = turn_printf(session_worker(session), SPARKPLUG_CERTIFICATES "%.*s",
@@ -238,7 +238,7 @@ void inbound_on_crossing(Port *port, Account *exporter, const Message *message) 
  * messages of any topic, and the sessions of others, straight to the streams. */
 static bool may_publish(Client *client, Slice subject) {
     if (!slice_starts_with(subject, LIT(MQTT_PREFIX)))
-        return subject.len > 0 && client_may_publish(&client->port, subject, true);
+        return subject.len > 0 && client_may_publish(client_port(client), subject, true);
     CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject \"%.*s\"", SLICE_ARG(subject));
     return false;
 }
@@ -249,14 +249,14 @@ static bool publish_on_bus(Client *client, const MqttPublish *message) {
         .subject = message->topic,
         .headers = HEADERS[message->qos],
         .payload = message->payload,
-        .from = &client->port,
+        .from = client_port(client),
         .copy = message->payload.len >= CLIENT_SHARED_PAYLOAD_BYTES ? &copy : NULL,
     };
 
     client_count_in(client, live.headers.len + live.payload.len);
     if (!may_publish(client, live.subject))
         return false;
-    (void)bus_publish(client->account, live.subject, &live, &client->port);
+    (void)bus_publish(client_account(client), live.subject, &live, client_port(client));
     shared_unref(copy.owner);
     return true;
 }
@@ -386,7 +386,7 @@ static void on_held_loaded(void *cookie, const Answer *answer) {
     }
     session->inbound.is_loading = false;
     if (session->client)
-        mqtt_client_resume(session->client);
+        client_resume(session->client->base);
 }
 
 static bool must_wait(const Inbound *inbound) {
@@ -441,9 +441,10 @@ const char *inbound_convert_topic(Slice topic, Buf *out) {
     return out->len > MQTT_SUBJECT_BYTES_MAX ? "topic is too long" : NULL;
 }
 
-static Slice map_subject(const Client *client, Slice subject) {
-    Slice mapped = account_map_subject(client->account, subject);
-    return mapped.ptr == subject.ptr ? subject : arena_copy(client->conn.home->turn, mapped);
+static Slice map_subject(Client *client, Slice subject) {
+    Slice mapped = account_map_subject(client_account(client), subject);
+    return mapped.ptr == subject.ptr ? subject
+                                     : arena_copy(client_conn(client)->home->turn, mapped);
 }
 
 bool inbound_on_publish(Session *session, const MqttPublish *publish) {
@@ -465,7 +466,7 @@ bool inbound_on_publish(Session *session, const MqttPublish *publish) {
     const Slice headers = message.qos == 2
                               ? held_headers(session_worker(session), &message, buf_slice(subject))
                               : HEADERS[message.qos];
-    if (headers.len + message.payload.len > client->base->payload_max)
+    if (headers.len + message.payload.len > client_payload_max(client->base))
         mqtt_client_refuse_size(client, headers.len + message.payload.len);
     else if (message.qos == 2)
         return hold(session, &message, headers);
@@ -482,10 +483,10 @@ bool inbound_on_ping(Session *session) {
 }
 
 void inbound_publish_will(Session *session, const MqttPublish *will) {
-    const Client *client = session->client->base;
+    Client *client = session->client->base;
     MqttPublish message = *will;
     message.topic = map_subject(client, will->topic);
-    if (HEADERS[will->qos].len + will->payload.len > client->payload_max)
+    if (HEADERS[will->qos].len + will->payload.len > client_payload_max(client))
         CLIENT_LOG(client, LOG_ERROR, "maximum payload exceeded by the Will");
     else
         pass_on(session, &message, MQTT_NONE, 0);

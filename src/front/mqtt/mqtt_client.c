@@ -11,11 +11,11 @@
 #include "proto/subject.h"
 
 static MqttClient *mqtt_of(const Client *base) {
-    return CONTAINER_OF(base->dialect, MqttClient, dialect);
+    return CONTAINER_OF(client_dialect(base), MqttClient, dialect);
 }
 
 static Brokers *brokers_of(const MqttClient *client) {
-    return &client->all[client->base->conn.home->index];
+    return &client->all[client_conn(client->base)->home->index];
 }
 
 /* Output. */
@@ -32,7 +32,7 @@ void mqtt_client_trace_publish(const MqttClient *client, const char *arrow,
 }
 
 void mqtt_client_send(MqttClient *client, const MqttPublish *publish, Shared *owner) {
-    Conn *conn = &client->base->conn;
+    Conn *conn = client_conn(client->base);
     const size_t copied = owner ? 0 : publish->payload.len;
 
     mqtt_client_trace_publish(client, "->>", publish);
@@ -54,14 +54,14 @@ void mqtt_client_send(MqttClient *client, const MqttPublish *publish, Shared *ow
 
 void mqtt_client_release_output(MqttClient *client) {
     if (client->held_output.len)
-        conn_append(&client->base->conn, buf_slice(&client->held_output));
+        conn_append(client_conn(client->base), buf_slice(&client->held_output));
     buf_done(&client->held_output);
     client->holds_output = false;
-    bus_port_drained(&client->base->port);
+    bus_port_drained(client_port(client->base));
 }
 
 void mqtt_client_send_ack(MqttClient *client, MqttType type, uint16_t number) {
-    Conn *conn = &client->base->conn;
+    Conn *conn = client_conn(client->base);
     CLIENT_LOG(client->base, LOG_TRACE_LEVEL, "->> [%s %u]", mqtt_type_name(type), number);
     conn_commit(conn, mqtt_write_ack(conn_reserve(conn, MQTT_ACK_BYTES_MAX), type, number));
 }
@@ -93,7 +93,7 @@ void mqtt_client_refuse(MqttClient *client, MqttCode code, const char *why) {
 
 void mqtt_client_refuse_size(MqttClient *client, size_t size) {
     CLIENT_LOG(client->base, LOG_ERROR, "maximum payload exceeded: %zu vs %llu", size,
-               (unsigned long long)client->base->payload_max);
+               (unsigned long long)client_payload_max(client->base));
     client_close(client->base, CLOSE_MAX_PAYLOAD, NULL);
 }
 
@@ -101,7 +101,7 @@ static void on_close(Client *base, CloseReason reason) {
     MqttClient *client = mqtt_of(base);
     const bool is_refused = reason == CLOSE_AUTH_FAILURE || reason == CLOSE_PROXY_REQUIRED;
 
-    if (is_refused && base->is_connect_received && !client->is_connected)
+    if (is_refused && client->dialect.id.len && !client->is_connected)
         mqtt_client_send_ack(client, MQTT_CONNACK, mqtt_connack(MQTT_NOT_AUTHORIZED, false));
     if (client->is_connected && client->will.topic.len)
         inbound_publish_will(client->session, &client->will);
@@ -117,21 +117,6 @@ static void free_dialect(ClientDialect *dialect) {
 }
 
 /* Connecting. */
-
-static void pause_reading(Client *base) {
-    base->is_waiting = true;
-    conn_pause_reading(&base->conn);
-}
-
-void mqtt_client_resume(MqttClient *client) {
-    Client *base = client->base;
-    if (!base->is_waiting)
-        return;
-    base->is_waiting = false;
-    base->conn.last_input_ns = base->conn.home->now_ns; /* the silence was ours */
-    if (!link_is_listed(&base->stall_link))
-        conn_resume_reading(&base->conn);
-}
 
 static bool looks_like_jwt(Slice text) {
     return slice_starts_with(text, LIT("eyJ")) && subject_token_count(text) == 3;
@@ -180,7 +165,7 @@ static const char *remember(MqttClient *client, const MqttConnect *connect, Slic
 
 /* False: the worker of its session reads the packet again. */
 static bool on_connect(MqttClient *client, const MqttConnect *connect) {
-    Worker *home = client->base->conn.home;
+    Worker *home = client_conn(client->base)->home;
     char made[NUID_LEN];
     const Slice id = connect->client_id.len ? connect->client_id : make_id(home, made);
 
@@ -201,37 +186,32 @@ static bool on_connect(MqttClient *client, const MqttConnect *connect) {
     return true;
 }
 
-static void set_timer(Client *base, void (*fire)(Timer *timer), uint64_t due_ns) {
-    timer_cancel(base->conn.home, &base->timer);
-    timer_init(&base->timer, fire);
-    timer_set(base->conn.home, &base->timer, due_ns);
-}
-
-static void on_contest_over(Timer *timer) {
-    client_close(CONTAINER_OF(timer, Client, timer), CLOSE_DUPLICATE_ID, NULL);
-}
-
 static void on_login(Client *base) {
     MqttClient *client = mqtt_of(base);
-    pause_reading(base);
-    timer_cancel(base->conn.home, &base->timer);
-    if (!session_attach(broker_of(brokers_of(client), base->account), client))
-        set_timer(base, on_contest_over, base->conn.home->now_ns + MQTT_CONTEST_NS);
+    client_pause(base);
+    if (!session_attach(broker_of(brokers_of(client), client_account(base)), client))
+        client_set_timer(base, client_conn(base)->home->now_ns + MQTT_CONTEST_NS);
 }
 
-static void on_keep_alive(Timer *timer) {
-    Client *base = CONTAINER_OF(timer, Client, timer);
-    Worker *home = base->conn.home;
-    const uint64_t heard_ns =
-        base->conn.is_reading_paused ? home->now_ns : base->conn.last_input_ns;
+static void on_keep_alive(Client *base) {
+    const Conn *conn = client_conn(base);
+    Worker *home = conn->home;
+    const uint64_t heard_ns = conn->is_reading_paused ? home->now_ns : conn->last_input_ns;
     const uint64_t due_ns = heard_ns + mqtt_of(base)->silence_ns_max;
 
     if (due_ns > home->now_ns) {
-        timer_set(home, timer, due_ns);
+        client_set_timer(base, due_ns);
         return;
     }
     CLIENT_LOG(base, LOG_DEBUG_LEVEL, "no packet within the keep-alive time");
     client_close(base, CLOSE_READ_ERROR, NULL);
+}
+
+static void on_timer(Client *base) {
+    if (mqtt_of(base)->is_connected)
+        on_keep_alive(base);
+    else /* it has waited for MQTT_CONTEST_NS */
+        client_close(base, CLOSE_DUPLICATE_ID, NULL);
 }
 
 void mqtt_client_accept(MqttClient *client, bool is_session_present) {
@@ -240,7 +220,7 @@ void mqtt_client_accept(MqttClient *client, bool is_session_present) {
     CLIENT_LOG(base, LOG_DEBUG_LEVEL, "Client connected");
     mqtt_client_send_ack(client, MQTT_CONNACK, mqtt_connack(MQTT_ACCEPTED, is_session_present));
     if (client->silence_ns_max)
-        set_timer(base, on_keep_alive, base->conn.home->now_ns + client->silence_ns_max);
+        client_set_timer(base, client_conn(base)->home->now_ns + client->silence_ns_max);
 }
 
 /* Input. */
@@ -271,7 +251,7 @@ static bool act(MqttClient *client, MqttPacket *packet) {
         if (!session_is_idle(session))
             return false;
         subscribe_begin(session, packet);
-        pause_reading(client->base);
+        client_pause(client->base);
         break;
     case MQTT_DISCONNECT:
         mqtt_client_close(client, CLOSE_CLIENT);
@@ -283,7 +263,7 @@ static bool act(MqttClient *client, MqttPacket *packet) {
 }
 
 static size_t packet_bytes_max(const MqttClient *client) {
-    const uint64_t payload_max = client->base->payload_max;
+    const uint64_t payload_max = client_payload_max(client->base);
     if (client->is_connected)
         return payload_max + MQTT_PUBLISH_HEAD_BYTES + UINT16_MAX;
     return payload_max < MQTT_CONNECT_BYTES_MAX ? payload_max : MQTT_CONNECT_BYTES_MAX;
@@ -312,9 +292,9 @@ static size_t read_packet(MqttClient *client, Slice data) {
         trace_in(client, &packet);
         if (client->is_connected ? act(client, &packet) : on_connect(client, &packet.connect))
             return size;
-        pause_reading(client->base);
+        client_pause(client->base);
     } else if (client->is_connected) { /* a stranger gets no memory for what it only announces */
-        conn_want(&client->base->conn, size);
+        conn_want(client_conn(client->base), size);
     }
     return 0;
 }
@@ -330,7 +310,7 @@ static size_t on_data(Client *base, Slice data) {
                              ? "MQTT clients over websocket must connect to the Websocket port, "
                                "not the MQTT port"
                              : "the first packet should be a CONNECT");
-    for (; used && at < data.len && client_is_open(base) && !base->conn.is_reading_paused;
+    for (; used && at < data.len && client_is_open(base) && !client_conn(base)->is_reading_paused;
          at += used)
         used = read_packet(client, slice_from_at(data, at));
     return client_is_open(base) ? at : data.len;
@@ -347,15 +327,15 @@ static void on_new_rights(Client *base) {
 }
 
 static void deliver(Port *port, Sub *sub, const Message *message) {
-    const Client *base = CONTAINER_OF(port, Client, port);
+    Client *base = client_of_port(port);
     if (client_is_open(base))
         outbound_deliver(mqtt_of(base)->session, sub, message);
 }
 
 static bool is_congested(Port *port) {
-    const Client *base = CONTAINER_OF(port, Client, port);
-    return conn_is_congested(&base->conn) ||
-           mqtt_of(base)->held_output.len > base->conn.congested_bytes;
+    Client *base = client_of_port(port);
+    return conn_is_congested(client_conn(base)) ||
+           mqtt_of(base)->held_output.len > client_conn(base)->congested_bytes;
 }
 
 MqttClient *mqtt_client_new(Brokers *all) {
@@ -371,6 +351,7 @@ MqttClient *mqtt_client_new(Brokers *all) {
                  .may_publish = client_may_publish},
         .on_data = on_data,
         .on_login = on_login,
+        .on_timer = on_timer,
         .on_drained = on_drained,
         .on_new_rights = on_new_rights,
         .on_close = on_close,

@@ -2,8 +2,9 @@
  * its session. The Client owns it. */
 #pragma once
 
-#include "front/client/client_private.h"
+#include "front/client/client.h"
 #include "front/mqtt/broker.h"
+#include "io/clock.h"
 #include "proto/mqtt.h"
 
 /* For this long after a takeover, a third connection with the client ID is held and then closed:
@@ -26,8 +27,6 @@ typedef struct MqttClient {
 MqttClient *mqtt_client_new(Brokers *all);
 
 void mqtt_client_accept(MqttClient *client, bool is_session_present);
-/* The session can act on packets again. */
-void mqtt_client_resume(MqttClient *client);
 
 /* owner: of the payload, which is then sent by reference; may be NULL. */
 void mqtt_client_send(MqttClient *client, const MqttPublish *publish, Shared *owner);

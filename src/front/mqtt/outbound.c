@@ -331,7 +331,7 @@ void outbound_flush(Session *session) {
 
 void outbound_write_retained(Session *session, Slice sid, const RetainedMessage *retained,
                              Buf *out) {
-    const Sub *sub = sub_table_get(&session->client->base->subs, sid);
+    const Sub *sub = client_find_sub(session->client->base, sid);
     const Durable *durable = durable_of(session, sid);
     MqttPublish publish = {.topic = topic_of(session, retained->subject),
                            .payload = retained->payload,

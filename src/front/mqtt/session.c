@@ -307,7 +307,7 @@ static void advance(Task *task) {
         if (step) {
             step(session);
         } else if (session->client) {
-            mqtt_client_resume(session->client);
+            client_resume(session->client->base);
             return;
         } else if (session->is_open) {
             end(session);

@@ -1,6 +1,7 @@
 #include "front/mqtt/subscribe.h"
 
 #include "base/mem.h"
+#include "base/vec.h"
 #include "front/mqtt/durables.h"
 #include "front/mqtt/mqtt_client.h"
 #include "front/mqtt/retained.h"
@@ -99,13 +100,13 @@ static void flush(Subscribing *subscribing, Client *client) {
             buf_append_char(&codes, (char)subscribing->filters.at[i].code);
         mqtt_write_suback(&packet, subscribing->id, buf_slice(&codes));
         CLIENT_LOG(client, LOG_TRACE_LEVEL, "->> [SUBACK pi=%u]", subscribing->id);
-        conn_append(&client->conn, buf_slice(&packet));
+        conn_append(client_conn(client), buf_slice(&packet));
         buf_done(&codes);
         buf_done(&packet);
     }
     subscribing->is_answered = true;
     if (subscribing->retained.len)
-        conn_append(&client->conn, buf_slice(&subscribing->retained));
+        conn_append(client_conn(client), buf_slice(&subscribing->retained));
     buf_clear(&subscribing->retained);
 }
 
@@ -117,7 +118,7 @@ static void send_retained(Session *session) {
 
     if (subscribing->retained.len > RETAINED_BYTES_AHEAD)
         flush(subscribing, client);
-    if (conn_is_congested(&client->conn)) {
+    if (conn_is_congested(client_conn(client))) {
         subscribing->waits_for_drain = true;
         job_hold(&session->job);
     } else if (!scan_next(&subscribing->scan) && !scan_next_part(session)) {

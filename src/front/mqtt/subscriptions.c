@@ -19,14 +19,14 @@ size_t filter_parts(Worker *home, Slice subject, FilterPart out[FILTER_PARTS_MAX
 }
 
 static void listen_to(Client *client, Slice subject, Slice sid, unsigned cookie) {
-    Sub *sub = sub_table_get(&client->subs, sid);
+    Sub *sub = client_find_sub(client, sid);
     if (!sub)
         sub = client_add_sub(client, subject, (Slice){0}, sid);
     sub->cookie = (uint16_t)cookie;
 }
 
 static void stop_listening(Client *client, Slice sid) {
-    Sub *sub = sub_table_get(&client->subs, sid);
+    Sub *sub = client_find_sub(client, sid);
     if (sub)
         client_remove_sub(client, sub);
 }
@@ -38,7 +38,7 @@ static bool is_valid(Slice subject) {
 
 /* Inboxes need no allowance, but a user may be denied them. */
 static bool are_inboxes_denied(const Client *client, uint8_t qos) {
-    const Permissions *permissions = client->user->permissions;
+    const Permissions *permissions = client_user(client)->permissions;
     Shared *denials = permissions ? permissions_denials(permissions) : NULL;
     return denials && ((qos > 0 && denials_cover(denials, LIT(MESSAGES_INBOX "_"), (Slice){0})) ||
                        (qos > 1 && denials_cover(denials, LIT(RELEASES_INBOX "_"), (Slice){0})));
@@ -57,10 +57,10 @@ static const char *objection(const Session *session, Slice subject, uint8_t qos)
             return "Subscription Violation";
         const Durable *durable = durable_of(session, parts[i].sid);
         durables += qos > 0 && !durable;
-        subs += qos > 0 && !(durable && sub_table_get(&client->subs, durable->inbox));
-        subs += !sub_table_get(&client->subs, parts[i].sid);
+        subs += qos > 0 && !(durable && client_find_sub(client, durable->inbox));
+        subs += !client_find_sub(client, parts[i].sid);
     }
-    if (subs && client->subs.len + subs > client->subs_max)
+    if (subs && !client_has_room_for_subs(client, subs))
         return "maximum subscriptions exceeded";
     if (!map_get(&session->record.filters, subject) &&
         session->record.filter_bytes + subject.len > FILTER_BYTES_MAX)

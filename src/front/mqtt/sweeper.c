@@ -1,12 +1,15 @@
 #include "front/mqtt/sweeper.h"
 
 #include "auth/callout.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/nuid.h"
-#include "front/client/client_private.h"
+#include "base/vec.h"
+#include "front/client/clients.h"
 #include "front/mqtt/retained.h"
 #include "front/mqtt/scan.h"
 #include "front/mqtt/session.h"
+#include "io/clock.h"
 #include "proto/headers.h"
 #include "proto/sparkplug.h"
 
@@ -81,7 +84,7 @@ static void on_session(void *cookie, const Answer *answer) {
 }
 
 static const Credentials *credentials_of(const Sweeper *sweeper) {
-    return job_home(&sweeper->job)->clients->credentials;
+    return clients_credentials(job_home(&sweeper->job)->clients);
 }
 
 /* The server makes the certificate of a Sparkplug birth, so the right to the birth is enough. */
