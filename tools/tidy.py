@@ -24,6 +24,7 @@ MAY_INCLUDE = {  # docs/ARCHITECTURE.md has the same table with the reasons
     "server": ["move", "base", "proto", "io", "tls", "store", "bus", "journal", "auth", "jetstream", "leafnode", "cluster", "monitor", "front/client", "front/http", "front/mqtt", "front/websocket"],
 }
 UPWARD = os.path.join(ROOT, "tools", "upward.txt")  # includes of a room above, each with its reason; the list only shrinks
+PRIVATE = ("_private.h", "/stream_parts.h")  # only files of the same room, and tests, include these
 BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|atof|alloca|gets|usleep|sleep|system|strdup)\s*\("
 ATOMIC = r"\b(_Atomic|atomic_(?!count_)\w+|__atomic_\w+|pthread_\w+|volatile)\b"
 ATOMIC_OK = ("src/io/", "src/base/shared.c", "src/base/log.c")
@@ -80,7 +81,9 @@ def check_includes(path, lines, upward):
         if not match or path.endswith("_test.c"):
             continue
         other = layer_of("src/" + match[1])
-        if other == layer:
+        if match[1].endswith(PRIVATE) and os.path.dirname("src/" + match[1]) != os.path.dirname(path):
+            report(path, number, f"{match[1]} is private to its room")
+        elif other == layer:
             check_room(path, number, match[1], upward)
         elif other not in allowed:
             report(path, number, f"{layer} must not include {other}")
