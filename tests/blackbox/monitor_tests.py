@@ -221,6 +221,7 @@ def connections_are_found_and_sorted(context, conf):
             old.flush(), young.flush()
             assert [c["name"] for c in server.get("/connz?sort=uptime")["connections"]] == ["young", "old"]
             assert [c["name"] for c in server.get("/connz?sort=start")["connections"]] == ["old", "young"]
+            assert len({server.get("/connz")["connections"][0]["start"] for _ in range(5)}) == 1
             cid = server.get("/connz")["connections"][0]["cid"]
             page = server.get(f"/connz?cid={cid}&user=nobody&acc=NONE&limit=7")
             assert [c["name"] for c in page["connections"]] == ["old"] and page["limit"] == 1, page

@@ -47,6 +47,7 @@ bool client_settle(Client *client, Clients *clients, int fd, ConnCodec *codec) {
     client->port = (Port){.ops = ops, .home = home, .id = client->cid};
     client->clients = clients;
     client->start_ns = client->last_ns = home->now_ns;
+    client->start_wall_ns = clock_wall_ns();
     client_apply_limits(client);
     map64_put(&clients->by_cid, client->cid, client);
     clients->stats.open++;

@@ -66,6 +66,7 @@ struct Client {
     ClosedClient *closed;    /* what will be remembered, once it is closing */
     char *texts;             /* ip, name, lang, version, claimed user */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
+    int64_t start_wall_ns;
     uint64_t start_ns, last_ns; /* monotonic */
     uint64_t rtt_start_ns, rtt_ns;
     uint64_t stalled_until_ns;

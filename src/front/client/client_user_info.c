@@ -59,10 +59,9 @@ static void append_permissions(Buf *out, const AuthUser *user) {
 
 void client_identify(Port *port, Buf *out) {
     const Client *client = CONTAINER_OF(port, Client, port);
-    uint64_t age_ns = client->clients->home->now_ns - client->start_ns;
 
     buf_append_char(out, '{');
-    json_add_time(out, "start", clock_wall_ns() - (int64_t)age_ns);
+    json_add_time(out, "start", client->start_wall_ns);
     json_add_text_unless_empty(out, "host", client_ip(client));
     json_add_u64(out, "id", client->cid);
     json_add_text(out, "acc", account_name(client->account));

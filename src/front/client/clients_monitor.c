@@ -13,16 +13,19 @@ static void add_token(const JwtUser *user, ClientInfo *out) {
     out->tag_count = user->claims.tags.count;
 }
 
-void client_info(const Client *client, ClientInfo *out) {
-    uint64_t now_ns = client->clients->home->now_ns;
-    int64_t wall_ns = clock_wall_ns();
+/* The worker's now_ns is the start of its turn, too old to be compared with the wall clock. */
+static int64_t last_activity_ns(const Client *client) {
+    const int64_t last_ns = clock_wall_ns() - (int64_t)(clock_mono_ns() - client->last_ns);
+    return last_ns > client->start_wall_ns ? last_ns : client->start_wall_ns;
+}
 
+void client_info(const Client *client, ClientInfo *out) {
     *out = (ClientInfo){
         .cid = client->cid,
         .ip = client_ip(client),
         .port = client->peer_port,
-        .start_ns = wall_ns - (int64_t)(now_ns - client->start_ns),
-        .last_activity_ns = wall_ns - (int64_t)(now_ns - client->last_ns),
+        .start_ns = client->start_wall_ns,
+        .last_activity_ns = last_activity_ns(client),
         .rtt_ns = client->rtt_ns,
         .pending_bytes = client->conn.pending_bytes,
         .in_msgs = client->in_msgs,
