@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/hash.h"
 #include "base/rand.h"
 #include "proto/subject.h"
 
@@ -307,6 +308,8 @@ static void one_time_subjects_do_not_enter_the_cache_and_hot_ones_stay(void **st
     Busy busy = {0};
     Interest interest;
     char subject[64];
+    /* The counts below depend on the hashes: hot subjects that share a set miss until it splits. */
+    hash_set_seed(1);
     interest_init(&interest, &busy);
     interest_add(&interest, make_sub("_INBOX.abcdefghijklmnopqrstuv.*", "", 1));
     interest_add(&interest, make_sub("hot.*", "", 2));
