@@ -71,7 +71,7 @@ def again(server, jetstream):
 @test()
 def an_encrypted_store_shows_nothing_and_opens_with_its_key_only(context):
     for cipher, name in (("aes", "AES-GCM"), ("ChachaPoly", "ChaCha20-Poly1305"), (None, "ChaCha20-Poly1305")):
-        with Server(context.binary, jetstream=block("sesame", cipher=cipher), wait=10) as server:
+        with Server(context.binary, jetstream=block("sesame", cipher=cipher)) as server:
             put(server, 1200)
             store = f"{server.dir}/store"
             assert f"Encryption:      {name}" in server.log_text(), server.log_text()
@@ -113,7 +113,7 @@ def a_plain_store_goes_on_encrypted_and_stays_readable(context):
 
 @test()
 def a_key_is_changed_at_a_start_and_at_a_reload(context):
-    with Server(context.binary, jetstream=block("one"), wait=10) as server:
+    with Server(context.binary, jetstream=block("one")) as server:
         put(server, 100)
         server.stop()
         log = f"{server.dir}/store/jetstream/log/1.log"
@@ -200,7 +200,7 @@ def tools_verify_without_the_key_and_look_into_records_with_it(context):
 @test()
 def what_is_no_cipher_and_no_key_is_refused(context):
     for line, error in (('cipher: "AES-GCM", key: a', 'Unknown cipher type: "AES-GCM"'), ("key: 5", 'expected a string for "key"')):
-        server = Server(context.binary, jetstream=f" {line}\n", wait=10)
+        server = Server(context.binary, jetstream=f" {line}\n")
         try:
             server.start()
             raise AssertionError("it started")

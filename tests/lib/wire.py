@@ -41,9 +41,9 @@ class Wire:
         self.socket.sendall(data.encode() if isinstance(data, str) else data)
 
     def _fill(self, end):
-        left = end - time.monotonic()
+        left = max(0, end - time.monotonic())  # what has come counts, even if this process is late
         is_decoded = isinstance(self.socket, ssl.SSLSocket) and self.socket.pending()
-        if left <= 0 or not is_decoded and not select.select([self.socket], [], [], left)[0]:
+        if not is_decoded and not select.select([self.socket], [], [], left)[0]:
             raise TimeoutError("nothing came")
         try:
             data = self.socket.recv(1 << 18)
@@ -60,7 +60,9 @@ class Wire:
         line, self.buffer = self.buffer.split(b"\r\n", 1)
         return line.decode("utf-8", "replace")
 
-    def _bytes(self, n, end):
+    def _bytes(self, n):
+        """The payload of a message whose line is read: a time-out here would lose the line."""
+        end = time.monotonic() + HANG_S
         while len(self.buffer) < n + 2:
             self._fill(end)
         data, self.buffer = self.buffer[:n], self.buffer[n + 2:]
@@ -79,7 +81,7 @@ class Wire:
                 lengths = [int(part.pop())]
                 if word == "HMSG":
                     lengths.insert(0, int(part.pop()))
-                data = self._bytes(lengths[-1], end)
+                data = self._bytes(lengths[-1])
                 headers = data[:lengths[0]].decode("utf-8", "replace") if word == "HMSG" else None
                 if word == "HMSG":
                     data = data[lengths[0]:]
