@@ -170,7 +170,7 @@ static bool begin_row(Connz *all, const ClientInfo *info, const Client *client) 
         all->account.len == 0 || slice_equal(info->account, buf_slice(&all->account));
     if (all->mqtt_id.len && !slice_equal(info->mqtt_id, buf_slice(&all->mqtt_id)))
         return false;
-    if (all->cid ? info->cid != all->cid : !is_of_user || !is_of_account)
+    if (!is_of_account || (all->cid ? info->cid != all->cid : !is_of_user))
         return false;
     all->draft =
         (Draft){.is_begun = true,
