@@ -420,7 +420,8 @@ static Slice account_of(Slice subject) {
 
 static void on_request(Port *port, Sub *sub, const Message *message) {
     Services *services = CONTAINER_OF(port, Services, port);
-    if (message->reply.len == 0)
+    /* A consumer's message shows another subject than the one that it was permitted to go to. */
+    if (message->reply.len == 0 || slice_starts_with(message->reply, LIT("$JS.ACK.")))
         return;
     ServiceCall *call = mem_zalloc(sizeof *call);
     call->mail.arrive = request_arrives;

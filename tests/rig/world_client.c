@@ -156,7 +156,8 @@ Sub *world_subscribe(const char *subject) {
 void world_tell(const char *subject, const char *reply, const char *body) {
     Message message = {.subject = slice_of_text(subject),
                        .reply = slice_of_text(reply),
-                       .payload = slice_of_text(body)};
+                       .payload = slice_of_text(body),
+                       .from = &world.port};
 
     (void)bus_publish(bus_account(world.all[0]->bus, 0), message.subject, &message, &world.port);
 }

@@ -160,12 +160,25 @@ static void enter_shared(ApiPort *port, const Sub *door, const Message *message)
         domain_on_request_of_others(port, message);
 }
 
+/* Whoever asks the server something chooses where the answer goes, and no permission covers that
+ * subject. So the server takes nothing for a request that it has sent itself: a consumer's message,
+ * whose subject is even another than the one it went to, or an answer. */
+static bool is_echo(const Sub *door, const Message *message) {
+    if (slice_starts_with(message->reply, API_ACK_PREFIX))
+        return true;
+    if (door->cookie == ON_ACK || door->cookie == ON_FLOW)
+        return false;
+    return message->reply.len ? slice_starts_with(message->reply, API_FLOW_PREFIX) : !message->from;
+}
+
 static void on_message(Port *base, Sub *sub, const Message *message) {
     ApiPort *port = CONTAINER_OF(base, ApiPort, port);
 
     ASSERT_HOME(base);
     /* It came for a subscriber here; the server of its publisher has taken the request. */
     if (message->from && message->from->ops->kind == PORT_PEER)
+        return;
+    if (is_echo(sub, message))
         return;
     if (sub->cookie == ON_DOMAIN && is_from_hub(message))
         enter_shared(port, sub, message);
@@ -181,7 +194,7 @@ void api_on_relayed(JetStream *js, Account *account, const Message *message) {
         return;
     for (size_t i = 0; i < PREFIX_COUNT; i++) {
         const Sub *door = port->subs[i];
-        if (door && subject_matches(sub_subject(door), message->subject))
+        if (door && subject_matches(sub_subject(door), message->subject) && !is_echo(door, message))
             enter_shared(port, door, message);
     }
 }
