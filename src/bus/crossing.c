@@ -120,8 +120,24 @@ static void write_info(Port *port, const Account *account, Slice service, Detail
     scratch_return(&account->bus->imports, all);
 }
 
-/* Only the sender's own account decides whether its details are shared. */
+/* The last response that has led to the crossing, or NULL. */
+static const Crossing *response_before(const Crossing *crossing) {
+    const Crossing *at = crossing->previous;
+    while (at && !at->is_response)
+        at = at->previous;
+    return at;
+}
+
+/* Only the sender's own account decides whether its details are shared. A response that goes on
+ * through an import is a request of the account that chose its subject, not of the responder. */
 void crossing_write_info(const Crossing *crossing, Buf *out) {
+    const Crossing *response = response_before(crossing);
+    if (response) {
+        Slice service =
+            response == crossing->previous ? (Slice){0} : account_name(crossing->source);
+        write_info(NULL, response->target, service, DETAIL_ACCOUNT, out);
+        return;
+    }
     const Crossing *first = crossing->first;
     Detail detail = first->import->spec.is_shared ? DETAIL_ALL : DETAIL_ACCOUNT;
     for (const Crossing *at = crossing; at && detail == DETAIL_ACCOUNT; at = at->previous)

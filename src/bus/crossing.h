@@ -14,6 +14,7 @@ struct Crossing {
     Crossing *first;          /* of the chain */
     unsigned depth;
     unsigned descendants; /* of the first: the crossings that it has led to */
+    bool is_response;
 };
 
 extern const PortOps CROSSING_OPS;
@@ -34,6 +35,7 @@ static inline void crossing_init_first(Crossing *crossing, Import *import, Accou
     crossing->first = crossing;
     crossing->depth = 1;
     crossing->descendants = 0;
+    crossing->is_response = false;
 }
 
 /* Puts it behind its sender, which is a crossing. Returns what crossing_init does. */

@@ -268,6 +268,7 @@ static __attribute__((noinline)) bool pass_response(Account *account, Slice to,
     Crossing crossing;
     if (!crossing_init(&crossing, import, response->responder, response->requester, message->from))
         return false;
+    crossing.is_response = true;
     Slice target = map_subject(response->requester, response->reply);
     Message next = crossed(&crossing, message, to, target);
     next.via = VIA_SERVICE; /* only this server has it, whichever way it came */
