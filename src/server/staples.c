@@ -28,9 +28,10 @@ typedef struct Staple {
     const char *door;
     size_t index; /* in context */
     TlsOwnCert own;
-    Buf dir, path; /* where it is stored; empty = nowhere */
-    Buf shown;     /* the response in use */
-    Arena *arena;  /* urls */
+    Buf dir, path;         /* where it is stored; empty = nowhere */
+    Buf shown;             /* the response in use */
+    int64_t shown_until_s; /* its next update */
+    Arena *arena;          /* urls */
     Slice *urls;
     size_t url_count;
     bool ends_server; /* when the certificate is not good */
@@ -118,10 +119,11 @@ static void run(OffloadJob *job) {
     ask(CONTAINER_OF(job, Staple, job), RESPONDER_WAIT_S);
 }
 
-static void show(Staple *staple, Slice der) {
+static void show(Staple *staple, Slice der, int64_t until_s) {
     buf_clear(&staple->shown);
     buf_append(&staple->shown, der);
-    tls_show_staple(staple->context, staple->index, der);
+    staple->shown_until_s = until_s;
+    tls_show_staple(staple->context, staple->index, der, until_s);
 }
 
 static bool show_stored(Staple *staple) {
@@ -134,7 +136,7 @@ static bool show_stored(Staple *staple) {
         find_fault(staple, slice_from(der, len), &response) == NULL &&
         response.status == TLS_OCSP_GOOD && tls_ocsp_is_current(&response, 0, RENEWAL_S_MAX);
     if (is_good)
-        show(staple, slice_from(der, len));
+        show(staple, slice_from(der, len), response.next_update_s);
     mem_free(der);
     return is_good;
 }
@@ -156,7 +158,7 @@ static bool take_result(Staple *staple) {
     Buf again = {0};
     duration_write(&again, again_ns);
     if (staple->status == OK) /* also a bad one: clients decide what it means to them */
-        show(staple, buf_slice(&staple->fetched));
+        show(staple, buf_slice(&staple->fetched), staple->response.next_update_s);
     if (staple->status != OK)
         LOG_ERR("Bad OCSP status update for certificate", "'%s': %s, trying again in %s",
                 staple->own.file, buf_text(&staple->why), buf_text(&again));
@@ -257,7 +259,7 @@ static bool inherit(const Staples *staples, Staple *staple) {
         const Staple *other = staples->all.at[i];
         if (other->shown.len && !other->is_gone &&
             X509_cmp(other->own.link.cert, staple->own.link.cert) == 0) {
-            show(staple, buf_slice(&other->shown));
+            show(staple, buf_slice(&other->shown), other->shown_until_s);
             return true;
         }
     }
@@ -303,7 +305,7 @@ void staples_configure(Staples *staples, const Options *options) {
             ask(staple, RELOAD_WAIT_S);
             may_wait = staple->status == OK;
             if (may_wait)
-                show(staple, buf_slice(&staple->fetched));
+                show(staple, buf_slice(&staple->fetched), staple->response.next_update_s);
             else
                 LOG_WARNING("The reload goes on without an OCSP staple for", "'%s': %s",
                             staple->own.file, buf_text(&staple->why));

@@ -13,9 +13,10 @@ typedef struct TlsIdentity {
     X509 *cert;
     EVP_PKEY *key;
     STACK_OF(X509) * chain;
-    char *file;   /* owned */
-    X509 *issuer; /* NULL = not known */
-    Buf staple;   /* under staple_lock */
+    char *file;             /* owned */
+    X509 *issuer;           /* NULL = not known */
+    Buf staple;             /* under staple_lock, like the next */
+    int64_t staple_until_s; /* Unix time; 0 = it has no end */
 } TlsIdentity;
 
 struct TlsContext {

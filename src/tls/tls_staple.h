@@ -20,5 +20,6 @@ typedef struct TlsOwnCert {
 /* False: there are not so many. */
 bool tls_own_cert(const TlsContext *context, size_t index, TlsOwnCert *out);
 
-/* Any thread. Copies; handshakes show it with that certificate from now on. */
-void tls_show_staple(TlsContext *context, size_t index, Slice der);
+/* Any thread. Copies; handshakes show it with that certificate from now on, and no
+ * longer than until_s: Unix time, 0 = no end. */
+void tls_show_staple(TlsContext *context, size_t index, Slice der, int64_t until_s);

@@ -418,6 +418,17 @@ def a_certificate_comes_with_the_word_of_its_authority(context):
 
 
 @test()
+def a_staple_that_has_run_out_is_not_sent(context):
+    with made() as certs, Responder(certs) as responder:
+        certs.make("must", more=f"tlsfeature = status_request\n{responder.extension}")
+        responder.term_s = 2
+        with Server(context.binary, f"tls {{ {certs.block('must', 'handshake_first: true')} }}\n") as server:
+            until(lambda: "must.pem': good" in server.log_text(), server.log_text)
+            responder.methods = ()
+            until(lambda: "OCSP response: no response sent" in staple(server, certs), "the end of the staple")
+
+
+@test()
 def a_revocation_without_a_time_is_believed_only_with_its_signature(context):
     with made() as certs, Responder(certs) as responder:
         certs.make("must", more=f"tlsfeature = status_request\n{responder.extension}")

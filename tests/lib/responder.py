@@ -31,15 +31,25 @@ def edit(der, path, change):
     return encode(found if path else change(found))
 
 
-def without_revocation(response, key):
-    """What Go's library makes of a revocation without a time: it leaves the status out."""
+def changed(response, key, change):
+    """Changes the values of its one status, and signs it anew."""
 
     def sign_anew(basic):
-        basic[0][1] = edit(basic[0][1], (2, 0), lambda single: [one for one in single if one[0] != 0xA1])
+        basic[0][1] = edit(basic[0][1], (2, 0), change)
         basic[2][1] = b"\0" + subprocess.run(["openssl", "dgst", "-sha256", "-sign", key], input=encode(basic[:1]), capture_output=True, check=True).stdout
         return basic
 
     return edit(response, (0, 1, 0, 1, 0), sign_anew)
+
+
+def without_revocation(response, key):
+    """What Go's library makes of a revocation without a time: it leaves the status out."""
+    return changed(response, key, lambda single: [one for one in single if one[0] != 0xA1])
+
+
+def ending_in(seconds, response, key):
+    end = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + seconds)).encode()
+    return changed(response, key, lambda single: [[0xA0, encode([[0x18, end]])] if one[0] == 0xA0 else one for one in single])
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -58,6 +68,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
                                    "-reqin", "-", "-respout", "-", "-noverify", *self.server.term], input=request, capture_output=True, check=True).stdout  # fmt: skip
         if self.server.timeless_key:
             response = without_revocation(response, certs[self.server.timeless_key + ".key"])
+        if self.server.term_s:
+            response = ending_in(self.server.term_s, response, certs[signer + ".key"])
         time.sleep(self.server.delay_s)
         self.send_response(200)
         self.send_header("Content-Length", str(len(response)))
@@ -75,7 +87,7 @@ class Responder(http.server.HTTPServer):
     def __init__(self, certs, https=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.certs, self.signer, self.methods, self.term = certs, "ca", ("GET", "POST"), ("-ndays", "1")
-        self.timeless_key, self.delay_s = None, 0
+        self.timeless_key, self.delay_s, self.term_s = None, 0, 0
         if https:
             tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             tls.load_cert_chain(certs[https + ".pem"], certs[https + ".key"])
