@@ -1,10 +1,14 @@
 #include "auth/template.h"
 
+#include "base/limits.h"
 #include "base/vec.h"
 #include "proto/subject.h"
 
-/* What one template may become: tags of a name multiply. More are refused. */
-enum { SUBJECTS_MAX = 4096 };
+/* A user is refused beyond these. */
+enum {
+    SUBJECTS_MAX = 4096, /* of one list: the tags of a name multiply a template */
+    FUNCTIONS_MAX = 32,  /* different ones in a template */
+};
 
 typedef struct Filling {
     const UserClaims *user;
@@ -44,7 +48,7 @@ static bool is_plain(Slice value) {
     while (slice_cut(&rest, '.', &token))
         if (token.len == 0 || slice_equal(token, LIT("*")) || slice_equal(token, LIT(">")))
             return false;
-    return true;
+    return value.len > 0;
 }
 
 static Status find_values(const Filling *filling, Slice function, SliceVec *out) {
@@ -75,87 +79,118 @@ static Status find_values(const Filling *filling, Slice function, SliceVec *out)
     return ERR_DENIED;
 }
 
-static Slice join(Arena *arena, Slice before, Slice token) {
-    if (before.ptr == NULL)
-        return arena_copy(arena, token);
-    char *text = arena_alloc(arena, before.len + 1 + token.len);
-    if (before.len)
-        memcpy(text, before.ptr, before.len);
-    text[before.len] = '.';
-    if (token.len)
-        memcpy(text + before.len + 1, token.ptr, token.len);
-    return slice_from(text, before.len + 1 + token.len);
+/* A function has one value at all its places in a subject. */
+typedef struct Function {
+    Slice text; /* between its braces */
+    SliceVec values;
+    Slice value; /* in the subject that is being written */
+} Function;
+
+typedef struct Template {
+    Slice text;
+    Function functions[FUNCTIONS_MAX];
+    size_t function_count;
+    size_t subject_count; /* one for each combination of values */
+} Template;
+
+/* Cuts the next {{function}}, and the text before it. False: rest has none. */
+static bool cut_function(Slice *rest, Slice *out_before, Slice *out_function) {
+    const size_t open = slice_find_slice(*rest, LIT("{{"));
+    const Slice inner = slice_from_at(*rest, open + 2);
+    const size_t close = slice_find_slice(inner, LIT("}}"));
+    if (close == inner.len)
+        return false;
+    *out_before = slice_first(*rest, open);
+    *out_function = slice_first(inner, close);
+    *rest = slice_from_at(inner, close + 2);
+    return true;
 }
 
-static bool is_function(Slice token) {
-    return token.len >= 4 && slice_starts_with(token, LIT("{{")) &&
-           slice_ends_with(token, LIT("}}"));
+/* function_count: it has no such function. */
+static size_t find_function(const Template *template, Slice text) {
+    size_t i = 0;
+    while (i < template->function_count && !slice_equal(template->functions[i].text, text))
+        i++;
+    return i;
 }
 
-/* Each beginning goes on with each value. */
-static Status append_token(const Filling *filling, Slice token, SliceVec *texts) {
-    SliceVec values = {0}, longer = {0};
-    Status status = OK;
-    if (is_function(token))
-        status =
-            find_values(filling, slice_trim(slice_from(token.ptr + 2, token.len - 4)), &values);
-    else
-        vec_push(&values, token);
-    if (status == OK && texts->len * values.len > SUBJECTS_MAX)
-        status = ERR_DENIED;
-    for (size_t i = 0; status == OK && i < texts->len; i++)
-        for (size_t k = 0; k < values.len; k++)
-            if (!is_function(token) || is_plain(values.at[k]))
-                vec_push(&longer, join(filling->arena, texts->at[i], values.at[k]));
-    vec_done(&values);
-    vec_done(texts);
-    *texts = longer;
-    return status;
+static Status refuse(const Filling *filling, Slice template) {
+    if (filling->error)
+        buf_printf(filling->error, "generated invalid subject from \"%.*s\"",
+                   SLICE_ARG(slice_first(template, 256)));
+    return ERR_DENIED;
 }
 
-/* "subject" or "subject queue": what is behind the blank stays. */
-static Status fill_one(const Filling *filling, Slice template, SliceVec *out) {
-    size_t blank = slice_find(template, ' ');
-    Slice rest = slice_first(template, blank), queue = slice_from_at(template, blank), token;
-    Status status = OK;
-    vec_push(out, ((Slice){0}));
-    while (status == OK && slice_cut(&rest, '.', &token))
-        status = append_token(filling, token, out);
-    for (size_t i = 0; queue.len && i < out->len; i++) {
-        char *text = arena_alloc(filling->arena, out->at[i].len + queue.len);
-        memcpy(text, out->at[i].ptr, out->at[i].len);
-        memcpy(text + out->at[i].len, queue.ptr, queue.len);
-        out->at[i] = slice_from(text, out->at[i].len + queue.len);
+static Status read_functions(const Filling *filling, Template *template) {
+    Slice rest = template->text, before, text;
+    while (cut_function(&rest, &before, &text)) {
+        if (find_function(template, text) < template->function_count)
+            continue;
+        if (template->function_count == FUNCTIONS_MAX)
+            return refuse(filling, template->text);
+        Function *function = &template->functions[template->function_count++];
+        function->text = text;
+        if (find_values(filling, slice_trim(text), &function->values) != OK)
+            return ERR_DENIED;
+        template->subject_count *= function->values.len;
+        if (template->subject_count > SUBJECTS_MAX)
+            return refuse(filling, template->text);
     }
-    return status;
+    return OK;
 }
 
-static bool is_good(Slice subject) {
-    return subject_is_valid(slice_first(subject, slice_find(subject, ' ')));
+/* "subject" or "subject queue". */
+static bool is_rule(Slice text) {
+    const size_t blank = slice_find(text, ' ');
+    const Slice queue = slice_trim(slice_from_at(text, blank));
+    return text.len <= LIMIT_CONTROL_LINE_BYTES && subject_is_valid(slice_first(text, blank)) &&
+           (queue.len == 0 || subject_is_valid(queue));
+}
+
+/* Writes the combination of values with that number. False: it makes no permission. */
+static bool write_subject(Template *template, size_t number, Buf *out) {
+    Slice rest = template->text, before, text;
+    for (size_t i = template->function_count; i-- > 0;) {
+        Function *function = &template->functions[i];
+        function->value = function->values.at[number % function->values.len];
+        number /= function->values.len;
+        if (!is_plain(function->value))
+            return false;
+    }
+    buf_clear(out);
+    while (out->len <= LIMIT_CONTROL_LINE_BYTES && cut_function(&rest, &before, &text)) {
+        buf_append(out, before);
+        buf_append(out, template->functions[find_function(template, text)].value);
+    }
+    buf_append(out, rest);
+    return is_rule(buf_slice(out));
+}
+
+static Status fill_one(const Filling *filling, Slice text, bool is_denied, SliceVec *out) {
+    Template template = {.text = text, .subject_count = 1};
+    Buf subject = {0};
+    Status status = read_functions(filling, &template);
+    bool is_whole = template.subject_count > 0;
+    for (size_t i = 0; status == OK && i < template.subject_count; i++) {
+        if (write_subject(&template, i, &subject))
+            vec_push(out, arena_copy(filling->arena, buf_slice(&subject)));
+        else
+            is_whole = false;
+    }
+    if (status == OK && ((is_denied && !is_whole) || out->len > SUBJECTS_MAX))
+        status = refuse(filling, text);
+    for (size_t i = 0; i < template.function_count; i++)
+        vec_done(&template.functions[i].values);
+    buf_done(&subject);
+    return status;
 }
 
 static Status fill_list(const Filling *filling, const Slice *list, size_t count, bool is_denied,
                         const Slice **out_list, size_t *out_count) {
     SliceVec all = {0};
     Status status = OK;
-    for (size_t i = 0; status == OK && i < count; i++) {
-        SliceVec some = {0};
-        status = fill_one(filling, list[i], &some);
-        bool is_whole = status == OK && some.len > 0;
-        for (size_t k = 0; status == OK && k < some.len; k++) {
-            if (is_good(some.at[k]))
-                vec_push(&all, some.at[k]);
-            else
-                is_whole = false;
-        }
-        vec_done(&some);
-        if (status == OK && ((is_denied && !is_whole) || all.len > SUBJECTS_MAX)) {
-            if (filling->error)
-                buf_printf(filling->error, "generated invalid subject from \"%.*s\"",
-                           SLICE_ARG(slice_first(list[i], 256)));
-            status = ERR_DENIED;
-        }
-    }
+    for (size_t i = 0; status == OK && i < count; i++)
+        status = fill_one(filling, list[i], is_denied, &all);
     Slice *kept = arena_alloc(filling->arena, (all.len + 1) * sizeof *kept);
     if (all.len)
         memcpy(kept, all.at, all.len * sizeof *kept);

@@ -1,6 +1,6 @@
 /* Template: permissions of a signing key's scope, in which {{functions}} stand for what is known of
  * a user: {{name()}}, {{subject()}}, {{tag(x)}}, {{account-name()}}, {{account-subject()}},
- * {{account-tag(x)}}. Each is a whole token of a subject. */
+ * {{account-tag(x)}}. They may stand anywhere in a subject or queue name. */
 #pragma once
 
 #include "auth/claims.h"

@@ -25,7 +25,11 @@ static void functions_stand_for_what_is_known(void **state) {
         {LIT("{{account-name()}}.{{account-subject()}}"), "shop.ASHOP"},
         {LIT("{{account-tag(tier)}}.x q"), "gold.x q"},
         {LIT("{{tag(region)}}.a"), "eu.a,us.a"},
-        {LIT("{{tag(region)}}.{{tag(region)}}"), "eu.eu,eu.us,us.eu,us.us"},
+        {LIT("{{tag(region)}}.{{tag(region)}}"), "eu.eu,us.us"},
+        {LIT("{{tag(region)}}.{{TAG(region)}}"), "eu.eu,eu.us,us.eu,us.us"},
+        {LIT("KV_{{name()}}-{{ account-name() }}.> q_{{name()}}"), "KV_ann-shop.> q_ann"},
+        {LIT("a.{{name()"), "a.{{name()"},
+        {LIT("a_{{tag(wide)}}"), ""},
         {LIT("{{tag(none)}}.a"), ""},
         {LIT("{{tag(bad)}}.a"), ""},
         {LIT("{{tag(wide)}}.a"), ""},
@@ -49,7 +53,7 @@ static void functions_stand_for_what_is_known(void **state) {
 
 static void what_cannot_be_denied_refuses(void **state) {
     static const Slice templates[] = {LIT("{{tag(none)}}.a"), LIT("{{tag(bad)}}"),
-                                      LIT("{{nothing()}}")};
+                                      LIT("{{nothing()}}"), LIT("a_{{tag(none)}}")};
     for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++) {
         Arena *arena = arena_new();
         PermissionsOptions filled;
@@ -65,7 +69,7 @@ static void what_cannot_be_denied_refuses(void **state) {
 
 static void tags_do_not_multiply_without_end(void **state) {
     enum { TAGS = 100 };
-    Slice many[TAGS], template = LIT("{{tag(a)}}.{{tag(a)}}.{{tag(a)}}.{{tag(a)}}.{{tag(a)}}");
+    Slice many[TAGS], template = LIT("{{tag(a)}}.{{Tag(a)}}.{{tAg(a)}}.{{taG(a)}}.{{TAG(a)}}");
     for (size_t i = 0; i < TAGS; i++)
         many[i] = LIT("a:b");
     const UserClaims rich = {.tags = {many, TAGS}};
