@@ -107,6 +107,7 @@ static void keep_callout(Credentials *credentials, const CalloutOptions *from) {
         .users = claim_list_copy(arena, from->users.at, from->users.count),
         .xkey = arena_copy(arena, from->xkey),
         .delegated_count = from->delegated_count,
+        .accounts = claim_list_copy(arena, from->accounts.at, from->accounts.count),
     };
     if (from->delegated_count) {
         size_t bytes = from->delegated_count * sizeof *from->delegated;
@@ -138,6 +139,7 @@ static Status fill_login(Credentials *credentials, const AuthOptions *options,
 static Status fill(Credentials *credentials, const AuthOptions *options, Buf *out_error) {
     const DoorLogin top = {.token = options->token, .no_auth_user = options->no_auth_user};
     credentials->arena = arena_new_small();
+    credentials->anonymous.account = options->open_account;
     credentials->proxies =
         claim_list_copy(credentials->arena, options->proxies, options->proxy_count);
     for (size_t i = 0; i < options->user_count; i++) {
@@ -418,10 +420,16 @@ static bool may_assign(const CalloutOptions *callout, const UserClaims *user) {
     return slice_equal(account, callout->issuer) || callout_may_assign(callout, account);
 }
 
+/* Of the configuration. SIZE_MAX: there is none. */
+static size_t find_account(const CalloutOptions *callout, Slice name) {
+    for (size_t i = 0; name.len && i < callout->accounts.count; i++)
+        if (slice_equal(callout->accounts.at[i], name))
+            return i;
+    return SIZE_MAX;
+}
+
 const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOptions *callout,
-                             const AuthClaim *claim, Slice user_key,
-                             size_t (*find_account)(void *cookie, Slice name), void *cookie,
-                             Buf *out_why) {
+                             const AuthClaim *claim, Slice user_key, Buf *out_why) {
     const TokenClaim shown = {.token = claim->user_jwt,
                               .address = claim->address,
                               .way = claim->way,
@@ -445,7 +453,7 @@ const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOption
     else if (!credentials->trust && user->claims.issuer_account.len)
         why = "Error non operator mode account: attempted to use issuer_account";
     if (!credentials->trust && !why) {
-        user->user.account = find_account(cookie, user->account_name);
+        user->user.account = find_account(callout, user->account_name);
         if (user->user.account == SIZE_MAX)
             why = "No valid account for auth callout response";
     }
@@ -549,7 +557,7 @@ static const AuthUser *renew(const Credentials *now, const JwtUser *old, Status 
     Buf why = {0};
     if (now->trust)
         *out_why = jwt_user_new(now->trust, &shown, arena, &why, &account, &user);
-    else if (old->is_vouched && now->callout.issuer.len)
+    else if (old->is_vouched && find_account(&now->callout, old->account_name) != SIZE_MAX)
         *out_why = jwt_user_vouched(&shown, now->callout.issuer, &why, &user);
     if (user && old->is_vouched) {
         user->user.account = old->user.account;

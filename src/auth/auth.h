@@ -72,7 +72,8 @@ typedef struct AuthOptions {
     DoorLogin doors[AUTH_DOORS];
     const Slice *proxies; /* public keys of trusted proxies */
     size_t proxy_count;
-    bool needs_proxy; /* proxy_required of the token and of the doors' own logins */
+    bool needs_proxy;    /* proxy_required of the token and of the doors' own logins */
+    size_t open_account; /* of those who come in where no login is required */
 } AuthOptions;
 
 typedef struct Credentials Credentials;
@@ -164,13 +165,10 @@ bool auth_callout(const Credentials *credentials, Slice issuer, CalloutOptions *
  */
 AuthClaim auth_with_defaults(const Credentials *credentials, const AuthClaim *claim);
 /* Checks the callout's answer. claim has the user's JWT, whose key must be user_key, beside the
- * name that the client gave. find_account returns an index by name, SIZE_MAX = none. A result other
- * than NULL is as that of auth_check with AUTH_GRANTED. */
+ * name that the client gave. A result other than NULL is as that of auth_check with AUTH_GRANTED.
+ */
 const AuthUser *auth_vouched(const Credentials *credentials, const CalloutOptions *callout,
-                             const AuthClaim *claim, Slice user_key,
-                             size_t (*find_account)(void *cookie, Slice name), void *cookie,
-                             Buf *out_why);
-
+                             const AuthClaim *claim, Slice user_key, Buf *out_why);
 /* Frees a user that came with a JWT; others belong to the table. NULL-safe. */
 void auth_release(const AuthUser *user);
 

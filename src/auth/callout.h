@@ -24,6 +24,7 @@ struct CalloutOptions {
     ClaimList allowed_accounts; /* with operators: where its users may be; "*": everywhere */
     const size_t *delegated; /* without: the accounts whose users it is asked about; none = all */
     size_t delegated_count;
+    ClaimList accounts; /* without operators: their names, by index; empty = it was removed */
 };
 
 /* What a connection has shown. All may be empty. */

@@ -127,11 +127,6 @@ void callout_call_send(CalloutCall *call, Worker *here, void (*done)(void *cooki
     publish_request(call);
 }
 
-static size_t find_account(void *cookie, Slice name) {
-    Account *account = bus_account_by_name(cookie, name);
-    return account ? account_index(account) : SIZE_MAX;
-}
-
 const AuthUser *callout_call_user(const CalloutCall *call, Worker *here,
                                   const Credentials *credentials, Buf *out_why) {
     Bus *bus = here->bus ? here->bus : here->all[0]->bus; /* the table of accounts is immutable */
@@ -155,7 +150,7 @@ const AuthUser *callout_call_user(const CalloutCall *call, Worker *here,
         buf_append_lit(out_why, "The auth callout was removed");
     else if (callout_read(&callout, call->keys, buf_slice(&call->response), user_key, claim.arena,
                           out_why, &claim.user_jwt) == OK)
-        return auth_vouched(credentials, &callout, &claim, user_key, find_account, bus, out_why);
+        return auth_vouched(credentials, &callout, &claim, user_key, out_why);
     return NULL;
 }
 

@@ -194,11 +194,11 @@ static Slice json_of_rest(const Jwt *jwt) {
     return jwt->version == 1 ? jwt->payload : jwt->nats;
 }
 
-Status claims_read_user(Slice token, Arena *arena, Buf *out_error, UserClaims *out) {
-    UserClaims claims = {0};
+static Status read_user(const Jwt *jwt, Arena *arena, Buf *out_error, UserClaims *out) {
+    UserClaims claims = {.jwt = *jwt};
     UserRest rest = {0};
-    Status status = read_token(token, "user", arena, out_error, &claims.jwt);
-    if (status == OK && !nkey_is_public(claims.jwt.subject, NKEY_USER))
+    Status status = OK;
+    if (!nkey_is_public(claims.jwt.subject, NKEY_USER))
         status = claims_fail(out_error, "its subject is no user");
     if (status == OK)
         status =
@@ -212,6 +212,18 @@ Status claims_read_user(Slice token, Arena *arena, Buf *out_error, UserClaims *o
     claims.tags = rest.tags;
     *out = claims;
     return OK;
+}
+
+Status claims_read_user(Slice token, Arena *arena, Buf *out_error, UserClaims *out) {
+    Jwt jwt;
+    Status status = read_token(token, "user", arena, out_error, &jwt);
+    return status == OK ? read_user(&jwt, arena, out_error, out) : status;
+}
+
+Status claims_read_user_again(Slice token, Arena *arena, Buf *out_error, UserClaims *out) {
+    Jwt jwt;
+    Status status = jwt_read_again(token, arena, out_error, &jwt);
+    return status == OK ? read_user(&jwt, arena, out_error, out) : status;
 }
 
 /* ---- accounts ---- */
@@ -322,7 +334,7 @@ static Status read_signing_key(Slice json, Arena *arena, Buf *error, SigningKey 
         out->role = parts.role;
         out->has_scope = true;
         out->scope_text = parts.template.len ? parts.template : LIT("{}");
-        status = read_grant(out->scope_text, 0, true, arena, error, &out->scope);
+        status = read_grant(out->scope_text, -1, true, arena, error, &out->scope);
         if (status != OK)
             return status;
     }

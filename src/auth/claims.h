@@ -110,6 +110,9 @@ MUST_CHECK Status claims_read_operator(Slice token, Arena *arena, Buf *out_error
 MUST_CHECK Status claims_read_account(Slice token, Arena *arena, Buf *out_error,
                                       AccountClaims *out);
 MUST_CHECK Status claims_read_user(Slice token, Arena *arena, Buf *out_error, UserClaims *out);
+/* Of a token that claims_read_user has accepted before: spares the check of its signature. */
+MUST_CHECK Status claims_read_user_again(Slice token, Arena *arena, Buf *out_error,
+                                         UserClaims *out);
 
 bool claim_list_has(const ClaimList *list, Slice text);
 /* The list and its texts lie in arena. */

@@ -141,7 +141,6 @@ static void limits_of_time_address_and_way_hold(void **state) {
         {"\"exp\":1999,", CONN, "", "", ERR_NOT_FOUND, 0, false},
         {"", CONN ",\"revocations\":{\"*\":1000}", "", "", ERR_CLOSED, 0, false},
         {"", CONN ",\"revocations\":{\"*\":999}", "", "", OK, 0, false},
-        {"", "\"limits\":{\"conn\":0}", "", "", ERR_DENIED, 0, false},
         {"", "\"limits\":{\"conn\":-1,\"disallow_bearer\":true}", "", "\"bearer_token\":true",
          ERR_DENIED, 0, false},
         {"", CONN, "", "\"src\":[\"10.0.0.0/8\"]", OK, 0, false},

@@ -176,6 +176,7 @@ Status leaf_guests_configure(LeafGuests *guests, const LeafOptions *options,
         auth = (AuthOptions){.users = &single, .user_count = 1};
     else if (options->user_count)
         auth = (AuthOptions){.users = options->users, .user_count = options->user_count};
+    auth.open_account = options->account;
     auth.proxies = users->proxies;
     auth.proxy_count = users->proxy_count;
     Status status = credentials_new(&auth, out_error, &credentials);

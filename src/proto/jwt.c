@@ -98,7 +98,7 @@ static Status check_signature(const Jwt *jwt, Slice message, Slice part, Buf *ou
     return ERR_DENIED;
 }
 
-Status jwt_read(Slice token, Arena *arena, Buf *out_error, Jwt *out) {
+static Status read_token(Slice token, bool is_known, Arena *arena, Buf *out_error, Jwt *out) {
     Slice rest = slice_trim(token), header, claims, signature;
     Jwt jwt = {0};
 
@@ -114,10 +114,19 @@ Status jwt_read(Slice token, Arena *arena, Buf *out_error, Jwt *out) {
         read_type(&jwt, arena) != OK)
         return fail(out_error, "its claims are not the JSON that is expected");
     Slice both = slice_from(begin, (size_t)(signature.ptr - begin) - 1);
-    Status status = check_signature(&jwt, jwt.version == 1 ? claims : both, signature, out_error);
+    Slice message = jwt.version == 1 ? claims : both;
+    Status status = is_known ? OK : check_signature(&jwt, message, signature, out_error);
     if (status == OK)
         *out = jwt;
     return status;
+}
+
+Status jwt_read(Slice token, Arena *arena, Buf *out_error, Jwt *out) {
+    return read_token(token, false, arena, out_error, out);
+}
+
+Status jwt_read_again(Slice token, Arena *arena, Buf *out_error, Jwt *out) {
+    return read_token(token, true, arena, out_error, out);
 }
 
 static void write_part(Buf *out, Slice bytes) {

@@ -55,6 +55,17 @@ static bool is_user(const AuthorizationOptions *auth, Slice name) {
     return false;
 }
 
+static bool is_there(const Options *options, size_t account) {
+    return account <= ACCOUNT_SYSTEM || options->accounts.at[account].is_configured;
+}
+
+static ClaimList account_names(const Options *options) {
+    Slice *names = arena_alloc(options->arena, options->accounts.len * sizeof *names);
+    for (size_t i = 0; i < options->accounts.len; i++)
+        names[i] = is_there(options, i) ? options->accounts.at[i].name : (Slice){0};
+    return (ClaimList){names, options->accounts.len};
+}
+
 void options_resolve_callout(Options *options) {
     CalloutOptions *callout = &options->authorization.callout;
     const ClaimList *names = &callout->allowed_accounts;
@@ -63,6 +74,7 @@ void options_resolve_callout(Options *options) {
         delegated[i] = options_find_account(options, names->at[i]);
     callout->delegated = delegated;
     callout->delegated_count = names->count;
+    callout->accounts = account_names(options);
     for (size_t i = 0; i < callout->users.count; i++) {
         Slice name =
             nkey_looks_secret(callout->users.at[i]) ? LIT("[REDACTED]") : callout->users.at[i];
@@ -72,10 +84,6 @@ void options_resolve_callout(Options *options) {
                        "there is no such user\n",
                        SLICE_ARG(name));
     }
-}
-
-static bool is_there(const Options *options, size_t account) {
-    return account <= ACCOUNT_SYSTEM || options->accounts.at[account].is_configured;
 }
 
 Status options_check_callout(const Options *options, Buf *out_error) {
