@@ -15,10 +15,13 @@ static LeafConn *leaf_of(Conn *conn) {
     return CONTAINER_OF(conn, LeafConn, conn);
 }
 
-void leaf_log_as(LogLevel level, const char *ip, uint16_t port, uint64_t id, const char *format,
-                 ...) {
+void leaf_log_as(LogLevel level, const Conn *conn, const char *ip, uint16_t port, uint64_t id,
+                 const char *format, ...) {
+    const char *origin = conn->codec ? conn->codec->forwarded_for : NULL;
     Buf line = {0};
     va_list args;
+    if (origin)
+        buf_printf(&line, strchr(origin, ':') ? "[%s]/" : "%s/", origin);
     buf_printf(&line, strchr(ip, ':') ? "[%s]:%u - lid:%llu - " : "%s:%u - lid:%llu - ", ip, port,
                (unsigned long long)id);
     va_start(args, format);
@@ -34,7 +37,7 @@ void leaf_log(const LeafConn *leaf, LogLevel level, const char *format, ...) {
     va_start(args, format);
     buf_vprintf(&text, format, args);
     va_end(args);
-    leaf_log_as(level, leaf->ip, leaf->peer_port, leaf->id, "%s", buf_text(&text));
+    leaf_log_as(level, &leaf->conn, leaf->ip, leaf->peer_port, leaf->id, "%s", buf_text(&text));
     buf_done(&text);
 }
 

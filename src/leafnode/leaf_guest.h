@@ -49,7 +49,8 @@ typedef struct LeafGuest {
 #define GUEST_LOG(guest, level, ...)                                                               \
     do {                                                                                           \
         if (log_wants(level))                                                                      \
-            leaf_log_as((level), (guest)->ip, (guest)->port, (guest)->id, __VA_ARGS__);            \
+            leaf_log_as((level), &(guest)->conn, (guest)->ip, (guest)->port, (guest)->id,          \
+                        __VA_ARGS__);                                                              \
     } while (0)
 
 /* leaf_guest.c. format: of an -ERR, or NULL. */

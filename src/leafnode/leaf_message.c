@@ -167,8 +167,9 @@ static bool is_answer(Slice subject) {
 static bool is_accepted(const LeafConn *leaf, Slice subject) {
     if (is_answer(subject))
         return true;
-    if (leaf->is_spoke)
-        return permissions_may_subscribe(leaf->rules.send, subject, (Slice){0});
+    /* The other side chooses whether this one is its spoke, so its user's rules hold anyway. */
+    if (leaf->is_spoke && !permissions_may_subscribe(leaf->rules.send, subject, (Slice){0}))
+        return false;
     return leaf->rules.accept == NULL || permissions_may_publish(leaf->rules.accept, subject);
 }
 

@@ -117,6 +117,15 @@ def the_log_names_the_address_that_a_proxy_has_forwarded(context):
 
 
 @test()
+def the_log_names_the_forwarded_address_of_a_leafnode(context):
+    with Server(context.binary, conf=CONF + 'leafnodes { listen: "127.0.0.1:-1" }\n') as server:
+        for lang, said in (("", "Leafnode connection created"), ("go", "attempted to connect to leaf node port")):
+            with WebWire(web_port(server), {"lang": lang}, "X-Forwarded-For: 192.0.2.7\r\n", path="/leafnode") as web:
+                line = f"192.0.2.7/127.0.0.1:{web.real.getsockname()[1]} - lid:{web.info['client_id']} - {said}"
+                until(lambda line=line: line in server.log_text(), server.log_text)
+
+
+@test()
 def a_handshake_timeout_may_be_a_number_of_seconds(context):
     with Server(context.binary, conf='websocket { listen: "127.0.0.1:-1", no_tls: true, handshake_timeout: 7 }', monitor=True) as server:
         assert server.get("/varz")["websocket"]["handshake_timeout"] == 7 * 10**9

@@ -1,0 +1,161 @@
+"""What a user cannot make the server, or another account, do in its place."""
+
+import json
+
+from account_tests import message
+from identity import Key, answer, body, enter
+from reload_tests import login, reload
+from run import test
+from server import Server
+from wire import Closed, Wire
+
+NEXT, GET = "$JS.API.CONSUMER.MSG.NEXT.S.C", "$JS.API.DIRECT.GET.S.orders.none"
+READER = f"""
+leafnodes {{ listen: "127.0.0.1:-1" }}
+accounts {{
+  A {{ jetstream: enabled, users: [ {{ user: owner, password: pw }}
+    {{ user: reader, password: pw, permissions {{ publish: [
+        "orders.>", "{NEXT}", "{GET}", "$JS.API.INFO", "$JS.hub.API.INFO" ] }} }}
+    {{ user: responder, password: pw, permissions {{ allow_responses: true }} }} ] }}
+  SYS {{ users: [ {{ user: watcher, password: pw
+                     permissions {{ publish: "$SYS.REQ.ACCOUNT.SYS.STATZ" }} }} ] }}
+}}
+system_account: SYS
+"""
+ACK = "$JS.ACK.S.C.1.1.1.1.1"
+
+
+def leafnode(server, user, **more):
+    port = int(server.ports["leafnodes"][0].rsplit(":", 1)[1])
+    leaf = Wire(port, {"user": user, "pass": "pw", "lang": "", "version": "2.15.1", **more})
+    leaf.flush()
+    return leaf
+
+
+def by_the_stored_subject(reader, _):
+    reader.request("orders.xSTREAM.DELETE.V")
+    reader.pub(NEXT, reply="$JS.API.INFO")
+
+
+def by_a_status(reader, _):
+    reader.pub(NEXT, '{"batch":1,"no_wait":true}', "$JS.API.STREAM.DELETE.V")
+    reader.pub(GET, reply="$JS.API.STREAM.DELETE.V")
+    reader.pub(GET, reply="$JS.hub.API.STREAM.DELETE.V")
+
+
+def by_a_leafnode(_, leaf):
+    for prefix in ("$JS.API", "$JS.hub.API"):
+        leaf.send(f"LMSG {prefix}.INFO {ACK}@{prefix}.STREAM.DELETE.V 0\r\n\r\n")
+
+
+@test(workers=(1,))
+def what_the_server_sends_for_a_user_is_no_request_to_jetstream(context, conf):
+    with (
+        Server(context.binary, conf + READER, jetstream="domain: hub\n") as server,
+        login(server, "owner") as owner,
+        login(server, "reader") as reader,
+        leafnode(server, "reader") as leaf,
+    ):
+        owner.api("STREAM.CREATE.S", {"name": "S", "subjects": ["orders.>"], "allow_direct": True})
+        owner.api(
+            "CONSUMER.CREATE.S.C",
+            {"stream_name": "S", "config": {"durable_name": "C", "ack_policy": "explicit"}},
+        )
+        owner.api("STREAM.CREATE.V", {"name": "V", "subjects": ["v"]})
+        for attempt in (by_the_stored_subject, by_a_status, by_a_leafnode):
+            attempt(reader, leaf)
+            reader.flush(), leaf.flush()
+            for name in ("X", "Y"):  # a deletion is in the catalog's log ahead of these
+                (
+                    owner.api(f"STREAM.CREATE.{name}", {"name": name}),
+                    owner.api(f"STREAM.DELETE.{name}"),
+                )
+            assert "error" not in owner.api("STREAM.INFO.V"), attempt.__name__
+
+
+@test()
+def a_leafnode_asks_the_system_only_what_it_may_publish(context):
+    with Server(context.binary, READER) as server, leafnode(server, "watcher") as leaf:
+        leaf.send(f"LS+ {ACK}\r\nLS+ inbox\r\n")
+        leaf.send(f"LMSG $SYS.REQ.ACCOUNT.SYS.STATZ {ACK}@$SYS.REQ.ACCOUNT.A.STATZ 0\r\n\r\n")
+        leaf.send("LMSG $SYS.REQ.ACCOUNT.SYS.STATZ inbox 0\r\n\r\n")
+        assert leaf.take(lambda op: op.startswith("LMSG")).startswith("LMSG inbox")
+
+
+@test(workers=(1,))
+def a_leafnode_that_says_it_is_a_hub_keeps_its_permissions(context, conf):
+    with (
+        Server(context.binary, conf + READER) as server,
+        login(server, "owner") as owner,
+        leafnode(server, "responder", is_hub=True) as leaf,
+    ):
+        owner.sub("*")
+        leaf.send("LS+ ask\r\n"), leaf.flush()
+        owner.pub("ask", reply="inbox")
+        leaf.take(lambda op: op.startswith("LMSG ask"))
+        leaf.send("LMSG forbidden 0\r\n\r\nLMSG inbox 0\r\n\r\n")
+        assert [message(owner).subject for _ in range(2)] == ["ask", "inbox"]
+
+
+THREE = """accounts {
+  ECHO { users: [ { user: echo, password: pw } ], exports: [ { service: echo } ] }
+  BANK { users: [ { user: bank, password: pw } ], exports: [ { service: pay } ] }
+  USER { users: [ { user: user, password: pw } ], imports: [
+    { service: { account: ECHO, subject: echo }, share: true }
+    { service: { account: BANK, subject: pay } } ] }
+}
+"""
+
+
+@test(workers=(1, 3))
+def a_response_that_is_sent_to_a_service_names_who_sent_it_there(context, conf):
+    with (
+        Server(context.binary, conf + THREE, jetstream=False) as server,
+        login(server, "echo") as echo,
+        login(server, "bank") as bank,
+        login(server, "user") as user,
+    ):
+        echo.sub("echo"), echo.flush(), bank.sub("pay"), bank.flush()
+        user.pub("echo", "all", reply="pay")
+        asked = message(echo)
+        echo.pub(asked.reply, asked.data)
+        info = message(bank).headers.split("Nats-Request-Info: ")[1]
+        assert json.loads(info) == {"acc": "USER"}, info
+
+
+@test()
+def the_users_of_a_callout_go_with_their_account(context):
+    issuer = Key("A")
+
+    def conf(more):
+        return f"""accounts {{ AUTH {{ users: [ {{ user: auth, password: pw }} ] }}, KEPT {{}}, {more} }}
+            authorization {{ timeout: 600, auth_callout {{ issuer: {issuer.public}, account: AUTH, auth_users: [ auth ] }} }}"""
+
+    def place(account):
+        wire = enter(server.port, user="joe")
+        asked = message(desk)
+        desk.pub(asked.reply, answer(body(asked.data.decode()), issuer, {"top": {"aud": account}}))
+        return wire
+
+    def is_open(wire):
+        try:
+            return wire.flush() is not None
+        except (Closed, ConnectionError):
+            return False
+
+    with (
+        Server(
+            context.binary,
+            "workers: 1\n# changes\n" + conf("GONE {}"),
+            jetstream=False,
+            monitor=True,
+        ) as server,
+        login(server, "auth") as desk,
+    ):
+        desk.sub("$SYS.REQ.USER.AUTH"), desk.flush()
+        with place("KEPT") as kept, place("GONE") as gone:
+            assert is_open(kept) and is_open(gone)
+            reload(server, conf(""))
+            assert "-ERR 'Authorization Violation'" in gone.until_closed()
+            with place("GONE") as late:
+                assert is_open(kept) and not is_open(late)
