@@ -1,8 +1,7 @@
 #include "bus/forwards.h"
 
-#include <stdlib.h>
-
 #include "base/mem.h"
+#include "base/sort.h"
 #include "bus/bus_private.h"
 #include "bus/shadow.h"
 #include "bus/trace.h"
@@ -65,8 +64,7 @@ void forwards_send(Forwards *forwards, Slice to, const Message *message, const P
     Slice at_hand[FORWARDS_AT_HAND];
     Slice *queues =
         forwards->len > FORWARDS_AT_HAND ? mem_alloc(forwards->len * sizeof *queues) : at_hand;
-    if (forwards->len > 1)
-        qsort(forwards->at, forwards->len, sizeof(Sub *), compare_ports);
+    sort_vec(forwards, compare_ports);
     for (size_t i = 0, next; i < forwards->len; i = next) {
         Port *port = forwards->at[i]->port;
         size_t count = 0;

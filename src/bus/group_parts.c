@@ -1,8 +1,7 @@
 #include "bus/group_parts.h"
 
-#include <stdlib.h>
-
 #include "base/mem.h"
+#include "base/sort.h"
 #include "bus/bus_private.h"
 #include "bus/denials.h"
 
@@ -67,7 +66,7 @@ static int compare_parts(const void *a, const void *b) {
 }
 
 void parts_sort(Parts *parts) {
-    qsort(parts->at, parts->len, sizeof *parts->at, compare_parts);
+    sort_vec(parts, compare_parts);
 }
 
 /* Own members; holes are counted, and found to be NULL. */

@@ -1,8 +1,7 @@
 #include "bus/trace_report.h"
 
-#include <stdlib.h>
-
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/vec.h"
 #include "bus/bus_private.h"
 #include "proto/gzip.h"
@@ -46,8 +45,7 @@ static void write_headers(Buf *out, Slice block) {
     for (size_t at = 0; header_next(block, &at, &name, &value);)
         if (value.len)
             vec_push(&lines, ((Line){name, value, at}));
-    if (lines.len)
-        qsort(lines.at, lines.len, sizeof lines.at[0], by_name);
+    sort_vec(&lines, by_name);
     buf_append_lit(out, "\"header\":{");
     for (size_t i = 0; i < lines.len; i++) {
         bool is_more = i && slice_equal(lines.at[i].name, lines.at[i - 1].name);

@@ -7,10 +7,10 @@
  * larger than what is live in it; at last the log goes on in a smaller segment. When much of the
  * store is removed, checkpoints follow at once, and spare segments go without the usual wait. When
  * space is low, whatever yields most goes first, as far as there is room for it. */
-#include <stdlib.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/vec.h"
 #include "io/clock.h"
 #include "journal/journal_private.h"
@@ -174,11 +174,6 @@ static int by_share(const void *a, const void *b) {
     return (x > y) - (x < y);
 }
 
-static int by_number(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 /* The emptiest ones that more than nothing is live in, at most percent, until so many bytes are
  * gained, with what is live in them taking no more than bytes_max. */
 static void choose(Cleaner *cleaner, unsigned percent, uint64_t gain, uint64_t bytes_max) {
@@ -195,8 +190,7 @@ static void choose(Cleaner *cleaner, unsigned percent, uint64_t gain, uint64_t b
             !(tried && tried->live == segment.live))
             vec_push(&all, segment);
     }
-    if (all.len > 1)
-        qsort(all.at, all.len, sizeof *all.at, by_share);
+    sort_vec(&all, by_share);
     for (size_t i = 0; i < all.len && order->count < CLEAN_SEGMENTS_MAX && gain; i++) {
         uint64_t takes = all.at[i].live + all.at[i].live / 16 + 64 * 1024;
         if (order->bytes_max + takes > bytes_max)
@@ -206,8 +200,7 @@ static void choose(Cleaner *cleaner, unsigned percent, uint64_t gain, uint64_t b
         gain -= least(gain, all.at[i].bytes - all.at[i].live);
     }
     vec_done(&all);
-    if (order->count > 1)
-        qsort(order->segments, order->count, sizeof *order->segments, by_number);
+    sort_array(order->segments, order->count, compare_u64);
 }
 
 /* --- a round --- */

@@ -1,6 +1,6 @@
 /* /jsz: JetStream's usage, accounts, streams and consumers. */
-#include <stdlib.h>
 
+#include "base/sort.h"
 #include "base/vec.h"
 #include "jetstream/catalog/meta_view.h"
 #include "jetstream/consumer/consumer_set.h"
@@ -327,8 +327,7 @@ static void finish(Gather *gather) {
         meta_view_write_servers(out, "hw_servers", &all->meta);
     write_blobs(all, out);
     write_store(all, out);
-    if (all->texts.len)
-        qsort(all->texts.at, all->texts.len, sizeof all->texts.at[0], by_name);
+    sort_vec(&all->texts, by_name);
     if (all->accounts)
         write_accounts(all, out, all->page->home->all[0]->bus);
     buf_append_lit(out, ",\"scrub\":{");

@@ -1,9 +1,9 @@
 #include "monitor/metrics_assets.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
@@ -225,8 +225,7 @@ void asset_samples_take(AssetSamples *samples, Worker *here) {
         if (is_asked && !stream->is_hidden)
             vec_push(&all, stream);
     }
-    if (all.len)
-        qsort(all.at, all.len, sizeof all.at[0], by_age);
+    sort_vec(&all, by_age);
     for (size_t i = 0; i < all.len; i++) {
         if (takes(&samples->streams)) {
             add_stream(samples, all.at[i]);
@@ -276,7 +275,7 @@ static void write_samples(Kind kind, AssetSample *at, size_t count, const Monito
     Buf labels = {0};
     if (count == 0)
         return;
-    qsort(at, count, sizeof *at, by_name);
+    sort_array(at, count, by_name);
     for (size_t f = 0; kind.families[f].name; f++) {
         const Family *family = &kind.families[f];
         metric_family(out, family->name, family->type, family->help);

@@ -1,8 +1,8 @@
 /* /streamz: the streams with their state, limits, the lag of mirrors and sources, and writes that
  * failed. */
-#include <stdlib.h>
 #include <string.h>
 
+#include "base/sort.h"
 #include "base/vec.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
@@ -94,8 +94,7 @@ static void finish(Gather *gather) {
     size_t total = all->rows.len;
     size_t from = (uint64_t)all->offset < total ? (size_t)all->offset : total;
     size_t to = (uint64_t)all->limit < total - from ? from + (size_t)all->limit : total;
-    if (total)
-        qsort(all->rows.at, total, sizeof all->rows.at[0], by_key);
+    sort_array(all->rows.at, total, by_key);
     buf_append_char(out, '{');
     monitor_write_head(out, all->facts);
     json_add_u64(out, "failed_writes", all->failed_writes);

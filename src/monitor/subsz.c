@@ -1,7 +1,7 @@
 /* /subsz: stats of the interest structures, and the subscriptions themselves. The workers copy
  * them in steps; the main worker picks those of the page and writes only them. */
-#include <stdlib.h>
 
+#include "base/sort.h"
 #include "base/vec.h"
 #include "bus/bus.h"
 #include "monitor/gather.h"
@@ -131,11 +131,11 @@ static void sort_lowest(Item **items, size_t count, size_t wanted) {
         items[kept++] = items[i];
         if (kept < 2 * wanted)
             continue;
-        qsort(items, kept, sizeof(Item *), in_order);
+        sort_array(items, kept, in_order);
         kept = wanted;
         highest = items[kept - 1];
     }
-    qsort(items, kept, sizeof(Item *), in_order);
+    sort_array(items, kept, in_order);
 }
 
 static void write_ratio(Buf *out, uint64_t part, uint64_t whole) {

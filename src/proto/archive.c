@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "proto/archive_private.h"
 #include "proto/json.h"
 
@@ -119,8 +120,7 @@ static int by_sseq(const void *a, const void *b) {
 }
 
 static void sort_pending(ArchivePendings *pending) {
-    if (pending->len > 1)
-        qsort(pending->at, pending->len, sizeof *pending->at, by_sseq);
+    sort_vec(pending, by_sseq);
 }
 
 void archive_give_pending(ArchivePendings *pending, ArchiveConsumer *consumer) {

@@ -1,4 +1,5 @@
 /* The values of a parsed configuration: looked up, built, and written as JSON. */
+#include "base/sort.h"
 #include "proto/conf.h"
 
 #include <stdio.h>
@@ -154,7 +155,7 @@ static void each_sorted(Buf *out, const ConfValue *map,
 
     for (const ConfValue *value = map->list.first; value != NULL; value = value->next)
         sorted[n++] = value;
-    qsort(sorted, n, sizeof *sorted, by_key);
+    sort_array(sorted, n, by_key);
     for (size_t i = 0; i < n; i++) {
         if (i > 0)
             buf_append_char(out, separator);

@@ -1,8 +1,7 @@
 #include "proto/filestore_index.h"
 
-#include <stdlib.h>
-
 #include "base/bytes.h"
+#include "base/sort.h"
 #include "proto/archive_private.h"
 
 enum {
@@ -148,8 +147,7 @@ void filestore_set_load(FilestoreSet *set, Slice bytes) {
     size_t step = node_bytes(set->words);
     for (size_t at = SET_HEAD_BYTES; at + step <= bytes.len; at += step)
         vec_push(&set->nodes, bytes.ptr + at);
-    if (set->nodes.len > 1)
-        qsort(set->nodes.at, set->nodes.len, sizeof *set->nodes.at, by_first);
+    sort_vec(&set->nodes, by_first);
 }
 
 bool filestore_set_has(const FilestoreSet *set, uint64_t seq) {

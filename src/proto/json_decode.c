@@ -1,7 +1,7 @@
 /* Decodes a JSON object into a struct, as a schema says. */
-#include <stdlib.h>
 #include <string.h>
 
+#include "base/sort.h"
 #include "proto/json.h"
 #include "proto/timefmt.h"
 
@@ -199,8 +199,7 @@ static size_t sort_pairs(JsonPair *pairs, size_t n, Arena *arena) {
 
     for (size_t i = 0; i < n; i++)
         all[i] = (OrderedPair){pairs[i], i};
-    if (n)
-        qsort(all, n, sizeof *all, by_key_and_order);
+    sort_array(all, n, by_key_and_order);
     for (size_t i = 0; i < n; i++)
         if (i + 1 == n || !slice_equal(all[i].pair.key, all[i + 1].pair.key))
             pairs[kept++] = all[i].pair;

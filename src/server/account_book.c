@@ -1,11 +1,11 @@
 #include "server/account_book.h"
 
 #include <openssl/evp.h>
-#include <stdlib.h>
 
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/vec.h"
 #include "io/clock.h"
 #include "server/config/import_grants.h"
@@ -188,7 +188,7 @@ void account_book_trim(AccountBook *book, size_t limit, AccountEvict *evict, voi
     }
     size_t excess = kept.len > limit ? kept.len - limit : 0;
     if (excess > 0)
-        qsort(kept.at, kept.len, sizeof(Entry *), by_put_number);
+        sort_vec(&kept, by_put_number);
     for (size_t i = 0; i < kept.len && excess > 0; i++) {
         if (evict(cookie, kept.at[i]->token)) {
             kept.at[i]->put_number = 0;

@@ -2,10 +2,9 @@
  * back with its answers. */
 #include "server/claims_service.h"
 
-#include <stdlib.h>
-
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "server/system_publish.h"
@@ -223,8 +222,7 @@ static int by_key(const void *a, const void *b) {
 
 static void collect_all(const ClaimsCall *call, Tokens *out) {
     account_book_each(account_directory_book(call->service->directory), collect, out);
-    if (out->len)
-        qsort(out->at, out->len, sizeof out->at[0], by_key);
+    sort_vec(out, by_key);
 }
 
 static void list_accounts(ClaimsCall *call) {

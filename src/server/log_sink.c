@@ -2,10 +2,10 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/vec.h"
 #include "io/atomic_count.h"
 #include "io/clock.h"
@@ -93,10 +93,6 @@ static void note_old_file(void *cookie, const char *name, bool is_dir) {
         vec_push(&old->names, slice_to_text(text));
 }
 
-static int by_name(const void *a, const void *b) {
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* Keeps the newest ones, so that with the one in use there are files_max. */
 static void remove_old_files(const char *path, uint64_t files_max) {
     Slice whole = slice_of_text(path);
@@ -111,7 +107,7 @@ static void remove_old_files(const char *path, uint64_t files_max) {
     buf_append_char(&prefix, '.');
     old.prefix = buf_slice(&prefix);
     if (disk_list(buf_text(&folder), note_old_file, &old) == OK) {
-        qsort(old.names.at, old.names.len, sizeof old.names.at[0], by_name);
+        sort_vec(&old.names, compare_text);
         for (size_t i = 0; i + files_max <= old.names.len; i++) {
             Buf victim = {0};
             buf_append(&victim, buf_slice(&folder));

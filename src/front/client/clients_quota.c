@@ -1,8 +1,8 @@
 /* The limit on an account's connections. The main worker counts them, admits new ones, and has the
  * newest closed when there are too many. */
-#include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "cluster/connection_counts.h"
 #include "front/client/client_private.h"
 #include "monitor/gather.h"
@@ -120,16 +120,10 @@ static void trim_free(Gather *gather) {
     mem_free(trim);
 }
 
-static int by_age(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static void on_listed(Gather *gather) {
     Trim *trim = CONTAINER_OF(gather, Trim, gather);
     trim->kept = room_of(gather->main->clients, trim->account).to_keep;
-    if (trim->cids.len > 1)
-        qsort(trim->cids.at, trim->cids.len, sizeof trim->cids.at[0], by_age);
+    sort_vec(&trim->cids, compare_u64);
     gather->visit = close_newest;
     gather->finish = trim_free;
     gather_start(gather, gather->main);

@@ -1,7 +1,6 @@
 #include "front/client/connz.h"
 
-#include <stdlib.h>
-
+#include "base/sort.h"
 #include "base/vec.h"
 #include "front/client/clients.h"
 #include "io/clock.h"
@@ -370,8 +369,7 @@ static void finish(Gather *gather) {
     size_t total = all->rows.len;
     size_t from = (uint64_t)all->offset < total ? (size_t)all->offset : total;
     size_t to = (uint64_t)all->limit < total - from ? from + (size_t)all->limit : total;
-    if (total)
-        qsort(all->rows.at, total, sizeof all->rows.at[0], all->compare);
+    sort_array(all->rows.at, total, all->compare);
     buf_append_char(out, '{');
     monitor_write_head(out, all->facts);
     buf_printf(

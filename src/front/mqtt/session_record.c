@@ -2,9 +2,8 @@
  *  "subs":{"<subject>":<QoS>},"cons":{"<sid>":<consumer config>},"pubrel":<consumer config>} */
 #include "front/mqtt/session_record.h"
 
-#include <stdlib.h>
-
 #include "base/mem.h"
+#include "base/sort.h"
 #include "front/mqtt/layout.h"
 #include "proto/json.h"
 #include "proto/subject.h"
@@ -154,7 +153,7 @@ static void write_map(const Map *map, Slice (*json_of)(const void *), Arena *are
     for (size_t i = 0; map_next(map, &i, &key, &value);)
         if (key.len)
             pairs[count++] = (JsonPair){key, json_of(value)};
-    qsort(pairs, count, sizeof *pairs, compare_pairs);
+    sort_array(pairs, count, compare_pairs);
     for (size_t i = 0; i < count; i++) {
         buf_append_char(out, i ? ',' : '{');
         json_write_string(out, pairs[i].key);

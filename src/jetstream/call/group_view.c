@@ -1,7 +1,6 @@
 #include "jetstream/call/group_view.h"
 
-#include <stdlib.h>
-
+#include "base/sort.h"
 #include "io/clock.h"
 #include "proto/json_members.h"
 
@@ -62,7 +61,7 @@ bool group_view_take(const JetStream *js, const JournalGroup *group, GroupView *
         view.is_reluctant = peer->is_reluctant;
         out_view->peers[out_view->count++] = view;
     }
-    qsort(out_view->peers, out_view->count, sizeof out_view->peers[0], by_name);
+    sort_array(out_view->peers, out_view->count, by_name);
     return true;
 }
 
@@ -80,7 +79,7 @@ void group_view_add_pending(const JetStream *js, GroupView *view, uint64_t repli
                    .is_learner = true,
                    .is_pending = true,
                    .is_offline = !remote_server_is_online(server, js->home->now_ns)};
-    qsort(view->peers, view->count, sizeof view->peers[0], by_name);
+    sort_array(view->peers, view->count, by_name);
 }
 
 void group_view_narrow(GroupView *view, Slice first, size_t count) {

@@ -1,8 +1,7 @@
 #include "jetstream/stream/first_subjects.h"
 
-#include <stdlib.h>
-
 #include "base/mem.h"
+#include "base/sort.h"
 
 static int by_subject(const void *a, const void *b) {
     const SubjectState *x = a, *y = b;
@@ -19,8 +18,7 @@ void first_subjects_done(FirstSubjects *subjects) {
 }
 
 void first_subjects_sort(FirstSubjects *subjects) {
-    if (subjects->len)
-        qsort(subjects->at, subjects->len, sizeof *subjects->at, by_subject);
+    sort_vec(subjects, by_subject);
     if (subjects->len > subjects->max)
         subjects->len = subjects->max;
 }

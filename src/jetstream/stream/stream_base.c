@@ -9,10 +9,10 @@
  *     to live
  *
  * An index file that is damaged still says where its messages lie: then the whole log is read. */
-#include <stdlib.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/stream_parts.h"
@@ -50,11 +50,6 @@ static void save_removed(const MsgBase *base, Series *out) {
     }
 }
 
-static int by_seq(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static void save_heap(Series *out, uint64_t seq, const MsgSlot *slot) {
     StoredMsg msg;
     heap_msg_get(slot_heap(slot), &msg);
@@ -72,8 +67,7 @@ static void save_edits(const MsgBase *base, Series *out_changed, Series *out_hea
     uint64_t *seqs = mem_alloc((base->edits.len + 1) * sizeof *seqs);
     for (size_t at = 0; map64_next(&base->edits, &at, &seq, &value);)
         seqs[len++] = seq;
-    if (len > 1)
-        qsort(seqs, len, sizeof *seqs, by_seq);
+    sort_array(seqs, len, compare_u64);
     for (size_t i = 0; i < len; i++) {
         const MsgSlot *slot = map64_get(&base->edits, seqs[i]);
         packed_write_u64(series_add(out_changed, seqs[i]), slot->size);
@@ -108,8 +102,7 @@ static void save_moved(const MsgBase *base, Series *out) {
     IndexFilePlace *all = mem_alloc((base->moved.len + base->frozen.len + 1) * sizeof *all);
     collect_moved(base, &base->frozen, all, &len);
     collect_moved(base, &base->moved, all, &len);
-    if (len > 1)
-        qsort(all, len, sizeof *all, by_moved_seq);
+    sort_array(all, len, by_moved_seq);
     for (size_t i = 0; i < len; i++) {
         packed_write_i64(series_add(out, all[i].seq), (int64_t)(all[i].place - last));
         last = all[i].place;

@@ -1,10 +1,10 @@
 #include "jetstream/stream/stream_build.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "io/clock.h"
 #include "io/process.h"
 #include "jetstream/index/msg_base.h"
@@ -345,8 +345,7 @@ static IndexFilePlace *sort_moved(const StreamBuild *build) {
     IndexFilePlace *moved = mem_alloc((build->moved.len + 1) * sizeof *moved);
     for (size_t at = 0; map64_next(&build->moved, &at, &seq, &place);)
         moved[len++] = (IndexFilePlace){seq, (uintptr_t)place};
-    if (len > 1)
-        qsort(moved, len, sizeof *moved, by_moved_seq);
+    sort_array(moved, len, by_moved_seq);
     return moved;
 }
 
@@ -355,8 +354,7 @@ static void write_index_file(OffloadJob *job) {
     IndexFile *file;
     IndexFilePlace *moved = sort_moved(build);
     name_subjects(build);
-    if (build->resized.len > 1)
-        qsort(build->resized.at, build->resized.len, sizeof *build->resized.at, by_resized_seq);
+    sort_vec(&build->resized, by_resized_seq);
     IndexFileInput input = {.base = build->base,
                             .base_has = (const void *)build->base_has,
                             .base_segments = build->base_segments,

@@ -4,10 +4,10 @@
  *   count, then runs: gap to the previous sequence, length, and per message the distance of its
  *   place to the previous one; distance 0: the message itself follows: time, subject, headers,
  *   payload (markers, which are no records) */
-#include <stdlib.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/message/moved_entry.h"
 #include "jetstream/stream/stream_batch.h"
@@ -114,8 +114,7 @@ static Placing *placing_of(Stream *stream) {
     while ((slot = msg_scan_next_up(&scan, &seq)))
         if (slot->size & MSG_UNSEEN && slot->place && !(slot->place & (MSG_IN_HEAP | MSG_FRAME)))
             vec_push(&placing->waiting, ((PlaceSeq){slot->place & ~MSG_REF, seq}));
-    if (placing->waiting.len > 1)
-        qsort(placing->waiting.at, placing->waiting.len, sizeof *placing->waiting.at, by_place);
+    sort_vec(&placing->waiting, by_place);
     return placing;
 }
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
 
@@ -70,8 +71,7 @@ static int by_seq(const void *a, const void *b) {
 }
 
 void nats_live_close(NatsLive *live) {
-    if (live->removed.len > 1)
-        qsort(live->removed.at, live->removed.len, sizeof *live->removed.at, by_seq);
+    sort_vec(&live->removed, by_seq);
 }
 
 bool nats_live_has(const NatsLive *live, const FilestoreRecord *message) {

@@ -1,8 +1,7 @@
 #include "jetstream/takeover/nats_store.h"
 
-#include <stdlib.h>
-
 #include "base/buf.h"
+#include "base/sort.h"
 #include "io/disk.h"
 
 /* What lies in a folder. */
@@ -97,7 +96,7 @@ Status nats_store_scan(const char *dir, NatsStore *out_store) {
         nats_store_done(&store);
         return status;
     }
-    qsort(store.streams.at, store.streams.len, sizeof *store.streams.at, by_name);
+    sort_vec(&store.streams, by_name);
     *out_store = store;
     return OK;
 }

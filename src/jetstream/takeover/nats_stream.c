@@ -1,9 +1,8 @@
 #include "jetstream/takeover/nats_stream.h"
 
-#include <stdlib.h>
-
 #include "base/bytes.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "io/disk.h"
 #include "jetstream/takeover/nats_block.h"
 #include "jetstream/takeover/nats_live.h"
@@ -246,8 +245,7 @@ static Status list_blocks(NatsStream *stream) {
         stream->msgs = folder_of(stream, names[i]);
         status = disk_list(stream->msgs, note_block, stream);
     }
-    if (stream->blocks.len > 1)
-        qsort(stream->blocks.at, stream->blocks.len, sizeof *stream->blocks.at, by_number);
+    sort_vec(&stream->blocks, by_number);
     return status == ERR_NOT_FOUND ? OK : status;
 }
 
@@ -255,8 +253,7 @@ static Status list_files(NatsStream *stream) {
     Status status = disk_list(folder_of(stream, "obs"), note_consumer, stream);
     if (status != OK && status != ERR_NOT_FOUND)
         return status;
-    if (stream->consumers.len > 1)
-        qsort(stream->consumers.at, stream->consumers.len, sizeof *stream->consumers.at, by_text);
+    sort_vec(&stream->consumers, by_text);
     return list_blocks(stream);
 }
 

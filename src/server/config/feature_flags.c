@@ -1,7 +1,6 @@
 #include "server/config/feature_flags.h"
 
-#include <stdlib.h>
-
+#include "base/sort.h"
 #include "proto/json.h"
 
 /* In the order of the wire. */
@@ -50,7 +49,7 @@ static void write_map(Buf *out, const Options *options) {
     FlagPair *flags = arena_alloc(options->arena, (count + 1) * sizeof *flags);
     for (size_t i = 0; i < count; i++)
         flags[i] = options->feature_flags.at[i];
-    qsort(flags, count, sizeof *flags, compare_names);
+    sort_array(flags, count, compare_names);
     buf_append_lit(out, "map[");
     for (size_t i = 0; i < count; i++)
         buf_printf(out, "%s%.*s:%s", i ? " " : "", SLICE_ARG(flags[i].name),

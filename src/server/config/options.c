@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "io/disk.h"
 #include "io/thread.h"
 #include "proto/conf_password.h"
@@ -60,10 +61,6 @@ static void note_file(void *cookie, const char *name, bool is_dir) {
         vec_push(&found->names, slice_to_text(slice_of_text(name)));
 }
 
-static int by_name(const void *a, const void *b) {
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static Status find_files(void *cookie, const char *pattern, Buf *out_paths, Buf *out_error) {
     const char *slash = strrchr(pattern, '/');
     Slice folder = slash ? slice_from(pattern, (size_t)(slash - pattern) + 1) : LIT("./");
@@ -73,8 +70,7 @@ static Status find_files(void *cookie, const char *pattern, Buf *out_paths, Buf 
 
     if (status != OK)
         buf_printf(out_error, "open %s: no such directory", path);
-    if (found.names.len)
-        qsort(found.names.at, found.names.len, sizeof found.names.at[0], by_name);
+    sort_vec(&found.names, compare_text);
     for (size_t i = 0; i < found.names.len; i++) {
         buf_printf(out_paths, "%s%s\n", path, found.names.at[i]);
         mem_free(found.names.at[i]);

@@ -1,12 +1,12 @@
 #include "store/format/checkpoint.h"
 
 #include <stddef.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/vec.h"
 #include "io/disk.h"
 #include "store/format/path.h"
@@ -185,8 +185,7 @@ static Status list_generations(const char *dir, Generations *out_generations) {
     Status status = disk_list(dir, on_name, out_generations);
     if (status == ERR_NOT_FOUND)
         return OK;
-    if (out_generations->len > 1)
-        qsort(out_generations->at, out_generations->len, sizeof(uint64_t), newest_first);
+    sort_vec(out_generations, newest_first);
     return status;
 }
 

@@ -1,9 +1,9 @@
 /* Merges the subjects of a new index file with those of the index file before it. */
-#include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "io/io_memory.h"
 #include "store/index_file/index_file_merge.h"
 
@@ -128,8 +128,7 @@ static void set_bit(uint64_t *bits, uint32_t i) {
 
 /* A subject that lost a message is dead when it lost as many as it had. */
 static void count_losses(IndexFileMerge *merge, uint32_t *losses, size_t len) {
-    if (len > 1)
-        qsort(losses, len, sizeof *losses, by_number);
+    sort_array(losses, len, by_number);
     for (size_t i = 0, end; i < len; i = end) {
         IndexFileSubject state;
         for (end = i + 1; end < len && losses[end] == losses[i];)

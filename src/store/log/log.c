@@ -1,10 +1,10 @@
 #include "store/log/log.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "io/clock.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
@@ -333,14 +333,8 @@ static Status add_spare(Log *log, uint64_t number) {
     return OK;
 }
 
-static int compare_numbers(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 static Status add_files(Log *log, Listing *listing) {
-    if (listing->numbers.len > 1)
-        qsort(listing->numbers.at, listing->numbers.len, sizeof(uint64_t), compare_numbers);
+    sort_vec(&listing->numbers, compare_u64);
     uint64_t floor_segment = log_position_segment(log->super.floor);
     log->base = listing->numbers.len ? listing->numbers.at[0] : floor_segment ? floor_segment : 1;
     for (size_t i = 0; i < listing->numbers.len; i++) {

@@ -1,10 +1,10 @@
 #include "store/scrub/scrub.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/sort.h"
 #include "io/io_memory.h"
 #include "store/format/checkpoint.h"
 #include "store/format/key_file.h"
@@ -82,8 +82,7 @@ Status scrub_list(Scrub *scrub, ScrubFiles *out_files) {
     Status status = disk_list(scrub->dir, on_file, out_files);
     if (status == OK)
         status = disk_list(runs, on_run, out_files);
-    if (out_files->len > 1)
-        qsort(out_files->at, out_files->len, sizeof *out_files->at, by_number);
+    sort_vec(out_files, by_number);
     return status == ERR_NOT_FOUND ? OK : status;
 }
 

@@ -1,19 +1,14 @@
 #include "store/tool/store_scan.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "io/disk.h"
 #include "store/format/key_file.h"
 #include "store/format/path.h"
 #include "store/log/log_cipher.h"
-
-static int ascending(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return x < y ? -1 : x > y;
-}
 
 static void on_segment(void *cookie, const char *name, bool is_dir) {
     StoreScan *scan = cookie;
@@ -30,8 +25,7 @@ static void on_file(void *cookie, const char *name, bool is_dir) {
 }
 
 static void sort(ScanNumbers *numbers) {
-    if (numbers->len > 1)
-        qsort(numbers->at, numbers->len, sizeof(uint64_t), ascending);
+    sort_vec(numbers, compare_u64);
 }
 
 Status store_scan_list(StoreScan *scan) {
