@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "auth/auth.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/map.h"
@@ -197,14 +198,6 @@ void hash_check_drop(HashCheck *check) {
         atomic_count_set(&check->asker, ASKER_GONE);
 }
 
-static Slice put(char **to, Slice text) {
-    Slice copy = slice_from(*to, text.len);
-    if (text.len)
-        memcpy(*to, text.ptr, text.len);
-    *to += text.len;
-    return copy;
-}
-
 static void question_arrives(Worker *here, Mail *mail);
 
 HashCheck *hash_checks_ask(HashChecks *checks, Worker *home, const HashQuestion *question) {
@@ -216,13 +209,13 @@ HashCheck *hash_checks_ask(HashChecks *checks, Worker *home, const HashQuestion 
     unsigned len = 0;
 
     /* The length keeps hash and secret apart in the digest. */
-    (void)put(&to, slice_from((const char *)&hash_len, sizeof hash_len));
+    (void)bytes_keep(&to, slice_from((const char *)&hash_len, sizeof hash_len));
     check->question = *question;
-    check->question.hash = put(&to, question->hash);
-    check->question.secret = put(&to, question->secret);
+    check->question.hash = bytes_keep(&to, question->hash);
+    check->question.secret = bytes_keep(&to, question->secret);
     Slice who = slice_from(to, question->user.len + question->address.len);
-    check->question.user = put(&to, question->user);
-    check->question.address = put(&to, question->address);
+    check->question.user = bytes_keep(&to, question->user);
+    check->question.address = bytes_keep(&to, question->address);
     check->secret_end = secret_end;
     check->who = hash_slice(who);
     const void *digest = HMAC(EVP_sha256(), checks->key, KEY_BYTES, (uint8_t *)check->bytes,

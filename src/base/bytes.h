@@ -1,7 +1,9 @@
-/* Numbers as bytes, low ones first, at any address. */
+/* Numbers and slices as bytes, at any address. A number has its low bytes first. */
 #pragma once
 
 #include <stdint.h>
+
+#include "base/slice.h"
 
 static inline void bytes_put_u32(void *to, uint32_t value) {
     unsigned char *at = to;
@@ -24,4 +26,35 @@ static inline void bytes_put_u64(void *to, uint64_t value) {
 
 static inline uint64_t bytes_get_u64(const void *from) {
     return bytes_get_u32(from) | (uint64_t)bytes_get_u32((const char *)from + 4) << 32;
+}
+
+/* Takes a number off the front of *from. False: it is too short. */
+static inline bool bytes_cut_u32(Slice *from, uint32_t *out_value) {
+    if (from->len < sizeof *out_value)
+        return false;
+    *out_value = bytes_get_u32(from->ptr);
+    *from = slice_from_at(*from, sizeof *out_value);
+    return true;
+}
+
+/* Returns the end of the copy. */
+static inline char *bytes_put(char *to, Slice slice) {
+    if (slice.len)
+        memcpy(to, slice.ptr, slice.len);
+    return to + slice.len;
+}
+
+/* Returns the copy, and moves *to behind it. */
+static inline Slice bytes_keep(char **to, Slice slice) {
+    const Slice copy = slice_from(*to, slice.len);
+    *to = bytes_put(*to, slice);
+    return copy;
+}
+
+/* -1: c is no hexadecimal digit. */
+static inline int hex_digit_value(int c) {
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    c |= 0x20;
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }

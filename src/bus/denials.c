@@ -3,6 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "proto/subject.h"
 
 /* The bytes of the Shared: count, the lengths, then subject and queue of each. */
@@ -15,12 +16,6 @@ typedef struct Packed {
     uint32_t count, is_of_shadow;
     Lengths lengths[];
 } Packed;
-
-static char *put(char *to, Slice text) {
-    if (text.len)
-        memcpy(to, text.ptr, text.len);
-    return to + text.len;
-}
 
 /* What stands in front of the first wildcard, if there is one. */
 static uint32_t fixed_of(Slice subject) {
@@ -44,7 +39,7 @@ Shared *denials_new(const Denial *at, size_t count) {
     for (size_t i = 0; i < count; i++) {
         packed->lengths[i] = (Lengths){(uint32_t)at[i].subject.len, (uint32_t)at[i].queue.len,
                                        fixed_of(at[i].subject)};
-        to = put(put(to, at[i].subject), at[i].queue);
+        to = bytes_put(bytes_put(to, at[i].subject), at[i].queue);
     }
     return denials;
 }

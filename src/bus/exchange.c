@@ -1,6 +1,7 @@
 #include "bus/exchange.h"
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "bus/bus_private.h"
 #include "bus/trace.h"
@@ -176,12 +177,6 @@ static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const A
     return item;
 }
 
-static char *put(char *to, Slice slice) {
-    if (slice.len)
-        memcpy(to, slice.ptr, slice.len);
-    return to + slice.len;
-}
-
 /* The main worker has a bus only if it takes part. */
 static bool takes_part(const Bus *bus, unsigned worker) {
     const Worker *home = bus->home;
@@ -201,7 +196,7 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         item->denials = denials ? shared_ref(denials) : NULL;
         item->subject_len = (uint16_t)subject.len;
         item->queue_len = (uint16_t)queue.len;
-        put(put(item->text, subject), queue);
+        bytes_put(bytes_put(item->text, subject), queue);
     }
     if (delta > 0)
         worker_fence(bus->home);
@@ -252,19 +247,19 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     item->headers_len = (uint32_t)message->headers.len;
     item->payload_len = (uint32_t)message->payload.len;
     item->picks_size = (uint32_t)picks_size;
-    char *at = put(put(put(item->text, to), message->subject), message->reply);
+    char *at = bytes_put(bytes_put(bytes_put(item->text, to), message->subject), message->reply);
     for (size_t i = 0; i < pick_count; i++) {
         if (picks[i].worker != to_worker)
             continue;
         uint16_t len = (uint16_t)picks[i].queue.len;
-        at = put(put(at, slice_from(&len, sizeof len)), picks[i].queue);
+        at = bytes_put(bytes_put(at, slice_from(&len, sizeof len)), picks[i].queue);
     }
     item->headers = is_shared ? message->headers.ptr : at;
     if (!is_shared)
-        at = put(at, message->headers);
+        at = bytes_put(at, message->headers);
     item->payload = is_shared ? message->payload.ptr : at;
     if (!is_shared)
-        put(at, message->payload);
+        bytes_put(at, message->payload);
     add_to_load(&bus->exchange.peers[to_worker].unprocessed, item);
 }
 
@@ -285,7 +280,7 @@ void exchange_send_congestion(Account *account, unsigned to_worker, Slice to, bo
     item->item.flag = is_congested;
     item->of_stream = of_stream;
     item->to_len = (uint32_t)to.len;
-    put(item->text, to);
+    bytes_put(item->text, to);
 }
 
 bool exchange_is_congested(Bus *bus, unsigned worker) {

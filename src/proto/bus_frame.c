@@ -2,12 +2,6 @@
 
 #include "base/bytes.h"
 
-static char *put(char *to, Slice slice) {
-    if (slice.len)
-        memcpy(to, slice.ptr, slice.len);
-    return to + slice.len;
-}
-
 static char *put_u16(char *to, size_t value) {
     to[0] = (char)(value & 0xff);
     to[1] = (char)(value >> 8);
@@ -41,7 +35,7 @@ size_t account_frame_room(const AccountFrame *frame) {
 char *account_frame_write(char *to, const AccountFrame *frame) {
     to = put_u32(to, frame->number);
     *to++ = (char)frame->asks;
-    return put(to, frame->name);
+    return bytes_put(to, frame->name);
 }
 
 Status account_frame_read(Slice body, AccountFrame *out) {
@@ -61,7 +55,7 @@ size_t interest_frame_room(const InterestFrame *frame) {
 char *interest_frame_write(char *to, const InterestFrame *frame) {
     to = put_u32(put_u32(to, frame->account), frame->members);
     to = put_u16(put_u16(to, frame->subject.len), frame->queue.len);
-    return put(put(put(to, frame->subject), frame->queue), frame->origin);
+    return bytes_put(bytes_put(bytes_put(to, frame->subject), frame->queue), frame->origin);
 }
 
 Status interest_frame_read(Slice body, InterestFrame *out) {
@@ -88,7 +82,7 @@ size_t frame_queues_room(const Slice *names, size_t count) {
 
 char *frame_queues_write(char *to, const Slice *names, size_t count) {
     for (size_t i = 0; i < count; i++)
-        to = put(put_u16(to, names[i].len), names[i]);
+        to = bytes_put(put_u16(to, names[i].len), names[i]);
     return to;
 }
 
@@ -118,8 +112,8 @@ char *message_frame_write(char *to, const MessageFrame *frame) {
     to = put_u32(put_u32(to, frame->subject.len), frame->reply.len);
     to = put_u32(put_u32(to, frame->origin.len), frame->queues.len);
     to = put_u32(to, frame->headers.len);
-    to = put(put(put(to, frame->to), frame->subject), frame->reply);
-    return put(put(to, frame->origin), frame->queues);
+    to = bytes_put(bytes_put(bytes_put(to, frame->to), frame->subject), frame->reply);
+    return bytes_put(bytes_put(to, frame->origin), frame->queues);
 }
 
 Status message_frame_read(Slice body, MessageFrame *out) {
@@ -149,7 +143,7 @@ size_t congestion_frame_room(const CongestionFrame *frame) {
 char *congestion_frame_write(char *to, const CongestionFrame *frame) {
     to = put_u32(to, frame->account);
     *to++ = (char)frame->is_congested;
-    return put(to, frame->subject);
+    return bytes_put(to, frame->subject);
 }
 
 Status congestion_frame_read(Slice body, CongestionFrame *out) {

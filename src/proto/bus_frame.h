@@ -54,7 +54,6 @@ enum {
     CONGESTION_FRAME_HEAD = 5,
     INTEREST_FRAME_HEAD = 12,
     MESSAGE_FRAME_HEAD = 28,
-    FRAME_NAME_BYTES_MAX = UINT16_MAX, /* of a subject and a queue in an interest */
 };
 
 /* Bytes of a frame; of a message without headers and payload, which follow what is written. */

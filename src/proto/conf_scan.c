@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "proto/timefmt.h"
 
@@ -62,13 +63,6 @@ bool scan_quoted(ConfScan *scan, char quote, Slice *out_text) {
     return true;
 }
 
-static int hex_digit(int c) {
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
-}
-
 /* Behind the backslash. */
 static bool scan_escape(ConfScan *scan, Buf *out) {
     static const char names[] = "tnr\"\\", bytes[] = "\t\n\r\"\\";
@@ -89,8 +83,8 @@ static bool scan_escape(ConfScan *scan, Buf *out) {
             scan_next_shown(scan, shown));
     scan->at++;
     Slice digits = slice_first(slice_from(scan->at, (size_t)(scan->end - scan->at)), 2);
-    int high = digits.len == 2 ? hex_digit(digits.ptr[0]) : -1;
-    int low = digits.len == 2 ? hex_digit(digits.ptr[1]) : -1;
+    int high = digits.len == 2 ? hex_digit_value(digits.ptr[0]) : -1;
+    int low = digits.len == 2 ? hex_digit_value(digits.ptr[1]) : -1;
     if (high < 0 || low < 0)
         return scan_fail(scan, "Expected two hexadecimal digits after '\\x', but got '%.*s'",
                          SLICE_ARG(digits));

@@ -1,6 +1,7 @@
 /* Writes JSON: strings, and structs as a schema says. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/utf8.h"
 #include "proto/json.h"
 #include "proto/json_plain.h"
@@ -94,14 +95,10 @@ void json_go_escape(Buf *out, Slice text) {
     go_escape(out, text, false);
 }
 
-static int hex_value(char c) {
-    return c <= '9' ? c - '0' : (c | 0x20) - 'a' + 10;
-}
-
 static uint32_t read_hex4(const char *at) {
     uint32_t value = 0;
     for (int i = 0; i < 4; i++)
-        value = value << 4 | (uint32_t)hex_value(at[i]);
+        value = value << 4 | (uint32_t)hex_digit_value(at[i]);
     return value;
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "proto/nats_parser.h"
 
 enum { FIXED_TOKENS = 4 };
@@ -216,28 +217,22 @@ size_t leaf_message_room(const LeafMessageLine *line) {
     return room;
 }
 
-static char *put(char *to, Slice text) {
-    if (text.len)
-        memcpy(to, text.ptr, text.len);
-    return to + text.len;
-}
-
 char *leaf_write_message(char *to, const LeafMessageLine *line) {
-    to = put(to, line->header_len ? LIT("HMSG ") : LIT("LMSG "));
-    to = put(to, line->subject);
+    to = bytes_put(to, line->header_len ? LIT("HMSG ") : LIT("LMSG "));
+    to = bytes_put(to, line->subject);
     *to++ = ' ';
     if (line->queue_count)
-        to = put(to, line->reply.len ? LIT("+ ") : LIT("| "));
+        to = bytes_put(to, line->reply.len ? LIT("+ ") : LIT("| "));
     if (line->reply.len) {
-        to = put(to, line->reply);
+        to = bytes_put(to, line->reply);
         if (line->reply_suffix.len) {
             *to++ = '@';
-            to = put(to, line->reply_suffix);
+            to = bytes_put(to, line->reply_suffix);
         }
         *to++ = ' ';
     }
     for (size_t i = 0; i < line->queue_count; i++) {
-        to = put(to, line->queues[i]);
+        to = bytes_put(to, line->queues[i]);
         *to++ = ' ';
     }
     if (line->header_len) {
@@ -245,5 +240,5 @@ char *leaf_write_message(char *to, const LeafMessageLine *line) {
         *to++ = ' ';
     }
     to += u64_to_decimal(line->size, to);
-    return put(to, LIT("\r\n"));
+    return bytes_put(to, LIT("\r\n"));
 }

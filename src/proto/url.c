@@ -1,21 +1,15 @@
 #include "proto/url.h"
 
-static int hex_digit(char c) {
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
+#include "base/bytes.h"
 
 Slice url_unescape(Slice raw, bool is_query, Arena *arena) {
     char *text = arena_alloc(arena, raw.len + 1);
     size_t len = 0;
     for (size_t i = 0; i < raw.len; i++) {
         char c = raw.ptr[i];
-        if (c == '%' && i + 2 < raw.len && hex_digit(raw.ptr[i + 1]) >= 0 &&
-            hex_digit(raw.ptr[i + 2]) >= 0) {
-            c = (char)(hex_digit(raw.ptr[i + 1]) * 16 + hex_digit(raw.ptr[i + 2]));
+        if (c == '%' && i + 2 < raw.len && hex_digit_value(raw.ptr[i + 1]) >= 0 &&
+            hex_digit_value(raw.ptr[i + 2]) >= 0) {
+            c = (char)(hex_digit_value(raw.ptr[i + 1]) * 16 + hex_digit_value(raw.ptr[i + 2]));
             i += 2;
         } else if (c == '+' && is_query) {
             c = ' ';

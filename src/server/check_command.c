@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "jetstream/stream/stream_group.h"
@@ -43,14 +44,6 @@ static void on_record(void *cookie, const Record *record) {
         add_facts(cookie, record->subject, record->payload);
 }
 
-static bool cut_u32(Slice *from, uint32_t *out_value) {
-    if (from->len < sizeof *out_value)
-        return false;
-    memcpy(out_value, from->ptr, sizeof *out_value);
-    *from = slice_from_at(*from, sizeof *out_value);
-    return true;
-}
-
 /* The catalog's state (jetstream/catalog/catalog.c): version, last group, count, then key and
  * facts. */
 static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) {
@@ -63,9 +56,10 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
             vec_push(&names->needed, ((NeededIndexFile){group, generation}));
         return;
     }
-    if (!cut_u32(&state, &version) || !cut_u32(&state, &last) || !cut_u32(&state, &count))
+    if (!bytes_cut_u32(&state, &version) || !bytes_cut_u32(&state, &last) ||
+        !bytes_cut_u32(&state, &count))
         return;
-    while (count-- && cut_u32(&state, &key_len) && cut_u32(&state, &json_len) &&
+    while (count-- && bytes_cut_u32(&state, &key_len) && bytes_cut_u32(&state, &json_len) &&
            (uint64_t)key_len + json_len <= state.len) {
         add_facts(cookie, slice_first(state, key_len),
                   slice_first(slice_from_at(state, key_len), json_len));

@@ -4,6 +4,7 @@
 
 #include <openssl/x509v3.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "tls/tls_codec.h"
 
@@ -158,13 +159,6 @@ static bool read_subject(X509_NAME *name, Arena *arena, TlsDistinguishedName *ou
     return true;
 }
 
-static int hex_of(char c) {
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* Up to one of ends, without blanks around and with escapes resolved. False: an escape is none. */
 static bool read_token(Slice *rest, const char *ends, Arena *arena, Slice *out) {
     char *to = arena_alloc(arena, rest->len + 1);
@@ -178,7 +172,8 @@ static bool read_token(Slice *rest, const char *ends, Arena *arena, Slice *out) 
                 return false;
             c = rest->ptr[at];
             if (!strchr(" \"#+,;<=>\\", c)) {
-                int high = hex_of(c), low = at + 1 < rest->len ? hex_of(rest->ptr[at + 1]) : -1;
+                int high = hex_digit_value(c),
+                    low = at + 1 < rest->len ? hex_digit_value(rest->ptr[at + 1]) : -1;
                 if (high < 0 || low < 0)
                     return false;
                 c = (char)(high * 16 + low);

@@ -1,5 +1,6 @@
 #include "front/client/client_cookies.h"
 
+#include "base/bytes.h"
 #include "base/mem.h"
 
 static Slice find_cookie(Slice header, Slice name) {
@@ -17,13 +18,6 @@ static size_t bytes_of(const ClientCookies *cookies) {
     return cookies->jwt.len + cookies->user.len + cookies->password.len + cookies->token.len;
 }
 
-static Slice keep(char **to, Slice value) {
-    Slice kept = slice_from(*to, value.len);
-    if (value.len)
-        *to = mempcpy(*to, value.ptr, value.len);
-    return kept;
-}
-
 ClientCookies *client_cookies_new(Slice header, const ClientCookies *names) {
     const ClientCookies found = {find_cookie(header, names->jwt), find_cookie(header, names->user),
                                  find_cookie(header, names->password),
@@ -32,10 +26,10 @@ ClientCookies *client_cookies_new(Slice header, const ClientCookies *names) {
         return NULL;
     ClientCookies *cookies = mem_alloc(sizeof *cookies + bytes_of(&found));
     char *to = (char *)(cookies + 1);
-    cookies->jwt = keep(&to, found.jwt);
-    cookies->user = keep(&to, found.user);
-    cookies->password = keep(&to, found.password);
-    cookies->token = keep(&to, found.token);
+    cookies->jwt = bytes_keep(&to, found.jwt);
+    cookies->user = bytes_keep(&to, found.user);
+    cookies->password = bytes_keep(&to, found.password);
+    cookies->token = bytes_keep(&to, found.token);
     return cookies;
 }
 

@@ -2,6 +2,7 @@
  *  "subs":{"<subject>":<QoS>},"cons":{"<sid>":<consumer config>},"pubrel":<consumer config>} */
 #include "front/mqtt/session_record.h"
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "base/sort.h"
 #include "front/mqtt/layout.h"
@@ -43,20 +44,13 @@ void session_record_done(SessionRecord *record) {
     *record = (SessionRecord){0};
 }
 
-static Slice put(char **to, Slice text) {
-    Slice copy = slice_from(*to, text.len);
-    if (text.len)
-        *to = mempcpy(*to, text.ptr, text.len);
-    return copy;
-}
-
 void session_record_set_filter(SessionRecord *record, Slice subject, uint8_t qos) {
     Filter *filter = map_get(&record->filters, subject);
     record->is_changed |= !filter || filter->qos != qos;
     if (!filter) {
         filter = mem_alloc(sizeof *filter + subject.len);
         char *to = (char *)(filter + 1);
-        filter->subject = put(&to, subject);
+        filter->subject = bytes_keep(&to, subject);
         map_put(&record->filters, filter->subject, filter);
         record->filter_bytes += sizeof *filter + subject.len;
     }
@@ -87,10 +81,10 @@ Durable *session_record_add_durable(SessionRecord *record, Slice sid, Slice conf
     Durable *durable =
         mem_zalloc(sizeof *durable + sid.len + config.len + read.name.len + read.inbox.len);
     char *to = (char *)(durable + 1);
-    durable->sid = put(&to, sid);
-    durable->config = put(&to, config);
-    durable->name = put(&to, read.name);
-    durable->inbox = put(&to, read.inbox);
+    durable->sid = bytes_keep(&to, sid);
+    durable->config = bytes_keep(&to, config);
+    durable->name = bytes_keep(&to, read.name);
+    durable->inbox = bytes_keep(&to, read.inbox);
     durable->max_ack_pending = read.max_ack_pending;
     map_put(&record->durables, durable->sid, durable);
     record->max_ack_pending += durable->max_ack_pending;

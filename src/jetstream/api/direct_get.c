@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/api/direct_query.h"
@@ -244,14 +245,6 @@ static void direct_ended(StateWait *wait, WaitEnd end) {
     mem_free(waiting);
 }
 
-static Slice keep(char **at, Slice slice) {
-    char *to = *at;
-    if (slice.len)
-        memcpy(to, slice.ptr, slice.len);
-    *at += slice.len;
-    return slice_from(to, slice.len);
-}
-
 /* True: direct_query is called later, or it was refused. Where options ask for no wait, it waits
  * for what was appended before, and is never refused for that. */
 static bool wait_for_state(Api *api, Stream *stream, Slice rest, const Message *message,
@@ -267,9 +260,9 @@ static bool wait_for_state(Api *api, Stream *stream, Slice rest, const Message *
     char *at = waiting->bytes;
     waiting->api = api;
     waiting->options = *options;
-    waiting->rest = keep(&at, rest);
-    waiting->message.reply = keep(&at, message->reply);
-    waiting->message.payload = keep(&at, message->payload);
+    waiting->rest = bytes_keep(&at, rest);
+    waiting->message.reply = bytes_keep(&at, message->reply);
+    waiting->message.payload = bytes_keep(&at, message->payload);
     waiting->wait = (StateWait){.wanted = wanted, .done = direct_ended};
     int64_t wait_ns = is_asked ? options->wait_ns : (int64_t)GET_WAIT_DEFAULT_MS * NS_PER_MS;
     if (stream_wait_for_state(stream, &waiting->wait, wait_ns) == OK)

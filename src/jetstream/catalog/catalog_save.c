@@ -4,6 +4,7 @@
  * replicas or members have changed. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "store/log/blob_table.h"
 
@@ -11,14 +12,6 @@ enum { SAVED_VERSION = 4 };
 
 static void append_u32(Buf *out, uint32_t value) {
     buf_append_bytes(out, &value, sizeof value);
-}
-
-static bool cut_u32(Slice *from, uint32_t *out_value) {
-    if (from->len < sizeof *out_value)
-        return false;
-    memcpy(out_value, from->ptr, sizeof *out_value);
-    *from = slice_from_at(*from, sizeof *out_value);
-    return true;
 }
 
 static void save_asset(const Catalog *catalog, const Asset *asset, Buf *facts, Buf *out) {
@@ -100,7 +93,7 @@ static Status load_asset(Catalog *catalog, Slice key, Slice json, Arena *arena, 
 static bool cut_asset(Slice *from, Slice *out_key, Slice *out_json) {
     uint32_t key_len, json_len;
 
-    if (!cut_u32(from, &key_len) || !cut_u32(from, &json_len) ||
+    if (!bytes_cut_u32(from, &key_len) || !bytes_cut_u32(from, &json_len) ||
         (uint64_t)key_len + json_len > from->len)
         return false;
     *out_key = slice_first(*from, key_len);
@@ -113,11 +106,11 @@ static Status read_state(Catalog *catalog, Slice state, Map64 *kept) {
     uint32_t version, count, group_last;
     Slice key, json;
 
-    if (!cut_u32(&state, &version))
+    if (!bytes_cut_u32(&state, &version))
         return ERR_CORRUPT;
     if (version == 0 || version > SAVED_VERSION)
         return ERR_VERSION;
-    if (!cut_u32(&state, &group_last) || !cut_u32(&state, &count))
+    if (!bytes_cut_u32(&state, &group_last) || !bytes_cut_u32(&state, &count))
         return ERR_CORRUPT;
     Slice members = state; /* they are read first: they say which streams are on this server */
     for (uint32_t i = 0; i < count; i++)

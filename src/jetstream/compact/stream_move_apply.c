@@ -1,12 +1,7 @@
 /* Applies entries that moved records: their messages lie elsewhere from now on. */
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/index/msg_base.h"
-
-static Slice subject_of(const Stream *stream, const MsgSlot *slot) {
-    if (!slot->subject)
-        return (Slice){0};
-    return subject_entry_text(subject_index_entry(&stream->subjects, slot->subject));
-}
+#include "jetstream/message/messages.h"
 
 /* Whether the record is that of the message. */
 static bool is_record_of(const Stream *stream, const MsgSlot *slot, Slice subject,
@@ -41,7 +36,7 @@ void stream_apply_moved(Stream *stream, const Record *record, LogPosition place)
         if (!found || (found->place & ~MSG_REF) != member.from || found->size & MSG_UNSEEN)
             continue;
         const MsgSlot slot = *found; /* which may be a copy that goes */
-        Slice subject = subject_of(stream, &slot);
+        Slice subject = stream_slot_subject(stream, &slot);
         if (is_record_of(stream, &slot, subject, &member))
             move(stream, &slot, subject, &member);
     }
@@ -57,7 +52,7 @@ void stream_apply_frame(Stream *stream, const Record *record, LogPosition place)
         if (!found || found->place != member.from || found->size & MSG_UNSEEN)
             continue; /* as above; one that refers to a blob is in no frame */
         const MsgSlot slot = *found;
-        size_t subject_len = subject_of(stream, &slot).len;
+        size_t subject_len = stream_slot_subject(stream, &slot).len;
         if (member.bytes == stream_record_bytes(subject_len, slot.size))
             take_new_place(stream, member.seq, &slot, subject_len, member.place);
     }

@@ -22,8 +22,6 @@ enum {
     FRAME_RECORDS_MAX = FRAME_RAW_MAX / RECORD_HEADER_BYTES,
     /* It must save so many eighths. */
     FRAME_SAVED_EIGHTHS = 1,
-    /* The whole entry. */
-    FRAME_ENTRY_MAX = FRAME_RAW_MAX / 8 * (8 - FRAME_SAVED_EIGHTHS),
 };
 
 /* What a record of so many bytes counts as, at a place in a frame. */

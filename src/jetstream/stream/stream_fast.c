@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "bus/trace.h"
 #include "io/clock.h"
@@ -347,14 +348,6 @@ static void answer(Stream *stream, FastEvent *event) {
 
 /* --- what waits for the verdict on a message before it --- */
 
-static Slice copy_to(char **to, Slice from) {
-    char *start = *to;
-    if (from.len)
-        memcpy(start, from.ptr, from.len);
-    *to += from.len;
-    return slice_from(start, from.len);
-}
-
 /* Over what may be in flight: 10167 with status 429; then the next one is a gap. */
 static void owner(Stream *stream, FastBatch *batch, const Message *message) {
     struct FastBatches *fast = stream->parts->fast;
@@ -365,10 +358,10 @@ static void owner(Stream *stream, FastBatch *batch, const Message *message) {
     }
     HeldMessage *held = mem_alloc(sizeof *held + message_bytes(message));
     char *to = held->text;
-    held->message = (Message){.subject = copy_to(&to, message->subject),
-                              .reply = copy_to(&to, message->reply),
-                              .headers = copy_to(&to, message->headers),
-                              .payload = copy_to(&to, message->payload),
+    held->message = (Message){.subject = bytes_keep(&to, message->subject),
+                              .reply = bytes_keep(&to, message->reply),
+                              .headers = bytes_keep(&to, message->headers),
+                              .payload = bytes_keep(&to, message->payload),
                               .trace = message->trace};
     if (message->trace)
         trace_hold(message->trace);

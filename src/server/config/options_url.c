@@ -1,21 +1,18 @@
 /* URLs of other servers: "nats://user:password@host:port". */
+#include "base/bytes.h"
 #include "server/config/directive.h"
-
-static int hex_of(char c) {
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 static Slice unescape(OptionsReader *reader, Slice text) {
     char *to = arena_alloc(reader->options->arena, text.len + 1);
     size_t len = 0;
     for (size_t i = 0; i < text.len; i++) {
-        bool is_escape = text.ptr[i] == '%' && i + 2 < text.len && hex_of(text.ptr[i + 1]) >= 0 &&
-                         hex_of(text.ptr[i + 2]) >= 0;
-        to[len++] = is_escape ? (char)(hex_of(text.ptr[i + 1]) * 16 + hex_of(text.ptr[i + 2]))
-                              : text.ptr[i];
+        bool is_escape = text.ptr[i] == '%' && i + 2 < text.len &&
+                         hex_digit_value(text.ptr[i + 1]) >= 0 &&
+                         hex_digit_value(text.ptr[i + 2]) >= 0;
+        to[len++] =
+            is_escape
+                ? (char)(hex_digit_value(text.ptr[i + 1]) * 16 + hex_digit_value(text.ptr[i + 2]))
+                : text.ptr[i];
         i += is_escape ? 2 : 0;
     }
     return slice_from(to, len);

@@ -24,12 +24,6 @@ static uint32_t record_crc(const char *record, uint32_t len) {
     return crc32c(crc, record + 8, len - 8);
 }
 
-static char *put(char *to, Slice bytes) {
-    if (bytes.len)
-        memcpy(to, bytes.ptr, bytes.len);
-    return to + bytes.len;
-}
-
 void record_write(const Record *record, char *to) {
     size_t len =
         RECORD_HEADER_BYTES + record->subject.len + record->headers.len + record->payload.len;
@@ -47,7 +41,8 @@ void record_write(const Record *record, char *to) {
         .time_ns = record->time_ns,
     };
     memcpy(to, &head, sizeof head);
-    char *end = put(put(put(to + sizeof head, record->subject), record->headers), record->payload);
+    char *end = bytes_put(bytes_put(bytes_put(to + sizeof head, record->subject), record->headers),
+                          record->payload);
     memset(end, 0, record_bytes(record) - len);
     head.crc = record_crc(to, head.len);
     memcpy(to + offsetof(RecordHead, crc), &head.crc, sizeof head.crc);

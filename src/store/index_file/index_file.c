@@ -422,12 +422,6 @@ void index_file_subject(const IndexFile *index_file, uint32_t ordinal,
 
 /* ---- scan ---- */
 
-static int compare(Slice a, Slice b) {
-    size_t len = a.len < b.len ? a.len : b.len;
-    int order = len ? memcmp(a.ptr, b.ptr, len) : 0;
-    return order ? order : a.len < b.len ? -1 : a.len > b.len;
-}
-
 static Slice first_of_block(const IndexFile *index_file, uint32_t block) {
     const char *at = text_block(index_file, block);
     (void)take_number(&at);
@@ -475,7 +469,7 @@ void index_file_scan_begin(IndexFileScan *scan, const IndexFile *index_file, Sli
     uint32_t low = 0, high = blocks;
     while (low < high) { /* the first block that begins at or above prefix */
         uint32_t middle = low + (high - low) / 2;
-        if (compare(first_of_block(index_file, middle), prefix) < 0)
+        if (slice_compare(first_of_block(index_file, middle), prefix) < 0)
             low = middle + 1;
         else
             high = middle;
@@ -503,7 +497,7 @@ bool index_file_scan_next(IndexFileScan *scan, uint32_t *out_ordinal, Slice *out
             *out_text = text;
             return true;
         }
-        if (compare(text, scan->prefix) > 0)
+        if (slice_compare(text, scan->prefix) > 0)
             return false;
     }
     return false;

@@ -20,12 +20,6 @@ typedef struct SortKey {
     uint32_t name;
 } SortKey;
 
-static int compare(Slice a, Slice b) {
-    size_t len = a.len < b.len ? a.len : b.len;
-    int order = len ? memcmp(a.ptr, b.ptr, len) : 0;
-    return order ? order : a.len < b.len ? -1 : a.len > b.len;
-}
-
 /* ---- sorting what is new ---- */
 
 static Slice text_of(const IndexFileInput *in, uint32_t name) {
@@ -34,7 +28,7 @@ static Slice text_of(const IndexFileInput *in, uint32_t name) {
 
 static bool are_sorted(const IndexFileInput *in) {
     for (size_t i = 1; i < in->text_count; i++)
-        if (compare(text_of(in, in->texts[i - 1]), text_of(in, in->texts[i])) >= 0)
+        if (slice_compare(text_of(in, in->texts[i - 1]), text_of(in, in->texts[i])) >= 0)
             return false;
     return true;
 }
@@ -85,8 +79,8 @@ static SortKey *radix_sort(SortKey *from, SortKey *to, size_t len) {
 
 static int by_text(const void *a, const void *b, void *cookie) {
     const IndexFileInput *in = cookie;
-    return compare(text_of(in, ((const SortKey *)a)->name),
-                   text_of(in, ((const SortKey *)b)->name));
+    return slice_compare(text_of(in, ((const SortKey *)a)->name),
+                         text_of(in, ((const SortKey *)b)->name));
 }
 
 /* Names in the order of their texts. */
@@ -342,7 +336,7 @@ static void merge_texts(IndexFileMerge *merge, const uint32_t *names) {
     bool has_old = next_of_base(merge, &scan, &ordinal, &old);
     Slice new = in->text_count ? text_of(in, names[0]) : (Slice){0};
     for (size_t i = 0; (has_old || i < in->text_count) && merge->out->status == OK;) {
-        int order = !has_old ? 1 : i == in->text_count ? -1 : compare(old, new);
+        int order = !has_old ? 1 : i == in->text_count ? -1 : slice_compare(old, new);
         bool is_next =
             order <= 0 && last_old + 1 == ordinal && ordinal % INDEX_FILE_TEXT_BLOCK != 0;
         Slice text = order <= 0 ? old : new;
