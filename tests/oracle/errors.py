@@ -39,7 +39,7 @@ def check(reached):
 
 def write(reached):
     with open(TABLE, "w") as file:
-        file.write("# Errors of the API and where the oracle sees them\n\nMade by `oracle.py --errors`; the reasons are those of `errors.py`. A run of all scenarios fails when a code is in neither.\n\n"
+        file.write("# Errors of the API and where the oracle sees them\n\nMade by `oracle.py --errors`; the reasons are those of `errors.py`.\nA run of all scenarios fails when a code is in neither.\n\n"
                    "| Code | Text | Seen in |\n|---|---|---|\n")
         for _, code, text in rows():
             seen = reached.get(code)

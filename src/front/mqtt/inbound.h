@@ -24,7 +24,7 @@ void inbound_init(Inbound *inbound);
 /* Leaves it empty and usable. No request of it may be open. */
 void inbound_done(Inbound *inbound);
 
-/* These return false when the packet has to wait: it is offered again after mqtt_client_resume. */
+/* These return false when the packet has to wait: it is offered again after client_resume. */
 bool inbound_on_publish(Session *session, const MqttPublish *publish);
 bool inbound_on_pubrel(Session *session, uint16_t id);
 /* PINGRESP keeps its order among the acknowledgements, so a client can flush with it. */
