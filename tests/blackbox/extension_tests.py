@@ -167,24 +167,35 @@ def extensions_a_bucket_is_seen_as_it_was(context):
         play(story, server)
 
 
+async def put_for_an_hour(nc, subject, headers):
+    """Publishes with the short time of the headers and touches it; again if that time was over first. Returns the sequence."""
+    while True:
+        seq = (await nc.jetstream().publish(subject, b"v", headers=headers)).seq
+        answer = json.loads((await ask(nc, "$JS.API.HW.TOUCH.KV_b", {"subject": subject, "ttl": "1h"})).data)
+        if "error" not in answer:
+            assert answer["success"] and answer["seq"] == seq, answer
+            return seq
+        assert answer["error"]["err_code"] == 10037, answer
+
+
 @test()
 def extensions_touched_times_survive_kills(context):
     async def fill(nc):
         js = nc.jetstream()
         await ask(nc, "$JS.API.STREAM.CREATE.KV_b", {"name": "KV_b", "subjects": ["$KV.b.>"], "max_msgs_per_subject": 1,
                                                      "allow_direct": True, "allow_msg_ttl": True})
-        for key in ("long", "short"):
-            await js.publish(f"$KV.b.{key}", b"v", headers={"Nats-TTL": "3s"})
-        answer = json.loads((await ask(nc, "$JS.API.HW.TOUCH.KV_b", {"subject": "$KV.b.long", "ttl": "1h"})).data)
-        assert answer["success"] and answer["seq"] == 1, answer
+        seq = await put_for_an_hour(nc, "$KV.b.long", {"Nats-TTL": "3s"})
+        await js.publish("$KV.b.short", b"v", headers={"Nats-TTL": "3s"})
+        touched.append(str(seq))
 
     async def story(nc):
         async def short_is_gone():
             return (await ask(nc, "$JS.API.DIRECT.GET.KV_b.$KV.b.short")).headers.get("Status") == "404"
         await until(short_is_gone)
         got = await ask(nc, "$JS.API.DIRECT.GET.KV_b.$KV.b.long")
-        assert got.headers["Nats-Sequence"] == "1" and got.headers["Nats-TTL"] == "3s", got.headers
+        assert got.headers["Nats-Sequence"] == touched[0] and got.headers["Nats-TTL"] == "3s", got.headers
 
+    touched = []
     with Server(context.binary) as server:
         play(fill, server)
         server.kill()
@@ -255,16 +266,14 @@ def extensions_leases_survive_kills_for_their_time(context):
         await nc.subscribe("holder.1")
         await nc.subscribe("holder.2")
         for n in (1, 2):
-            await js.publish(f"$KV.b.bound{n}", b"v", headers={"HW-Lease": "2s", "HW-Lease-Bind": f"holder.{n}"})
+            await js.publish(f"$KV.b.bound{n}", b"v", headers={"HW-Lease": "4s", "HW-Lease-Bind": f"holder.{n}"})
+        await put_for_an_hour(nc, "$KV.b.long", {"HW-Lease": "1s"})
         await js.publish("$KV.b.short", b"v", headers={"HW-Lease": "1s"})
-        await js.publish("$KV.b.long", b"v", headers={"HW-Lease": "1s"})
-        await ask(nc, "$JS.API.HW.TOUCH.KV_b", {"subject": "$KV.b.long", "ttl": "1h"})
         server.kill()  # the holder is still there
 
     async def story(nc):
-        kv = await nc.jetstream().key_value("b")
         await nc.subscribe("holder.2")
-        await nc.flush()
+        kv = await nc.jetstream().key_value("b")
         await until(lambda: is_gone(kv, "short"))
         await until(lambda: is_gone(kv, "bound1"))
         assert (await kv.get("long")).value == b"v"

@@ -20,6 +20,15 @@ def count(wire, subject):
     return (state.get("subjects") or {}).get(subject, 0)
 
 
+def times(wire, subject):
+    """When the messages of the subject were stored, in seconds."""
+    found, seq = [], 1
+    while message := wire.api("STREAM.MSG.GET.S", {"seq": seq, "next_by_subj": subject}).get("message"):
+        found.append(datetime.datetime.fromisoformat(message["time"]).timestamp())
+        seq = message["seq"] + 1
+    return found
+
+
 def restart(server, is_killed):
     (server.kill if is_killed else server.stop)()
     server.start()
@@ -30,21 +39,20 @@ def missed(context, is_killed):
     with Server(context.binary) as server:
         wire = Wire(server.port)
         create(wire, allow_msg_schedules=True)
-        due = time.monotonic() + 1
         for name, pattern in (("once", "@at " + in_seconds(1)), ("again", "@every 1s"), ("zone", "* * * * * *")):
             more = {"Nats-Schedule-Time-Zone": "Asia/Kolkata"} if name == "zone" else {}
             wire.request(f"s.{name}", name, {"Nats-Schedule": pattern, "Nats-Schedule-Target": f"t.{name}", **more})
         wire.request("s.never", "", {"Nats-Schedule": "@at " + in_seconds(1), "Nats-Schedule-Target": "t.never"})
         wire.api("STREAM.PURGE.S", {"filter": "s.never"})
+        wire.api("STREAM.PURGE.S", {"filter": "t.never"})  # the first purge may have been late
         (server.kill if is_killed else server.stop)()
-        while time.monotonic() < due + 1.5:  # all of them come due while nobody is there
-            time.sleep(0.05)
+        stopped = time.time()
+        until(lambda: time.time() > stopped + 3)  # the repeated ones come due three times while nobody is there
         server.start()
         wire = Wire(server.port)
-        until(lambda: count(wire, "t.once") == 1 and count(wire, "t.again") >= 1 and count(wire, "t.zone") >= 1)
-        before = count(wire, "t.again"), count(wire, "t.zone")
-        assert max(before) <= 2, before  # missed ones came once, not all
-        until(lambda: count(wire, "t.again") > before[0] and count(wire, "t.zone") > before[1])
+        for subject in ("t.again", "t.zone"):
+            since = until(lambda: len(later := [at for at in times(wire, subject) if at > stopped]) >= 3 and later)
+            assert since[2] - since[0] > 0.5, since  # missed ones came once, not all
         assert count(wire, "t.once") == 1 and count(wire, "s.once") == 0 and count(wire, "t.never") == 0
         wire = restart(server, is_killed)
         assert count(wire, "t.once") == 1 and count(wire, "s.again") == 1

@@ -90,7 +90,7 @@ def a_byte_that_flips_under_a_running_server_is_found_by_the_scrubber(context, c
             clean = scrub(server)
             assert clean["damages"] == 0 and clean["segments"] >= 1 and clean["bytes"] >= 4 << 20, clean
             assert server.get("/healthz") == {"status": "ok"}
-            wire.api("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"name": "C", "ack_policy": "none"}})
+            wire.api("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"name": "C", "ack_policy": "none", "inactive_threshold": 3600 * 10**9}})
             wire.sub("$JS.EVENT.ADVISORY.STREAM.DAMAGED.>")
             wire.sub("$JS.EVENT.ADVISORY.CONSUMER.MSG_DAMAGED.>")
             wire.flush()

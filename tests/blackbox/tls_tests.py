@@ -105,6 +105,7 @@ def who_speaks_without_tls_is_sent_away(context):
             assert is_gone(silent)
         rows = until(lambda: (rows := server.get("/connz?state=closed")["connections"]) and len(rows) == 2 and rows)
         assert {row["reason"] for row in rows} == {"TLS Handshake Failure"}, rows
+        reload(server, f'tls {{ {certs.block(more="timeout: 600")} }}\n')
         with Wire(server.port, tls=trusting(certs)) as wire:
             wire.flush()
 

@@ -76,8 +76,8 @@ def a_little_does_not_become_too_much(context):
 
 @test()
 def handshakes_are_checked(context):
-    conf = 'websocket { listen: "127.0.0.1:-1", no_tls: true, allowed_origins: ["https://good.example"], handshake_timeout: "200ms" }\n'
-    with Server(context.binary, conf=conf) as server:
+    conf = 'websocket { listen: "127.0.0.1:-1", no_tls: true, allowed_origins: ["https://good.example"], handshake_timeout: "%s" }\n'
+    with Server(context.binary, conf=conf % "1h") as server:
         with WebWire(web_port(server), headers="Origin: https://good.example\r\n") as web:
             web.flush()
         with WebWire(web_port(server)) as web:
@@ -87,12 +87,12 @@ def handshakes_are_checked(context):
             raise AssertionError("let in")
         except Closed as why:
             assert " 403 " in str(why), why
-        with socket.create_connection(("127.0.0.1", web_port(server)), HANG_S) as idle:
-            assert idle.recv(1) == b""
-            until(lambda: "no request within the handshake timeout" in server.log_text())
         with socket.create_connection(("127.0.0.1", web_port(server)), HANG_S) as other:
             other.sendall(b"POST / HTTP/1.1\r\nHost: x\r\n\r\n")
             assert b" 405 " in other.recv(4096)
+    with Server(context.binary, conf=conf % "200ms") as server, socket.create_connection(("127.0.0.1", web_port(server)), HANG_S) as idle:
+        assert idle.recv(1) == b""
+        until(lambda: "no request within the handshake timeout" in server.log_text())
 
 
 @test()

@@ -67,7 +67,7 @@ def every_answer_says_where_the_replicas_are(context):
             for n in (3, 5)
         )
         assert three["config"]["num_replicas"] == 3 and five["error"]["err_code"] == 10126, (three, five)
-        ephemeral = ask(wire, "CONSUMER.CREATE.S", {"stream_name": "S", "config": {"ack_policy": "none"}})
+        ephemeral = ask(wire, "CONSUMER.CREATE.S", {"stream_name": "S", "config": {"ack_policy": "none", "inactive_threshold": 3600 * 10**9}})
         mirror = make_stream(wire, "M", subjects=[], num_replicas=1, mirror={"name": "S"})
         assert set(ephemeral["cluster"]) == set(mirror["cluster"]) == {"name", "leader"}
         alternates = ask(wire, "STREAM.INFO.S", wanted=lambda info: "alternates" in info)["alternates"]

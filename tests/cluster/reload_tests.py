@@ -84,7 +84,7 @@ def an_account_that_comes_during_a_restore_gets_the_stream(context):
             assert "error" not in json.loads(wire.request(subject).data)
         with late.wire(**B) as wire:
             configure(wire, "CREATE", "T", 1, ["on:n3"])  # its catalog has the end of the restore
-            name = ask(wire, "CONSUMER.CREATE.S", {"stream_name": "S", "config": {}})["name"]
+            name = ask(wire, "CONSUMER.CREATE.S", {"stream_name": "S", "config": {"inactive_threshold": 3600 * 10**9}})["name"]
             store(wire, "S", "one")
             wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.S.{name}", "1", wire.new_inbox())
             assert wire.take(lambda op: getattr(op, "subject", "") == "S")
