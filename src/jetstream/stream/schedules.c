@@ -457,7 +457,7 @@ static void fire(Stream *stream, uint64_t seq) {
     StoredMsg schedule_msg, source_msg;
     ScheduleAsk ask;
     uint64_t source_seq = 0;
-    if (!standing)
+    if (!standing || stream->config->sealed) /* a seal is for good: it leaves the queue */
         return;
     standing->is_under_way = true;
     Status status = stream_read(stream, seq, &schedule_msg);

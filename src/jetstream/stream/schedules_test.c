@@ -96,6 +96,16 @@ static void a_schedule_outlives_what_another_delivers_to_its_subject(void **stat
     stream_free(stream);
 }
 
+static void nothing_fires_into_a_sealed_stream(void **state) {
+    (void)state;
+    Stream *stream = world_stream(CONFIG);
+    (void)world_request(stream, "s.a", EVERY_5S, "body");
+    stream->config->sealed = true;
+    pass(stream, 5ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 1);
+    stream_free(stream);
+}
+
 static void what_follows_on_the_subject_ends_it(void **state) {
     (void)state;
     Stream *stream = world_stream(CONFIG);
@@ -263,6 +273,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_schedule_outlives_what_another_delivers_to_its_subject,
                                         script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(a_repetition_follows_a_clock_that_was_ahead, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(nothing_fires_into_a_sealed_stream, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(what_follows_on_the_subject_ends_it, script_setup,
                                         script_teardown),
