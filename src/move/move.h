@@ -49,6 +49,8 @@ bool mirror_finish(const Move *move);
 /* move_consumers.c */
 /* Of the old side; gives what is being worked on a moment to be acknowledged. */
 bool consumers_pause(const Move *move);
+/* Whether consumers_copy can put each one where it is now. */
+bool consumers_can_copy(const Move *move);
 /* For a mirror: makes them on the new side, paused, behind their ack floors. */
 bool consumers_copy(const Move *move);
 /* Of a restored stream: all of them can go on at the new side. */

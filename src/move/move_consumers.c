@@ -80,6 +80,20 @@ static bool copy_one(const Move *move, const json_t *info) {
                                "CONSUMER.RESET.%s.%s", move->name, name));
 }
 
+/* A reset makes a last_per_subject consumer skip all but the last message of each subject again. */
+bool consumers_can_copy(const Move *move) {
+    if (number_of(move->original, "max_msgs_per_subject") == 1)
+        return true;
+    json_auto_t *infos = infos_of(move, move->from);
+
+    for (size_t i = 0; i < json_array_size(infos); i++) {
+        const json_t *info = json_array_get(infos, i), *config = json_object_get(info, "config");
+        if (is_durable(info) && strcmp(text_of(config, "deliver_policy"), "last_per_subject") == 0)
+            return false;
+    }
+    return infos != NULL;
+}
+
 bool consumers_copy(const Move *move) {
     json_auto_t *infos = infos_of(move, move->from);
 

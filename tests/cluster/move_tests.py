@@ -240,3 +240,14 @@ def a_move_uses_tls_and_checks_both_servers(context):
                 assert f"{side} side: cannot connect" in move(context, old, server, "S", *words, code=2), words
             move(context, old, new, "S", *source, *target)
             assert everything(here, "S")[1:] == everything(there, "S")[1:] and pull(here, "S") == 0
+
+
+@test(only_ours=True)
+def a_consumer_of_the_last_per_subject_keeps_its_backlog(context):
+    with two_servers(context) as (old, new, there, here):
+        make(there, "S", 2)
+        make_consumer(there, "S", deliver_policy="last_per_subject", filter_subject="s")
+        assert pull(there, "S") == 1
+        store(there, "s", "2"), store(there, "s", "3")
+        move(context, old, new, "S", "--mirror-above", "0")
+        assert pull(here, "S") == 2
