@@ -1,6 +1,9 @@
 """MQTT sessions and messages belong to the cluster, not to one of its servers."""
 
-from mqtt_wire import Publish, device
+import signal
+
+from mqtt_wire import PUBCOMP, PUBREC, PUBREL, Publish, device
+from replicas import lead_from
 from rig import ask, healthy_cluster
 from run import test
 from server import until
@@ -66,3 +69,23 @@ def what_mqtt_has_acknowledged_survives_the_leader(context):
             missing.discard(int(one.receive().payload))
         other = connected(cluster.running()[1], then=lambda one: one.subscribe(("#", 0)))
         assert other.next() == Publish("a", b"19", retain=True)
+
+
+@test(only_ours=True)
+def a_message_of_qos_2_comes_once_although_its_ack_died_with_the_leader(context):
+    with healthy_cluster(context.binary, conf=MQTT.replace("2s", "1h")) as cluster:
+        one = connected(cluster["n1"], "one", then=lambda one: one.subscribe(("a", 2)) == [2])
+        with cluster["n1"].wire() as wire:
+            for stream in ask(wire, "STREAM.NAMES")["streams"]:
+                lead_from(wire, stream, "n3" if stream == "$MQTT_msgs" else "n1")
+        connected(cluster["n1"], then=lambda sender: sender.publish("a", "first", 2))
+        first = one.next()
+        cluster["n3"].signal(signal.SIGSTOP)
+        try:
+            one.ack(PUBREC, first.id)
+            one.answer(PUBREL)
+            one.ack(PUBCOMP, first.id)
+        finally:
+            cluster["n3"].kill()
+        connected(cluster["n1"], then=lambda sender: sender.publish("a", "second", 1))
+        assert one.receive().payload == b"second"

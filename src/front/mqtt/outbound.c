@@ -9,12 +9,16 @@
 #include "proto/headers.h"
 #include "proto/mqtt_topic.h"
 #include "proto/sparkplug.h"
+#include "proto/subject.h"
 
 enum {
     /* Of deferred messages. The consumer repeats those beyond after ack_wait. */
     DEFERRED_BYTES_MAX = 4 * 1024 * 1024,
     /* With its ack subject and its slots in the maps. */
     DELIVERY_BYTES = 384,
+    /* A session remembers a received message for so many ack waits, or until so many times
+     * max_ack_pending have followed it. */
+    RECEIVED_SPAN = 2,
 };
 
 #define ACK_PREFIX LIT("$JS.ACK.")
@@ -107,13 +111,17 @@ void outbound_done(Outbound *outbound) {
     for_each(outbound, delivery_free);
     map64_done(&outbound->by_id);
     map64_done(&outbound->by_message);
+    map64_done(&outbound->received[0]);
+    map64_done(&outbound->received[1]);
     buf_done(&outbound->skipped);
     outbound_init(outbound);
 }
 
 size_t outbound_bytes(const Outbound *outbound) {
     return (outbound->by_id.len + outbound->by_message.len) * DELIVERY_BYTES / 2 +
-           (outbound->by_id.cap + outbound->by_message.cap) * sizeof(Map64Slot);
+           (outbound->by_id.cap + outbound->by_message.cap + outbound->received[0].cap +
+            outbound->received[1].cap) *
+               sizeof(Map64Slot);
 }
 
 static void set_id(Delivery *delivery, uint16_t id) {
@@ -157,6 +165,37 @@ static char *take(char **ack) {
     char *taken = *ack;
     *ack = NULL;
     return taken;
+}
+
+/* What the client has received. */
+
+/* Sequences begin anew when somebody deletes the stream, so the key has the message's time too: the
+ * last token but one of its ack subject. */
+static uint64_t received_key(uint64_t consumer, uint64_t seq, Slice ack) {
+    return consumer + seq + hash_slice(subject_token(ack, subject_token_count(ack) - 2));
+}
+
+static void note_received(const Delivery *delivery) {
+    Session *session = delivery->session;
+    Outbound *outbound = &session->outbound;
+    const MqttSettings *settings = session_settings(session);
+    const uint64_t now_ns = session_worker(session)->now_ns;
+
+    if (outbound->received[0].len >= (size_t)RECEIVED_SPAN * settings->max_ack_pending ||
+        (now_ns - outbound->received_since_ns) / RECEIVED_SPAN >= settings->ack_wait_ns) {
+        map64_done(&outbound->received[1]);
+        outbound->received[1] = outbound->received[0];
+        outbound->received[0] = (Map64){0};
+        outbound->received_since_ns = now_ns;
+    }
+    map64_put(&outbound->received[0],
+              received_key(delivery->consumer, delivery->seq, slice_of_text(delivery->ack)),
+              session);
+}
+
+static bool was_received(const Outbound *outbound, uint64_t consumer, uint64_t seq, Slice ack) {
+    const uint64_t key = received_key(consumer, seq, ack);
+    return map64_get(&outbound->received[0], key) || map64_get(&outbound->received[1], key);
 }
 
 /* Sending. */
@@ -257,7 +296,8 @@ static void deliver_stored(Session *session, const Sub *sub, const Message *mess
 
     if (!ack_subject_parse(message->reply, &count, &seq))
         return;
-    if (qos == 0 || !may_have(sub, subject)) {
+    if (qos == 0 || !may_have(sub, subject) ||
+        (qos == 2 && was_received(outbound, consumer, seq, message->reply))) {
         buf_append(&outbound->skipped, message->reply);
         buf_append_char(&outbound->skipped, '\n');
         job_wake(&session->job);
@@ -382,6 +422,8 @@ static void on_release_stored(void *cookie, const Answer *answer) {
         session_fail(session, "unable to store a PUBREL", answer->error);
         return;
     }
+    if (delivery->ack)
+        note_received(delivery);
     char *ack = take(&delivery->ack);
     if (delivery->state == COMPLETED)
         delivery_free(delivery);

@@ -14,6 +14,10 @@ typedef struct Outbound {
     List sent;     /* deliveries that have a packet identifier, oldest first */
     List deferred; /* those that wait until fewer than max_ack_pending are in flight */
     Map64 by_id, by_message;
+    /* Messages of QoS 2 that the client has received, the newer ones first. Their consumers repeat
+     * them if the ack is lost, as with a leader that dies. */
+    Map64 received[2];
+    uint64_t received_since_ns; /* of the newer ones */
     size_t in_flight, deferred_bytes;
     Buf skipped; /* ack subjects of messages that the client must not get, a line each */
     uint16_t last_id;
