@@ -164,3 +164,15 @@ def a_restore_under_a_name_that_is_no_utf8_leaves_no_entry(context):
         wire.send(b"PUB $JS.API.STREAM.RESTORE.\xff %s %d\r\n%s\r\n" % (inbox.encode(), len(body), body))
         assert b"10096" in wire.take(lambda op: getattr(op, "subject", "") == inbox, timeout=30).data
         assert not any("not understood" in member.log_text() for member in cluster)
+
+
+@test(only_ours=True)
+def a_server_that_has_yet_to_join_does_not_deny_its_cluster(context):
+    cluster = Cluster(context.binary, jetstream=True)
+    try:
+        member = cluster["n1"]
+        member.routes = [other.route for other in cluster]
+        with member.start().wire() as wire:
+            assert error_of(wire, "STREAM.LEADER.STEPDOWN.S") == 10008
+    finally:
+        cluster.close()

@@ -140,12 +140,6 @@ Asset *catalog_find(const Catalog *catalog, Slice account, Slice stream) {
     return asset;
 }
 
-static Account *enabled_account(const Catalog *catalog, Slice name) {
-    Account *account = bus_account_by_name(catalog->js->home->bus, name);
-    return account && catalog->js->options->account_is_enabled[account_index(account)] ? account
-                                                                                       : NULL;
-}
-
 void asset_read_origin(Asset *asset, const AssetFacts *facts) {
     stream_config_free(asset->origin);
     if (facts->origin.len == 0 || stream_config_parse_stored(facts->origin, &asset->origin) != OK)
@@ -158,7 +152,7 @@ Asset *asset_new(Catalog *catalog, Slice key, const AssetFacts *facts, StreamCon
     size_t account_len = key.len - config->name.len - 1;
 
     *asset = (Asset){
-        .account = enabled_account(catalog, slice_first(key, account_len)),
+        .account = jetstream_enabled_account(catalog->js, slice_first(key, account_len)),
         .group = group,
         .assignment = facts->assignment,
         .created_ns = facts->created_ns,
@@ -513,7 +507,7 @@ void catalog_on_accounts(Catalog *catalog) {
         Asset *asset = value;
         if (asset->account)
             continue;
-        asset->account = enabled_account(catalog, asset_account(asset));
+        asset->account = jetstream_enabled_account(catalog->js, asset_account(asset));
         if (asset->account)
             start_stream(catalog, asset);
     }
