@@ -223,8 +223,10 @@ def connections_are_found_and_sorted(context, conf):
             assert [c["name"] for c in server.get("/connz?sort=start")["connections"]] == ["old", "young"]
             assert len({server.get("/connz")["connections"][0]["start"] for _ in range(5)}) == 1
             cid = server.get("/connz")["connections"][0]["cid"]
-            page = server.get(f"/connz?cid={cid}&user=nobody&acc=NONE&limit=7")
+            page = server.get(f"/connz?cid={cid}&acc=$G&limit=7")
             assert [c["name"] for c in page["connections"]] == ["old"] and page["limit"] == 1, page
+            for other in ("user=nobody", "acc=NONE", "acc=$SYS", "mqtt_client=x"):
+                assert server.get(f"/connz?cid={cid}&{other}")["connections"] == [], other
         for path in ("/connz?subs=x", "/connz?cid=x", "/jsz?accounts=x", "/leafz?subs=detail", "/routez?subs=x", "/gatewayz?accs=x", "/gatewayz?subs=x", "/ipqueuesz?all=x", "/accstatz?unused=x", "/subsz?subs=x"):
             try:
                 server.get(path)

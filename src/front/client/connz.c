@@ -169,7 +169,7 @@ static bool begin_row(Connz *all, const ClientInfo *info, const Client *client) 
         all->account.len == 0 || slice_equal(info->account, buf_slice(&all->account));
     if (all->mqtt_id.len && !slice_equal(info->mqtt_id, buf_slice(&all->mqtt_id)))
         return false;
-    if (!is_of_account || (all->cid ? info->cid != all->cid : !is_of_user))
+    if (!is_of_account || !is_of_user || (all->cid && info->cid != all->cid))
         return false;
     all->draft =
         (Draft){.is_begun = true,
