@@ -29,6 +29,13 @@ def counting(trial):
 
 
 @scenario()
+def counter_sources_with_nulls(trial):
+    counter(trial)
+    for i, sources in enumerate(("null", "{}", '{"O1":null}', '{"O1":{"a":null}}', '{"O1":{"a":"x"},"O2":{"b":"4"}}')):
+        add(trial, f"s.{i}", "1", Nats_Counter_Sources=sources), add(trial, f"s.{i}", "2")
+
+
+@scenario()
 def counter_refusals(trial):
     counter(trial)
     trial.request("s.a", ""), trial.request("s.a", "x"), trial.request("s.a", "", {"Other": "1"})

@@ -105,13 +105,54 @@ static void append_payload(Buf *out, CounterValue base, Slice increment) {
     buf_append_lit(out, "\"}");
 }
 
+static void append_key(Buf *out, Slice raw) {
+    if (out->ptr[out->len - 1] != '{')
+        buf_append_char(out, ',');
+    buf_printf(out, "\"%.*s\":", SLICE_ARG(raw));
+}
+
+static bool mend_totals(Buf *out, Slice subjects) {
+    Slice subject, value, total;
+    buf_append_char(out, '{');
+    for (size_t i = 0; is_object(subjects) && json_next_member(subjects, &i, &subject, &value);) {
+        if (!string_of(value, &total) && !slice_equal(value, LIT("null")))
+            return false;
+        append_key(out, subject);
+        buf_append(out, value.ptr[0] == '"' && decimal_is_valid(total) ? value : LIT("\"0\""));
+    }
+    buf_append_char(out, '}');
+    return is_object(subjects) || slice_equal(subjects, LIT("null"));
+}
+
+/* nats-server takes null for an empty object, and null or any text for a total of 0. Appends the
+ * sources with those values, which replicas of every release read. False: it would not take them.
+ */
+static bool mend_sources(Buf *out, Slice json) {
+    size_t at = 0;
+    Slice stream, subjects;
+    if (json.len && (json_check(json, &at, false, NULL) || at != json.len))
+        return false;
+    buf_append_char(out, '{');
+    for (size_t i = 0; is_object(json) && json_next_member(json, &i, &stream, &subjects);) {
+        append_key(out, stream);
+        if (!mend_totals(out, subjects))
+            return false;
+    }
+    buf_append_char(out, '}');
+    return is_object(json) || json.len == 0 || slice_equal(json, LIT("null"));
+}
+
 void counter_add(CounterValue base, Slice headers, Slice increment, Buf *out_headers,
                  Buf *out_payload) {
     Slice sources;
+    Buf mended = {0};
+    bool has_sources = header_get(headers, sources_name, &sources);
     append_payload(out_payload, base, increment);
-    if (base.sources.len &&
-        !(header_get(headers, sources_name, &sources) && slice_equal(sources, base.sources)))
+    if (base.sources.len && !(has_sources && slice_equal(sources, base.sources)))
         set_header(out_headers, headers, sources_name, base.sources);
+    else if (has_sources && !sources_are_valid(sources) && mend_sources(&mended, sources))
+        set_header(out_headers, headers, sources_name, buf_slice(&mended));
+    buf_done(&mended);
 }
 
 static Status read_origin(Slice headers, Slice *out_stream, Slice *out_subject) {

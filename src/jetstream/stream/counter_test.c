@@ -45,6 +45,32 @@ static void damaged_sources_make_no_counter(void **state) {
     }
 }
 
+static void nulls_in_a_clients_sources_are_stored_as_nothing(void **state) {
+    static const char *const cases[][2] = {
+        {"null", "{}"},
+        {"{\"O1\":{\"a\":null}}", "{\"O1\":{\"a\":\"0\"}}"},
+        {"{\"O\":null,\"P\":{\"a\":\"\",\"b\":\"7\"}}",
+         "{\"O\":{},\"P\":{\"a\":\"0\",\"b\":\"7\"}}"},
+        {"{\"O1\":{\"a\":1}}", NULL},
+        {"[]", NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        CounterValue value;
+        Buf sent = {0}, stored = {0}, payload = {0};
+        buf_printf(&sent, "NATS/1.0\r\nNats-Counter-Sources: %s\r\nNats-Incr: 5\r\n\r\n",
+                   cases[i][0]);
+        counter_add((CounterValue){0}, buf_slice(&sent), LIT("5"), &stored, &payload);
+        assert_int_equal(stored.len != 0, cases[i][1] != NULL);
+        if (cases[i][1]) {
+            assert_int_equal(counter_read(buf_slice(&stored), buf_slice(&payload), &value), OK);
+            assert_true(slice_equal(value.sources, slice_of_text(cases[i][1])));
+        }
+        buf_done(&sent);
+        buf_done(&stored);
+        buf_done(&payload);
+    }
+}
+
 static void an_origin_without_totals_is_no_damage(void **state) {
     (void)state;
     CounterValue value;
@@ -154,6 +180,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_message_tells_its_total_or_is_no_counter),
         cmocka_unit_test(damaged_sources_make_no_counter),
+        cmocka_unit_test(nulls_in_a_clients_sources_are_stored_as_nothing),
         cmocka_unit_test(an_origin_without_totals_is_no_damage),
         cmocka_unit_test(an_increment_is_added),
         cmocka_unit_test(a_copy_adds_what_the_origin_has_grown_by),
