@@ -53,6 +53,23 @@ def mirrors_and_sources_follow_through_leader_changes(context):
             ask(wire, "STREAM.INFO.Q", wanted=lambda info: info.get("state", {}).get("messages") == 0)
 
 
+@test()
+def a_direct_mirror_answers_while_the_server_of_its_origin_is_down(context):
+    def get(wire):
+        answer = wire.request("$JS.API.DIRECT.GET.S.s", timeout=1)
+        return answer and answer.data
+
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n2"].wire() as near, cluster["n3"].wire() as far:
+            make(near, "S", 1, subjects=["s"], allow_direct=True, placement={"tags": ["on:n1"]})
+            make(near, "M", 1, mirror={"name": "S"}, mirror_direct=True, placement={"tags": ["on:n2"]})
+            fill(near, "s", 0, 3), until_copied(near, "M", 3)
+            assert until(lambda: get(far), "an answer") == b"2"
+            cluster["n1"].kill()
+            for wire in (near, far):
+                assert until(lambda wire=wire: get(wire), "an answer of the mirror") == b"2"
+
+
 @contextlib.contextmanager
 def joined(context, *, cluster_is_hub):
     """Our cluster, domain "three", and one genuine server, domain "one", joined by leafnodes."""

@@ -166,6 +166,19 @@ static void answer_queue(DirectQueue *queue) {
     queue->count = 0;
 }
 
+/* A mirror stands in for a server that has fallen silent, or is not reached. If nobody answers, the
+ * client asks again. */
+static void pass_to_server(ApiPort *port, const RemoteServer *server, Slice name,
+                           const Message *message) {
+    bool is_online = remote_server_is_online(server, port->port.home->now_ns);
+    bool has_reported = atomic_count_get(&server->reported_ns) != 0;
+
+    if (!is_online && has_reported && mirror_direct_pass(port->account, name, message))
+        return;
+    if (!forward_to_server(port, server, message) && !has_reported)
+        (void)mirror_direct_pass(port->account, name, message);
+}
+
 /* No replica on this server can answer. */
 static void pass_on(ApiPort *port, const Message *message) {
     Slice name = read_subject(port, message->subject, message->reply).name;
@@ -174,7 +187,7 @@ static void pass_on(ApiPort *port, const Message *message) {
     if (ref && ref->home != port->port.home)
         forward_to(port, ref->home, message, ref->remote ? pass_on : direct_get_on_message);
     else if (ref && ref->remote)
-        (void)forward_to_server(port, ref->remote, message); /* else the client asks again */
+        pass_to_server(port, ref->remote, name, message);
     else if (!mirror_direct_pass(port->account, name, message))
         api_send_no_responders(port->api, port->account, message);
 }
