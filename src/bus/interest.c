@@ -57,12 +57,11 @@ static void free_nodes(TrieNode *node) {
 }
 
 void interest_done(Interest *interest) {
-    for (uint32_t i = 0; i < interest->literals.cap; i++)
-        if (interest->literals.slots[i].hash)
-            free_ref(ref_table_get_at(&interest->literals, i));
-    for (uint32_t i = 0; i < interest->edges.cap; i++)
-        if (interest->edges.slots[i].hash)
-            free_nodes(ref_ptr(ref_table_get_at(&interest->edges, i)));
+    Ref ref;
+    for (uint32_t at = 0; (ref = ref_table_next(&interest->literals, &at));)
+        free_ref(ref);
+    for (uint32_t at = 0; (ref = ref_table_next(&interest->edges, &at));)
+        free_nodes(ref_ptr(ref));
     free_nodes(interest->root);
     ref_table_done(&interest->literals);
     ref_table_done(&interest->edges);
@@ -205,9 +204,10 @@ static inline void matched_push(Matched *matched, Ref ref) {
 }
 
 static Ref find_literal(const Interest *interest, uint64_t hash, Slice subject, uint32_t *out_at) {
-    uint32_t tag = ref_hash(hash), at = ref_table_home(&interest->literals, tag);
-    for (Ref ref; (ref = ref_table_probe(&interest->literals, tag, &at)) != 0;
-         at = ref_table_after(&interest->literals, at)) {
+    const uint32_t tag = ref_hash(hash);
+    const RefTable *table = ref_table_of(&interest->literals, tag);
+    uint32_t at = ref_table_home(table, tag);
+    for (Ref ref; (ref = ref_table_probe(table, tag, &at)) != 0; at = ref_table_after(table, at)) {
         if (slice_equal(ref_subject(ref), subject)) {
             *out_at = at;
             return ref;
@@ -341,10 +341,7 @@ void interest_each(Interest *interest, void (*each)(void *cookie, Sub *sub), voi
 /* The cursor is a hash, which keeps its meaning when the tables change. */
 bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *cookie, Sub *sub),
                         void *cookie) {
-    enum { PART_SLOTS = 256 };
-    uint64_t parts = ((uint64_t)interest->literals.cap + interest->edges.cap) / PART_SLOTS + 1;
-    uint32_t span = (uint32_t)(UINT32_MAX / parts);
-    uint32_t last = span < UINT32_MAX - *at ? *at + span : UINT32_MAX;
+    uint32_t last = ref_table_part_end((uint64_t)interest->literals.cap + interest->edges.cap, *at);
     visit_between(interest, *at, last, &(Tour){each, NULL, cookie});
     *at = last + 1;
     return last == UINT32_MAX;
@@ -386,9 +383,10 @@ static uint32_t edge_hash(const TrieNode *parent, Slice token) {
 static TrieNode *find_child(const Interest *interest, const TrieNode *parent, Slice token) {
     if (parent->children == 0)
         return NULL;
-    uint32_t hash = edge_hash(parent, token), at = ref_table_home(&interest->edges, hash);
-    for (Ref ref; (ref = ref_table_probe(&interest->edges, hash, &at)) != 0;
-         at = ref_table_after(&interest->edges, at)) {
+    const uint32_t hash = edge_hash(parent, token);
+    const RefTable *table = ref_table_of(&interest->edges, hash);
+    uint32_t at = ref_table_home(table, hash);
+    for (Ref ref; (ref = ref_table_probe(table, hash, &at)) != 0; at = ref_table_after(table, at)) {
         TrieNode *node = ref_ptr(ref);
         if (node->parent == parent && slice_equal(slice_from(node->token, node->token_len), token))
             return node;
@@ -414,13 +412,7 @@ static TrieNode *make_child(Interest *interest, TrieNode *parent, Slice token) {
 }
 
 static void remove_edge(Interest *interest, const TrieNode *node) {
-    uint32_t at = ref_table_home(&interest->edges, node->hash);
-    Ref ref;
-    while ((ref = ref_table_probe(&interest->edges, node->hash, &at)) != ref_make(node, 0)) {
-        ASSERT(ref != 0);
-        at = ref_table_after(&interest->edges, at);
-    }
-    ref_table_remove_at(&interest->edges, at);
+    ref_table_remove(&interest->edges, node->hash, ref_make(node, 0));
     node->parent->children--;
 }
 
@@ -462,11 +454,15 @@ static SubjectSlot find_slot(Interest *interest, Slice subject, bool make) {
     return slot;
 }
 
+static const RefTable *literals_at(const Interest *interest, const SubjectSlot *slot) {
+    return ref_table_of(&interest->literals, ref_hash(slot->hash));
+}
+
 static Ref get(const Interest *interest, const SubjectSlot *slot) {
     if (!slot->is_there)
         return 0;
     if (slot->node == NULL)
-        return ref_table_get_at(&interest->literals, slot->at);
+        return ref_table_get_at(literals_at(interest, slot), slot->at);
     return slot->is_tail ? slot->node->tail : slot->node->here;
 }
 
@@ -478,9 +474,9 @@ static void put(Interest *interest, const SubjectSlot *slot, Slice subject, Ref 
         if (!slot->is_there)
             ref_table_add(&interest->literals, ref_hash(slot->hash), ref);
         else if (ref)
-            ref_table_set_at(&interest->literals, slot->at, ref);
+            ref_table_set_at(literals_at(interest, slot), slot->at, ref);
         else
-            ref_table_remove_at(&interest->literals, slot->at);
+            ref_table_remove(&interest->literals, ref_hash(slot->hash), get(interest, slot));
         return;
     }
     Ref *where = slot->is_tail ? &slot->node->tail : &slot->node->here;

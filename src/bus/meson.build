@@ -9,6 +9,7 @@ bus_dep = declare_dependency(link_with: bus_lib, include_directories: inc, depen
 
 bus_tests = [
   'bus_far_test', 'bus_test', 'bus_threads_test', 'denials_test', 'interest_test', 'mapping_test',
+  'ref_table_test',
 ]
 foreach name : bus_tests
   test(name, executable(name, name + '.c', dependencies: [bus_dep, cmocka]), suite: ['unit', 'threads'])

@@ -33,20 +33,42 @@ typedef struct RefSlot {
     uint32_t ref[2]; /* a Ref, aligned to 4 only */
 } RefSlot;
 
-/* Zero-initialised is empty. Slots are ordered by home, home by hash, so that growing is one
- * sequential pass. */
+/* Zero-initialised is empty. Slots are ordered by home, home by hash. So a large table changes its
+ * size in steps, one with each addition or removal: it moves a range of hashes to the new slots. */
 typedef struct RefTable {
     RefSlot *slots;
-    uint32_t len, cap;
+    uint32_t len, cap;    /* len counts what is not moved yet too */
+    struct RefMove *move; /* NULL = none is under way */
 } RefTable;
+
+typedef struct RefMove {
+    RefTable old;
+    uint32_t from; /* old has this hash and the higher ones; its other slots count no longer */
+} RefMove;
+
+/* The table whose slots have that hash. Places ("at") are its places, until the next change. */
+static inline const RefTable *ref_table_of(const RefTable *table, uint32_t hash) {
+    return __builtin_expect(table->move != NULL, 0) && hash >= table->move->from ? &table->move->old
+                                                                                 : table;
+}
 
 void ref_table_done(RefTable *table);
 /* hash is not 0. Does not look whether it is there. */
 void ref_table_add(RefTable *table, uint32_t hash, Ref ref);
-void ref_table_remove_at(RefTable *table, uint32_t at);
+/* It is there. */
+void ref_table_remove(RefTable *table, uint32_t hash, Ref ref);
 /* Visits the Refs whose hashes lie from first to last, both included. each changes no table. */
 void ref_table_each_between(const RefTable *table, uint32_t first, uint32_t last,
                             void (*each)(void *cookie, Ref ref), void *cookie);
+/* For a walk in parts over tables with so many slots: the last hash of the part that begins at
+ * first. A hash keeps its meaning when a table changes. */
+uint32_t ref_table_part_end(uint64_t slots, uint32_t first);
+
+/* for (uint32_t i = 0; (ref = ref_table_next(&table, &i));)  No changes while iterating. */
+Ref ref_table_next(const RefTable *table, uint32_t *at);
+/* Later walks pass over what ref_table_next has just given. Only walks and ref_table_done may
+ * follow. */
+void ref_table_skip(RefTable *table, uint32_t at);
 
 static inline Ref ref_table_get_at(const RefTable *table, uint32_t at) {
     Ref ref;
@@ -54,7 +76,7 @@ static inline Ref ref_table_get_at(const RefTable *table, uint32_t at) {
     return ref;
 }
 
-static inline void ref_table_set_at(RefTable *table, uint32_t at, Ref ref) {
+static inline void ref_table_set_at(const RefTable *table, uint32_t at, Ref ref) {
     memcpy(table->slots[at].ref, &ref, sizeof ref);
 }
 

@@ -1,15 +1,13 @@
-/* SubTable: a client's subscriptions by sid, open addressing. Zero-initialised is empty. Owns the
+/* SubTable: a client's subscriptions by sid. Zero-initialised is empty. Owns the
  * table, not the subs. */
 #pragma once
 
 #include <stdint.h>
 
 #include "bus/bus.h"
+#include "bus/ref_table.h"
 
-typedef struct SubTable {
-    Sub **slots;
-    uint32_t len, cap; /* cap is a power of two or 0 */
-} SubTable;
+typedef RefTable SubTable;
 
 void sub_table_done(SubTable *table);
 
@@ -28,10 +26,9 @@ Sub *sub_table_next(const SubTable *table, uint32_t *at);
  * follow. */
 void sub_table_skip(SubTable *table, uint32_t at);
 
-/* A walk in parts, between which the table may change: a sub that stays comes exactly once. The
- * hashes fall into classes by their low bits, and a part is a range of classes. */
+/* A walk in parts, between which the table may change: a sub that stays comes exactly once. */
 typedef struct SubCursor {
-    uint32_t classes, at; /* zero-initialised is the start */
+    uint32_t hash; /* zero-initialised is the start */
 } SubCursor;
 /* Visits some hundred subs. True: that was the last part. */
 bool sub_table_each_part(const SubTable *table, SubCursor *cursor,
