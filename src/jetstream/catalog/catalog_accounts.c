@@ -27,11 +27,9 @@ static bool has_another(void *cookie, FilterNode *node) {
 bool catalog_overlaps(const Catalog *catalog, Slice account, const StreamConfig *config) {
     AccountAssets *account_assets = map_get(&catalog->accounts, account);
     Search search = {.but = config->name};
-    for (size_t i = 0; account_assets && i < config->subject_count; i++)
-        if (filter_index_visit_overlaps(&account_assets->subjects, config->subjects[i], has_another,
-                                        &search))
-            return true;
-    return false;
+    return account_assets &&
+           filter_index_visit_overlaps_of(&account_assets->subjects, config->subjects,
+                                          config->subject_count, has_another, &search);
 }
 
 static bool has_replicated(void *cookie, FilterNode *node) {

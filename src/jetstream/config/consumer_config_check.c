@@ -272,24 +272,6 @@ static ApiError check_ceilings(Check *check) {
     return API_OK;
 }
 
-/* Those that only cross may be together: what matches both is delivered once. */
-static bool has_filter_within_another(const Check *check) {
-    const ConsumerConfig *config = check->config;
-    PatternSet before;
-    bool is_found = false;
-
-    if (config->filter_count < 2)
-        return false;
-    pattern_set_init(&before, check->arena);
-    for (size_t i = 0; i < config->filter_count && !is_found; i++) {
-        is_found = pattern_set_has(&before, config->filters[i], PATTERN_COVERED) ||
-                   pattern_set_has(&before, config->filters[i], PATTERN_COVERS);
-        pattern_set_add(&before, config->filters[i]);
-    }
-    pattern_set_done(&before);
-    return is_found;
-}
-
 static ApiError check_filters(Check *check) {
     const ConsumerConfig *config = check->config;
 
@@ -301,8 +283,10 @@ static ApiError check_filters(Check *check) {
     for (size_t i = 0; i < config->filter_count; i++)
         if (!subject_is_valid(config->filters[i]))
             return api_error_with(check->arena, JSStreamInvalidConfigF, LIT("invalid subject"));
-    return has_filter_within_another(check) ? api_error(JSConsumerOverlappingSubjectFilters)
-                                            : API_OK;
+    /* Those that only cross may be together: what matches both is delivered once. */
+    return patterns_clash(config->filters, config->filter_count, true, check->arena)
+               ? api_error(JSConsumerOverlappingSubjectFilters)
+               : API_OK;
 }
 
 static ApiError bad_start(const Check *check, const char *policy, const char *what) {

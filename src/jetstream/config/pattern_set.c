@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/vec.h"
+#include "proto/subject.h"
 
 struct PatternNode {
     PatternNode *branches, *next; /* next: beside it */
@@ -104,5 +105,38 @@ bool pattern_set_has(const PatternSet *set, Slice pattern, PatternRelation relat
         is_found = step(set, from, relation, &way);
     }
     vec_done(&way);
+    return is_found;
+}
+
+static bool add_wildcards(PatternSet *set, const Slice *patterns, size_t count, bool may_cross) {
+    for (size_t i = 0; i < count; i++) {
+        if (!subject_has_wildcard(patterns[i]))
+            continue;
+        if (may_cross ? pattern_set_has(set, patterns[i], PATTERN_COVERED) ||
+                            pattern_set_has(set, patterns[i], PATTERN_COVERS)
+                      : pattern_set_has(set, patterns[i], PATTERN_OVERLAPS))
+            return false;
+        pattern_set_add(set, patterns[i]);
+    }
+    return true;
+}
+
+/* The wildcards come first: a literal finds those that cover it without a search, but a wildcard
+ * would look at many literals. */
+bool patterns_clash(const Slice *patterns, size_t count, bool may_cross, Arena *arena) {
+    PatternSet wildcards;
+    Map literals = {0};
+
+    if (count < 2)
+        return false;
+    pattern_set_init(&wildcards, arena);
+    bool is_found = !add_wildcards(&wildcards, patterns, count, may_cross);
+    bool has_wildcards = wildcards.root->branches || wildcards.root->has_rest;
+    for (size_t i = 0; i < count && !is_found; i++)
+        if (patterns[i].len && !subject_has_wildcard(patterns[i]))
+            is_found = map_put(&literals, patterns[i], &literals) ||
+                       (has_wildcards && pattern_set_has(&wildcards, patterns[i], PATTERN_COVERED));
+    map_done(&literals);
+    pattern_set_done(&wildcards);
     return is_found;
 }

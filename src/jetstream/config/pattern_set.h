@@ -28,3 +28,7 @@ void pattern_set_done(PatternSet *set);
 /* pattern is valid. */
 void pattern_set_add(PatternSet *set, Slice pattern);
 bool pattern_set_has(const PatternSet *set, Slice pattern, PatternRelation relation);
+
+/* Whether two of the patterns overlap; with may_cross, whether one covers another. Empty ones count
+ * for nothing. Linear, unless many have a wildcard where many other wildcard patterns differ. */
+bool patterns_clash(const Slice *patterns, size_t count, bool may_cross, Arena *arena);

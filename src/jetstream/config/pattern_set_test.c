@@ -36,7 +36,10 @@ static void a_set_says_what_the_comparison_of_two_says(void **state) {
             Slice a = patterns[i], b = patterns[k];
             if (pattern_set_has(&set, b, PATTERN_OVERLAPS) != subject_overlaps(a, b) ||
                 pattern_set_has(&set, b, PATTERN_COVERED) != subject_is_subset(b, a) ||
-                pattern_set_has(&set, b, PATTERN_COVERS) != subject_is_subset(a, b))
+                pattern_set_has(&set, b, PATTERN_COVERS) != subject_is_subset(a, b) ||
+                patterns_clash((Slice[]){a, b}, 2, false, arena) != subject_overlaps(a, b) ||
+                patterns_clash((Slice[]){a, b}, 2, true, arena) !=
+                    (subject_is_subset(a, b) || subject_is_subset(b, a)))
                 fail_msg("%.*s and %.*s", SLICE_ARG(a), SLICE_ARG(b));
         }
         pattern_set_done(&set);

@@ -64,21 +64,24 @@ static SubjectTransformConfig transform_of(const SourceConfig *source, size_t i)
     return (SubjectTransformConfig){all_if_empty(of.src), all_if_empty(of.dest)};
 }
 
-bool source_config_is_same(const SourceConfig *a, const SourceConfig *b) {
-    size_t count = a->transform_count ? a->transform_count : 1;
+static void write_part(Buf *out, Slice part) {
+    buf_append_bytes(out, &part.len, sizeof part.len);
+    buf_append(out, part);
+}
 
-    if (!slice_equal(a->name, b->name) || a->has_external != b->has_external ||
-        (a->has_external && !slice_equal(a->external_api, b->external_api)) ||
-        a->has_consumer != b->has_consumer ||
-        (a->has_consumer && !slice_equal(a->consumer_name, b->consumer_name)) ||
-        count != (b->transform_count ? b->transform_count : 1))
-        return false;
-    for (size_t i = 0; i < count; i++) {
-        SubjectTransformConfig one = transform_of(a, i), two = transform_of(b, i);
-        if (!slice_equal(one.src, two.src) || !slice_equal(one.dest, two.dest))
-            return false;
+void source_config_write_key(Buf *out, const SourceConfig *source, bool with_subjects) {
+    size_t count = source->transform_count ? source->transform_count : 1;
+
+    write_part(out, source->name);
+    buf_append_char(out, (char)(source->has_external << 1 | source->has_consumer));
+    if (source->has_external)
+        write_part(out, source->external_api);
+    if (source->has_consumer)
+        write_part(out, source->consumer_name);
+    for (size_t i = 0; with_subjects && i < count; i++) {
+        write_part(out, transform_of(source, i).src);
+        write_part(out, transform_of(source, i).dest);
     }
-    return true;
 }
 
 bool source_config_is_too_long(const SourceConfig *source) {

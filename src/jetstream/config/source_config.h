@@ -34,9 +34,9 @@ extern const JsonSchema subject_transform_schema;
 
 /* Equal in every field. */
 bool source_config_equal(const SourceConfig *a, const SourceConfig *b);
-/* The same messages of the same stream: name, external API, consumer, filter and transforms are
- * equal, where empty is ">". Two such sources in a stream are one too many. */
-bool source_config_is_same(const SourceConfig *a, const SourceConfig *b);
+/* Appends a key of name, external API and consumer, and with_subjects of filter and transforms too,
+ * where empty is ">". Two sources with the same whole key take the same messages. */
+void source_config_write_key(Buf *out, const SourceConfig *source, bool with_subjects);
 /* A mirror or source subscribes to subjects that it makes of its names and prefixes. True: the bus
  * might not take them. */
 bool source_config_is_too_long(const SourceConfig *source);

@@ -1,5 +1,6 @@
 /* Checks mirrors and sources of a stream that is created or updated. */
 #include "base/vec.h"
+#include "jetstream/config/pattern_set.h"
 #include "jetstream/config/stream_config_private.h"
 #include "proto/subject.h"
 #include "proto/transform.h"
@@ -35,18 +36,30 @@ static bool is_literal(Slice subject) {
     return subject_is_valid(subject) && !subject_has_wildcard(subject);
 }
 
-/* A mirror's transforms may not meet at all, a source's may cross. An empty src meets nothing, as
- * in nats-server. */
-static bool overlaps_another(const SourceConfig *source, size_t i, bool may_cross) {
-    Slice one = source->transforms[i].src;
+/* The first transform whose src overlaps a later one; SIZE_MAX when there is none. An empty src
+ * meets nothing, as in nats-server. */
+static size_t first_overlapping(const Check *check, const SourceConfig *source) {
+    size_t first = SIZE_MAX;
+    PatternSet later;
 
-    for (size_t k = 0; one.len && k < source->transform_count; k++) {
-        Slice two = source->transforms[k].src;
-        if (k != i && two.len &&
-            (may_cross ? subject_is_subset(one, two) : subject_overlaps(one, two)))
-            return true;
+    pattern_set_init(&later, check->arena);
+    for (size_t i = source->transform_count; i-- > 0;) {
+        Slice src = source->transforms[i].src;
+        if (src.len && pattern_set_has(&later, src, PATTERN_OVERLAPS))
+            first = i;
+        if (src.len)
+            pattern_set_add(&later, src);
     }
-    return false;
+    pattern_set_done(&later);
+    return first;
+}
+
+static bool transforms_clash(const Check *check, const SourceConfig *source, bool may_cross) {
+    Slice *patterns = arena_alloc(check->arena, source->transform_count * sizeof *patterns);
+
+    for (size_t i = 0; i < source->transform_count; i++)
+        patterns[i] = source->transforms[i].src;
+    return patterns_clash(patterns, source->transform_count, may_cross, check->arena);
 }
 
 static ApiError check_transform(const Check *check, const SubjectTransformConfig *wanted,
@@ -65,23 +78,23 @@ static ApiError check_transform(const Check *check, const SubjectTransformConfig
     return error;
 }
 
-/* Which of several faults is named depends on the order: a mirror's transforms are looked at one
- * after the other, a source's first for themselves and then together. */
+/* A mirror's transforms may not meet at all, a source's may cross. Which of several faults is named
+ * depends on the order: a mirror's are looked at one after the other, a source's first for
+ * themselves and then together. */
 static ApiError check_transforms(const Check *check, const SourceConfig *source,
                                  const Words *words) {
     bool is_mirror = words == &mirror_words;
+    bool has_clash = transforms_clash(check, source, !is_mirror);
+    size_t overlapping = has_clash && is_mirror ? first_overlapping(check, source) : SIZE_MAX;
 
     for (size_t i = 0; i < source->transform_count; i++) {
         ApiError error = check_transform(check, &source->transforms[i], words);
         if (api_failed(error))
             return error;
-        if (is_mirror && overlaps_another(source, i, false))
+        if (i == overlapping)
             return api_error(words->overlap);
     }
-    for (size_t i = 0; !is_mirror && i < source->transform_count; i++)
-        if (overlaps_another(source, i, true))
-            return api_error(words->overlap);
-    return API_OK;
+    return has_clash ? api_error(words->overlap) : API_OK;
 }
 
 /* Somebody else made the consumer: where it begins and what it filters was said there. */
@@ -148,32 +161,37 @@ ApiError check_mirror(Check *check) {
     return API_OK;
 }
 
-static bool shares_consumer(const SourceConfig *a, const SourceConfig *b) {
-    return a->has_consumer && b->has_consumer && slice_equal(a->name, b->name) &&
-           slice_equal(a->consumer_name, b->consumer_name) && a->has_external == b->has_external &&
-           slice_equal(a->external_api, b->external_api);
+/* Notes a key of source. False: seen has it already. */
+static bool is_new(const Check *check, Map *seen, const SourceConfig *source, bool with_subjects) {
+    Buf key = {0};
+
+    source_config_write_key(&key, source, with_subjects);
+    bool was_there = map_put(seen, arena_copy(check->arena, buf_slice(&key)), seen) != NULL;
+    buf_done(&key);
+    return !was_there;
+}
+
+static ApiError check_source(const Check *check, Map *seen, const SourceConfig *source) {
+    if (!asset_name_is_valid(source->name))
+        return api_error(JSSourceInvalidStreamName);
+    if (!is_new(check, seen, source, true))
+        return api_error(JSSourceDuplicateDetected);
+    if (source->has_consumer && !is_new(check, seen, source, false))
+        return api_error(JSSourceDurableConsumerDuplicateDetected);
+    return check_one(check, source, &source_words);
 }
 
 ApiError check_sources(Check *check) {
     StreamConfig *config = check->config;
+    ApiError error = API_OK;
+    Map seen = {0};
 
     if (config->source_count && config->allow_msg_schedules)
         return api_error(JSSourceWithMsgSchedulesErr);
-    for (size_t i = 0; i < config->source_count; i++) {
-        const SourceConfig *source = &config->sources[i];
-        if (!asset_name_is_valid(source->name))
-            return api_error(JSSourceInvalidStreamName);
-        for (size_t k = 0; k < i; k++) {
-            if (source_config_is_same(source, &config->sources[k]))
-                return api_error(JSSourceDuplicateDetected);
-            if (shares_consumer(source, &config->sources[k]))
-                return api_error(JSSourceDurableConsumerDuplicateDetected);
-        }
-        ApiError error = check_one(check, source, &source_words);
-        if (api_failed(error))
-            return error;
-    }
-    return API_OK;
+    for (size_t i = 0; i < config->source_count && !api_failed(error); i++)
+        error = check_source(check, &seen, &config->sources[i]);
+    map_done(&seen);
+    return error;
 }
 
 /* Messages that come under the prefix would look like ones of an origin that is here. */

@@ -204,7 +204,7 @@ static ApiError check_schedules(Check *check) {
 static ApiError check_reserved(Check *check, Slice subject) {
     const StreamConfig *config = check->config;
 
-    if (config->no_ack)
+    if (config->no_ack || (subject.ptr[0] != '$' && subject.ptr[0] != '*' && subject.ptr[0] != '>'))
         return API_OK;
     bool is_api = subject_overlaps(subject, LIT("$JS.>")) ||
                   subject_overlaps(subject, LIT("$JSC.>")) ||
@@ -217,7 +217,7 @@ static ApiError check_reserved(Check *check, Slice subject) {
     return API_OK;
 }
 
-/* before: empty. */
+/* before: empty, to find the first that overlaps; NULL when none does. */
 static ApiError check_each_subject(Check *check, PatternSet *before) {
     const StreamConfig *config = check->config;
 
@@ -225,14 +225,15 @@ static ApiError check_each_subject(Check *check, PatternSet *before) {
         Slice subject = config->subjects[i];
         if (!subject_is_valid(subject))
             return INVALID("invalid subject");
-        if (pattern_set_has(before, subject, PATTERN_OVERLAPS)) {
+        if (before && pattern_set_has(before, subject, PATTERN_OVERLAPS)) {
             size_t k = 0;
             while (!subject_overlaps(config->subjects[k], subject))
                 k++;
             return INVALID("subject \"%.*s\" overlaps with \"%.*s\"",
                            SLICE_ARG(config->subjects[k]), SLICE_ARG(subject));
         }
-        pattern_set_add(before, subject);
+        if (before)
+            pattern_set_add(before, subject);
         if (slice_equal(subject, LIT(">"))) {
             if (!config->no_ack)
                 return INVALID("capturing all subjects requires no-ack to be true");
@@ -255,6 +256,8 @@ static ApiError check_subjects(Check *check) {
         config->subjects[0] = config->name;
         config->subject_count = 1;
     }
+    if (!patterns_clash(config->subjects, config->subject_count, false, check->arena))
+        return check_each_subject(check, NULL);
     pattern_set_init(&before, check->arena);
     ApiError error = check_each_subject(check, &before);
     pattern_set_done(&before);

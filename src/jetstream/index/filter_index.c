@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "proto/subject.h"
 
+enum { FEW_FILTERS = 8 };
+
 /* One level of the trie: what may follow the tokens that lead here. */
 struct FilterLevel {
     FilterLevel *parent;
@@ -269,7 +271,9 @@ static bool overlaps_below(const FilterLevel *level, Slice rest, FilterVisit *vi
                    : overlaps_below(level->any, rest, visit, cookie);
 }
 
-static bool overlaps_all(const FilterIndex *index, Slice filter, FilterVisit *visit, void *cookie) {
+/* Without with_literals it passes over the literal filters that a wildcard covers. */
+static bool overlaps_all(const FilterIndex *index, Slice filter, bool with_literals,
+                         FilterVisit *visit, void *cookie) {
     Slice literal;
     void *node;
     if (filter.len == 0)
@@ -278,7 +282,7 @@ static bool overlaps_all(const FilterIndex *index, Slice filter, FilterVisit *vi
         return visit_all(index, filter, visit, cookie);
     if (index->everything && visit(cookie, index->everything))
         return true;
-    for (size_t at = 0; map_next(&index->literals, &at, &literal, &node);)
+    for (size_t at = 0; with_literals && map_next(&index->literals, &at, &literal, &node);)
         if (subject_matches(filter, literal) && visit(cookie, node))
             return true;
     return index->wildcards && overlaps_below(index->wildcards, filter, visit, cookie);
@@ -287,5 +291,66 @@ static bool overlaps_all(const FilterIndex *index, Slice filter, FilterVisit *vi
 bool filter_index_visit_overlaps(FilterIndex *index, Slice filter, FilterVisit *visit,
                                  void *cookie) {
     index->visits++;
-    return end_visit(index, overlaps_all(index, filter, visit, cookie));
+    return end_visit(index, overlaps_all(index, filter, true, visit, cookie));
+}
+
+static bool visit_covered_literals(const FilterIndex *index, const Slice *filters, size_t count,
+                                   FilterVisit *visit, void *cookie) {
+    FilterLookup *lookup = filter_lookup_new(filters, count);
+    bool is_found = false;
+    Slice literal;
+    void *node;
+    for (size_t at = 0; !is_found && map_next(&index->literals, &at, &literal, &node);)
+        is_found = filter_lookup_covers(lookup, count, literal) && visit(cookie, node);
+    filter_lookup_free(lookup);
+    return is_found;
+}
+
+bool filter_index_visit_overlaps_of(FilterIndex *index, const Slice *filters, size_t count,
+                                    FilterVisit *visit, void *cookie) {
+    size_t wildcards = 0;
+    for (size_t i = 0; i < count; i++)
+        wildcards += subject_has_wildcard(filters[i]);
+    bool are_few = wildcards <= FEW_FILTERS || index->literals.len <= FEW_FILTERS;
+    index->visits++;
+    bool is_found = !are_few && visit_covered_literals(index, filters, count, visit, cookie);
+    for (size_t i = 0; i < count && !is_found; i++)
+        is_found = overlaps_all(index, filters[i], are_few, visit, cookie);
+    return end_visit(index, is_found);
+}
+
+/* ---- FilterLookup ---- */
+
+struct FilterLookup {
+    FilterIndex index;
+    size_t count;
+    FilterLink links[]; /* in the order of the filters */
+};
+
+FilterLookup *filter_lookup_new(const Slice *filters, size_t count) {
+    if (count <= FEW_FILTERS)
+        return NULL;
+    FilterLookup *lookup = mem_zalloc(sizeof *lookup + count * sizeof *lookup->links);
+    lookup->count = count;
+    for (size_t i = 0; i < count; i++)
+        filter_index_add(&lookup->index, filters[i], lookup, &lookup->links[i]);
+    return lookup;
+}
+
+void filter_lookup_free(FilterLookup *lookup) {
+    if (lookup == NULL)
+        return;
+    for (size_t i = 0; i < lookup->count; i++) /* filter_index_done recurses for each token */
+        filter_index_remove(&lookup->index, &lookup->links[i]);
+    filter_index_done(&lookup->index);
+    mem_free(lookup);
+}
+
+/* Equal filters share a node, in their order. */
+static bool is_before(void *end, FilterNode *node) {
+    return node->slots.at[0].link < (FilterLink *)end;
+}
+
+bool filter_lookup_covers(FilterLookup *lookup, size_t count, Slice subject) {
+    return visit_all(&lookup->index, subject, is_before, lookup->links + count);
 }

@@ -61,3 +61,16 @@ bool filter_index_visit(FilterIndex *index, Slice subject, FilterVisit *visit, v
  * filter has wildcards and there are any. */
 bool filter_index_visit_overlaps(FilterIndex *index, Slice filter, FilterVisit *visit,
                                  void *cookie);
+/* The same for several filters. It looks at the literal ones a few times at most, and may visit a
+ * node more than once. */
+bool filter_index_visit_overlaps_of(FilterIndex *index, const Slice *filters, size_t count,
+                                    FilterVisit *visit, void *cookie);
+
+/* FilterLookup: tells which filters of a long list cover a subject, without comparing each. */
+typedef struct FilterLookup FilterLookup;
+/* NULL: the list is so short that comparing each is as quick. The filters are valid. */
+FilterLookup *filter_lookup_new(const Slice *filters, size_t count);
+/* NULL-safe. */
+void filter_lookup_free(FilterLookup *lookup);
+/* Whether one of the first count filters covers subject. */
+bool filter_lookup_covers(FilterLookup *lookup, size_t count, Slice subject);
