@@ -1,5 +1,7 @@
 """Consumers of replicated streams."""
 
+import json
+
 from replicas import configure, lead_from
 from rig import ask, healthy_cluster, store
 from run import test
@@ -63,3 +65,24 @@ def an_ephemeral_consumer_in_memory_with_replicas_outlives_the_leader(context):
         for member in cluster:
             lead_from(wire, "S", member.name)
             assert wire.api("CONSUMER.INFO.S.C").get("created") == made["created"]
+
+
+@test(only_ours=True)
+def replicas_of_a_large_stream_agree_on_where_consumers_begin(context):
+    """Each replica searches in steps, and publishes come meanwhile."""
+    keys = 20000
+    starts = {"all": ("s.*.x", 0, keys + 2), "last": ("s.*.rare", 1, 1), "last_per_subject": ("s.*.x", 2, keys)}
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        ask(wire, "STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "num_replicas": 3})
+        store(wire, "s.0.x", "old"), store(wire, "s.0.rare", "rare")
+        wire.send("".join(f"PUB s.{key}.x 0\r\n\r\n" for key in range(keys)))
+        store(wire, "s.1.x", "new")
+        for policy, (subject, _, _) in starts.items():
+            config = {"durable_name": policy, "deliver_policy": policy, "filter_subject": subject}
+            wire.pub(f"$JS.API.CONSUMER.CREATE.S.{policy}", json.dumps({"stream_name": "S", "config": config}), "no.one")
+            store(wire, "s.other", policy)
+        for name in ("n1", "n2", "n3"):
+            lead_from(wire, "S", name)
+            for policy, (_, before, pending) in starts.items():
+                info = ask(wire, f"CONSUMER.INFO.S.{policy}")
+                assert (info["delivered"]["stream_seq"], info["num_pending"]) == (before, pending), (name, info)

@@ -46,7 +46,9 @@ world_lib = static_library(
 own_wraps = {
   'jsz_test': ['-Wl,--wrap=consumer_info_write'],
   'turns_test': ['-Wl,--wrap=mem_free,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
-    '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next'],
+    '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next',
+    '-Wl,--wrap=subject_matches,--wrap=subject_overlaps,--wrap=subject_is_subset',
+    '-Wl,--wrap=subject_index_find'],
 }
 foreach source : world_tests
   name = fs.stem(source)

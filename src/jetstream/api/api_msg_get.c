@@ -108,8 +108,8 @@ static void get_ready(Wait *wait, WaitEnd end) {
     mem_free(waiting);
 }
 
-static void answer(ApiCall *call, Stream *stream, const MsgQuery *request,
-                   const GetOptions *options) {
+static void answer_now(ApiCall *call, Stream *stream, const MsgQuery *request,
+                       const GetOptions *options) {
     uint64_t seq = msg_query_find(request, stream);
 
     if (seq == 0)
@@ -120,17 +120,37 @@ static void answer(ApiCall *call, Stream *stream, const MsgQuery *request,
         get(call, stream, seq, request->no_hdr, NULL);
 }
 
-/* Again from the start, as the turn in which it was read is over. */
-static void answer_late(ApiCall *call, Stream *stream) {
-    MsgQuery request = {0};
+static GetOptions options_of(const ApiCall *call) {
     GetOptions options;
     Slice bad;
 
-    if (!api_read_body(call, &MSG_QUERY_SCHEMA, JSON_STRICT, &request))
-        return;
-    if (get_options_parse(call->headers, &options, &bad))
-        options = (GetOptions){0};
-    answer(call, stream, &request, &options);
+    return get_options_parse(call->headers, &options, &bad) ? (GetOptions){0} : options;
+}
+
+static void on_searched(void *call, Stream *stream, const MsgQuery *request, WaitEnd end) {
+    const GetOptions options = options_of(call);
+
+    if (end == WAIT_READY)
+        answer_now(call, stream, request, &options);
+    else
+        stream_end_call(call, end);
+}
+
+static void answer(ApiCall *call, Stream *stream, const MsgQuery *request,
+                   const GetOptions *options) {
+    if (msg_query_may_be_long(request, stream))
+        msg_query_search(request, stream, on_searched, call);
+    else
+        answer_now(call, stream, request, options);
+}
+
+/* Again from the start, as the turn in which it was read is over. */
+static void answer_late(ApiCall *call, Stream *stream) {
+    MsgQuery request = {0};
+    const GetOptions options = options_of(call);
+
+    if (api_read_body(call, &MSG_QUERY_SCHEMA, JSON_STRICT, &request))
+        answer(call, stream, &request, &options);
 }
 
 /* A call that waits until its stream has applied what it wants to see. */

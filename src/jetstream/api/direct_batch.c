@@ -17,7 +17,7 @@ enum {
     FETCH_TRIES_MAX = 8,
 };
 
-typedef enum Progress { BATCH_MORE, BATCH_DONE, BATCH_WAITS } Progress;
+typedef enum Progress { BATCH_MORE, BATCH_DONE, BATCH_WAITS, BATCH_SEARCHES } Progress;
 
 static void batch_ready(Wait *wait, WaitEnd end);
 static void batch_drained(DrainWait *drain);
@@ -61,12 +61,22 @@ static bool is_full(const DirectBatch *batch) {
            batch->sent_bytes >= bytes_max;
 }
 
-/* 0 = no more. */
-static uint64_t next_seq(DirectBatch *batch) {
+static Filters filters_of(const DirectBatch *batch) {
+    return (Filters){&batch->filter, batch->filter.len > 0};
+}
+
+/* *out_seq: 0 = no more. False: it takes a search. */
+static bool find_next(DirectBatch *batch, uint64_t *out_seq) {
+    const Filters filters = filters_of(batch);
+
     if (batch->is_multi)
-        return batch->seq_at < batch->seq_count ? batch->seqs[batch->seq_at] : 0;
-    Filters filters = {&batch->filter, batch->filter.len > 0};
-    return stream_next(batch->stream, &filters, batch->next);
+        *out_seq = batch->seq_at < batch->seq_count ? batch->seqs[batch->seq_at] : 0;
+    else if (batch->has_searched)
+        *out_seq = stream_next(batch->stream, &filters, batch->next);
+    else
+        return stream_next_nearby(batch->stream, &filters, batch->next, out_seq);
+    batch->has_searched = false;
+    return true;
 }
 
 static void step_over(DirectBatch *batch, uint64_t seq) {
@@ -80,8 +90,12 @@ static void step_over(DirectBatch *batch, uint64_t seq) {
 static Progress send_slice(DirectBatch *batch) {
     uint64_t sent = batch->sent, bytes = batch->sent_bytes, seq;
 
-    while (!is_full(batch) && (seq = next_seq(batch)) != 0) {
+    while (!is_full(batch)) {
         StoredMsg msg;
+        if (!find_next(batch, &seq))
+            return BATCH_SEARCHES;
+        if (seq == 0)
+            break;
         Status status = stream_read(batch->stream, seq, &msg);
         if (status == ERR_AGAIN && batch->tries < FETCH_TRIES_MAX) {
             batch->next = batch->is_multi ? batch->next : seq;
@@ -129,9 +143,30 @@ static DirectBatch *move_to_heap(DirectBatch *batch) {
     return copy;
 }
 
+static void on_searched(void *cookie) {
+    DirectBatch *batch = cookie;
+
+    wait_cancel(&batch->wait);
+    batch_ready(&batch->wait, WAIT_READY);
+}
+
+/* batch is on the heap. */
+static void search_next(DirectBatch *batch) {
+    const SearchWanted wanted = {SEARCH_NEXT, filters_of(batch), batch->next};
+
+    batch->search = search_begin(batch->stream, &wanted, on_searched, batch);
+    batch->has_searched = true;
+    if (search_is_done(batch->search))
+        stream_wait_for_turn(batch->stream, &batch->wait);
+    else
+        stream_wait_for_end(batch->stream, &batch->wait);
+}
+
 static void go_on(DirectBatch *batch) {
     Progress progress = send_slice(batch);
 
+    search_free(batch->search);
+    batch->search = NULL;
     if (progress == BATCH_DONE) {
         send_end(batch);
         if (batch->is_on_heap)
@@ -141,7 +176,10 @@ static void go_on(DirectBatch *batch) {
     batch = move_to_heap(batch);
     if (progress == BATCH_WAITS) {
         batch->tries++;
-        stream_fetch(batch->stream, next_seq(batch), &batch->wait);
+        stream_fetch(batch->stream, batch->is_multi ? batch->seqs[batch->seq_at] : batch->next,
+                     &batch->wait);
+    } else if (progress == BATCH_SEARCHES) {
+        search_next(batch);
     } else if (bus_is_congested(batch->account, batch->reply)) {
         stream_wait_for_end(batch->stream, &batch->wait);
         bus_wait_for_drain(account_bus(batch->account), &batch->drain);
@@ -158,6 +196,7 @@ static void batch_ready(Wait *wait, WaitEnd end) {
         return;
     }
     bus_cancel_wait(&batch->drain);
+    search_free(batch->search);
     if (end == WAIT_GONE)
         send_end(batch);
     mem_free(batch);

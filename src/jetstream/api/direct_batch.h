@@ -3,6 +3,7 @@
 #pragma once
 
 #include "jetstream/api/api_private.h"
+#include "jetstream/message/stream_search.h"
 #include "jetstream/message/stream_wait.h"
 
 typedef struct DirectBatch {
@@ -24,7 +25,8 @@ typedef struct DirectBatch {
     Slice reply;
     Wait wait;
     DrainWait drain;
-    bool is_on_heap;
+    Search *search; /* for its next message; NULL = none */
+    bool has_searched, is_on_heap;
     size_t seq_at;
     uint64_t last_sent;
     uint64_t sent, sent_bytes;

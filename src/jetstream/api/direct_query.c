@@ -1,5 +1,7 @@
 #include "jetstream/api/direct_query.h"
 
+#include <string.h>
+
 #include "base/mem.h"
 #include "jetstream/api/direct_batch.h"
 #include "jetstream/api/direct_share.h"
@@ -14,34 +16,16 @@ static const Slice not_found = LIT("404 Message Not Found"), no_results = LIT("4
                    point_not_reached = LIT("408 Point Not Reached"),
                    not_retained = LIT("410 Not Retained");
 
-enum { MULTI_LAST_MAX = 1024 };
-
-/* Patterns that can match something. */
-static Filters good_filters(Api *api, const MsgQuery *request) {
-    Slice *patterns =
-        arena_alloc(api->js->home->turn, request->multi_last_count * sizeof *patterns);
-    size_t count = 0;
-
-    for (size_t i = 0; i < request->multi_last_count; i++)
-        if (subject_is_valid(request->multi_last[i]))
-            patterns[count++] = request->multi_last[i];
-    return (Filters){patterns, count};
-}
-
 /* multi_last: the last message of each subject. */
 static void get_multi(Api *api, Stream *stream, const MsgQuery *request, Slice reply) {
-    Filters filters = good_filters(api, request);
-    uint64_t last = stream->state.last_seq, upto = last, *seqs = NULL,
+    Filters filters = msg_query_multi_filters(request, api->js->home->turn);
+    uint64_t last = stream->state.last_seq, upto = msg_query_upto(request, stream), *seqs = NULL,
              from = msg_query_start(request, stream);
 
     if (request->up_to_seq && request->has_up_to_time) {
         api_send_status(api, stream->account, reply, bad_request);
         return;
     }
-    if (request->up_to_seq)
-        upto = request->up_to_seq;
-    if (request->has_up_to_time)
-        upto = stream_seq_at_time(stream, request->up_to_time_ns) - 1;
     size_t count =
         upto == 0 || upto > last || filters.count == 0
             ? 0
@@ -195,18 +179,11 @@ static bool is_past(const GetOptions *options) {
     return options->has_as_of_seq || options->has_as_of_time;
 }
 
-static void get_by_request(Api *api, Stream *stream, const MsgQuery *request, Slice reply,
-                           const GetOptions *options) {
-    bool is_many = request->multi_last_count || request->batch != 0;
-    Slice refusal = check_request(request);
-
-    if (refusal.len == 0 && is_many && get_options_are_of_one_message(options))
-        refusal = bad_request;
-    if (refusal.len)
-        api_send_status(api, stream->account, reply, refusal);
-    else if (request->multi_last_count)
+static void get_checked(Api *api, Stream *stream, const MsgQuery *request, Slice reply,
+                        const GetOptions *options) {
+    if (request->multi_last_count)
         get_multi(api, stream, request, reply);
-    else if (is_many)
+    else if (request->batch != 0)
         get_batch(api, stream, request, reply);
     else if (is_past(options) && !request->last_by_subj.len)
         api_send_status(api, stream->account, reply, bad_request);
@@ -214,6 +191,45 @@ static void get_by_request(Api *api, Stream *stream, const MsgQuery *request, Sl
         get_past(api, stream, request->last_by_subj, request->no_hdr, reply, options);
     else
         get_present(api, stream, request, reply, options);
+}
+
+/* A get that waits for a search. */
+typedef struct LongGet {
+    Api *api;
+    GetOptions options;
+    size_t reply_len;
+    char reply[];
+} LongGet;
+
+static void on_searched(void *cookie, Stream *stream, const MsgQuery *request, WaitEnd end) {
+    LongGet *get = cookie;
+    Slice reply = slice_from(get->reply, get->reply_len);
+
+    if (end == WAIT_READY)
+        get_checked(get->api, stream, request, reply, &get->options);
+    else if (end == WAIT_GONE) /* a replica's stream may have a successor by now */
+        api_send_status(get->api, stream->account, reply,
+                        stream->is_replicated ? LIT("503") : not_found);
+    mem_free(get);
+}
+
+static void get_by_request(Api *api, Stream *stream, const MsgQuery *request, Slice reply,
+                           const GetOptions *options) {
+    bool is_many = request->multi_last_count || request->batch != 0;
+    Slice refusal = check_request(request);
+
+    if (refusal.len == 0 && is_many && get_options_are_of_one_message(options))
+        refusal = bad_request;
+    if (refusal.len) {
+        api_send_status(api, stream->account, reply, refusal);
+    } else if (msg_query_may_be_long(request, stream)) {
+        LongGet *get = mem_alloc(sizeof *get + reply.len);
+        *get = (LongGet){api, *options, reply.len};
+        memcpy(get->reply, reply.ptr, reply.len);
+        msg_query_search(request, stream, on_searched, get);
+    } else {
+        get_checked(api, stream, request, reply, options);
+    }
 }
 
 void direct_query(Api *api, Stream *stream, Slice rest, const Message *message,
@@ -240,8 +256,5 @@ void direct_query(Api *api, Stream *stream, Slice rest, const Message *message,
         return;
     }
     request.last_by_subj = rest;
-    if (is_past(options))
-        get_past(api, stream, rest, request.no_hdr, message->reply, options);
-    else
-        get_present(api, stream, &request, message->reply, options);
+    get_by_request(api, stream, &request, message->reply, options);
 }

@@ -94,6 +94,13 @@ static uint64_t start_at_last_per_subject(Consumer *consumer, InitialList *list)
     Stream *stream = consumer_stream(consumer);
     if (stream->config->max_msgs_per_subject == 1 && !list)
         return stream->state.first_seq;
+    if (!consumer->set->is_started) { /* it lists them when it starts */
+        Filters filters = consumer_filters(consumer);
+        uint64_t first = stream_first_of_lasts(stream, &filters);
+        consumer->initial_upto = stream->state.last_seq;
+        consumer->is_initial = first != 0;
+        return first ? first : consumer->initial_upto + 1;
+    }
     if (list) {
         consumer->initial = initial_list_take(list, &consumer->initial_upto);
     } else {
@@ -104,7 +111,7 @@ static uint64_t start_at_last_per_subject(Consumer *consumer, InitialList *list)
     uint64_t start = initial->len ? initial->seqs[0] : consumer->initial_upto + 1;
     consumer->is_initial = initial->len > 0;
     leave_out_damaged(stream, initial); /* only now: all replicas must begin at the same sequence */
-    if (!consumer->is_initial || !consumer->set->is_started)
+    if (!consumer->is_initial)
         initial_free(consumer);
     return start;
 }
@@ -203,7 +210,13 @@ static void leave_set(Consumer *consumer) {
     consumer_leave_lagging(consumer);
 }
 
+static void stop_search(Consumer *consumer) {
+    search_free(consumer->search);
+    consumer->search = NULL;
+}
+
 static void stop_waiting(Consumer *consumer) {
+    stop_search(consumer);
     timer_cancel(consumer->home, &consumer->timer);
     if (consumer->pump_task.run)
         task_cancel(&consumer->pump_task);
@@ -244,7 +257,7 @@ void consumer_free(Consumer *consumer) {
     forget_acks(consumer);
     mem_free(consumer->acks);
     consumer_options_release(&consumer->set->options, consumer->options);
-    mem_free(consumer->filters);
+    consumer_filters_free(consumer->filters);
     mem_free(consumer);
 }
 
@@ -419,6 +432,7 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
     ConsumerFilters *old_filters = NULL;
     Filters before = consumer_filters(consumer);
     if (has_new_filters) {
+        stop_search(consumer);
         unindex_filters(consumer);
         old_filters = consumer->filters;
         consumer->filters = consumer_filters_new(config);
@@ -436,7 +450,7 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
         consumer_recount(consumer);
     if (has_new_filters && consumer_set_decides(set))
         stream_on_consumer_gone(set->stream, &before, consumer_first_needed(consumer));
-    mem_free(old_filters);
+    consumer_filters_free(old_filters);
     if (!consumer->is_started)
         return;
     consumer_refresh_pause(consumer);

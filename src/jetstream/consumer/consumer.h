@@ -25,6 +25,7 @@
 #include "jetstream/consumer/pending.h"
 #include "jetstream/index/filter_index.h"
 #include "jetstream/index/seq_queue.h"
+#include "jetstream/message/stream_search.h"
 
 typedef struct SeqPair {
     uint64_t dseq, sseq;
@@ -127,6 +128,7 @@ struct Consumer {
     Timer timer;
     Task pump_task;
     Wait fetch;
+    Search *search; /* for its next message; NULL = none */
     char text[]; /* "$JS.ACK.<stream>.<name>.", or "$JS.ACK.<domain>.<account>.<stream>.<name>." */
 };
 
@@ -161,6 +163,7 @@ struct ConsumerSet {
     uint64_t seen_seq; /* messages up to here were offered to, or counted by, the consumers */
     TimeText time_text;
     int64_t wall_ns;               /* of this event */
+    struct PreparedPut *prepared;  /* NULL, or what consumer_set_prepare_put works on */
     struct ConsumerSaving *saving; /* NULL: none is under way */
     uint32_t save_round;
 };
@@ -199,7 +202,8 @@ static inline const ConsumerConfig *consumer_config(const Consumer *consumer) {
 /* As the stream is asked: none for everything. */
 static inline Filters consumer_filters(const Consumer *consumer) {
     const ConsumerFilters *own = consumer->filters;
-    return own && !own->is_everything ? (Filters){own->patterns, own->count} : (Filters){NULL, 0};
+    return own && !own->is_everything ? (Filters){own->patterns, own->count, own->lookup}
+                                      : (Filters){NULL, 0};
 }
 static inline bool consumer_tracks_acks(const Consumer *consumer) {
     return consumer->ack_policy != ACK_NONE;

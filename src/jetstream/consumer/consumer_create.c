@@ -11,6 +11,7 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_tier.h"
 #include "jetstream/consumer/initial_list.h"
+#include "jetstream/consumer/start_search.h"
 #include "proto/json.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
@@ -24,6 +25,7 @@ typedef struct ConsumerDraft {
     ConsumerAction action;
     ApiCall *call;
     InitialList *initial; /* NULL = it needs none */
+    Search *search;       /* likewise */
     uint16_t name_len;
     char name[];
 } ConsumerDraft;
@@ -46,6 +48,7 @@ static Slice draft_name(const ConsumerDraft *draft) {
 
 static void draft_free(ConsumerDraft *draft) {
     initial_list_free(draft->initial);
+    search_free(draft->search);
     consumer_config_free(draft->config);
     mem_free(draft);
 }
@@ -124,9 +127,9 @@ static bool has_other(void *cookie, FilterNode *node) {
 static ApiError check_unique(ConsumerSet *set, Consumer *self, const ConsumerConfig *config) {
     if (config->filter_count == 0 && self == NULL && has_at_least(set, 1))
         return api_error(JSConsumerWQMultipleUnfilteredErr);
-    for (size_t i = 0; i < config->filter_count; i++)
-        if (filter_index_visit_overlaps(&set->index, config->filters[i], has_other, self))
-            return api_error(JSConsumerWQConsumerNotUniqueErr);
+    if (filter_index_visit_overlaps_of(&set->index, config->filters, config->filter_count,
+                                       has_other, self))
+        return api_error(JSConsumerWQConsumerNotUniqueErr);
     return API_OK;
 }
 
@@ -236,7 +239,7 @@ static void creating_free(ConsumerSet *set, Creating *creating) {
     for (size_t i = 0; creating->links && i < creating_links(creating); i++)
         filter_index_remove(&set->in_flight, &creating->links[i]);
     mem_free(creating->links);
-    mem_free(creating->filters);
+    consumer_filters_free(creating->filters);
     mem_free(creating);
 }
 
@@ -307,10 +310,8 @@ static bool is_there(void *cookie, FilterNode *node) {
 static bool overlaps_one_in_flight(ConsumerSet *set, const ConsumerConfig *config) {
     if (config->filter_count == 0)
         return set->in_flight.links > 0;
-    for (size_t i = 0; i < config->filter_count; i++)
-        if (filter_index_visit_overlaps(&set->in_flight, config->filters[i], is_there, NULL))
-            return true;
-    return false;
+    return filter_index_visit_overlaps_of(&set->in_flight, config->filters, config->filter_count,
+                                          is_there, NULL);
 }
 
 /* The limit on consumers is not reached, but would be with those in flight. */
@@ -331,13 +332,28 @@ static bool must_wait(ConsumerSet *set, const ConsumerDraft *draft, const Consum
            (stream->retention == RETENTION_WORKQUEUE && overlaps_one_in_flight(set, draft->config));
 }
 
+static void on_searched(void *set) {
+    consumer_set_note_time(set);
+    consumer_set_run_drafts(set);
+}
+
+/* Finds in steps what the consumer will ask the stream. False: that goes on. One that is logged
+ * does so when its entry is applied. */
+static bool prepare(ConsumerSet *set, ConsumerDraft *draft, const Consumer *existing) {
+    bool is_logged = existing ? existing->is_logged : consumer_set_logs(set, draft->config);
+    if (!existing && !draft->initial && !draft->search)
+        draft->initial = initial_list_begin(set, draft->config);
+    if (draft->initial)
+        return initial_list_is_whole(draft->initial);
+    if (!draft->search && !is_logged)
+        draft->search = start_search_begin(set, existing, draft->config, on_searched, set);
+    return search_is_done(draft->search);
+}
+
 /* Takes draft. */
 static void decide(ConsumerSet *set, ConsumerDraft *draft) {
     Consumer *existing = consumer_set_find(set, draft_name(draft));
-    if (!existing && !draft->initial)
-        draft->initial = initial_list_begin(set, draft->config);
-    if (must_wait(set, draft, existing) ||
-        (draft->initial && !initial_list_is_whole(draft->initial)))
+    if (must_wait(set, draft, existing) || !prepare(set, draft, existing))
         list_push_back(&set->drafts, &draft->link);
     else if (existing)
         put_existing(set, existing, draft);
@@ -513,6 +529,38 @@ static Status parse_put(Slice payload, Put *out_put) {
     }
     *out_put = put;
     return OK;
+}
+
+/* An entry that waits for a search. */
+typedef struct PreparedPut {
+    uint64_t index;
+    ConsumerConfig *config;
+    Search *search;
+} PreparedPut;
+
+bool consumer_set_prepare_put(ConsumerSet *set, const Record *record) {
+    const ConsumerSet *serving = set->stream->serving;
+    Put put;
+    if (set->prepared && set->prepared->index == record->index)
+        return search_is_done(set->prepared->search);
+    consumer_set_forget_prepared(set);
+    if (!stream_is_large(set->stream) || parse_put(record->payload, &put) != OK)
+        return true;
+    const Consumer *existing = consumer_set_find(serving, record->subject);
+    set->prepared = mem_alloc(sizeof *set->prepared);
+    *set->prepared = (PreparedPut){record->index, put.config, NULL};
+    if (put.kind == (existing ? PUT_UPDATE : PUT_CREATE))
+        set->prepared->search = start_search_begin(serving, existing, put.config, NULL, NULL);
+    return search_is_done(set->prepared->search);
+}
+
+void consumer_set_forget_prepared(ConsumerSet *set) {
+    if (set->prepared == NULL)
+        return;
+    search_free(set->prepared->search);
+    consumer_config_free(set->prepared->config);
+    mem_free(set->prepared);
+    set->prepared = NULL;
 }
 
 /* Every case answers call, which is NULL in recovery. */

@@ -125,7 +125,8 @@ ConsumerFilters *consumer_filters_new(const ConsumerConfig *config) {
         return NULL;
     ConsumerFilters *filters = mem_alloc(sizeof *filters + count * sizeof(Slice) + bytes);
     char *to = (char *)&filters->patterns[count];
-    filters->count = count;
+    filters->lookup = filter_lookup_new(config->filters, count);
+    filters->count = (uint32_t)count;
     filters->is_everything = false;
     filters->are_plural = config->filters_are_plural;
     for (size_t i = 0; i < count; i++) {
@@ -136,6 +137,12 @@ ConsumerFilters *consumer_filters_new(const ConsumerConfig *config) {
         to += filter.len;
     }
     return filters;
+}
+
+void consumer_filters_free(ConsumerFilters *filters) {
+    if (filters)
+        filter_lookup_free(filters->lookup);
+    mem_free(filters);
 }
 
 bool consumer_filters_equal(const ConsumerFilters *filters, const ConsumerConfig *config) {

@@ -21,9 +21,10 @@ ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *confi
 /* NULL-safe. */
 void consumer_options_release(Map64 *table, ConsumerOptions *options);
 
-/* A consumer's own filters, in one block; freed with mem_free. */
+/* A consumer's own filters. */
 typedef struct ConsumerFilters {
-    size_t count;
+    FilterLookup *lookup; /* NULL = they are few */
+    uint32_t count;
     bool is_everything; /* one of them is ">" */
     bool are_plural;    /* were given as filter_subjects */
     Slice patterns[];   /* then their text */
@@ -31,4 +32,6 @@ typedef struct ConsumerFilters {
 
 /* NULL when there are none. */
 ConsumerFilters *consumer_filters_new(const ConsumerConfig *config);
+/* NULL-safe. */
+void consumer_filters_free(ConsumerFilters *filters);
 bool consumer_filters_equal(const ConsumerFilters *filters, const ConsumerConfig *config);

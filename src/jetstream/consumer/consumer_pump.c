@@ -37,10 +37,14 @@ void consumer_pump_after_input(Consumer *consumer) {
     worker_run_this_turn(consumer->home, &consumer->pump_task);
 }
 
+static bool is_searching(const Consumer *consumer) {
+    return consumer->search && !search_is_done(consumer->search);
+}
+
 /* Whether anything may go out, leaving aside what there is to send. */
 static bool may_send(Consumer *consumer) {
     if (!consumer->is_started || consumer->is_paused || consumer_is_resetting(consumer) ||
-        consumer->is_fetching || consumer->is_gone)
+        consumer->is_fetching || consumer->is_gone || is_searching(consumer))
         return false;
     if (consumer->pacing && consumer->pacing->due_ns > consumer->home->now_ns)
         return false;
@@ -191,6 +195,22 @@ static void end_initial(Consumer *consumer) {
     consumer->is_initial = false;
 }
 
+static void on_searched(void *consumer) {
+    consumer_pump(consumer);
+}
+
+/* stream_next. 0 also when it takes a search, after which the consumer pumps again. */
+static uint64_t find_next(Consumer *consumer, const Filters *filters, uint64_t from) {
+    Stream *stream = consumer_stream(consumer);
+    uint64_t seq;
+    if (stream_next_nearby(stream, filters, from, &seq))
+        return seq;
+    search_free(consumer->search);
+    consumer->search =
+        search_begin(stream, &(SearchWanted){SEARCH_NEXT, *filters, from}, on_searched, consumer);
+    return is_searching(consumer) ? 0 : stream_next(stream, filters, from);
+}
+
 /* What the filters cover is asked once in a pump: nothing is stored meanwhile. */
 static uint64_t next_by_filters(Consumer *consumer) {
     Stream *stream = consumer_stream(consumer);
@@ -200,7 +220,7 @@ static uint64_t next_by_filters(Consumer *consumer) {
         consumer->sees_all = stream_covers_all(stream, &filters);
     }
     return consumer->sees_all ? stream_next_of_all(stream, consumer->next_seq)
-                              : stream_next(stream, &filters, consumer->next_seq);
+                              : find_next(consumer, &filters, consumer->next_seq);
 }
 
 /* The next sequence never delivered; 0 when there is none. */
@@ -215,7 +235,7 @@ static uint64_t next_new_seq(Consumer *consumer) {
     uint64_t seq = next_by_filters(consumer);
     if (seq)
         consumer->next_seq = seq;
-    else
+    else if (!is_searching(consumer))
         consumer->num_pending = 0;
     return seq;
 }
@@ -234,7 +254,7 @@ static Status next_new(Consumer *consumer, StoredMsg *out_msg) {
             return status;
         pass_new(consumer, seq); /* removed and damaged ones are no longer counted */
     }
-    return ERR_NOT_FOUND;
+    return is_searching(consumer) ? ERR_AGAIN : ERR_NOT_FOUND;
 }
 
 /* The next one, or one to be sent again (entry): stays where it was unless it is sent. */
@@ -264,12 +284,12 @@ static uint64_t seq_behind(Consumer *consumer, uint64_t seq) {
             return initial->seqs[i];
     Filters filters = consumer_filters(consumer);
     uint64_t from = seq + 1 > consumer->next_seq ? seq + 1 : consumer->next_seq;
-    return stream_next(consumer_stream(consumer), &filters, from);
+    return find_next(consumer, &filters, from);
 }
 
 /* Clients take a message with nothing pending behind it for the end of what there was. So what lies
  * behind seq must not turn out to be damaged after all when that was sent. ERR_AGAIN: the next one
- * is being fetched. */
+ * is being sought or fetched. */
 static Status look_ahead(Consumer *consumer, uint64_t seq) {
     bool has_damage = consumer_stream(consumer)->state.damaged != 0;
     bool is_repairing = consumer_stream(consumer)->is_repairing; /* more are about to be pending */
@@ -287,7 +307,7 @@ static Status look_ahead(Consumer *consumer, uint64_t seq) {
         if (status != ERR_CORRUPT && status != ERR_NOT_FOUND)
             return status;
     }
-    return OK;
+    return is_searching(consumer) ? ERR_AGAIN : OK;
 }
 
 /* One message, if it may be. Returns false when the pump must stop; *is_empty when that is for want
@@ -339,6 +359,10 @@ void consumer_pump(Consumer *consumer) {
     }
     if (is_empty && consumer->pull && consumer->is_started)
         pull_on_nothing(consumer);
+    if (consumer->search && search_is_done(consumer->search)) {
+        search_free(consumer->search);
+        consumer->search = NULL;
+    }
     consumer->is_pumping = false;
     consumer_note_lagging(consumer);
 }

@@ -75,6 +75,7 @@ void consumer_set_free(ConsumerSet *set) {
     if (set == NULL)
         return;
     consumer_set_drop_drafts(set, false);
+    consumer_set_forget_prepared(set);
     if (set->all.len <= FREES_PER_STEP) {
         free_rest(set);
         return;
@@ -338,18 +339,27 @@ void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool
     }
 }
 
+typedef struct Purged {
+    Slice filter;
+    Map64 told; /* consumers with several filters, which several nodes may have */
+} Purged;
+
 static bool pass_purged_to_node(void *cookie, FilterNode *node) {
-    Slice filter = *(const Slice *)cookie;
-    for (size_t i = 0, n = node->slots.len; i < n; i++)
-        if (node->slots.at[i].owner)
-            consumer_pass_purged(node->slots.at[i].owner, filter);
+    Purged *purged = cookie;
+    for (size_t i = 0, n = node->slots.len; i < n; i++) {
+        Consumer *consumer = node->slots.at[i].owner;
+        if (consumer &&
+            (!consumer->links || !map64_put(&purged->told, (uintptr_t)consumer, consumer)))
+            consumer_pass_purged(consumer, purged->filter);
+    }
     return false;
 }
 
-/* One with several filters that overlap may be told twice, which changes nothing. */
 void consumer_set_on_purged(ConsumerSet *set, Slice filter) {
     ASSERT_HOME(set);
-    (void)filter_index_visit_overlaps(&set->index, filter, pass_purged_to_node, &filter);
+    Purged purged = {.filter = filter};
+    (void)filter_index_visit_overlaps(&set->index, filter, pass_purged_to_node, &purged);
+    map64_done(&purged.told);
 }
 
 void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq) {

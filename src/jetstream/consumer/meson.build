@@ -25,6 +25,7 @@ jetstream_sources += files(
   'pull.c',
   'pull_request.c',
   'push.c',
+  'start_search.c',
 )
 jetstream_tests += files(
   'consumer_delta_test.c',

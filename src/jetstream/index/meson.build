@@ -7,6 +7,7 @@ jetstream_sources += files(
   'msg_base.c',
   'msg_index.c',
   'prefix_filter.c',
+  'seq_sort.c',
   'subject_base.c',
   'subject_chain.c',
   'subject_index.c',

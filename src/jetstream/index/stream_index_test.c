@@ -195,8 +195,8 @@ static void scans_find_what_the_pattern_covers(void **state) {
             continue;
         SubjectCursor cursor = subject_cursor_at(&index, 0);
         found = (Found){0};
-        while (subject_index_scan_some(&index, slice_of_text(pattern), &cursor, 2 + round % 7, note,
-                                       &found) == SCAN_PAUSED)
+        while (subject_index_scan_some(&index, slice_of_text(pattern), &cursor,
+                                       &(uint64_t){2 + round % 7}, note, &found) == SCAN_PAUSED)
             continue;
         assert_int_equal(found.count, want);
     }
@@ -250,7 +250,9 @@ static void a_chain_reaches_over_any_distance(void **state) {
         assert_int_equal(subject_chain_upto(&index, &subjects, id, at[i]), at[i]);
         assert_int_equal(subject_chain_next(&index, at[i], msg_index_get(&index, at[i])),
                          i + 1 < N ? at[i + 1] : 0);
-        assert_int_equal(subject_chain_count(&index, &subjects, id, at[i]), N - i);
+        assert_int_equal(
+            subject_chain_count(&index, &subjects, id, subject_index_entry(&subjects, id), at[i]),
+            N - i);
     }
     for (unsigned i = 1; i < N - 1; i++) {
         subject_chain_remove(&index, &subjects, at[i], msg_index_get(&index, at[i]));

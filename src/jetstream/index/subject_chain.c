@@ -104,8 +104,7 @@ void subject_chain_remove(MsgIndex *index, const SubjectIndex *subjects, uint64_
 }
 
 uint64_t subject_chain_count(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
-                             uint64_t from) {
-    const SubjectEntry *entry = subject_index_entry(subjects, id);
+                             const SubjectEntry *entry, uint64_t from) {
     if (entry->count == 0 || from > entry->last)
         return 0;
     if (from <= entry->first)

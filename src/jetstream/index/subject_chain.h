@@ -29,6 +29,6 @@ uint64_t subject_chain_seek(const MsgIndex *index, const SubjectIndex *subjects,
 uint64_t subject_chain_upto(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
                             uint64_t upto);
 
-/* How many are at or above from. */
+/* How many are at or above from. entry is that of id. */
 uint64_t subject_chain_count(const MsgIndex *index, const SubjectIndex *subjects, SubjectId id,
-                             uint64_t from);
+                             const SubjectEntry *entry, uint64_t from);

@@ -160,11 +160,11 @@ SubjectCursor subject_cursor_at(const SubjectIndex *index, uint32_t base_at);
 /* Subjects came, went or moved since it was made: the scan must begin anew. */
 bool subject_cursor_is_stale(const SubjectCursor *cursor, const SubjectIndex *index);
 
-/* subject_index_scan in steps, for a pattern with a wildcard: pauses when it has looked at so many
- * subjects and nodes, at least 2. */
+/* subject_index_scan in steps, for a pattern with a wildcard: pauses when it has looked at *looks
+ * subjects and nodes, at least 2. *looks is what is left of them then. */
 typedef enum ScanEnd { SCAN_WHOLE, SCAN_STOPPED /* by each */, SCAN_PAUSED } ScanEnd;
 ScanEnd subject_index_scan_some(SubjectIndex *index, Slice pattern, SubjectCursor *cursor,
-                                uint64_t looks, SubjectEach *each, void *cookie);
+                                uint64_t *looks, SubjectEach *each, void *cookie);
 
 /* True when every subject begins with prefix, which ends with a dot. False may be wrong. O(tokens).
  */

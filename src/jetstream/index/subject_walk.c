@@ -208,8 +208,9 @@ static ScanEnd scan_trie(Scan *scan, SubjectIndex *index) {
     if (!at->node && index)
         at->node = index->root;
     for (; at->node; at->node = next_node(scan, at->node, &at->depth)) {
-        if (scan->looks-- == 0)
+        if (scan->looks == 0)
             return SCAN_PAUSED;
+        scan->looks--;
         ScanEnd end = scan_node(scan, at->node, at->depth);
         if (end != SCAN_WHOLE)
             return end;
@@ -218,7 +219,7 @@ static ScanEnd scan_trie(Scan *scan, SubjectIndex *index) {
     return SCAN_WHOLE;
 }
 
-static ScanEnd scan_base(const Scan *scan, SubjectBase *base) {
+static ScanEnd scan_base(Scan *scan, SubjectBase *base) {
     IndexFileScan file;
     uint32_t ordinal, *at = &scan->at->base_at;
     uint64_t looks = scan->looks;
@@ -240,6 +241,7 @@ static ScanEnd scan_base(const Scan *scan, SubjectBase *base) {
             end = SCAN_STOPPED;
     }
     index_file_scan_done(&file);
+    scan->looks = end == SCAN_PAUSED ? 0 : looks;
     return end;
 }
 
@@ -254,18 +256,21 @@ bool subject_cursor_is_stale(const SubjectCursor *cursor, const SubjectIndex *in
 }
 
 ScanEnd subject_index_scan_some(SubjectIndex *index, Slice pattern, SubjectCursor *cursor,
-                                uint64_t looks, SubjectEach *each, void *cookie) {
+                                uint64_t *looks, SubjectEach *each, void *cookie) {
     Scan scan; /* split_pattern fills in the rest */
     scan.pattern = pattern;
     scan.each = each;
     scan.cookie = cookie;
     scan.at = cursor;
-    scan.looks = looks;
+    scan.looks = *looks;
     split_pattern(&scan);
     ScanEnd end = cursor->part == PART_HEAP ? scan_trie(&scan, index) : SCAN_WHOLE;
     if (cursor->part == PART_BELOW)
         end = scan_trie(&scan, index->below);
-    return cursor->part == PART_BASE && index->base ? scan_base(&scan, index->base) : end;
+    if (cursor->part == PART_BASE && index->base)
+        end = scan_base(&scan, index->base);
+    *looks = scan.looks;
+    return end;
 }
 
 static bool scan_literal(SubjectIndex *index, Slice subject, SubjectEach *each, void *cookie) {
@@ -280,5 +285,6 @@ bool subject_index_scan(SubjectIndex *index, Slice pattern, SubjectEach *each, v
     if (!subject_has_wildcard(pattern))
         return scan_literal(index, pattern, each, cookie);
     SubjectCursor cursor = subject_cursor_at(index, 0);
-    return subject_index_scan_some(index, pattern, &cursor, UINT64_MAX, each, cookie) == SCAN_WHOLE;
+    uint64_t looks = UINT64_MAX;
+    return subject_index_scan_some(index, pattern, &cursor, &looks, each, cookie) == SCAN_WHOLE;
 }

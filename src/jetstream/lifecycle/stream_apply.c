@@ -123,6 +123,16 @@ static bool may_take_steps(const Entry *entry, const Stream *stream) {
     return entry->context || stream->group.replica;
 }
 
+/* False: a search comes first. */
+static bool apply_consumer_put(Stream *stream, const Entry *entry) {
+    if (may_take_steps(entry, stream) &&
+        !consumer_set_prepare_put(stream->consumers, entry->record))
+        return false;
+    apply_consumer(stream, entry->record, entry->context);
+    consumer_set_forget_prepared(stream->consumers);
+    return true;
+}
+
 /* False: there is more to do than one turn should. */
 static bool apply_by_type(Stream *stream, const Entry *entry) {
     const Record *record = entry->record;
@@ -183,6 +193,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
         apply_config(stream, record, context);
         break;
     case RECORD_CONSUMER_PUT:
+        return apply_consumer_put(stream, entry);
     case RECORD_CONSUMER_DELETE:
     case RECORD_CONSUMER_STATE:
     case RECORD_CONSUMER_RESTORE:
@@ -238,6 +249,8 @@ static bool finish_removals(Stream *stream, const Entry *entry) {
 /* False: the entry is to be applied again. */
 static bool apply_step(Stream *stream, const Entry *entry) {
     const Record *record = entry->record;
+    if (__builtin_expect(stream->is_searched, 0) && may_take_steps(entry, stream))
+        return false;
     if (__builtin_expect(stream->removals != NULL, 0)) {
         if (removals_are_of(stream, record->index))
             return finish_removals(stream, entry);

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "jetstream/index/subject_index_private.h"
 #include "jetstream/stream/stream_parts.h"
+#include "proto/subject.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
 #include "store/index_file/index_file.h"
@@ -57,6 +58,28 @@ WRAP(bool, index_file_scan_next, IndexFileScan *scan, uint32_t *out_ordinal, Sli
 WRAP(uint32_t, subject_index_find_node, const SubjectIndex *index, uint32_t parent, Slice token) {
     subjects_seen++;
     return __real_subject_index_find_node(index, parent, token);
+}
+
+static uint64_t comparisons; /* of a subject with another one, or with the index */
+
+WRAP(bool, subject_matches, Slice pattern, Slice subject) {
+    comparisons++;
+    return __real_subject_matches(pattern, subject);
+}
+
+WRAP(bool, subject_overlaps, Slice a, Slice b) {
+    comparisons++;
+    return __real_subject_overlaps(a, b);
+}
+
+WRAP(bool, subject_is_subset, Slice inner, Slice outer) {
+    comparisons++;
+    return __real_subject_is_subset(inner, outer);
+}
+
+WRAP(SubjectId, subject_index_find, SubjectIndex *index, Slice subject) {
+    comparisons++;
+    return __real_subject_index_find(index, subject);
 }
 
 /* Looking at five takes as long as one of the other things that are counted. */
@@ -424,6 +447,151 @@ static void messages_may_come_and_go_while_a_watcher_starts(void **state) {
     }
 }
 
+/* All but the last message match "s.*.*.x", and a few "s.*.rare.x". */
+static void fill_for_searches(bool has_index_file) {
+    succeed("$JS.API.STREAM.CREATE.S", config(",\"allow_direct\":true"));
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        char subject[24];
+        (void)snprintf(subject, sizeof subject, "s.%u.%s.x", i,
+                       i == 1 || i == 2 ? "rare" : "common");
+        world_tell(subject, "", "x");
+    }
+    succeed("s.other", "x");
+    if (has_index_file)
+        (void)journal_want_checkpoint(world.all[0]->journal);
+    world_step(STEPS);
+}
+
+static void consumers_of_wide_filters_start_and_change_in_steps(void **state) {
+    static const struct {
+        const char *filter, *policy;
+        uint64_t first, pending;
+    } cases[] = {
+        {"s.*.*.x", "\"all\"", 1, MESSAGES},
+        {"s.*.rare.x", "\"all\"", 1, 2},
+        {"s.*.*.x", "\"by_start_sequence\",\"opt_start_seq\":11", 11, MESSAGES - 10},
+        {"s.*.rare.x", "\"by_start_time\",\"opt_start_time\":\"2001-01-01T00:00:00Z\"", 2, 2},
+        {"s.*.rare.x", "\"last\"", 3, 1},
+        {"s.*.*.x", "\"last_per_subject\"", 1, MESSAGES},
+    };
+    for (unsigned way = 0; way < 4; way++) {
+        if (way % 2 == 0)
+            fill_for_searches(way == 2);
+        for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+            char name[8], more[160];
+            (void)snprintf(name, sizeof name, "c%u%zu", way,
+                           i < 2 ? 0 : i); /* the second is a change */
+            (void)snprintf(more, sizeof more,
+                           ",\"mem_storage\":%s,\"filter_subject\":\"%s\",\"deliver_policy\":%s",
+                           way % 2 ? "true" : "false", cases[i].filter, cases[i].policy);
+            create_consumer(name, more);
+            (void)step_and_watch(count_subjects_seen, NULL);
+            expect_watcher(name, cases[i].first, cases[i].pending);
+        }
+        world.got_seen = world.got_count;
+        if (way % 2 == 0) {
+            expect_after_restart(MESSAGES + 1); /* a replay finds the same at once */
+            expect_watcher(way ? "c24" : "c04", 3, 1);
+        } else {
+            succeed("$JS.API.STREAM.DELETE.S", "");
+        }
+    }
+}
+
+static void expect_in_steps(const char *subject, const char *body, size_t answers,
+                            const char *in_last) {
+    world.got_seen = world.got_count;
+    world_tell(subject, "_INBOX.x", body);
+    (void)step_and_watch(count_subjects_seen, NULL);
+    assert_int_equal(world.got_count - world.got_seen, answers);
+    world.got_seen = world.got_count - 1;
+    assert_non_null(strstr(world_next(), in_last));
+}
+
+static void gets_and_pulls_search_in_steps(void **state) {
+    static const char direct[] = "$JS.API.DIRECT.GET.S";
+    for (unsigned way = 0; way < 2; way++) {
+        fill_for_searches(way);
+        expect_in_steps(direct, "{\"next_by_subj\":\"s.*.*.x\",\"batch\":2}", 3, "Pending: 29998");
+        expect_in_steps(direct, "{\"next_by_subj\":\"s.*.rare.x\",\"batch\":9}", 3, "Pending: 0");
+        expect_in_steps(direct, "{\"next_by_subj\":\"s.*.rare.x\",\"seq\":4}", 1, "404");
+        expect_in_steps(direct, "{\"last_by_subj\":\"s.*.rare.x\"}", 1, "Sequence: 3");
+        expect_in_steps(direct, "{\"multi_last\":[\"s.*.rare.x\"]}", 3, "Last-Sequence: 3");
+        expect_in_steps(direct, "{\"multi_last\":[\"s.*.*.x\"]}", 1, "413");
+        expect_in_steps("$JS.API.STREAM.MSG.GET.S", "{\"last_by_subj\":\"s.*.rare.x\"}", 1,
+                        "\"seq\":3,");
+        succeed("s.new.rare.x", "far behind");
+        create_consumer("a", ",\"filter_subject\":\"s.*.rare.x\"");
+        world_step(STEPS);
+        expect_in_steps("$JS.API.CONSUMER.MSG.NEXT.S.a", "{\"batch\":3,\"no_wait\":true}", 3,
+                        "far behind");
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
+static void a_stream_may_go_while_it_is_searched(void **state) {
+    fill_for_searches(false);
+    world.got_seen = world.got_count;
+    for (unsigned i = 0; i < 8; i++)
+        world_tell("$JS.API.DIRECT.GET.S", "_INBOX.x", "{\"last_by_subj\":\"s.*.rare.x\"}");
+    world_tell("$JS.API.STREAM.MSG.GET.S", "_INBOX.x", "{\"last_by_subj\":\"s.*.rare.x\"}");
+    create_consumer("a", ",\"filter_subject\":\"s.*.*.x\"");
+    create_consumer("b", ",\"filter_subject\":\"s.*.*.x\",\"mem_storage\":true");
+    while (!stream_here()->is_searched)
+        world_step(1);
+    world_tell("$JS.API.STREAM.DELETE.S", "_INBOX.x", "");
+    world_step(STEPS);
+    assert_int_equal(world.got_count - world.got_seen, 12);
+}
+
+enum { LISTED = 500, COMPARISONS_PER_ITEM = 20 };
+
+/* The body is before, then LISTED items with their numbers between left and right, then after. */
+static void expect_linear(const char *subject, const char *before, const char *left,
+                          const char *right, const char *after) {
+    Buf body = {0};
+    buf_printf(&body, "%s", before);
+    for (unsigned i = 0; i < LISTED; i++)
+        buf_printf(&body, "%s%s%u%s", i ? "," : "", left, i, right);
+    buf_printf(&body, "%s", after);
+    comparisons = 0;
+    succeed(subject, buf_text(&body));
+    assert_in_range(comparisons, 0, LISTED * COMPARISONS_PER_ITEM);
+    buf_done(&body);
+}
+
+static void long_lists_in_a_config_cost_by_their_length(void **state) {
+    expect_linear("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[", "\"s.", "\"", "]}");
+    expect_linear("$JS.API.STREAM.CREATE.W", "{\"name\":\"W\",\"subjects\":[", "\"w.", ".*\"",
+                  "]}");
+    assert_non_null(strstr(world_ask("$JS.API.STREAM.CREATE.X",
+                                     "{\"name\":\"X\",\"subjects\":[\"a.*\",\"b.*\",\"c.*\",\"d.*"
+                                     "\",\"e.*\",\"f.*\",\"g.*\",\"h.*\",\"s.*\"]}"),
+                           "10065"));
+    expect_linear("$JS.API.STREAM.CREATE.M",
+                  "{\"name\":\"M\",\"mirror\":{\"name\":\"O\",\"subject_transforms\":[",
+                  "{\"src\":\"o.", "\"}", "]}}");
+    expect_linear("$JS.API.STREAM.CREATE.N",
+                  "{\"name\":\"N\",\"sources\":[{\"name\":\"O\",\"subject_transforms\":[",
+                  "{\"src\":\"o.", "\"}", "]}]}");
+    for (unsigned i = 0; i < LISTED; i++) {
+        char subject[16];
+        (void)snprintf(subject, sizeof subject, "s.%u", i);
+        world_tell(subject, "", "x");
+    }
+    world_step(STEPS);
+    expect_linear("$JS.API.CONSUMER.CREATE.S.a",
+                  "{\"stream_name\":\"S\",\"config\":{\"name\":\"a\",\"filter_subjects\":[", "\"s.",
+                  "\"", "]}}");
+    comparisons = 0;
+    world_tell("$JS.API.CONSUMER.MSG.NEXT.S.a", "_INBOX.x", "100");
+    world_step(STEPS);
+    expect_watcher("a", 101, LISTED - 100);
+    world.got_seen = world.got_count;
+    succeed("$JS.API.STREAM.PURGE.S", "{\"filter\":\"s.*\"}");
+    assert_in_range(comparisons, 0, LISTED * COMPARISONS_PER_ITEM);
+}
+
 enum { PIECE_BYTES = 128 * 1024, UPLOADS_MAX = 8 };
 
 static bool must_wait(const char *subject) {
@@ -485,6 +653,10 @@ int main(void) {
         TEST(a_watcher_of_most_keys_starts_in_steps),
         TEST(a_watcher_looks_for_few_keys_in_steps),
         TEST(messages_may_come_and_go_while_a_watcher_starts),
+        TEST(consumers_of_wide_filters_start_and_change_in_steps),
+        TEST(gets_and_pulls_search_in_steps),
+        TEST(a_stream_may_go_while_it_is_searched),
+        TEST(long_lists_in_a_config_cost_by_their_length),
         TEST(a_small_put_waits_behind_little_of_the_uploads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,11 +16,13 @@ jetstream_sources += files(
   'stream_wait.c',
   'stream_find.c',
   'stream_read.c',
+  'stream_search.c',
 )
 jetstream_tests += files(
   'frame_entry_test.c',
 )
 world_tests += files(
   'stream_ahead_test.c',
+  'stream_search_test.c',
   'stream_wait_test.c',
 )

@@ -5,6 +5,7 @@
 #include "base/vec.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/retained.h"
+#include "jetstream/message/stream_search.h"
 
 /* A message that the disk did not give: not asked for again until then. */
 typedef struct Unreadable {
@@ -33,9 +34,30 @@ typedef struct Messages {
     List waits[WAIT_EVENTS];
     Task turn_task, input_task;
     size_t state_wait_count;
+    List searches, found; /* Search: the first of those that wait takes steps; finished ones */
+    size_t search_count;  /* of searches */
+    Task search_task;
     RetainedMarks retained;
     Map64 blob_uses; /* seq -> BlobUse (blob_read.h) */
 } Messages;
+
+/* What a search has found. */
+typedef struct Found {
+    uint64_t first; /* the sequence that was sought; 0 = there is none */
+    uint64_t count; /* damaged messages too */
+    bool has_lasts; /* nobody has taken them */
+    uint64_t *lasts;
+    size_t last_count;
+} Found;
+
+void searches_init(Stream *stream);
+/* NULL: no finished search knows that. */
+Found *search_found(Stream *stream, const SearchWanted *asked);
+bool filters_have_wildcard(const Filters *filters);
+/* Whether one of the first count filters covers subject. */
+bool filters_match_before(const Filters *filters, size_t count, Slice subject);
+/* stream_last of any sequence, if that is quick. */
+bool stream_last_nearby(Stream *stream, const Filters *filters, uint64_t *out_seq);
 
 void stream_waits_init(Stream *stream);
 void stream_end_fetch_waits(Stream *stream, WaitEnd end);

@@ -1,5 +1,10 @@
 #include "jetstream/message/msg_query.h"
 
+#include "base/arena.h"
+#include "jetstream/message/stream_search.h"
+#include "jetstream/message/stream_wait.h"
+#include "proto/subject.h"
+
 static const JsonField rows[] = {
     JSON_ROW(MsgQuery, seq, "seq", JSON_UINT),
     JSON_ROW(MsgQuery, last_by_subj, "last_by_subj", JSON_STRING),
@@ -18,6 +23,12 @@ uint64_t msg_query_start(const MsgQuery *query, Stream *stream) {
     return query->has_start_time ? stream_seq_at_time(stream, query->start_time_ns) : query->seq;
 }
 
+uint64_t msg_query_upto(const MsgQuery *query, Stream *stream) {
+    if (query->has_up_to_time)
+        return stream_seq_at_time(stream, query->up_to_time_ns) - 1;
+    return query->up_to_seq ? query->up_to_seq : stream->state.last_seq;
+}
+
 uint64_t msg_query_find(const MsgQuery *query, Stream *stream) {
     if (query->last_by_subj.len) {
         Filters filters = {&query->last_by_subj, 1};
@@ -28,4 +39,77 @@ uint64_t msg_query_find(const MsgQuery *query, Stream *stream) {
     if (query->next_by_subj.len || query->has_start_time)
         seq = stream_next(stream, &filters, seq);
     return seq;
+}
+
+bool msg_query_may_be_long(const MsgQuery *query, const Stream *stream) {
+    return stream_is_large(stream) &&
+           (query->multi_last_count || (query->batch && query->next_by_subj.len) ||
+            subject_has_wildcard(query->last_by_subj) || subject_has_wildcard(query->next_by_subj));
+}
+
+/* A query while its search is made. */
+typedef struct QueryWait {
+    Wait wait;
+    Arena *arena; /* has it, and the query's texts */
+    Stream *stream;
+    MsgQuery query;
+    Search *search;
+    MsgQueryDone *done;
+    void *cookie;
+} QueryWait;
+
+static void on_end(Wait *wait, WaitEnd end) {
+    QueryWait *waiting = CONTAINER_OF(wait, QueryWait, wait);
+    waiting->done(waiting->cookie, waiting->stream, &waiting->query, end);
+    search_free(waiting->search);
+    arena_free(waiting->arena);
+}
+
+static void on_searched(void *cookie) {
+    QueryWait *waiting = cookie;
+    wait_cancel(&waiting->wait);
+    on_end(&waiting->wait, WAIT_READY);
+}
+
+static void keep_texts(MsgQuery *query, Arena *arena) {
+    const Slice *patterns = query->multi_last;
+    query->last_by_subj = arena_copy(arena, query->last_by_subj);
+    query->next_by_subj = arena_copy(arena, query->next_by_subj);
+    query->multi_last = arena_alloc(arena, (query->multi_last_count + 1) * sizeof *patterns);
+    for (size_t i = 0; i < query->multi_last_count; i++)
+        query->multi_last[i] = arena_copy(arena, patterns[i]);
+}
+
+Filters msg_query_multi_filters(const MsgQuery *query, Arena *arena) {
+    Slice *patterns = arena_alloc(arena, query->multi_last_count * sizeof *patterns);
+    size_t count = 0;
+    for (size_t i = 0; i < query->multi_last_count; i++)
+        if (subject_is_valid(query->multi_last[i]))
+            patterns[count++] = query->multi_last[i];
+    return (Filters){patterns, count};
+}
+
+static SearchWanted wanted_by(const MsgQuery *query, Stream *stream, Arena *arena) {
+    uint64_t from = msg_query_start(query, stream);
+    bool has_end = query->up_to_seq || query->has_up_to_time;
+    if (query->multi_last_count)
+        return (SearchWanted){SEARCH_LASTS, msg_query_multi_filters(query, arena), from,
+                              has_end ? msg_query_upto(query, stream) : 0, MULTI_LAST_MAX};
+    if (query->last_by_subj.len)
+        return (SearchWanted){SEARCH_LAST, {&query->last_by_subj, 1}};
+    return (SearchWanted){
+        query->batch ? SEARCH_COUNT : SEARCH_NEXT, {&query->next_by_subj, 1}, from};
+}
+
+void msg_query_search(const MsgQuery *query, Stream *stream, MsgQueryDone *done, void *cookie) {
+    Arena *arena = arena_new_small();
+    QueryWait *waiting = arena_alloc(arena, sizeof *waiting);
+    *waiting = (QueryWait){{.done = on_end}, arena, stream, *query, NULL, done, cookie};
+    keep_texts(&waiting->query, arena);
+    const SearchWanted wanted = wanted_by(&waiting->query, stream, arena);
+    waiting->search = search_begin(stream, &wanted, on_searched, waiting);
+    if (search_is_done(waiting->search))
+        on_end(&waiting->wait, WAIT_READY);
+    else
+        stream_wait_for_end(stream, &waiting->wait);
 }

@@ -18,5 +18,19 @@ extern const JsonSchema MSG_QUERY_SCHEMA;
 
 /* Where it begins: seq, or that of start_time. */
 uint64_t msg_query_start(const MsgQuery *query, Stream *stream);
+/* Of multi_last: the patterns that can match something. */
+Filters msg_query_multi_filters(const MsgQuery *query, Arena *arena);
+/* Of multi_last: where it ends, by up_to_seq, up_to_time or the stream. */
+uint64_t msg_query_upto(const MsgQuery *query, Stream *stream);
 /* The one message; 0 = none is known to match, a seq that was asked for may be gone. */
 uint64_t msg_query_find(const MsgQuery *query, Stream *stream);
+
+/* More subjects than these are too many for multi_last. */
+enum { MULTI_LAST_MAX = 1024 };
+
+/* Whether the answer may take a search (stream_search.h). */
+bool msg_query_may_be_long(const MsgQuery *query, const Stream *stream);
+/* Makes that search, and calls done with a copy of query, at once or in a later turn. With
+ * WAIT_READY the answer is quick to find during that call. */
+typedef void MsgQueryDone(void *cookie, Stream *stream, const MsgQuery *query, WaitEnd end);
+void msg_query_search(const MsgQuery *query, Stream *stream, MsgQueryDone *done, void *cookie);

@@ -1,12 +1,12 @@
 /* Finding messages by filter and time. Never reads a message: slots and subjects say all that is
  * asked. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "jetstream/index/seq_sort.h"
 #include "jetstream/index/subject_chain.h"
-#include "jetstream/message/messages.h"
+#include "jetstream/message/messages_private.h"
 #include "proto/subject.h"
 
 enum {
@@ -14,24 +14,30 @@ enum {
      * many subjects: four times as many each time. */
     LOOK_FIRST = 64,
     LOOK_MOST = 16384,
+    /* Up to this look it passes over few subjects, whether they match or not. */
+    LOOK_NEARBY = 4096,
+    PASSES_NEARBY = 2048,
     SUBJECTS_FEW = 64, /* up to so many matching subjects are sought one by one */
     VERDICTS = 512,
-    RADIX_MIN = 2048,
     SUBJECTS_PER_SLOT = 4, /* counting them takes as long as matching its subject to a filter */
     SAMPLES = 64,
     SAMPLE_HITS_MIN = 4, /* fewer may be chance */
 };
 
-bool filters_match(const Filters *filters, Slice subject) {
-    if (filters->count == 0)
-        return true;
-    for (size_t i = 0; i < filters->count; i++)
+bool filters_match_before(const Filters *filters, size_t count, Slice subject) {
+    if (filters->lookup)
+        return count && filter_lookup_covers(filters->lookup, count, subject);
+    for (size_t i = 0; i < count; i++)
         if (subject_matches(filters->patterns[i], subject))
             return true;
     return false;
 }
 
-static bool has_wildcard(const Filters *filters) {
+bool filters_match(const Filters *filters, Slice subject) {
+    return filters->count == 0 || filters_match_before(filters, filters->count, subject);
+}
+
+bool filters_have_wildcard(const Filters *filters) {
     for (size_t i = 0; i < filters->count; i++)
         if (subject_has_wildcard(filters->patterns[i]))
             return true;
@@ -47,7 +53,7 @@ static bool is_below_all(Stream *stream, Slice pattern) {
 }
 
 static bool covers_all(Stream *stream, const Filters *filters) {
-    for (size_t i = 0; i < filters->count; i++)
+    for (size_t i = 0; !filters->lookup && i < filters->count; i++)
         if (stream_all_filter(filters->patterns[i]) || is_below_all(stream, filters->patterns[i]))
             return true;
     return filters->count == 0;
@@ -72,21 +78,31 @@ typedef struct EachMatch {
 
 static bool each_once(void *cookie, SubjectId id, SubjectEntry *entry) {
     const EachMatch *match = cookie;
-    for (size_t i = 0; i < match->at; i++)
-        if (subject_matches(match->filters->patterns[i], subject_entry_text(entry)))
-            return true;
-    return match->each(match->cookie, id, entry);
+    return filters_match_before(match->filters, match->at, subject_entry_text(entry)) ||
+           match->each(match->cookie, id, entry);
 }
 
-static bool each_match(Stream *stream, const Filters *filters, SubjectEach *each, void *cookie) {
+/* False: each has stopped it, or wildcards have led to more than looks subjects. */
+static bool each_match_within(Stream *stream, const Filters *filters, uint64_t looks,
+                              SubjectEach *each, void *cookie) {
     SubjectIndex *subjects = &stream->subjects;
     if (covers_all(stream, filters))
         return subject_index_scan(subjects, LIT(">"), each, cookie);
     EachMatch match = {filters, 0, each, cookie};
-    for (; match.at < filters->count; match.at++)
-        if (!subject_index_scan(subjects, filters->patterns[match.at], each_once, &match))
+    for (; match.at < filters->count; match.at++) {
+        Slice pattern = filters->patterns[match.at];
+        SubjectCursor cursor = subject_cursor_at(subjects, 0);
+        if (subject_has_wildcard(pattern)
+                ? subject_index_scan_some(subjects, pattern, &cursor, &looks, each_once, &match) !=
+                      SCAN_WHOLE
+                : !subject_index_scan(subjects, pattern, each_once, &match))
             return false;
+    }
     return true;
+}
+
+static void each_match(Stream *stream, const Filters *filters, SubjectEach *each, void *cookie) {
+    (void)each_match_within(stream, filters, UINT64_MAX, each, cookie);
 }
 
 /* ---- verdicts of subjects while slots are scanned ---- */
@@ -161,8 +177,10 @@ static bool narrow(void *cookie, SubjectId id, SubjectEntry *entry) {
 static bool ask_subjects(Stream *stream, const Filters *filters, uint64_t from, unsigned look,
                          uint64_t *out_seq, uint64_t *out_bound) {
     Jump jump = {.stream = stream, .from = from, .bound = UINT64_MAX, .seen_max = look};
+    uint64_t passes =
+        look <= LOOK_NEARBY ? (look < PASSES_NEARBY / 4 ? look * 4 : PASSES_NEARBY) : UINT64_MAX;
     *out_bound = from;
-    if (!each_match(stream, filters, narrow, &jump))
+    if (!each_match_within(stream, filters, passes, narrow, &jump))
         return false;
     *out_seq = 0;
     if (jump.few == 0)
@@ -178,47 +196,77 @@ static bool ask_subjects(Stream *stream, const Filters *filters, uint64_t from, 
     return true;
 }
 
-static uint64_t next_by_scan(Stream *stream, const Filters *filters, uint64_t from) {
-    Verdicts verdicts;
-    MsgScan scan;
-    const MsgSlot *slot;
-    uint64_t seq, bound, found;
-    unsigned look = LOOK_FIRST, left = look;
-
-    verdicts_init(&verdicts, stream, filters);
-    msg_scan_up(&scan, stream->index, from);
-    while ((slot = msg_scan_next_up(&scan, &seq))) {
-        if (slot->subject && verdict_of(&verdicts, slot->subject))
-            return seq;
-        if (--left)
-            continue;
-        if (ask_subjects(stream, filters, seq + 1, look, &found, &bound))
-            return found;
-        if (bound > seq + 1)
-            msg_scan_up(&scan, stream->index, bound);
-        look = look < LOOK_MOST ? look * 4 : look;
-        left = look;
-    }
-    return 0;
-}
-
-uint64_t stream_next(Stream *stream, const Filters *filters, uint64_t from) {
+static uint64_t next_of_literals(Stream *stream, const Filters *filters, uint64_t from) {
     SubjectIndex *subjects = &stream->subjects;
-    if (covers_all(stream, filters))
-        return msg_index_next(stream->index, from);
-    if (from > stream->state.last_seq)
-        return 0;
-
     uint64_t best = 0;
     for (size_t i = 0; i < filters->count; i++) {
-        if (subject_has_wildcard(filters->patterns[i]))
-            return next_by_scan(stream, filters, from);
         SubjectId id = subject_index_find(subjects, filters->patterns[i]);
         uint64_t seq = id ? subject_chain_seek(stream->index, subjects, id, from) : 0;
         if (seq && (!best || seq < best))
             best = seq;
     }
     return best;
+}
+
+/* False: it is not found by looks of look_max. */
+static bool next_by_scan(Stream *stream, const Filters *filters, uint64_t from, uint64_t look_max,
+                         uint64_t *out_seq) {
+    Verdicts verdicts;
+    MsgScan scan;
+    const MsgSlot *slot;
+    uint64_t seq, bound;
+    unsigned look = LOOK_FIRST;
+    size_t left = look > filters->count ? look : filters->count;
+
+    verdicts_init(&verdicts, stream, filters);
+    msg_scan_up(&scan, stream->index, from);
+    while ((slot = msg_scan_next_up(&scan, &seq))) {
+        if (slot->subject && verdict_of(&verdicts, slot->subject))
+            break;
+        if (--left)
+            continue;
+        if (!filters_have_wildcard(filters)) {
+            seq = next_of_literals(stream, filters, seq + 1);
+            break;
+        }
+        if (ask_subjects(stream, filters, seq + 1, look, out_seq, &bound))
+            return true;
+        if (look >= look_max)
+            return false;
+        if (bound > seq + 1)
+            msg_scan_up(&scan, stream->index, bound);
+        look = look < LOOK_MOST ? look * 4 : look;
+        left = look > filters->count ? look : filters->count;
+    }
+    *out_seq = slot ? seq : 0;
+    return true;
+}
+
+static bool find_next(Stream *stream, const Filters *filters, uint64_t from, uint64_t look_max,
+                      uint64_t *out_seq) {
+    const Found *found;
+    if (covers_all(stream, filters))
+        *out_seq = msg_index_next(stream->index, from);
+    else if (from > stream->state.last_seq)
+        *out_seq = 0;
+    else if (!filters->lookup && !filters_have_wildcard(filters))
+        *out_seq = next_of_literals(stream, filters, from);
+    else if (!list_is_empty(&stream->messages->found) &&
+             (found = search_found(stream, &(SearchWanted){SEARCH_NEXT, *filters, from})))
+        *out_seq = found->first;
+    else
+        return next_by_scan(stream, filters, from, look_max, out_seq);
+    return true;
+}
+
+uint64_t stream_next(Stream *stream, const Filters *filters, uint64_t from) {
+    uint64_t seq = 0;
+    (void)find_next(stream, filters, from, UINT64_MAX, &seq);
+    return seq;
+}
+
+bool stream_next_nearby(Stream *stream, const Filters *filters, uint64_t from, uint64_t *out_seq) {
+    return find_next(stream, filters, from, LOOK_NEARBY, out_seq);
 }
 
 /* ---- last ---- */
@@ -241,26 +289,44 @@ static bool take_newest(void *cookie, SubjectId id, SubjectEntry *entry) {
     return true;
 }
 
-uint64_t stream_last(Stream *stream, const Filters *filters, uint64_t upto) {
-    Newest newest = {stream, upto ? upto : UINT64_MAX, 0};
-    if (covers_all(stream, filters))
-        return msg_index_prev(stream->index, newest.upto);
-
-    if (has_wildcard(filters)) {
-        Verdicts verdicts;
-        MsgScan scan;
-        const MsgSlot *slot;
+/* False: it is not among the newest messages, and the filters have a wildcard. */
+static bool find_last(Stream *stream, const Filters *filters, uint64_t upto, uint64_t *out_seq) {
+    Newest newest = {stream, upto, 0};
+    if (covers_all(stream, filters)) {
+        *out_seq = msg_index_prev(stream->index, upto);
+        return true;
+    }
+    if (!filters_have_wildcard(filters)) {
+        each_match(stream, filters, take_newest, &newest);
+        *out_seq = newest.best;
+        return true;
+    }
+    Verdicts verdicts;
+    MsgScan scan;
+    verdicts_init(&verdicts, stream, filters);
+    msg_scan_down(&scan, stream->index, upto);
+    for (unsigned left = LOOK_FIRST; left; left--) {
         uint64_t seq;
-        verdicts_init(&verdicts, stream, filters);
-        msg_scan_down(&scan, stream->index, newest.upto);
-        for (unsigned look = LOOK_FIRST, left = look; left; left--) {
-            slot = msg_scan_next_down(&scan, &seq);
-            if (!slot)
-                return 0;
-            if (slot->subject && verdict_of(&verdicts, slot->subject))
-                return seq;
+        const MsgSlot *slot = msg_scan_next_down(&scan, &seq);
+        if (!slot || (slot->subject && verdict_of(&verdicts, slot->subject))) {
+            *out_seq = slot ? seq : 0;
+            return true;
         }
     }
+    return false;
+}
+
+bool stream_last_nearby(Stream *stream, const Filters *filters, uint64_t *out_seq) {
+    return find_last(stream, filters, UINT64_MAX, out_seq);
+}
+
+uint64_t stream_last(Stream *stream, const Filters *filters, uint64_t upto) {
+    Newest newest = {stream, upto ? upto : UINT64_MAX, 0};
+    if (find_last(stream, filters, newest.upto, &newest.best))
+        return newest.best;
+    const Found *found = upto ? NULL : search_found(stream, &(SearchWanted){SEARCH_LAST, *filters});
+    if (found)
+        return found->first;
     each_match(stream, filters, take_newest, &newest);
     return newest.best;
 }
@@ -275,15 +341,13 @@ uint64_t stream_seq_at_time(Stream *stream, int64_t time_ns) {
 typedef struct Count {
     Stream *stream;
     uint64_t from, total;
-    uint64_t subjects_left; /* beyond them it is cheaper to look at the messages */
 } Count;
 
 static bool add_count(void *cookie, SubjectId id, SubjectEntry *entry) {
-    (void)entry;
     Count *count = cookie;
     count->total +=
-        subject_chain_count(count->stream->index, &count->stream->subjects, id, count->from);
-    return count->subjects_left-- > 0;
+        subject_chain_count(count->stream->index, &count->stream->subjects, id, entry, count->from);
+    return true;
 }
 
 static uint64_t count_by_slots(Stream *stream, const Filters *filters, uint64_t from) {
@@ -323,11 +387,15 @@ uint64_t stream_count(Stream *stream, const Filters *filters, uint64_t from) {
     if (from > stream->state.last_seq)
         return 0;
     uint64_t slots = stream->state.last_seq - from + 1;
-    Count count = {stream, from, 0,
-                   slots < UINT32_MAX ? slots * filters->count * SUBJECTS_PER_SLOT : UINT64_MAX};
+    /* Beyond so many subjects it is cheaper to look at the messages. */
+    uint64_t looks = slots < UINT32_MAX ? slots * SUBJECTS_PER_SLOT + filters->count : UINT64_MAX;
+    Count count = {stream, from, 0};
+    const Found *found = search_found(stream, &(SearchWanted){SEARCH_COUNT, *filters, from});
     if (is_all)
         count.total = msg_index_count_from(stream->index, from);
-    else if (!each_match(stream, filters, add_count, &count))
+    else if (found)
+        count.total = found->count;
+    else if (!each_match_within(stream, filters, looks, add_count, &count))
         count.total = count_by_slots(stream, filters, from);
     return count.total - count_damaged(stream, filters, from, is_all);
 }
@@ -356,38 +424,19 @@ static bool add_last(void *cookie, SubjectId id, SubjectEntry *entry) {
     return seq < lasts->from || lasts->left-- > 0;
 }
 
-static int by_seq(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
+static bool take_first_last(void *cookie, SubjectId id, SubjectEntry *entry) {
+    uint64_t *first = cookie;
+    if (!*first || entry->last < *first)
+        *first = entry->last;
+    return true;
 }
 
-/* By 11 bits at a time of the distance to the smallest. */
-static void radix_sort(uint64_t *seqs, size_t len) {
-    enum { BITS = 11, BUCKETS = 1 << BITS };
-    uint64_t low = UINT64_MAX, high = 0;
-    for (size_t i = 0; i < len; i++) {
-        low = seqs[i] < low ? seqs[i] : low;
-        high = seqs[i] > high ? seqs[i] : high;
-    }
-    uint64_t *from = seqs, *spare = mem_alloc(len * sizeof *spare), *to = spare;
-    for (unsigned shift = 0; shift < 64 && (high - low) >> shift; shift += BITS) {
-        size_t starts[BUCKETS] = {0}, sum = 0;
-        for (size_t i = 0; i < len; i++)
-            starts[(from[i] - low) >> shift & (BUCKETS - 1)]++;
-        for (unsigned b = 0; b < BUCKETS; b++) {
-            size_t n = starts[b];
-            starts[b] = sum;
-            sum += n;
-        }
-        for (size_t i = 0; i < len; i++)
-            to[starts[(from[i] - low) >> shift & (BUCKETS - 1)]++] = from[i];
-        uint64_t *other = from;
-        from = to;
-        to = other;
-    }
-    if (from != seqs)
-        memcpy(seqs, from, len * sizeof *seqs);
-    mem_free(spare);
+uint64_t stream_first_of_lasts(Stream *stream, const Filters *filters) {
+    const Found *found = search_found(stream, &(SearchWanted){SEARCH_FIRST_OF_LASTS, *filters});
+    uint64_t first = found ? found->first : 0;
+    if (!found)
+        each_match(stream, filters, take_first_last, &first);
+    return first;
 }
 
 size_t stream_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
@@ -398,12 +447,19 @@ size_t stream_last_per_subject(Stream *stream, const Filters *filters, uint64_t 
 size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
                                    uint64_t from, size_t max, uint64_t **out_seqs) {
     Lasts lasts = {.stream = stream, .upto = upto ? upto : UINT64_MAX, .from = from, .left = max};
+    Found *found = search_found(
+        stream, &(SearchWanted){SEARCH_LASTS, *filters, from, upto, max == SIZE_MAX ? 0 : max});
+    if (found) {
+        *out_seqs = found->lasts;
+        found->lasts = NULL;
+        found->has_lasts = false;
+        return found->last_count;
+    }
     each_match(stream, filters, add_last, &lasts);
-    if (lasts.len >= RADIX_MIN)
-        radix_sort(lasts.at, lasts.len);
-    else if (lasts.len)
-        qsort(lasts.at, lasts.len, sizeof *lasts.at, by_seq);
-    *out_seqs = lasts.at;
+    SeqSort *sort =
+        seq_sort_new(lasts.at, lasts.len, stream->state.first_seq, stream->state.last_seq);
+    (void)seq_sort_step(sort, SIZE_MAX);
+    *out_seqs = seq_sort_end(sort);
     return lasts.len;
 }
 
@@ -431,22 +487,11 @@ static bool go_on(void *cookie, SubjectId id, SubjectEntry *entry) {
     return true;
 }
 
-static bool is_scan_longer(Stream *stream, const Filters *filters, uint64_t looks) {
-    for (size_t i = 0; i < filters->count; i++) {
-        SubjectCursor cursor = subject_cursor_at(&stream->subjects, 0);
-        if (subject_has_wildcard(filters->patterns[i]) &&
-            subject_index_scan_some(&stream->subjects, filters->patterns[i], &cursor,
-                                    looks / filters->count, go_on, NULL) == SCAN_PAUSED)
-            return true;
-    }
-    return false;
-}
-
 uint64_t stream_guess_scan(Stream *stream, const Filters *filters, uint64_t few) {
     if (covers_all(stream, filters))
         return stream->state.num_subjects > few ? stream->state.num_subjects : 0;
-    uint64_t subjects = has_wildcard(filters) ? guess_subjects_below(stream, filters) : 0;
-    return subjects > few && is_scan_longer(stream, filters, few) ? subjects : 0;
+    uint64_t subjects = filters_have_wildcard(filters) ? guess_subjects_below(stream, filters) : 0;
+    return subjects > few && !each_match_within(stream, filters, few, go_on, NULL) ? subjects : 0;
 }
 
 size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, uint64_t upto,

@@ -375,6 +375,7 @@ void messages_new(Stream *stream) {
     messages->stream = stream;
     list_init(&messages->fetches);
     stream_waits_init(stream);
+    searches_init(stream);
     retained_on_config(stream);
 }
 

@@ -12,6 +12,7 @@
 #include "bus/bus.h"
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/config/stream_config.h"
+#include "jetstream/index/filter_index.h"
 #include "jetstream/index/msg_index.h"
 #include "jetstream/index/subject_index.h"
 #include "journal/journal.h"
@@ -54,10 +55,11 @@ struct Stream {
     uint64_t failed_writes; /* entries that the store had no room for, or lost */
     MsgIndex *index;
     SubjectIndex subjects;
-    Map64 blob_uses; /* seq -> BlobUse (blob_read.h): messages whose payload is a blob */
-    uint64_t unseen; /* recovery: live messages of the checkpoint whose record has not come */
-    bool has_waits;  /* readers may wait until entries are applied (stream_wake) */
-    List watches;    /* RemovalWatch (messages.h): who is told of messages that go */
+    Map64 blob_uses;  /* seq -> BlobUse (blob_read.h): messages whose payload is a blob */
+    uint64_t unseen;  /* recovery: live messages of the checkpoint whose record has not come */
+    bool has_waits;   /* readers may wait until entries are applied (stream_wake) */
+    bool is_searched; /* entries wait for a search (stream_search.h) */
+    List watches;     /* RemovalWatch (messages.h): who is told of messages that go */
     /* NULL, or: the disk does not give a live message; or gives it again. */
     void (*on_damaged)(Stream *stream, uint64_t seq, Slice subject, bool is_damaged);
 
@@ -104,12 +106,15 @@ void stream_fetch(Stream *stream, uint64_t seq, Wait *wait);
 typedef struct Filters {
     const Slice *patterns;
     size_t count;
+    FilterLookup *lookup; /* of many patterns; NULL = each is compared */
 } Filters;
 bool filters_match(const Filters *filters, Slice subject);
 
 /* First live sequence >= from whose subject matches; 0 when there is none. Jumps by subject for
  * literal filters. */
 uint64_t stream_next(Stream *stream, const Filters *filters, uint64_t from);
+/* The same, if that is quick. False: it takes a search (stream_search.h). */
+bool stream_next_nearby(Stream *stream, const Filters *filters, uint64_t from, uint64_t *out_seq);
 /* True when they cover every message that is there; false may be wrong. Then the next one is that
  * of the next call. */
 bool stream_covers_all(Stream *stream, const Filters *filters);
@@ -125,7 +130,10 @@ uint64_t stream_count(Stream *stream, const Filters *filters, uint64_t from);
  * mem_free, NULL when there is none. */
 size_t stream_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
                                uint64_t **out_seqs);
-/* The same, but it gives up as soon as more than max of them are at or above from. */
+/* The lowest of them; 0 when there is none. */
+uint64_t stream_first_of_lasts(Stream *stream, const Filters *filters);
+/* stream_last_per_subject, but it gives up as soon as more than max of them are at or above from.
+ */
 size_t stream_few_last_per_subject(Stream *stream, const Filters *filters, uint64_t upto,
                                    uint64_t from, size_t max, uint64_t **out_seqs);
 /* The same in steps: looks at up to max messages from *at on, and returns how many of them it put

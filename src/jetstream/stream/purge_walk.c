@@ -95,7 +95,7 @@ static bool purge_subject(PurgeWalk *walk, Stream *stream, uint64_t max) {
     id = subject_index_own(&stream->subjects, id);
     const SubjectEntry *entry = subject_index_entry(&stream->subjects, id);
     if (walk->below && walk->phase == PURGE_FIND) { /* what lies behind stays, too */
-        walk->keep += subject_chain_count(stream->index, &stream->subjects, id, walk->below);
+        walk->keep += subject_chain_count(stream->index, &stream->subjects, id, entry, walk->below);
         walk->phase = PURGE_TAKE;
     }
     while (entry->count > walk->keep) {
@@ -150,7 +150,7 @@ static void find(PurgeWalk *walk, Stream *stream, uint64_t looks) {
         begin_search(walk, stream);
         looks = UINT64_MAX; /* or it might never end */
     }
-    ScanEnd end = subject_index_scan_some(&stream->subjects, filter_of(walk), &walk->cursor, looks,
+    ScanEnd end = subject_index_scan_some(&stream->subjects, filter_of(walk), &walk->cursor, &looks,
                                           collect, &(Collect){walk, stream->index});
     if (end == SCAN_PAUSED)
         return;

@@ -9,6 +9,8 @@
 enum {
     TICK_NS = 20 * 1000000, /* at the earliest after now: what is due together goes together */
     ENTRY_TICK_NS = 100 * 1000000, /* the same where each tick is an entry */
+    /* What expires makes a search begin anew, so expiry waits for searches, this long at most. */
+    SEARCH_HOLDS_NS_MAX = 1000 * 1000000,
     QUEUE_SLACK = 1024,
 };
 
@@ -240,10 +242,12 @@ static void on_timer(Timer *timer) {
     int64_t now_ns = stream_clock(stream);
 
     parts->expiry.due_ns = INT64_MAX;
-    if (!stream_expires_by_entry(stream))
+    if (stream_expires_by_entry(stream)) {
+        if (!parts->expiry.is_in_flight && first_due(stream) <= now_ns)
+            propose_expire(stream, now_ns);
+    } else if (!stream->is_searched || first_due(stream) < now_ns - SEARCH_HOLDS_NS_MAX) {
         stream_expire_quietly(stream, now_ns);
-    else if (!parts->expiry.is_in_flight && first_due(stream) <= now_ns)
-        propose_expire(stream, now_ns);
+    }
     stream_expiry_arm(stream);
 }
 

@@ -1,0 +1,42 @@
+#include "jetstream/consumer/start_search.h"
+
+/* A set that has started counts what is pending. Any other needs only the place to begin at.
+ * False: it asks the stream nothing. */
+static bool plan_new(const ConsumerSet *set, const ConsumerConfig *config, SearchWanted *wanted) {
+    switch (config->deliver_policy) {
+    case DELIVER_NEW:
+        return false;
+    case DELIVER_LAST:
+        wanted->what = SEARCH_LAST;
+        return true;
+    case DELIVER_BY_START_TIME:
+        wanted->what = set->is_started ? SEARCH_COUNT : SEARCH_NEXT;
+        wanted->from = stream_seq_at_time(set->stream, config->opt_start_time_ns);
+        return true;
+    case DELIVER_LAST_PER_SUBJECT:
+        if (set->stream->config->max_msgs_per_subject == 1)
+            break;
+        wanted->what = set->is_started ? SEARCH_LASTS : SEARCH_FIRST_OF_LASTS;
+        return true;
+    case DELIVER_BY_START_SEQUENCE:
+        wanted->from = config->opt_start_seq;
+        break;
+    case DELIVER_ALL:
+        break;
+    }
+    return set->is_started;
+}
+
+static bool plan_change(const Consumer *consumer, const ConsumerConfig *config,
+                        SearchWanted *wanted) {
+    uint64_t passed = consumer->delivered.sseq;
+    wanted->from = (passed > consumer->initial_upto ? passed : consumer->initial_upto) + 1;
+    return consumer->is_started && !consumer_filters_equal(consumer->filters, config);
+}
+
+Search *start_search_begin(const ConsumerSet *set, const Consumer *existing,
+                           const ConsumerConfig *config, void (*done)(void *cookie), void *cookie) {
+    SearchWanted wanted = {SEARCH_COUNT, {config->filters, config->filter_count}};
+    bool asks = existing ? plan_change(existing, config, &wanted) : plan_new(set, config, &wanted);
+    return asks ? search_begin(set->stream, &wanted, done, cookie) : NULL;
+}

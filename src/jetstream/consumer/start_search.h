@@ -1,0 +1,10 @@
+/* The search (stream_search.h) that makes the creation of a consumer quick, or its change to other
+ * filters. */
+#pragma once
+
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/message/stream_search.h"
+
+/* As search_begin. existing: NULL for a new consumer. config outlives the search. */
+Search *start_search_begin(const ConsumerSet *set, const Consumer *existing,
+                           const ConsumerConfig *config, void (*done)(void *cookie), void *cookie);
