@@ -211,6 +211,14 @@ bool permissions_may_publish(Permissions *permissions, Slice subject) {
     return verdict;
 }
 
+bool permissions_may_publish_as(Permissions *permissions, Slice subject, Slice alias) {
+    const Rules *rules = &permissions->publish;
+    const bool by_subject = permissions_may_publish(permissions, subject);
+    if (by_subject == permissions_may_publish(permissions, alias))
+        return by_subject;
+    return !covers_plainly(rules->deny, rules->deny_count, by_subject ? alias : subject);
+}
+
 bool permissions_may_publish_all(const Permissions *permissions, Slice pattern) {
     const Rules *rules = &permissions->publish;
     bool is_allowed = !rules->has_allow;

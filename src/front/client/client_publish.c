@@ -111,11 +111,33 @@ static bool is_reserved_reply(Slice reply) {
             is_below(reply, LIT("$JS.ACK.")));
 }
 
+/* What "$JS.<domain>.API.<rest>" stands for on this server; any other subject is itself. */
+static Slice without_domain(const Client *client, Slice subject) {
+    const Slice domain = client->clients->options->domain, js = LIT("$JS."), api = LIT(".API.");
+    if (domain.len == 0 || !slice_starts_with(subject, js) ||
+        !slice_starts_with(slice_from_at(subject, js.len), domain) ||
+        !slice_starts_with(slice_from_at(subject, js.len + domain.len), api))
+        return subject;
+    const Slice rest = slice_from_at(subject, js.len + domain.len + api.len);
+    if (slice_starts_with(rest, LIT("$KV.")) || slice_starts_with(rest, LIT("$OBJ.")))
+        return rest;
+    const Slice prefix = LIT("$JS.API.");
+    char *plain = arena_alloc(client->clients->home->turn, prefix.len + rest.len);
+    memcpy(mempcpy(plain, prefix.ptr, prefix.len), rest.ptr, rest.len);
+    return slice_from(plain, prefix.len + rest.len);
+}
+
+static bool is_in_permissions(const Client *client, Slice subject) {
+    Permissions *permissions = client->user->permissions;
+    const Slice plain = without_domain(client, subject);
+    return plain.ptr == subject.ptr ? permissions_may_publish(permissions, subject)
+                                    : permissions_may_publish_as(permissions, subject, plain);
+}
+
 /* But for answers to requests. */
 static bool may_always_publish(const Client *client, Slice subject) {
-    Permissions *permissions = client->user->permissions;
     return !is_reserved_subject(client, subject) &&
-           (!permissions || permissions_may_publish(permissions, subject));
+           (!client->user->permissions || is_in_permissions(client, subject));
 }
 
 static bool may_publish(Client *client, Slice subject) {
@@ -161,7 +183,7 @@ static bool is_permitted(Client *client, const NatsOp *op, Slice to,
         !client_may_publish(&client->port, trace_request->dest, true))
         return false;
     if (!may_publish(client, to))
-        refuse(client, op, to, trace_request, "", to);
+        refuse(client, op, to, trace_request, "", without_domain(client, to));
     else if (__builtin_expect(is_reserved_reply(op->reply), 0))
         refuse(client, op, to, trace_request, " with Reply of", op->reply);
     else
