@@ -14,7 +14,7 @@ from identity_scenarios import (
     operator,
 )
 from oracle import scenario, table
-from wire import Closed
+from wire import Closed, Wire
 
 ALONE = {"jetstream": False, "fresh": True, "monitor": True}
 LEAF_PORT = 'leafnodes { listen: "127.0.0.1:-1" }\n'
@@ -145,6 +145,52 @@ def default_permissions_of_a_file_are_not_for_the_users_of_a_callout(trial):
     for make in (in_app(), in_app(pub={"deny": ["own"]})):
         wire, _ = desk.decide("joe", make)
         wire.pub("never"), wire.pub("own"), trial.quiet(wire)
+
+
+# ---- without CONNECT ----
+
+ANONYMOUS = """
+accounts { A { users: [ {user: a, password: p} ], limits { max_connections: 1, max_payload: 4 } } }
+no_auth_user: a
+"""
+
+
+def without_connect(trial):
+    trial.wires.append(Wire(trial.server.port, None))
+    return trial.wires[-1]
+
+
+@scenario(conf=ANONYMOUS, **ALONE)
+def a_client_without_connect_counts_as_a_connection(trial):
+    trial.note(outcome(without_connect(trial)))
+    trial.note(outcome(without_connect(trial))[:1])
+
+
+@scenario(conf=ANONYMOUS, **ALONE)
+def the_first_payload_of_a_client_without_connect_is_limited(trial):
+    trial.note(outcome(without_connect(trial), "PUB a 5\r\n12345\r\n"))
+
+
+# ---- domains ----
+
+DOMAIN = """
+accounts { A { jetstream: enabled, users: [
+  {user: all, password: p}
+  {user: denied, password: p, permissions { publish { deny: ["$JS.API.STREAM.DELETE.*", "$KV.B.>"] } }}
+  {user: allowed, password: p, permissions { publish: ["$JS.API.STREAM.INFO.*"] }}
+] } }
+"""
+
+
+@scenario(conf=DOMAIN, jetstream="domain: hub\n", fresh=True)
+def permissions_hold_under_the_name_of_the_domain(trial):
+    owner, denied, allowed = (login(trial, user) for user in ("all", "denied", "allowed"))
+    owner.api("STREAM.CREATE.KV_B", {"name": "KV_B", "subjects": ["$KV.B.>"]})
+    for subject in ("$KV.B.k", "STREAM.DELETE.KV_B"):
+        denied.pub("$JS.hub.API." + subject, reply="r"), trial.note(outcome(denied))
+    allowed.pub("$JS.hub.API.STREAM.DELETE.KV_B", reply="r"), trial.note(outcome(allowed))
+    info = allowed.request("$JS.hub.API.STREAM.INFO.KV_B", timeout=3)
+    trial.note(info and json.loads(info.data).get("state", {}).get("messages"))
 
 
 # ---- leafnodes ----

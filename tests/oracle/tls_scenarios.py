@@ -132,4 +132,14 @@ def who_is_it(trial, name):
         trial.note(row["authorized_user"], [one["subject"] for one in row["tls_peer_certs"]])
 
 
+@scenario(conf=lambda: people() + 'no_auth_user: "box.example"', jetstream=False, monitor=True, fresh=True)
+def a_certificate_names_the_user_of_a_client_without_connect(trial):
+    for name in ("nobody", "mail"):
+        trial.wires.append(Wire(trial.server.port, None, tls=client(f"c{list(PEOPLE).index(name)}")))
+        trial.wires[-1].send("PING\r\n")
+        trial.note(name, trial.wires[-1].next())
+    trial.until(lambda: trial.server.get("/connz")["total"] == 1)
+    trial.note([row["authorized_user"] for row in trial.server.get("/connz?auth=1")["connections"]])
+
+
 table("certificate", [(name,) for name in PEOPLE], who_is_it, conf=people, jetstream=False, monitor=True, fresh=True)

@@ -187,8 +187,11 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
     while (at < len) {
         NatsOp op;
         size_t used;
-        if (__builtin_expect(!client->user, 0) && !may_begin_with(client, data[at]))
-            return client->is_waiting ? at : len;
+        if (__builtin_expect(!client->user, 0)) {
+            if (!may_begin_with(client, data[at]))
+                return client->is_waiting ? at : len;
+            parser.payload_max = client->payload_max;
+        }
         NatsParse parse = nats_parse(&parser, data + at, len - at, &op, &used);
         if (__builtin_expect(parse == NATS_PARSE_OP, 1)) {
             at += used;

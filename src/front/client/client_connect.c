@@ -200,23 +200,20 @@ static void authenticate(Client *client, Slice json, const AuthClaim *claim) {
 }
 
 bool client_connect_anonymously(Client *client) {
-    const AuthUser *user = auth_anonymous(client->clients->credentials, client_way(client));
-    if (auth_asks_about_anonymous(client->clients->credentials, client_way(client))) {
-        const AuthClaim claim = {.address = client_ip(client),
-                                 .way = client_way(client),
-                                 .arena = client->clients->home->turn};
-        authenticate(client, (Slice){0}, &claim);
-        return false;
-    }
-    if (!user || !client_may_be(client, user)) {
+    const Credentials *credentials = client->clients->credentials;
+    AuthClaim claim = {.address = client_ip(client),
+                       .way = client_way(client),
+                       .arena = client->clients->home->turn};
+    if (!auth_anonymous(credentials, claim.way) &&
+        !auth_asks_about_anonymous(credentials, claim.way)) {
         CLIENT_LOG(client, LOG_ERROR, "authentication error");
         client_refuse(client);
-        return false;
+    } else if (client_map_certificate(client, &claim)) {
+        authenticate(client, (Slice){0}, &claim);
+    } else {
+        client_refuse(client);
     }
-    client_bind(client, user);
-    announce(client);
-    client_start_pings(client);
-    return true;
+    return client_is_open(client) && !client->is_waiting;
 }
 
 void client_report_refusal(Client *client, CloseReason reason, size_t account, const char *why) {

@@ -219,7 +219,7 @@ size_t client_read_proxy_header(Client *client, Slice bytes);
 void client_begin(Client *client);
 
 /* client_connect.c */
-/* Binds the user of those who give no credentials. False: there is none, it was closed. */
+/* Logs in a client that sends no CONNECT. False: it was closed, or has to wait. */
 bool client_connect_anonymously(Client *client);
 void client_bind(Client *client, const AuthUser *user);
 void client_unbind(Client *client);
