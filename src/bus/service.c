@@ -120,7 +120,7 @@ typedef struct HeaderFilter {
 static bool is_replaced(Slice name, void *cookie) {
     HeaderFilter *filter = cookie;
     if (!slice_equal(name, want_current))
-        return slice_equal_ignoring_case(name, request_info);
+        return slice_equal_ignoring_case(slice_trim(name), request_info); /* clients trim names */
     filter->is_current_withheld =
         !filter->sender->ops->may_publish(filter->sender, LIT("$JS.API.STREAM.MSG.GET.*"), false);
     return filter->is_current_withheld;

@@ -2,7 +2,7 @@
 
 import json
 
-from account_tests import message
+from account_tests import accounts, message, service, stream
 from identity import Key, answer, body, enter
 from reload_tests import login, reload
 from run import test
@@ -121,6 +121,40 @@ def a_response_that_is_sent_to_a_service_names_who_sent_it_there(context, conf):
         echo.pub(asked.reply, asked.data)
         info = message(bank).headers.split("Nats-Request-Info: ")[1]
         assert json.loads(info) == {"acc": "USER"}, info
+
+
+@test()
+def a_header_that_only_looks_like_request_info_does_not_cross(context):
+    with (
+        Server(context.binary, accounts(service("ask"))) as server,
+        login(server, "a") as exporter,
+        login(server, "b") as importer,
+    ):
+        exporter.sub("ask"), exporter.flush()
+        names = ("nats-request-info", "Nats-Request-Info ", " Nats-Request-Info")
+        importer.pub("ask", headers=dict.fromkeys(names, '{"acc":"forged"}'))
+        assert "forged" not in message(exporter).headers
+
+
+@test()
+def the_origin_of_a_mirror_cannot_have_it_publish_elsewhere(context):
+    conf = accounts(service("origin.>"), stream("to.>")).replace("jetstream: enabled, ", "")
+    with (
+        Server(context.binary, "workers: 1\n" + conf) as server,
+        login(server, "a") as origin,
+        login(server, "b") as owner,
+    ):
+        origin.sub("origin.CONSUMER.CREATE.>"), origin.flush()
+        owner.sub("victim"), owner.sub("$JS.FC.S.C.1")
+        mirror = {"name": "S", "external": {"api": "origin", "deliver": "to"}}
+        owner.api("STREAM.CREATE.M", {"name": "M", "mirror": mirror})
+        asked = message(origin)
+        config = json.loads(asked.data)["config"]
+        origin.pub(asked.reply, json.dumps({"name": config["name"], "config": config}))
+        for reply in ("victim", "$JS.FC.S.C.1"):
+            status = "NATS/1.0 100 FlowControl Request\r\n\r\n"
+            origin.pub(config["deliver_subject"], reply=reply, headers=status)
+        assert message(owner).subject == "$JS.FC.S.C.1"
 
 
 @test()

@@ -212,8 +212,17 @@ void source_answer_flow(SourceOrigin *source) {
     buf_done(&headers);
 }
 
+/* The origin may be in another account, and must not have this one publish where it likes. A reply
+ * subject changes where it passes a service import or a gateway. */
+static bool is_flow_reply(Slice reply) {
+    return slice_starts_with(reply, LIT("$JS.FC.")) || slice_starts_with(reply, LIT("_R_.")) ||
+           slice_starts_with(reply, LIT("_GR_."));
+}
+
 static void on_question(SourceOrigin *source, Slice reply) {
     SourceFlow *flow = &source->flow;
+    if (!is_flow_reply(reply))
+        return;
     buf_clear(&flow->reply);
     buf_append(&flow->reply, reply);
     flow->appended_at = source->appended;
