@@ -219,6 +219,10 @@ bool auth_has_operators(const Credentials *credentials) {
     return credentials->trust != NULL;
 }
 
+bool auth_has_callout(const Credentials *credentials) {
+    return credentials->callout.issuer.len > 0;
+}
+
 bool auth_wants_signatures(const Credentials *credentials) {
     return credentials->keys.len > 0 || credentials->trust != NULL ||
            credentials->proxies.count > 0;
@@ -346,6 +350,8 @@ bool auth_goes_by_name(const Credentials *credentials, const AuthClaim *claim) {
  * nobody of the table. */
 static const AuthUser *find_claimed(const Credentials *credentials, const AuthClaim *claim) {
     const Login *login = login_of(credentials, claim->way);
+    if (claim->is_unmapped)
+        return NULL;
     if (replaces_table(credentials, login))
         return login->own.name.len == 0 || slice_equal(login->own.name, claim->user) ? &login->own
                                                                                      : NULL;

@@ -101,6 +101,8 @@ void credentials_free(Credentials *credentials);
 bool auth_is_required(const Credentials *credentials, AuthConnection way);
 
 bool auth_has_operators(const Credentials *credentials);
+/* The configuration has an auth_callout. */
+bool auth_has_callout(const Credentials *credentials);
 
 /* Whether INFO has a nonce: some user may sign it. */
 bool auth_wants_signatures(const Credentials *credentials);
@@ -122,7 +124,9 @@ const AuthUser *auth_find_certified(const Credentials *credentials, const TlsNam
 /* The credentials that a client shows. All may be empty. */
 typedef struct AuthClaim {
     Slice user, password, token;
-    bool is_certified;    /* user is who a certificate says: auth_find_certified */
+    bool is_certified; /* user is who a certificate says: auth_find_certified */
+    bool is_unmapped;  /* its certificate had to name a user, and names none: only a callout admits
+                          it */
     Slice key, signature; /* a public key; of the nonce, in base64 */
     Slice nonce;          /* of the INFO that it got */
     Slice user_jwt;       /* a JWT */

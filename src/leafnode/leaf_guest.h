@@ -35,6 +35,7 @@ typedef struct LeafGuest {
     bool is_opening;   /* with TLS: the handshake is not done */
     bool is_info_due;  /* until it is */
     bool is_certified; /* hello.user is who its certificate says */
+    bool is_unmapped;  /* that names no user */
     HashCheck *check;  /* of its password, while it waits for that */
     int64_t start_ns;  /* wall */
     uint16_t port;

@@ -195,6 +195,7 @@ static AuthClaim claim_of(const LeafGuest *guest) {
     const LeafHello *hello = &guest->hello;
     return (AuthClaim){.user = hello->user,
                        .is_certified = guest->is_certified,
+                       .is_unmapped = guest->is_unmapped,
                        .password = hello->pass,
                        .token = hello->auth_token, /* a user alone comes as a token as well */
                        .key = hello->nkey,
@@ -260,17 +261,17 @@ static bool map_certificate(LeafGuest *guest) {
     TlsNames names;
     if (!guests->tls.map || !auth_goes_by_name(guests->credentials, &claim))
         return true;
-    if (!tls_peer_names(guest->conn.codec, guest->arena, &names))
-        return false;
-    const AuthUser *user =
-        auth_find_certified(guests->credentials, &names, guest->way, guest->arena);
+    const AuthUser *user = NULL;
+    if (tls_peer_names(guest->conn.codec, guest->arena, &names))
+        user = auth_find_certified(guests->credentials, &names, guest->way, guest->arena);
     if (user && guest->hello.user.len && !slice_equal(guest->hello.user, user->name))
         LOG_WARNING("User", "\"%.*s\" found in connect proto, but user required from cert",
                     SLICE_ARG(guest->hello.user));
     if (user)
         guest->hello.user = keep(guest->arena, user->name); /* a reload frees user */
     guest->is_certified = user != NULL;
-    return guest->is_certified;
+    guest->is_unmapped = user == NULL;
+    return user || auth_has_callout(guests->credentials);
 }
 
 static bool ask_callout(LeafGuest *guest, const AuthClaim *claim, Slice issuer) {

@@ -7,6 +7,8 @@ import ssl
 import tempfile
 
 from certs import Certs
+from identity import body
+from identity_scenarios import called_out, in_app
 from oracle import scenario, table
 from wire import Closed, Wire
 
@@ -140,6 +142,27 @@ def a_certificate_names_the_user_of_a_client_without_connect(trial):
         trial.note(name, trial.wires[-1].next())
     trial.until(lambda: trial.server.get("/connz")["total"] == 1)
     trial.note([row["authorized_user"] for row in trial.server.get("/connz?auth=1")["connections"]])
+
+
+def mapped_or_called_out():
+    conf = called_out()().replace("user: auth, password: p", 'user: "box.example"').replace("[ auth, sys ]", '[ "box.example" ]')
+    return conf + door("verify_and_map: true")()
+
+
+@scenario(conf=mapped_or_called_out, jetstream=False, fresh=True)
+def a_callout_decides_about_a_certificate_that_names_no_user(trial):
+    def connect(name, **options):
+        trial.wires.append(Wire(trial.server.port, options, tls=client(f"c{list(PEOPLE).index(name)}")))
+        return trial.wires[-1]
+
+    desk = connect("second name")
+    desk.sub("$SYS.REQ.USER.AUTH"), desk.flush()
+    for make in (in_app(), lambda _: ""):
+        comer = connect("nobody", **{"user": "known", "pass": "k"})
+        comer.send("PING\r\n")
+        asked = desk.take(lambda op: not isinstance(op, str))
+        desk.pub(asked.reply, make(body(asked.data.decode())))
+        trial.note(comer.next())
 
 
 table("certificate", [(name,) for name in PEOPLE], who_is_it, conf=people, jetstream=False, monitor=True, fresh=True)

@@ -95,6 +95,9 @@ bool client_map_certificate(const Client *client, AuthClaim *claim) {
     const AuthUser *user = NULL;
     if (tls_peer_names(client->conn.codec, arena, &names))
         user = auth_find_certified(credentials, &names, client_way(client), arena);
+    claim->is_unmapped = user == NULL;
+    if (user == NULL && auth_has_callout(credentials))
+        return true;
     if (user == NULL) {
         CLIENT_LOG(client, LOG_ERROR,
                    "authentication error - no user is called as its certificate%s%.*s",
