@@ -1,6 +1,7 @@
 /* Runs in which requests for a consumer overlap in the log, or meet a change of leader. */
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "cluster_stage.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/stream/schedules.h"
@@ -181,6 +182,69 @@ static void follower_sees_schedules_fire(void) {
         seed_fail("a follower keeps every time at which a schedule was due");
 }
 
+/* ---- anything, at close quarters ---- */
+
+static uint64_t digest(const Consumer *consumer) {
+    const Acks *acks = consumer->acks;
+    const Filters filters = consumer_filters(consumer);
+    uint64_t next = stream_next(consumer_stream(consumer), &filters, consumer->delivered.sseq + 1);
+    uint64_t sum = hash_u64(next) + consumer->delivered.dseq;
+    for (const PendingEntry *entry = acks ? pending_above(&acks->pending, 0) : NULL; entry;
+         entry = pending_above(&acks->pending, entry->sseq))
+        sum = hash_u64(sum + entry->sseq) + entry->deliveries;
+    for (size_t i = 0; acks && i < acks->max_delivered.len; i++)
+        sum = hash_u64(sum - acks->max_delivered.at[i].sseq);
+    return sum;
+}
+
+/* With nothing in flight, a consumer that serves is as its entries tell. */
+static void compare_with_the_log(void) {
+    unsigned leader = watch_leader_of(book);
+    Stream *stream = leader == NOBODY ? NULL : server_stream(leader, book->name);
+    if (!stream || stream->group.in_flight || stream->removals)
+        return;
+    for (size_t i = 0; i < stream->serving->all.len; i++) {
+        const Consumer *serving = stream->serving->all.at[i];
+        const Consumer *logged = consumer_set_find(stream->consumers, consumer_name(serving));
+        if (!serving->is_logged || (serving->delta && !delta_is_empty(&serving->delta->writer)))
+            continue;
+        if (!logged || digest(logged) != digest(serving))
+            seed_fail("%.*s is not as its entries tell", SLICE_ARG(consumer_name(serving)));
+        if (consumer_tracks_acks(serving) && logged->floor.sseq >= consumer_first_needed(logged) &&
+            !(logged->acks && logged->acks->max_delivered.len))
+            seed_fail("%.*s needs a message below its floor", SLICE_ARG(consumer_name(serving)));
+    }
+}
+
+static void consumers_do_anything(void) {
+    enum { STEPS = 600 };
+    static const PortOps ops = {.kind = PORT_CLIENT, .deliver = ignore};
+    static Port port = {.ops = &ops};
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    book = cluster_make_book(BOOK_MIXED, 3);
+    Stream *stream = server_stream(0, book->name);
+    port.home = stream->group.home; /* a push consumer wants a subscription without wildcards */
+    (void)sub_add(stream->account, &port, LIT("r.0.0"), (Slice){0}, (Slice){0}, false);
+    for (unsigned i = 0; i < STEPS; i++) {
+        unsigned what = pick(100), n = pick(3);
+        if (what < 1)
+            (void)client_step_down(n, book);
+        else if (what < 2 && n)
+            restart(n, END_KILL);
+        else if (what < 3)
+            server_checkpoint(n);
+        else if (what < 12)
+            world.servers[n].is_disk_stalled = pick(4) == 0;
+        else
+            client_do_anything(n, book);
+        if (pick(2))
+            world_run(pick(pick(10) ? 10 : 400));
+        compare_with_the_log();
+    }
+    cluster_finish();
+}
+
 /* ---- a leader that has yet to notice that it is none ---- */
 
 static void deposed_leader_is_asked(void) {
@@ -208,6 +272,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(delivery_precedes_new_filters),
     SCENARIO(last_of_a_subject_is_rotten),
     SCENARIO(follower_sees_schedules_fire),
+    SCENARIO(consumers_do_anything),
     SCENARIO(deposed_leader_is_asked),
     {0},
 };
