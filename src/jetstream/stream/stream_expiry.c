@@ -160,6 +160,8 @@ static bool has_ttls(const Stream *stream) {
 }
 
 static int64_t first_due(Stream *stream) {
+    if (stream->config->sealed && stream_has_markers(stream)) /* it takes no marker */
+        return INT64_MAX;
     StreamParts *parts = stream->parts;
     const MsgSlot *slot;
     const TtlQueue *stepped = &parts->clock_step.dues;

@@ -372,6 +372,19 @@ static void a_clock_that_was_ahead_holds_up_nothing(void **state) {
     stream_free(stream);
 }
 
+static void a_sealed_stream_gets_no_marker(void **state) {
+    (void)state;
+    Stream *stream = world_stream(
+        "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"subject_delete_marker_ttl\":1000000000}");
+    world_request(stream, "s.a", "Nats-TTL: 2s\n", "x");
+    stream->config->sealed = true;
+    world.wall_ns += 2500ll * NS_PER_MS;
+    world_fire(stream);
+    assert_int_equal(stream->state.last_seq, 1);
+    assert_int_equal(stream->state.messages, 1);
+    stream_free(stream);
+}
+
 static void an_expired_subject_leaves_a_marker(void **state) {
     (void)state;
     StoredMsg msg;
@@ -947,6 +960,7 @@ int main(void) {
         TEST(subjects_are_transformed_and_messages_republished),
         TEST(messages_expire_by_age_and_ttl),
         TEST(a_clock_that_was_ahead_holds_up_nothing),
+        TEST(a_sealed_stream_gets_no_marker),
         TEST(an_expired_subject_leaves_a_marker),
         TEST(an_expired_key_is_gone_with_its_history),
         TEST(delete_answers_what_became_of_it),
