@@ -243,3 +243,18 @@ def a_change_to_interest_keeps_what_no_consumer_has_had(context):
         configure(wire, "CREATE", "S", 3)
         store(wire, "S", "unread")
         assert configure(wire, "UPDATE", "S", 3, retention="interest")["state"]["messages"] == 1
+
+
+@test(only_ours=True)
+def a_read_of_an_object_does_not_deny_a_bucket_that_has_no_leader(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n3"].wire() as wire:
+        configure(wire, "CREATE", "OBJ_b", 2, ["!on:n3"], subjects=["$O.b.>"])
+        lead_from(wire, "OBJ_b", "n1")
+
+        def status():
+            answer = wire.request("$JS.API.HW.OBJECT.GET.b", '{"name":"x"}', timeout=8)
+            return answer and answer.headers.split("\r")[0].removeprefix("NATS/1.0 ")
+
+        assert until(status) == "404 Object Not Found"
+        cluster["n2"].kill()
+        assert until(lambda: (got := status()) != "404 Object Not Found" and got).startswith("503")

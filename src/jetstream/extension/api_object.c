@@ -73,7 +73,8 @@ typedef enum Step { STEP_NEXT, STEP_LATER, STEP_OVER } Step;
 static const Slice not_found = LIT("404 Object Not Found"), is_link = LIT("409 Object Is A Link"),
                    changed = LIT("410 Object Changed"), bad_request = LIT("400 Bad Request"),
                    bad_range = LIT("416 Range Not Satisfiable"), no_bucket = LIT("404 No Bucket"),
-                   damaged = LIT("500 Object Damaged"), done = LIT("204 EOB");
+                   damaged = LIT("500 Object Damaged"), no_leader = LIT("503"),
+                   done = LIT("204 EOB");
 
 static void go_on(ObjectRead *read);
 
@@ -244,7 +245,7 @@ static void on_ready(Wait *wait, WaitEnd how) {
         return;
     }
     bus_cancel_wait(&read->drain);
-    end(read, no_bucket);
+    end(read, how == WAIT_GONE ? no_bucket : no_leader);
 }
 
 static void on_drained(DrainWait *drain) {
@@ -293,40 +294,58 @@ static uint64_t find_latin1_meta(Stream *stream, Slice bucket, Slice name) {
 }
 
 static void settled(ApiCall *call, Stream *stream, const ObjectBody *body) {
+    const Slice bucket = slice_from_at(stream_name(stream), 4);
     ObjectRead *read = new_read(call, stream, body);
-    read->meta_seq = find_meta(stream, call->stream, body->name);
+    read->meta_seq = find_meta(stream, bucket, body->name);
     if (read->meta_seq == 0)
-        read->meta_seq = find_latin1_meta(stream, call->stream, body->name);
+        read->meta_seq = find_latin1_meta(stream, bucket, body->name);
     if (read->meta_seq)
         go_on(read);
     else
         end(read, not_found);
 }
 
-/* The subject names the bucket; its stream may live on another worker. */
+/* stream NULL: there is no such bucket. */
+static void answer(ApiCall *call, Stream *stream) {
+    ObjectBody body = {0};
+    bool is_good =
+        json_read(call->body, &body_schema, JSON_LOOSE, api_arena(call), &body, NULL) == OK &&
+        body.name.len > 0 && body.name.len <= OBJECT_NAME_MAX;
+    if (!stream || !is_good) {
+        Slice status = is_good ? no_bucket : bad_request;
+        api_send_status(call->js->api, call->account, call->reply, status);
+        api_drop(call);
+        return;
+    }
+    settled(call, stream, &body);
+}
+
+static void on_led(ApiCall *call) {
+    answer(call, api_call_stream(call));
+}
+
+/* As a call that names the stream, it waits for a leader like any other. */
+static void send_to_leader(ApiCall *call, const StreamRef *ref) {
+    static const ApiEndpoint led = {.scope = API_STREAM, .flags = API_NO_JSON, .run = on_led};
+    ApiCall *next = api_call_make(call->js->api, call->account, &led, call->subject,
+                                  stream_ref_name(ref), call->reply, call->body);
+    next->hops = call->hops;
+    api_drop(call);
+    api_run(next);
+}
+
+/* The subject names the bucket; its stream may live on another worker. Without a leader a whole
+ * replica answers, as it answers direct gets. */
 void api_on_hw_object_get(ApiCall *call) {
     Buf name = {0};
     buf_append_lit(&name, "OBJ_");
     buf_append(&name, call->stream);
     StreamRef *ref = jetstream_find(call->js, call->account, buf_slice(&name));
     buf_done(&name);
-    if (ref && ref->home != call->home) {
+    if (ref && ref->home != call->home)
         api_move(call, ref->home);
-        return;
-    }
-    if (ref && ref->remote) {
-        api_pass_on(call, ref->remote);
-        return;
-    }
-    ObjectBody body = {0};
-    bool is_good =
-        json_read(call->body, &body_schema, JSON_LOOSE, api_arena(call), &body, NULL) == OK &&
-        body.name.len > 0 && body.name.len <= OBJECT_NAME_MAX;
-    if (!ref || !ref->stream || !is_good) {
-        Slice status = is_good ? no_bucket : bad_request;
-        api_send_status(call->js->api, call->account, call->reply, status);
-        api_drop(call);
-        return;
-    }
-    settled(call, ref->stream, &body);
+    else if (ref && (ref->remote || !ref->stream || ref->stream->group.fill_index))
+        send_to_leader(call, ref);
+    else
+        answer(call, ref ? ref->stream : NULL);
 }
