@@ -2,7 +2,7 @@
 import json, time
 
 from oracle import clean, scenario, table
-from wire import Msg
+from wire import Msg, Wire
 
 SECOND, MS = 1_000_000_000, 1_000_000
 
@@ -54,18 +54,20 @@ table("change of a stream with messages", [
 
 
 def waits(trial, name, first, second):
-    """When what was delivered before the change comes again, in steps of 0.4 s."""
+    """When what was delivered before the change comes again, in steps of 0.4 s. Seconds are as long as patience is great."""
+    pace = Wire.patience
+    first, second = ({key: [wait * pace for wait in value] if key == "backoff" else value * pace for key, value in config.items()} for config in (first, second))
     fill(trial, max_msgs=3), trial.consumer(**first)
     pull(trial, "C", {"batch": 3}, 3)
     trial.consumer(**second)
     start = time.monotonic()
-    for got in pull(trial, "C", {"batch": 3, "expires": 3 * SECOND}, 3)[:1]:
-        trial.note(got.reply.split(".")[4], int((time.monotonic() - start) / 0.4))
+    for got in pull(trial, "C", {"batch": 3, "expires": 3 * pace * SECOND}, 3)[:1]:
+        trial.note(got.reply.split(".")[4], int((time.monotonic() - start) / (0.4 * pace)))
 
 
 table("change of ack_wait with pending messages", [
     ("longer", {"ack_wait": 300 * MS}, {"ack_wait": 1000 * MS}), ("shorter", {"ack_wait": 100 * SECOND}, {"ack_wait": 600 * MS}), ("to a backoff", {"ack_wait": 100 * SECOND}, {"backoff": [600 * MS, 100 * SECOND]}),
-], waits)
+], waits, timed=True)
 
 
 @scenario()

@@ -3,6 +3,7 @@ import json, random, time
 
 import archive
 from oracle import Msg, scenario, table
+from wire import Wire
 
 
 def ask(trial, body, stream="S"):
@@ -59,17 +60,17 @@ table("snapshot shape", [("empty stream", {}), ("small chunks", {"chunk_size": 1
       lambda trial, name, request, size=0: shape(trial, name, request, size))
 
 
-@scenario()
+@scenario(timed=True)
 def snapshot_without_acks_stops(trial):
     trial.stream()
     trial.publish("s.big", *[random.Random(k).randbytes(50_000) for k in range(4)])
     wire = trial.wire()
     wire.sub("in.y"), wire.flush()
-    trial.main.api("STREAM.SNAPSHOT.S", {"deliver_subject": "in.y", "chunk_size": 1024, "window_size": 8192})
     start = time.monotonic()
+    trial.main.api("STREAM.SNAPSHOT.S", {"deliver_subject": "in.y", "chunk_size": 1024, "window_size": 8192})
     while wire.take(is_message, timeout=10).data:
         pass
-    trial.note("stopped", 4 < time.monotonic() - start < 7)
+    trial.note("stopped", 4 < time.monotonic() - start < 5 + 2 * Wire.patience)
 
 
 @scenario()
@@ -183,7 +184,7 @@ def restore_without_reply_is_given_up(trial):
     trial.main.api("STREAM.DELETE.S")
     subject = begin(trial, "S", subjects=["s.>"])
     trial.main.pub(subject, whole), trial.main.flush()
-    trial.until(lambda: trial.main.request(subject, "").headers is not None)
+    trial.until(lambda: (reply := trial.main.request(subject, "", timeout=0.3)) and reply.headers is not None)  # one that meets its end gets no answer
     trial.api("STREAM.INFO.S")
 
 
