@@ -9,6 +9,7 @@
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
+#include "jetstream/consumer/start_search.h"
 #include "proto/subject.h"
 
 Slice consumer_name(const Consumer *consumer) {
@@ -366,6 +367,9 @@ void consumer_recount(Consumer *consumer) {
         consumer->set->seen_seq = stream->state.last_seq;
     if (consumer->next_seq <= stream->state.last_seq)
         consumer->num_pending += stream_count(stream, &filters, consumer->next_seq);
+    if (consumer->is_counting)
+        stop_search(consumer);
+    consumer->is_counting = false;
     consumer_note_lagging(consumer);
 }
 
@@ -398,10 +402,30 @@ void consumer_settle_pending(Consumer *consumer) {
     consumer_arm(consumer, pending_due(&acks->pending));
 }
 
-void consumer_start(Consumer *consumer) {
+static void on_counted(void *consumer) {
+    consumer_recount(consumer);
+    consumer_pump_soon(consumer);
+}
+
+/* Until the count is known, no pull hears that there is nothing, and removals cannot use it up. */
+static void recount_in_steps(Consumer *consumer) {
+    stop_search(consumer);
+    consumer->is_counting = true;
+    consumer->num_pending = UINT32_MAX;
+    consumer->search = start_search_recount(consumer, on_counted);
+    if (search_is_done(consumer->search))
+        consumer_recount(consumer);
+    else
+        consumer_note_lagging(consumer);
+}
+
+void consumer_start(Consumer *consumer, bool may_search) {
     consumer->is_started = true;
     consumer_settle_pending(consumer);
-    consumer_recount(consumer);
+    if (may_search)
+        recount_in_steps(consumer);
+    else
+        consumer_recount(consumer);
     pacing_refresh(consumer);
     consumer_refresh_pause(consumer);
     if (consumer->push)

@@ -105,6 +105,7 @@ struct Consumer {
     bool is_untold : 1;      /* the log refused what was delivered */
     bool is_paused : 1;
     bool is_fetching : 1;
+    bool is_counting : 1; /* its search is for num_pending, which is too high meanwhile */
     bool is_initial : 1;  /* last_per_subject, not beyond initial_upto */
     bool was_corrupt : 1; /* logged */
     bool is_pumping : 1;
@@ -128,7 +129,7 @@ struct Consumer {
     Timer timer;
     Task pump_task;
     Wait fetch;
-    Search *search; /* for its next message; NULL = none */
+    Search *search; /* for its next message, or its count; NULL = none */
     char text[]; /* "$JS.ACK.<stream>.<name>.", or "$JS.ACK.<domain>.<account>.<stream>.<name>." */
 };
 
@@ -237,8 +238,9 @@ typedef struct ConsumerCreation {
 /* config is borrowed. At the start position that the config asks for. Not started. */
 Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
                        const ConsumerCreation *creation);
-/* Timers, interest, exact num_pending, first pump. */
-void consumer_start(Consumer *consumer);
+/* Timers, interest, exact num_pending, first pump. With may_search a long count goes in steps, and
+ * the consumer delivers after them. */
+void consumer_start(Consumer *consumer, bool may_search);
 /* Without effects. */
 void consumer_free(Consumer *consumer);
 /* The consumer is over: answers requests, advisory, leaves the set; freed later. */

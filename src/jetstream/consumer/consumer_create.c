@@ -90,7 +90,7 @@ static void install(ConsumerSet *set, const ConsumerConfig *config,
     Consumer *consumer = consumer_new(set, config, creation);
     if (!set->is_started)
         return;
-    consumer_start(consumer);
+    consumer_start(consumer, false);
     if (call)
         consumer_reply_info(consumer, call);
     consumer_advise_action(consumer, true);

@@ -19,6 +19,10 @@ static void write_sequences(Buf *out, SeqPair pair, int64_t active_ns) {
 
 void consumer_stats(Consumer *consumer, ConsumerStats *out_stats) {
     ASSERT_HOME(consumer);
+    if (consumer->is_counting) {
+        consumer_recount(consumer);
+        consumer_pump_soon(consumer);
+    }
     SeqPair floor = consumer_shown_floor(consumer);
     const Acks *acks = consumer->acks;
     *out_stats = (ConsumerStats){

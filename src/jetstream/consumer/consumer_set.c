@@ -166,7 +166,7 @@ void consumer_set_start(ConsumerSet *set) {
     set->seen_seq = set->stream->state.last_seq;
     consumer_set_note_time(set);
     for (size_t i = 0; i < set->all.len; i++)
-        consumer_start(set->all.at[i]);
+        consumer_start(set->all.at[i], true);
 }
 
 void consumer_set_serve(ConsumerSet *set, bool is_served) {

@@ -27,10 +27,14 @@ static bool plan_new(const ConsumerSet *set, const ConsumerConfig *config, Searc
     return set->is_started;
 }
 
+static uint64_t first_counted(const Consumer *consumer) {
+    uint64_t passed = consumer->delivered.sseq;
+    return (passed > consumer->initial_upto ? passed : consumer->initial_upto) + 1;
+}
+
 static bool plan_change(const Consumer *consumer, const ConsumerConfig *config,
                         SearchWanted *wanted) {
-    uint64_t passed = consumer->delivered.sseq;
-    wanted->from = (passed > consumer->initial_upto ? passed : consumer->initial_upto) + 1;
+    wanted->from = first_counted(consumer);
     return consumer->is_started && !consumer_filters_equal(consumer->filters, config);
 }
 
@@ -39,4 +43,11 @@ Search *start_search_begin(const ConsumerSet *set, const Consumer *existing,
     SearchWanted wanted = {SEARCH_COUNT, {config->filters, config->filter_count}};
     bool asks = existing ? plan_change(existing, config, &wanted) : plan_new(set, config, &wanted);
     return asks ? search_begin(set->stream, &wanted, done, cookie) : NULL;
+}
+
+Search *start_search_recount(Consumer *consumer, void (*done)(void *consumer)) {
+    SearchWanted wanted = {SEARCH_COUNT, consumer_filters(consumer), first_counted(consumer)};
+    if (consumer->is_initial && consumer->delivered.sseq < consumer->initial_upto)
+        wanted = (SearchWanted){SEARCH_LASTS, wanted.filters, .upto = consumer->initial_upto};
+    return search_begin(consumer_stream(consumer), &wanted, done, consumer);
 }

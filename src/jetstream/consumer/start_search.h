@@ -1,5 +1,5 @@
 /* The search (stream_search.h) that makes the creation of a consumer quick, or its change to other
- * filters. */
+ * filters, or its count when its stream starts. */
 #pragma once
 
 #include "jetstream/consumer/consumer.h"
@@ -8,3 +8,5 @@
 /* As search_begin. existing: NULL for a new consumer. config outlives the search. */
 Search *start_search_begin(const ConsumerSet *set, const Consumer *existing,
                            const ConsumerConfig *config, void (*done)(void *cookie), void *cookie);
+/* The same for consumer_recount. The consumer is the cookie. */
+Search *start_search_recount(Consumer *consumer, void (*done)(void *consumer));

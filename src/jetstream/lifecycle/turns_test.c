@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "jetstream/consumer/consumer.h"
 #include "jetstream/index/subject_index_private.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/subject.h"
@@ -498,6 +499,31 @@ static void consumers_of_wide_filters_start_and_change_in_steps(void **state) {
     }
 }
 
+static void consumers_count_in_steps_when_their_stream_starts(void **state) {
+    fill_for_searches(true);
+    create_consumer("a", ",\"filter_subject\":\"s.*.*.x\"");
+    create_consumer("b", ",\"filter_subject\":\"s.*.*.x\",\"deliver_policy\":\"last_per_subject\"");
+    create_consumer("c", ",\"filter_subject\":\"s.*.none.x\"");
+    create_consumer("d", ",\"filter_subject\":\"s.*.rare.x\"");
+    world_step(STEPS);
+    world_close();
+    world_open();
+    ConsumerSet *set = stream_here()->serving;
+    assert_true(consumer_set_find(set, LIT("c"))->is_counting);
+    assert_true(consumer_set_find(set, LIT("d"))->is_counting);
+    expect_watcher("d", 1, 2); /* whoever asks gets the true count */
+    world.got_seen = world.got_count;
+    world_tell("$JS.API.CONSUMER.MSG.NEXT.S.c", "_INBOX.c", "{\"no_wait\":true}");
+    world_tell("$JS.API.STREAM.MSG.DELETE.S", "", "{\"seq\":9}");
+    world_tell("s.new.common.x", "", "x");
+    (void)step_and_watch(count_subjects_seen, NULL);
+    assert_non_null(strstr(world_next(), "404 No Messages"));
+    for (size_t i = 0; i < set->all.len; i++)
+        assert_false(set->all.at[i]->is_counting);
+    expect_watcher("a", 1, count_messages() - 1);
+    expect_watcher("b", 1, count_messages() - 1);
+}
+
 static void expect_in_steps(const char *subject, const char *body, size_t answers,
                             const char *in_last) {
     world.got_seen = world.got_count;
@@ -654,6 +680,7 @@ int main(void) {
         TEST(a_watcher_looks_for_few_keys_in_steps),
         TEST(messages_may_come_and_go_while_a_watcher_starts),
         TEST(consumers_of_wide_filters_start_and_change_in_steps),
+        TEST(consumers_count_in_steps_when_their_stream_starts),
         TEST(gets_and_pulls_search_in_steps),
         TEST(a_stream_may_go_while_it_is_searched),
         TEST(long_lists_in_a_config_cost_by_their_length),
