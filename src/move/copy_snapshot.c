@@ -3,14 +3,15 @@
 
 #include "move/move.h"
 
-enum { CHUNK_BYTES = 64 * 1024, CHUNK_WAIT_MS = 120000 };
+enum { CHUNK_BYTES = 64 * 1024, CHUNK_WAIT_MS = 120000, END_WAIT_MS = 3600 * 1000 };
 
-/* An empty chunk ends the restore. */
+/* An empty chunk ends the restore, and is answered when a majority of the replicas has all. */
 static bool restore_chunk(const Move *move, const char *subject, natsMsg *chunk) {
     natsMsg *reply = NULL;
+    int len = natsMsg_GetDataLength(chunk);
     natsStatus status =
-        natsConnection_Request(&reply, move->to->connection, subject, natsMsg_GetData(chunk),
-                               natsMsg_GetDataLength(chunk), CHUNK_WAIT_MS);
+        natsConnection_Request(&reply, move->to->connection, subject, natsMsg_GetData(chunk), len,
+                               len ? CHUNK_WAIT_MS : END_WAIT_MS);
 
     if (status != NATS_OK)
         return side_fail(move->to, "restore: %s", natsStatus_GetText(status));

@@ -241,14 +241,14 @@ static void origin_was_an_hour_ahead(void) {
 /* ---- restores ---- */
 
 /* A leads the catalog, and so restores the stream. */
-static void begin_restore(const char *storage) {
+static void begin_restore(const char *storage, unsigned replicas) {
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
     world_begin(3);
     watch_until_settled(SETTLE_MS);
     for (a = 0; !leads_catalog(a);)
         a++;
     b = (a + 1) % 3;
-    book = client_new_book(BOOK_LOG, 2);
+    book = client_new_book(BOOK_LOG, replicas);
     book->storage = storage;
     must(client_begin_restore(a, book), "a restore");
     world_run(FAILOVER_MS);
@@ -256,7 +256,7 @@ static void begin_restore(const char *storage) {
 
 /* B learns from a snapshot of the catalog that the restore has ended. */
 static void server_misses_the_end_of_a_restore(void) {
-    begin_restore("\"storage\":\"file\"");
+    begin_restore("\"storage\":\"file\"", 2);
     server_end(b, END_STOP);
     must(client_end_restore(a, book), "the end of a restore");
     world_run(ELECTIONS_MS);
@@ -271,8 +271,22 @@ static void server_misses_the_end_of_a_restore(void) {
 }
 
 static void restore_of_a_memory_stream_is_killed(void) {
-    begin_restore("\"storage\":\"memory\"");
+    begin_restore("\"storage\":\"memory\"", 2);
     restart(a, END_KILL);
+    cluster_finish();
+}
+
+/* A has read the archive, and loses its store as soon as a client has heard of a success. */
+static void restored_stream_loses_its_first_replica(void) {
+    begin_restore(pick(2) ? "\"storage\":\"file\"" : "\"storage\":\"memory\"", 3);
+    const Request *restore = client_end_restore(b, book);
+    if (pick(2))
+        must(restore, "the end of a restore");
+    else
+        while (!client_wait(client_publish(b, book)) && world.now_ms < 10 * SETTLE_MS)
+            world_run(1);
+    server_end(a, END_KILL);
+    fault_wipe(a);
     cluster_finish();
 }
 
@@ -290,5 +304,6 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(origin_was_an_hour_ahead),
     SCENARIO(server_misses_the_end_of_a_restore),
     SCENARIO(restore_of_a_memory_stream_is_killed),
+    SCENARIO(restored_stream_loses_its_first_replica),
     {0},
 };

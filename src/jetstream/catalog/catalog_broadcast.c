@@ -9,6 +9,7 @@
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/consumer/consumer_limits.h"
+#include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/stream_group.h"
 #include "journal/replica.h"
@@ -313,6 +314,16 @@ static void on_hidden(JetStream *js, Account *account, Broadcast *broadcast) {
     restore_begin(stream, broadcast->call);
 }
 
+static void on_restore_replicated(Wait *wait, WaitEnd end) {
+    ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
+    Stream *stream = end == WAIT_READY ? api_call_stream(call) : NULL;
+
+    if (stream)
+        answer_info(call, stream, false);
+    else
+        api_drop(call);
+}
+
 static void on_revealed(JetStream *js, Account *account, Broadcast *broadcast) {
     Slice name = slice_from(broadcast->name, broadcast->name_len);
     Stream *stream = map64_get(&js->streams, broadcast->group);
@@ -324,7 +335,11 @@ static void on_revealed(JetStream *js, Account *account, Broadcast *broadcast) {
     stream_reveal(stream);
     if (!js->options->archives)
         stream_start(stream);
-    answer_info(broadcast->call, stream, false);
+    if (broadcast->call) {
+        broadcast->call->wait.done = on_restore_replicated;
+        wait_add(&stream->replica_waits, &broadcast->call->wait);
+    }
+    restored_stream_check(stream);
     restore_end(stream);
 }
 

@@ -6,6 +6,7 @@
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/call/call.h"
 #include "jetstream/compact/stream_move.h"
+#include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/message/retained.h"
@@ -78,6 +79,7 @@ Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig
         stream->state.last_seq = config->first_seq - 1;
     }
     list_init(&stream->watches);
+    list_init(&stream->replica_waits);
     stream->on_damaged = on_damaged;
     messages_new(stream);
     stream_blobs_new(stream);
@@ -118,6 +120,7 @@ void stream_start(Stream *stream) {
 
     stream_settle_places(stream);
     stream->is_started = true;
+    restored_stream_check(stream);
     log_first_config(stream);
     stream_expire_overdue(stream);
     stream_subscribe(stream);
@@ -220,6 +223,7 @@ void stream_free(Stream *stream) {
     stream_end_waits(stream, WAIT_ABANDONED);
     snapshot_end_all(stream, (Slice){0});
     restore_free(stream->restore);
+    waits_end(&stream->replica_waits, WAIT_ABANDONED);
     if (stream->leases)
         stream->js->leases->free(stream);
     stream_parts_leave(stream);

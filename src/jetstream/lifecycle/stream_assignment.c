@@ -5,6 +5,7 @@
 #include "io/clock.h"
 #include "jetstream/blob/stream_blob.h"
 #include "jetstream/consumer/consumer_set.h"
+#include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/stream/stream_write.h"
 #include "jetstream/stream/usage.h"
@@ -142,6 +143,7 @@ void stream_assignment_tick(Stream *stream) {
         await_checkpoint(stream);
     if (journal_is_damaged(&stream->group))
         (void)stream_end_founding(stream, false);
+    restored_stream_check(stream);
 }
 
 void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,

@@ -383,6 +383,8 @@ static ApiError check_server(Stream *stream, const Record *entry) {
     if (health)
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               LIT("write error on the log"));
+    if (stream->lacks_replicas)
+        return api_error(JSClusterNotAvailErr);
     if (stream->state.last_seq > UINT64_MAX - UINT32_MAX) /* the rest is for what is in flight */
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               LIT("no sequences left"));

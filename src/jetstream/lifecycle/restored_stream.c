@@ -1,0 +1,32 @@
+#include "jetstream/lifecycle/restored_stream.h"
+
+#include "jetstream/lifecycle/stream_assignment.h"
+
+static size_t count_voters(const Stream *stream) {
+    ConsensusMember members[2 * ASSIGNED_MAX];
+    size_t max = sizeof members / sizeof members[0], voters = 0;
+    size_t count = stream->group.replica ? journal_members(&stream->group, members, max) : 0;
+
+    for (size_t i = 0; i < count && i < max; i++)
+        voters += !members[i].is_learner;
+    return voters;
+}
+
+/* A stream that is scaled up, moved or rescued has a seed too, and serves meanwhile. */
+static bool is_only_copy_of_restore(const Stream *stream) {
+    const StreamAssignment *assigned = stream->assigned;
+
+    if (!assigned)
+        return !stream->is_replicated && jetstream_is_clustered(stream->js);
+    return assigned->assignment.change == CHANGE_REPLACE && !assigned->assignment.rescue_epoch &&
+           assignment_marks(&assigned->assignment, assigned->own) & MARK_SEED;
+}
+
+void restored_stream_check(Stream *stream) {
+    size_t wanted = (size_t)stream->config->num_replicas;
+
+    stream->lacks_replicas = wanted > 1 && !stream->is_hidden && is_only_copy_of_restore(stream) &&
+                             count_voters(stream) <= wanted / 2;
+    if (!stream->lacks_replicas)
+        waits_end(&stream->replica_waits, WAIT_READY);
+}
