@@ -25,6 +25,7 @@ struct Request {
     unsigned key;
     uint64_t number;
     Certainty *confirms; /* MAYBE when it is sent, YES by a success; may be NULL */
+    const char *control; /* NULL, or the end of its reply subject */
     bool was_live;       /* its stream, when it was sent */
     bool is_answered, is_success;
 };
@@ -58,7 +59,7 @@ static Request *ask(unsigned via, Request draft, const char *subject, const char
     unsigned number = request_count++;
     const Message message = {
         .subject = slice_of_text(subject),
-        .reply = slice_of_text(text("r.%u.%u", via, number)),
+        .reply = slice_of_text(text("r.%u.%u%s", via, number, draft.control ? draft.control : "")),
         .headers = slice_of_text(header[0] ? text("NATS/1.0\r\n%s\r\n\r\n", header) : ""),
         .payload = slice_of_text(payload)};
     draft.was_live = draft.book && book_is_live(draft.book);
@@ -143,7 +144,8 @@ static const char *any_limits(void) {
 
 static const char *config_of(const Book *book, unsigned replicas) {
     static const char *const kinds[BOOK_KINDS] = {
-        [BOOK_LOG] = "\"duplicate_window\":3600000000000,\"allow_atomic\":true",
+        [BOOK_LOG] =
+            "\"duplicate_window\":3600000000000,\"allow_atomic\":true,\"allow_batched\":true",
         [BOOK_BUCKET] = "\"max_msgs_per_subject\":2",
         [BOOK_COUNTER] = "\"allow_msg_counter\":true,\"max_msgs_per_subject\":2",
         [BOOK_QUEUE] = "\"retention\":\"workqueue\"",
@@ -299,6 +301,29 @@ static void publish_batch(unsigned via, Book *book) {
                   text("Nats-Batch-Id: %u\r\nNats-Batch-Sequence: %u%s", id, at,
                        at == count ? "\r\nNats-Batch-Commit: 1" : ""),
                   ledger_payload(value, payload));
+    }
+}
+
+static void on_fast_answer(const Request *request, const Answer *answer) {
+    bool is_flow = strstr(answer->payload, "\"type\":\"ack\"") != NULL;
+    uint64_t count = number_after(answer->payload, is_flow ? "\"seq\":" : "\"count\":");
+    Value *first = request->value - (request->value->fast_seq - 1);
+    for (uint64_t i = 0; answer->is_success && count != UINT64_MAX && i < count; i++)
+        first[i].is_confirmed = true;
+}
+
+/* Time passes between its messages. */
+static void publish_fast(unsigned via, Book *book) {
+    char payload[PAYLOAD_BYTES_MAX];
+    for (unsigned at = 1, count = 2 + pick(5), id = ledger.value_count; at <= count; at++) {
+        Value *value = new_value(book);
+        value->has_id = false;
+        value->fast_seq = at;
+        value->least = at > 1 ? value[-1].least : book->last_seq + 1;
+        const char *control = text(".%u.2.fail.%u.%u.$FI", id, at, at == count ? 2 : at > 1);
+        (void)ask(via, (Request){book, on_fast_answer, value, .control = control},
+                  text("s%u.%u", book->number, value->key), "", ledger_payload(value, payload));
+        world_run(pick(3) ? 0 : pick(10));
     }
 }
 
@@ -514,6 +539,8 @@ void client_do_anything(unsigned via, Book *book) {
         retry(via, book);
     else if (what < 14 && book->kind == BOOK_LOG)
         publish_batch(via, book);
+    else if (what < 16 && book->kind == BOOK_LOG)
+        publish_fast(via, book);
     else
         (void)client_publish(via, book);
 }

@@ -147,3 +147,14 @@ void ledger_check_conditions(const Book *book) {
         last[value->key] = seq;
     }
 }
+
+void ledger_check_fast_batches(const Book *book) {
+    for (const Value *value = ledger.values; value < ledger.values + ledger.value_count; value++) {
+        if (value->book != book || !value->fast_seq || value->least < book->purge_asked)
+            continue;
+        if (value->is_confirmed && !value->seq)
+            seed_fail("%s has lost value %u of a fast batch", book->name, number_of(value));
+        if (value->seq && value->fast_seq > 1 && (!value[-1].seq || value[-1].seq > value->seq))
+            seed_fail("%s has %" PRIu64 " behind a gap in its fast batch", book->name, value->seq);
+    }
+}

@@ -24,6 +24,9 @@ typedef struct Value {
     unsigned key;
     bool is_conditional, has_id;
     bool follows;      /* the value before it, in one atomic batch */
+    unsigned fast_seq; /* in its fast batch, which fails at a gap; 0: it has none */
+    bool is_confirmed; /* by its fast batch, which does not tell the sequence */
+    uint64_t least;    /* of a fast batch: no lower sequence can be its own */
     uint64_t expected; /* last sequence of the key, if is_conditional */
     uint64_t seq;      /* 0: not known */
     bool is_refused;
@@ -73,5 +76,8 @@ void ledger_note_stored(Value *value, uint64_t seq);
 void ledger_note_read(const Book *book, unsigned key, uint64_t floor, uint64_t seq);
 /* The stream has all that was confirmed so far, and nothing whose removal was. */
 void ledger_check_stream(const Book *book, Stream *stream);
+/* Each fast batch is stored from its beginning without a gap, at least as far as it was confirmed.
+ * All messages of the stream have been noted. */
+void ledger_check_fast_batches(const Book *book);
 /* No other write came between a conditional one and what it expected. */
 void ledger_check_conditions(const Book *book);

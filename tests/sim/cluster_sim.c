@@ -10,6 +10,8 @@
 #include "cluster_clients.h"
 #include "cluster_faults.h"
 #include "cluster_watch.h"
+#include "jetstream/catalog/catalog.h"
+#include "journal/replica.h"
 
 enum {
     STEPS = 200,
@@ -25,6 +27,7 @@ typedef struct Theme {
     bool has_moves;   /* streams are scaled and moved, and their peers removed */
     bool has_damage;  /* the victim's store loses data, once */
     bool has_removal; /* the victim is removed from the cluster, and joins with an empty store */
+    bool has_rescue;  /* all servers but the victim lose their stores */
 } Theme;
 
 static const Theme themes[] = {
@@ -34,9 +37,12 @@ static const Theme themes[] = {
     {.has_damage = true},
     {.has_moves = true, .has_damage = true},
     {.has_moves = true, .has_removal = true},
+    {.has_rescue = true},
 };
 
 static Theme theme;
+static unsigned fault_kinds; /* a bit each */
+static bool is_rescuing;
 static unsigned victim; /* a server */
 
 Book *cluster_make_book(BookKind kind, unsigned replicas) {
@@ -53,8 +59,8 @@ void cluster_finish(void) {
 }
 
 static unsigned any_replicas(void) {
-    unsigned least = theme.has_damage || theme.has_removal ? 3 : 1;
-    return pick(2) ? 3 : least + pick(world.count - theme.has_removal - least + 1);
+    unsigned least = theme.has_rescue ? world.count : theme.has_damage || theme.has_removal ? 3 : 1;
+    return pick(2) && least <= 3 ? 3 : least + pick(world.count - theme.has_removal - least + 1);
 }
 
 /* NULL: there is none. */
@@ -72,13 +78,29 @@ static Book *any_new_book(Book *origin) {
     unsigned replicas = any_replicas();
     if (origin && origin->kind == BOOK_LOG && !origin->origin)
         return client_new_follower(origin, replicas);
+    if (origin && origin->kind == BOOK_QUEUE && !origin->is_origin && origin->has_consumer == NO) {
+        origin->purge_asked = VALUES_MAX; /* the follower's acks remove messages */
+        return client_new_follower(origin, replicas);
+    }
     return client_new_book((BookKind)pick(BOOK_KINDS), replicas);
+}
+
+/* A fault may come between its beginning and its end. */
+static void restore(unsigned via, Book *book) {
+    if (!client_wait(client_begin_restore(via, book)))
+        return;
+    if (pick(2))
+        fault_any(pick(world.count), fault_kinds);
+    world_run(pick(pick(4) ? 20 : 1500));
+    (void)client_end_restore(pick(world.count), book);
 }
 
 static void administer(unsigned via, Book *book) {
     unsigned what = pick(theme.has_moves ? 14 : 7);
     if (what < 2 || !book) {
-        if (ledger.book_count < BOOKS_MAX)
+        if (ledger.book_count < BOOKS_MAX && !theme.has_damage && !is_rescuing && pick(4) == 0)
+            restore(via, any_new_book(NULL));
+        else if (ledger.book_count < BOOKS_MAX)
             (void)client_create(via, any_new_book(book));
     } else if (what < 3) {
         (void)client_delete(via, book);
@@ -89,6 +111,15 @@ static void administer(unsigned via, Book *book) {
     } else {
         (void)client_remove_peer(via, book, pick(world.count));
     }
+}
+
+/* A queue that has a follower has no other consumer. */
+static void use(unsigned via, Book *book) {
+    Book *origin = book->origin ? book->origin : book;
+    if (origin->kind == BOOK_QUEUE && origin->is_origin && book_is_live(origin))
+        (void)client_publish(via, origin);
+    else
+        client_do_anything(via, book);
 }
 
 static void join_anew(void) {
@@ -106,7 +137,7 @@ static void finish_removal(void) {
         join_anew();
 }
 
-static void step(unsigned fault_kinds) {
+static void step(void) {
     unsigned what = pick(100), n = pick(world.count);
     Book *book = any_book();
     if (what < 5) {
@@ -126,7 +157,7 @@ static void step(unsigned fault_kinds) {
         (void)(pick(4) ? client_move(n, book) : client_scale(n, book, any_replicas()));
     } else if (book) {
         do
-            client_do_anything(pick(world.count), book);
+            use(pick(world.count), book);
         while (pick(2));
     }
     world_run(pick(pick(12) ? 20 : 1500));
@@ -157,7 +188,45 @@ static void damage(void) {
     kinds[kind](victim);
 }
 
-static void run_steps(unsigned fault_kinds) {
+static bool is_meta_member(unsigned n) {
+    return world.servers[n].is_up &&
+           journal_leader(catalog_group(world.servers[n].all[0]->jetstream->catalog));
+}
+
+/* The survivor has all that was confirmed. The others stay down until it leads the meta group, as
+ * they could begin a cluster of their own; they return one by one, while faults go on. */
+static void rescue(void) {
+    enum { ASK_MS = 1000 };
+    unsigned survivor = pick(world.count);
+    fault_heal_all();
+    watch_until_settled(REPAIR_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (n != survivor) {
+            server_end(n, END_KILL);
+            fault_wipe(n);
+        }
+    is_rescuing = true;
+    for (unsigned n = survivor, asked = 0; asked < REPAIR_MS / ASK_MS; asked++) {
+        for (Book *book; (book = any_book()) != NULL && pick(3);)
+            (pick(4) ? use : administer)(survivor, book);
+        if (pick(12) == 0) {
+            server_end(survivor, (ServerEnd)pick(3));
+            server_start(survivor);
+        }
+        (void)client_ask(survivor, NULL, "$JS.API.META.RESCUE", "{\"quorum_needed\":1}");
+        world_run(pick(ASK_MS * 2));
+        if (!is_meta_member(n))
+            continue;
+        if ((n = (n + 1) % world.count) == survivor) {
+            is_rescuing = false;
+            return;
+        }
+        server_start(n);
+    }
+    seed_fail("the meta group is not rescued");
+}
+
+static void run_steps(void) {
     victim = pick(world.count);
     unsigned backup_at = pick(STEPS / 2);
     unsigned damage_at = backup_at + pick(STEPS / 2);
@@ -166,16 +235,16 @@ static void run_steps(unsigned fault_kinds) {
             fault_back_up(victim);
         if (theme.has_damage && i == damage_at)
             damage();
-        step(fault_kinds);
+        step();
     }
 }
 
 static uint64_t seed_now;
 
 void cluster_run_random(void) {
-    unsigned fault_kinds = pick(UINT32_MAX);
+    fault_kinds = pick(UINT32_MAX);
     theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
-    if (!theme.has_damage && pick(6) == 0) {
+    if (!theme.has_damage && !theme.has_rescue && pick(6) == 0) {
         world.sync_interval_ns = (uint64_t)(1 + pick(3)) * NS_PER_S;
         world.keeps_unsynced = true;
     }
@@ -185,14 +254,20 @@ void cluster_run_random(void) {
         watch_until_settled(SETTLE_MS);
         for (unsigned count = 1 + pick(3); count > 0; count--) {
             BookKind kind = (BookKind)pick(BOOK_KINDS);
-            (void)cluster_make_book(kind, any_replicas());
+            Book *book = cluster_make_book(kind, any_replicas());
+            if (kind == BOOK_QUEUE && pick(2))
+                (void)client_create(pick(world.count), any_new_book(book));
         }
     }
-    run_steps(fault_kinds);
+    run_steps();
     if (theme.has_damage && pick(2)) { /* as soon as the first victim has healed, another one */
         fault_heal_all();
         watch_until_settled(REPAIR_MS);
-        run_steps(fault_kinds);
+        run_steps();
+    }
+    for (unsigned count = theme.has_rescue ? 1 + pick(2) : 0; count > 0; count--) {
+        rescue();
+        run_steps();
     }
     if (theme.has_removal)
         finish_removal();

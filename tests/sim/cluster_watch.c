@@ -10,7 +10,7 @@
 #include "journal/replica_private.h"
 #include "machine_sim.h"
 
-enum { GROUPS_MAX = 256, LOOK_MS = 200, FOLLOW_MS = 15 * 1000 };
+enum { LOOK_MS = 200, FOLLOW_MS = 15 * 1000 };
 
 typedef enum Fact { LEADER_OF_TERM, ENTRY_AT, MESSAGES_AT, CONSUMERS_AT } Fact;
 
@@ -19,9 +19,20 @@ typedef struct Seen {
     uint64_t applied, last, term, led_term;
 } Seen;
 
+typedef struct SeenGroup {
+    Seen on[SERVERS_MAX];
+    uint64_t newest_term; /* that had a leader */
+} SeenGroup;
+
 static Map64 facts;
-static Seen seen[SERVERS_MAX][GROUPS_MAX];
-static uint64_t newest_term[GROUPS_MAX]; /* that had a leader */
+static Map64 groups; /* id + 1 -> SeenGroup */
+
+static SeenGroup *seen_group(uint32_t id) {
+    SeenGroup *seen = map64_get(&groups, id + 1);
+    if (!seen)
+        (void)map64_put(&groups, id + 1, seen = mem_zalloc(sizeof *seen));
+    return seen;
+}
 
 static uint64_t mix(uint64_t sum, uint64_t more) {
     return hash_u64(sum + 1) ^ more;
@@ -105,8 +116,8 @@ static void watch_entries(const Replica *replica, Seen *last) {
 
 static void watch_replica(unsigned n, const Replica *replica) {
     const JournalGroup *group = replica->group;
-    ASSERT(group->id < GROUPS_MAX);
-    Seen *last = &seen[n][group->id];
+    SeenGroup *seen = seen_group(group->id);
+    Seen *last = &seen->on[n];
     Stream *stream = group->id ? CONTAINER_OF(replica->group, Stream, group) : NULL;
     watch_entries(replica, last);
     if (replica->is_leading)
@@ -114,10 +125,10 @@ static void watch_replica(unsigned n, const Replica *replica) {
     if (replica->leads && replica->term != last->led_term) {
         last->led_term = replica->term;
         seed_tell("    n%u leads group %u in term %" PRIu64 "\n", n, group->id, replica->term);
-        if (stream && replica->term > newest_term[group->id])
+        if (stream && replica->term > seen->newest_term)
             ledger_check_stream(ledger_book_of(stream), stream);
-        if (replica->term > newest_term[group->id])
-            newest_term[group->id] = replica->term;
+        if (replica->term > seen->newest_term)
+            seen->newest_term = replica->term;
     }
     if (!stream || group->index_applied == last->applied || replica->is_in_steps)
         return;
@@ -300,10 +311,20 @@ static void audit_replica(unsigned n, const Book *book) {
         ledger_check_stream(book, stream);
 }
 
-/* It has each message that its origin still has, once and in order. The origin is audited. */
+/* The next message that a follower must have, from seq on; 0: none. A queue removes only what its
+ * follower has stored. */
+static uint64_t next_due(const Book *origin, uint64_t seq) {
+    if (!book_is_live(origin))
+        return 0;
+    if (origin->kind != BOOK_QUEUE)
+        return stream_next_of_all(replica_on(watch_leader_of(origin), origin), seq);
+    while (seq <= origin->last_seq && !origin->at[seq])
+        seq++;
+    return seq <= origin->last_seq ? seq : 0;
+}
+
+/* It has each message that is due, once and in order. The origin is audited. */
 static void audit_follower(unsigned n, const Book *book) {
-    const Book *origin = book->origin;
-    unsigned leader = book_is_live(origin) ? watch_leader_of(origin) : NOBODY;
     uint64_t taken = 0;
     for (uint64_t seq = 1; replica_on(n, book); seq++) {
         Value *value = read_next(n, book, &seq);
@@ -314,8 +335,7 @@ static void audit_follower(unsigned n, const Book *book) {
         if (value && value->seq <= taken)
             seed_fail("%s on n%u has %" PRIu64 " of its origin after %" PRIu64, book->name, n,
                       value->seq, taken);
-        uint64_t due =
-            leader == NOBODY ? 0 : stream_next_of_all(replica_on(leader, origin), taken + 1);
+        uint64_t due = next_due(book->origin, taken + 1);
         if (due && (!value || due < value->seq))
             seed_fail("%s on n%u lacks %" PRIu64 " of its origin", book->name, n, due);
         if (!value)
@@ -335,6 +355,7 @@ static void audit_book(Book *book) {
     for (unsigned n = 0; n < world.count; n++)
         audit_replica(n, book);
     ledger_check_conditions(book);
+    ledger_check_fast_batches(book);
     for (unsigned n = 0; n < world.count; n++) {
         if (!client_wait(client_publish(n, book)) && book->kind != BOOK_MIXED) /* it may be full */
             seed_fail("%s takes no publish through n%u", book->name, n);
