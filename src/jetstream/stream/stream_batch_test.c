@@ -310,6 +310,22 @@ static void nothing_of_a_fast_batch_is_stored_behind_a_refused_message(void **st
     stream_free(stream); /* with one that waits */
 }
 
+/* The answer to the refused message waits for the one before it. */
+static void nothing_of_a_fast_batch_is_stored_behind_a_full_disk(void **state) {
+    (void)state;
+    Stream *stream = world_stream(FAST);
+    world_publish(stream, "s.a", NULL, LIT("x"), "i.b.9.fail.1.0.$FI");
+    script.health = ERR_FULL;
+    world_publish(stream, "s.a", NULL, LIT("x"), "i.b.9.fail.2.1.$FI");
+    script.health = OK;
+    world_publish(stream, "s.a", NULL, LIT("x"), "i.b.9.fail.3.1.$FI");
+    world_flush(stream);
+    assert_int_equal(stream->state.last_seq, 1);
+    assert_string_equal(script.sent[script.sent_count - 2].payload,
+                        "{\"stream\":\"S\",\"seq\":1,\"batch\":\"b\",\"count\":1}");
+    stream_free(stream);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
@@ -326,6 +342,7 @@ int main(void) {
         TEST(a_gap_ends_a_fast_batch_that_does_not_go_on),
         TEST(answers_of_a_fast_batch_wait_for_the_messages_before),
         TEST(nothing_of_a_fast_batch_is_stored_behind_a_refused_message),
+        TEST(nothing_of_a_fast_batch_is_stored_behind_a_full_disk),
 #undef TEST
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

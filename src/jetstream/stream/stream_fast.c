@@ -42,8 +42,8 @@ typedef struct FastBatch {
     bool is_open;   /* at the door */
     bool is_closed; /* its last answer was sent */
     bool is_unsure; /* it is not certain yet that one of it was refused: nor is what follows */
-    /* A batch that ends with the first refused message: while one of those in the log may yet be
-     * refused, what comes behind it waits here. */
+    /* A batch that ends with the first refused message: while one of them may yet be refused, or
+     * its refusal is not answered yet, what comes behind it waits here. */
     uint64_t doubts;
     List held;
     size_t id_len;
@@ -349,7 +349,7 @@ static void answer(Stream *stream, FastEvent *event) {
 /* --- what waits for the verdict on a message before it --- */
 
 /* Over what may be in flight: 10167 with status 429; then the next one is a gap. */
-static void owner(Stream *stream, FastBatch *batch, const Message *message) {
+static void hold(Stream *stream, FastBatch *batch, const Message *message) {
     struct FastBatches *fast = stream->parts->fast;
     if (fast->held_count >= stream->parts->intake.max ||
         fast->held_bytes >= stream->parts->intake.bytes_max) {
@@ -441,6 +441,10 @@ void stream_fast_applied(Stream *stream, FastEvent *event, const PubVerdict *ver
     if (api_failed(verdict->error)) {
         buf_append(&event->error_text, verdict->error.text);
         event->error.text = buf_slice(&event->error_text);
+        if (!event->batch->goes_on && !event->is_doubtful) {
+            event->is_doubtful = true;
+            event->batch->doubts++;
+        }
         return;
     }
     event->is_stored = !verdict->is_duplicate;
@@ -580,7 +584,7 @@ void stream_fast_on_publish(Stream *stream, const Message *message, const PubHea
     if (!api_failed(error)) {
         batch = map_get(&fast_of(stream)->by_id, control.id);
         if (batch && batch->doubts) {
-            owner(stream, batch, message);
+            hold(stream, batch, message);
             return;
         }
         bool may_open = control.op == OP_START || (control.op == OP_COMMIT && control.seq == 1);
