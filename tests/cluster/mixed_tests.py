@@ -37,7 +37,7 @@ def pull(wire, stream):
     sid = wire.sub(inbox := "pull" + wire.new_inbox())
     wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.C", "1", inbox)
     message = wire.take(lambda op: getattr(op, "sid", None) == sid)
-    assert wire.request(message.reply, "+ACK").headers is None
+    until(lambda: wire.request(message.reply, "+ACK").headers is None, "a leader takes the ack")
     return message.data.decode()
 
 
@@ -111,7 +111,7 @@ def an_only_server_with_jetstream_serves_all_members_and_their_leafnodes(context
             wire.pub("$JS.D.API.CONSUMER.MSG.NEXT.S.C", "1", "inbox")
             message = wire.take(lambda op: getattr(op, "sid", None) == sid)
             assert message.data.decode() == messages[0]
-            assert wire.request(message.reply, "+ACK").headers is None
+            until(lambda: wire.request(message.reply, "+ACK").headers is None, "a leader takes the ack")
         cluster["j1"].stop()
         with hub.wire() as wire:
             until(lambda: (answer := wire.request("$JS.API.INFO", timeout=1)) and "503" in answer.headers)
