@@ -8,7 +8,12 @@
 #include "server/account_sync.h"
 #include "server/http_get.h"
 
-enum { REQUESTS_MAX = 1024 }; /* under way; one more is refused */
+enum {
+    REQUESTS_MAX = 1024, /* under way; one more is refused */
+    /* Anybody can have an account looked for, and the store needs the offload threads too. Further
+     * requests to the web server wait their turn. */
+    FETCHES_MAX = 2,
+};
 /* The workers stand still for a reload: it takes milliseconds. */
 #define TRY_AGAIN_NS  ((uint64_t)5 * NS_PER_MS)
 #define BOOTSTRAP_NS  ((uint64_t)NS_PER_S)
@@ -24,6 +29,7 @@ typedef enum ResolverRequestKind {
  * for settle. */
 typedef struct ResolverRequest {
     OffloadJob job; /* first */
+    Link link;      /* while it waits to be fetched */
     ResolverRequestKind kind;
     bool is_lookup; /* it began as REQUEST_FIND */
     AccountDirectory *directory;
@@ -49,7 +55,8 @@ struct AccountDirectory {
     AccountBook *book;
     VEC(ResolverRequest *) finished; /* wait for the settling */
     size_t applied; /* the first of those: they only wait until the change has spread */
-    size_t under_way;
+    size_t under_way, fetches;
+    List unfetched; /* oldest first */
     uint64_t pinned_refusals;
     bool is_changed;
     Timer settling;
@@ -72,6 +79,7 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     AccountDirectory *directory = mem_zalloc(sizeof *directory);
     directory->facts = facts;
     directory->book = account_book_new();
+    list_init(&directory->unfetched);
     timer_init(&directory->settling, settle);
     timer_init(&directory->expiry, on_expiry);
     timer_init(&directory->search, on_search);
@@ -241,11 +249,31 @@ static bool ask_others(ResolverRequest *request) {
     return true;
 }
 
+/* A server that stops asks for no more. */
+static void fetch_next(AccountDirectory *directory) {
+    const AccountDirectoryFacts *facts = directory->facts;
+    while (directory->fetches < FETCHES_MAX && !list_is_empty(&directory->unfetched)) {
+        ResolverRequest *request =
+            CONTAINER_OF(list_pop_front(&directory->unfetched), ResolverRequest, link);
+        if (facts->is_stopping(facts->cookie)) {
+            directory->under_way--;
+            finish(request);
+        } else {
+            directory->fetches++;
+            offload_submit(facts->offload, &request->job);
+        }
+    }
+}
+
 static void request_done(Worker *here, OffloadJob *job) {
     ResolverRequest *request = CONTAINER_OF(job, ResolverRequest, job);
     AccountDirectory *directory = request->directory;
     (void)here;
     directory->under_way--;
+    if (request->url) {
+        directory->fetches--;
+        fetch_next(directory);
+    }
     if (request->kind == REQUEST_FIND) {
         if (ask_others(request))
             return;
@@ -317,7 +345,12 @@ static void send_request(ResolverRequest *request) {
     request->job.done = request_done;
     request->job.home = directory->facts->main;
     directory->under_way++;
-    offload_submit(directory->facts->offload, &request->job);
+    if (request->url) {
+        list_push_back(&directory->unfetched, &request->link);
+        fetch_next(directory);
+    } else {
+        offload_submit(directory->facts->offload, &request->job);
+    }
 }
 
 static void refuse_request(ResolverRequest *request, const char *why) {

@@ -1,12 +1,15 @@
 """What a user cannot make the server, or another account, do in its place."""
 
+import contextlib
 import json
+import threading
 
 from account_tests import accounts, message, service, stream
 from identity import Key, answer, body, enter
+from identity_tests import Operated, Web
 from reload_tests import login, reload
 from run import test
-from server import Server
+from server import Server, until
 from wire import Closed, Wire
 
 NEXT, GET = "$JS.API.CONSUMER.MSG.NEXT.S.C", "$JS.API.DIRECT.GET.S.orders.none"
@@ -193,3 +196,37 @@ def the_users_of_a_callout_go_with_their_account(context):
             assert "-ERR 'Authorization Violation'" in gone.until_closed()
             with place("GONE") as late:
                 assert is_open(kept) and not is_open(late)
+
+
+class SlowPages(dict):
+    """A page that is not there is not refused before the gate opens."""
+
+    gate = threading.Event()
+
+    def get(self, key, default):
+        if key not in self:
+            self.gate.wait()
+        return super().get(key, default)
+
+
+@test()
+def strangers_who_wait_for_a_slow_resolver_leave_threads_to_others(context):
+    world, count = Operated(context), 60
+    with contextlib.ExitStack() as stack:
+        stack.callback(world.server.close)
+        web = stack.enter_context(contextlib.closing(Web(world)))
+        web.pages = SlowPages(web.pages)
+        web.server.handle_error = lambda *_: None  # the server has given up on that request
+        stack.callback(web.pages.gate.set)
+        world.server = stack.enter_context(Server(context.binary, web.conf, jetstream=False))
+        root = stack.enter_context(world.enter(world.system))
+        root.flush()
+        known = len(web.asked)
+        strangers = [stack.enter_context(world.enter(Key("A"))) for _ in range(count)]
+        until(lambda: len(web.asked) > known)
+        update = f"$SYS.REQ.ACCOUNT.{world.system.public}.CLAIMS.UPDATE"  # takes an offload thread
+        assert b"updated" in root.request(update, world.operator.account(world.system)).data
+        assert len(web.asked) < known + count * 3 // 4
+        web.pages.gate.set()
+        for stranger in strangers:
+            assert stranger.until_closed() == ["-ERR 'Authorization Violation'"]
