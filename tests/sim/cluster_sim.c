@@ -193,13 +193,30 @@ static bool is_meta_member(unsigned n) {
            journal_leader(catalog_group(world.servers[n].all[0]->jetstream->catalog));
 }
 
-/* The survivor has all that was confirmed. The others stay down until it leads the meta group, as
- * they could begin a cluster of their own; they return one by one, while faults go on. */
+/* Of the streams so far the ledger knows nothing any more, but their replicas must agree. */
+static void write_off_books(void) {
+    for (Book *book = ledger.books; book < ledger.books + ledger.book_count; book++) {
+        ledger_forget(book);
+        book->created = book->deleted = MAYBE;
+        book->purge_confirmed = 0;
+    }
+    for (Value *value = ledger.values; value < ledger.values + ledger.value_count; value++)
+        value->removed = value->acked = MAYBE;
+    watch_forget();
+}
+
+/* The survivor has all that was confirmed, or is anywhere behind. The others stay down until it
+ * leads the meta group, as they could begin a cluster of their own; they return one by one, while
+ * faults go on. */
 static void rescue(void) {
     enum { ASK_MS = 1000 };
     unsigned survivor = pick(world.count);
+    bool is_sudden = pick(2);
     fault_heal_all();
-    watch_until_settled(REPAIR_MS);
+    if (is_sudden)
+        write_off_books();
+    else
+        watch_until_settled(REPAIR_MS);
     for (unsigned n = 0; n < world.count; n++)
         if (n != survivor) {
             server_end(n, END_KILL);

@@ -159,6 +159,10 @@ void watch_worker(unsigned n, Worker *worker) {
     }
 }
 
+void watch_forget(void) {
+    map64_done(&facts);
+}
+
 /* ---- after the last fault ---- */
 
 static Stream *replica_on(unsigned n, const Book *book) {

@@ -7,6 +7,9 @@
  * the same index have the same state; a new leader has all that was confirmed. */
 void watch_worker(unsigned n, Worker *worker);
 
+/* A majority is lost: its entries and states may be replaced by others. */
+void watch_forget(void);
+
 /* The server that serves the stream in the highest term; NOBODY. */
 unsigned watch_leader_of(const Book *book);
 bool watch_is_quiet(unsigned n, const Book *book);
