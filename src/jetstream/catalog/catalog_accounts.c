@@ -1,6 +1,6 @@
 /* The assets of each account: in the order of their names, and by the subjects they take. */
-#include <stdlib.h>
 
+#include "base/sort.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
@@ -63,7 +63,7 @@ static void find_overlapping(AccountAssets *account_assets, Slice filter, Search
         (void)filter_index_visit_overlaps(&account_assets->subjects, filter, collect, search);
     if (search->found.len == 0)
         return;
-    qsort(search->found.at, search->found.len, sizeof(Asset *), by_name);
+    sort_vec(&search->found, by_name);
     size_t n = 1;
     for (size_t i = 1; i < search->found.len; i++)
         if (search->found.at[i] != search->found.at[n - 1])

@@ -1,7 +1,6 @@
 #include "jetstream/consumer/consumer_set.h"
 
-#include <stdlib.h>
-
+#include "base/sort.h"
 #include "io/chore.h"
 #include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
@@ -111,8 +110,7 @@ static int compare_names(const void *a, const void *b) {
 }
 
 void consumer_sort(Consumer **consumers, size_t n) {
-    if (n > 1)
-        qsort(consumers, n, sizeof *consumers, compare_names);
+    sort_array(consumers, n, compare_names);
 }
 
 void consumer_set_note_shown(ConsumerSet *set, Consumer *consumer) {

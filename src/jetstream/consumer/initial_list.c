@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
+
 enum {
     SLOTS_PER_STEP = 4096,
     AT_ONCE_SUBJECTS = 16384,
@@ -101,16 +103,11 @@ Initial *initial_list_take(InitialList *list, uint64_t *out_upto) {
     return initial;
 }
 
-static int by_seq(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 void initial_lists_on_removed(ConsumerSet *set, uint64_t seq) {
     LIST_FOR_EACH(link, &set->initial_lists) {
         InitialList *list = CONTAINER_OF(link, InitialList, link);
         const uint64_t *found =
-            list->seqs.len ? bsearch(&seq, list->seqs.at, list->seqs.len, sizeof seq, by_seq)
+            list->seqs.len ? bsearch(&seq, list->seqs.at, list->seqs.len, sizeof seq, compare_u64)
                            : NULL;
         if (found)
             list->has_gone = list->is_gone.at[found - list->seqs.at] = true;

@@ -1,9 +1,9 @@
 #include "jetstream/index/seq_sort.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/sort.h"
 
 enum { DIGIT_BITS = 11, BUCKETS = 1 << DIGIT_BITS, RADIX_MIN = 2048 };
 
@@ -17,11 +17,6 @@ struct SeqSort {
     size_t starts[]; /* BUCKETS, if there are digits */
 };
 
-static int by_seq(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 SeqSort *seq_sort_new(uint64_t *seqs, size_t len, uint64_t low, uint64_t high) {
     bool are_few = len < RADIX_MIN;
     SeqSort *sort = mem_zalloc(sizeof *sort + (are_few ? 0 : BUCKETS * sizeof *sort->starts));
@@ -29,7 +24,7 @@ SeqSort *seq_sort_new(uint64_t *seqs, size_t len, uint64_t low, uint64_t high) {
     if (!are_few)
         sort->spare = mem_alloc(len * sizeof *seqs);
     else if (len > 1)
-        qsort(seqs, len, sizeof *seqs, by_seq);
+        sort_array(seqs, len, compare_u64);
     return sort;
 }
 

@@ -1,8 +1,7 @@
 #include "jetstream/stream/purge_walk.h"
 
-#include <stdlib.h>
-
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/vec.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/subject.h"
@@ -127,11 +126,6 @@ static bool collect(void *cookie, SubjectId id, SubjectEntry *entry) {
     return true;
 }
 
-static int by_seq(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static void begin_search(PurgeWalk *walk, const Stream *stream) {
     const struct IndexFile *file = subject_index_file(&stream->subjects);
     if (file != walk->file) {
@@ -158,8 +152,7 @@ static void find(PurgeWalk *walk, Stream *stream, uint64_t looks) {
     walk->is_all_found = end == SCAN_WHOLE;
     walk->phase = PURGE_TAKE;
     if (walk->is_all_found) {
-        if (walk->found.len)
-            qsort(walk->found.at, walk->found.len, sizeof *walk->found.at, by_seq);
+        sort_vec(&walk->found, compare_u64);
         walk->found.len -= walk->keep < walk->found.len ? walk->keep : walk->found.len;
     } else if (walk->keep) {
         walk->phase = PURGE_CUT;

@@ -1,12 +1,12 @@
 #include "jetstream/stream/schedules.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/sort.h"
 #include "base/vec.h"
 #include "io/clock.h"
 #include "jetstream/config/schedule.h"
@@ -494,11 +494,6 @@ void schedules_completed(Stream *stream, void *pointer) {
         ttl_queue_push(&schedules->queue, stream->clock_ns + RETRY_NS, standing->seq);
 }
 
-static int by_seq(const void *a, const void *b) {
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static void on_timer(Timer *timer) {
     Schedules *schedules = CONTAINER_OF(timer, Schedules, timer);
     Stream *stream = schedules->stream;
@@ -517,8 +512,7 @@ static void on_timer(Timer *timer) {
         standing->is_under_way = true;
         due[count++] = seq;
     }
-    if (count)
-        qsort(due, count, sizeof *due, by_seq);
+    sort_array(due, count, compare_u64);
     for (size_t i = 0; i < count; i++)
         fire(stream, due[i]);
     schedules_arm(stream);
