@@ -179,8 +179,13 @@ void api_on_consumer_info(ApiCall *call) {
 void api_on_consumer_delete(ApiCall *call) {
     Stream *stream = need_stream(call);
 
-    if (stream)
+    if (!stream)
+        return;
+    /* Clients take "not found" for a delete. A consumer that was made since the request stays. */
+    if (!call->is_lead_confirmed && consumer_set_find(stream->serving, call->consumer))
         consumer_set_delete(stream->serving, call->consumer, call);
+    else if (!stream_confirm_lead(stream, call))
+        api_reply_error(call, api_error(JSConsumerNotFoundErr));
 }
 
 /* Pause, unpin, reset. */
