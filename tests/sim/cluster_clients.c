@@ -28,6 +28,7 @@ struct Request {
     const char *control; /* NULL, or the end of its reply subject */
     bool was_live;       /* its stream, when it was sent */
     bool is_answered, is_success;
+    uint64_t error;
 };
 
 typedef struct Delivery {
@@ -91,6 +92,10 @@ bool client_wait(const Request *request) {
          !request->is_answered && world.now_ms < until_ms;)
         world_step(WAIT_MS);
     return request->is_success;
+}
+
+uint64_t client_error_of(const Request *request) {
+    return request->is_answered ? request->error : UINT64_MAX;
 }
 
 /* ---- streams ---- */
@@ -560,6 +565,7 @@ void clients_on_message(const Message *message) {
         request->book->unanswered--;
     request->is_answered = true;
     request->is_success = answer.is_success;
+    request->error = number_after(payload, "\"err_code\":");
     if (request->confirms && answer.is_success)
         *request->confirms = YES;
     if (request->was_live && book_is_live(request->book) && !request->book->origin &&

@@ -9,6 +9,7 @@
 
 enum { TEXT_BYTES = 256 };
 
+#define SOURCING "\"sourcing\":true,\"ack_policy\":\"flow_control\""
 #define EXPLICIT "\"ack_policy\":\"explicit\""
 
 /* Creates or updates it through A. config: the members beside its name. */
@@ -104,19 +105,19 @@ static void ignore(Port *port, Sub *sub, const Message *message) {
 
 /* The update makes the consumer of a source begin anew. A message is applied just before it. */
 static void delivery_precedes_the_return_of_a_source(void) {
-#define COPIER "\"sourcing\":true,\"ack_policy\":\"flow_control\",\"deliver_subject\":\"to\""
     static const PortOps ops = {.kind = PORT_CLIENT, .deliver = ignore};
     static Port port = {.ops = &ops};
     begin(3);
     Stream *stream = server_stream(a, book->name);
     port.home = stream->group.home;
     (void)sub_add(stream->account, &port, LIT("to"), (Slice){0}, (Slice){0}, false);
-    must(put_consumer("D", COPIER), "a consumer");
+    must(put_consumer("D", SOURCING ",\"deliver_subject\":\"to\""), "a consumer");
     expect_pending(6);
     stall_followers(true);
     (void)client_publish(a, book);
     world_run(RETRY_MS);
-    const Request *update = put_consumer("D", COPIER ",\"description\":\"again\"");
+    const Request *update =
+        put_consumer("D", SOURCING ",\"deliver_subject\":\"to\",\"description\":\"again\"");
     stall_followers(false);
     must(update, "an update");
     expect_pending(7);
@@ -216,16 +217,39 @@ static void compare_with_the_log(void) {
     }
 }
 
+static void use_rare_features(unsigned via) {
+    static const char *const asks[][2] = {
+        {"$JS.API.CONSUMER.PAUSE.S0.D0", "{\"pause_until\":\"2100-01-01T00:00:00Z\"}"},
+        {"$JS.API.CONSUMER.PAUSE.S0.D0", ""},
+        {"$JS.API.CONSUMER.RESET.S0.D1", "{\"seq\":3}"},
+        {"$JS.API.CONSUMER.MSG.NEXT.S0.P", "{\"batch\":3,\"group\":\"g\",\"expires\":500000000}"},
+        {"$JS.API.CONSUMER.UNPIN.S0.P", "{\"group\":\"g\"}"},
+        {"$JS.API.HW.KEYS.S0", "{}"}};
+    static const char *const configs[][2] = {
+        {"P", EXPLICIT ",\"priority_policy\":\"pinned_client\",\"priority_groups\":[\"g\"],\"max_"
+                       "deliver\":4,\"backoff\":[100000000,300000000]"},
+        {"F", SOURCING ",\"deliver_subject\":\"r.0.0\""},
+        {"F", SOURCING ",\"deliver_subject\":\"r.0.0\",\"description\":\"again\""}};
+    unsigned what = pick(9);
+    a = via;
+    if (what < 6)
+        (void)client_ask(via, book, asks[what][0], asks[what][1]);
+    else
+        (void)put_consumer(configs[what - 6][0], configs[what - 6][1]);
+}
+
 static void consumers_do_anything(void) {
     enum { STEPS = 600 };
     static const PortOps ops = {.kind = PORT_CLIENT, .deliver = ignore};
     static Port port = {.ops = &ops};
     world_begin(3);
     watch_until_settled(SETTLE_MS);
-    book = cluster_make_book(BOOK_MIXED, 3);
-    Stream *stream = server_stream(0, book->name);
-    port.home = stream->group.home; /* a push consumer wants a subscription without wildcards */
-    (void)sub_add(stream->account, &port, LIT("r.0.0"), (Slice){0}, (Slice){0}, false);
+    book = cluster_make_book(BOOK_MIXED, 1 + 2 * pick(2));
+    machine_enter(0);
+    port.home =
+        world.servers[0].port.home; /* a push consumer wants a subscription without wildcards */
+    (void)sub_add(bus_account(port.home->bus, 0), &port, LIT("r.0.0"), (Slice){0}, (Slice){0},
+                  false);
     for (unsigned i = 0; i < STEPS; i++) {
         unsigned what = pick(100), n = pick(3);
         if (what < 1)
@@ -234,8 +258,12 @@ static void consumers_do_anything(void) {
             restart(n, END_KILL);
         else if (what < 3)
             server_checkpoint(n);
+        else if (what < 4)
+            (void)client_scale(n, book, book->replicas = 1 + 2 * pick(2));
         else if (what < 12)
             world.servers[n].is_disk_stalled = pick(4) == 0;
+        else if (what < 24)
+            use_rare_features(n);
         else
             client_do_anything(n, book);
         if (pick(2))
@@ -254,13 +282,18 @@ static void deposed_leader_is_asked(void) {
     world.servers[a].is_paused = true;
     publish_within(b, book, ELECTIONS_MS);
     must(client_ask(b, book, "$JS.API.CONSUMER.DELETE.S0.D", ""), "a delete");
+    must(client_add_consumer(b, book), "a consumer");
     world.servers[a].is_paused = false;
+    const Request *delete = client_ask(a, book, "$JS.API.CONSUMER.DELETE.S0.C", "");
+    book->has_consumer = MAYBE;
     const Request *asked[] = {
         put_consumer("D", EXPLICIT), client_ask(a, book, "$JS.API.HW.KEYS.S0", "{}"),
         client_ask(a, book, "$JS.API.STREAM.SNAPSHOT.S0", "{\"deliver_subject\":\"nobody\"}")};
     for (unsigned i = 0; i < 3; i++)
         if (client_wait(asked[i]))
             seed_fail("a deposed leader answers request %u from its old state", i);
+    if (client_error_of(delete) == JSConsumerNotFoundErr)
+        seed_fail("a deposed leader denies a consumer");
     cluster_finish();
 }
 
