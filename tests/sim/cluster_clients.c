@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/vec.h"
+#include "io/clock.h"
 #include "jetstream_sim.h"
 #include "proto/archive.h"
 #include "proto/s2.h"
@@ -172,6 +173,13 @@ Request *client_create(unsigned via, Book *book) {
                 config_of(book, book->replicas));
 }
 
+static Value *new_value(Book *book) {
+    ASSERT(ledger.value_count < VALUES_MAX);
+    Value *value = &ledger.values[ledger.value_count++];
+    *value = (Value){.book = book, .key = pick(KEYS), .has_id = book->kind == BOOK_LOG && pick(2)};
+    return value;
+}
+
 static char restore_subject[TEXT_BYTES];
 
 static void on_restore_begun(const Request *request, const Answer *answer) {
@@ -185,11 +193,37 @@ Request *client_begin_restore(unsigned via, Book *book) {
                 text("{\"config\":%s,\"state\":{}}", config_of(book, book->replicas)));
 }
 
+static void write_entry(Buf *archive, const char *name, uint64_t seq, const char *payload) {
+    archive_write_head(
+        archive, &(ArchiveEntry){slice_of_text(name), clock_wall_ns(), seq, 0, strlen(payload)});
+    buf_append(archive, slice_of_text(payload));
+}
+
+static void on_restored(const Request *request, const Answer *answer) {
+    for (uint64_t i = 0; answer->is_success && i < request->number; i++)
+        ledger_note_stored(request->value + i, i + 1);
+    if (answer->is_success && request->number)
+        request->book->has_consumer = YES;
+}
+
 Request *client_end_restore(unsigned via, Book *book) {
+    Request draft = {book, on_restored, ledger.values + ledger.value_count,
+                     .number = book->kind == BOOK_LOG || book->kind == BOOK_QUEUE ? pick(30) : 0,
+                     .confirms = &book->created};
+    char payload[PAYLOAD_BYTES_MAX];
     Buf plain = {0}, packed = {0};
     archive_write_magic(&plain);
-    archive_write_head(&plain, &(ArchiveEntry){.name = LIT("state.json"), .payload_len = 2});
-    buf_append_lit(&plain, "{}");
+    write_entry(&plain, "state.json", 0, "{}");
+    if (draft.number)
+        write_entry(&plain, "consumers/C", 0,
+                    "{\"config\":{\"durable_name\":\"C\",\"ack_policy\":\"explicit\","
+                    "\"ack_wait\":1000000000},\"state\":{}}");
+    for (uint64_t seq = 1; seq <= draft.number; seq++) {
+        Value *value = new_value(book);
+        value->has_id = false;
+        write_entry(&plain, text("s%u.%u", book->number, value->key), seq,
+                    ledger_payload(value, payload));
+    }
     archive_write_end(&plain);
     s2_write_magic(&packed);
     s2_write_chunk(&packed, buf_slice(&plain));
@@ -199,7 +233,7 @@ Request *client_end_restore(unsigned via, Book *book) {
                               .payload = buf_slice(&packed)});
     buf_done(&plain);
     buf_done(&packed);
-    return ask(via, (Request){book, .confirms = &book->created}, restore_subject, "", "");
+    return ask(via, draft, restore_subject, "", "");
 }
 
 Request *client_scale(unsigned via, Book *book, unsigned replicas) {
@@ -261,13 +295,6 @@ static Request *send_value(unsigned via, Value *value) {
     return ask(via, (Request){value->book, on_published, value},
                text("s%u.%u", value->book->number, value->key), header,
                ledger_payload(value, payload));
-}
-
-static Value *new_value(Book *book) {
-    ASSERT(ledger.value_count < VALUES_MAX);
-    Value *value = &ledger.values[ledger.value_count++];
-    *value = (Value){.book = book, .key = pick(KEYS), .has_id = book->kind == BOOK_LOG && pick(2)};
-    return value;
 }
 
 static void on_counted(const Request *request, const Answer *answer) {
