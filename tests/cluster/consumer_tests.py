@@ -86,3 +86,15 @@ def replicas_of_a_large_stream_agree_on_where_consumers_begin(context):
             for policy, (_, before, pending) in starts.items():
                 info = ask(wire, f"CONSUMER.INFO.S.{policy}")
                 assert (info["delivered"]["stream_seq"], info["num_pending"]) == (before, pending), (name, info)
+
+
+@test(only_ours=True)
+def an_ephemeral_consumer_in_memory_that_gets_replicas_outlives_the_leader(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        config = {"mem_storage": True, "inactive_threshold": 3600 * 10**9}
+        create(wire, "S", "C", num_replicas=1, **config)
+        made = create(wire, "S", "C", num_replicas=3, **config)
+        for member in cluster:
+            lead_from(wire, "S", member.name)
+            assert wire.api("CONSUMER.INFO.S.C").get("config") == made["config"]

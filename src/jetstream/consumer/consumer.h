@@ -387,6 +387,8 @@ Slice consumer_prepare_sourcing(ConsumerSet *set, ConsumerConfig *config, Slice 
 /* A stream that is being restored: not started yet. */
 void consumer_set_apply_restore(ConsumerSet *set, const Record *record, bool is_recovery);
 void consumer_save(const Consumer *consumer, Buf *out);
+/* Proposes its state, unless the log keeps it already. From now on it does. */
+void consumer_enter_log(Consumer *consumer);
 
 /* consumer_advisory.c */
 void consumer_advise_action(const Consumer *consumer, bool is_create);

@@ -260,6 +260,8 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
     }
     set_threshold(config, consumer->is_durable);
     bool is_same = consumer_config_equal(config, &old);
+    if (!is_same && set->stream->is_replicated && consumer_set_logs(set, config))
+        consumer_enter_log(consumer); /* it may ask for replicas only now */
     if (!is_same && consumer->is_logged) {
         consumer_log_flush(consumer);
         note_creating(set, config, draft_name(draft))->is_reset = config->sourcing;

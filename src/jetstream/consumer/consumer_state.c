@@ -188,22 +188,24 @@ bool consumer_set_log_more(ConsumerSet *set) {
     return has_more;
 }
 
-void consumer_set_log_all(ConsumerSet *set) {
+void consumer_enter_log(Consumer *consumer) {
     Buf state = {0};
-    for (size_t i = 0; i < set->all.len; i++) {
-        Consumer *consumer = set->all.at[i];
-        if (consumer->is_logged)
-            continue;
-        consumer_log_flush(consumer);
-        begin_logging(consumer);
-        buf_clear(&state);
-        buf_append_char(&state, STATE_VERSION);
-        consumer_save(consumer, &state);
-        stream_propose_consumer(set->stream, &(ConsumerProposal){.type = RECORD_CONSUMER_RESTORE,
-                                                                 .name = consumer_name(consumer),
-                                                                 .payload = buf_slice(&state)});
-    }
+    if (consumer->is_logged)
+        return;
+    consumer_log_flush(consumer);
+    begin_logging(consumer);
+    buf_append_char(&state, STATE_VERSION);
+    consumer_save(consumer, &state);
+    stream_propose_consumer(consumer_stream(consumer),
+                            &(ConsumerProposal){.type = RECORD_CONSUMER_RESTORE,
+                                                .name = consumer_name(consumer),
+                                                .payload = buf_slice(&state)});
     buf_done(&state);
+}
+
+void consumer_set_log_all(ConsumerSet *set) {
+    for (size_t i = 0; i < set->all.len; i++)
+        consumer_enter_log(set->all.at[i]);
 }
 
 typedef struct ConsumerSaving {
