@@ -16,6 +16,7 @@ from layer import *  # noqa: E402,F403
 from load import Load, Wrong, must, until  # noqa: E402
 from results import Results, add_options, is_chosen  # noqa: E402
 from server import HANG_S  # noqa: E402
+from wire import Wire  # noqa: E402
 
 TESTS = []
 
@@ -577,6 +578,62 @@ def a_clock_that_was_ahead_holds_up_nothing(context):
 
 
 @test
+def a_clock_that_was_ahead_holds_up_no_delayed_message(context):
+    """With a second restart, the start finds the step of the clock in the log."""
+    server = context.server(seed=87)
+
+    def pull(wire):
+        wire.pub("$JS.API.CONSUMER.MSG.NEXT.Q.c", "1", wire.new_inbox())
+        return wire.take(lambda op: getattr(op, "subject", None) == "Q")
+    try:
+        server.start()
+        for restarts in (1, 2):
+            server.shift_clock(30 * 86400)
+            with Wire(server.port) as wire:
+                wire.api("STREAM.CREATE.Q", {"name": "Q"})
+                wire.api("CONSUMER.CREATE.Q.c", {"stream_name": "Q", "config": {"durable_name": "c", "ack_policy": "explicit", "ack_wait": 86400 * 10**9}})
+                wire.request("Q", "x")
+                wire.request(pull(wire).reply, '-NAK {"delay":1000000000}')
+                wire.api("CONSUMER.INFO.Q.c")  # waits for the NAK's entry
+            for _ in range(restarts):
+                server.kill()
+                server.shift_clock(0)
+                server.start()
+                with Wire(server.port) as wire:
+                    wire.request("Q", "behind the step")
+            with Wire(server.port) as wire:
+                while (message := pull(wire)) and message.data != b"x":
+                    wire.request(message.reply, "+ACK")
+                must(message, "the message waits for the wrong time after restarts:", restarts)
+                wire.api("STREAM.DELETE.Q")
+    finally:
+        server.close()
+
+
+@test
+def a_start_does_not_go_back_to_a_clock_that_was_ahead(context):
+    """The log has the wrong time and the step back from it. Nothing expires by the wrong time."""
+    server = context.server(seed=88)
+    try:
+        server.start()
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.A", {"name": "A", "max_age": 86400 * 10**9})
+            server.shift_clock(30 * 86400)
+            wire.request("A", "by the wrong time")
+            server.shift_clock(0)
+            wire.request("A", "by the right time")
+        for count, restart in enumerate((server.kill, server.stop, server.kill), 3):
+            restart()
+            server.start()
+            with Wire(server.port) as wire:
+                wire.request("A", "after a start")
+                state = wire.api("STREAM.INFO.A")["state"]
+                must(state["messages"] == count, "messages have expired:", state)
+    finally:
+        server.close()
+
+
+@test
 def a_store_in_use_is_refused_and_one_of_a_killed_server_is_not(context):
     server, load = fresh(context, "", 85)
     try:
@@ -715,7 +772,6 @@ def power_cuts_at_every_step_of_a_start(context):
 def power_cut_rounds(context):
     """The writers of the crash test, whose knowledge lasts over all rounds."""
     import crash
-    from wire import Wire
     server = context.server(" checkpoint_bytes: 1000000\n", 200)
     writers = [crash.Publisher("P1", 1), crash.Bucket("B1", 3), crash.Objects("O1", 5), crash.Queue("Q1", 6), crash.Limits("L1", 7), crash.Batches("A1", 8), crash.Transactions("T", 9)]
     chance, good = random.Random(context.seed), 0

@@ -63,12 +63,36 @@ uint64_t consumer_delayed_until(const Consumer *consumer, const PendingEntry *en
                                 : entry->due_ns;
 }
 
+/* The stream's newest entry counts as now if its clock was ahead. */
+static uint64_t left_of_delay(const Consumer *consumer, uint64_t due_ns, uint64_t wall_ns) {
+    uint64_t applied_ns = (uint64_t)consumer_stream(consumer)->applied_ns;
+    uint64_t now_ns = applied_ns > wall_ns ? applied_ns : wall_ns;
+    return due_ns > now_ns ? due_ns - now_ns : 0;
+}
+
+void consumer_set_on_clock_back(ConsumerSet *set, int64_t from_ns, int64_t to_ns) {
+    for (size_t i = 0; !set->is_started && i < set->all.len; i++) {
+        Consumer *consumer = set->all.at[i];
+        Pending *pending = consumer->acks ? &consumer->acks->pending : NULL;
+        for (PendingEntry *entry = pending ? pending_above(pending, 0) : NULL; entry;
+             entry = pending_above(pending, entry->sseq)) {
+            if (!(entry->flags & PENDING_DELAYED) || entry->due_ns <= (uint64_t)to_ns)
+                continue;
+            uint64_t left_ns =
+                entry->due_ns > (uint64_t)from_ns ? entry->due_ns - (uint64_t)from_ns : 0;
+            consumer_will_change(consumer);
+            pending_set_due(pending, entry, (uint64_t)to_ns + left_ns);
+            entry->flags |= PENDING_DELAYED;
+        }
+    }
+}
+
 /* What is left of its wait; of one whose delivery has no known time, or lies ahead since the clock
  * was set back, all of it. */
 static uint64_t left_of(const Consumer *consumer, const PendingEntry *entry, uint64_t wall_ns) {
     uint64_t wait_ns = (uint64_t)consumer_ack_wait(consumer, entry->deliveries);
     if (entry->flags & PENDING_DELAYED)
-        return entry->due_ns > wall_ns ? entry->due_ns - wall_ns : 0;
+        return left_of_delay(consumer, entry->due_ns, wall_ns);
     if (entry->due_ns == 0 || entry->due_ns >= wall_ns)
         return wait_ns;
     return wall_ns - entry->due_ns < wait_ns ? wait_ns - (wall_ns - entry->due_ns) : 0;

@@ -60,6 +60,9 @@ void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq);
 bool consumer_set_needs(const ConsumerSet *set, uint64_t seq, Slice subject);
 /* Whether any consumer's filter covers subject (interest retention: else it is not stored). */
 bool consumer_set_wants(const ConsumerSet *set, Slice subject);
+/* The stream's clock was ahead and went back: the delays of NAKs that only entries tell of go back
+ * with it. A set that has started has them by the monotonic clock. */
+void consumer_set_on_clock_back(ConsumerSet *set, int64_t from_ns, int64_t to_ns);
 /* The stream's config changed. */
 void consumer_set_on_config(ConsumerSet *set);
 

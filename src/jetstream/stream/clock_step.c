@@ -60,11 +60,15 @@ void clock_step_on_entry(Stream *stream, int64_t time_ns) {
     set_refreshed(stream, back_ns);
     find_dues(stream);
     dup_window_set_back(&parts->duplicates, time_ns);
+    consumer_set_on_clock_back(stream->consumers, stream->applied_ns, time_ns);
     if (stream->leases)
         stream->js->leases->set_back(stream, time_ns);
     if (parts->schedules)
         schedules_set_back(stream, stream->applied_ns, time_ns);
     stream->applied_ns = time_ns;
+    if (!stream
+             ->is_started) /* else its start would log the wrong time once more, and expire by it */
+        stream->clock_ns = time_ns;
     parts->expiry.due_ns = INT64_MAX; /* the timer is set anew */
 }
 
