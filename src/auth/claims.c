@@ -78,14 +78,14 @@ Status claims_fail(Buf *error, const char *format, ...) {
     return ERR_SYNTAX;
 }
 
-/* "14:05:09" */
+/* "14:05:09", "8:00:00" */
 static bool read_time(Slice text, int *out) {
     static const int least[] = {24, 60, 60};
     int sum = 0;
     Slice part;
     for (size_t i = 0; i < 3; i++) {
         uint64_t number;
-        if (!slice_cut(&text, ':', &part) || part.len != 2 ||
+        if (!slice_cut(&text, ':', &part) || (part.len != 2 && (i > 0 || part.len != 1)) ||
             slice_parse_u64(part, &number) != OK || number >= (uint64_t)least[i])
             return false;
         sum = sum * 60 + (int)number;
@@ -439,6 +439,14 @@ static Status read_defaults(Slice json, Arena *arena, Buf *error, PermissionsOpt
     return status;
 }
 
+static Status check_trace(const AccountClaims *claims, Buf *error) {
+    if (claims->trace_dest.len && !subject_is_literal(claims->trace_dest))
+        return claims_fail(error, "the account Trace.Destination is not a valid publish subject");
+    if (claims->trace_percent < 0 || claims->trace_percent > 100)
+        return claims_fail(error, "the account Trace.Sampling should be in the range [1..100]");
+    return OK;
+}
+
 Status claims_read_account(Slice token, Arena *arena, Buf *out_error, AccountClaims *out) {
     AccountParts parts = {0};
     AccountClaims *claims = &parts.claims;
@@ -461,6 +469,8 @@ Status claims_read_account(Slice token, Arena *arena, Buf *out_error, AccountCla
         status = read_tiers(parts.tiers, arena, out_error, claims);
     if (status == OK)
         status = read_defaults(parts.defaults, arena, out_error, &claims->default_permissions);
+    if (status == OK)
+        status = check_trace(claims, out_error);
     if (status == OK)
         status = claims_read_exports(claims, arena, out_error);
     if (status == OK)

@@ -78,6 +78,9 @@ static void wrong_claims_are_refused_with_a_reason(void **state) {
         "\"mappings\":{\"a\":5}",
         "\"mappings\":{\"a\":[{\"subject\":\"b\",\"weight\":101}]}",
         "\"default_permissions\":{\"pub\":{\"allow\":[\"a..b\"]}}",
+        "\"trace\":{\"dest\":\"a 1 0\\r\\n\\r\\nMSG forged\"}",
+        "\"trace\":{\"dest\":\"a.*\"}",
+        "\"trace\":{\"dest\":\"a\",\"sampling\":101}",
     };
     static const char *const users[] = {
         "\"src\":5",

@@ -23,14 +23,16 @@ static bool read_address(Slice text, unsigned char out[16], unsigned *out_bits) 
 
 bool network_has(Slice network, Slice address) {
     unsigned char want[16], have[16];
-    unsigned width, ignored;
+    unsigned width, have_width;
     uint64_t bits;
     size_t slash = slice_find(network, '/');
     if (slash == network.len || !read_address(slice_first(network, slash), want, &width) ||
-        !read_address(address, have, &ignored) ||
+        !read_address(address, have, &have_width) ||
         slice_parse_u64(slice_from_at(network, slash + 1), &bits) != OK || bits > width)
         return false;
     unsigned equal = (unsigned)bits + (width == 32 ? MAPPED_BITS : 0);
+    if (have_width == 32 && equal < MAPPED_BITS) /* "::/0" has no address of IPv4 */
+        return false;
     if (memcmp(want, have, equal / 8) != 0)
         return false;
     unsigned rest = equal % 8;

@@ -8,6 +8,9 @@
 #define TEXT(field, name)   JSON_ROW(Jwt, field, name, JSON_STRING)
 #define NUMBER(field, name) JSON_ROW(Jwt, field, name, JSON_INT)
 
+/* In the year 2262: a later time has more nanoseconds than 64 bits hold. */
+#define EXPIRES_S_MAX (INT64_MAX / 1000000000)
+
 typedef struct Header {
     Slice type, algorithm;
 } Header;
@@ -113,6 +116,8 @@ static Status read_token(Slice token, bool is_known, Arena *arena, Buf *out_erro
     if (read_part(claims, arena, &claim_schema, &jwt, &jwt.payload) != OK ||
         read_type(&jwt, arena) != OK)
         return fail(out_error, "its claims are not the JSON that is expected");
+    if (jwt.expires_s > EXPIRES_S_MAX)
+        jwt.expires_s = EXPIRES_S_MAX;
     Slice both = slice_from(begin, (size_t)(signature.ptr - begin) - 1);
     Slice message = jwt.version == 1 ? claims : both;
     Status status = is_known ? OK : check_signature(&jwt, message, signature, out_error);

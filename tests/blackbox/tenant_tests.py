@@ -230,3 +230,13 @@ def strangers_who_wait_for_a_slow_resolver_leave_threads_to_others(context):
         web.pages.gate.set()
         for stranger in strangers:
             assert stranger.until_closed() == ["-ERR 'Authorization Violation'"]
+
+
+@test()
+def a_token_that_ends_after_the_range_of_the_clock_lasts_as_long_as_that(context):
+    """An end that overflows is due at once, again and again."""
+    world = Operated(context, jetstream=False)
+    token = world.app.user(world.user, top={"exp": 2**62})
+    with world.server as server, enter(server.port, world.user, token) as wire:
+        info = json.loads(wire.request("$SYS.REQ.USER.INFO").data)["data"]
+        assert info["expires"] > 10**18, info

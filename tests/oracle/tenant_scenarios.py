@@ -97,6 +97,13 @@ for name, claims in (
     table("account token", [(name,)], come_both_ways, conf=conf, **ALONE)
 
 
+@scenario(conf=lambda: with_account(json.dumps({"limits": limits()})), **ALONE)
+def networks_and_hours_of_a_user_are_read_alike(trial):
+    days = [{"start": "0:00:00", "end": "23:00:00"}, {"start": "9:00:00", "end": "8:00:00"}]
+    for claims in ({"src": ["::/0"]}, {"src": ["::/0", "0.0.0.0/0"]}, {"times": days}):
+        come_and_note(trial, claims, key("ann"), app().user(key("ann"), **claims))
+
+
 def with_scope(template):
     scope = {"kind": "user_scope", "key": key("scoped", "A").public, "template": template}
     return with_account(json.dumps({"limits": limits(), "signing_keys": [scope]}))
