@@ -212,7 +212,8 @@ static Slice map_by(const Mapping *mapping, Account *account, Slice subject) {
     for (size_t i = 0; i < mapping->share_count; i++)
         if (die < mapping->shares[i].below) {
             (void)transform_apply(mapping->shares[i].transform, subject, rand, mapped);
-            return buf_slice(mapped);
+            return slice_first(buf_slice(mapped),
+                               mapped->len > TRANSFORM_BYTES_MAX ? 0 : mapped->len);
         }
     if (!mapping->drops_rest)
         buf_append(mapped, subject);

@@ -97,7 +97,8 @@ bool transform_apply(const Transform *transform, Slice subject, Rand *rand, Buf 
     Slice rest = subject;
     while (tokens.count < TOKENS_AT_HAND && slice_cut(&rest, '.', &tokens.at[tokens.count]))
         tokens.count++;
-    for (size_t i = 0; i < transform->ops.len; i++) {
+    const size_t end = out->len + TRANSFORM_BYTES_MAX;
+    for (size_t i = 0; i < transform->ops.len && out->len <= end; i++) {
         if (i)
             buf_append_char(out, '.');
         apply_op(transform, &transform->ops.at[i], &tokens, rand, out);

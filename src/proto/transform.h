@@ -9,6 +9,10 @@
 
 typedef struct Transform Transform;
 
+/* A destination may repeat a token without end. A subject that it makes longer than this is left
+ * unfinished: nobody stores or publishes it. */
+enum { TRANSFORM_BYTES_MAX = 65535 };
+
 /* src "" = ">", dest "" = unchanged. is_strict: all wildcards of src must be used (account
  * mappings). ERR_SYNTAX: out_error (may be NULL) gets the server's text, such as "invalid mapping
  * destination: unknown function in {{foo(1)}}" or "invalid subject". */

@@ -180,11 +180,29 @@ static void random_partitions_stay_in_range(void **state) {
     transform_free(transform);
 }
 
+static void a_subject_does_not_grow_without_end(void **state) {
+    enum { REPEATS = 1000, TOKEN_BYTES = 4000 };
+    Buf dest = {0}, token = {0}, out = {0};
+    Transform *transform;
+    for (size_t i = 0; i < REPEATS; i++)
+        buf_append(&dest, i ? LIT(".$1") : LIT("$1"));
+    for (size_t i = 0; i < TOKEN_BYTES; i++)
+        buf_append_char(&token, 'x');
+    assert_int_equal(transform_new(LIT("*"), buf_slice(&dest), false, NULL, &transform), OK);
+    assert_true(transform_apply(transform, buf_slice(&token), NULL, &out));
+    assert_in_range(out.len, TRANSFORM_BYTES_MAX + 1, TRANSFORM_BYTES_MAX + 1 + TOKEN_BYTES);
+    transform_free(transform);
+    buf_done(&dest);
+    buf_done(&token);
+    buf_done(&out);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(subjects_are_rewritten),
         cmocka_unit_test(errors_have_the_servers_text),
         cmocka_unit_test(random_partitions_stay_in_range),
+        cmocka_unit_test(a_subject_does_not_grow_without_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

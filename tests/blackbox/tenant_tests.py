@@ -240,3 +240,16 @@ def a_token_that_ends_after_the_range_of_the_clock_lasts_as_long_as_that(context
     with world.server as server, enter(server.port, world.user, token) as wire:
         info = json.loads(wire.request("$SYS.REQ.USER.INFO").data)["data"]
         assert info["expires"] > 10**18, info
+
+
+@test(workers=(1,))
+def a_subject_that_a_transform_makes_too_long_goes_nowhere(context, conf):
+    dest = "to" + ".$1" * 100
+    conf += f'mappings {{ "mapped.*": "{dest}" }}'
+    with Server(context.binary, conf) as server, Wire(server.port) as wire:
+        republish = {"src": "s.*", "dest": dest}
+        wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.*"], "republish": republish})
+        wire.sub("to.>")
+        for token in ("x" * 1000, "y"):
+            wire.pub("mapped." + token), wire.request("s." + token)
+        assert [message(wire).subject[:5] for _ in range(2)] == ["to.y.", "to.y."]

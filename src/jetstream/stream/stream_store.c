@@ -142,7 +142,7 @@ static void republish(Stream *stream, const StoredMsg *msg, uint64_t last_seq) {
     StreamParts *parts = stream->parts;
     Buf to = {0}, headers = {0}, time = {0};
     if (!transform_apply(parts->republish, msg->subject, &stream->group.home->rand, &to) ||
-        to.len == 0 ||
+        to.len == 0 || to.len > TRANSFORM_BYTES_MAX ||
         (slice_equal(buf_slice(&to), msg->subject) && keeps_subjects(stream->config))) {
         buf_done(&to);
         return;
