@@ -10,6 +10,9 @@
 #include "io/clock.h"
 #include "server/config/import_grants.h"
 
+/* The bus numbers accounts in 16 bits, and those of the configuration take numbers too. */
+enum { ENTRIES_MAX = 65000 };
+
 typedef struct Entry {
     char key[NKEY_TEXT_LEN + 1];
     AccountJwt *token;              /* NULL: it was removed */
@@ -101,9 +104,19 @@ Status account_book_read(const OperatorOptions *operators, Slice token, Slice su
 
 /* ---- entries ---- */
 
+bool account_book_has_room(const AccountBook *book, Slice key) {
+    return book->by_key.len < ENTRIES_MAX || map_get(&book->by_key, key);
+}
+
 bool account_book_put(AccountBook *book, AccountJwt *token) {
     Slice key = token->claims.jwt.subject;
     Entry *entry = map_get(&book->by_key, key);
+    if (!account_book_has_room(book, key)) {
+        LOG_ERR("Account is left out:", "%.*s: the server has %d accounts", SLICE_ARG(key),
+                ENTRIES_MAX);
+        account_jwt_unref(token);
+        return false;
+    }
     if (!entry) {
         entry = mem_zalloc(sizeof *entry);
         entry->index = SIZE_MAX;
@@ -302,9 +315,11 @@ int64_t account_book_due_s(const AccountBook *book) {
 }
 
 /* Where its name already stands: the system account, those of an earlier configuration. */
-static size_t find_index(const Options *options, Slice key, bool *out_is_new) {
-    size_t index = options_find_account(options, key);
-    *out_is_new = index == SIZE_MAX;
+static size_t find_index(const Options *options, size_t earlier, Slice key, bool *out_is_new) {
+    size_t index = 0;
+    while (index < earlier && !slice_equal(options->accounts.at[index].name, key))
+        index++;
+    *out_is_new = index == earlier;
     return *out_is_new ? options->accounts.len : index;
 }
 
@@ -317,6 +332,7 @@ bool account_book_awaits_system(const AccountBook *book, const Options *options)
 
 bool account_book_apply(AccountBook *book, Options *options) {
     const OperatorOptions *operators = &options->operators;
+    const size_t earlier = options->accounts.len;
     bool is_rearranged = false;
     Slice key;
     void *value;
@@ -328,7 +344,7 @@ bool account_book_apply(AccountBook *book, Options *options) {
         Entry *entry = value;
         bool is_new = false;
         if (entry->index >= options->accounts.len)
-            entry->index = find_index(options, key, &is_new);
+            entry->index = find_index(options, earlier, key, &is_new);
         if (is_new)
             vec_push(&options->accounts,
                      account_options_unlimited(arena_copy(options->arena, key)));

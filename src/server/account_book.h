@@ -19,7 +19,9 @@ MUST_CHECK Status account_book_read(const OperatorOptions *operators, Slice toke
 
 bool account_book_is_pinned_out(const OperatorOptions *operators, Slice account);
 
-/* Takes JWT, in the place of the one before. False when that was the same. */
+/* False for a new account when the server has as many as it can number. */
+bool account_book_has_room(const AccountBook *book, Slice key);
+/* Takes JWT, in the place of the one before. False when that was the same, or there is no room. */
 bool account_book_put(AccountBook *book, AccountJwt *token);
 /* The account has no JWT any more: nobody comes in. Its index stays. False: there was none. */
 bool account_book_remove(AccountBook *book, Slice key);

@@ -390,9 +390,10 @@ void account_directory_update(AccountDirectory *directory, Slice token, Slice su
     int64_t limit = operators->resolver.limit;
     if (status != OK) {
         refuse_request(request, buf_text(&why));
-    } else if (limit > 0 && operators->resolver.kind == RESOLVER_FULL &&
-               !account_book_find(directory->book, key) &&
-               count_accounts(directory->book) >= (size_t)limit) {
+    } else if (!account_book_has_room(directory->book, key) ||
+               (limit > 0 && operators->resolver.kind == RESOLVER_FULL &&
+                !account_book_find(directory->book, key) &&
+                count_accounts(directory->book) >= (size_t)limit)) {
         account_jwt_unref(read);
         refuse_request(request, "the resolver's limit of accounts is reached");
     } else {

@@ -439,6 +439,8 @@ Status options_check_start(const Options *options, Buf *out_error) {
                    (long long)options->http_port, (long long)options->https_port);
     else if (options->https_port != 0 && !options->tls.is_set)
         buf_append_lit(out_error, "TLS cert and key required for HTTPS");
+    else if (options->accounts.len >= UINT16_MAX)
+        buf_printf(out_error, "a server can have %d accounts at most", UINT16_MAX - 1);
     else if (options->workers < 0 || options->workers > LIMIT_WORKERS)
         buf_printf(out_error, "workers must be 1 to %d", LIMIT_WORKERS);
     else if (options->lame_duck_grace_ns >= options->lame_duck_duration_ns) {
