@@ -634,6 +634,37 @@ def a_start_does_not_go_back_to_a_clock_that_was_ahead(context):
 
 
 @test
+def a_clock_that_was_behind_expires_nothing_when_it_is_set(context):
+    server = context.server(seed=89)
+
+    def expect_all(wire):
+        for name in ("A", "T"):
+            wire.request(name, "by the right time")
+            state = wire.api(f"STREAM.INFO.{name}")["state"]
+            must(state["first_seq"] == 1, name, "has lost its oldest message:", state)
+    try:
+        server.start()
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.A", {"name": "A", "max_age": 86400 * 10**9})
+            wire.api("STREAM.CREATE.T", {"name": "T", "allow_msg_ttl": True})
+            wire.request("A", "x"), wire.request("T", "x", {"Nats-TTL": "24h"})
+        for days, end in ((30, server.kill), (30, server.stop), (50 * 365, server.kill)):
+            server.stop()
+            server.shift_clock(-days * 86400)
+            server.start()
+            with Wire(server.port) as wire:
+                wire.request("A", "by the wrong time"), wire.request("T", "by the wrong time")
+                server.shift_clock(0)
+                expect_all(wire)
+            end()
+            server.start()
+            with Wire(server.port) as wire:
+                expect_all(wire)
+    finally:
+        server.close()
+
+
+@test
 def a_store_in_use_is_refused_and_one_of_a_killed_server_is_not(context):
     server, load = fresh(context, "", 85)
     try:

@@ -5,9 +5,15 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_parts.h"
 
-int64_t clock_step_stored_ns(const Stream *stream, uint64_t seq, int64_t time_ns) {
+int64_t clock_step_stored_ns(const Stream *stream, uint64_t seq, int64_t time_ns, int64_t now_ns) {
     const ClockStep *step = &stream->parts->clock_step;
-    return seq <= step->seq && time_ns > step->at_ns ? step->at_ns : time_ns;
+    bool is_reached = time_ns <= now_ns && !stream->is_replicated;
+    return seq <= step->seq && time_ns > step->at_ns && !is_reached ? step->at_ns : time_ns;
+}
+
+bool clock_step_matters(const Stream *stream) {
+    uint64_t seq = stream->parts->clock_step.seq;
+    return seq && seq >= stream->state.first_seq;
 }
 
 int64_t clock_step_reached_ns(const Stream *stream) {
@@ -25,7 +31,7 @@ static void find_dues(Stream *stream) {
         if (!slot || !(slot->size & MSG_HAS_TTL) ||
             map64_get(&stream->parts->expiry.given, due.seq))
             continue;
-        int64_t stored_ns = clock_step_stored_ns(stream, due.seq, slot->time_ns);
+        int64_t stored_ns = clock_step_stored_ns(stream, due.seq, slot->time_ns, step->at_ns);
         if (stored_ns != slot->time_ns)
             ttl_queue_push(&step->dues, due.due_ns - (slot->time_ns - stored_ns), due.seq);
     }
@@ -74,7 +80,7 @@ void clock_step_on_entry(Stream *stream, int64_t time_ns) {
 
 void clock_step_save(Stream *stream, Buf *out) {
     const ClockStep *step = &stream->parts->clock_step;
-    if (!step->seq || step->seq < stream->state.first_seq)
+    if (!clock_step_matters(stream))
         return;
     packed_write_u64(out, step->seq);
     packed_write_i64(out, step->at_ns);

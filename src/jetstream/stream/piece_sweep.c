@@ -141,7 +141,7 @@ static void remove_unnamed(struct Sweep *sweep) {
         if (!slot || stream_subject_of(stream, seqs[i], &subject) != OK ||
             map64_get(&sweep->named, hash_slice(slice_from_at(subject, pattern.len - 1))))
             continue;
-        bool is_old = clock_step_stored_ns(stream, seqs[i], slot->time_ns) <=
+        bool is_old = clock_step_stored_ns(stream, seqs[i], slot->time_ns, now_ns) <=
                       now_ns - upload_timeout_ns(stream);
         subject = arena_copy(stream->group.home->turn, subject);
         count_pieces(stream, subject, is_old ? &old : &young);

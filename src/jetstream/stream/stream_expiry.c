@@ -14,6 +14,9 @@ enum {
     QUEUE_SLACK = 1024,
 };
 
+/* 2020. A machine without a clock of its own starts at an earlier time, such as 1970. */
+static const int64_t CLOCK_UNSET_NS_MAX = 1577836800ll * 1000000000;
+
 /* The wall clock may be set meanwhile. */
 static const int64_t SLEEP_MAX_NS = 10ll * 1000000000;
 
@@ -28,6 +31,12 @@ int64_t stream_ttl_flags(const PubHeaders *ask, int64_t time_ns, uint32_t *size)
         return INT64_MAX;
     *size |= MSG_HAS_TTL;
     return time_ns + ask->ttl_ns;
+}
+
+/* After a step of the clock a later time may keep what an earlier one removes, so a replay has to
+ * know each time at which something expired. */
+bool stream_expires_by_entry(const Stream *stream) {
+    return stream_has_markers(stream) || stream->is_replicated || clock_step_matters(stream);
 }
 
 static bool is_with_ttl(void *cookie, TtlDue due) {
@@ -112,6 +121,12 @@ static uint64_t first_by_age(Stream *stream, const MsgSlot **out_slot) {
     return 0;
 }
 
+/* The message counts as stored when the clock went back. */
+static bool is_ahead(const Stream *stream, uint64_t seq, int64_t now_ns) {
+    int64_t time_ns = msg_index_get(stream->index, seq)->time_ns;
+    return clock_step_stored_ns(stream, seq, time_ns, now_ns) != time_ns;
+}
+
 static bool expire_due(Stream *stream, TtlQueue *queue, int64_t now_ns, uint64_t *max,
                        bool is_live) {
     while (queue->len && queue->heap[0].due_ns <= now_ns) {
@@ -119,7 +134,8 @@ static bool expire_due(Stream *stream, TtlQueue *queue, int64_t now_ns, uint64_t
             return false;
         TtlDue due = queue->heap[0];
         ttl_queue_pop(queue);
-        if (is_with_ttl(stream, due)) {
+        if (is_with_ttl(stream, due) &&
+            (queue == &stream->parts->expiry.ttls || is_ahead(stream, due.seq, now_ns))) {
             drop_history(stream, due.seq);
             expire_one(stream, due.seq, msg_index_get(stream->index, due.seq), now_ns, is_live);
         }
@@ -133,7 +149,7 @@ bool stream_expire(Stream *stream, int64_t now_ns, uint64_t max, bool is_live) {
     uint64_t seq;
 
     while ((seq = first_by_age(stream, &slot)) &&
-           clock_step_stored_ns(stream, seq, slot->time_ns) <=
+           clock_step_stored_ns(stream, seq, slot->time_ns, now_ns) <=
                now_ns - stream->config->max_age_ns) {
         if (max-- == 0)
             return false;
@@ -171,7 +187,7 @@ static int64_t first_due(Stream *stream) {
     uint64_t seq = first_by_age(stream, &slot);
     if (seq) {
         int64_t max_age_ns = stream->config->max_age_ns;
-        int64_t stored_ns = clock_step_stored_ns(stream, seq, slot->time_ns);
+        int64_t stored_ns = clock_step_stored_ns(stream, seq, slot->time_ns, stream->clock_ns);
         int64_t age_due_ns =
             stored_ns > INT64_MAX - max_age_ns ? INT64_MAX : stored_ns + max_age_ns;
         if (age_due_ns < due_ns)
@@ -214,6 +230,8 @@ static void propose_expire(Stream *stream, int64_t now_ns) {
  * it is, before anything is decided by it. */
 void stream_set_clock_back(Stream *stream, int64_t now_ns) {
     int64_t before_ns = clock_step_reached_ns(stream);
+    if (now_ns < CLOCK_UNSET_NS_MAX && before_ns >= CLOCK_UNSET_NS_MAX)
+        return; /* the stream's time stands still until the clock is set */
     if (before_ns - now_ns <= CLOCK_STEP_NS_MIN) { /* no message has met the wrong time */
         stream->clock_ns = before_ns > now_ns ? before_ns : now_ns;
         return;

@@ -186,9 +186,7 @@ static inline bool stream_has_markers(const Stream *stream) {
     return stream->config->subject_delete_marker_ttl_ns > 0;
 }
 /* What is due goes when an entry says so: time alone changes nothing. */
-static inline bool stream_expires_by_entry(const Stream *stream) {
-    return stream_has_markers(stream) || stream->is_replicated;
-}
+bool stream_expires_by_entry(const Stream *stream);
 /* A publish that comes now may be refused without an entry: the state has all that was appended.
  * Of a replicated stream it may be old, as another server may have taken the lead. */
 static inline bool stream_decides_early(const Stream *stream) {
