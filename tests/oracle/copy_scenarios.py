@@ -294,3 +294,23 @@ def answered_badly(trial, name, answer):
 table("bad origin", [("no json", b"nonsense"), ("an error", b'{"error":{"code":503,"err_code":10008,"description":"not now"}}'), ("nothing in it", b"{}"), ("nothing", b""),
                      ("a bad name", b'{"type":"io.nats.jetstream.api.v1.consumer_create_response","stream_name":"O","name":"a b","config":{"name":"a b"}}'),
                      ("no consumer", b'{"type":"io.nats.jetstream.api.v1.consumer_create_response"}')], answered_badly)
+
+
+@scenario()
+def a_message_that_is_too_large_waits_in_its_origin(trial):
+    copies = {}
+    for retention in ("limits", "workqueue"):
+        for kind in ("mirror", "sources"):
+            origin = f"{retention}_{kind}"
+            trial.main.api(f"STREAM.CREATE.{origin}", {"name": origin, "retention": retention})
+            for size in (1, 1000, 1):
+                trial.main.request(origin, b"x" * size)
+            name = f"of_{origin}"
+            copies[name] = {"name": name, kind: {"name": origin} if kind == "mirror" else [{"name": origin}]}
+            trial.main.api(f"STREAM.CREATE.{name}", {**copies[name], "max_msg_size": 200})
+    for name, config in copies.items():
+        upto(trial, name, 1)
+        trial.note(name, trial.main.api(f"STREAM.UPDATE.{name}", config)["state"]["messages"])
+    for name in copies:
+        upto(trial, name, 3)
+        trial.note(name, trial.main.api(f"STREAM.INFO.{name}")["state"]["messages"])

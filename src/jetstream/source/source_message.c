@@ -1,6 +1,7 @@
 /* What comes from an origin's consumer: messages, heartbeats, questions of flow control. */
 #include "base/log.h"
 #include "jetstream/source/source_origin.h"
+#include "jetstream/stream/stream_group.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
 
@@ -95,8 +96,20 @@ static void on_counter_read(Wait *wait, WaitEnd end) {
     (void)wait; /* the next try finds it */
 }
 
-/* Makes draft the copy of a counter's message; false: later. What is none is passed over. */
-static bool count(SourceOrigin *source, Record *draft) {
+/* The source asks for that message until the stream takes it, or the origin has removed it. */
+static void stall(SourceOrigin *source, uint64_t sseq, const char *why) {
+    if (source->stalled_seq != sseq)
+        LOG_WARNING("mirror or source cannot store a message, and waits",
+                    "account=%.*s stream=%.*s origin=%.*s seq=%llu why=%s",
+                    SLICE_ARG(account_name(source_stream(source)->account)),
+                    SLICE_ARG(stream_name(source_stream(source))), SLICE_ARG(source->config->name),
+                    (unsigned long long)sseq, why);
+    source->stalled_seq = sseq;
+    source_origin_restart(source);
+}
+
+/* Makes draft the copy of a counter's message; false: later. A marker is passed over. */
+static bool count(SourceOrigin *source, Record *draft, uint64_t sseq) {
     Stream *stream = source_stream(source);
     CounterValue origin;
     Status status = counter_read(draft->headers, draft->payload, &origin)
@@ -109,6 +122,10 @@ static bool count(SourceOrigin *source, Record *draft) {
         source->counter_wait.done = on_counter_read;
         counters_fetch(stream, draft->subject, &source->counter_wait);
         source_origin_restart(source);
+        return false;
+    }
+    if (draft->payload.len) {
+        stall(source, sseq, "not a counter's message");
         return false;
     }
     draft->flags |= SOURCE_NOTHING;
@@ -149,11 +166,16 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
                     .payload = message->payload};
     if (rolls_up(stream, draft.headers))
         draft.flags |= SOURCE_ROLLS_UP;
-    if (is_full(stream, &draft)) {
+    /* A lower limit that is on its way could pass over a message which the origin then removes. */
+    if (is_full(stream, &draft) || (source->acks_by_flow && stream_awaits_config(stream))) {
         source_origin_restart(source);
         return;
     }
-    if (stream->config->allow_msg_counter && !count(source, &draft))
+    if (!stream->config->sealed && !stream_fits(stream, &draft)) {
+        stall(source, delivered->sseq, "too large");
+        return;
+    }
+    if (stream->config->allow_msg_counter && !count(source, &draft, delivered->sseq))
         return;
     buf_clear(&sources->payload);
     source_entry_write(&sources->payload, &entry);

@@ -54,6 +54,7 @@ struct SourceOrigin {
     uint64_t dseq; /* of the last delivery */
     char identity[SOURCE_IDENTITY_LEN];
     uint64_t taken_seq;    /* position with what is in flight */
+    uint64_t stalled_seq;  /* the last message that the log has named as one it cannot store */
     uint64_t restored_seq; /* while the stream is restored: the newest that its archive tells */
     char restored_identity[SOURCE_IDENTITY_LEN];
     uint64_t in_flight, appended, applied;
