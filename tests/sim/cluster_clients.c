@@ -500,7 +500,7 @@ static const char *any_consumer(const Book *book, unsigned number) {
         "\"ack_policy\":\"explicit\",\"deliver_policy\":\"last_per_subject\"",
         "\"ack_policy\":\"none\"",
         "\"ack_policy\":\"explicit\",\"mem_storage\":true,\"num_replicas\":1",
-        "\"ack_policy\":\"explicit\",\"max_deliver\":3,\"deliver_subject\":\"r.0.0\""};
+        "\"ack_policy\":\"explicit\",\"max_deliver\":3,\"deliver_subject\":\"push.0.0\""};
     const char *limit =
         ANY_OF("\"ack_wait\":400000000", "\"ack_wait\":400000000,\"max_ack_pending\":2",
                "\"inactive_threshold\":1000000000,\"ack_wait\":400000000");

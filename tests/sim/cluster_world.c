@@ -96,6 +96,9 @@ void server_start(unsigned n) {
     for (unsigned i = 0; i < ACCOUNTS; i++)
         (void)sub_add(bus_account(server->port.home->bus, i), &server->port, slice_of_text(inbox),
                       (Slice){0}, (Slice){0}, false);
+    if (n == 0) /* a push consumer needs a literal subscription */
+        (void)sub_add(bus_account(server->port.home->bus, 0), &server->port, LIT("push.0.0"),
+                      (Slice){0}, (Slice){0}, false);
     for (unsigned i = 0; i < workers; i++)
         loop_post_mail(all[i]->loop); /* as workers_start does */
     link_sim_begin();
