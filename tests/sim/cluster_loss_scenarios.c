@@ -184,6 +184,25 @@ static void rescue_prefers_a_whole_replica(void) {
     cluster_finish();
 }
 
+/* C is only down, and may have entries of the catalog that B has forgotten. */
+static void rescue_waits_for_a_server_that_has_just_gone(void) {
+    begin(3);
+    for (c = 0; !leads_catalog(c);)
+        c++;
+    a = (c + 1) % 3;
+    b = (c + 2) % 3;
+    server_end(b, END_STOP);
+    fault_back_up(b);
+    fault_restore(b);
+    world_run(pick(1000));
+    server_end(c, END_KILL);
+    server_start(b);
+    world_run(SETTLE_MS);
+    if (leads_catalog(a))
+        seed_fail("the meta group goes on without a majority");
+    cluster_finish();
+}
+
 /* Overwrites the payload of one message on the disk of a server. */
 static void rot_message(unsigned n, const Value *value) {
     char text[PAYLOAD_BYTES_MAX];
@@ -287,6 +306,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),
     SCENARIO(seed_of_a_rescue_has_rot),
+    SCENARIO(rescue_waits_for_a_server_that_has_just_gone),
     SCENARIO(unsynced_majority_loses_power),
     SCENARIO(unsynced_cluster_loses_power),
     SCENARIO(unsynced_longest_log_returns_last),

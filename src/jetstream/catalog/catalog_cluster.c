@@ -180,12 +180,13 @@ void catalog_apply_member(Catalog *catalog, const Record *record) {
     LOG_INFO("JetStream has a new server", "name=%.*s", SLICE_ARG(record->subject));
 }
 
-bool catalog_hears(const Catalog *catalog, Slice name) {
+bool catalog_hears_other_store(const Catalog *catalog, Slice name, uint64_t store) {
     const CatalogCluster *cluster = catalog->cluster;
 
     for (size_t i = 0; i < cluster->count; i++)
         if (slice_equal(cluster->all[i].facts.name, name))
-            return catalog->js->home->now_ns - cluster->all[i].heard_ns < NEIGHBOUR_SILENCE_NS;
+            return cluster->all[i].facts.store != store &&
+                   catalog->js->home->now_ns - cluster->all[i].heard_ns < NEIGHBOUR_SILENCE_NS;
     return false;
 }
 

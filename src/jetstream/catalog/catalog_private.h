@@ -197,8 +197,8 @@ void catalog_leave_cluster(Catalog *catalog);
 /* The server is about to found or join a meta group. It must decide nothing alone now, or it could
  * not join. */
 bool catalog_is_founding(const Catalog *catalog);
-/* Whether a server of that name sends reports, whatever its store. */
-bool catalog_hears(const Catalog *catalog, Slice name);
+/* Whether a server of that name sends reports, and has another store than that one. */
+bool catalog_hears_other_store(const Catalog *catalog, Slice name, uint64_t store);
 /* For a member: whether a server is about to join, or has not reported since this one started. */
 bool catalog_expects_servers(const Catalog *catalog);
 /* Sends new members to all workers, ahead of any later broadcast. */

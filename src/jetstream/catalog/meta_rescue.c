@@ -26,6 +26,12 @@ static bool is_present(const Catalog *catalog, const Member *member) {
            remote_server_is_online(member->server, catalog->js->home->now_ns);
 }
 
+/* Of a voter that is not present. One that has just gone is neither, and may have newer entries. */
+static bool is_renewed(const Catalog *catalog, const Member *member) {
+    return member && (remote_server_is_online(member->server, catalog->js->home->now_ns) ||
+                      catalog_hears_other_store(catalog, member_name(member), member->store));
+}
+
 static Voters count_voters(const Catalog *catalog) {
     ConsensusMember seats[META_SEATS_MAX];
     size_t count = journal_members(&catalog->group, seats, META_SEATS_MAX);
@@ -39,7 +45,7 @@ static Voters count_voters(const Catalog *catalog) {
         if (is_present(catalog, member) && member->status.seat == replica_life(seats[i].replica)) {
             voters.present++;
             voters.healthy += !member->status.is_damaged;
-        } else if (member && catalog_hears(catalog, member_name(member))) {
+        } else if (is_renewed(catalog, member)) {
             voters.renewed++;
         }
     }
@@ -93,7 +99,7 @@ static void rescue(Catalog *catalog, bool is_requested) {
             continue;
         }
         ServerChange *change = &changes[forced.draft_count];
-        *change = (ServerChange){number, SERVER_UNSEAT, is_requested};
+        *change = (ServerChange){number, SERVER_UNSEAT, is_requested || member->is_given_up};
         drafts[forced.draft_count++] = (Record){.type = RECORD_SERVER,
                                                 .time_ns = clock_wall_ns(),
                                                 .payload = slice_from(change, sizeof *change)};
