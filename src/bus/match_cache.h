@@ -26,7 +26,7 @@ typedef struct CacheSlot {
 } CacheSlot;
 
 typedef struct MatchCache {
-    CacheSlot *slots; /* sets of CACHE_WAYS */
+    CacheSlot *slots; /* sets of four */
     uint32_t *seen;   /* hashes of subjects asked for once */
     uint32_t set_count, entry_count, hand;
     uint32_t evicted; /* valid ones, since it last grew */

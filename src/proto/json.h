@@ -151,7 +151,7 @@ void json_go_quote(Buf *out, Slice text);
 /* What is no text for people as that shows it, all else as it stands, quotes too: one line. */
 void json_go_escape(Buf *out, Slice text);
 
-/* JsonCursor: the parts below, for callers without a table. */
+/* The parts below are for callers without a table. */
 
 /* Checks one value that begins at *at (blanks before it are skipped) and moves *at behind it.
  * ERR_NOT_FOUND: only blanks were left. ERR_SYNTAX: out_error gets Go's text; with_offset adds " at

@@ -3,7 +3,7 @@
 
 #include "jetstream/consumer/consumer_set.h"
 
-/* Proposes an entry of a consumer in the stream's group. call and ack_reply may be empty. */
+/* Proposes an entry of a consumer in the stream's group. call and ack_replies may be empty. */
 typedef struct ConsumerProposal {
     RecordType type; /* RECORD_CONSUMER_PUT, _DELETE, _STATE, _RESTORE */
     Slice name, payload;
