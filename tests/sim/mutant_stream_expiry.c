@@ -1,6 +1,7 @@
 #include "jetstream/stream/stream_parts.h"
 #include "mutants.h"
 
-#define stream_expires_by_entry(stream)                                                            \
-    (is_mutant(EXPIRE_BY_TIME) ? stream_has_markers(stream) : stream_expires_by_entry(stream))
+/* Only stream_expires_by_entry reads the field. */
+#pragma GCC diagnostic ignored "-Wparentheses"
+#define is_replicated is_replicated && !is_mutant(EXPIRE_BY_TIME)
 #include "jetstream/stream/stream_expiry.c"
