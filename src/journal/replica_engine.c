@@ -210,16 +210,20 @@ Status replica_open(Replica *replica) {
     const JournalGroup *group = replica->group;
     MemberList members = {0};
     replica_members_at(replica, group->index_applied, &members);
+    /* The group goes on applying what the last engine has committed. */
+    uint64_t last = replica_tail_last(&replica->tail);
+    if (replica->committed > last)
+        replica->committed = last;
     uint64_t commit = replica->durable.commit;
-    if (commit < group->index_applied)
-        commit = group->index_applied;
+    if (commit < replica->committed)
+        commit = replica->committed;
     bool is_behind = replica->durable.term < replica->applied_term; /* a state was sent */
     ConsensusSetup setup = {
         .replica = replica->id,
         .term = is_behind ? replica->applied_term : replica->durable.term,
         .vote = is_behind ? 0 : replica->durable.vote,
         .commit = commit,
-        .last = replica_tail_last(&replica->tail),
+        .last = last,
         .state = {group->index_applied, replica->applied_term, {members.at, members.len}},
         .changes = replica->tail.changes.at,
         .change_count = replica->tail.changes.len,

@@ -32,7 +32,8 @@ struct Consensus {
 static Consensus engine;
 static bool is_open;
 static uint64_t opened_last; /* what the engine was told that is durable */
-static uint64_t commit;      /* of the leader */
+static uint64_t opened_commit;
+static uint64_t commit; /* of the leader */
 static const ConsensusMember members[] = {{1, false}, {2, false}, {3, false}};
 
 bool consensus_is_built(void) {
@@ -45,6 +46,7 @@ Status consensus_open(const ConsensusSetup *setup, const ConsensusOps *ops, void
     engine = (Consensus){.ops = ops, .cookie = cookie, .told = setup->state.index};
     is_open = true;
     opened_last = setup->last;
+    opened_commit = setup->commit;
     *out_consensus = &engine;
     return OK;
 }
@@ -147,9 +149,12 @@ const char *consensus_why(const Consensus *self) {
 
 static JournalGroup group;
 static uint64_t value;
+static bool is_slow; /* its entry takes more turns */
 
 static void on_apply(JournalGroup *self, const Record *record, LogPosition place, Shared *owner,
                      const ProposalContext *context) {
+    if (is_slow)
+        journal_apply_again(self->home->journal, self);
     (void)self, (void)place, (void)owner, (void)context;
     memcpy(&value, record->payload.ptr, sizeof value);
 }
@@ -381,6 +386,25 @@ static void a_commit_whose_note_was_refused_is_applied(void **state) {
     end();
 }
 
+/* The log forgets what is applied, and an engine that knew less would ask for it. */
+static void an_engine_that_opens_anew_knows_what_is_being_applied(void **state) {
+    (void)state;
+    begin(7);
+    receive_entries(FOUNDING + 1, FOUNDING + 3);
+    turns(3);
+    is_slow = true;
+    commit = FOUNDING + 3;
+    receive_entries(FOUNDING + 4, FOUNDING + 4);
+    turns_without_disk();
+    commit = 0;
+    turns(50);
+    is_slow = false;
+    turns(3);
+    assert_int_equal(group.index_applied, FOUNDING + 3);
+    assert_int_equal(opened_commit, FOUNDING + 3);
+    end();
+}
+
 /* The engine answers as if all that it was opened with were durable: then it must be. */
 static void check_that_the_state_is_durable_first(uint64_t index) {
     turns_without_disk();
@@ -458,6 +482,7 @@ int main(void) {
         cmocka_unit_test(a_damaged_replica_stays_damaged),
         cmocka_unit_test(a_replica_whose_first_note_is_lost_does_not_vote_anew),
         cmocka_unit_test(a_commit_whose_note_was_refused_is_applied),
+        cmocka_unit_test(an_engine_that_opens_anew_knows_what_is_being_applied),
         cmocka_unit_test(a_state_that_was_refused_is_durable_before_it_counts),
         cmocka_unit_test(an_older_note_does_not_stand_for_a_state),
         cmocka_unit_test(a_state_pays_for_what_was_cut_before),
