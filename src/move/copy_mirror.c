@@ -81,8 +81,8 @@ static json_t *info_with_gaps(const Move *move, Side *side) {
                      move->name);
 }
 
-/* Both lists ascend. */
-static void repeat_deletes(const Move *move) {
+/* Both lists ascend. False: not all were repeated. */
+static bool repeat_deletes(const Move *move) {
     json_auto_t *from = info_with_gaps(move, move->from);
     json_auto_t *to = info_with_gaps(move, move->to);
     const json_t *wanted = json_object_get(json_object_get(from, "state"), "deleted"),
@@ -95,11 +95,20 @@ static void repeat_deletes(const Move *move) {
         if (json_integer_value(json_array_get(done, k)) != seq &&
             !succeeded(side_call(move->to, json_pack("{sIsb}", "seq", seq, "no_erase", true),
                                  "STREAM.MSG.DELETE.%s", move->name)))
-            return; /* the next comparison tells */
+            return false; /* the next comparison tells */
     }
+    return from != NULL && to != NULL;
+}
+
+/* A deleted message that the mirror still has may push an older one out of its subject. The counts
+ * of both sides are then equal, and their messages are not. */
+static bool can_differ_unseen(const Move *move) {
+    return number_of(move->original, "max_msgs_per_subject") > 1;
 }
 
 bool mirror_finish(const Move *move) {
+    bool is_in_doubt = can_differ_unseen(move);
+
     if (!catch_up(move, 0))
         return false;
     for (int i = 0; i < COMPARISONS; i++) {
@@ -110,14 +119,16 @@ bool mirror_finish(const Move *move) {
         json_int_t first = state_of(from, "first_seq");
         if (state_of(from, "last_seq") != state_of(to, "last_seq"))
             break;
+        bool can_list = state_of(from, "num_deleted") <= DELETED_LISTED_MAX;
         if (first > state_of(to, "first_seq"))
             json_decref(side_call(move->to, json_pack("{sI}", "seq", first), "STREAM.PURGE.%s",
                                   move->name));
         else if (first == state_of(to, "first_seq") &&
-                 state_of(from, "messages") == state_of(to, "messages"))
+                 state_of(from, "messages") == state_of(to, "messages") &&
+                 !(is_in_doubt && can_list))
             return true;
-        else if (state_of(from, "num_deleted") <= DELETED_LISTED_MAX)
-            repeat_deletes(move);
+        else if (can_list && repeat_deletes(move))
+            is_in_doubt = false;
     }
     return side_fail(move->to, "the mirror differs from the old stream");
 }

@@ -162,24 +162,43 @@ def every_kind_of_stream_is_moved_as_it_is(context):
         assert move(context, old, new, "--all").count("was moved before") == len(before)
 
 
+def leave_a_mirror(context, old, new, there, here, count):
+    """Kills a move of S that has made its mirror."""
+    make_consumer(there, "S")
+    there.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", there.new_inbox())  # the move waits for its ack
+    there.sub(paused := "$JS.EVENT.ADVISORY.CONSUMER.PAUSE.S.C")
+    there.flush()
+    with subprocess.Popen(command(context, old, new, "S", "--mirror-above", "0"), stdout=subprocess.DEVNULL) as first:
+        there.take(lambda op: getattr(op, "subject", "") == paused)
+        first.send_signal(signal.SIGKILL)
+    if "mirror" not in ask(here, "STREAM.INFO.S", wanted=lambda info: info["state"]["messages"] == count):
+        raise Skip("the move was over before the kill")
+
+
 @test(only_ours=True)
 def a_move_that_was_killed_goes_on_and_repeats_deletes(context):
     with two_servers(context) as (old, new, there, here):
         make(there, "S", 10)
-        make_consumer(there, "S")
-        there.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", there.new_inbox())  # the move waits for its ack
-        there.sub(paused := "$JS.EVENT.ADVISORY.CONSUMER.PAUSE.S.C")
-        there.flush()
-        with subprocess.Popen(command(context, old, new, "S", "--mirror-above", "0"), stdout=subprocess.DEVNULL) as first:
-            there.take(lambda op: getattr(op, "subject", "") == paused)
-            first.send_signal(signal.SIGKILL)
-        if "mirror" not in ask(here, "STREAM.INFO.S", wanted=lambda info: info["state"]["messages"] == 10):
-            raise Skip("the move was over before the kill")
+        leave_a_mirror(context, old, new, there, here, 10)
         ask(there, "STREAM.PURGE.S", {"seq": 3})
         ask(there, "STREAM.MSG.DELETE.S", {"seq": 6})
         assert "snapshot" not in move(context, old, new, "S", "--mirror-above", "0")
         assert everything(here, "S")[1:] == everything(there, "S")[1:]
         assert pull(here, "S") == 2
+
+
+@test(only_ours=True)
+def a_mirror_with_as_many_other_messages_is_not_taken_for_equal(context):
+    with two_servers(context) as (old, new, there, here):
+        make(there, "S", subjects=["a", "b"], max_msgs_per_subject=2)
+        for at, subject in enumerate("abb"):
+            store(there, subject, str(at))
+        leave_a_mirror(context, old, new, there, here, 3)
+        ask(there, "STREAM.MSG.DELETE.S", {"seq": 3})
+        store(there, "b", "3")  # the mirror drops 2 for it, the old stream does not
+        ask(here, "STREAM.INFO.S", wanted=lambda info: info["state"]["last_seq"] == 4)
+        move(context, old, new, "S", "--mirror-above", "0")
+        assert everything(here, "S")[1:] == everything(there, "S")[1:]
 
 
 @test(only_ours=True)
