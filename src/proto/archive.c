@@ -119,29 +119,33 @@ static int by_sseq(const void *a, const void *b) {
     return left < right ? -1 : left > right;
 }
 
-static void sort_pending(ArchivePendings *pending) {
-    sort_vec(pending, by_sseq);
-}
-
 void archive_give_pending(ArchivePendings *pending, ArchiveConsumer *consumer) {
     size_t kept = 0;
-    sort_pending(pending);
-    for (size_t i = 0; i < pending->len; i++)
-        if (kept == 0 || pending->at[i].sseq != pending->at[kept - 1].sseq)
-            pending->at[kept++] = pending->at[i];
+    sort_vec(pending, by_sseq);
+    for (size_t i = 0; i < pending->len; i++) {
+        ArchivePending entry = pending->at[i];
+        if (entry.is_given_up && entry.sseq > consumer->delivered_sseq)
+            continue;
+        if (kept == 0 || entry.sseq != pending->at[kept - 1].sseq) {
+            pending->at[kept++] = entry;
+            continue;
+        }
+        ArchivePending *both = &pending->at[kept - 1];
+        uint64_t deliveries =
+            entry.deliveries > both->deliveries ? entry.deliveries : both->deliveries;
+        if (both->is_given_up)
+            *both = entry;
+        both->deliveries = deliveries;
+    }
     pending->len = kept;
     consumer->pending = pending->at;
     consumer->pending_count = kept;
 }
 
-/* Pending is in order. */
 void archive_add_redelivered(ArchivePendings *pending, uint64_t sseq, uint64_t count) {
-    ArchivePending key = {.sseq = sseq};
-    ArchivePending *found =
-        pending->len ? bsearch(&key, pending->at, pending->len, sizeof *pending->at, by_sseq)
-                     : NULL;
-    if (found && count < UINT32_MAX)
-        found->deliveries = 1 + count;
+    if (sseq && count < UINT32_MAX)
+        vec_push(pending,
+                 ((ArchivePending){.sseq = sseq, .deliveries = 1 + count, .is_given_up = true}));
 }
 
 static bool member(Slice object, Slice name, Slice *out_value) {
@@ -184,9 +188,8 @@ static void read_pending(ArchiveReader *reader, Slice pending, Slice redelivered
         for (size_t at = 0; json_next_member(pending, &at, &key, &value);) {
             if (slice_parse_u64(key, &sseq) == OK && sseq)
                 vec_push(&reader->pending, ((ArchivePending){sseq, number(value, LIT("Sequence")),
-                                                             1, time_of(value)}));
+                                                             1, time_of(value), false}));
         }
-    sort_pending(&reader->pending);
     if (redelivered.len && redelivered.ptr[0] == '{')
         for (size_t at = 0; json_next_member(redelivered, &at, &key, &value);)
             if (slice_parse_u64(key, &sseq) == OK && slice_parse_u64(value, &count) == OK)
@@ -270,10 +273,13 @@ static Status v2_next(ArchiveReader *reader, ArchiveItem *item) {
     if (!reader->is_begun && !is_state)
         return archive_fail(reader, "expected state.json first");
     reader->is_begun = true;
-    if (name_len == 0) {
+    if (name_len == 0 && !entry.seq) {
         item->kind = ARCHIVE_END;
         reader->is_over = true;
     } else if (entry.seq) {
+        if (entry.seq <= reader->last_seq)
+            return archive_fail(reader, "message sequence out of order");
+        reader->last_seq = entry.seq;
         item->kind = ARCHIVE_MESSAGE;
         item->subject = name;
         item->headers = slice_first(body, entry.headers_len);

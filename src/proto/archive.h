@@ -47,7 +47,8 @@ typedef enum ArchiveKind {
 typedef struct ArchivePending {
     uint64_t sseq, dseq;
     uint64_t deliveries;
-    int64_t time_ns; /* of the last one; 0 = not known */
+    int64_t time_ns;  /* of the last one; 0 = not known */
+    bool is_given_up; /* it has reached max_deliver: it awaits no ack, but the stream keeps it */
 } ArchivePending;
 typedef VEC(ArchivePending) ArchivePendings;
 

@@ -19,6 +19,7 @@ struct ArchiveReader {
     const char *why;        /* it is corrupt, beside what the S2 stream says */
     Buf stream;             /* name */
     ArchivePendings pending;
+    uint64_t last_seq; /* of the messages of version 2 */
 
     /* version 1 */
     uint64_t to_skip;
@@ -48,9 +49,9 @@ static inline Status archive_fail(ArchiveReader *reader, const char *why) {
     reader->why = why;
     return ERR_CORRUPT;
 }
-/* Puts pending in order, into consumer. */
+/* Gives consumer the entries in order, one for each sequence. */
 void archive_give_pending(ArchivePendings *pending, ArchiveConsumer *consumer);
-/* Sets what is known of sseq's deliveries beside the first. */
+/* Adds the count of sseq's redeliveries. Without a pending entry, sseq counts as given up. */
 void archive_add_redelivered(ArchivePendings *pending, uint64_t sseq, uint64_t count);
 /* Go's varints. ERR_AGAIN: bytes end before it does. */
 MUST_CHECK Status archive_cut_uvarint(Slice *from, uint64_t *out_value);

@@ -179,7 +179,7 @@ static Status read_pending(ArchivePendings *pending, Slice *rest, unsigned versi
         dseq = version == 2 ? dseq + state->floor_dseq : 0;
         uint64_t seconds = (uint64_t)base + (version == 2 ? 0 - (uint64_t)time : (uint64_t)time);
         if (status == OK && sseq)
-            vec_push(pending, ((ArchivePending){sseq, dseq, 1, to_ns(seconds)}));
+            vec_push(pending, ((ArchivePending){sseq, dseq, 1, to_ns(seconds), false}));
     }
     return status;
 }
@@ -218,9 +218,9 @@ Status filestore_parse_consumer(Slice bytes, ArchivePendings *pending, ArchiveCo
         status = read_pending(pending, &rest, version, &state);
     if (status != OK)
         return ERR_CORRUPT;
-    archive_give_pending(pending, &state);
     if (read_redelivered(pending, &rest, &state) != OK)
         return ERR_CORRUPT;
+    archive_give_pending(pending, &state);
     *out_state = state;
     return OK;
 }

@@ -117,6 +117,83 @@ def restored_stream_survives_a_restart(context, conf):
             same(before, view(to_wire))
 
 
+def raise_first_seq(wire):
+    """Three messages lie below the config's first_seq."""
+    wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
+    for _ in range(3):
+        wire.request("s.a", "x")
+    assert wire.api("STREAM.UPDATE.S", {"name": "S", "subjects": ["s.>"], "first_seq": 100})["config"]["first_seq"] == 100
+
+
+def span(wire, stream="S"):
+    state = wire.api(f"STREAM.INFO.{stream}")["state"]
+    return state["messages"], state["first_seq"], state["last_seq"]
+
+
+@test()
+def messages_below_first_seq_are_restored(context):
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        raise_first_seq(wire)
+        response, whole, _ = archive.snapshot(wire, "S")
+        wire.api("STREAM.DELETE.S")
+        assert "error" not in archive.restore(wire, "S", whole, response["config"], response["state"])
+        assert span(wire) == (3, 1, 3)
+        wire.api("STREAM.DELETE.S")
+        without_state = archive.restore(wire, "S", whole, response["config"])
+        assert "below first_seq" in without_state["error"]["description"]
+
+
+@test()
+def a_restore_skips_no_bad_message(context):
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        for why, second in (("out of order", (1, "s.a", b"x")), ("bad subject", (3, "", b"x")), ("too large", (2**64 - 1, "s.a", b"x"))):
+            whole = archive.v2({"first_seq": 1, "last_seq": 4}, [(2, "s.a", b"x"), second, (4, "s.a", b"x")])
+            answer = archive.restore(wire, "S", whole, {"name": "S", "subjects": ["s.>"]})
+            assert why in answer.get("error", {}).get("description", ""), (why, answer)
+
+
+@test()
+def a_restored_consumer_that_is_ahead_gets_the_next_message(context):
+    config, durable = {"name": "S", "subjects": ["s.>"]}, {"ack_policy": "explicit", "deliver_policy": "all"}
+    consumers = {"D": ({**durable, "durable_name": "D"}, archive.v1_consumer_state((3, 3), (4, 4), {4: (4, int(time.time()))})),
+                 "LATER": ({**durable, "durable_name": "LATER", "deliver_policy": "by_start_sequence", "opt_start_seq": 4}, archive.v1_consumer_state((0, 0), (0, 3)))}
+    whole = archive.v1("S", config, [[(1, time.time_ns(), "s.a", b"", b"1")]], consumers)
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        assert "error" not in archive.restore(wire, "S", whole, config)
+        for seq in range(2, 6):
+            wire.request("s.a", str(seq))
+        assert [msg.data for name in consumers for msg in pull(wire, name, 1)] == [b"2", b"4"]
+
+
+def give_up(wire):
+    """D has given up the first of two messages of an interest stream, and E has yet to get both."""
+    wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"], "retention": "interest"})
+    for name in "DE":
+        wire.api(f"CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": {"durable_name": name, "ack_policy": "explicit", "ack_wait": 3600 * 10**9, "max_deliver": 2}})
+    wire.request("s.a", "1"), wire.request("s.a", "2")
+    for answer in ("-NAK", "-NAK", "+ACK"):
+        wire.request(pull(wire, "D", 1)[0].reply, answer)
+    until(lambda: wire.api("CONSUMER.INFO.S.D")["num_ack_pending"] == 0)
+
+
+def is_given_up_kept(wire):
+    for msg in pull(wire, "E", 2):
+        wire.request(msg.reply, "+ACK")
+    until(lambda: "error" in wire.api("STREAM.MSG.GET.S", {"seq": 2}))
+    return span(wire) == (1, 1, 2)
+
+
+@test()
+def a_message_that_reached_max_deliver_stays_after_a_restore(context):
+    for source in (context.binary, genuine()):
+        with Server(source) as one, Server(context.binary) as two, Wire(one.port) as from_wire, Wire(two.port) as to_wire:
+            give_up(from_wire)
+            response, whole, _ = archive.snapshot(from_wire, "S")
+            assert "error" not in archive.restore(to_wire, "S", whole, response["config"], response["state"])
+            assert is_given_up_kept(from_wire), source
+            assert is_given_up_kept(to_wire), source
+
+
 @test()
 def sealed_stream_is_restored(context):
     with Server(context.binary) as server, Wire(server.port) as wire:
@@ -304,6 +381,28 @@ def store_is_restored_to_a_point_in_time(context):
                 assert to_wire.api("STREAM.INFO.S")["state"]["messages"] == n
                 assert to_wire.request("s.x", "new").data.endswith(b'"seq":%d}' % (n + 1))
         command(context, "restore", target, folder + "/seq/jetstream", "--seq", "1")
+
+
+@test()
+def a_store_that_was_set_back_does_not_overwrite_its_backup(context):
+    with tempfile.TemporaryDirectory() as folder:
+        target, where = folder + "/target", folder + "/early"
+        with Server(context.binary) as server, Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
+            early = datetime.datetime.now(datetime.timezone.utc).isoformat()
+            for _ in range(10):
+                wire.request("s.x", "old")
+            command(context, "backup", store_of(server), target)
+        command(context, "restore", target, where + "/jetstream", "--at", early)
+        with serve(context, where) as server, Wire(server.port) as wire:
+            for count in (1, 30):  # its log is shorter than the backup's, then longer
+                for _ in range(count):
+                    wire.request("s.x", "new")
+                assert "new directory" in str(command(context, "backup", where, target, code=2))
+            command(context, "backup", where, folder + "/other")
+        command(context, "restore", target, folder + "/late/jetstream")
+        with serve(context, folder + "/late") as server, Wire(server.port) as wire:
+            assert span(wire) == (10, 1, 10)
 
 
 @test()

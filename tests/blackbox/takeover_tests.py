@@ -11,7 +11,7 @@ import tarfile
 import tempfile
 
 import recovery_tests
-from backup_tests import command, fill, genuine, same, until, view
+from backup_tests import command, fill, genuine, give_up, is_given_up_kept, raise_first_seq, same, span, until, view
 from run import Skip, test
 from wire import Wire
 
@@ -42,6 +42,37 @@ def store_of_the_genuine_server_is_taken_over(context, conf):
             with Server(context.binary, conf=conf, directory=one.dir) as two, Wire(two.port) as wire:
                 same(dict(before, state=dict(before["state"])), view(wire))
         assert files_of(one.dir) == files
+
+
+def after_takeover(context, prepare, look, is_killed):
+    with Server(genuine()) as one:
+        with Wire(one.port) as wire:
+            prepare(wire)
+        one.kill() if is_killed else one.stop()
+        with Server(context.binary, directory=one.dir) as two, Wire(two.port) as wire:
+            return look(wire)
+
+
+@test()
+def messages_below_first_seq_are_taken_over(context):
+    for is_killed in (False, True):
+        assert after_takeover(context, raise_first_seq, span, is_killed) == (3, 1, 3)
+
+
+@test()
+def a_message_that_reached_max_deliver_stays_after_a_takeover(context):
+    assert after_takeover(context, give_up, is_given_up_kept, False)
+
+
+@test()
+def a_batch_whose_last_message_was_erased_is_taken_over(context):
+    def prepare(wire):
+        stream(wire, "S", subjects=["s"], allow_atomic=True)
+        for n in (1, 2, 3):
+            wire.request("s", "x", headers={"Nats-Batch-Id": "b", "Nats-Batch-Sequence": str(n), **({"Nats-Batch-Commit": "1"} if n == 3 else {})})
+        created(wire.api("STREAM.MSG.DELETE.S", {"seq": 3}))
+
+    assert after_takeover(context, prepare, span, True) == (2, 1, 3)
 
 
 # --- every kind of stream ---

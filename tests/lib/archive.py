@@ -120,6 +120,12 @@ def varint(value):
     return uvarint(value << 1 if value >= 0 else (-value << 1) - 1)
 
 
+def v2(state, messages):
+    """messages: (seq, subject, payload)"""
+    entries = [(0, "state.json", json.dumps(state).encode()), *messages, (0, "", b"")]
+    return s2_plain(b"NATSARC1" + b"".join(uvarint(len(name)) + varint(0) + uvarint(seq) + uvarint(0) + uvarint(len(data)) + name.encode() + data for seq, name, data in entries))
+
+
 def v1_record(stream, block, seq, time_ns, subject, headers, payload):
     ids = struct.pack("<Qq", seq, time_ns)
     length = 22 + len(subject) + len(payload) + 8 + (4 + len(headers) if headers else 0)

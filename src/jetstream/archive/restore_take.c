@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/archive/restore_private.h"
@@ -96,8 +97,14 @@ static void note_source(Restore *restore, Slice headers) {
 static void take_message(Restore *restore, const ArchiveItem *item) {
     const StreamConfig *config = restore->stream->config;
     uint64_t size = item->headers.len + item->payload.len;
-    if (item->seq <= restore->seq_last || item->seq == UINT64_MAX)
+    if (item->seq <= restore->seq_last) /* a block still has what the stream had removed */
         return;
+    if (item->seq < config->first_seq || item->seq == UINT64_MAX) {
+        restore_fail(restore, item->seq == UINT64_MAX
+                                  ? LIT("message sequence is too large")
+                                  : LIT("message sequence is below first_seq of the config"));
+        return;
+    }
     if (item->subject.len > UINT16_MAX || !subject_is_literal(item->subject)) {
         restore_fail(restore, LIT("message with a bad subject"));
         return;
@@ -132,7 +139,8 @@ static size_t sane_pending(const ArchiveConsumer *from, RestoredPending *to) {
     size_t n = 0;
     for (size_t i = 0; i < from->pending_count; i++) {
         const ArchivePending *entry = &from->pending[i];
-        if (entry->sseq <= from->floor_sseq || entry->sseq > from->delivered_sseq)
+        if (entry->is_given_up || entry->sseq <= from->floor_sseq ||
+            entry->sseq > from->delivered_sseq)
             continue;
         to[n++] = (RestoredPending){entry->sseq, entry->dseq,
                                     entry->deliveries < UINT32_MAX ? (uint32_t)entry->deliveries
@@ -140,6 +148,38 @@ static size_t sane_pending(const ArchiveConsumer *from, RestoredPending *to) {
                                     entry->time_ns};
     }
     return n;
+}
+
+static size_t list_given_up(const ArchiveConsumer *from, uint64_t *to) {
+    size_t n = 0;
+    for (size_t i = 0; i < from->pending_count; i++)
+        if (from->pending[i].is_given_up && from->pending[i].sseq <= from->delivered_sseq)
+            to[n++] = from->pending[i].sseq;
+    return n;
+}
+
+/* nats-server saves a consumer later than its stream's messages, and a power loss may take the last
+ * messages only. A consumer that stayed ahead would skip the messages that get those sequences. */
+static ArchiveConsumer bound_to_stream(const Restore *restore, const ArchiveItem *item,
+                                       const ConsumerConfig *config) {
+    ArchiveConsumer state = item->consumer;
+    uint64_t start = config->opt_start_seq, first = restore->stream->config->first_seq;
+    uint64_t last =
+        restore->seq_last > restore->state_last_seq ? restore->seq_last : restore->state_last_seq;
+    if (start < first)
+        start = first;
+    if (start > last)
+        last = start - 1;
+    if (state.delivered_sseq <= last)
+        return state;
+    LOG_WARNING("restored consumer was ahead of its stream",
+                "stream=%.*s consumer=%.*s delivered=%llu last_seq=%llu",
+                SLICE_ARG(stream_name(restore->stream)), SLICE_ARG(item->name),
+                (unsigned long long)state.delivered_sseq, (unsigned long long)last);
+    state.delivered_sseq = last;
+    if (state.floor_sseq > last)
+        state.floor_sseq = last;
+    return state;
 }
 
 static ApiError check_consumer(Restore *restore, ConsumerConfig *config, Slice name) {
@@ -162,9 +202,8 @@ static ApiError check_consumer(Restore *restore, ConsumerConfig *config, Slice n
 
 static void take_consumer(Restore *restore, const ArchiveItem *item) {
     ConsumerConfig *config;
-    const ArchiveConsumer *state = &item->consumer;
     if (item->json.len == 0 || consumer_config_parse_stored(item->json, &config) != OK ||
-        state->delivered_sseq == UINT64_MAX) {
+        item->consumer.delivered_sseq == UINT64_MAX) {
         restore_fail(restore, LIT("consumer of the archive is not understood"));
         return;
     }
@@ -174,19 +213,23 @@ static void take_consumer(Restore *restore, const ArchiveItem *item) {
         consumer_config_free(config);
         return;
     }
-    RestoredPending *pending = mem_alloc((state->pending_count + 1) * sizeof *pending);
+    const ArchiveConsumer state = bound_to_stream(restore, item, config);
+    RestoredPending *pending = mem_alloc((state.pending_count + 1) * sizeof *pending);
+    uint64_t *given_up = mem_alloc((state.pending_count + 1) * sizeof *given_up);
     int64_t created_ns = created_of(restore, item->json), now_ns = clock_wall_ns();
     RestoredConsumer consumer = {
         .name = item->name,
         .config = config,
         .created_ns = created_ns ? created_ns : now_ns,
         .now_ns = now_ns,
-        .delivered_dseq = state->delivered_dseq,
-        .delivered_sseq = state->delivered_sseq,
-        .floor_dseq = state->floor_dseq,
-        .floor_sseq = state->floor_sseq,
+        .delivered_dseq = state.delivered_dseq,
+        .delivered_sseq = state.delivered_sseq,
+        .floor_dseq = state.floor_dseq,
+        .floor_sseq = state.floor_sseq,
         .pending = pending,
-        .pending_count = sane_pending(state, pending),
+        .pending_count = sane_pending(&state, pending),
+        .given_up = given_up,
+        .given_up_count = config->max_deliver > 0 ? list_given_up(&state, given_up) : 0,
     };
     buf_clear(&restore->consumer);
     consumer_restore_write(&restore->consumer, &consumer);
@@ -195,6 +238,7 @@ static void take_consumer(Restore *restore, const ArchiveItem *item) {
     else
         stream_propose_restored(restore->stream, buf_slice(&restore->consumer));
     mem_free(pending);
+    mem_free(given_up);
     consumer_config_free(config);
 }
 

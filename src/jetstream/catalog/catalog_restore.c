@@ -84,6 +84,27 @@ static void fit_replicas(const ApiCall *call, StreamConfig *config) {
     config->num_replicas = 1;
 }
 
+typedef struct Beginning {
+    uint64_t first_seq;
+} Beginning;
+
+static const JsonField beginning_rows[] = {JSON_ROW(Beginning, first_seq, "first_seq", JSON_UINT)};
+static const JsonSchema beginning_schema = JSON_SCHEMA("StreamState", beginning_rows);
+
+/* An update may raise first_seq, which changes nothing in a stream that exists. A new stream begins
+ * there, and could not take the messages below it. */
+static void fit_first_seq(ApiCall *call, Slice state, StreamConfig *config) {
+    Beginning beginning = {0};
+
+    if (json_read(state, &beginning_schema, JSON_LOOSE, api_arena(call), &beginning, NULL) != OK ||
+        beginning.first_seq == 0 || beginning.first_seq >= config->first_seq)
+        return;
+    LOG_WARNING("stream is restored without first_seq, as it begins below it",
+                "account=%.*s stream=%.*s first_seq=%llu", SLICE_ARG(account_name(call->account)),
+                SLICE_ARG(call->stream), (unsigned long long)config->first_seq);
+    config->first_seq = 0;
+}
+
 static ApiError check(ApiCall *call, StreamConfig *config) {
     Catalog *catalog = call->js->catalog;
     ConfigLimits limits =
@@ -147,6 +168,7 @@ void catalog_on_stream_restore(ApiCall *call) {
     if (api_failed(error)) {
         catalog_refuse(call, error);
     } else {
+        fit_first_seq(call, request.state, config);
         Buf payload = {0};
         AssetFacts facts = {
             .group = ++catalog->group_last, .created_ns = clock_wall_ns(), .is_hidden = true};

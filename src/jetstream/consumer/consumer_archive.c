@@ -22,6 +22,7 @@ static void write_pending(Buf *out, const Consumer *consumer) {
     buf_append_char(out, '}');
 }
 
+/* As in nats-server, a message that is listed here and is not pending has reached max_deliver. */
 static void write_redelivered(Buf *out, const Consumer *consumer) {
     const Pending *pending = &consumer->acks->pending;
     char comma = '{';
@@ -33,6 +34,14 @@ static void write_redelivered(Buf *out, const Consumer *consumer) {
         buf_append_char(out, comma);
         buf_printf(out, "\"%llu\":%lu", (unsigned long long)entry->sseq,
                    (unsigned long)entry->deliveries - 1);
+        comma = ',';
+    }
+    int64_t max_deliver = consumer_config(consumer)->max_deliver;
+    for (size_t i = 0; i < consumer->acks->max_delivered.len; i++) {
+        buf_append_char(out, comma);
+        buf_printf(out, "\"%llu\":%lld",
+                   (unsigned long long)consumer->acks->max_delivered.at[i].sseq,
+                   (long long)(max_deliver > 0 ? max_deliver : 1));
         comma = ',';
     }
     buf_append_char(out, '}');
@@ -48,10 +57,9 @@ void consumer_archive_write(Buf *out, const Consumer *consumer) {
     write_pair(out, consumer->delivered);
     buf_append_lit(out, ",\"ack_floor\":");
     write_pair(out, consumer_shown_floor(consumer));
-    if (consumer_pending_count(consumer)) {
+    if (consumer_pending_count(consumer))
         write_pending(out, consumer);
-        if (consumer->acks->redelivered)
-            write_redelivered(out, consumer);
-    }
+    if (consumer->acks && (consumer->acks->redelivered || consumer->acks->max_delivered.len))
+        write_redelivered(out, consumer);
     buf_append_lit(out, "}}");
 }

@@ -91,6 +91,8 @@ typedef struct RestoredConsumer {
     uint64_t delivered_dseq, delivered_sseq, floor_dseq, floor_sseq;
     const RestoredPending *pending; /* ascending by sseq */
     size_t pending_count;
+    const uint64_t *given_up; /* the sequences that have reached max_deliver, ascending */
+    size_t given_up_count;
 } RestoredConsumer;
 /* {"config":...,"state":...} as archives have it. */
 void consumer_archive_write(Buf *out, const Consumer *consumer);

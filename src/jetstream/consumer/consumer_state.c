@@ -132,7 +132,11 @@ void consumer_restore_write(Buf *out, const RestoredConsumer *from) {
     varint_write(out, from->pending_count);
     for (size_t i = 0; i < from->pending_count; i++)
         write_pending(out, &from->pending[i], i ? &from->pending[i - 1] : &(RestoredPending){0});
-    varint_write(out, 0);
+    varint_write(out, from->given_up_count);
+    for (size_t i = 0; i < from->given_up_count; i++) {
+        varint_write(out, from->given_up[i] - (i ? from->given_up[i - 1] : 0));
+        varint_write(out, from->floor_dseq); /* archives do not have its own */
+    }
     write_restored_delays(out, from);
 }
 

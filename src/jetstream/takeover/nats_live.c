@@ -59,6 +59,9 @@ void nats_live_note(NatsLive *live, const FilestoreRecord *record) {
         vec_push(&live->removed, record->seq);
     if (record->kind != FILESTORE_MESSAGE)
         return;
+    if (!live->first_message_seq)
+        live->first_message_seq = record->seq;
+    live->last_message_seq = record->seq;
     if (live->rolls_up)
         roll_up(live, record);
     if (live->has_batches)
@@ -72,6 +75,8 @@ static int by_seq(const void *a, const void *b) {
 
 void nats_live_close(NatsLive *live) {
     sort_vec(&live->removed, by_seq);
+    if (live->last_seq > live->last_message_seq) /* the rest of the batch came, and was removed */
+        live->batch_seq = 0;
 }
 
 bool nats_live_has(const NatsLive *live, const FilestoreRecord *message) {

@@ -14,7 +14,8 @@ typedef struct NatsLive {
     Map rolled_up;      /* subject -> u64: sequences before it are gone */
     uint64_t floor_seq; /* all before are */
     Buf batch; /* of the last message, when it is not the batch's last: the rest never came */
-    uint64_t batch_seq; /* its first; 0: none */
+    uint64_t batch_seq;                           /* its first; 0: none */
+    uint64_t first_message_seq, last_message_seq; /* live or not; 0: none */
     uint64_t last_seq;
     int64_t last_ns; /* TIME_ZERO: not known */
     Arena *arena;

@@ -324,6 +324,10 @@ int64_t nats_stream_created_ns(const NatsStream *stream) {
     return status == OK && created.has_time && created.time_ns != TIME_ZERO ? created.time_ns : 0;
 }
 
+uint64_t nats_stream_first_seq(const NatsStream *stream) {
+    return stream->is_indexed ? stream->index.first_seq : stream->live_seqs.first_message_seq;
+}
+
 StreamConfig *nats_stream_config(const NatsStream *stream) {
     return stream->config;
 }

@@ -35,3 +35,5 @@ int64_t nats_stream_created_ns(const NatsStream *stream);
 /* Borrowed until the next call. Reads a block at a time from the disk, and waits for it. Ends with
  * ARCHIVE_END, again and again. */
 void nats_stream_next(NatsStream *stream, ArchiveItem *out_item);
+/* No message has a lower sequence. 0 when the files do not say. */
+uint64_t nats_stream_first_seq(const NatsStream *stream);

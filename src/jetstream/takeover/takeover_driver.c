@@ -150,7 +150,8 @@ static void write_request(TakeoverStream *stream, Buf *out) {
     repair(config);
     buf_append_lit(out, "{\"config\":");
     stream_config_write(out, config, false);
-    buf_append_char(out, '}');
+    buf_printf(out, ",\"state\":{\"first_seq\":%llu}}",
+               (unsigned long long)nats_stream_first_seq(stream->reader));
 }
 
 static void ask(TakeoverDriver *driver, TakeoverStream *stream, size_t at) {

@@ -228,6 +228,51 @@ static Status write_mark(Backup *backup) {
     return status;
 }
 
+/* The newest block of the target's last segment that a later one calls durable: no crash takes it
+ * from the store. False: there is none. */
+static bool find_durable_block(const char *target, BlockHead *out_head) {
+    StoreScan scan;
+    ScanBlock block;
+    VEC(BlockHead) heads = {0};
+    if (store_scan_open(target, &scan) != OK)
+        return false;
+    if (scan.segments.len && store_scan_read(&scan, scan.segments.at[scan.segments.len - 1]) == OK)
+        for (uint64_t at = 0;
+             store_scan_next(&scan, at, heads.len ? &heads.at[heads.len - 1] : NULL, &block);
+             at = scan_block_end(&block))
+            vec_push(&heads, block.head);
+    size_t count = heads.len;
+    while (count && heads.at[count - 1].number > heads.at[heads.len - 1].durable)
+        count--;
+    if (count)
+        *out_head = heads.at[count - 1];
+    vec_done(&heads);
+    store_scan_done(&scan);
+    return count > 0;
+}
+
+/* A restore to an earlier time keeps the store's id, and the store then writes another history. */
+static bool has_left_history(Backup *backup) {
+    StoreScan *scan = &backup->scan;
+    BlockHead known, previous;
+    ScanBlock block;
+    if (!find_durable_block(backup->target, &known))
+        return false;
+    if (scan->segments.len == 0 || scan->segments.at[scan->segments.len - 1] < known.segment)
+        return true;
+    if (store_scan_read(scan, known.segment) != OK)
+        return false;
+    for (uint64_t at = 0; store_scan_next(scan, at, at ? &previous : NULL, &block);
+         at = scan_block_end(&block)) {
+        if (block.head.number >= known.number)
+            return block.head.number == known.number &&
+                   (block.head.epoch != known.epoch || block.head.body_len != known.body_len);
+        previous = block.head;
+    }
+    CLEANUP(path_free) char *source = store_scan_path(scan, known.segment);
+    return exists(source); /* else it was recycled while it was read */
+}
+
 /* A backup of this store, or nothing. */
 static Status check_target(Backup *backup) {
     CLEANUP(path_free) char *mark = path_join(backup->target, "BACKUP");
@@ -239,6 +284,9 @@ static Status check_target(Backup *backup) {
         return fail(backup, ERR_EXISTS, "the target is a backup of another store");
     if (status == OK && !exists(mark) && !exists(begun))
         return fail(backup, ERR_EXISTS, "the target is a store");
+    if (status == OK && has_left_history(backup))
+        return fail(backup, ERR_EXISTS,
+                    "the target has entries that the store has lost: back up to a new directory");
     return OK;
 }
 
