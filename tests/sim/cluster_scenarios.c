@@ -299,6 +299,23 @@ static void late_replica_is_born_after_an_update(void) {
     cluster_finish();
 }
 
+static void late_replica_is_born_after_another_first_seq(void) {
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    server_end(2, END_KILL);
+    world_run(ELECTIONS_MS);
+    must(client_create(0, book = client_new_book(BOOK_AGING, 2)), "a create");
+    publish(0, book, 300); /* the log of the catalog is let go */
+    book = client_new_book(BOOK_LOG, 3);
+    book->storage = "\"first_seq\":100";
+    must(client_create(0, book), "a create");
+    publish(0, book, 3);
+    book->storage = pick(2) ? "\"first_seq\":200" : "\"storage\":\"file\"";
+    must(client_scale(0, book, 3), "an update");
+    cluster_finish();
+}
+
 /* B has the stream's new config from its log, and an old one with lower limits in its catalog. */
 static void new_leader_has_an_old_catalog(void) {
     world_begin(5);
@@ -651,6 +668,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(put_then_get),
     SCENARIO(old_replica_looks_new),
     SCENARIO(late_replica_is_born_after_an_update),
+    SCENARIO(late_replica_is_born_after_another_first_seq),
     SCENARIO(new_leader_has_an_old_catalog),
     SCENARIO(checkpoint_during_create),
     SCENARIO(one_group_without_quorum),

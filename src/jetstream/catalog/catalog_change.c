@@ -269,6 +269,9 @@ static ApiError check_update(ApiCall *call, StreamConfig *config, bool is_pedant
     if (!asset)
         return api_error(slice_equal(config->name, call->stream) ? JSStreamNotFoundErr
                                                                  : JSStreamMismatchErr);
+    /* A replica that is born later numbers the first messages of the log by it. */
+    if (assignment_is_replicated(&asset->assignment))
+        config->first_seq = asset->config->first_seq;
     return catalog_check_limits(call, config, asset->config);
 }
 
