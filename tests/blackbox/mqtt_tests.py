@@ -259,10 +259,13 @@ def a_resumed_mqtt_session_gets_at_once_what_it_has_not_acknowledged(context):
         one.ack(mq.PUBREC, first.id)
         one.answer(mq.PUBREL)
         one.drop()
+        with Wire(server.port) as wire:  # until then the consumer sends, and a repeat is marked
+            until(lambda: not wire.api("CONSUMER.LIST.$MQTT_msgs")["consumers"][0].get("push_bound"))
         sender.publish("a", "later", 1)
         again = device(server, "one", clean=False, present=True)
         assert again.answer(mq.PUBREL) == mq.number(first.id)
-        assert [again.next() for _ in range(3)] == [*(m._replace(dup=True) for m in others), Publish("a", b"later", 1, 4)]
+        got = [again.next() for _ in range(3)]
+        assert got == [*(m._replace(dup=True) for m in others), Publish("a", b"later", 1, 4)], got
 
 
 @test()
