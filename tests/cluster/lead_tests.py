@@ -48,7 +48,7 @@ async def a_consumer_goes_on_at_the_next_leader(context):
                 for message in await worker.fetch(30, timeout=1):
                     deliveries.setdefault(int(message.data), message.metadata.num_delivered)
                     await message.ack_sync()
-            except nats.errors.TimeoutError:  # what others may be at work on is waited for
+            except asyncio.TimeoutError:  # what others may be at work on is waited for
                 pass
         assert set(deliveries) == set(range(10, 30)), deliveries  # what was acknowledged is done
         assert all(deliveries[at] >= 2 for at in range(10, 20)), deliveries
