@@ -184,6 +184,23 @@ static void rescue_prefers_a_whole_replica(void) {
     cluster_finish();
 }
 
+/* Only A and B have the last messages. B forgets them, and A is removed while it is down. */
+static void peer_is_removed_beside_a_damaged_one(void) {
+    begin(5);
+    back_up(b);
+    give_lead_to(a);
+    link_sim_cut(a, c, true);
+    publish(a, book, 3);
+    server_end(a, END_KILL);
+    server_end(b, END_KILL);
+    fault_restore(b);
+    server_start(b);
+    world_run(SETTLE_MS);
+    must(client_remove_peer(c, book, a), "a peer-remove");
+    publish_in_vain();
+    cluster_finish();
+}
+
 /* C is only down, and may have entries of the catalog that B has forgotten. */
 static void rescue_waits_for_a_server_that_has_just_gone(void) {
     begin(3);
@@ -305,6 +322,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),
+    SCENARIO(peer_is_removed_beside_a_damaged_one),
     SCENARIO(seed_of_a_rescue_has_rot),
     SCENARIO(rescue_waits_for_a_server_that_has_just_gone),
     SCENARIO(unsynced_majority_loses_power),

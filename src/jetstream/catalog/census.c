@@ -20,7 +20,6 @@ static void count_report(Census *census, const ReplicaReport *report, unsigned b
     census->term = term > census->term ? term : census->term;
     if (report->last_index == 0)
         return;
-    census->reporting |= bit;
     census->best = better_of(census->best, report);
     if (!(census->unable & bit))
         census->best_able = better_of(census->best_able, report);
@@ -72,13 +71,14 @@ bool census_has_quorum(const Census *census) {
            (!census->best_able || is_majority(census->best_able->voters, ~census->unable));
 }
 
+/* A damaged replica may have forgotten what only it and an absent one had. */
 bool census_is_complete(const Census *census) {
     const ReplicaReport *best = census->best;
 
     if (census->silent > 0 || census->misses_seed)
         return false;
-    return !census->absent || (best && meets_each_quorum(best->voters, census->reporting) &&
-                               meets_each_quorum(best->last_voters, census->reporting));
+    return !census->absent || (best && meets_each_quorum(best->voters, census->whole) &&
+                               meets_each_quorum(best->last_voters, census->whole));
 }
 
 /* The replicas without damage have all that was acknowledged if they meet each quorum. A damaged

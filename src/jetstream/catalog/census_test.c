@@ -85,6 +85,23 @@ static void a_rescue_waits_for_an_absent_majority_until_it_is_given_up(void **st
     assert_int_equal(census_seed(&census), group.assignment.replicas[2]);
 }
 
+/* B may have forgotten what only it and A had. */
+static void a_damaged_replica_does_not_vouch_for_an_absent_one(void **state) {
+    (void)state;
+    Group group = group_with_lost(A);
+
+    report(&group, B, 5, A | B | C)->damage = REPLICA_LOG_DAMAGED;
+    report(&group, C, 7, A | B | C);
+    Census census = census_of(&group);
+    assert_false(census_has_quorum(&census));
+    assert_false(census_is_complete(&census));
+
+    report(&group, A, 9, A | B | C);
+    census = census_of(&group);
+    assert_true(census_is_complete(&census));
+    assert_int_equal(census_seed(&census), group.assignment.replicas[0]);
+}
+
 /* A and B were the voters, until a rescue made A the only one. */
 static void a_second_rescue_waits_for_the_seed_of_the_first(void **state) {
     (void)state;
@@ -123,6 +140,7 @@ int main(void) {
         cmocka_unit_test(two_of_three_voters_need_no_rescue),
         cmocka_unit_test(a_promotion_that_only_a_lost_replica_knows_gives_no_quorum),
         cmocka_unit_test(a_rescue_waits_for_an_absent_majority_until_it_is_given_up),
+        cmocka_unit_test(a_damaged_replica_does_not_vouch_for_an_absent_one),
         cmocka_unit_test(a_second_rescue_waits_for_the_seed_of_the_first),
         cmocka_unit_test(a_damaged_log_is_the_seed_only_if_the_whole_ones_may_lack_something),
     };
