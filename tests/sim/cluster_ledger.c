@@ -95,6 +95,8 @@ void ledger_note_stored(Value *value, uint64_t seq) {
 /* By anything but newer messages of its key. */
 static Certainty is_removed(const Book *book, uint64_t seq) {
     const Value *value = book->at[seq];
+    if (!value) /* forgotten since a read began */
+        return MAYBE;
     Certainty asked = book->kind == BOOK_QUEUE ? value->acked : value->removed;
     if (seq < book->purge_confirmed || asked == YES)
         return YES;
