@@ -287,6 +287,10 @@ Status journal_transfer(Journal *journal, JournalGroup *group, uint64_t to) {
     return status;
 }
 
+bool journal_is_transferring(const JournalGroup *group) {
+    return group->replica && group->replica->is_leading && !group->replica->takes;
+}
+
 void journal_confirm(Journal *journal, JournalGroup *group, JournalRead *read) {
     ASSERT_HOME(journal);
     Replica *replica = group->replica;

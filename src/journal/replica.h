@@ -64,10 +64,12 @@ size_t journal_progress(const JournalGroup *group, ConsensusProgress *list, size
 
 /* For the leader; statuses are those of consensus_change and consensus_transfer. A change is done
  * when journal_members has it: ops->members tells. While the lead is given away, entries are
- * refused: pause the group first. */
+ * refused as if it were lost: pause the group first, and keep it so while it is transferring. */
 MUST_CHECK Status journal_change_member(Journal *journal, JournalGroup *group, EntryKind kind,
                                         uint64_t replica);
 MUST_CHECK Status journal_transfer(Journal *journal, JournalGroup *group, uint64_t to);
+/* The engine has yet to give the transfer up. It counts ticks, which stop with the process. */
+bool journal_is_transferring(const JournalGroup *group);
 
 /* This server could not serve the group. Its replica says so to the leader, and stands for election
  * only when the others have failed to elect for some seconds: it may have entries that they lack.

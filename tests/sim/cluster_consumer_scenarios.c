@@ -67,6 +67,29 @@ static void acks_of_all_have_other_numbers(void) {
     cluster_finish();
 }
 
+/* The clock of A says that the step-down has failed, while its engine still waits for the heir. */
+static void leader_is_paused_in_a_step_down(void) {
+    begin(3);
+    must(put_consumer("D", EXPLICIT), "a consumer");
+    watch_until_settled(SETTLE_MS);
+    (void)client_step_down(a, book);
+    for (const Stream *led = server_stream(a, book->name); led->group.replica->takes; world_step(1))
+        if (led->js->step_downs.len)
+            world.servers[b].is_paused = world.servers[c].is_paused = true;
+    for (unsigned lane = 0; lane < CLUSTER_LANES; lane++) { /* the call to stand is lost */
+        link_sim_break_lane(a, b, lane);
+        link_sim_break_lane(a, c, lane);
+    }
+    world.servers[a].is_paused = true;
+    world_run(FAILOVER_MS + RETRY_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].is_paused = false;
+    world_run(RETRY_MS);
+    pull("2");
+    expect_pending(2);
+    cluster_finish();
+}
+
 /* ---- updates ---- */
 
 static void consumer_update_is_taken_back(void) {
@@ -299,6 +322,7 @@ static void deposed_leader_is_asked(void) {
 
 const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(acks_of_all_have_other_numbers),
+    SCENARIO(leader_is_paused_in_a_step_down),
     SCENARIO(consumer_update_is_taken_back),
     SCENARIO(two_consumers_ask_for_one_subject_of_a_queue),
     SCENARIO(delivery_precedes_the_return_of_a_source),

@@ -62,7 +62,7 @@ static void on_timer(Timer *timer) {
     Worker *home = down->js->home;
     bool is_open = group && (journal_leader(group) == 0 || journal_leader(group) == down->from);
 
-    if (is_open && home->now_ns < down->until_ns) {
+    if (is_open && (home->now_ns < down->until_ns || journal_is_transferring(group))) {
         timer_set(home, timer, home->now_ns + LOOK_NS);
         if (!down->has_paused && !down->is_withdrawing && !journal_is_paused(group))
             pause_group(down, group);
