@@ -19,3 +19,6 @@ def pieces_that_no_object_names_go_after_the_upload_timeout(context):
 
         until(lambda: "$O.b.C.broken" not in subjects(), "the piece is removed")
         assert sorted(subjects()) == ["$O.b.C.named", "$O.b.M.bg=="]
+        wire.request("$O.b.C.broken", "y")
+        late = wire.request("$O.b.M.bg==", '{"name":"n","nuid":"broken","chunks":2,"size":2}')
+        assert b'"err_code":19130' in late.data, late.data

@@ -49,6 +49,7 @@ jetstream_sources += files(
   'stream_txn.c',
   'update_line.c',
   'update_race.c',
+  'upload.c',
   'usage.c',
 )
 jetstream_tests += files(

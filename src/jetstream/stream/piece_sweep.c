@@ -7,9 +7,9 @@
 #include "jetstream/message/messages.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/stream_propose.h"
-#include "proto/json.h"
 
 enum {
+    LOOKS_PER_TURN = 256, /* at messages */
     READS_PER_TURN = 32,
     RETRY_MS = 50, /* while something is on its way to the stream */
     TIME_SHARE = 100,
@@ -22,16 +22,15 @@ struct Sweep {
     Wait wait;
     bool is_waiting;
     uint64_t began_ns;
-    Buf names, pieces; /* the filters */
-    uint64_t *seqs;    /* of what names pieces */
+    Buf names, pieces;             /* the filters */
+    uint64_t names_at, pieces_at;  /* where the two walks go on */
+    uint64_t last_seq;             /* the walk for pieces ends there */
+    uint64_t seqs[LOOKS_PER_TURN]; /* descriptions that are listed, and from at on not read */
     size_t len, at;
-    uint64_t listed; /* the stream's last sequence then: what is newer is listed next */
-    Map64 named;     /* hashes of their nuids */
+    Map64 named; /* hashes of their nuids */
+    UnnamedPieces young, old;
 };
 
-typedef struct Naming {
-    Slice nuid;
-} Naming;
 static int64_t upload_timeout_ns(const Stream *stream) {
     int64_t timeout_ns = stream->js->options->upload_timeout_ns;
     return timeout_ns > 0 ? timeout_ns : (int64_t)12 * 3600 * NS_PER_S;
@@ -43,12 +42,14 @@ static uint64_t interval_ns(const Stream *stream) {
     return (uint64_t)upload_timeout_ns(stream) / 12;
 }
 
-static const JsonField naming_rows[] = {JSON_ROW(Naming, nuid, "nuid", JSON_STRING)};
-static const JsonSchema naming_schema = JSON_SCHEMA("ObjectInfo", naming_rows);
-
-static Filters filter_of(Buf *text, Slice *out_pattern) {
-    *out_pattern = buf_slice(text);
-    return (Filters){out_pattern, 1};
+/* Puts the last message of each matching subject among the next ones into out_seqs. */
+static size_t walk_on(Stream *stream, const Buf *filter, uint64_t *at, uint64_t *out_seqs) {
+    Slice pattern = buf_slice(filter);
+    size_t len = stream_some_lasts(stream, &(Filters){&pattern, 1}, at, stream->state.last_seq,
+                                   LOOKS_PER_TURN, out_seqs);
+    if (*at == 0)
+        *at = stream->state.last_seq + 1;
+    return len;
 }
 
 static void sweep_free(Stream *stream) {
@@ -59,7 +60,7 @@ static void sweep_free(Stream *stream) {
         wait_cancel(&sweep->wait);
     task_cancel(&sweep->task);
     timer_cancel(stream->group.home, &sweep->timer);
-    mem_free(sweep->seqs);
+    map64_done(&stream->parts->piece_sweep.removing);
     map64_done(&sweep->named);
     buf_done(&sweep->names);
     buf_done(&sweep->pieces);
@@ -78,33 +79,38 @@ static void end(Stream *stream) {
 
 /* ---- what is named ---- */
 
-/* Those that came since the last time. */
-static void list_names(struct Sweep *sweep) {
-    Slice pattern;
-    Filters filters = filter_of(&sweep->names, &pattern);
-    mem_free(sweep->seqs);
-    sweep->len = stream_last_per_subject(sweep->stream, &filters, 0, &sweep->seqs);
-    sweep->at = 0;
-    while (sweep->at < sweep->len && sweep->seqs[sweep->at] <= sweep->listed)
-        sweep->at++;
-    sweep->listed = sweep->stream->state.last_seq;
-}
-
 static Status read_one(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
-    Naming naming = {0};
+    ObjectPieces object;
     StoredMsg msg;
     Status status = stream_read(stream, sweep->seqs[sweep->at], &msg);
     if (status == ERR_NOT_FOUND)
         return OK; /* another took its place: it is listed next */
     if (status != OK)
         return status;
-    status =
-        json_read(msg.payload, &naming_schema, JSON_LOOSE, stream->group.home->turn, &naming, NULL);
-    if (status == OK && naming.nuid.len)
-        map64_put(&sweep->named, hash_slice(naming.nuid), sweep);
+    status = upload_read_description(stream, msg.payload, &object);
+    if (status == OK && object.nuid.len)
+        map64_put(&sweep->named, hash_slice(object.nuid), sweep);
     stored_msg_done(&msg);
-    return status == OK ? OK : ERR_CORRUPT;
+    return status;
+}
+
+static bool knows_all_names(const struct Sweep *sweep) {
+    return sweep->at == sweep->len && sweep->names_at > sweep->stream->state.last_seq;
+}
+
+/* ERR_AGAIN: the next description is on the disk only. */
+static Status read_names(struct Sweep *sweep) {
+    if (sweep->at == sweep->len) {
+        sweep->len = walk_on(sweep->stream, &sweep->names, &sweep->names_at, sweep->seqs);
+        sweep->at = 0;
+    }
+    for (unsigned n = 0; n < READS_PER_TURN && sweep->at < sweep->len; n++, sweep->at++) {
+        Status status = read_one(sweep);
+        if (status != OK)
+            return status;
+    }
+    return OK;
 }
 
 static void on_fetched(Wait *wait, WaitEnd end) {
@@ -117,72 +123,86 @@ static void on_fetched(Wait *wait, WaitEnd end) {
 
 /* ---- what is not ---- */
 
-static void count_pieces(Stream *stream, Slice subject, UnnamedPieces *counts) {
-    Filters filters = {&subject, 1};
-    counts->uploads++;
-    for (uint64_t seq = 0; (seq = stream_next(stream, &filters, seq + 1)) != 0;) {
-        counts->messages++;
-        counts->bytes += msg_index_get(stream->index, seq)->size & MSG_LEN_MASK;
-    }
+static bool is_old(Stream *stream, uint64_t seq) {
+    int64_t now_ns = stream_clock(stream), time_ns = msg_index_get(stream->index, seq)->time_ns;
+    return clock_step_stored_ns(stream, seq, time_ns, now_ns) <= now_ns - upload_timeout_ns(stream);
 }
 
-/* In one go: nothing is in flight, and all names are known. */
-static void remove_unnamed(struct Sweep *sweep) {
+static void count_upload(Stream *stream, Slice subject, UnnamedPieces *counts) {
+    Pieces pieces = upload_stored_pieces(stream, subject);
+    counts->uploads++;
+    counts->messages += pieces.count;
+    counts->bytes += pieces.bytes;
+}
+
+/* All names are known. False: old pieces must wait, as what is in flight may add to them or name
+ * them. */
+static bool sweep_pieces(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
-    PieceSweep *state = &stream->parts->piece_sweep;
-    int64_t now_ns = stream_clock(stream);
-    UnnamedPieces young = {0}, old = {0};
-    uint64_t *seqs;
-    Slice pattern, subject;
-    Filters filters = filter_of(&sweep->pieces, &pattern);
-    size_t len = stream_last_per_subject(stream, &filters, 0, &seqs);
-    for (size_t i = 0; i < len; i++) {
-        const MsgSlot *slot = msg_index_get(stream->index, seqs[i]);
-        if (!slot || stream_subject_of(stream, seqs[i], &subject) != OK ||
-            map64_get(&sweep->named, hash_slice(slice_from_at(subject, pattern.len - 1))))
+    const bool is_quiet = stream->group.in_flight == 0;
+    uint64_t seqs[LOOKS_PER_TURN];
+    size_t len = walk_on(stream, &sweep->pieces, &sweep->pieces_at, seqs);
+    for (size_t i = 0; i < len && seqs[i] <= sweep->last_seq; i++) {
+        Slice subject;
+        if (!msg_index_get(stream->index, seqs[i]) ||
+            stream_subject_of(stream, seqs[i], &subject) != OK ||
+            map64_get(&sweep->named, hash_slice(slice_from_at(subject, sweep->pieces.len - 1))))
             continue;
-        bool is_old = clock_step_stored_ns(stream, seqs[i], slot->time_ns, now_ns) <=
-                      now_ns - upload_timeout_ns(stream);
         subject = arena_copy(stream->group.home->turn, subject);
-        count_pieces(stream, subject, is_old ? &old : &young);
-        if (is_old)
+        if (!is_old(stream, seqs[i])) {
+            count_upload(stream, subject, &sweep->young);
+        } else if (is_quiet) {
+            count_upload(stream, subject, &sweep->old);
+            map64_put(&stream->parts->piece_sweep.removing, hash_slice(subject),
+                      (void *)(uintptr_t)seqs[i]);
             stream_propose_purge(stream, subject, 0, 0, NULL);
+        } else {
+            sweep->pieces_at = seqs[i];
+            return false;
+        }
     }
-    mem_free(seqs);
-    state->unnamed = young;
-    state->swept_seq = stream->state.last_seq;
-    if (old.uploads)
+    return true;
+}
+
+static void finish(struct Sweep *sweep) {
+    Stream *stream = sweep->stream;
+    const UnnamedPieces *old = &sweep->old;
+    stream->parts->piece_sweep.unnamed = sweep->young;
+    stream->parts->piece_sweep.swept_seq = sweep->last_seq;
+    if (old->uploads)
         LOG_INFO("pieces of unfinished uploads removed",
                  "stream=%.*s uploads=%llu messages=%llu bytes=%llu",
-                 SLICE_ARG(stream_name(stream)), (unsigned long long)old.uploads,
-                 (unsigned long long)old.messages, (unsigned long long)old.bytes);
+                 SLICE_ARG(stream_name(stream)), (unsigned long long)old->uploads,
+                 (unsigned long long)old->messages, (unsigned long long)old->bytes);
+    end(stream);
+}
+
+static void retry_later(struct Sweep *sweep) {
+    timer_set(sweep->stream->group.home, &sweep->timer,
+              clock_mono_ns() + (uint64_t)RETRY_MS * NS_PER_MS);
 }
 
 static void run_some(Task *task) {
     struct Sweep *sweep = CONTAINER_OF(task, struct Sweep, task);
     Stream *stream = sweep->stream;
-    Worker *home = stream->group.home;
-    for (unsigned n = 0; n < READS_PER_TURN && sweep->at < sweep->len; n++, sweep->at++) {
-        Status status = read_one(sweep);
-        if (status == ERR_AGAIN) {
-            sweep->is_waiting = true;
-            stream_fetch(stream, sweep->seqs[sweep->at], &sweep->wait);
-            return;
-        }
-        if (status != OK) { /* what it names is not known */
-            end(stream);
-            return;
-        }
+    Map64 *removing = &stream->parts->piece_sweep.removing;
+    if (removing->len && stream->group.in_flight) {
+        retry_later(sweep);
+        return;
     }
-    if (sweep->at == sweep->len && sweep->listed != stream->state.last_seq)
-        list_names(sweep);
-    if (sweep->at < sweep->len) {
-        worker_run_next_turn(home, &sweep->task);
-    } else if (stream->group.in_flight) {
-        timer_set(home, &sweep->timer, clock_mono_ns() + (uint64_t)RETRY_MS * NS_PER_MS);
-    } else {
-        remove_unnamed(sweep);
+    map64_done(removing);
+    Status status = read_names(sweep);
+    if (status == ERR_AGAIN) {
+        sweep->is_waiting = true;
+        stream_fetch(stream, sweep->seqs[sweep->at], &sweep->wait);
+    } else if (status != OK) { /* what it names is not known */
         end(stream);
+    } else if (sweep->pieces_at > sweep->last_seq) {
+        finish(sweep);
+    } else if (knows_all_names(sweep) && !sweep_pieces(sweep)) {
+        retry_later(sweep);
+    } else {
+        worker_run_next_turn(stream->group.home, task);
     }
 }
 
@@ -196,22 +216,22 @@ static void on_retry(Timer *timer) {
 /* One that takes from others has what they have; where nothing may be removed, nothing is. */
 static bool is_swept(const Stream *stream) {
     const StreamConfig *config = stream->config;
-    return slice_starts_with(config->name, LIT("OBJ_")) && !config->sealed && !config->deny_purge &&
-           !stream->sources;
+    return !config->sealed && !config->deny_purge && !stream->sources;
 }
 
 static void begin(Stream *stream) {
     struct Sweep *sweep = mem_zalloc(sizeof *sweep);
-    Slice bucket = slice_from_at(stream->config->name, 4);
+    Slice bucket = object_store_bucket(stream);
     stream->parts->piece_sweep.sweep = sweep;
     sweep->stream = stream;
     sweep->began_ns = clock_mono_ns();
+    sweep->names_at = sweep->pieces_at = 1;
+    sweep->last_seq = stream->state.last_seq;
     sweep->wait.done = on_fetched;
     task_init(&sweep->task, run_some);
     timer_init(&sweep->timer, on_retry);
     buf_printf(&sweep->names, "$O.%.*s.M.>", SLICE_ARG(bucket));
     buf_printf(&sweep->pieces, "$O.%.*s.C.*", SLICE_ARG(bucket));
-    list_names(sweep);
     worker_run_next_turn(stream->group.home, &sweep->task);
 }
 
@@ -231,7 +251,7 @@ void piece_sweep_init(Stream *stream) {
 }
 
 void piece_sweep_start(Stream *stream) {
-    if (slice_starts_with(stream->config->name, LIT("OBJ_")))
+    if (stream_is_object_store(stream))
         timer_set(stream->group.home, &stream->parts->piece_sweep.timer,
                   clock_mono_ns() + interval_ns(stream));
 }
@@ -239,6 +259,11 @@ void piece_sweep_start(Stream *stream) {
 void piece_sweep_done(Stream *stream) {
     timer_cancel(stream->group.home, &stream->parts->piece_sweep.timer);
     sweep_free(stream);
+}
+
+bool piece_sweep_is_removing(const Stream *stream, const SubjectState *pieces) {
+    const void *last = map64_get(&stream->parts->piece_sweep.removing, hash_slice(pieces->subject));
+    return last && pieces->first_seq <= (uintptr_t)last;
 }
 
 void piece_sweep_info_write(Buf *out, const Stream *stream) {

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
+#include "jetstream/stream/stream_propose.h"
 #include "rig/world_stream.h"
 
 #define OBJECTS "{\"name\":\"OBJ_b\",\"subjects\":[\"$O.b.C.>\",\"$O.b.M.>\"]"
@@ -24,12 +25,26 @@ static uint64_t count(Stream *stream, const char *subject) {
     return stream_count(stream, &filters, 0);
 }
 
-/* The next sweep, in whatever steps it takes. */
-static void sweep(Stream *stream) {
+/* Runs the next sweep until it has proposed something or has ended. Returns its turns. */
+static unsigned begin_sweep(Stream *stream) {
+    unsigned turns = 0;
     world.wall_ns += hour_ns;
     world_fire(stream);
-    while (world_run_ready())
+    while (!stream->group.in_flight && world_run_ready())
+        turns++;
+    return turns;
+}
+
+static void end_sweep(Stream *stream) {
+    do
         world_flush(stream);
+    while (world_run_ready());
+    assert_null(stream->parts->piece_sweep.sweep);
+}
+
+static void sweep(Stream *stream) {
+    (void)begin_sweep(stream);
+    end_sweep(stream);
 }
 
 static void pieces_that_nobody_names_go_after_hours(void **state) {
@@ -77,11 +92,84 @@ static void nothing_goes_where_a_name_cannot_be_read(void **state) {
     }
 }
 
+#define OF_TWO "{\"nuid\":\"slow\",\"chunks\":2,\"size\":2}"
+
+static const char *describe(Stream *stream, const char *json) {
+    return world_request(stream, "$O.b.M.name", NULL, json);
+}
+
+static void an_upload_that_goes_on_after_the_sweep_is_refused(void **state) {
+    (void)state;
+    for (unsigned is_purge_applied = 0; is_purge_applied < 2; is_purge_applied++) {
+        Stream *stream = world_stream(OBJECTS "}");
+        put(stream, "$O.b.C.slow", "x");
+        world.wall_ns += 100 * hour_ns;
+        (void)begin_sweep(stream);
+        assert_int_equal(stream->group.in_flight, 1);
+        if (is_purge_applied)
+            end_sweep(stream);
+        world_publish(stream, "$O.b.C.slow", NULL, LIT("y"), "");
+        assert_non_null(strstr(describe(stream, OF_TWO), "chunks missing: 1\""));
+        end_sweep(stream);
+        assert_non_null(strstr(describe(stream, OF_TWO), "19130"));
+        assert_int_equal(count(stream, "$O.b.M.name"), 0);
+        stream_free(stream);
+    }
+}
+
+static void descriptions_of_whole_objects_are_taken(void **state) {
+    (void)state;
+    static const char *const taken[] = {
+        OF_TWO, /* one piece is stored, the other in flight */
+        "{\"nuid\":\"slow\",\"chunks\":3,\"size\":2}",
+        "{\"nuid\":\"slow\",\"chunks\":2,\"size\":9}",
+        "{\"nuid\":\"gone\",\"chunks\":2,\"size\":2,\"deleted\":true}",
+        "{\"nuid\":\"empty\",\"chunks\":0,\"size\":0}",
+        "not what clients write",
+    };
+    Stream *stream = world_stream(OBJECTS "}");
+    assert_null(strstr(describe(stream, OF_TWO), "error")); /* nothing was ever removed */
+    stream_propose_purge(stream, (Slice){0}, 0, 0, NULL);
+    put(stream, "$O.b.C.slow", "x");
+    world_publish(stream, "$O.b.C.slow", NULL, LIT("refused"), "");
+    world_refuse(stream, ERR_FULL);
+    assert_non_null(strstr(describe(stream, OF_TWO), "19130"));
+    world_publish(stream, "$O.b.C.slow", NULL, LIT("y"), "");
+    for (size_t i = 0; i < sizeof taken / sizeof taken[0]; i++)
+        assert_null(strstr(describe(stream, taken[i]), "error"));
+    assert_int_equal(count(stream, "$O.b.M.name"), sizeof taken / sizeof taken[0]);
+    assert_int_equal(stream->parts->uploads.flying.len, 0);
+    stream_free(stream);
+}
+
+static void many_uploads_are_swept_in_slices(void **state) {
+    (void)state;
+    enum { UPLOADS = 2000, MOST_PER_TURN = 256 };
+    Stream *stream = world_stream(OBJECTS "}");
+    for (unsigned i = 0; i < UPLOADS; i++) {
+        char subject[32];
+        (void)snprintf(subject, sizeof subject, "$O.b.C.%u", i);
+        put(stream, subject, "x");
+    }
+    world.wall_ns += 100 * hour_ns;
+    assert_true(begin_sweep(stream) >= UPLOADS / MOST_PER_TURN);
+    assert_in_range(stream->group.in_flight, 1, MOST_PER_TURN);
+    put(stream, "$O.b.C.1998", "goes on meanwhile");
+    assert_null(strstr(describe(stream, "{\"nuid\":\"1999\",\"chunks\":1,\"size\":1}"), "error"));
+    end_sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.1998"), 2);
+    assert_int_equal(count(stream, "$O.b.C.*"), 3);
+    stream_free(stream);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
     const struct CMUnitTest tests[] = {
         TEST(pieces_that_nobody_names_go_after_hours),
         TEST(nothing_goes_where_a_name_cannot_be_read),
+        TEST(an_upload_that_goes_on_after_the_sweep_is_refused),
+        TEST(descriptions_of_whole_objects_are_taken),
+        TEST(many_uploads_are_swept_in_slices),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

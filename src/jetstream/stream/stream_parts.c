@@ -178,6 +178,7 @@ void stream_parts_free(Stream *stream) {
     stream_repair_free(stream);
     purge_walk_free(parts->purge);
     update_race_free(parts->race);
+    uploads_done(&parts->uploads);
     dup_window_done(&parts->duplicates);
     ttl_queue_done(&parts->expiry.ttls);
     ttl_queue_done(&parts->clock_step.dues);

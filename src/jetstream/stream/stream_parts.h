@@ -16,6 +16,7 @@
 #include "jetstream/stream/stream_build.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_keys.h"
+#include "jetstream/stream/upload.h"
 #include "jetstream/stream/usage.h"
 #include "proto/timefmt.h"
 #include "proto/transform.h"
@@ -121,6 +122,7 @@ struct StreamParts {
     ConfigRetry config_retry;
     KeyOrder keys;
     PieceSweep piece_sweep;
+    Uploads uploads;
     struct UpdateRace *race;     /* NULL: nobody expects a last sequence */
     List remains;                /* remains.h */
     struct StreamRepair *repair; /* NULL until the first */

@@ -21,6 +21,8 @@ static Arena *turn_of(const Stream *stream) {
 void stream_note_flight(Stream *stream, const Record *record) {
     stream->parts->intake.bytes += record_bytes(record);
     usage_propose(stream, record);
+    if (stream_is_object_store(stream))
+        upload_note_entry(stream, record, 1);
     if (stream->parts->race)
         update_race_on_flight(stream, record);
 }
@@ -28,6 +30,8 @@ void stream_note_flight(Stream *stream, const Record *record) {
 void stream_note_completed(Stream *stream, const Record *record) {
     stream->parts->intake.bytes -= record_bytes(record);
     usage_complete(stream, record);
+    if (stream_is_object_store(stream))
+        upload_note_entry(stream, record, -1);
     if (stream->parts->race)
         update_race_on_completed(stream, record);
 }

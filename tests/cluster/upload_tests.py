@@ -1,0 +1,26 @@
+"""Uploads of objects that break off, in a replicated bucket."""
+
+import json
+
+from replicas import lead_from
+from rig import ask, healthy_cluster, store
+from run import test
+from server import until
+
+
+@test(only_ours=True)
+def every_leader_refuses_an_upload_whose_first_pieces_were_swept(context):
+    room = 'max_mem: 100MB, max_file: 1GB, upload_timeout: "1s"'
+    with healthy_cluster(context.binary, room=room) as cluster, cluster["n1"].wire() as wire:
+        ask(wire, "STREAM.CREATE.OBJ_b", {"name": "OBJ_b", "subjects": ["$O.b.>"], "num_replicas": 3})
+        store(wire, "$O.b.C.slow", "x" * 100)
+        until(lambda: ask(wire, "STREAM.INFO.OBJ_b")["state"]["messages"] == 0, "the piece is removed")
+        store(wire, "$O.b.C.slow", "y" * 100)
+
+        def error_code():
+            answer = wire.request("$O.b.M.bg==", '{"nuid":"slow","chunks":2,"size":200}', timeout=1)
+            return answer and answer.data and json.loads(answer.data)["error"]["err_code"]
+
+        for name in ("n1", "n2", "n3"):
+            lead_from(wire, "OBJ_b", name)
+            assert until(error_code, "an answer") == 19130
