@@ -328,8 +328,23 @@ static void on_drained(Conn *conn) {
 
 /* ---- frames out ---- */
 
+/* The server itself can make larger messages than any client: answers, and advisories of them. */
+static bool may_send(const PeerLink *link, size_t size) {
+    if (size > FRAME_BODY_BYTES_MAX && link->is_up)
+        LINK_LOG(link, LOG_WARN, "Message for %.*s dropped: %zu bytes are too large for a route",
+                 SLICE_ARG(link->peer->name), size);
+    return size <= FRAME_BODY_BYTES_MAX && link->is_up;
+}
+
+/* The largest frame in the outbox does not count against max_pending. An entry of a stream may be
+ * larger than that, and its leader would send it again for ever. */
+static void allow_for(PeerLink *link, size_t size) {
+    size_t pending_max = link->cluster->facts->max_pending + size;
+    if (link->conn.pending_bytes == 0 || pending_max > link->conn.pending_max)
+        link->conn.pending_max = pending_max;
+}
+
 static void write_head(char *to, FrameType type, size_t size) {
-    ASSERT(size <= FRAME_BODY_BYTES_MAX);
     uint32_t len = (uint32_t)size;
     memcpy(to, &len, sizeof len);
     to[sizeof len] = (char)type;
@@ -341,10 +356,11 @@ static bool lies_in(Slice part, Slice whole) {
 
 void link_send(PeerLink *link, FrameType type, const Slice *parts, size_t count, Shared *owner) {
     size_t size = 0;
-    if (!link->is_up)
-        return;
     for (size_t i = 0; i < count; i++)
         size += parts[i].len;
+    if (!may_send(link, size))
+        return;
+    allow_for(link, size);
     write_head(conn_reserve(&link->conn, FRAME_HEAD_BYTES), type, size);
     conn_commit(&link->conn, FRAME_HEAD_BYTES);
     Slice whole = owner ? slice_from(shared_bytes(owner), shared_len(owner)) : (Slice){0};
@@ -366,7 +382,7 @@ void link_commit(PeerLink *link, size_t size) {
     ASSERT(link->reserved);
     write_head(link->reserved, link->reserved_type, size);
     link->reserved = NULL;
-    if (link->is_up)
+    if (may_send(link, size))
         conn_commit(&link->conn, FRAME_HEAD_BYTES + size);
 }
 

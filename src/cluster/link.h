@@ -40,7 +40,8 @@ enum {
     FRAME_TYPES = 160,
 };
 
-/* Body of a frame: over it, the link ends. A message of the greatest size fits, with its names. */
+/* Body of a frame. A message of the greatest size fits, with its names. The sender drops a larger
+ * frame with a warning; the receiver of one ends the link. */
 enum { FRAME_BODY_BYTES_MAX = LIMIT_PAYLOAD_BYTES + 512 * 1024 };
 
 /* A body of so many bytes comes with its owner; a shorter one lies in the input of the turn. */

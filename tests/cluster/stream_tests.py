@@ -258,3 +258,26 @@ def a_read_of_an_object_does_not_deny_a_bucket_that_has_no_leader(context):
         assert until(status) == "404 Object Not Found"
         cluster["n2"].kill()
         assert until(lambda: (got := status()) != "404 Object Not Found" and got).startswith("503")
+
+
+@test(only_ours=True)
+def a_batch_larger_than_max_pending_is_replicated(context):
+    with healthy_cluster(context.binary, conf="max_pending: 1MB\n") as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3, allow_atomic=True)
+        lead_from(wire, "S", "n1")
+        for at in range(1, 21):
+            commit = {"Nats-Batch-Commit": "1"} if at == 20 else {}
+            wire.pub("S", bytes(1_000_000), headers={"Nats-Batch-Id": "b", "Nats-Batch-Sequence": at, **commit})
+        assert store(wire, "S", "behind")["seq"] == 21
+
+
+@test(only_ours=True)
+def an_answer_too_large_for_a_route_is_dropped_with_a_warning(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as near, cluster["n2"].wire() as far:
+        configure(near, "CREATE", "S", 1, ["on:n1"], subjects=["s.>"], storage="memory")
+        for at in range(3000):  # JSON takes six bytes for each of these
+            near.pub(f"s.{at}." + "<" * 4000)
+        store(near, "s.last", "x")
+        far.pub("$JS.API.STREAM.INFO.S", '{"subjects_filter":">"}', far.new_inbox())
+        cluster["n1"].until_logged("too large for a route")
+        assert ask(far, "STREAM.INFO.S")["state"]["messages"] == 3001
