@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 
+from replicas import lead_from
 from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
 from run import Skip, test
 from server import Server, until
@@ -51,6 +52,23 @@ def mirrors_and_sources_follow_through_leader_changes(context):
             for stream in ("M", "ALL", "DRAIN"):
                 until_copied(wire, stream, 60)
             ask(wire, "STREAM.INFO.Q", wanted=lambda info: info.get("state", {}).get("messages") == 0)
+
+
+@test(only_ours=True)
+def a_source_goes_on_under_a_leader_that_once_saw_its_origin_made_anew(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        make(wire, "S", subjects=["s"])
+        make(wire, "ALL", sources=[{"name": "S"}])
+        lead_from(wire, "ALL", "n1")
+        fill(wire, "s", 0, 1), until_copied(wire, "ALL", 1)
+        ask(wire, "STREAM.DELETE.S")
+        make(wire, "S", subjects=["s"])
+        ask(wire, "STREAM.INFO.ALL", wanted=lambda info: "seq" not in info.get("sources", [{"seq": 1}])[0])
+        lead_from(wire, "ALL", "n2")
+        fill(wire, "s", 1, 2), until_copied(wire, "ALL", 2)
+        ask(wire, "STREAM.PURGE.S")
+        lead_from(wire, "ALL", "n1")
+        fill(wire, "s", 2, 3), until_copied(wire, "ALL", 3)
 
 
 @test()

@@ -69,7 +69,7 @@ static void come_back(SourceOrigin *source, SourceVerdict verdict) {
     if (source->in_flight)
         source->in_flight--;
     source->applied++;
-    if (source->has_forgotten && verdict != SOURCE_REFUSE && verdict != SOURCE_DETACHED)
+    if (verdict != SOURCE_REFUSE) /* if the entry was detached, the origin is asked again */
         source->has_forgotten = false;
     if ((verdict == SOURCE_REFUSE || verdict == SOURCE_DETACHED) && source->state == SOURCE_RUNNING)
         source_origin_restart(source);

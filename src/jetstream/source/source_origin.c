@@ -222,6 +222,7 @@ void source_origin_stop(SourceOrigin *source) {
     if (source->consumer.len)
         source_give_up_consumer(source);
     buf_clear(&source->consumer);
+    source->has_forgotten = false; /* another leader may copy from the new incarnation meanwhile */
     source->state = SOURCE_STOPPED;
 }
 
