@@ -152,8 +152,10 @@ static void free_totals(Counters *counters) {
 }
 
 void counters_on_removed_all(Stream *stream) {
-    if (stream->parts->counters)
-        free_totals(stream->parts->counters);
+    if (!stream->parts->counters)
+        return;
+    free_totals(stream->parts->counters);
+    stream->parts->counters->has_lost = false;
 }
 
 static uint64_t last_of(Stream *stream, const Total *total) {
