@@ -176,3 +176,13 @@ def a_server_that_has_yet_to_join_does_not_deny_its_cluster(context):
             assert error_of(wire, "STREAM.LEADER.STEPDOWN.S") == 10008
     finally:
         cluster.close()
+
+
+@test(only_ours=True)
+def a_server_with_the_store_of_another_name_says_so(context):
+    with healthy_cluster(context.binary) as cluster:
+        member = cluster["n3"]
+        member.stop()
+        member.name = "renamed"
+        member.start()
+        member.until_logged('the store belongs to server "n3"')

@@ -662,6 +662,16 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
     }
 }
 
+/* The others send what is meant for this store to the name under which it joined. */
+static void check_name(const Catalog *catalog) {
+    const Member *own = members_find(catalog->members, members_own_number(catalog->members));
+    if (own && !slice_equal(member_name(own), catalog->js->options->server_name))
+        LOG_ERR("JetStream cannot reach its cluster",
+                "the store belongs to server \"%.*s\": use that server_name, or an empty store "
+                "directory",
+                SLICE_ARG(member_name(own)));
+}
+
 void catalog_join_cluster(Catalog *catalog) {
     CatalogCluster *cluster = mem_zalloc(sizeof *cluster);
     Worker *home = catalog->js->home;
@@ -674,6 +684,8 @@ void catalog_join_cluster(Catalog *catalog) {
     timer_set(home, &cluster->timer, home->now_ns);
     catalog->cluster = cluster;
     reconciler_start(catalog);
+    if (catalog->members)
+        check_name(catalog);
     cluster->is_repeating = catalog->members && !catalog->group.replica;
     if (catalog->assets.len) /* its streams do not wait for the timer */
         judge_promise(cluster);
