@@ -13,9 +13,9 @@ def every_leader_refuses_an_upload_whose_first_pieces_were_swept(context):
     room = 'max_mem: 100MB, max_file: 1GB, upload_timeout: "1s"'
     with healthy_cluster(context.binary, room=room) as cluster, cluster["n1"].wire() as wire:
         ask(wire, "STREAM.CREATE.OBJ_b", {"name": "OBJ_b", "subjects": ["$O.b.>"], "num_replicas": 3})
-        store(wire, "$O.b.C.slow", "x" * 100)
+        store(wire, "$O.b.C.slow", "x" * 100, {"Nats-Msg-Id": "x"})
         until(lambda: ask(wire, "STREAM.INFO.OBJ_b")["state"]["messages"] == 0, "the piece is removed")
-        store(wire, "$O.b.C.slow", "y" * 100)
+        store(wire, "$O.b.C.slow", "y" * 100, {"Nats-Msg-Id": "y"})
 
         def error_code():
             answer = wire.request("$O.b.M.bg==", '{"nuid":"slow","chunks":2,"size":200}', timeout=1)
