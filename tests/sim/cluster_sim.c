@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cluster_ambush.h"
 #include "cluster_clients.h"
 #include "cluster_faults.h"
 #include "cluster_watch.h"
@@ -42,7 +43,7 @@ static const Theme themes[] = {
 
 static Theme theme;
 static unsigned fault_kinds; /* a bit each */
-static bool is_rescuing;
+static bool is_rescuing, has_ambushes;
 static unsigned victim; /* a server */
 
 Book *cluster_make_book(BookKind kind, unsigned replicas) {
@@ -137,6 +138,48 @@ static void finish_removal(void) {
         join_anew();
 }
 
+static void use_any(unsigned via) {
+    for (Book *book; (book = any_book()) != NULL && pick(4);)
+        use(pick(2) ? via : pick(world.count), book);
+}
+
+static uint64_t any_while_ms(void) {
+    return pick(pick(12) ? 20 : 1500);
+}
+
+/* Meets what server n has just begun with a request, or with a fault that mostly ends soon: before
+ * or after the time-outs of elections and step-downs. Returns the next server that is ambushed. */
+static unsigned ambush(unsigned n) {
+    Book *book = any_book();
+    seed_tell("n%u is ambushed\n", n);
+    if (pick(4) == 0) {
+        if (book && theme.has_moves && pick(3) == 0)
+            (void)client_move(pick(world.count), book);
+        else
+            administer(pick(world.count), book);
+        return ambush_run(any_while_ms());
+    }
+    unsigned hit = pick(3) ? n : pick(world.count);
+    fault_any(hit, fault_kinds);
+    use_any(n);
+    unsigned next = ambush_run(pick(pick(2) ? 50 : 3500));
+    if (next != NOBODY || pick(4) == 0)
+        return next;
+    fault_heal(hit);
+    world_run(pick(40));
+    use_any(n);
+    return ambush_run(pick(500));
+}
+
+static void let_time_pass(void) {
+    if (!has_ambushes) {
+        world_run(any_while_ms());
+        return;
+    }
+    for (unsigned n = ambush_run(any_while_ms()); n != NOBODY;)
+        n = ambush(n);
+}
+
 static void step(void) {
     unsigned what = pick(100), n = pick(world.count);
     Book *book = any_book();
@@ -160,7 +203,7 @@ static void step(void) {
             use(pick(world.count), book);
         while (pick(2));
     }
-    world_run(pick(pick(12) ? 20 : 1500));
+    let_time_pass();
 }
 
 /* Only peers can tell a server that its disk was rolled back (docs/CLUSTER.md). They get the time
@@ -261,6 +304,7 @@ static uint64_t seed_now;
 void cluster_run_random(void) {
     fault_kinds = pick(UINT32_MAX);
     theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
+    has_ambushes = seed_now % 2 == 0;
     if (!theme.has_damage && !theme.has_rescue && pick(6) == 0) {
         world.sync_interval_ns = (uint64_t)(1 + pick(3)) * NS_PER_S;
         world.keeps_unsynced = true;

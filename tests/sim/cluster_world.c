@@ -8,6 +8,7 @@
 #include "cluster/cluster.h"
 #include "cluster/jetstream_links.h"
 #include "cluster/peer_port.h"
+#include "cluster_ambush.h"
 #include "cluster_clients.h"
 #include "cluster_watch.h"
 #include "disk_sim.h"
@@ -244,8 +245,10 @@ static bool run_server(unsigned n) {
         server->due &= ~(1u << i);
         if (worker->journal)
             watch_worker(n, worker);
+        if (ambush_is_due())
+            break;
     }
-    if (!server->is_disk_stalled)
+    if (!server->is_disk_stalled && !ambush_is_due())
         is_busy |= run_disk(server);
     if (disk_sim_is_stopped())
         server_end(n, pick(2) ? END_KILL : END_POWER_CUT);
@@ -272,7 +275,7 @@ static uint64_t idle_ms(uint64_t ms_max) {
 
 void world_step(uint64_t ms_max) {
     bool is_busy = false;
-    for (unsigned i = 0, first = pick(world.count); i < world.count; i++)
+    for (unsigned i = 0, first = pick(world.count); i < world.count && !ambush_is_due(); i++)
         if (is_running((first + i) % world.count))
             is_busy |= run_server((first + i) % world.count);
     uint64_t ms = is_busy ? 1 : idle_ms(ms_max);
@@ -290,6 +293,7 @@ void world_run(uint64_t ms) {
 
 static void on_log_line(LogLevel level, const char *event, const char *facts) {
     seed_tell("    n%u | %s %s\n", machine_entered(), event, facts);
+    ambush_on_log_line(event);
     if (!world.has_damage &&
         (strstr(event, "replicas differ") || strstr(event, "snapshot does not fit")))
         seed_fail("n%u: %s", machine_entered(), event);

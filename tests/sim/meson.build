@@ -57,6 +57,7 @@ if has_clusters
     'cluster_sim_test',
     'cluster_sim_test.c',
     'cluster_account_scenarios.c',
+    'cluster_ambush.c',
     'cluster_clients.c',
     'cluster_consumer_scenarios.c',
     'cluster_faults.c',
