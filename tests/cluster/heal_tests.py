@@ -86,6 +86,25 @@ def what_the_scrubber_finds_is_repaired_unasked(context):
 
 
 @test(only_ours=True)
+def an_index_file_that_is_damaged_while_it_is_mapped_is_replaced(context):
+    with three(context) as cluster, cluster["n1"].wire() as wire:
+        hit = cluster["n3"]
+        create(cluster, "PAD", max_msgs=1)
+        create(cluster, "S")
+        publish_many(wire, [("S.a.only.once", b"")] + numbered(0, 600))
+        outrun_logs(cluster)
+        for path in store_of(hit).glob("idx/*.run"):
+            if (at := path.read_bytes().find(b"only.once")) >= 0:
+                with open(path, "r+b") as file:
+                    file.seek(at)
+                    file.write(b"rot")
+        publish_many(wire, numbered(600, 1200))
+        outrun_logs(cluster)  # no checkpoint is made from that file
+        hit.until_logged("replica is healed")
+        assert contents(hit, "S") == contents(cluster["n1"], "S")
+
+
+@test(only_ours=True)
 def blobs_and_mirrored_messages_are_filled_and_repaired(context):
     with three(context) as cluster, cluster["n1"].wire() as wire:
         create(cluster, "PAD", max_msgs=1)

@@ -10,6 +10,7 @@
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/subject_base.h"
 #include "jetstream/stream/stream_parts.h"
+#include "jetstream/stream/stream_repair.h"
 
 enum {
     SLICE_NS = 100 * 1000, /* of a turn */
@@ -401,6 +402,8 @@ static void on_written(Worker *here, OffloadJob *job) {
         finish_and_free(build, build->status ? ERR_IO : OK);
         return;
     }
+    if (build->status == ERR_CORRUPT) /* every further checkpoint would fail in the same way */
+        stream_repair_all(stream, "its index file is damaged");
     build->phase = build->status ? PHASE_TAKING_BACK : PHASE_CATCHING_UP;
     build->slice_ended_ns = clock_mono_ns();
     worker_run_next_turn(here, &build->task);

@@ -118,6 +118,11 @@ void stream_repair_start(Stream *stream, uint64_t seq) {
     run_in(repair, 0);
 }
 
+void stream_repair_all(Stream *stream, const char *why) {
+    if (count_voters(stream) > 2)
+        journal_refill(&stream->group, why);
+}
+
 /* Reads one message a turn, which marks it if it is damaged. */
 static void probe(Wait *wait, WaitEnd end) {
     StreamRepair *repair = CONTAINER_OF(wait, StreamRepair, probe);
@@ -195,8 +200,8 @@ static void scan_some(StreamRepair *repair) {
             is_index_lost = true;
     }
     repair->scan_seq = slot ? seq + 1 : 0;
-    if (is_index_lost && count_voters(stream) > 2)
-        journal_refill(&stream->group, "messages are lost together with their index file");
+    if (is_index_lost)
+        stream_repair_all(stream, "messages are lost together with their index file");
 }
 
 /* Leaves only damaged ones among those of the next request; returns how many these are. */

@@ -11,6 +11,9 @@
 
 /* seq was found damaged; 0: any may be. Does nothing on a stream with one replica. */
 void stream_repair_start(Stream *stream, uint64_t seq);
+/* The index is damaged: the replica is filled from nothing, if the others have a quorum without it.
+ * why: static. */
+void stream_repair_all(Stream *stream, const char *why);
 /* For the seed of a rescue, while the other survivors still have their data: reads all messages,
  * and fetches the damaged ones from these replicas. Ask again until it returns true. rescue: a
  * number that is not 0; with another one it starts over. */
