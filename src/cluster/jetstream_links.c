@@ -8,6 +8,7 @@ struct JetStreamLinkSet {
     unsigned workers;
     AtomicCount named;
     Pulses *pulses;
+    ClusterClock *clock;
     RemoteCalls *calls[LIMIT_WORKERS + 1]; /* the main worker's too */
     ReplicaLink *replicas[LIMIT_WORKERS];
     JetStreamLinks links[LIMIT_WORKERS];
@@ -18,12 +19,14 @@ JetStreamLinkSet *jetstream_links_new(Worker **all, size_t named) {
     set->workers = all[0]->count;
     atomic_count_set(&set->named, named);
     set->pulses = pulses_new(all[set->workers], remote_calls_send_pulse);
+    set->clock = cluster_clock_new();
     for (unsigned i = 0; i <= set->workers; i++)
-        set->calls[i] = remote_calls_new(all[i]->cluster, all[i], &set->named, set->pulses);
+        set->calls[i] =
+            remote_calls_new(all[i]->cluster, all[i], &set->named, set->pulses, set->clock);
     for (unsigned i = 0; i < set->workers; i++) {
         set->replicas[i] = replica_link_new(all[i]->cluster, all[i], set->pulses);
-        set->links[i] =
-            (JetStreamLinks){remote_calls_ops(set->calls[i]), replica_link_wire(set->replicas[i])};
+        set->links[i] = (JetStreamLinks){remote_calls_ops(set->calls[i]),
+                                         replica_link_wire(set->replicas[i]), set->clock};
     }
     return set;
 }
@@ -40,6 +43,7 @@ void jetstream_links_free(JetStreamLinkSet *set) {
     for (unsigned i = 0; i < set->workers; i++)
         replica_link_free(set->replicas[i]);
     pulses_free(set->pulses);
+    cluster_clock_free(set->clock);
     mem_free(set);
 }
 

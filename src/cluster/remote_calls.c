@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "jetstream/api/api.h"
 #include "jetstream/catalog/catalog.h"
@@ -11,8 +12,9 @@ enum {
     FRAME_TELL, /* u8 kind, and what a catalog says; on the control link */
 };
 
-/* No catalog says this, so releases without pulses ignore it. */
-enum { TELL_PULSE = 0 };
+/* No catalog says these. A pulse has the sender's monotonic time (u64), and by that asks for a
+ * ClockReading. Older releases send it bare, and ignore what follows. */
+enum { TELL_PULSE = 0, TELL_CLOCK = 255 };
 
 enum { CALL_PARTS = 7 }; /* account, subject, reply, client, presence, headers, payload */
 
@@ -29,6 +31,7 @@ struct RemoteCalls {
     RemoteOps ops;
     AtomicCount *named;
     Pulses *pulses;
+    ClusterClock *clock;
 };
 
 static bool send(void *cookie, Account *account, const RemoteServer *server,
@@ -75,14 +78,17 @@ static TellMail *new_tell(Slice server, uint8_t kind, Slice body,
     return tell;
 }
 
+static void send_tell(PeerLink *link, uint8_t kind, Slice body) {
+    const Slice parts[] = {slice_from(&kind, 1), body};
+    link_send(link, FRAME_TELL, parts, 2, NULL);
+}
+
 static void tell_peer(void *cookie, Peer *peer) {
     const TellMail *tell = cookie;
     PeerLink *link = peer_control(peer);
-    const Slice parts[] = {slice_from(&tell->kind, 1),
-                           slice_from(tell->bytes + tell->name_len, tell->size)};
     if (link && (tell->name_len == 0 ||
                  slice_equal(peer_name(peer), slice_from(tell->bytes, tell->name_len))))
-        link_send(link, FRAME_TELL, parts, 2, NULL);
+        send_tell(link, tell->kind, slice_from(tell->bytes + tell->name_len, tell->size));
 }
 
 static void tell_others(Worker *main, Mail *mail) {
@@ -134,6 +140,33 @@ static bool read_call(Slice body, Slice *out_account, RemoteRequest *out) {
     return body.len == 0;
 }
 
+static void on_pulse(const RemoteCalls *calls, PeerLink *link, Slice body) {
+    pulses_on_pulse(calls->pulses, link);
+    if (body.len < sizeof(uint64_t))
+        return;
+    ClockReading reading = cluster_clock_read(calls->clock, bytes_get_u64(body.ptr));
+    send_tell(link, TELL_CLOCK, slice_from(&reading, sizeof reading));
+}
+
+static void on_clock(const RemoteCalls *calls, const PeerLink *link, Slice body) {
+    ClockReading reading;
+    if (body.len < sizeof reading)
+        return;
+    memcpy(&reading, body.ptr, sizeof reading);
+    cluster_clock_hear(calls->clock, peer_name(link_peer(link)), reading);
+}
+
+static void on_tell(const RemoteCalls *calls, PeerLink *link, uint8_t kind, Slice body) {
+    if (kind == TELL_PULSE) {
+        on_pulse(calls, link, body);
+    } else if (kind == TELL_CLOCK) {
+        on_clock(calls, link, body);
+    } else {
+        TellMail *tell = new_tell(peer_name(link_peer(link)), kind, body, told);
+        worker_post(calls->home, calls->home->all[0], &tell->mail);
+    }
+}
+
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
     RemoteCalls *calls = cookie;
     RemoteRequest request = {0};
@@ -141,13 +174,7 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
 
     (void)owner;
     if (type == FRAME_TELL && link_is_control(link) && body.len > 0) {
-        if (body.ptr[0] == TELL_PULSE) {
-            pulses_on_pulse(calls->pulses, link);
-            return;
-        }
-        TellMail *tell = new_tell(peer_name(link_peer(link)), (uint8_t)body.ptr[0],
-                                  slice_from_at(body, 1), told);
-        worker_post(calls->home, calls->home->all[0], &tell->mail);
+        on_tell(calls, link, (uint8_t)body.ptr[0], slice_from_at(body, 1));
         return;
     }
     if (type != FRAME_CALL || !read_call(body, &name, &request)) {
@@ -160,8 +187,8 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
 }
 
 void remote_calls_send_pulse(PeerLink *link) {
-    *link_reserve(link, FRAME_TELL, 1) = TELL_PULSE;
-    link_commit(link, 1);
+    uint64_t now_ns = clock_mono_ns();
+    send_tell(link, TELL_PULSE, slice_from(&now_ns, sizeof now_ns));
 }
 
 static void linked(Worker *here, Mail *mail) {
@@ -196,11 +223,12 @@ static void on_down(void *cookie, PeerLink *link) {
     worker_post(calls->home, calls->home->all[0], &tell->mail);
 }
 
-RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, AtomicCount *count, Pulses *pulses) {
+RemoteCalls *remote_calls_new(Cluster *cluster, Worker *home, AtomicCount *count, Pulses *pulses,
+                              ClusterClock *clock) {
     RemoteCalls *calls = mem_zalloc(sizeof *calls);
     LinkHandler handler = {.cookie = calls, .up = on_up, .frame = on_frame, .down = on_down};
 
-    *calls = (RemoteCalls){cluster, home, {calls, send, tell, named}, count, pulses};
+    *calls = (RemoteCalls){cluster, home, {calls, send, tell, named}, count, pulses, clock};
     cluster_handle(cluster, FRAME_CALL_FIRST, FRAME_CALL_LAST, &handler);
     return calls;
 }

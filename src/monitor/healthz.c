@@ -30,7 +30,8 @@ typedef struct Healthz {
     Buf waiting; /* streams that are not ready: "<account> <stream>\n" */
     bool has_stream, has_consumer;
     Status journal;
-    uint64_t damaged_bytes;    /* that the scrubber knows of */
+    uint64_t damaged_bytes; /* that the scrubber knows of */
+    int64_t clock_skew_ns;
     const char *dir, *failure; /* of the log */
 } Healthz;
 
@@ -90,6 +91,7 @@ static void visit(Gather *gather, Worker *here) {
         ScrubStatus scrub;
         journal_scrub_status(js->store, &scrub);
         all->damaged_bytes = scrub.damaged_bytes;
+        all->clock_skew_ns = cluster_clock_skew_ns(js->clock);
     }
     Account *account = bus_account_by_name(here->bus, buf_slice(&all->account));
     check_cluster(all, js, account);
@@ -178,14 +180,18 @@ static void write_waiting(Healthz *all, Buf *text) {
         buf_printf(text, " and %zu more", count - shown);
 }
 
-/* facts: asked for what else there is to warn of; NULL: not wanted. */
-static void write_well(Page *page, uint64_t damaged_bytes, const MonitorFacts *facts) {
+/* all: what the workers found, or NULL. facts: asked for what else there is to warn of; NULL: not
+ * wanted. */
+static void write_well(Page *page, const Healthz *all, const MonitorFacts *facts) {
     Buf warning = {0};
     if (facts && facts->write_warning)
         facts->write_warning(facts->cookie, &warning);
-    if (damaged_bytes)
+    if (all && all->damaged_bytes)
         buf_printf(&warning, "%sJetStream store has %llu damaged bytes on disk",
-                   warning.len ? "; " : "", (unsigned long long)damaged_bytes);
+                   warning.len ? "; " : "", (unsigned long long)all->damaged_bytes);
+    if (all && clock_skew_is_large(all->clock_skew_ns))
+        buf_printf(&warning, "%sclock differs from the cluster's time by %+.1f s",
+                   warning.len ? "; " : "", (double)all->clock_skew_ns / NS_PER_S);
     buf_append_lit(&page->body, "{\"status\":\"ok\"");
     json_add_text_unless_empty(&page->body, "warning", buf_slice(&warning));
     buf_append_char(&page->body, '}');
@@ -207,7 +213,7 @@ static void healthz_free(Healthz *all) {
 static void answer_recovering(Healthz *all) {
     Buf text = {0};
     if (all->is_enabled_only) {
-        write_well(all->page, 0, NULL);
+        write_well(all->page, NULL, NULL);
         healthz_free(all);
         return;
     }
@@ -254,7 +260,7 @@ static void finish(Gather *gather) {
                    SLICE_ARG(consumer), SLICE_ARG(stream), SLICE_ARG(account));
         write_trouble(all, 404, "CONSUMER", "unavailable", buf_slice(&text));
     } else {
-        write_well(all->page, all->damaged_bytes, all->details ? all->facts : NULL);
+        write_well(all->page, all, all->details ? all->facts : NULL);
         buf_done(&text);
         healthz_free(all);
         return;
@@ -303,7 +309,7 @@ void healthz_page(Page *page, void *cookie) {
     if (facts->is_lame_duck && !values[ENABLED_ONLY] && !values[ENABLED])
         return fail(page, 500, "CONNECTION", details, "not ready for connections: lame duck mode");
     if (facts->jetstream == NULL) { /* as configured: nothing of it can be unwell */
-        write_well(page, 0, details ? facts : NULL);
+        write_well(page, NULL, details ? facts : NULL);
         return;
     }
     Healthz *all = mem_zalloc(sizeof *all);

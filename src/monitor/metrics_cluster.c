@@ -31,6 +31,7 @@ void replication_stats_add(ReplicationStats *stats, const JetStream *js) {
     uint64_t group;
     void *value;
 
+    stats->clock_skew_ns = cluster_clock_skew_ns(js->clock);
     if (js->catalog)
         meta_view_take(js->catalog, &stats->meta);
     for (size_t at = 0;
@@ -65,7 +66,12 @@ void replication_stats_write(const ReplicationStats *stats, Slice labels, Buf *o
         {"holdwater_cluster_lag_max_entries",
          "Largest lag of a replica here, or of a follower of one", stats->lag_max},
     };
+    static const char skew[] = "holdwater_cluster_clock_skew_seconds";
 
-    for (size_t i = 0; stats->meta.is_clustered && i < sizeof gauges / sizeof gauges[0]; i++)
+    if (!stats->meta.is_clustered)
+        return;
+    for (size_t i = 0; i < sizeof gauges / sizeof gauges[0]; i++)
         metric_one(out, gauges[i].name, METRIC_GAUGE, gauges[i].help, labels, gauges[i].value);
+    metric_family(out, skew, METRIC_GAUGE, "How far this server's clock is ahead of the cluster's");
+    metric_double(out, skew, labels, (double)stats->clock_skew_ns / NS_PER_S);
 }

@@ -7,6 +7,7 @@
 typedef struct ReplicationStats {
     MetaView meta;
     uint64_t replicas, leaders, leaderless, not_current, under_replicated, lag_max;
+    int64_t clock_skew_ns;
 } ReplicationStats;
 
 /* On each worker. */

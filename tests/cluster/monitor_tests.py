@@ -43,7 +43,7 @@ def advisory(wire, tail, wanted=lambda event: True):
 def gauges(member):
     with urllib.request.urlopen(member.monitor + "/metrics") as page:
         lines = [line for line in page.read().decode().splitlines() if line.startswith("holdwater_cluster_")]
-    return {line.split("{")[0].removeprefix("holdwater_cluster_"): int(line.split()[-1]) for line in lines}
+    return {line.split("{")[0].removeprefix("holdwater_cluster_"): float(line.split()[-1]) for line in lines}
 
 
 @test()

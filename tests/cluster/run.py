@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Clusters of three servers: ours, and the genuine ones, which must do the same.
 
-  run.py --ours PATH [--genuine PATH] [--jobs N] [WORD ...]"""
+  run.py --ours PATH [--genuine PATH] [--layer libfaults.so] [--jobs N] [WORD ...]"""
 
 import argparse
 import asyncio
@@ -40,6 +40,7 @@ class Skip(Exception):
 class Context:
     def __init__(self, binaries, kind):
         self.binaries, self.binary, self.is_ours = binaries, binaries[kind], kind == "ours"
+        self.layer = binaries["layer"]
 
 
 def run_one(binaries, at):
@@ -60,6 +61,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--ours", required=True)
     parser.add_argument("--genuine")
+    parser.add_argument("--layer", help="for the tests that set clocks")
     parser.add_argument("--jobs", type=int, default=3, help="tests at a time: they mostly wait")
     parser.add_argument("words", nargs="*")
     add_options(parser)
@@ -67,7 +69,7 @@ def main():
     sys.modules["run"] = sys.modules["__main__"]
     for path in sorted(glob.glob(os.path.join(HERE, "*_tests.py"))):
         importlib.import_module(os.path.basename(path)[:-3])
-    binaries = {"ours": os.path.abspath(options.ours)}
+    binaries = {"ours": os.path.abspath(options.ours), "layer": options.layer}
     if options.genuine:
         binaries["genuine"] = os.path.abspath(options.genuine)
     chosen = [

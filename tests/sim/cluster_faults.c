@@ -42,10 +42,14 @@ static void pause_server(unsigned n) {
     world.servers[n].is_paused = world.servers[n].is_up;
 }
 
-static void set_clock(unsigned n) {
-    int64_t seconds = (int64_t)pick(21) - 10;
-    seed_tell("the time of day of n%u jumps by %d s\n", n, (int)seconds);
+void fault_set_clock(unsigned n, int64_t seconds) {
+    machine_enter(n);
+    seed_tell("the time of day of n%u jumps by %lld s\n", n, (long long)seconds);
     clock_sim_set_wall(seconds * NS_PER_S);
+}
+
+static void set_clock(unsigned n) {
+    fault_set_clock(n, (int64_t)pick(21) - 10);
 }
 
 /* ---- links ---- */

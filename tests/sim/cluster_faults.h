@@ -5,6 +5,8 @@
 
 /* Nothing comes from server n or reaches it; its links stay up. */
 void fault_isolate(unsigned n);
+/* Its time of day jumps by so much. */
+void fault_set_clock(unsigned n, int64_t seconds);
 /* Its files are copied, all at one moment. */
 void fault_back_up(unsigned n);
 /* Of a server that is down: the files are copied back; its disk is as it was then, so that no file

@@ -1,17 +1,11 @@
 /* Runs in which a server's memory differs from its log: clocks, consumers, sources, restores. */
 #include <stdio.h>
 
-#include "clock_sim.h"
 #include "cluster_stage.h"
 
 enum { TEXT_BYTES = 128, FOLLOW_MS = 15 * 1000 };
 
 /* ---- clocks ---- */
-
-static void set_clock(unsigned n, int64_t seconds) {
-    machine_enter(n);
-    clock_sim_set_wall(seconds * NS_PER_S);
-}
 
 /* B reads its wrong clock only to save a consumer. */
 static void follower_was_a_day_ahead(void) {
@@ -20,9 +14,9 @@ static void follower_was_a_day_ahead(void) {
     must(client_add_consumer(a, book), "a consumer");
     publish(a, book, 3);
     watch_until_settled(SETTLE_MS);
-    set_clock(b, DAY_S);
+    fault_set_clock(b, DAY_S);
     checkpoint(b);
-    set_clock(b, -DAY_S);
+    fault_set_clock(b, -DAY_S);
     give_lead_to(b);
     publish(b, book, 1);
     cluster_finish();
@@ -225,10 +219,12 @@ static void origin_was_an_hour_ahead(void) {
     follower->is_mirror = true;
     follower->storage = "\"duplicate_window\":7200000000000";
     must(client_create(a, follower), "a create");
-    set_clock(a, HOUR_S);
-    publish(a, book, 10);
-    set_clock(a, -HOUR_S);
-    publish(a, book, 10);
+    for (int64_t seconds = HOUR_S; seconds >= -HOUR_S; seconds -= 2 * (int64_t)HOUR_S) {
+        for (unsigned n = 0; n < world.count; n++)
+            fault_set_clock(n, seconds);
+        world_run(FAILOVER_MS);
+        publish(a, book, 10);
+    }
     world_run(FOLLOW_MS);
     c = watch_leader_of(follower);
     checkpoint(c);

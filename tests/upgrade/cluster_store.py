@@ -11,6 +11,7 @@ import types
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 import replicated
+from clocks import give_clock, set_clock
 from replicas import configure, until_on, wipe
 from rig import Cluster
 from server import until
@@ -64,12 +65,13 @@ def change_members(cluster, wire, replicas):
         until_on(wire, name, 3)
 
 
-def make(binary, folder, steps, look, with_changes=False):
+def make(binary, folder, steps, look, with_changes=False, cluster=None):
     """Puts what the servers n1 to n3 store into folder, and returns the answers of then.
 
     steps: fill and go_on. They stop between the two, and are killed behind the second.
     with_changes: members and replicas change, before the stop and after it."""
-    with Cluster(binary, jetstream=True) as cluster:
+    cluster = cluster or Cluster(binary, jetstream=True)
+    with cluster:
         cluster.until_whole()
         with cluster["n1"].wire() as wire:
             steps[0](wire)
@@ -94,6 +96,27 @@ def make(binary, folder, steps, look, with_changes=False):
 
 def make_changed(binary, folder, steps, look):
     return make(binary, folder, steps, look, with_changes=True)
+
+
+def make_clock(binary, folder, steps, look):
+    """As make. Behind each step all clocks are ahead for a while."""
+    layer = os.path.join(os.path.dirname(binary), "..", "..", "tests", "faults", "libfaults.so")
+    cluster = Cluster(binary, jetstream=True)
+    for member in cluster:
+        give_clock(member, layer)
+
+    def with_a_step_back(step):
+        def run(wire):
+            step(wire)
+            for seconds in (30 * 86400, 0):
+                for member in cluster:
+                    set_clock(member, seconds)
+                until(lambda: not any("warning" in member.get("/healthz") for member in cluster))
+                replicated.publish(wire, "$KV.all.clock", f"{seconds} s ahead")
+
+        return run
+
+    return make(binary, folder, [with_a_step_back(step) for step in steps], look, cluster=cluster)
 
 
 def make_filling(binary, folder, steps, look):

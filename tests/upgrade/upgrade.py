@@ -10,7 +10,8 @@ plain-stopped (all in the checkpoint), key-killed (encrypted), clock-stopped (th
 unflagged-killed, flagged-killed (rollups and a change of retention, before and since their entries have flags),
 logged-killed (a consumer came into the log when its stream got interest retention),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
-cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies).
+cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies),
+cluster-clock (as killed; all clocks were ahead, before the checkpoints and behind them).
 Payloads are below the size from which they are stored as chunks."""
 import argparse, base64, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
 
@@ -256,7 +257,7 @@ def make_cluster(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
-        kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed}
+        kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 

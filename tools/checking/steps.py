@@ -282,7 +282,11 @@ def logins(context: Context) -> None:
 
 def cluster(context: Context) -> None:
     genuine = str(Path(PYTHON).with_name("nats-server"))
-    _server_step(context, "cluster", "tests/cluster/run.py", "--genuine", genuine, "--ours")
+    build = context.builds.release
+    if build.make("tests/faults/libfaults.so"):
+        layer = str(build.folder / "tests/faults/libfaults.so")
+        words = ["tests/cluster/run.py", "--genuine", genuine, "--layer", layer]
+        _server_step(context, "cluster", *words, "--ours")
 
 
 def _rounds(context: Context, variable: str, usual: int) -> str:

@@ -4,7 +4,6 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "io/clock.h"
 #include "jetstream/archive/restore_private.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/stream_propose.h"
@@ -84,7 +83,7 @@ static bool is_expired(const Restore *restore, const ArchiveItem *item) {
     if (item->headers.len == 0 || !restore->stream->config->allow_msg_ttl)
         return false;
     pub_headers_parse(item->headers, &ask);
-    return stream_ttl_flags(&ask, item->time_ns, &flags) <= clock_wall_ns();
+    return stream_ttl_flags(&ask, item->time_ns, &flags) <= jetstream_now_ns(restore->js);
 }
 
 static void note_source(Restore *restore, Slice headers) {
@@ -216,7 +215,7 @@ static void take_consumer(Restore *restore, const ArchiveItem *item) {
     const ArchiveConsumer state = bound_to_stream(restore, item, config);
     RestoredPending *pending = mem_alloc((state.pending_count + 1) * sizeof *pending);
     uint64_t *given_up = mem_alloc((state.pending_count + 1) * sizeof *given_up);
-    int64_t created_ns = created_of(restore, item->json), now_ns = clock_wall_ns();
+    int64_t created_ns = created_of(restore, item->json), now_ns = jetstream_now_ns(restore->js);
     RestoredConsumer consumer = {
         .name = item->name,
         .config = config,

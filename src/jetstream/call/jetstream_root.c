@@ -25,6 +25,16 @@ StreamRef *jetstream_find(JetStream *js, const Account *account, Slice name) {
     return map_get(&js->directory, make_key(account, name, key));
 }
 
+bool jetstream_has_level(const JetStream *js, unsigned level) {
+    uint64_t number;
+    void *server;
+
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);)
+        if (atomic_count_get(&((const RemoteServer *)server)->level) < level)
+            return false;
+    return true;
+}
+
 Account *jetstream_enabled_account(const JetStream *js, Slice name) {
     Account *account = bus_account_by_name(js->home->bus, name);
     return account && js->options->account_is_enabled[account_index(account)] ? account : NULL;

@@ -12,6 +12,7 @@
 #include "base/wait.h"
 #include "bus/bus.h"
 #include "io/worker.h"
+#include "jetstream/call/cluster_clock.h"
 #include "jetstream/call/remote_request.h"
 #include "jetstream/config/jetstream_options.h"
 #include "journal/journal.h"
@@ -67,6 +68,7 @@ struct JetStream {
     const struct LeaseOps *leases;    /* stream/lease_ops.h */
     struct FrameCache *frames;        /* frame_read.h; NULL until the first was read */
     const RemoteOps *remote_ops;      /* NULL: there are no other servers */
+    const ClusterClock *clock;        /* NULL likewise */
     Map64 servers;                    /* number -> RemoteServer: other members of the cluster */
     Account *system;                  /* the system account on this worker */
     Map mirrors;                      /* catalog/alternates.c */
@@ -97,6 +99,14 @@ Account *jetstream_enabled_account(const JetStream *js, Slice name);
 static inline bool jetstream_is_clustered(const JetStream *js) {
     return js->servers.len > 0;
 }
+
+/* Unix time, for all that streams and consumers store or decide by it. */
+static inline int64_t jetstream_now_ns(const JetStream *js) {
+    return js->clock ? cluster_clock_now_ns(js->clock, js->home->now_ns) : clock_wall_ns();
+}
+
+/* All other servers have that level, or a higher one. */
+bool jetstream_has_level(const JetStream *js, unsigned level);
 
 /* The other server of that number; NULL when there is none. */
 static inline const RemoteServer *jetstream_server(const JetStream *js, uint32_t number) {

@@ -6,6 +6,7 @@ jetstream_sources += files(
   'advisory.c',
   'api_error.c',
   'call.c',
+  'cluster_clock.c',
   'remote_pulls.c',
   'remote_request.c',
   'group_view.c',

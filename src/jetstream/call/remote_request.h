@@ -7,6 +7,13 @@
 #include "io/clock.h"
 #include "jetstream/config/assignment.h"
 
+/* What the release of a server understands. For levels 1 and 2 see CATALOG_LEVEL. */
+enum {
+    RULE_FLAGS_LEVEL = 3,  /* streams apply RECORD_ROLLS_UP and RECORD_DROPS_CONSUMED */
+    KEEPS_TIMES_LEVEL = 4, /* and RECORD_KEEPS_TIMES */
+    OWN_LEVEL = KEEPS_TIMES_LEVEL,
+};
+
 /* Another member of the cluster. The catalog owns it until it is freed itself, so any worker may
  * hold a pointer. */
 typedef struct RemoteServer {
@@ -14,8 +21,8 @@ typedef struct RemoteServer {
     /* Set by the catalog's worker. Monotonic time of its last report, 0: none yet; whether the
      * link has gone down since. */
     AtomicCount reported_ns, is_lost;
-    AtomicCount unfit_until_ns;   /* until then it asks for no lead */
-    AtomicCount knows_rule_flags; /* likewise: it has RULE_FLAGS_LEVEL, or has left the cluster */
+    AtomicCount unfit_until_ns; /* until then it asks for no lead */
+    AtomicCount level;          /* of its release; OWN_LEVEL when it has left the cluster */
     uint16_t name_len;
     char name[];
 } RemoteServer;

@@ -245,7 +245,7 @@ void catalog_on_stream_create(ApiCall *call) {
     } else if (existing) {
         catalog_tell_shown(catalog, existing, call);
     } else {
-        AssetFacts facts = {.created_ns = catalog_creation_time(config)};
+        AssetFacts facts = {.created_ns = catalog_creation_time(call->js, config)};
         error = catalog_assign(call, config, &facts);
         if (api_failed(error)) {
             catalog_refuse(call, error);
@@ -357,8 +357,8 @@ void catalog_on_account_purge(ApiCall *call) {
         api_reply_success(call);
 }
 
-int64_t catalog_creation_time(const StreamConfig *config) {
-    int64_t now_ns = clock_wall_ns(), then_ns;
+int64_t catalog_creation_time(const JetStream *js, const StreamConfig *config) {
+    int64_t now_ns = jetstream_now_ns(js), then_ns;
 
     for (size_t i = 0; i < config->metadata_count; i++)
         if (slice_equal(config->metadata[i].key, LIT("holdwater.unfinished")) &&

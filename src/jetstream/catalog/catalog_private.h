@@ -161,7 +161,7 @@ void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice
                     Slice payload);
 /* The creation time of a new stream: now, unless `holdwater move` passes the old time in the
  * metadata. Sources recognise their origin by it, and would else copy everything again. */
-int64_t catalog_creation_time(const StreamConfig *config);
+int64_t catalog_creation_time(const JetStream *js, const StreamConfig *config);
 /* Whether the account's limits and the server's allow config (old: what it replaces, or NULL). */
 ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
                               const StreamConfig *old);

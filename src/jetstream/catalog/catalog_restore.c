@@ -170,8 +170,9 @@ void catalog_on_stream_restore(ApiCall *call) {
     } else {
         fit_first_seq(call, request.state, config);
         Buf payload = {0};
-        AssetFacts facts = {
-            .group = ++catalog->group_last, .created_ns = clock_wall_ns(), .is_hidden = true};
+        AssetFacts facts = {.group = ++catalog->group_last,
+                            .created_ns = jetstream_now_ns(call->js),
+                            .is_hidden = true};
         if (catalog->members)
             facts.assignment = assign_here(catalog, config);
         asset_facts_write(&payload, &facts, config);
@@ -201,8 +202,8 @@ void catalog_on_restored(ApiCall *call) {
     Buf payload = {0};
     AssetFacts facts = {
         .group = asset->group,
-        .created_ns =
-            verdict.created_ns ? verdict.created_ns : catalog_creation_time(asset->config),
+        .created_ns = verdict.created_ns ? verdict.created_ns
+                                         : catalog_creation_time(call->js, asset->config),
         .is_reveal = true,
     };
     asset_facts_write(&payload, &facts, asset->config);

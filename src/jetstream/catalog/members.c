@@ -83,8 +83,7 @@ static uint8_t level_of(const Member *member) {
 }
 
 void member_share_level(const Member *member) {
-    atomic_count_set(&member->server->knows_rule_flags,
-                     level_of(member) >= RULE_FLAGS_LEVEL || member_is_gone(member));
+    atomic_count_set(&member->server->level, member_is_gone(member) ? OWN_LEVEL : level_of(member));
 }
 
 /* One that is unseated gets no entries, and only a release of level 2 asks for a seat again. */

@@ -15,10 +15,8 @@ typedef struct Members Members;
 
 /* The version of the catalog's entries that a release understands. The leader writes no entry that
  * a member would not understand. 1: streams, and servers that join. 2: RECORD_ASSIGNMENT and
- * RECORD_SERVER. */
+ * RECORD_SERVER. The levels up to OWN_LEVEL add nothing to the catalog. */
 enum { CATALOG_LEVEL = 2 };
-/* Level 3 adds nothing to the catalog: streams apply RECORD_ROLLS_UP and RECORD_DROPS_CONSUMED. */
-enum { RULE_FLAGS_LEVEL = 3, OWN_LEVEL = RULE_FLAGS_LEVEL };
 
 /* The values are stored. */
 typedef enum MemberState {

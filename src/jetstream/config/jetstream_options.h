@@ -34,6 +34,7 @@ typedef struct BatchLimits {
 typedef struct JetStreamLinks {
     const struct RemoteOps *calls;
     const struct ReplicaWire *replicas;
+    const struct ClusterClock *clock;
 } JetStreamLinks;
 
 typedef struct JetStreamOptions {

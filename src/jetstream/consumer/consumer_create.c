@@ -34,7 +34,7 @@ typedef struct ConsumerDraft {
 typedef struct Creating {
     ConsumerFilters *filters; /* NULL = everything */
     FilterLink *links;        /* in set->in_flight, on a work queue */
-    bool is_reset;            /* the update makes a copier begin anew: it counts in Delta.resets */
+    bool is_reset;            /* the update resets a sourcing consumer: it counts in Delta.resets */
     uint16_t name_len;
     char name[];
 } Creating;
@@ -283,7 +283,8 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
 /* initial and call may be NULL. */
 static void begin_creation(ConsumerSet *set, const ConsumerConfig *config, Slice name,
                            InitialList *initial, ApiCall *call) {
-    ConsumerCreation creation = {name, consumer_set_logs(set, config), clock_wall_ns(), initial};
+    ConsumerCreation creation = {name, consumer_set_logs(set, config),
+                                 jetstream_now_ns(set->stream->js), initial};
     if (!creation.is_logged) {
         install(set, config, &creation, call);
         return;

@@ -83,7 +83,7 @@ static int64_t replicas_now(const ConsumerConfig *config, const StreamConfig *st
 void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata) {
     ASSERT_HOME(consumer);
     ConsumerConfig config = consumer_whole_config(consumer);
-    int64_t now_ns = clock_wall_ns();
+    int64_t now_ns = jetstream_now_ns(consumer_stream(consumer)->js);
     if (out->len && out->ptr[out->len - 1] != '{')
         buf_append_char(out, ',');
     buf_append_lit(out, "\"stream_name\":");
@@ -178,7 +178,7 @@ void consumer_reply_reset(Consumer *consumer, ApiCall *call) {
 void consumer_reply_pause(const Consumer *consumer, ApiCall *call) {
     const ConsumerConfig *config = consumer_config(consumer);
     int64_t until_ns = config->has_pause_until ? config->pause_until_ns : TIME_ZERO;
-    int64_t now_ns = clock_wall_ns();
+    int64_t now_ns = jetstream_now_ns(consumer_stream(consumer)->js);
     bool is_paused = until_ns > now_ns;
     Buf out = {0};
     api_begin(call, &out);

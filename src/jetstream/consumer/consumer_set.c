@@ -89,7 +89,7 @@ void consumer_set_free(ConsumerSet *set) {
 }
 
 void consumer_set_note_time(ConsumerSet *set) {
-    set->wall_ns = clock_wall_ns();
+    set->wall_ns = jetstream_now_ns(set->stream->js);
 }
 
 size_t consumer_set_count(const ConsumerSet *set) {

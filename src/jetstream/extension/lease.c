@@ -41,7 +41,7 @@ static void arm(Stream *stream) {
     Leases *leases = stream->leases;
     if (!stream->is_started || !leases->dues.len)
         return;
-    int64_t wait_ns = leases->dues.heap[0].due_ns - clock_wall_ns();
+    int64_t wait_ns = leases->dues.heap[0].due_ns - jetstream_now_ns(stream->js);
     wait_ns = wait_ns < 0 ? 0 : wait_ns > sleep_max_ns ? sleep_max_ns : wait_ns;
     uint64_t due_ns = clock_mono_ns() + (uint64_t)wait_ns;
     if (!timer_is_set(&leases->timer) || due_ns < leases->timer.due_ns)

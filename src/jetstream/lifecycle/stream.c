@@ -119,6 +119,8 @@ void stream_start(Stream *stream) {
     ASSERT(!stream->is_started);
 
     stream_settle_places(stream);
+    if (stream->is_replicated) /* a follower may have read its clock before it knew the time */
+        stream->clock_ns = stream->applied_ns;
     stream->is_started = true;
     restored_stream_check(stream);
     log_first_config(stream);

@@ -277,7 +277,7 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
     }
     if (!context && record->time_ns > stream->clock_ns)
         stream->clock_ns = record->time_ns;
-    clock_step_on_entry(stream, record->time_ns);
+    clock_step_on_entry(stream, record);
     if (!apply_step(stream, &entry)) {
         journal_apply_again(stream->js->journal, group);
         return;

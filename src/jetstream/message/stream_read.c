@@ -63,7 +63,7 @@ void stored_msg_done(StoredMsg *msg) {
 }
 
 int64_t stream_clock(Stream *stream) {
-    int64_t now_ns = clock_wall_ns();
+    int64_t now_ns = jetstream_now_ns(stream->js);
     int64_t last_ns = stream->clock_ns > stream->applied_ns ? stream->clock_ns : stream->applied_ns;
     if (__builtin_expect(last_ns - now_ns > CLOCK_STEP_NS_MIN, 0) && stream->is_started &&
         stream->on_clock_back)

@@ -128,6 +128,7 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalS
             bus_account(all[i]->bus, has_system ? JETSTREAM_SYSTEM_ACCOUNT : 0);
         if (options->links) {
             all[i]->jetstream->remote_ops = options->links[i].calls;
+            all[i]->jetstream->clock = options->links[i].clock;
             journal_set_wire(all[i]->journal, options->links[i].replicas);
         }
     }

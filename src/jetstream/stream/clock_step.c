@@ -7,7 +7,7 @@
 
 int64_t clock_step_stored_ns(const Stream *stream, uint64_t seq, int64_t time_ns, int64_t now_ns) {
     const ClockStep *step = &stream->parts->clock_step;
-    bool is_reached = time_ns <= now_ns && !stream->is_replicated;
+    bool is_reached = time_ns <= now_ns && (!stream->is_replicated || step->keeps_times);
     return seq <= step->seq && time_ns > step->at_ns && !is_reached ? step->at_ns : time_ns;
 }
 
@@ -50,10 +50,10 @@ static void set_refreshed(Stream *stream, int64_t back_ns) {
     }
 }
 
-void clock_step_on_entry(Stream *stream, int64_t time_ns) {
+void clock_step_on_entry(Stream *stream, const Record *record) {
     StreamParts *parts = stream->parts;
     ClockStep *step = &parts->clock_step;
-    int64_t back_ns = stream->applied_ns - time_ns;
+    int64_t time_ns = record->time_ns, back_ns = stream->applied_ns - time_ns;
     if (__builtin_expect(back_ns <= CLOCK_STEP_NS_MIN, 1)) {
         if (back_ns < 0)
             stream->applied_ns = time_ns;
@@ -63,6 +63,7 @@ void clock_step_on_entry(Stream *stream, int64_t time_ns) {
                 SLICE_ARG(stream_name(stream)), (long long)(back_ns / 1000000000));
     step->seq = stream->state.last_seq;
     step->at_ns = time_ns;
+    step->keeps_times = record->type == RECORD_EXPIRE && record->flags & RECORD_KEEPS_TIMES;
     set_refreshed(stream, back_ns);
     find_dues(stream);
     dup_window_set_back(&parts->duplicates, time_ns);
@@ -72,8 +73,8 @@ void clock_step_on_entry(Stream *stream, int64_t time_ns) {
     if (parts->schedules)
         schedules_set_back(stream, stream->applied_ns, time_ns);
     stream->applied_ns = time_ns;
-    if (!stream
-             ->is_started) /* else its start would log the wrong time once more, and expire by it */
+    /* Else the stream's start would log the wrong time once more, and expire messages by it. */
+    if (!stream->is_started)
         stream->clock_ns = time_ns;
     parts->expiry.due_ns = INT64_MAX; /* the timer is set anew */
 }
@@ -84,12 +85,17 @@ void clock_step_save(Stream *stream, Buf *out) {
         return;
     packed_write_u64(out, step->seq);
     packed_write_i64(out, step->at_ns);
+    if (step->keeps_times)
+        packed_write_u64(out, RECORD_KEEPS_TIMES);
 }
 
 Status clock_step_load(Stream *stream, Slice bytes) {
     ClockStep *step = &stream->parts->clock_step;
-    if (!packed_read_u64(&bytes, &step->seq) || !packed_read_i64(&bytes, &step->at_ns))
+    uint64_t flags = 0;
+    if (!packed_read_u64(&bytes, &step->seq) || !packed_read_i64(&bytes, &step->at_ns) ||
+        (bytes.len && !packed_read_u64(&bytes, &flags)))
         return ERR_CORRUPT;
+    step->keeps_times = flags & RECORD_KEEPS_TIMES;
     find_dues(stream);
     return OK;
 }

@@ -4,7 +4,8 @@
  * until the wrong time has come, and what happens follows from the entries alone.
  *
  * The clock may as well have been right, and be behind now. So a message has its own time again as
- * soon as the clock has reached that. Not so in a replicated stream: an older replica would differ.
+ * soon as the clock has reached that. In a replicated stream that takes RECORD_KEEPS_TIMES, as a
+ * replica of an older release would differ.
  */
 #pragma once
 
@@ -16,11 +17,12 @@
 typedef struct ClockStep {
     uint64_t seq; /* messages up to it with a time behind at_ns count as of then; 0 = none */
     int64_t at_ns;
-    TtlQueue dues; /* of these, where they have a time to live, when they are due */
+    bool keeps_times; /* the entry of the step had RECORD_KEEPS_TIMES */
+    TtlQueue dues;    /* of these, where they have a time to live, when they are due */
 } ClockStep;
 
 /* An entry is applied: before anything expires by its time. */
-void clock_step_on_entry(Stream *stream, int64_t time_ns);
+void clock_step_on_entry(Stream *stream, const Record *record);
 /* When a message with that time was stored, as far as is known at now_ns. */
 int64_t clock_step_stored_ns(const Stream *stream, uint64_t seq, int64_t time_ns, int64_t now_ns);
 /* Messages from before the step may still be there. */

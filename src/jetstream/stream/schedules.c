@@ -526,7 +526,7 @@ void schedules_arm(Stream *stream) {
     if (due_ns >= schedules->timer_due_ns)
         return;
     schedules->timer_due_ns = due_ns;
-    int64_t wait_ns = due_ns - clock_wall_ns();
+    int64_t wait_ns = due_ns - jetstream_now_ns(stream->js);
     if (wait_ns < TICK_NS)
         wait_ns = TICK_NS;
     if (wait_ns > SLEEP_MAX_NS)

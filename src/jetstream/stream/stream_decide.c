@@ -333,12 +333,7 @@ static bool is_object_too_large(Stream *stream, const Record *message, const Bat
 /* ---- the decision ---- */
 
 bool stream_may_flag_rules(const Stream *stream) {
-    uint64_t number;
-    void *server;
-    for (size_t i = 0; map64_next(&stream->js->servers, &i, &number, &server);)
-        if (!atomic_count_get(&((RemoteServer *)server)->knows_rule_flags))
-            return false;
-    return true;
+    return jetstream_has_level(stream->js, RULE_FLAGS_LEVEL);
 }
 
 static ApiError decide(const PubCase *pub, PubVerdict *verdict) {

@@ -14,9 +14,6 @@ enum {
     QUEUE_SLACK = 1024,
 };
 
-/* 2020. A machine without a clock of its own starts at an earlier time, such as 1970. */
-static const int64_t CLOCK_UNSET_NS_MAX = 1577836800ll * 1000000000;
-
 /* The wall clock may be set meanwhile. */
 static const int64_t SLEEP_MAX_NS = 10ll * 1000000000;
 
@@ -210,7 +207,7 @@ void stream_expiry_arm(Stream *stream) {
         return;
 
     parts->expiry.due_ns = due_ns;
-    int64_t wait_ns = due_ns - clock_wall_ns();
+    int64_t wait_ns = due_ns - jetstream_now_ns(stream->js);
     int64_t least_ns = stream_expires_by_entry(stream) ? ENTRY_TICK_NS : TICK_NS;
     if (wait_ns < least_ns)
         wait_ns = least_ns;
@@ -221,6 +218,8 @@ void stream_expiry_arm(Stream *stream) {
 
 static void propose_expire(Stream *stream, int64_t now_ns) {
     Record draft = {.type = RECORD_EXPIRE, .time_ns = now_ns};
+    if (stream->is_replicated && jetstream_has_level(stream->js, KEEPS_TIMES_LEVEL))
+        draft.flags = RECORD_KEEPS_TIMES;
     ProposalContext context = {.kind = PROPOSED_EXPIRE};
     stream->parts->expiry.is_in_flight = true;
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);
@@ -232,12 +231,16 @@ void stream_set_clock_back(Stream *stream, int64_t now_ns) {
     int64_t before_ns = clock_step_reached_ns(stream);
     if (now_ns < CLOCK_UNSET_NS_MAX && before_ns >= CLOCK_UNSET_NS_MAX)
         return; /* the stream's time stands still until the clock is set */
+    if (before_ns - now_ns > CLOCK_STEP_NS_MIN &&
+        before_ns - cluster_clock_latest_ns(stream->js->clock) <= CLOCK_STEP_NS_MIN)
+        return; /* or until a majority of the cluster's clocks is for the step */
     if (before_ns - now_ns <= CLOCK_STEP_NS_MIN) { /* no message has met the wrong time */
         stream->clock_ns = before_ns > now_ns ? before_ns : now_ns;
         return;
     }
+    bool is_proposed = stream->clock_ns - now_ns <= CLOCK_STEP_NS_MIN;
     stream->clock_ns = now_ns;
-    if (stream->parts->expiry.is_in_flight)
+    if (stream->parts->expiry.is_in_flight && is_proposed)
         return;
     if (before_ns > stream->applied_ns)
         propose_expire(stream, before_ns);

@@ -89,6 +89,11 @@ enum {
     RECORD_DROPS_CONSUMED = 0x01, /* a change to interest retention removes what was acknowledged */
 };
 
+/* Record.flags of RECORD_EXPIRE. */
+enum {
+    RECORD_KEEPS_TIMES = 0x01, /* if the clock goes back by it, that may be undone (clock_step.h) */
+};
+
 /* Record.flags of RECORD_BLOB. */
 enum {
     RECORD_BLOB_INSTEAD = 0x01, /* of one that lies elsewhere: it moves */

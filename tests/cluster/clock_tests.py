@@ -1,0 +1,37 @@
+"""Streams go by the time of the cluster when the clock of one server is wrong."""
+
+from clocks import give_clock, set_clock
+from monitor_tests import gauges
+from replicated import call, create, lead, publish
+from rig import Cluster
+from run import Skip, test
+from server import until
+
+DAY_S = 24 * 3600
+
+
+@test(only_ours=True)
+def a_leader_with_a_wrong_clock_expires_nothing_and_says_so(context):
+    if not context.layer:
+        raise Skip("needs --layer")
+    cluster = Cluster(context.binary, jetstream=True)
+    leader = cluster["n1"]
+    give_clock(leader, context.layer)
+    with cluster:
+        cluster.until_healthy()
+        create(cluster, "S", max_age=DAY_S * 10**9)
+        for days, restarts in ((0, False), (30, False), (-30, False), (30, True), (0, False)):
+            set_clock(leader, days * DAY_S)
+            if restarts:
+                leader.kill()
+                leader.start()
+                lead(leader, "S")
+            with leader.wire() as wire:
+                publish(wire, "S.x")
+                state = call(wire, "STREAM.INFO.S")["state"]
+            assert state["messages"] == state["last_seq"], (days, state)
+            until(lambda days=days: round(gauges(leader)["clock_skew_seconds"] / DAY_S) == days)
+            cluster.until_healthy()
+            until(lambda days=days: ("clock" in leader.get("/healthz").get("warning", "")) == bool(days))
+        leader.until_logged("clock differs from the cluster's time")
+        leader.until_logged("clock agrees with the cluster's time again")
