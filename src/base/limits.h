@@ -26,6 +26,8 @@ enum {
 
     /* What a worker reads from one socket in one turn; the rest waits for the next turn. */
     LIMIT_READ_BYTES_PER_TURN = 256 * 1024,
+    /* Messages of this mean size are an upload: their publishers yield to small puts. */
+    LIMIT_LARGE_MESSAGE_BYTES = 16 * 1024,
 
     /* Messages that one consumer may send in one turn; the rest goes on the ready list. */
     LIMIT_PUMP_MESSAGES_PER_TURN = 512,

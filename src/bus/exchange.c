@@ -293,8 +293,10 @@ bool exchange_is_congested(Bus *bus, unsigned worker) {
 
 bool exchange_is_behind(Bus *bus, unsigned worker) {
     Peer *peer = &bus->exchange.peers[worker];
-    if (peer->unprocessed.bytes <= EXCHANGE_BEHIND_BYTES &&
-        peer->unprocessed.messages <= EXCHANGE_BEHIND_MESSAGES)
+    const Load *load = &peer->unprocessed;
+    bool is_paced = peer->paced_bytes && load->bytes >= load->messages * LIMIT_LARGE_MESSAGE_BYTES;
+    if (load->bytes <= (is_paced ? EXCHANGE_CREDIT_BYTES : EXCHANGE_BEHIND_BYTES) &&
+        load->messages <= EXCHANGE_BEHIND_MESSAGES)
         return false;
     peer->was_behind = true;
     return true;
@@ -348,6 +350,8 @@ static void on_credit(Bus *bus, unsigned from, const CreditItem *item) {
     ASSERT(peer->unprocessed.bytes >= item->load.bytes);
     peer->unprocessed.bytes -= item->load.bytes;
     peer->unprocessed.messages -= item->load.messages;
+    peer->paced_bytes -=
+        item->load.bytes < peer->paced_bytes ? item->load.bytes : peer->paced_bytes;
     bool has_drained =
         peer->was_congested && peer->unprocessed.bytes <= EXCHANGE_UNPROCESSED_BYTES / 2;
     if (has_drained || peer->was_behind)
@@ -373,6 +377,8 @@ static void on_item(Bus *bus, unsigned from, const Item *item) {
         return;
     case ITEM_CONGESTION: {
         const CongestionItem *congestion = (const void *)item;
+        if (congestion->of_stream)
+            bus->exchange.peers[from].paced_bytes = EXCHANGE_PACED_BYTES;
         congestion_on_report(account, from, slice_from(congestion->text, congestion->to_len),
                              congestion->of_stream, item->flag);
         return;

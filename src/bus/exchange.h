@@ -22,6 +22,9 @@ enum {
      * either is on its way there: that takes it about 3 ms. */
     EXCHANGE_BEHIND_MESSAGES = 8192,
     EXCHANGE_BEHIND_BYTES = 4 * 1024 * 1024,
+    /* A stream can say that it is congested only when it has the mail. For so many bytes after it
+     * has said so, publishers of large messages wait for each credit, and so hear it in time. */
+    EXCHANGE_PACED_BYTES = 16 * 1024 * 1024,
     /* Mail is posted after so many messages, so that the receiver works while the sender does. */
     EXCHANGE_MESSAGES_PER_POST = EXCHANGE_BEHIND_MESSAGES / 4,
 
@@ -46,6 +49,7 @@ typedef struct Peer {
     ExchangeMail *open; /* posted, but still here: items may be added until the end of the turn */
     size_t last_size;   /* of the mail before, a guess at the next one */
     Load unprocessed, uncredited;
+    uint64_t paced_bytes; /* what is left of EXCHANGE_PACED_BYTES */
     bool was_congested, was_behind;
 } Peer;
 

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/index/subject_index_private.h"
 #include "jetstream/stream/stream_parts.h"
@@ -624,8 +625,9 @@ static bool must_wait(const char *subject) {
     return bus_is_stream_congested(bus_account(world.all[0]->bus, 0), slice_of_text(subject));
 }
 
-/* The disk stands still, and each client sends pieces until it has to wait. Returns their bytes. */
-static uint64_t upload_until_paused(unsigned uploads) {
+/* The disk stands still, and each client sends pieces until it has to wait. Only so many workers
+ * get turns; the first has the clients. Returns the bytes of the pieces. */
+static uint64_t upload_until_paused(unsigned uploads, unsigned workers) {
     static char piece[PIECE_BYTES + 1];
     static unsigned number;
     uint64_t bytes = 0, before;
@@ -641,12 +643,12 @@ static uint64_t upload_until_paused(unsigned uploads) {
             bytes += PIECE_BYTES;
         }
         for (unsigned i = 0; i < 2 * WORLD_WORKERS; i++)
-            worker_turn(world.all[i % WORLD_WORKERS], false);
+            worker_turn(world.all[i % workers], false);
     } while (bytes > before);
     return bytes;
 }
 
-static void a_small_put_waits_behind_little_of_the_uploads(void **state) {
+static void create_upload_streams(void) {
     succeed("$JS.API.STREAM.CREATE.S", config(""));
     for (unsigned i = 0; i < UPLOADS_MAX; i++) {
         char subject[32], body[32];
@@ -654,12 +656,27 @@ static void a_small_put_waits_behind_little_of_the_uploads(void **state) {
         (void)snprintf(body, sizeof body, "{\"name\":\"O%u\"}", i);
         succeed(subject, body);
     }
+}
+
+static void a_small_put_waits_behind_little_of_the_uploads(void **state) {
+    create_upload_streams();
     for (unsigned uploads = 1; uploads <= UPLOADS_MAX; uploads *= 2) {
-        assert_in_range(upload_until_paused(uploads), 1 << 20, 3 << 20);
+        assert_in_range(upload_until_paused(uploads, WORLD_WORKERS), 1 << 20, 3 << 20);
         assert_false(must_wait("s.small"));
         succeed("s.small", "x");
         world_step(STEPS);
+        assert_in_range(upload_until_paused(uploads, WORLD_WORKERS), 1, uploads * PIECE_BYTES);
+        world_step(STEPS);
+        world.mono_ns += (uint64_t)STREAM_YIELD_MS * NS_PER_MS;
     }
+}
+
+static void uploads_send_little_to_a_worker_that_was_congested(void **state) {
+    create_upload_streams();
+    (void)upload_until_paused(UPLOADS_MAX, WORLD_WORKERS);
+    succeed("s.small", "x");
+    world_step(STEPS);
+    assert_in_range(upload_until_paused(UPLOADS_MAX, 1), 1, UPLOADS_MAX * PIECE_BYTES);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
@@ -685,6 +702,7 @@ int main(void) {
         TEST(a_stream_may_go_while_it_is_searched),
         TEST(long_lists_in_a_config_cost_by_their_length),
         TEST(a_small_put_waits_behind_little_of_the_uploads),
+        TEST(uploads_send_little_to_a_worker_that_was_congested),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* A publish on its way to the journal. */
 #include <string.h>
 
+#include "base/limits.h"
 #include "bus/trace.h"
 #include "io/clock.h"
 #include "jetstream/stream/puback.h"
@@ -83,9 +84,32 @@ static bool has_in_flight(const Stream *stream, uint64_t share) {
            intake->bytes >= intake->bytes_max / share;
 }
 
+/* Descriptions of objects do not count: their writers wait for the uploads anyway. */
+static void note_small_put(Stream *stream, const Record *draft) {
+    if (stream->group.in_flight || draft->payload.len >= LIMIT_LARGE_MESSAGE_BYTES ||
+        !stream_is_file(stream))
+        return;
+    Log *log = journal_log(stream->js->journal);
+    if (log_submitted_bytes(log) >= STREAM_YIELD_BYTES && !stream_is_object_store(stream))
+        log_note_small_wait(log, stream->group.home->now_ns);
+}
+
+static bool yields_to_small_puts(const Stream *stream, const Log *log) {
+    uint64_t waited_ns = log_small_wait_ns(log);
+    return waited_ns &&
+           stream->group.home->now_ns < waited_ns + (uint64_t)STREAM_YIELD_MS * NS_PER_MS &&
+           stream->parts->intake.bytes >=
+               (uint64_t)stream->group.in_flight * LIMIT_LARGE_MESSAGE_BYTES;
+}
+
 static bool holds_up_log(const Stream *stream) {
-    return stream->parts->intake.bytes >= STREAM_BULK_BYTES && stream_is_file(stream) &&
-           log_submitted_bytes(journal_log(stream->js->journal)) >= STREAM_LOG_QUEUE_BYTES_MAX;
+    const uint64_t bytes = stream->parts->intake.bytes;
+    if (bytes < STREAM_YIELD_BYTES || !stream_is_file(stream))
+        return false;
+    const Log *log = journal_log(stream->js->journal);
+    if (yields_to_small_puts(stream, log))
+        return log_submitted_bytes(log) >= STREAM_YIELD_BYTES;
+    return bytes >= STREAM_BULK_BYTES && log_submitted_bytes(log) >= STREAM_LOG_QUEUE_BYTES_MAX;
 }
 
 /* Where the options set a limit, a publish beyond it is refused: that is what it is for. */
@@ -138,6 +162,7 @@ Record stream_draft(Stream *stream, const Message *message, const PubHeaders *as
 
 void stream_submit(Stream *stream, const Record *draft, const ProposalContext *context) {
     uint64_t index_before = stream->group.index_last;
+    note_small_put(stream, draft);
     stream_note_flight(stream, draft);
     if (!stream_may_blob(stream, draft->payload.len) || !stream_blob_submit(stream, draft, context))
         journal_append(stream->js->journal, &stream->group, draft, context, false);

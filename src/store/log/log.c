@@ -164,6 +164,14 @@ uint64_t log_submitted_bytes(const Log *log) {
     return atomic_count_get(&log->submitted_bytes);
 }
 
+void log_note_small_wait(Log *log, uint64_t now_ns) {
+    atomic_count_set(&log->small_wait_ns, now_ns);
+}
+
+uint64_t log_small_wait_ns(const Log *log) {
+    return atomic_count_get(&log->small_wait_ns);
+}
+
 bool log_is_full(const Log *log) {
     return atomic_count_get(&log->is_full) != 0;
 }

@@ -100,6 +100,10 @@ struct WriteBatch {
 void log_submit(Log *log, WriteBatch *batch);
 /* Any thread, relaxed: a batch that is submitted now waits until so many bytes are written. */
 uint64_t log_submitted_bytes(const Log *log);
+/* Any thread: a small write has had to wait behind large ones at that time (clock_mono_ns). */
+void log_note_small_wait(Log *log, uint64_t now_ns);
+/* The last such time; 0: never. */
+uint64_t log_small_wait_ns(const Log *log);
 
 /* With sync_interval, instead of log_submit: writes batch on the calling worker, which saves both
  * hand-overs. Place and status are set then, done is not called. False, and nothing has happened,

@@ -115,6 +115,7 @@ struct Log {
     AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_tight, is_failed;
     AtomicCount last_block;
     AtomicCount submitted_bytes; /* of batches that are not given back yet */
+    AtomicCount small_wait_ns;
     LogCounts counts;
     AtomicCount wakes;                     /* wake mails on their way: one is enough */
     AtomicCountTable *live, *dead, *sizes; /* by segment number - base */
