@@ -31,6 +31,8 @@ const ClusterMutant cluster_mutants[CLUSTER_MUTATIONS] = {
     [COPIED_STORE_VOTES] = {"take a copied store for the original", "copied_store_has_no_witness"},
     [VOTE_BEFORE_WITNESSES] = {"vote before the peers have spoken", "only_witness_is_slow"},
     [WITNESS_FORGETS] = {"forget the blocks of peers at a restart", "only_witness_is_slow"},
+    [TRUST_OWN_CLOCK] = {"go by the server's own clock"},
+    [TRUST_LATE_READINGS] = {"believe a clock that is read late", "paused_server_keeps_the_time"},
 };
 
 /* Declares real_<name>, the server's own, and mutant_<name>, which its callers get. */
@@ -163,4 +165,16 @@ Status mutant_witness_file_read(const char *dir, WitnessFile *out_file) {
 WRAP(pulses_epoch);
 uint64_t mutant_pulses_epoch(const Pulses *pulses, Slice name) {
     return cluster_mutation == MISS_NO_PULSE ? 1 : real_pulses_epoch(pulses, name);
+}
+
+WRAP(cluster_clock_now_ns);
+int64_t mutant_cluster_clock_now_ns(const ClusterClock *clock, uint64_t turn_ns) {
+    return real_cluster_clock_now_ns(cluster_mutation == TRUST_OWN_CLOCK ? NULL : clock, turn_ns);
+}
+
+WRAP(cluster_clock_hear);
+void mutant_cluster_clock_hear(ClusterClock *clock, Slice server, ClockReading reading) {
+    if (cluster_mutation == TRUST_LATE_READINGS)
+        reading.asked_ns = clock_mono_ns();
+    real_cluster_clock_hear(clock, server, reading);
 }

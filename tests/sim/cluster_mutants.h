@@ -20,6 +20,8 @@ typedef enum ClusterMutation {
     COPIED_STORE_VOTES,
     VOTE_BEFORE_WITNESSES,
     WITNESS_FORGETS,
+    TRUST_OWN_CLOCK,
+    TRUST_LATE_READINGS,
     CLUSTER_MUTATIONS
 } ClusterMutation;
 

@@ -29,6 +29,7 @@ typedef struct Theme {
     bool has_damage;  /* the victim's store loses data, once */
     bool has_removal; /* the victim is removed from the cluster, and joins with an empty store */
     bool has_rescue;  /* all servers but the victim lose their stores */
+    bool has_wrong_clock; /* the clock of server 0 is off by days, now and then */
 } Theme;
 
 static const Theme themes[] = {
@@ -60,7 +61,8 @@ void cluster_finish(void) {
 }
 
 static unsigned any_replicas(void) {
-    unsigned least = theme.has_rescue ? world.count : theme.has_damage || theme.has_removal ? 3 : 1;
+    bool needs_three = theme.has_damage || theme.has_removal || theme.has_wrong_clock;
+    unsigned least = theme.has_rescue ? world.count : needs_three ? 3 : 1;
     return pick(2) && least <= 3 ? 3 : least + pick(world.count - theme.has_removal - least + 1);
 }
 
@@ -180,9 +182,27 @@ static void let_time_pass(void) {
         n = ambush(n);
 }
 
+/* No run lasts as long as it keeps its messages, so the ledger misses any that expire. */
+static void make_book_with_an_age(void) {
+    Book *book = client_new_book(BOOK_LOG, any_replicas());
+    book->storage = "\"max_age\":7200000000000";
+    if (!client_wait(client_create(pick(world.count), book)))
+        seed_fail("a healthy cluster does not create %s", book->name);
+}
+
+static void set_wrong_clock(void) {
+    enum { DAY_S = 24 * 3600 };
+    static int64_t error_s;
+    int64_t next_s = ((int64_t)pick(5) - 2) * DAY_S;
+    fault_set_clock(0, next_s - error_s);
+    error_s = next_s;
+}
+
 static void step(void) {
     unsigned what = pick(100), n = pick(world.count);
     Book *book = any_book();
+    if (theme.has_wrong_clock && pick(20) == 0)
+        set_wrong_clock();
     if (what < 5) {
         unsigned leader = book && pick(2) ? watch_leader_of(book) : NOBODY;
         fault_any(leader == NOBODY ? n : leader, fault_kinds);
@@ -304,6 +324,7 @@ static uint64_t seed_now;
 void cluster_run_random(void) {
     fault_kinds = pick(UINT32_MAX);
     theme = themes[seed_now % (sizeof themes / sizeof themes[0])];
+    theme.has_wrong_clock = seed_now % 5 == 0 && !theme.is_founding && !theme.has_rescue;
     has_ambushes = seed_now % 2 == 0;
     if (!theme.has_damage && !theme.has_rescue && pick(6) == 0) {
         world.sync_interval_ns = (uint64_t)(1 + pick(3)) * NS_PER_S;
@@ -313,6 +334,8 @@ void cluster_run_random(void) {
     world_begin(needs_spare ? 4 + pick(2) : 3 + pick(2) * pick(3));
     if (!theme.is_founding) {
         watch_until_settled(SETTLE_MS);
+        if (theme.has_wrong_clock)
+            make_book_with_an_age();
         for (unsigned count = 1 + pick(3); count > 0; count--) {
             BookKind kind = (BookKind)pick(BOOK_KINDS);
             Book *book = cluster_make_book(kind, any_replicas());

@@ -52,13 +52,14 @@ if has_clusters
     dependencies: [journal_dep, cmocka],
   )
   test('consensus_sim_test', consensus_sim_test, suite: 'sim')
-  mutated_calls = ['journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_fill_write', 'witness_file_read', 'witness_is_waiting', 'witness_on_message']
+  mutated_calls = ['cluster_clock_hear', 'cluster_clock_now_ns', 'journal_confirm', 'pulses_epoch', 'replica_apply', 'replica_sendable', 'replica_cut', 'replica_floor', 'replica_receive', 'replica_write_note', 'stream_fill_write', 'witness_file_read', 'witness_is_waiting', 'witness_on_message']
   cluster_sim_test = executable(
     'cluster_sim_test',
     'cluster_sim_test.c',
     'cluster_account_scenarios.c',
     'cluster_ambush.c',
     'cluster_clients.c',
+    'cluster_clock_scenarios.c',
     'cluster_consumer_scenarios.c',
     'cluster_faults.c',
     'cluster_ledger.c',
