@@ -180,12 +180,13 @@ static Value *new_value(Book *book) {
     return value;
 }
 
-static char restore_subject[TEXT_BYTES];
+static char restore_subjects[BOOKS_MAX][TEXT_BYTES];
 
 static void on_restore_begun(const Request *request, const Answer *answer) {
     const char *subject = strstr(answer->payload, "$JS.SNAPSHOT.RESTORE.");
     if (subject)
-        (void)snprintf(restore_subject, TEXT_BYTES, "%.*s", (int)strcspn(subject, "\""), subject);
+        (void)snprintf(restore_subjects[request->book->number], TEXT_BYTES, "%.*s",
+                       (int)strcspn(subject, "\""), subject);
 }
 
 Request *client_begin_restore(unsigned via, Book *book) {
@@ -211,6 +212,7 @@ Request *client_end_restore(unsigned via, Book *book) {
                      .number = book->kind == BOOK_LOG || book->kind == BOOK_QUEUE ? pick(30) : 0,
                      .confirms = &book->created};
     char payload[PAYLOAD_BYTES_MAX];
+    const char *restore_subject = restore_subjects[book->number];
     Buf plain = {0}, packed = {0};
     archive_write_magic(&plain);
     write_entry(&plain, "state.json", 0, "{}");

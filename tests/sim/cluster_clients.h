@@ -11,7 +11,7 @@ Book *client_new_book(BookKind kind, unsigned replicas);
 /* A mirror of origin, or a stream that sources it. Not yet created. */
 Book *client_new_follower(Book *origin, unsigned replicas);
 Request *client_create(unsigned via, Book *book);
-/* Creates it from an empty archive, in two steps. One restore at a time. */
+/* Creates it from an archive, in two steps. */
 Request *client_begin_restore(unsigned via, Book *book);
 Request *client_end_restore(unsigned via, Book *book);
 Request *client_scale(unsigned via, Book *book, unsigned replicas);

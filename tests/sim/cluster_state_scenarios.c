@@ -286,6 +286,41 @@ static void restored_stream_loses_its_first_replica(void) {
     cluster_finish();
 }
 
+/* The stream exists on A alone, and the restore waits for its answer. */
+static const Request *restore_until_revealed(void) {
+    const Request *restore = client_end_restore(a, book);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !server_stream(a, book->name); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the restored stream does not come");
+    return restore;
+}
+
+/* The catalog has the stream, so it must come back with all of the archive. */
+static void restored_memory_stream_is_killed_before_its_fill(void) {
+    begin_restore("\"storage\":\"memory\"", 3);
+    (void)restore_until_revealed();
+    world_run(pick(2) * pick(FAILOVER_MS));
+    restart(a, pick(2) ? END_KILL : END_POWER_CUT);
+    book->created = YES;
+    for (unsigned i = 0; i < ledger.value_count; i++)
+        ledger_note_stored(&ledger.values[i], i + 1);
+    cluster_finish();
+}
+
+/* The assignment no longer shows that its only copy is that of a restore. */
+static void restored_stream_is_scaled_before_its_fill(void) {
+    begin_restore("\"storage\":\"file\"", 3);
+    const Request *restore = restore_until_revealed();
+    unsigned replicas = 1 + pick(2);
+    (void)client_scale(a, book, replicas);
+    must(restore, "the end of a restore");
+    if (replicas > 1) {
+        server_end(a, END_KILL);
+        fault_wipe(a);
+    }
+    cluster_finish();
+}
+
 const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(follower_was_a_day_ahead),
     SCENARIO(late_follower_sees_no_clock_step),
@@ -301,5 +336,7 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(server_misses_the_end_of_a_restore),
     SCENARIO(restore_of_a_memory_stream_is_killed),
     SCENARIO(restored_stream_loses_its_first_replica),
+    SCENARIO(restored_memory_stream_is_killed_before_its_fill),
+    SCENARIO(restored_stream_is_scaled_before_its_fill),
     {0},
 };

@@ -202,7 +202,7 @@ static Stream *make_empty(const Catalog *catalog, const Asset *asset) {
 Stream *catalog_make_stream(Catalog *catalog, const Asset *asset) {
     uint64_t own = catalog_own_replica(catalog, asset);
 
-    if (!catalog_is_here(catalog, asset) || (asset->config->storage == STORAGE_MEMORY && !own))
+    if (!catalog_is_here(catalog, asset) || (stream_config_is_volatile(asset->config) && !own))
         return NULL;
     Stream *stream = make_empty(catalog, asset);
     if (own)

@@ -339,7 +339,7 @@ static void on_revealed(JetStream *js, Account *account, Broadcast *broadcast) {
         broadcast->call->wait.done = on_restore_replicated;
         wait_add(&stream->replica_waits, &broadcast->call->wait);
     }
-    restored_stream_check(stream);
+    restored_stream_begin(stream);
     restore_end(stream);
 }
 

@@ -120,3 +120,8 @@ bool asset_name_is_valid(Slice name);
 /* Bytes of the account's storage that the stream reserves. An object store's max_bucket_size (which
  * comes with a max_value_size) is a bound and reserves nothing. */
 uint64_t stream_config_reserves(const StreamConfig *config);
+/* Until it is replicated, its entries go to no log. A memory stream that is to have several
+ * replicas is logged from its beginning: else a crash would empty one that a restore has made. */
+static inline bool stream_config_is_volatile(const StreamConfig *config) {
+    return config->storage == STORAGE_MEMORY && config->num_replicas <= 1;
+}

@@ -12,8 +12,9 @@ static size_t count_voters(const Stream *stream) {
     return voters;
 }
 
-/* A stream that is scaled up, moved or rescued has a seed too, and serves meanwhile. */
-static bool is_only_copy_of_restore(const Stream *stream) {
+/* After a restart only the assignment tells. A stream that is scaled up, moved or rescued has a
+ * seed too, and serves meanwhile; so does a restored one once that is done to it. */
+static bool looks_restored(const Stream *stream) {
     const StreamAssignment *assigned = stream->assigned;
 
     if (!assigned)
@@ -25,8 +26,16 @@ static bool is_only_copy_of_restore(const Stream *stream) {
 void restored_stream_check(Stream *stream) {
     size_t wanted = (size_t)stream->config->num_replicas;
 
-    stream->lacks_replicas = wanted > 1 && !stream->is_hidden && is_only_copy_of_restore(stream) &&
+    stream->lacks_replicas = wanted > 1 && !stream->is_hidden &&
+                             (stream->is_new_restore || looks_restored(stream)) &&
                              count_voters(stream) <= wanted / 2;
-    if (!stream->lacks_replicas)
-        waits_end(&stream->replica_waits, WAIT_READY);
+    if (stream->lacks_replicas)
+        return;
+    stream->is_new_restore = false;
+    waits_end(&stream->replica_waits, WAIT_READY);
+}
+
+void restored_stream_begin(Stream *stream) {
+    stream->is_new_restore = jetstream_is_clustered(stream->js);
+    restored_stream_check(stream);
 }

@@ -5,6 +5,7 @@
 
 #include "jetstream/lifecycle/stream.h"
 
-/* Sets stream->lacks_replicas by the assignment and the voters, so that a restart changes nothing.
- * Ends stream->replica_waits when they have come. */
+/* The archive is read, and the stream has got its name. */
+void restored_stream_begin(Stream *stream);
+/* Sets stream->lacks_replicas by the voters, and ends stream->replica_waits when they have come. */
 void restored_stream_check(Stream *stream);

@@ -64,7 +64,7 @@ Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig
     stream->group = (JournalGroup){.home = js->home,
                                    .ops = &stream_group_ops,
                                    .id = group,
-                                   .is_memory = config->storage == STORAGE_MEMORY};
+                                   .is_memory = stream_config_is_volatile(config)};
     link_init(&stream->group.link);
     stream->js = js;
     stream->usage = &js->usage[account_index(account)];

@@ -4,6 +4,7 @@
 #include "jetstream/archive/restore.h"
 #include "jetstream/call/call.h"
 #include "jetstream/compact/stream_move.h"
+#include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/source/source.h"
@@ -50,6 +51,8 @@ static void apply_config(Stream *stream, const Record *record, const ProposalCon
 static void finish_config(Stream *stream, ApiCall *call) {
     stream_log_consumers_for(stream, stream->config); /* some may be newer than the proposal */
     consumer_set_on_config(stream->serving);
+    if (stream->lacks_replicas) /* it may want fewer now */
+        restored_stream_check(stream);
     if (!call)
         return;
     Buf out = {0};

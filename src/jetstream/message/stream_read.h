@@ -49,6 +49,7 @@ struct Stream {
     bool is_repairing;   /* other replicas are asked for damaged messages: readers wait */
     int64_t led_ns;      /* wall: since then it leads; of replicated streams */
     bool is_replicated;  /* other servers have replicas: nothing changes without an entry */
+    bool is_new_restore; /* restored since this server's start, and not on a majority yet */
     bool lacks_replicas; /* restored, and not on a majority yet: it takes no messages */
     List replica_waits;  /* for the end of that */
     int64_t unled_ns;    /* of a replicated stream: since when nobody leads it, as far as is known
