@@ -108,6 +108,24 @@ static void consumer_update_is_taken_back(void) {
     cluster_finish();
 }
 
+/* A client sends creates and deletes of one consumer without waiting for their answers. */
+static void creates_and_deletes_are_pipelined(void) {
+    begin(3);
+    for (unsigned round = 0; round < 20; round++) {
+        const Request *last = NULL;
+        bool is_wanted = false;
+        must(put_consumer("D", EXPLICIT), "a consumer");
+        for (unsigned left = 1 + pick(4); left > 0; left--, is_wanted = !is_wanted)
+            last = is_wanted ? client_ask(a, book, "$JS.API.CONSUMER.DELETE.S0.D", "")
+                             : put_consumer("D", EXPLICIT);
+        must(last, "the last request");
+        world_run(RETRY_MS);
+        if ((consumer_on(a, "D") != NULL) != is_wanted)
+            seed_fail("a request has overtaken an earlier one");
+    }
+    cluster_finish();
+}
+
 static void two_consumers_ask_for_one_subject_of_a_queue(void) {
     static const char wanted[] = EXPLICIT ",\"filter_subject\":\"s0.0\"";
     begin_with(BOOK_QUEUE, "\"storage\":\"file\"");
@@ -324,6 +342,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(acks_of_all_have_other_numbers),
     SCENARIO(leader_is_paused_in_a_step_down),
     SCENARIO(consumer_update_is_taken_back),
+    SCENARIO(creates_and_deletes_are_pipelined),
     SCENARIO(two_consumers_ask_for_one_subject_of_a_queue),
     SCENARIO(delivery_precedes_the_return_of_a_source),
     SCENARIO(delivery_precedes_new_filters),

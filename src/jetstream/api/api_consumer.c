@@ -90,9 +90,10 @@ static void create(ApiCall *call, CreateForm form) {
         return;
     }
     /* A repeated request needs no entry, which would prove the lead. Sources repeat none. */
-    if (request.config->name.len && !request.config->sourcing &&
-        consumer_set_find(stream->serving, request.config->name) &&
-        stream_confirm_lead(stream, call)) {
+    bool is_repeat = request.config->name.len && !request.config->sourcing &&
+                     consumer_set_find(stream->serving, request.config->name);
+    if (is_repeat ? stream_confirm_lead(stream, call)
+                  : stream_queue_behind_confirmations(stream, call)) {
         consumer_config_free(request.config);
         return;
     }
@@ -181,11 +182,12 @@ void api_on_consumer_delete(ApiCall *call) {
 
     if (!stream)
         return;
-    /* Clients take "not found" for a delete. A consumer that was made since the request stays. */
-    if (!call->is_lead_confirmed && consumer_set_find(stream->serving, call->consumer))
+    /* Clients take "not found" for a delete, so only the true leader may say it. */
+    bool is_waiting = consumer_set_knows(stream->serving, call->consumer)
+                          ? stream_queue_behind_confirmations(stream, call)
+                          : stream_confirm_lead(stream, call);
+    if (!is_waiting)
         consumer_set_delete(stream->serving, call->consumer, call);
-    else if (!stream_confirm_lead(stream, call))
-        api_reply_error(call, api_error(JSConsumerNotFoundErr));
 }
 
 /* Pause, unpin, reset. */

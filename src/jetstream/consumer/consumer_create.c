@@ -20,8 +20,8 @@ enum { GENERATED_NAME_LEN = 8 };
 
 /* A checked request. */
 typedef struct ConsumerDraft {
-    Link link; /* in set->drafts while it waits */
-    ConsumerConfig *config;
+    Link link;              /* in set->drafts while it waits */
+    ConsumerConfig *config; /* NULL: it asks for a deletion */
     ConsumerAction action;
     ApiCall *call;
     InitialList *initial; /* NULL = it needs none */
@@ -44,6 +44,16 @@ static const Slice put_words[] = {LIT("create"), LIT("update"), LIT("pause")};
 
 static Slice draft_name(const ConsumerDraft *draft) {
     return slice_from(draft->name, draft->name_len);
+}
+
+static ConsumerDraft *draft_new(Slice name, ConsumerConfig *config, ApiCall *call) {
+    ConsumerDraft *draft = mem_zalloc(sizeof *draft + name.len);
+    link_init(&draft->link);
+    draft->config = config;
+    draft->call = call;
+    draft->name_len = (uint16_t)name.len;
+    memcpy(draft->name, name.ptr, name.len);
+    return draft;
 }
 
 static void draft_free(ConsumerDraft *draft) {
@@ -330,8 +340,11 @@ static bool must_wait(ConsumerSet *set, const ConsumerDraft *draft, const Consum
         return true;
     if (set->creating.len == 0)
         return false;
-    return map_get(&set->creating, draft_name(draft)) ||
-           (!existing && is_on_the_brink(set, draft->config)) ||
+    if (map_get(&set->creating, draft_name(draft)))
+        return true;
+    if (!draft->config)
+        return false;
+    return (!existing && is_on_the_brink(set, draft->config)) ||
            (stream->retention == RETENTION_WORKQUEUE && overlaps_one_in_flight(set, draft->config));
 }
 
@@ -354,10 +367,21 @@ static bool prepare(ConsumerSet *set, ConsumerDraft *draft, const Consumer *exis
 }
 
 /* Takes draft. */
+static void delete_existing(Consumer *existing, ConsumerDraft *draft) {
+    if (existing)
+        consumer_propose_delete(existing, draft->call);
+    else
+        api_reply_error(draft->call, api_error(JSConsumerNotFoundErr));
+    draft_free(draft);
+}
+
+/* Takes draft. */
 static void decide(ConsumerSet *set, ConsumerDraft *draft) {
     Consumer *existing = consumer_set_find(set, draft_name(draft));
-    if (must_wait(set, draft, existing) || !prepare(set, draft, existing))
+    if (must_wait(set, draft, existing) || (draft->config && !prepare(set, draft, existing)))
         list_push_back(&set->drafts, &draft->link);
+    else if (!draft->config)
+        delete_existing(existing, draft);
     else if (existing)
         put_existing(set, existing, draft);
     else
@@ -451,15 +475,22 @@ void consumer_set_create(ConsumerSet *set, ConsumerRequest *request, Slice name,
     }
     if (name.len == 0)
         name = generate_name(set, generated);
-    ConsumerDraft *draft = mem_zalloc(sizeof *draft + name.len);
-    link_init(&draft->link);
-    draft->config = config;
+    ConsumerDraft *draft = draft_new(name, config, call);
     draft->action = request->action;
-    draft->call = call;
-    draft->name_len = (uint16_t)name.len;
-    memcpy(draft->name, name.ptr, name.len);
     consumer_set_note_time(set);
     decide(set, draft);
+}
+
+bool consumer_set_knows(const ConsumerSet *set, Slice name) {
+    return consumer_set_find(set, name) || map_get(&set->creating, name);
+}
+
+void consumer_set_delete(ConsumerSet *set, Slice name, ApiCall *call) {
+    ASSERT_HOME(set);
+    if (consumer_set_knows(set, name))
+        decide(set, draft_new(name, NULL, call));
+    else
+        api_reply_error(call, api_error(JSConsumerNotFoundErr));
 }
 
 void consumer_set_pause(ConsumerSet *set, Slice name, int64_t until_ns, ApiCall *call) {

@@ -420,15 +420,6 @@ void consumer_set_on_config(ConsumerSet *set) {
         consumer_on_stream_config(set->all.at[i]);
 }
 
-void consumer_set_delete(ConsumerSet *set, Slice name, ApiCall *call) {
-    ASSERT_HOME(set);
-    Consumer *consumer = consumer_set_find(set, name);
-    if (consumer)
-        consumer_propose_delete(consumer, call);
-    else
-        api_reply_error(call, api_error(JSConsumerNotFoundErr));
-}
-
 void consumer_set_unpin(ConsumerSet *set, Slice name, Slice group, ApiCall *call) {
     ASSERT_HOME(set);
     Consumer *consumer = consumer_set_find(set, name);

@@ -113,6 +113,9 @@ MUST_CHECK Status consumer_set_load(ConsumerSet *set, Slice saved);
  * too; the API has checked the subject's form (10016..10020), the rest is checked here. */
 void consumer_set_create(ConsumerSet *set, ConsumerRequest *request,
                          Slice name /* empty: generated */, ApiCall *call);
+/* The consumer exists, or its creation is in flight. */
+bool consumer_set_knows(const ConsumerSet *set, Slice name);
+/* Takes its turn behind the creations, updates and deletions of that name that are in flight. */
 void consumer_set_delete(ConsumerSet *set, Slice name, ApiCall *call);
 void consumer_set_pause(ConsumerSet *set, Slice name, int64_t until_ns, ApiCall *call);
 void consumer_set_unpin(ConsumerSet *set, Slice name, Slice group, ApiCall *call);

@@ -33,7 +33,7 @@ typedef struct Messages {
     unsigned unreadable_count;
     List waits[WAIT_EVENTS];
     Task turn_task, input_task;
-    size_t state_wait_count;
+    size_t state_wait_count, lead_wait_count;
     List searches, found; /* Search: the first of those that wait takes steps; finished ones */
     size_t search_count;  /* of searches */
     Task search_task;

@@ -158,6 +158,7 @@ static void on_lead_confirmed(StateWait *wait, WaitEnd end) {
     ApiCall *call = waiting->call;
     bool leads = wait->stream->is_started;
 
+    wait->stream->messages->lead_wait_count--;
     mem_free(waiting);
     if (end == WAIT_TIMED_OUT) {
         api_reply_error(call, api_error(JSClusterNotAvailErr));
@@ -179,8 +180,14 @@ bool stream_confirm_lead(Stream *stream, ApiCall *call) {
     if (stream_wait_for_state(stream, &waiting->wait, CONFIRM_WAIT_NS) != OK) {
         mem_free(waiting);
         api_reply_error(call, api_error(JSClusterNotAvailErr));
+    } else {
+        stream->messages->lead_wait_count++;
     }
     return true;
+}
+
+bool stream_queue_behind_confirmations(Stream *stream, ApiCall *call) {
+    return stream->messages->lead_wait_count > 0 && stream_confirm_lead(stream, call);
 }
 
 void stream_waits_init(Stream *stream) {
