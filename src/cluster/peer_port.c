@@ -110,10 +110,12 @@ static void on_account(PeerLane *lane, const AccountFrame *frame) {
     const Account *account = bus_account_by_name(ports->home->bus, frame->name);
     PeerAccount *ours = account ? ports->accounts[account_index(account)] : NULL;
     if (ours == NULL) {
-        LOG_AT(ports->facts->accounts_come_later ? LOG_DEBUG_LEVEL : LOG_WARN,
+        LOG_AT(ports->facts->want_account ? LOG_DEBUG_LEVEL : LOG_WARN,
                "cluster: account of another server is unknown here, what is sent there stays there",
                "account=%.*s server=%.*s", SLICE_ARG(frame->name),
                SLICE_ARG(peer_name(link_peer(lane->link))));
+        if (ports->facts->want_account)
+            ports->facts->want_account(ports->facts->cookie, ports->home, frame->name);
         return;
     }
     PeerPort **slot = slot_of(lane, account_index(account));

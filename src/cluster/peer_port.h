@@ -17,8 +17,9 @@ typedef struct PeerPorts PeerPorts;
 typedef struct PeerFacts {
     /* cluster.permissions: publish has what is imported, subscribe what is exported. NULL: all. */
     const PermissionsOptions *permissions;
-    /* A resolver loads accounts on demand, so a peer may have more of them. */
-    bool accounts_come_later;
+    /* A resolver may load an account that a peer has named. On here. NULL: there is none. */
+    void (*want_account)(void *cookie, Worker *here, Slice name);
+    void *cookie;
     /* The JSON object of this server, for the traces of messages. On here. */
     void (*write_server)(Worker *here, Buf *out);
 } PeerFacts;

@@ -15,9 +15,10 @@ enum {
     FETCHES_MAX = 2,
 };
 /* The workers stand still for a reload: it takes milliseconds. */
-#define TRY_AGAIN_NS  ((uint64_t)5 * NS_PER_MS)
-#define BOOTSTRAP_NS  ((uint64_t)NS_PER_S)
-#define LOOK_AGAIN_NS ((uint64_t)60 * NS_PER_S)
+#define TRY_AGAIN_NS      ((uint64_t)5 * NS_PER_MS)
+#define BOOTSTRAP_NS      ((uint64_t)NS_PER_S)
+#define WANT_AGAIN_NS_MIN ((uint64_t)NS_PER_S) /* it doubles up to LOOK_AGAIN_NS */
+#define LOOK_AGAIN_NS     ((uint64_t)60 * NS_PER_S)
 
 typedef enum ResolverRequestKind {
     REQUEST_FIND,
@@ -64,13 +65,17 @@ struct AccountDirectory {
     Timer expiry;    /* of the next activation */
     Timer search;    /* for exporters that are not known */
     Timer bootstrap; /* the same for the system account */
-    Map sought;      /* key of an exporter -> its Request */
+    Map sought;      /* key of an exporter, or a wanted one -> its Request */
+    Map wanted;      /* keys that other servers have named; each value owns its key */
+    Timer wanting;   /* for those */
+    uint64_t want_again_ns;
 };
 
 static void settle(Timer *timer);
 static void on_expiry(Timer *timer);
 static void on_search(Timer *timer);
 static void on_bootstrap(Timer *timer);
+static void on_wanting(Timer *timer);
 static void watch_imports(AccountDirectory *directory);
 static void seek_exporters(AccountDirectory *directory, const AccountJwt *token,
                            ResolverRequest *importer);
@@ -84,6 +89,7 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     timer_init(&directory->expiry, on_expiry);
     timer_init(&directory->search, on_search);
     timer_init(&directory->bootstrap, on_bootstrap);
+    timer_init(&directory->wanting, on_wanting);
     return directory;
 }
 
@@ -98,8 +104,13 @@ static void free_request(ResolverRequest *request) {
 }
 
 void account_directory_free(AccountDirectory *directory) {
+    Slice key;
+    void *wanted;
     if (!directory)
         return;
+    for (size_t at = 0; map_next(&directory->wanted, &at, &key, &wanted);)
+        mem_free(wanted);
+    map_done(&directory->wanted);
     for (size_t i = 0; i < directory->finished.len; i++)
         free_request(directory->finished.at[i]);
     vec_done(&directory->finished);
@@ -486,6 +497,41 @@ static void watch_imports(AccountDirectory *directory) {
     timer_set(main, &directory->expiry, 0);
     if (!timer_is_set(&directory->search))
         timer_set(main, &directory->search, 0);
+}
+
+/* ---- accounts of other servers ---- */
+
+static void on_wanting(Timer *timer) {
+    AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, wanting);
+    const AccountDirectoryFacts *facts = directory->facts;
+    Slice key;
+    void *wanted;
+    if (facts->is_stopping(facts->cookie))
+        return;
+    for (size_t at = 0; map_next(&directory->wanted, &at, &key, &wanted);) {
+        if (account_book_find(directory->book, key)) {
+            mem_free(map_remove(&directory->wanted, key));
+            directory->want_again_ns = WANT_AGAIN_NS_MIN;
+        } else if (directory->sought.len < REQUESTS_MAX / 2) {
+            seek(directory, key, NULL);
+        }
+    }
+    if (directory->wanted.len > 0)
+        timer_set(facts->main, timer, facts->main->now_ns + directory->want_again_ns);
+    if (directory->want_again_ns < LOOK_AGAIN_NS)
+        directory->want_again_ns *= 2;
+}
+
+void account_directory_want(AccountDirectory *directory, Slice key) {
+    const OperatorOptions *operators = &(*directory->facts->options)->operators;
+    if ((!accounts_have_url(operators) && operators->resolver.kind != RESOLVER_CACHE) ||
+        !nkey_is_public(key, NKEY_ACCOUNT) || account_book_is_pinned_out(operators, key) ||
+        map_get(&directory->wanted, key))
+        return;
+    char *wanted = slice_to_text(key);
+    (void)map_put(&directory->wanted, slice_of_text(wanted), wanted);
+    directory->want_again_ns = WANT_AGAIN_NS_MIN;
+    timer_set(directory->facts->main, &directory->wanting, 0);
 }
 
 void account_directory_start(AccountDirectory *directory) {

@@ -52,6 +52,9 @@ typedef void AccountDone(void *cookie, Slice account, Slice error);
 /* Looks for an account that is not known, or not valid any more. */
 void account_directory_find(AccountDirectory *directory, Slice key, AccountDone *done,
                             void *cookie);
+/* Another server of the cluster has that account, whose streams may need this one. A resolver that
+ * loads accounts on demand looks for it until it has it. */
+void account_directory_want(AccountDirectory *directory, Slice key);
 /* Another JWT of an account. subject: whose it has to be; empty = anybody's. */
 void account_directory_update(AccountDirectory *directory, Slice token, Slice subject,
                               AccountDone *done, void *cookie);

@@ -34,15 +34,30 @@ static void ask_arrives(Worker *main, Mail *mail) {
     account_directory_find(ask->server->directory, slice_of_text(ask->key), on_found, ask);
 }
 
-static void on_ask(void *cookie, Worker *here, uint64_t cid, Slice account) {
-    Server *server = cookie;
+static void post_ask(Server *server, Worker *here, uint64_t cid, Slice account,
+                     void (*arrive)(Worker *main, Mail *mail)) {
     AskMail *ask = mem_zalloc(sizeof *ask);
-    ask->mail.arrive = ask_arrives;
+    ask->mail.arrive = arrive;
     ask->server = server;
     ask->from = here;
     ask->cid = cid;
     memcpy(ask->key, account.ptr, account.len < NKEY_TEXT_LEN ? account.len : NKEY_TEXT_LEN);
     worker_post(here, server->main, &ask->mail);
+}
+
+static void on_ask(void *cookie, Worker *here, uint64_t cid, Slice account) {
+    post_ask(cookie, here, cid, account, ask_arrives);
+}
+
+static void want_arrives(Worker *main, Mail *mail) {
+    AskMail *ask = CONTAINER_OF(mail, AskMail, mail);
+    (void)main;
+    account_directory_want(ask->server->directory, slice_of_text(ask->key));
+    mem_free(ask);
+}
+
+void server_want_account(void *cookie, Worker *here, Slice account) {
+    post_ask(cookie, here, 0, account, want_arrives);
 }
 
 /* The same of a leafnode, whose number comes along as the connection's. */

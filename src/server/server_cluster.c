@@ -138,7 +138,8 @@ static void open_peer_ports(Server *server) {
     const PermissionsOptions *permissions = &server->options->cluster.permissions;
     server->peer_facts = (PeerFacts){
         .permissions = permissions->is_set ? permissions : NULL,
-        .accounts_come_later = operator_is_set(&server->options->operators),
+        .want_account = operator_is_set(&server->options->operators) ? server_want_account : NULL,
+        .cookie = server,
         .write_server = write_server,
     };
     server->peer_ports =

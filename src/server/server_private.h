@@ -127,6 +127,8 @@ MUST_CHECK Status server_find_accounts(Server *server);
 /* After the clients and the services were made. */
 void server_serve_accounts(Server *server);
 void server_find_leaf_account(void *cookie, Slice account, uint64_t id);
+/* PeerFacts.want_account; cookie is the server. */
+void server_want_account(void *cookie, Worker *here, Slice account);
 /* SIGTERM, and when it cannot go on. */
 void server_shut_down(Server *server);
 void server_give_up(Server *server);

@@ -1,12 +1,15 @@
 """Accounts over several servers: imports and limits."""
 
 import contextlib
+import http.server
 import itertools
 import json
+import threading
 
 from identity import Key, enter
 from message_tests import add_leafnode_ports, end, is_known, settle, take
 from patient import nats
+from replicas import create_filled, lead_from, messages_of, until_on, wipe
 from rig import Cluster, ask
 from run import test
 from server import Server, free_port, until
@@ -199,6 +202,52 @@ def a_limit_on_leafnodes_holds_for_the_cluster(context):
         above, below = login(cluster["n2"], "a"), Wire(two.port)
         above.sub("x"), settle(above, below), below.pub("x", bytes(11))
         until(lambda: "Maximum Payload Violation" in two.log_text(), two.log_text)
+
+
+@contextlib.contextmanager
+def url_resolver(tokens):
+    """The URL under which it serves tokens, by account key. A list has one answer for each request."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            page = tokens.get(self.path[1:], "")
+            page = ((page.pop(0) if len(page) > 1 else page[0]) if isinstance(page, list) else page).encode()
+            self.send_response(200 if page else 503)
+            self.send_header("Content-Length", str(len(page)))
+            self.end_headers()
+            self.wfile.write(page)
+
+        def log_message(self, *_):
+            pass
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as web:
+        threading.Thread(target=web.serve_forever, daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{web.server_address[1]}/"
+        finally:
+            web.shutdown()
+
+
+@test(only_ours=True)
+def servers_fetch_an_account_whose_users_come_to_another_one(context):
+    operator, system, account, user = Key("O"), Key("A"), Key("A"), Key("U")
+    token = operator.account(account, limits={"disk_storage": -1})
+    tokens = {system.public: operator.account(system), account.public: [token, "", token]}
+    with url_resolver(tokens) as url:
+        conf = f'operator: {operator.operator()}\nsystem_account: {system.public}\nresolver: URL("{url}")\n'
+        cluster = Cluster(context.binary, conf=conf, jetstream=True)
+        for member in cluster:
+            member.routes = [other.route for other in cluster]
+        with cluster:
+            cluster.until_healthy()
+            with enter(cluster["n1"].port, user, account.user(user)) as wire:
+                until(lambda: all(account.public in member.get("/accountz")["accounts"] for member in cluster))
+                messages = create_filled(wire, "S", 3)
+                wipe(cluster["n3"])
+                cluster["n3"].start().until_logged("replica is filled group=1")
+                until_on(wire, "S", 3)
+                lead_from(wire, "S", "n3")
+                assert messages_of(wire, "S") == messages
 
 
 @test()
