@@ -3,7 +3,7 @@
 
 #include "base/limits.h"
 #include "jetstream/config/consumer_config.h"
-#include "jetstream/config/pattern_set.h"
+#include "jetstream/config/pattern_clash.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
 
@@ -284,7 +284,7 @@ static ApiError check_filters(Check *check) {
         if (!subject_is_valid(config->filters[i]))
             return api_error_with(check->arena, JSStreamInvalidConfigF, LIT("invalid subject"));
     /* Those that only cross may be together: what matches both is delivered once. */
-    return patterns_clash(config->filters, config->filter_count, true, check->arena)
+    return patterns_clash(config->filters, config->filter_count, true)
                ? api_error(JSConsumerOverlappingSubjectFilters)
                : API_OK;
 }

@@ -5,7 +5,7 @@ jetstream_sources += files(
   'consumer_config.c',
   'consumer_config_check.c',
   'jetstream_options.c',
-  'pattern_set.c',
+  'pattern_clash.c',
   'schedule.c',
   'source_config.c',
   'source_config_check.c',
@@ -15,7 +15,7 @@ jetstream_sources += files(
 )
 jetstream_tests += files(
   'consumer_config_test.c',
-  'pattern_set_test.c',
+  'pattern_clash_test.c',
   'stream_config_test.c',
   'zones_test.c',
 )

@@ -1,6 +1,7 @@
 /* Checks mirrors and sources of a stream that is created or updated. */
+#include "base/map.h"
 #include "base/vec.h"
-#include "jetstream/config/pattern_set.h"
+#include "jetstream/config/pattern_clash.h"
 #include "jetstream/config/stream_config_private.h"
 #include "proto/subject.h"
 #include "proto/transform.h"
@@ -36,30 +37,13 @@ static bool is_literal(Slice subject) {
     return subject_is_valid(subject) && !subject_has_wildcard(subject);
 }
 
-/* The first transform whose src overlaps a later one; SIZE_MAX when there is none. An empty src
- * meets nothing, as in nats-server. */
-static size_t first_overlapping(const Check *check, const SourceConfig *source) {
-    size_t first = SIZE_MAX;
-    PatternSet later;
-
-    pattern_set_init(&later, check->arena);
-    for (size_t i = source->transform_count; i-- > 0;) {
-        Slice src = source->transforms[i].src;
-        if (src.len && pattern_set_has(&later, src, PATTERN_OVERLAPS))
-            first = i;
-        if (src.len)
-            pattern_set_add(&later, src);
-    }
-    pattern_set_done(&later);
-    return first;
-}
-
-static bool transforms_clash(const Check *check, const SourceConfig *source, bool may_cross) {
+/* An empty src meets nothing, as in nats-server. */
+static PatternClash find_clash(const Check *check, const SourceConfig *source, bool may_cross) {
     Slice *patterns = arena_alloc(check->arena, source->transform_count * sizeof *patterns);
 
     for (size_t i = 0; i < source->transform_count; i++)
         patterns[i] = source->transforms[i].src;
-    return patterns_clash(patterns, source->transform_count, may_cross, check->arena);
+    return patterns_find_clash(patterns, source->transform_count, may_cross);
 }
 
 static ApiError check_transform(const Check *check, const SubjectTransformConfig *wanted,
@@ -84,17 +68,16 @@ static ApiError check_transform(const Check *check, const SubjectTransformConfig
 static ApiError check_transforms(const Check *check, const SourceConfig *source,
                                  const Words *words) {
     bool is_mirror = words == &mirror_words;
-    bool has_clash = transforms_clash(check, source, !is_mirror);
-    size_t overlapping = has_clash && is_mirror ? first_overlapping(check, source) : SIZE_MAX;
+    size_t clashing = find_clash(check, source, !is_mirror).with_later;
 
     for (size_t i = 0; i < source->transform_count; i++) {
         ApiError error = check_transform(check, &source->transforms[i], words);
         if (api_failed(error))
             return error;
-        if (i == overlapping)
+        if (is_mirror && i == clashing)
             return api_error(words->overlap);
     }
-    return has_clash ? api_error(words->overlap) : API_OK;
+    return clashing != SIZE_MAX ? api_error(words->overlap) : API_OK;
 }
 
 /* Somebody else made the consumer: where it begins and what it filters was said there. */

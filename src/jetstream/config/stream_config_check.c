@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/limits.h"
-#include "jetstream/config/pattern_set.h"
+#include "jetstream/config/pattern_clash.h"
 #include "jetstream/config/stream_config_private.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
@@ -217,23 +217,21 @@ static ApiError check_reserved(Check *check, Slice subject) {
     return API_OK;
 }
 
-/* before: empty, to find the first that overlaps; NULL when none does. */
-static ApiError check_each_subject(Check *check, PatternSet *before) {
+static ApiError check_each_subject(Check *check) {
     const StreamConfig *config = check->config;
+    PatternClash clash = patterns_find_clash(config->subjects, config->subject_count, false);
 
     for (size_t i = 0; i < config->subject_count; i++) {
         Slice subject = config->subjects[i];
         if (!subject_is_valid(subject))
             return INVALID("invalid subject");
-        if (before && pattern_set_has(before, subject, PATTERN_OVERLAPS)) {
+        if (i == clash.with_earlier) {
             size_t k = 0;
             while (!subject_overlaps(config->subjects[k], subject))
                 k++;
             return INVALID("subject \"%.*s\" overlaps with \"%.*s\"",
                            SLICE_ARG(config->subjects[k]), SLICE_ARG(subject));
         }
-        if (before)
-            pattern_set_add(before, subject);
         if (slice_equal(subject, LIT(">"))) {
             if (!config->no_ack)
                 return INVALID("capturing all subjects requires no-ack to be true");
@@ -249,19 +247,13 @@ static ApiError check_each_subject(Check *check, PatternSet *before) {
 
 static ApiError check_subjects(Check *check) {
     StreamConfig *config = check->config;
-    PatternSet before;
 
     if (config->subject_count == 0 && !config->has_mirror && !config->source_count) {
         config->subjects = arena_alloc(config->arena, sizeof *config->subjects);
         config->subjects[0] = config->name;
         config->subject_count = 1;
     }
-    if (!patterns_clash(config->subjects, config->subject_count, false, check->arena))
-        return check_each_subject(check, NULL);
-    pattern_set_init(&before, check->arena);
-    ApiError error = check_each_subject(check, &before);
-    pattern_set_done(&before);
-    return error;
+    return check_each_subject(check);
 }
 
 static ApiError check_max_bytes(Check *check) {

@@ -619,6 +619,32 @@ static void long_lists_in_a_config_cost_by_their_length(void **state) {
     assert_in_range(comparisons, 0, LISTED * COMPARISONS_PER_ITEM);
 }
 
+static uint64_t lookups;
+
+WRAP(void *, map_get, const Map *map, Slice key) {
+    lookups++;
+    return __real_map_get(map, key);
+}
+
+static void wildcards_that_cross_cost_by_their_number(void **state) {
+    static const char *const requests[][3] = {
+        {"$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[", "]}"},
+        {"$JS.API.CONSUMER.CREATE.S.a",
+         "{\"stream_name\":\"S\",\"config\":{\"name\":\"a\",\"filter_subjects\":[", "]}}"},
+    };
+    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
+        Buf body = {0};
+        buf_printf(&body, "%s", requests[i][1]);
+        for (unsigned n = 0; n < LISTED; n++)
+            buf_printf(&body, "%s\"a.*.%u.b\",\"a.%u.*.c\"", n ? "," : "", n, n);
+        buf_printf(&body, "%s", requests[i][2]);
+        lookups = comparisons = 0;
+        succeed(requests[i][0], buf_text(&body));
+        assert_in_range(lookups + comparisons, 0, 2 * LISTED * 60);
+        buf_done(&body);
+    }
+}
+
 enum { PIECE_BYTES = 128 * 1024, UPLOADS_MAX = 8 };
 
 static bool must_wait(const char *subject) {
@@ -701,6 +727,7 @@ int main(void) {
         TEST(gets_and_pulls_search_in_steps),
         TEST(a_stream_may_go_while_it_is_searched),
         TEST(long_lists_in_a_config_cost_by_their_length),
+        TEST(wildcards_that_cross_cost_by_their_number),
         TEST(a_small_put_waits_behind_little_of_the_uploads),
         TEST(uploads_send_little_to_a_worker_that_was_congested),
     };

@@ -1,0 +1,157 @@
+/* A hash join, token by token: the patterns with wildcards are joined with all patterns. Each step
+ * splits a join by the next token into smaller ones, until one side is short. */
+#include "jetstream/config/pattern_clash.h"
+
+#include "base/map.h"
+#include "base/vec.h"
+#include "proto/subject.h"
+
+enum { COMPARED_MAX = 2 }; /* so few are compared with each pattern of the other side */
+
+typedef struct Item {
+    size_t position;
+    Slice rest; /* the tokens that are not looked at yet; ptr NULL: none */
+} Item;
+typedef VEC(Item) Items; /* ascending by position */
+
+/* So far the tokens of each wide pattern agree with those of each other pattern. */
+typedef struct Join {
+    Items wide, other;
+} Join;
+
+typedef struct Joiner {
+    const Slice *patterns;
+    bool may_cross;
+    VEC(Join) due;
+    PatternClash found;
+} Joiner;
+
+static void note_clash(PatternClash *found, size_t a, size_t b) {
+    size_t earlier = a < b ? a : b, later = a < b ? b : a;
+    if (earlier < found->with_later)
+        found->with_later = earlier;
+    if (later < found->with_earlier)
+        found->with_earlier = later;
+}
+
+static void compare_each(Joiner *joiner, const Join *join) {
+    for (size_t i = 0; i < join->wide.len; i++)
+        for (size_t k = 0; k < join->other.len; k++) {
+            size_t a = join->wide.at[i].position, b = join->other.at[k].position;
+            Slice wide = joiner->patterns[a], other = joiner->patterns[b];
+            if (a != b && (joiner->may_cross ? subject_is_subset(other, wide)
+                                             : subject_overlaps(wide, other)))
+                note_clash(&joiner->found, a, b);
+        }
+}
+
+/* For a join in which all pairs clash: only the first patterns of each side matter. */
+static void add_if_early(Items *items, Item item) {
+    if (items->len < COMPARED_MAX)
+        vec_push(items, item);
+}
+
+/* The joins that one becomes, beside one for each literal token. */
+typedef struct Split {
+    Join ended;       /* neither has the token */
+    Join below_tail;  /* the wide pattern has ">" */
+    Join below_star;  /* it has "*" */
+    Join across_star; /* it has a literal, the other has "*" */
+    Map by_literal;   /* token -> its place in Joiner.due, plus one */
+} Split;
+
+static bool is_tail(Slice token, const Item *behind) {
+    return behind->rest.ptr == NULL && slice_equal(token, LIT(">"));
+}
+
+static void split_wide(Joiner *joiner, Split *split, Item item) {
+    Slice token;
+    if (!slice_cut(&item.rest, '.', &token)) {
+        add_if_early(&split->ended.wide, item);
+    } else if (is_tail(token, &item)) {
+        add_if_early(&split->below_tail.wide, item);
+    } else if (slice_equal(token, LIT("*"))) {
+        vec_push(&split->below_star.wide, item);
+    } else {
+        uintptr_t place = (uintptr_t)map_get(&split->by_literal, token);
+        if (!place) {
+            vec_push(&joiner->due, (Join){0});
+            place = joiner->due.len;
+            (void)map_put(&split->by_literal, token, (void *)place);
+        }
+        vec_push(&joiner->due.at[place - 1].wide, item);
+        if (!joiner->may_cross)
+            vec_push(&split->across_star.wide, item);
+    }
+}
+
+/* A pattern with ">" here meets the others where it is the wide one. */
+static void split_other(Joiner *joiner, Split *split, Item item) {
+    Slice token;
+    if (!slice_cut(&item.rest, '.', &token)) {
+        add_if_early(&split->ended.other, item);
+        return;
+    }
+    add_if_early(&split->below_tail.other, item);
+    if (is_tail(token, &item))
+        return;
+    if (split->below_star.wide.len)
+        vec_push(&split->below_star.other, item);
+    uintptr_t place = (uintptr_t)map_get(&split->by_literal, token);
+    if (place)
+        vec_push(&joiner->due.at[place - 1].other, item);
+    else if (slice_equal(token, LIT("*")))
+        vec_push(&split->across_star.other, item);
+}
+
+static void split_join(Joiner *joiner, const Join *join) {
+    Split split = {0};
+    for (size_t i = 0; i < join->wide.len; i++)
+        split_wide(joiner, &split, join->wide.at[i]);
+    for (size_t i = 0; i < join->other.len; i++)
+        split_other(joiner, &split, join->other.at[i]);
+    map_done(&split.by_literal);
+    vec_push(&joiner->due, split.ended);
+    vec_push(&joiner->due, split.below_tail);
+    vec_push(&joiner->due, split.below_star);
+    vec_push(&joiner->due, split.across_star);
+}
+
+/* Finds the literals that come twice, and returns the join of everything else. */
+static Join begin(Joiner *joiner, size_t count) {
+    const Slice *patterns = joiner->patterns;
+    Map literals = {0};
+    Join all = {0};
+    for (size_t i = 0; i < count; i++) {
+        if (patterns[i].len == 0)
+            continue;
+        vec_push(&all.other, ((Item){i, patterns[i]}));
+        if (subject_has_wildcard(patterns[i])) {
+            vec_push(&all.wide, ((Item){i, patterns[i]}));
+            continue;
+        }
+        uintptr_t before = (uintptr_t)map_put(&literals, patterns[i], (void *)(uintptr_t)(i + 1));
+        if (before)
+            note_clash(&joiner->found, before - 1, i);
+    }
+    map_done(&literals);
+    return all;
+}
+
+PatternClash patterns_find_clash(const Slice *patterns, size_t count, bool may_cross) {
+    Joiner joiner = {.patterns = patterns, .may_cross = may_cross, .found = {SIZE_MAX, SIZE_MAX}};
+    if (count < 2)
+        return joiner.found;
+    vec_push(&joiner.due, begin(&joiner, count));
+    while (joiner.due.len) {
+        Join join = vec_pop(&joiner.due);
+        if (join.wide.len <= COMPARED_MAX || join.other.len <= COMPARED_MAX)
+            compare_each(&joiner, &join);
+        else
+            split_join(&joiner, &join);
+        vec_done(&join.wide);
+        vec_done(&join.other);
+    }
+    vec_done(&joiner.due);
+    return joiner.found;
+}

@@ -1,0 +1,78 @@
+#include "jetstream/config/pattern_clash.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "base/buf.h"
+#include "base/hash.h"
+#include "proto/subject.h"
+
+enum { PATTERNS_MAX = 40, LISTS = 4000 };
+
+static uint64_t draw(uint64_t below) {
+    static uint64_t drawn;
+    return hash_u64(++drawn) % below;
+}
+
+/* With many literals to choose from, few patterns clash. */
+static void write_pattern(Buf *out, uint64_t literals) {
+    uint64_t tokens = draw(20) ? 2 + draw(4) : draw(2);
+    for (uint64_t i = 0; i < tokens; i++) {
+        buf_printf(out, "%s", i ? "." : "");
+        if (i + 1 == tokens && draw(literals * 2) == 0)
+            buf_append_char(out, '>');
+        else if (draw(4) == 0)
+            buf_append_char(out, '*');
+        else
+            buf_append_u64(out, draw(i ? literals : 2));
+    }
+}
+
+static PatternClash compare_each_with_each(const Slice *patterns, size_t count, bool may_cross) {
+    PatternClash found = {SIZE_MAX, SIZE_MAX};
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = i + 1; k < count; k++) {
+            Slice a = patterns[i], b = patterns[k];
+            if (!a.len || !b.len ||
+                !(may_cross ? subject_is_subset(a, b) || subject_is_subset(b, a)
+                            : subject_overlaps(a, b)))
+                continue;
+            found.with_later = i < found.with_later ? i : found.with_later;
+            found.with_earlier = k < found.with_earlier ? k : found.with_earlier;
+        }
+    return found;
+}
+
+static void the_join_finds_what_comparing_each_with_each_finds(void **state) {
+    (void)state;
+    unsigned clashes = 0;
+    hash_set_seed(1);
+    for (unsigned list = 0; list < LISTS; list++) {
+        Buf texts[PATTERNS_MAX] = {0};
+        Slice patterns[PATTERNS_MAX];
+        size_t count = draw(PATTERNS_MAX + 1);
+        uint64_t literals = 1 + draw(30);
+        for (size_t i = 0; i < count; i++) {
+            write_pattern(&texts[i], literals);
+            patterns[i] = buf_slice(&texts[i]);
+        }
+        PatternClash found = patterns_find_clash(patterns, count, list % 2);
+        PatternClash wanted = compare_each_with_each(patterns, count, list % 2);
+        assert_int_equal(found.with_later, wanted.with_later);
+        assert_int_equal(found.with_earlier, wanted.with_earlier);
+        clashes += wanted.with_later != SIZE_MAX;
+        for (size_t i = 0; i < count; i++)
+            buf_done(&texts[i]);
+    }
+    assert_in_range(clashes, LISTS / 10, LISTS - LISTS / 10);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_join_finds_what_comparing_each_with_each_finds),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
