@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 
+import archive
 from replicated import call, contents, create, fetch, lead, outrun_logs, publish, publish_many, store_of, three
 from run import test
 from server import until
@@ -67,6 +68,30 @@ def a_consumer_gets_every_message_though_each_disk_has_lost_some(context):
         for member in cluster:
             assert contents(member, "S")[1] == wanted[1]
             assert "damaged messages repaired" in member.log_text()
+
+
+@test(only_ours=True)
+def a_backup_has_every_message_though_the_leaders_disk_has_lost_some(context):
+    with three(context) as cluster:
+        leader = cluster["n1"]
+        create(cluster, "PAD", max_msgs=1)
+        create(cluster, "S")
+        with leader.wire() as wire:
+            publish_many(wire, numbered(0, 3000))
+        wanted = contents(leader, "S")
+        outrun_logs(cluster)
+        leader.stop()
+        for n in (0, 10, 500):
+            rot(leader, n)
+        leader.start()
+        lead(leader, "S")
+        with leader.wire() as wire:
+            response, whole, status = archive.snapshot(wire, "S")
+            assert b"500" not in (status or b""), status
+            call(wire, "STREAM.DELETE.S")
+            assert "error" not in archive.restore(wire, "S", whole, response["config"])
+        assert contents(leader, "S")[1] == wanted[1]
+        assert "damaged messages repaired" in leader.log_text()
 
 
 @test(only_ours=True)

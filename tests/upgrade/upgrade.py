@@ -8,7 +8,7 @@
 A fixture is made once, by the version that wrote that format, and never again. Kinds: plain-killed (a log behind the last checkpoint),
 plain-stopped (all in the checkpoint), key-killed (encrypted), clock-stopped (the clock was ahead for a while), repeat-stopped (a schedule recurs),
 unflagged-killed, flagged-killed (rollups and a change of retention, before and since their entries have flags),
-logged-killed (a consumer came into the log when its stream got interest retention),
+logged-killed (a consumer came into the log when its stream got interest retention), restored-killed (a touch and a lease came from an archive),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
 cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies),
 cluster-clock (as killed; all clocks were ahead, before the checkpoints and behind them).
@@ -18,6 +18,7 @@ import argparse, base64, glob, io, itertools, json, os, shutil, subprocess, sys,
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "faults")]
 from layer import FaultyServer  # noqa: E402
+import archive  # noqa: E402
 import cluster_store  # noqa: E402
 from results import Results, add_options  # noqa: E402
 from server import Server, until  # noqa: E402
@@ -205,6 +206,18 @@ def get_interest(wire):
     assert wire.api("STREAM.INFO.HELD")["state"]["messages"] == 2
 
 
+def restore_ends(wire):
+    """Only their entries 11 tell that one message outlives its header's time, and that the other one is a lease."""
+    create(wire, "BACK", ["back.>"], allow_msg_ttl=True)
+    wire.sub("holder")
+    ask(wire, "back.touched", b"x", {"Nats-TTL": "5s"})
+    ask(wire, "back.leased", b"x", {"HW-Lease": "1h", "HW-Lease-Bind": "holder"})
+    assert wire.api("HW.TOUCH.BACK", {"subject": "back.touched", "ttl": "never"})["success"]
+    response, whole, _ = archive.snapshot(wire, "BACK")
+    wire.api("STREAM.DELETE.BACK")
+    assert "error" not in archive.restore(wire, "BACK", whole, response["config"])
+
+
 def settle(wire):
     """Copies have caught up."""
     until(lambda: wire.api("STREAM.INFO.MIR")["state"]["last_seq"] >= wire.api("STREAM.INFO.DUP")["state"]["last_seq"], "the mirror")
@@ -223,7 +236,7 @@ def make(binary, name):
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if "-key-" in name or "flagged-" in name or "-logged-" in name else 5)
+                fill(wire, 1 if "-key-" in name or "flagged-" in name or "-logged-" in name or "-restored-" in name else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:
@@ -236,6 +249,8 @@ def make(binary, name):
                     roll_up(wire)
                 if "-logged-" in name:
                     get_interest(wire)
+                if "-restored-" in name:
+                    restore_ends(wire)
                 for seconds in (30 * 86400, 0) if is_clock_wrong else ():
                     server.shift_clock(seconds)
                     assert "seq" in ask(wire, "$KV.big.clock", f"{seconds} s ahead")

@@ -293,6 +293,15 @@ void restore_drop(Stream *stream, unsigned code, ApiCall *call) {
     restore_free(stream->restore);
 }
 
+static void free_names(Map *names) {
+    Slice key;
+    void *name;
+
+    for (size_t at = 0; map_next(names, &at, &key, &name);)
+        mem_free(name);
+    map_done(names);
+}
+
 void restore_free(Restore *restore) {
     if (!restore)
         return;
@@ -305,6 +314,8 @@ void restore_free(Restore *restore) {
     if (restore->sub && stream->js->api) /* at the end it goes with the bus */
         sub_remove(restore->sub);
     archive_reader_free(restore->reader);
+    map64_done(&restore->dues);
+    free_names(&restore->names);
     buf_done(&restore->replies);
     buf_done(&restore->why);
     buf_done(&restore->consumer);

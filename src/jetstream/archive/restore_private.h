@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "base/map.h"
 #include "io/timer.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/call/call.h"
@@ -38,6 +39,8 @@ struct Restore {
     uint64_t seq_last; /* proposed */
     uint64_t state_last_seq;
     int64_t state_last_ns;
+    Map64 dues;   /* of its state: sequence -> when a touch has made it due */
+    Map names;    /* of the consumers so far, as keys and values; owned */
     Buf consumer; /* scratch */
     Buf client;   /* who asked, a JSON object */
 };

@@ -16,12 +16,14 @@ typedef struct State {
     uint64_t first_seq, last_seq;
     bool has_last_time;
     int64_t last_time_ns;
+    Slice dues;
 } State;
 
 static const JsonField state_rows[] = {
     JSON_ROW(State, first_seq, "first_seq", JSON_UINT),
     JSON_ROW(State, last_seq, "last_seq", JSON_UINT),
     JSON_TIME_ROW(State, last_time_ns, has_last_time, JSON_NONE, "last_ts"),
+    JSON_ROW(State, dues, "hw_expires", JSON_RAW),
 };
 static const JsonSchema state_schema = JSON_SCHEMA("StreamState", state_rows);
 
@@ -59,9 +61,24 @@ static void take_config(Restore *restore, Slice json) {
         restore->created_ns = created_of(restore, json);
 }
 
+static bool take_dues(Restore *restore, Slice dues) {
+    Slice key, value;
+    uint64_t seq, due_ns;
+    if (dues.len && dues.ptr[0] != '{')
+        return false;
+    for (size_t at = 0; dues.len && json_next_member(dues, &at, &key, &value);) {
+        if (slice_parse_u64(key, &seq) != OK || slice_parse_u64(value, &due_ns) != OK || !seq ||
+            !due_ns || due_ns > INT64_MAX)
+            return false;
+        map64_put(&restore->dues, seq, (void *)(uintptr_t)due_ns);
+    }
+    return true;
+}
+
 static void take_state(Restore *restore, Slice json) {
     State state = {0};
-    if (json_read(json, &state_schema, JSON_LOOSE, turn_of(restore), &state, NULL) != OK) {
+    if (json_read(json, &state_schema, JSON_LOOSE, turn_of(restore), &state, NULL) != OK ||
+        !take_dues(restore, state.dues)) {
         restore_fail(restore, LIT("state of the archive is not understood"));
         return;
     }
@@ -76,14 +93,23 @@ static void take_state(Restore *restore, Slice json) {
     }
 }
 
-/* Its time to live is over: its sequence becomes a gap. */
-static bool is_expired(const Restore *restore, const ArchiveItem *item) {
-    PubHeaders ask;
-    uint32_t flags = 0;
-    if (item->headers.len == 0 || !restore->stream->config->allow_msg_ttl)
-        return false;
-    pub_headers_parse(item->headers, &ask);
-    return stream_ttl_flags(&ask, item->time_ns, &flags) <= jetstream_now_ns(restore->js);
+/* What a mirror or a source has copied is no lease there, and some streams can have none. */
+static bool is_leased(const StreamConfig *config, const PubHeaders *ask) {
+    return ask->lease.len && !config->has_mirror &&
+           !(config->source_count && ask->stream_source.len) &&
+           config->retention == RETENTION_LIMITS && !config->allow_msg_counter;
+}
+
+/* False: its time to live is over, and its sequence becomes a gap. */
+static bool find_end(const Restore *restore, const ArchiveItem *item, CopyEnd *out_end) {
+    const StreamConfig *config = restore->stream->config;
+    int64_t given_ns = (int64_t)(uintptr_t)map64_get(&restore->dues, item->seq);
+    PubHeaders ask = {0};
+    if (item->headers.len)
+        pub_headers_parse(item->headers, &ask);
+    int64_t due_ns = given_ns ? given_ns : stream_ttl_flags(&ask, item->time_ns, &(uint32_t){0});
+    *out_end = (CopyEnd){given_ns, is_leased(config, &ask)};
+    return !config->allow_msg_ttl || due_ns == INT64_MAX || due_ns > jetstream_now_ns(restore->js);
 }
 
 static void note_source(Restore *restore, Slice headers) {
@@ -114,7 +140,8 @@ static void take_message(Restore *restore, const ArchiveItem *item) {
         restore_fail(restore, LIT("message size exceeds maximum allowed"));
         return;
     }
-    if (is_expired(restore, item))
+    CopyEnd end;
+    if (!find_end(restore, item, &end))
         return;
     const Record record = {
         .subject = item->subject, .headers = item->headers, .payload = item->payload};
@@ -130,7 +157,7 @@ static void take_message(Restore *restore, const ArchiveItem *item) {
                      .subject = item->subject,
                      .headers = item->headers,
                      .payload = item->payload};
-    stream_propose_copy(restore->stream, &msg);
+    stream_propose_copy(restore->stream, &msg, end);
 }
 
 /* Only what can be: in order, delivered, not acknowledged. */
@@ -199,8 +226,25 @@ static ApiError check_consumer(Restore *restore, ConsumerConfig *config, Slice n
     return error;
 }
 
+/* False: the restore has failed. */
+static bool take_name(Restore *restore, Slice name) {
+    if (map_get(&restore->names, name)) {
+        Buf why = {0};
+        buf_append_lit(&why, "archive has two consumers named ");
+        json_write_string(&why, name);
+        restore_fail(restore, buf_slice(&why));
+        buf_done(&why);
+        return false;
+    }
+    char *kept = slice_to_text(name);
+    map_put(&restore->names, slice_from(kept, name.len), kept);
+    return true;
+}
+
 static void take_consumer(Restore *restore, const ArchiveItem *item) {
     ConsumerConfig *config;
+    if (!take_name(restore, item->name))
+        return;
     if (item->json.len == 0 || consumer_config_parse_stored(item->json, &config) != OK ||
         item->consumer.delivered_sseq == UINT64_MAX) {
         restore_fail(restore, LIT("consumer of the archive is not understood"));

@@ -106,22 +106,30 @@ static void send(const Snapshot *snapshot, Slice headers, Slice payload, Slice r
 
 /* status: of the last, empty message; empty: it has none. Takes snapshot. */
 static void end(Snapshot *snapshot, Slice status, Slice error) {
-    Buf headers = {0}, damaged = {0};
+    Buf headers = {0};
 
     if (status.len) {
         header_begin(&headers, status);
         header_end(&headers);
     }
     send(snapshot, buf_slice(&headers), (Slice){0}, (Slice){0});
-    if (!error.len && snapshot->damaged) {
-        buf_printf(&damaged, "%llu damaged messages left out",
-                   (unsigned long long)snapshot->damaged);
-        error = buf_slice(&damaged);
-    }
     advise(snapshot, true, error);
     buf_done(&headers);
-    buf_done(&damaged);
     free_snapshot(snapshot);
+}
+
+/* All was sent. Clients take any status but 204 for a backup that has failed. Takes snapshot. */
+static void finish(Snapshot *snapshot) {
+    Buf status = {0};
+
+    if (!snapshot->damaged) {
+        end(snapshot, snapshot->chunks ? LIT("204") : (Slice){0}, (Slice){0});
+        return;
+    }
+    buf_printf(&status, "500 %llu damaged messages left out, the first is sequence %llu",
+               (unsigned long long)snapshot->damaged, (unsigned long long)snapshot->first_damaged);
+    end(snapshot, buf_slice(&status), slice_from_at(buf_slice(&status), 4));
+    buf_done(&status);
 }
 
 static void run(Task *task);
@@ -220,7 +228,7 @@ static void run(Task *task) {
         }
         send_chunk(snapshot);
     }
-    end(snapshot, snapshot->chunks ? LIT("204") : (Slice){0}, (Slice){0});
+    finish(snapshot);
 }
 
 static void on_ack(Port *port, Sub *sub, const Message *message) {

@@ -22,7 +22,7 @@ struct Snapshot {
     bool is_started, is_written;
     Buf plain, packed; /* before and after S2; packed from packed_at on is not sent yet */
     size_t packed_at;
-    uint64_t damaged;
+    uint64_t damaged, first_damaged; /* messages that are left out; the sequence of the first */
     int64_t start_ns;
     Buf client; /* who asked, a JSON object */
 };

@@ -32,7 +32,8 @@ Status snapshot_read_next(Snapshot *snapshot) {
         write_message(snapshot, &msg);
         stored_msg_done(&msg);
     } else { /* the disk does not give it: the archive shows it as deleted, and we say so */
-        snapshot->damaged++;
+        if (snapshot->damaged++ == 0)
+            snapshot->first_damaged = seq;
         LOG_ERR("damaged message left out of a snapshot", "stream=%.*s seq=%llu",
                 SLICE_ARG(stream_name(snapshot->stream)), (unsigned long long)seq);
     }
@@ -41,6 +42,31 @@ Status snapshot_read_next(Snapshot *snapshot) {
 }
 
 /* ---- what stands before them ---- */
+
+/* When the messages expire that HW.TOUCH gave another time: their headers still have the first one.
+ * nats-server passes over this member. */
+static void write_dues(Buf *out, const Stream *stream) {
+    enum {
+        DUES_MAX = 1500 * 1000
+    }; /* of 44 bytes at most: the state is one entry of the archive */
+    const Map64 *dues = stream_given_dues(stream);
+    uint64_t seq;
+    void *due_ns;
+
+    if (dues->len == 0)
+        return;
+    if (dues->len > DUES_MAX)
+        LOG_ERR("times that a touch gave left out of a snapshot", "stream=%.*s messages=%zu",
+                SLICE_ARG(stream_name(stream)), dues->len - DUES_MAX);
+    buf_append_lit(out, ",\"hw_expires\":");
+    for (size_t at = 0, n = 0; n < DUES_MAX && map64_next(dues, &at, &seq, &due_ns); n++) {
+        buf_append(out, n ? LIT(",\"") : LIT("{\""));
+        buf_append_u64(out, seq);
+        buf_append_lit(out, "\":");
+        buf_append_u64(out, (uintptr_t)due_ns);
+    }
+    buf_append_char(out, '}');
+}
 
 static void write_state(Buf *out, const Stream *stream, size_t consumers) {
     const StreamState *state = &stream->state;
@@ -55,6 +81,7 @@ static void write_state(Buf *out, const Stream *stream, size_t consumers) {
     if (state->messages && state->last_seq - state->first_seq + 1 > state->messages)
         buf_printf(out, ",\"num_deleted\":%llu",
                    (unsigned long long)(state->last_seq - state->first_seq + 1 - state->messages));
+    write_dues(out, stream);
     buf_printf(out, ",\"consumer_count\":%zu}", consumers);
 }
 

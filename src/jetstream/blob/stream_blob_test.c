@@ -398,11 +398,13 @@ static void publish_big(Stream *stream, const char *subject, char c) {
 }
 
 static void copy(Stream *stream, uint64_t seq, const char *headers, char c) {
-    stream_propose_copy(stream, &(StoredMsg){.seq = seq,
-                                             .time_ns = 1000 + (int64_t)seq,
-                                             .subject = LIT("s.a"),
-                                             .headers = slice_of_text(headers),
-                                             .payload = filled_with(c)});
+    stream_propose_copy(stream,
+                        &(StoredMsg){.seq = seq,
+                                     .time_ns = 1000 + (int64_t)seq,
+                                     .subject = LIT("s.a"),
+                                     .headers = slice_of_text(headers),
+                                     .payload = filled_with(c)},
+                        (CopyEnd){0});
 }
 
 static void copies_refer_to_blobs_too(void **state) {

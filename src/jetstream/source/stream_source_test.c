@@ -18,7 +18,7 @@ static void copy(Stream *stream, uint64_t seq, int64_t time_ns, Slice headers, S
                      .subject = LIT("s.a"),
                      .headers = headers,
                      .payload = payload};
-    stream_propose_copy(stream, &msg);
+    stream_propose_copy(stream, &msg, (CopyEnd){0});
 }
 
 static void check_read(Stream *stream, uint64_t seq, int64_t time_ns, Slice headers,

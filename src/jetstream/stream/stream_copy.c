@@ -3,8 +3,11 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_propose.h"
 #include "jetstream/stream/stream_write.h"
+
+enum { DUE_AT = 16, IS_LEASED_AT = 24 }; /* in the prefix */
 
 static void put_prefix(char *to, uint64_t seq, int64_t time_ns) {
     bytes_put_u64(to, seq);
@@ -17,10 +20,12 @@ static void propose(Stream *stream, const Record *draft) {
     stream_submit(stream, draft, &context);
 }
 
-void stream_propose_copy(Stream *stream, const StoredMsg *msg) {
+void stream_propose_copy(Stream *stream, const StoredMsg *msg, CopyEnd end) {
     ASSERT_HOME(&stream->group);
     char *payload = arena_alloc(stream->group.home->turn, COPY_PREFIX_BYTES + msg->payload.len);
     put_prefix(payload, msg->seq, msg->time_ns);
+    bytes_put_u64(payload + DUE_AT, (uint64_t)end.due_ns);
+    bytes_put_u64(payload + IS_LEASED_AT, end.is_leased);
     if (msg->payload.len)
         memcpy(payload + COPY_PREFIX_BYTES, msg->payload.ptr, msg->payload.len);
     propose(stream,
@@ -95,6 +100,21 @@ StoreMsg stream_copy_of(const Entry *entry, const Record *message, const PubHead
                       .rolls_up = stream_record_rolls_up(message)};
 }
 
+/* The message was stored as seq; before: as in LeaseOps.on_stored. */
+static void apply_end(Stream *stream, const Record *record, StoreMsg store, uint64_t before,
+                      uint64_t seq) {
+    int64_t due_ns = (int64_t)bytes_get_u64(record->payload.ptr + DUE_AT);
+    bool is_leased = bytes_get_u64(record->payload.ptr + IS_LEASED_AT) != 0;
+
+    if (due_ns > 0 && msg_index_get(stream->index, seq))
+        stream_set_due(stream, seq, due_ns);
+    if (!is_leased && !stream->leases)
+        return;
+    store.ask = is_leased ? store.ask : NULL;
+    store.time_ns = record->time_ns;
+    stream->js->leases->on_stored(stream, &store, before, seq);
+}
+
 void stream_apply_copy(Stream *stream, const Entry *entry) {
     Record message = *entry->record;
     PubHeaders headers, *ask = NULL;
@@ -112,7 +132,9 @@ void stream_apply_copy(Stream *stream, const Entry *entry) {
     if (seq > stream->state.last_seq + 1)
         skip_to(stream, seq - 1);
     StoreMsg store = stream_copy_of(entry, &message, ask);
+    uint64_t before = stream->leases ? stream_last_of(stream, message.subject) : 0;
     bool is_live = stream_store(stream, &store, &stored);
+    apply_end(stream, entry->record, store, before, seq);
     stream_remember_msg_id(stream, ask, seq, message.time_ns);
     if (entry->context && is_live)
         consumer_set_on_stored(stream->serving, &stored);

@@ -16,6 +16,10 @@ void stream_set_due(Stream *stream, uint64_t seq, int64_t due_ns) {
     stream_queue_due(stream, seq, due_ns);
 }
 
+const Map64 *stream_given_dues(const Stream *stream) {
+    return &stream->parts->expiry.given;
+}
+
 void stream_queue_due(Stream *stream, uint64_t seq, int64_t due_ns) {
     Expiry *expiry = &stream->parts->expiry;
     MsgSlot *slot = msg_index_edit(stream->index, seq);

@@ -8,10 +8,17 @@
 void stream_propose_delete(Stream *stream, uint64_t seq, bool erase, ApiCall *call);
 void stream_propose_purge(Stream *stream, Slice filter, uint64_t below_seq, uint64_t keep,
                           ApiCall *call);
+
+/* When a restored message ends, beyond its Nats-TTL. */
+typedef struct CopyEnd {
+    int64_t due_ns; /* as a touch has given it (stream_set_due); 0: none has */
+    bool is_leased; /* the lease of its headers begins anew with the entry */
+} CopyEnd;
+
 /* A message with its own sequence (above all that were proposed before; lower ones change nothing)
  * and time, from a mirror's origin or an archive: stored as it is, with nothing of it checked or
  * asked. Its subject, headers and payload together are at most STREAM_MESSAGE_BYTES_MAX. */
-void stream_propose_copy(Stream *stream, const StoredMsg *msg);
+void stream_propose_copy(Stream *stream, const StoredMsg *msg, CopyEnd end);
 /* Sequences up to seq hold nothing, if they are not taken yet. time_ns: of the last one; TIME_ZERO
  * = not known. */
 void stream_propose_skip(Stream *stream, uint64_t seq, int64_t time_ns);

@@ -540,8 +540,9 @@ static void times_to_live_count_once_the_stream_minds_them(void **state) {
     Stream *stream = world_stream(PLAIN);
     const Slice headers = LIT("NATS/1.0\r\nNats-TTL: 1s\r\n\r\n");
     stream_propose_copy(
-        stream, &(StoredMsg){
-                    .seq = 1, .time_ns = world.wall_ns, .subject = LIT("s.a"), .headers = headers});
+        stream,
+        &(StoredMsg){.seq = 1, .time_ns = world.wall_ns, .subject = LIT("s.a"), .headers = headers},
+        (CopyEnd){0});
     world_flush(stream);
     world.wall_ns += 2000000000;
     world_request(stream, "s.b", NULL, "x");

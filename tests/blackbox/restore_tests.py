@@ -1,0 +1,128 @@
+"""A backup of a stream is whole or fails, and its restore brings back when messages end."""
+
+import base64
+import glob
+import subprocess
+import time
+
+import archive
+from backup_tests import cli, genuine, store_of
+from run import test
+from server import HANG_S, Server, until
+from wire import Wire
+
+CONFIG = {"name": "S", "subjects": ["s.>"], "allow_msg_ttl": True}
+
+
+def last(wire, subject, stream="S"):
+    return wire.api(f"STREAM.MSG.GET.{stream}", {"last_by_subj": subject}).get("message")
+
+
+def headers_of(message):
+    return base64.b64decode(message.get("hdrs", "")).decode()
+
+
+def back_up_and_delete(wire, stream="S"):
+    """Returns what restores it through a wire."""
+    response, whole, _ = archive.snapshot(wire, stream)
+    wire.api(f"STREAM.DELETE.{stream}")
+
+    def restore(to):
+        answer = archive.restore(to, stream, whole, response["config"], response["state"])
+        assert "error" not in answer, answer
+
+    return restore
+
+
+@test()
+def a_backup_that_lacks_damaged_messages_fails(context):
+    with Server(context.binary) as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", CONFIG)
+            for seq in range(1, 51):
+                wire.request("s.x", f"<payload {seq}>" * 20)
+        server.stop()
+        with open(min(glob.glob(store_of(server) + "/log/*.log")), "r+b") as file:
+            file.seek(file.read().index(b"<payload 25>"))
+            file.write(b"rotten bytes")
+        server.start()
+        back_up = [cli(), "-s", server.url, "stream", "backup", "S", server.dir + "/s"]
+        done = subprocess.run(back_up, capture_output=True, text=True, timeout=HANG_S, check=False)
+        told = "500 1 damaged messages left out, the first is sequence 25"
+        assert done.returncode and told in done.stderr, done
+        with Wire(server.port) as wire:
+            assert wire.api("STREAM.MSG.DELETE.S", {"seq": 25}).get("success")
+        subprocess.run(back_up, capture_output=True, timeout=HANG_S, check=True)
+
+
+@test()
+def restored_leases_end_with_their_markers(context):
+    with Server(context.binary) as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", CONFIG)
+            wire.sub("holder")
+            for key in ("short", "long", "replaced"):
+                wire.request(f"s.{key}", "x", {"HW-Lease": "1s" if key == "short" else "1h"})
+            wire.request("s.replaced", "for good")
+            wire.request("s.bound", "x", {"HW-Lease": "1s", "HW-Lease-Bind": "holder"})
+            restore = back_up_and_delete(wire)
+        with Wire(server.port) as wire:
+            restore(wire)
+        for _ in ("at once", "from the log"):
+            with Wire(server.port) as wire:
+                for key, why in (("short", "expired"), ("bound", "gone holder")):
+                    until(lambda key=key, why=why: why in headers_of(last(wire, f"s.{key}")), key)
+                assert wire.api("HW.TOUCH.S", {"subject": "s.long"}).get("success")
+                assert "error" in wire.api("HW.TOUCH.S", {"subject": "s.replaced"})
+            server.kill()
+            server.start()
+
+
+@test()
+def a_restored_mirror_or_source_has_no_leases(context):
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", CONFIG)
+        wire.request("s.key", "x", {"HW-Lease": "1h"})
+        for name, config in (("M", {"mirror": {"name": "S"}}), ("C", {"sources": [{"name": "S"}]})):
+            wire.api(f"STREAM.CREATE.{name}", {"name": name} | config)
+            until(lambda name=name: last(wire, "s.key", name), name)
+            back_up_and_delete(wire, name)(wire)
+            assert "error" in wire.api(f"HW.TOUCH.{name}", {"subject": "s.key"}), name
+
+
+@test()
+def a_restore_keeps_what_a_touch_gave(context):
+    def touch(wire, key, first_ttl, ttl):
+        def attempt():
+            wire.request(f"s.{key}", "x", {"Nats-TTL": first_ttl})
+            return wire.api("HW.TOUCH.S", {"subject": f"s.{key}", "ttl": ttl}).get("success")
+
+        until(attempt, key)
+
+    with Server(context.binary) as server, Server(genuine()) as other:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", CONFIG)
+            touch(wire, "never", "1s", "never")
+            touch(wire, "later", "1s", "1h")
+            touch(wire, "sooner", "1h", "2s")
+            touched = time.time()
+            restore = back_up_and_delete(wire)
+            until(lambda: time.time() > touched + 1, "the first times to live are over")
+            restore(wire)
+        for end in (server.kill, server.stop, server.stop):
+            with Wire(server.port) as wire:
+                until(lambda: not last(wire, "s.sooner"), "it expires")
+                assert last(wire, "s.never") and last(wire, "s.later")
+            end()
+            server.start()
+        with Wire(other.port) as wire:
+            restore(wire)
+
+
+@test()
+def a_restore_refuses_two_consumers_of_one_name(context):
+    consumer = b'{"config":{"durable_name":"D","ack_policy":"explicit"},"state":{}}'
+    whole = archive.v2({}, [(0, "consumers/D", consumer)] * 2)
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        answer = archive.restore(wire, "S", whole, CONFIG)
+        assert 'two consumers named "D"' in answer.get("error", {}).get("description", ""), answer
