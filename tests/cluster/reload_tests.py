@@ -88,3 +88,19 @@ def an_account_that_comes_during_a_restore_gets_the_stream(context):
             store(wire, "S", "one")
             wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.S.{name}", "1", wire.new_inbox())
             assert wire.take(lambda op: getattr(op, "subject", "") == "S")
+
+
+@test(only_ours=True)
+def streams_go_to_servers_that_have_their_account(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        restart_without_jetstream(cluster, cluster["n3"])
+        lead_catalog_from(cluster["n1"])
+        configure(wire, "CREATE", "BALLAST", 2, ["!on:n3"])  # n3 has the fewest replicas
+
+        def leader():
+            made = wire.api("STREAM.CREATE.S", {"name": "S"}, timeout=6)
+            ask(wire, "STREAM.DELETE.S")
+            return made and made.get("cluster", {}).get("leader")
+
+        assert until(leader, "the meta leader hears of the accounts of n3") != "n3"
+        assert [peer["name"] for peer in configure(wire, "CREATE", "S", 3)["cluster"]["replicas"]].count("n3") == 1

@@ -114,6 +114,9 @@ ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
         .ha_assets_max = config->num_replicas > 1 ? catalog->js->options->max_ha_assets : 0,
     };
 
+    for (size_t i = 0; goal->account.len && i < servers.count; i++)
+        servers.at[i].lacks_account =
+            catalog_server_lacks_account(catalog, servers.numbers[i], goal->account);
     if (goal->count > STREAM_REPLICAS_MAX ||
         placement_choose(servers.at, servers.count, &ask, chosen, &why) != OK) {
         ApiError error =
@@ -139,7 +142,9 @@ static void put_leader_first(const Catalog *catalog, uint32_t *servers, size_t c
 }
 
 ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFacts *facts) {
-    const PlacementGoal goal = {.count = (size_t)config->num_replicas, .takes_offline = true};
+    const PlacementGoal goal = {.account = account_name(call->account),
+                                .count = (size_t)config->num_replicas,
+                                .takes_offline = true};
     uint32_t servers[STREAM_REPLICAS_MAX];
 
     if (!call->js->catalog->members)

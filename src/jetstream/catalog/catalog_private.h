@@ -216,6 +216,8 @@ void catalog_apply_promise(Catalog *catalog, const Record *record);
 /* cluster_usage.c; for members. Once a second. */
 void catalog_share_usage(Catalog *catalog);
 void catalog_on_usage(Catalog *catalog, Slice server, Slice body);
+/* That server has said that the account has no JetStream there. */
+bool catalog_server_lacks_account(const Catalog *catalog, uint32_t server, Slice account);
 
 /* catalog_take.c. Takes over one asset of the leader's snapshot. Takes config. */
 MUST_CHECK Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
@@ -226,6 +228,7 @@ void catalog_remove_others(Catalog *catalog, const Map64 *kept);
 /* catalog_assign.c. In a cluster: where the replicas of a new stream go. */
 ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFacts *facts);
 typedef struct PlacementGoal {
+    Slice account; /* servers on which it has JetStream are preferred; empty: none are */
     size_t count;
     uint32_t kept[ASSIGNED_MAX]; /* servers that are chosen first, if they suit */
     size_t kept_count;

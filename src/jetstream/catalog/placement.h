@@ -20,6 +20,7 @@ typedef struct PlacementServer {
     uint32_t replicas;   /* that it has of all streams */
     bool has_reported;   /* its tags and its room are known, also if it is offline now */
     uint32_t ha_assets;  /* its replicas of streams that have several */
+    bool lacks_account;  /* of the stream. It may come soon, so the server is a last resort */
 } PlacementServer;
 
 typedef struct PlacementAsk {

@@ -33,8 +33,10 @@ bool call_is_update(const ApiCall *call) {
 static PlacementGoal goal_to_keep(const Catalog *catalog, const Asset *asset, uint32_t avoided) {
     uint32_t wanted[ASSIGNED_MAX], leader = leads_server(&catalog->leads, asset->group);
     size_t count = assignment_wanted(&asset->assignment, wanted);
-    PlacementGoal goal = {
-        .count = (size_t)asset->config->num_replicas, .avoided = avoided, .keeps_all = true};
+    PlacementGoal goal = {.account = asset_account(asset),
+                          .count = (size_t)asset->config->num_replicas,
+                          .avoided = avoided,
+                          .keeps_all = true};
 
     for (int rank = 0; rank < 3; rank++)
         for (size_t i = 0; i < count; i++) {
