@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "io/atomic_count.h"
 #include "io/clock.h"
+#include "journal/replica.h"
 
 /* Silence is counted in our own pulses: a server that was paused does not blame the others. */
 enum { PULSE_MS = 200, SILENT_PULSES_MAX = 5 };
@@ -28,14 +29,33 @@ static uint64_t hash_of(Slice name) {
     return hash_slice(name) | 1;
 }
 
-static void set_present(PulsedPeer *peer, bool is_present) {
-    atomic_count_add(&peer->changes, 1);
-    atomic_count_set(&peer->name, is_present ? hash_of(peer_name(link_peer(peer->control))) : 0);
+static void on_new_epoch(Worker *here, Mail *mail) {
+    mem_free(mail);
+    if (here->journal)
+        journal_tick_soon(here->journal);
 }
 
+/* Any thread. */
+static void announce_epoch(const Pulses *pulses) {
+    for (unsigned i = 0; i < pulses->main->count; i++) {
+        Mail *mail = mem_zalloc(sizeof *mail);
+        mail->arrive = on_new_epoch;
+        worker_post_now(pulses->main->all[i], mail);
+    }
+}
+
+static void set_present(const Pulses *pulses, PulsedPeer *peer, bool is_present) {
+    atomic_count_add(&peer->changes, 1);
+    atomic_count_set(&peer->name, is_present ? hash_of(peer_name(link_peer(peer->control))) : 0);
+    announce_epoch(pulses);
+}
+
+/* A pulse that was late is not followed by the next at once: silence is counted in pulses. */
 static void set_timer(Pulses *pulses) {
     if (!timer_is_set(&pulses->timer))
-        timer_set(pulses->main, &pulses->timer, pulses->main->now_ns + PULSE_MS * NS_PER_MS);
+        timer_set(pulses->main, &pulses->timer,
+                  clock_next_multiple_ns(pulses->main->now_ns + PULSE_MS * NS_PER_MS / 2,
+                                         PULSE_MS * NS_PER_MS));
 }
 
 static void on_timer(Timer *timer) {
@@ -45,7 +65,7 @@ static void on_timer(Timer *timer) {
         if (!peer->control)
             continue;
         if (peer->sends_pulses && ++peer->silent_pulses == SILENT_PULSES_MAX)
-            set_present(peer, false);
+            set_present(pulses, peer, false);
         pulses->send(peer->control);
         set_timer(pulses);
     }
@@ -68,12 +88,13 @@ void pulses_on_link(Pulses *pulses, PeerLink *link, bool is_up) {
     PulsedPeer *peer = &pulses->peers[peer_index(link_peer(link))];
     if (!link_is_control(link)) {
         atomic_count_add(&peer->changes, 1);
+        announce_epoch(pulses);
         return;
     }
     peer->control = is_up ? link : NULL;
     peer->sends_pulses = false;
     peer->silent_pulses = 0;
-    set_present(peer, is_up);
+    set_present(pulses, peer, is_up);
     if (!is_up)
         return;
     pulses->send(link);
@@ -83,7 +104,7 @@ void pulses_on_link(Pulses *pulses, PeerLink *link, bool is_up) {
 void pulses_on_pulse(Pulses *pulses, const PeerLink *link) {
     PulsedPeer *peer = &pulses->peers[peer_index(link_peer(link))];
     if (peer->silent_pulses >= SILENT_PULSES_MAX)
-        set_present(peer, true);
+        set_present(pulses, peer, true);
     peer->sends_pulses = true;
     peer->silent_pulses = 0;
 }

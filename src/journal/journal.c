@@ -38,6 +38,8 @@ void journal_init(Journal *journal, JournalStore *store, Worker *home, uint64_t 
     list_init(&journal->due);
     list_init(&journal->queued_fetches);
     list_init(&journal->ticks.awake);
+    list_init(&journal->ticks.queued);
+    journal->ticks.window = REPLICA_WINDOW;
     list_init(&journal->writing);
     fills_init(journal);
     journal->reader = log_reader_new(store->log, home, cache_bytes);

@@ -25,6 +25,7 @@ journal_sources = files(
   'replica_status.c',
   'replica_state.c',
   'replica_tail.c',
+  'replica_ticks.c',
   'replica_urgency.c',
   'replica_witness.c',
   'scrubber.c',

@@ -111,6 +111,8 @@ typedef struct ReplicaWire {
 } ReplicaWire;
 /* Sets this worker's wire, and keeps the pointer. Without one the journal sends nothing. */
 void journal_set_wire(Journal *journal, const ReplicaWire *wire);
+/* The wire calls this when an epoch has changed. An idle worker would notice within a second. */
+void journal_tick_soon(Journal *journal);
 
 /* Takes a message from the wire, and fills in message->entries from records, which it borrows for
  * the call. It ignores broken messages and those of unknown groups. */

@@ -49,6 +49,8 @@ void replica_damage(Replica *replica, const char *why) {
     if (replica->is_damaged)
         return;
     replica->is_damaged = true;
+    if (replica->quiet.is_queued)
+        replica_wake(replica);
     replica_fill_cancel(replica);
     fill_receiver_want(replica);
     if (replica->group->id == 0)
@@ -384,6 +386,20 @@ static void stand(Replica *replica) {
     (void)replica_called(replica, consensus_receive(replica->engine, &message));
 }
 
+/* A replica that was queued since the start has waited out its election time-out there. */
+static void make_up_ticks(Replica *replica) {
+    uint64_t left = replica->missed_ticks < REPLICA_ELECTION_TICKS_MAX ? replica->missed_ticks
+                                                                       : REPLICA_ELECTION_TICKS_MAX;
+    replica->missed_ticks = 0;
+    for (; left > 0 && !replica->leader; left--) {
+        ConsensusView view;
+        consensus_view(replica->engine, &view);
+        if (view.role != CONSENSUS_FOLLOWER ||
+            !replica_called(replica, consensus_tick(replica->engine)))
+            return;
+    }
+}
+
 static void tick(Replica *replica) {
     replica->is_tick_due = false;
     let_old_go(replica);
@@ -400,6 +416,8 @@ static void tick(Replica *replica) {
         return;
     if (replica->stand_ticks && --replica->stand_ticks == 0 && !replica->leader)
         stand(replica);
+    if (can_go_on(replica))
+        make_up_ticks(replica);
     if (can_go_on(replica) && replica_quiet_on_tick(replica))
         (void)replica_called(replica, consensus_tick(replica->engine));
 }
@@ -461,5 +479,5 @@ uint64_t replicas_run(Journal *journal) {
 void replicas_end_turn(Journal *journal) {
     replicas_send(journal);
     fills_end_turn(journal);
-    replicas_start_ticks(journal);
+    replicas_plan_tick(journal);
 }

@@ -124,7 +124,8 @@ void fills_end_turn(Journal *journal) {
     if (!list_is_empty(&fills->waiting) && fills->running < FILLS_MAX)
         worker_run_next_turn(journal->home, &fills->start);
     if (!timer_is_set(&fills->patrol))
-        timer_set(journal->home, &fills->patrol, clock_mono_ns() + PATROL_MS * NS_PER_MS);
+        timer_set(journal->home, &fills->patrol,
+                  clock_next_multiple_ns(clock_mono_ns(), PATROL_MS * NS_PER_MS));
 }
 
 /* --- for groups --- */

@@ -7,7 +7,8 @@
  * replica_fetch.c    entries that are read back from the disk
  * replica_reappend.c    entries that hold the log's floor back are appended again
  * replica_notice.c   followers hear of a commit before clients do
- * replica_quiet.c    ticks, and the groups that need none
+ * replica_ticks.c    when ticks come, and who waits for its turn
+ * replica_quiet.c    the groups that need no ticks
  * replica_send.c     messages to the others, with records
  * replica_urgency.c  which of these can wait
  * replica_status.c   what monitoring sees of it
@@ -24,6 +25,10 @@
 
 enum {
     REPLICA_TICK_MS = 100,
+    /* The engine's longest election time-out. */
+    REPLICA_ELECTION_TICKS_MAX = 20,
+    /* Queued replicas are woken until so many of a worker wait for other servers. */
+    REPLICA_WINDOW = 1000,
     /* An entry that waits longer for its commit lets go of the batch that it came in. */
     REPLICA_KEEP_TICKS = 10,
     /* The replica asks again for a read index that has not come. */
@@ -194,7 +199,8 @@ typedef struct Replica {
     uint64_t request;
     bool has_new_reads, is_tick_due;
     unsigned read_ticks, kept_ticks, stand_ticks;
-    uint64_t kept_last; /* entries up to it are waiting for long at the next look */
+    uint64_t missed_ticks; /* in the queue of a start; the next tick makes up for them */
+    uint64_t kept_last;    /* entries up to it are waiting for long at the next look */
 } Replica;
 
 /* replica.c */

@@ -1,6 +1,5 @@
 #include "journal/replica_quiet.h"
 
-#include "io/clock.h"
 #include "journal/replica_private.h"
 
 enum {
@@ -10,13 +9,19 @@ enum {
     GONE_TICKS = 2,
     /* and after so many it wakes one whose server is there. */
     CALL_TICKS = 4,
+    /* A follower of the catalog is not at rest after so many. */
+    RESTLESS_TICKS = 3,
     /* An unanswered offer is repeated seldom: more heartbeats do not help a busy server. */
     OFFER_TICKS = 7,
+    /* Among many awake groups, an unanswered heartbeat is repeated after so many ticks. */
+    REPEAT_TICKS = 5,
     /* A reluctant replica stands for election after so many ticks without a leader. */
     RELUCTANT_TICKS = 40,
     /* Over so many in one tick, further groups without a leader wait for their turn. */
     PREVOTES_PER_TICK = 1000,
 };
+
+static bool has_quorum(const Replica *replica, bool *out_have_agreed);
 
 void replica_quiet_init(Replica *replica) {
     list_push_back(&replica->journal->ticks.awake, &replica->quiet.awake);
@@ -66,8 +71,17 @@ static bool depends_on(const Replica *replica, uint32_t server) {
     return false;
 }
 
-/* O(replicas) for each server that has a new epoch. */
-static void look_at_servers(Journal *journal) {
+/* A quiet leader that keeps its majority is in no hurry to hear from that server. */
+static void on_new_epoch(Replica *replica, const WatchedServer *server) {
+    bool have_agreed;
+    if (replica->is_leading && replica->quiet.is_quiet &&
+        (server->epoch != 0 || has_quorum(replica, &have_agreed)))
+        replica_queue(replica);
+    else
+        replica_wake(replica);
+}
+
+void replicas_look_at_servers(Journal *journal) {
     for (size_t i = 0; i < journal->ticks.servers.len; i++) {
         WatchedServer *server = &journal->ticks.servers.at[i];
         uint64_t epoch = journal->wire->epoch(journal->wire->cookie, server->number);
@@ -77,24 +91,30 @@ static void look_at_servers(Journal *journal) {
         LIST_FOR_EACH(link, &journal->replicas) {
             Replica *replica = CONTAINER_OF(link, Replica, link);
             if (depends_on(replica, server->number))
-                replica_wake(replica);
+                on_new_epoch(replica, server);
         }
     }
 }
 
 /* --- waking --- */
 
-/* Nothing waits, and nothing needs ticks. The catalog always has them. */
-static bool is_settled(const Replica *replica) {
-    return replica->group->id != 0 && replica->engine && !replica->is_damaged &&
-           !replica->has_failed && replica->leader &&
+/* Nothing waits, and nothing needs ticks. */
+static bool is_idle(const Replica *replica) {
+    return replica->engine && !replica->is_damaged && !replica->has_failed && replica->leader &&
            (!replica->is_leading || replica_takes(replica)) &&
            replica->group->index_applied == replica_tail_last(&replica->tail) &&
            replica->written == replica->returned && list_is_empty(&replica->reads) &&
            replica->filling.len == 0 && !replica->fills.receiver && has_epochs(replica->journal);
 }
 
+/* The catalog is never quiet: its heartbeats show a worker that hangs while its server pulses. */
+static bool is_settled(const Replica *replica) {
+    return replica->group->id != 0 && is_idle(replica);
+}
+
 static void fall_quiet(Replica *replica) {
+    replica->quiet.is_queued = false;
+    replica->quiet.awaited = 0;
     replica->quiet.is_quiet = true;
     replica->quiet.silent_ticks = GONE_TICKS - 1;
     list_remove(&replica->quiet.awake);
@@ -105,9 +125,10 @@ void replica_wake(Replica *replica) {
     quiet->is_offering = false;
     quiet->patience = 0;
     vec_clear(&quiet->agreed);
-    if (!quiet->is_quiet)
+    if (!quiet->is_quiet && !quiet->is_queued)
         return;
-    quiet->is_quiet = false;
+    quiet->is_quiet = quiet->is_queued = false;
+    list_remove(&quiet->awake);
     list_push_back(&replica->journal->ticks.awake, &quiet->awake);
     list_remove(&replica->fills.patrolled);
     list_push_back(&replica->journal->fills.patrolled, &replica->fills.patrolled);
@@ -123,11 +144,14 @@ void journal_each_awake(Journal *journal, void (*each)(JournalGroup *group, void
                         void *cookie) {
     LIST_FOR_EACH(link, &journal->ticks.awake)
     each(CONTAINER_OF(link, Replica, quiet.awake)->group, cookie);
+    LIST_FOR_EACH(link, &journal->ticks.queued)
+    each(CONTAINER_OF(link, Replica, quiet.awake)->group, cookie);
 }
 
 static void call(Replica *replica, uint64_t to) {
     vec_push(&replica->journal->ticks.calls,
              ((WakeCall){replica->group->id, replica->id, to, replica->term}));
+    journal_tick_soon(replica->journal);
 }
 
 void replica_wake_followers(Replica *replica) {
@@ -140,7 +164,7 @@ void replica_wake_followers(Replica *replica) {
 }
 
 /* An unmarked reply to no heartbeat: it promises nothing, and engines of all releases bear it. */
-static void send_calls(Journal *journal) {
+void replicas_send_calls(Journal *journal) {
     for (size_t i = 0; i < journal->ticks.calls.len; i++) {
         const WakeCall *one = &journal->ticks.calls.at[i];
         const ConsensusMessage message = {
@@ -185,9 +209,27 @@ static bool has_quorum(const Replica *replica, bool *out_have_agreed) {
     return 2 * votes > voters;
 }
 
+/* Two servers may share a bit: then one gets fewer heartbeats while the other is slow. */
+static uint64_t bit_of(uint64_t member) {
+    return UINT64_C(1) << server_of(member) % 64;
+}
+
+/* Many groups that repeat their heartbeats each tick would fill the links to a busy server, until
+ * its followers time out. */
+static bool may_send_heartbeat(Replica *replica, uint64_t to) {
+    bool is_away = replica_is_away(replica, to);
+    if (!is_away)
+        replica->quiet.awaited |= bit_of(to);
+    if (replica->quiet.withheld == 0)
+        replica->quiet.awaited_ticks = 0;
+    return !replica->journal->ticks.is_crowded || replica->group->id == 0 ||
+           !(is_away || (replica->quiet.withheld & bit_of(to)));
+}
+
 static bool tick_leader(Replica *replica) {
     ReplicaQuiet *quiet = &replica->quiet;
     bool have_agreed;
+    quiet->withheld = ++quiet->awaited_ticks < REPEAT_TICKS ? quiet->awaited : 0;
     if (!is_settled(replica) || !has_quorum(replica, &have_agreed)) {
         replica_wake(replica);
         return true;
@@ -238,6 +280,15 @@ void journal_set_reluctant(JournalGroup *group, bool is_reluctant) {
 
 /* --- ticks and messages --- */
 
+bool replica_is_at_rest(const Replica *replica) {
+    bool have_agreed;
+    if (!is_idle(replica))
+        return false;
+    if (replica->is_leading)
+        return has_quorum(replica, &have_agreed);
+    return replica->quiet.silent_ticks < RESTLESS_TICKS && !has_leader_away(replica);
+}
+
 bool replica_quiet_on_tick(Replica *replica) {
     if (replica->quiet.is_quiet)
         return false;
@@ -248,6 +299,8 @@ bool replica_quiet_on_receive(Replica *replica, const ConsensusMessage *message)
     ReplicaQuiet *quiet = &replica->quiet;
     bool is_marked = message->is_forced && message->term == replica->term &&
                      message->commit == replica->group->index_applied;
+    if (message->type == CONSENSUS_HEARTBEAT_REPLY)
+        quiet->awaited &= ~bit_of(message->from);
     if (message->type == CONSENSUS_HEARTBEAT_REPLY && (is_marked || !quiet->is_quiet)) {
         note_reply(replica, message->from, is_marked);
         return true;
@@ -262,11 +315,11 @@ bool replica_quiet_on_receive(Replica *replica, const ConsensusMessage *message)
         quiet->silent_ticks = 0;
     if (message->type != CONSENSUS_PREVOTE)
         return true;
-    look_at_servers(replica->journal); /* the candidate may have noticed first */
+    replicas_look_at_servers(replica->journal); /* the candidate may have noticed first */
     return !has_leader_away(replica) || give_up_leader(replica);
 }
 
-void replica_quiet_on_send(Replica *replica, ConsensusMessage *message) {
+bool replica_quiet_on_send(Replica *replica, ConsensusMessage *message) {
     JournalTicks *ticks = &replica->journal->ticks;
     if (message->type == CONSENSUS_PREVOTE) { /* the others come first next time */
         ticks->prevotes++;
@@ -277,38 +330,6 @@ void replica_quiet_on_send(Replica *replica, ConsensusMessage *message) {
         message->is_forced = replica->quiet.is_offering;
     else if (message->type == CONSENSUS_HEARTBEAT_REPLY)
         message->is_forced = replica->quiet.is_quiet;
-}
-
-static void set_timer(Journal *journal) {
-    timer_set(journal->home, &journal->ticks.timer, clock_mono_ns() + REPLICA_TICK_MS * NS_PER_MS);
-}
-
-static void on_timer(Timer *timer) {
-    Journal *journal = CONTAINER_OF(timer, Journal, ticks.timer);
-    journal->ticks.prevotes = 0;
-    send_calls(journal);
-    look_at_servers(journal);
-    LIST_FOR_EACH(link, &journal->ticks.awake) {
-        Replica *replica = CONTAINER_OF(link, Replica, quiet.awake);
-        replica->is_tick_due = true;
-        replica_schedule(replica);
-    }
-    if (!list_is_empty(&journal->replicas))
-        set_timer(journal);
-}
-
-void replicas_start_ticks(Journal *journal) {
-    if (timer_is_set(&journal->ticks.timer) || list_is_empty(&journal->replicas))
-        return;
-    timer_init(&journal->ticks.timer, on_timer);
-    set_timer(journal);
-    LIST_FOR_EACH(link, &journal->replicas)
-    replica_schedule(CONTAINER_OF(link, Replica, link));
-}
-
-void replicas_stop_ticks(Journal *journal) {
-    if (timer_is_set(&journal->ticks.timer))
-        timer_cancel(journal->home, &journal->ticks.timer);
-    vec_done(&journal->ticks.servers);
-    vec_done(&journal->ticks.calls);
+    return message->type != CONSENSUS_HEARTBEAT || message->asker != 0 ||
+           may_send_heartbeat(replica, message->to);
 }

@@ -76,7 +76,8 @@ void replica_send(Replica *replica, const ConsensusMessage *message) {
     if (replica->journal->wire == NULL)
         return;
     Outgoing out = {.replica = replica, .message = *message};
-    replica_quiet_on_send(replica, &out.message);
+    if (!replica_quiet_on_send(replica, &out.message))
+        return;
     if (message->type == CONSENSUS_SNAPSHOT) {
         replica_note_filling(replica, message->to);
         if (message->index != replica->group->index_applied)

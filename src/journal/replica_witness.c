@@ -251,7 +251,9 @@ static void on_timer(Timer *timer) {
     if (!witness_is_waiting(witness))
         save(witness, journal);
     timer_set(journal->home, timer,
-              clock_mono_ns() + (witness_is_waiting(witness) ? ASK_MS : SAVE_MS) * NS_PER_MS);
+              witness_is_waiting(witness)
+                  ? clock_mono_ns() + ASK_MS * NS_PER_MS
+                  : clock_next_multiple_ns(clock_mono_ns(), SAVE_MS * NS_PER_MS));
 }
 
 void witness_end_turn(Journal *journal) {

@@ -92,6 +92,9 @@ void server_start(unsigned n) {
     Status status = jetstream_open(&server->options, all, &server->store);
     if (status != OK)
         seed_fail("the store of n%u does not open: %s", n, status_text(status));
+    bool is_crowded = pick(2); /* a few streams then behave as thousands do */
+    for (unsigned i = 0; is_crowded && i < workers; i++)
+        all[i]->journal->ticks.window = 1;
     server->port = (Port){.ops = &port_ops, .home = all[pick(workers)]};
     (void)snprintf(inbox, sizeof inbox, "r.%u.>", n);
     for (unsigned i = 0; i < ACCOUNTS; i++)

@@ -435,8 +435,9 @@ static void on_timer(Timer *timer) {
         consider_founding(cluster);
 
     timer_set(home, timer,
-              home->now_ns +
-                  (catalog_is_founding(cluster->catalog) ? FOUNDING_REPORT_NS : REPORT_NS));
+              catalog_is_founding(cluster->catalog)
+                  ? home->now_ns + FOUNDING_REPORT_NS
+                  : clock_next_multiple_ns(home->now_ns, REPORT_NS));
 }
 
 static void learn_servers(Catalog *catalog, Slice body) {

@@ -137,7 +137,9 @@ static void on_timer(Timer *timer) {
             replica_probe_damaged(catalog);
         }
     }
-    timer_set(home, timer, home->now_ns + (reconciler->is_busy ? BUSY_NS : IDLE_NS));
+    timer_set(home, timer,
+              reconciler->is_busy ? home->now_ns + BUSY_NS
+                                  : clock_next_multiple_ns(home->now_ns, IDLE_NS));
 }
 
 void reconciler_wake(Catalog *catalog, Asset *asset) {
