@@ -15,13 +15,32 @@ __attribute__((constructor)) static void keep_free_memory(void) {
     (void)mallopt(M_MMAP_THRESHOLD, OWN_PAGES_BYTES);
 }
 
+/* glibc grows the heap of a thread by what one allocation lacks: a system call for each page. A
+ * large block that is freed at once grows it for many, and costs no memory until it is used. */
+static void grow_ahead(size_t size) {
+#ifdef __SANITIZE_ADDRESS__
+    (void)size;
+#else
+    enum { AHEAD_BYTES = 512 * 1024 };
+    static _Thread_local size_t taken;
+    if (size > AHEAD_BYTES / 8 || (taken += size) < AHEAD_BYTES / 2)
+        return;
+    taken = 0;
+    void *block = malloc(AHEAD_BYTES);
+    __asm__("" : : "r"(block) : "memory"); /* the compiler would drop both calls */
+    free(block);
+#endif
+}
+
 void *mem_alloc(size_t size) {
+    grow_ahead(size);
     void *ptr = malloc(size ? size : 1);
     ASSERT(ptr != NULL);
     return ptr;
 }
 
 void *mem_zalloc(size_t size) {
+    grow_ahead(size);
     void *ptr = calloc(1, size ? size : 1);
     ASSERT(ptr != NULL);
     return ptr;
@@ -34,6 +53,7 @@ void *mem_realloc(void *ptr, size_t size) {
 }
 
 void *mem_try_alloc(size_t size) {
+    grow_ahead(size);
     return malloc(size ? size : 1);
 }
 
