@@ -203,6 +203,7 @@ static void on_up(void *cookie, PeerLink *link) {
     pulses_on_link(calls->pulses, link, true);
     if (!link_is_control(link))
         return;
+    cluster_clock_expect(calls->clock);
     TellMail *tell = new_tell(peer_name(link_peer(link)), 0, (Slice){0}, linked);
     worker_post(calls->home, calls->home->all[0], &tell->mail);
 }

@@ -133,6 +133,12 @@ static void send(void *cookie, uint32_t group, const ConsensusMessage *message,
         worker_fence(here);
 }
 
+/* A leader that does not know the cluster's time yet would expire messages by its own clock. */
+static bool is_early_vote(const Worker *here, const ConsensusMessage *message) {
+    return (message->type == CONSENSUS_PREVOTE_REPLY || message->type == CONSENSUS_VOTE_REPLY) &&
+           here->jetstream && cluster_clock_is_awaited(here->jetstream->clock);
+}
+
 static bool receive(Worker *here, Slice body) {
     ReplicaHead head;
     ConsensusMember members[CLUSTER_PEERS_MAX];
@@ -166,7 +172,7 @@ static bool receive(Worker *here, Slice body) {
         .count = head.count,
         .members = {members, head.member_count},
     };
-    if (here->journal)
+    if (here->journal && !is_early_vote(here, &message))
         replica_receive(here->journal, head.group, &message, body);
     return true;
 }

@@ -100,6 +100,25 @@ static void leader_starts_with_a_wrong_clock(void) {
     cluster_finish();
 }
 
+/* Votes take other links and threads than pulses. */
+static void votes_come_before_the_time(void) {
+    begin_with_b_alone();
+    fault_set_clock(a, DAY_S);
+    world.clocks_unheard_until_ms = world.now_ms + 2500;
+    server_start(a);
+    publish_within(a, book, SETTLE_MS);
+    cluster_finish();
+}
+
+/* As if B were of an older release. */
+static void no_clock_is_ever_heard(void) {
+    begin_with_b_alone();
+    world.clocks_unheard_until_ms = UINT64_MAX;
+    server_start(a);
+    publish_within(a, book, SETTLE_MS);
+    cluster_finish();
+}
+
 /* Neither knows which of them is right. */
 static void two_servers_start_and_their_clocks_differ(void) {
     begin_with_b_alone();
@@ -171,6 +190,8 @@ const ClusterScenario cluster_clock_scenarios[] = {
     SCENARIO(clock_jumps_while_a_server_is_down),
     SCENARIO(clock_of_a_leader_jumps_in_a_partition),
     SCENARIO(leader_starts_with_a_wrong_clock),
+    SCENARIO(votes_come_before_the_time),
+    SCENARIO(no_clock_is_ever_heard),
     SCENARIO(two_servers_start_and_their_clocks_differ),
     SCENARIO(paused_server_keeps_the_time),
     SCENARIO(all_clocks_were_ahead),

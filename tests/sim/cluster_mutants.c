@@ -176,5 +176,6 @@ WRAP(cluster_clock_hear);
 void mutant_cluster_clock_hear(ClusterClock *clock, Slice server, ClockReading reading) {
     if (cluster_mutation == TRUST_LATE_READINGS)
         reading.asked_ns = clock_mono_ns();
-    real_cluster_clock_hear(clock, server, reading);
+    if (world.now_ms >= world.clocks_unheard_until_ms)
+        real_cluster_clock_hear(clock, server, reading);
 }

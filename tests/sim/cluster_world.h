@@ -41,7 +41,8 @@ typedef struct World {
     bool is_never_cleaned, sends_entries_singly;
     uint64_t garbled_replica; /* gets another payload in its next publish, with a good checksum */
     bool has_garbled;
-    bool has_damage; /* a store has lost what was durable */
+    uint64_t clocks_unheard_until_ms; /* till then no server gets the reading of another's clock */
+    bool has_damage;                  /* a store has lost what was durable */
 } World;
 
 extern World world;

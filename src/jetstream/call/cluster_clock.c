@@ -11,6 +11,9 @@
  * itself while its entries can still be committed. */
 static const uint64_t VOTE_NS = 60ull * NS_PER_S;
 
+/* A server waits so long for its first reading. One of an older release sends none. */
+static const uint64_t AWAIT_NS = 3ull * NS_PER_S;
+
 typedef struct HeardClock {
     uint64_t server; /* the hash of its name */
     uint64_t heard_ns;
@@ -20,6 +23,7 @@ typedef struct HeardClock {
 struct ClusterClock {
     AtomicCount offset_ns; /* 0: no other server was heard yet */
     AtomicCount latest_offset_ns;
+    AtomicCount linked_ns; /* when a control link came up last; 0: none has */
     /* The main worker's own. */
     bool is_skewed;
     size_t count;
@@ -36,6 +40,17 @@ void cluster_clock_free(ClusterClock *clock) {
 
 static int64_t offset_of(const ClusterClock *clock) {
     return clock ? (int64_t)atomic_count_observe(&clock->offset_ns) : 0;
+}
+
+void cluster_clock_expect(ClusterClock *clock) {
+    atomic_count_set(&clock->linked_ns, clock_mono_ns());
+}
+
+bool cluster_clock_is_awaited(const ClusterClock *clock) {
+    if (!clock || offset_of(clock))
+        return false;
+    uint64_t linked_ns = atomic_count_get(&clock->linked_ns);
+    return !linked_ns || clock_mono_ns() < linked_ns + AWAIT_NS;
 }
 
 int64_t cluster_clock_now_ns(const ClusterClock *clock, uint64_t turn_ns) {

@@ -28,10 +28,13 @@ typedef struct __attribute__((packed)) ClockReading {
 ClusterClock *cluster_clock_new(void);
 void cluster_clock_free(ClusterClock *clock);
 
-/* Both on the main worker. */
+/* On the main worker: a control link came up; a server asks; it answers. */
+void cluster_clock_expect(ClusterClock *clock);
 ClockReading cluster_clock_read(const ClusterClock *clock, uint64_t asked_ns);
 void cluster_clock_hear(ClusterClock *clock, Slice server, ClockReading reading);
 
+/* No other server was heard yet, and one is about to be: this server must not begin to lead. */
+bool cluster_clock_is_awaited(const ClusterClock *clock);
 /* Unix time. turn_ns: the caller's Worker.now_ns, which mostly saves reading a second clock. */
 int64_t cluster_clock_now_ns(const ClusterClock *clock, uint64_t turn_ns);
 /* The latest time that half of the clocks have reached. It is ahead of the cluster's time while two
