@@ -135,10 +135,26 @@ static bool cut_text(Slice *from, Slice *out) {
     return true;
 }
 
+/* Servers come and go under new names. One with streams is awaited until there is a cluster. */
+static void forget_silent_neighbours(CatalogCluster *cluster) {
+    const Catalog *catalog = cluster->catalog;
+    for (size_t i = cluster->count; i-- > 0;) {
+        const Neighbour *one = &cluster->all[i];
+        if (catalog->js->home->now_ns - one->heard_ns < NEIGHBOUR_SILENCE_NS ||
+            (one->facts.has_streams && !catalog->group.replica))
+            continue;
+        mem_free((char *)(uintptr_t)one->facts.name.ptr);
+        cluster->all[i] = cluster->all[--cluster->count];
+        cluster->all[cluster->count] = (Neighbour){0};
+    }
+}
+
 static Neighbour *need_neighbour(CatalogCluster *cluster, Slice name) {
     for (size_t i = 0; i < cluster->count; i++)
         if (slice_equal(cluster->all[i].facts.name, name))
             return &cluster->all[i];
+    if (cluster->count == NEIGHBOURS_MAX)
+        forget_silent_neighbours(cluster);
     if (cluster->count == NEIGHBOURS_MAX)
         return NULL;
     Neighbour *neighbour = &cluster->all[cluster->count++];
