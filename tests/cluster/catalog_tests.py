@@ -3,8 +3,8 @@
 import contextlib
 import json
 
-from replicas import configure, create_filled, error_of, lead_from, messages_of, until_on
-from rig import ACCOUNTS, Cluster, ask, healthy_cluster
+from replicas import administer, configure, create_filled, error_of, lead_from, messages_of, until_on, wipe
+from rig import ACCOUNTS, Cluster, ask, healthy_cluster, store
 from run import test
 from server import until
 
@@ -186,3 +186,35 @@ def a_server_with_the_store_of_another_name_says_so(context):
         member.name = "renamed"
         member.start()
         member.until_logged('the store belongs to server "n3"')
+
+
+@test(only_ours=True)
+def a_server_joins_after_more_names_than_a_cluster_has_seats(context):
+    with healthy_cluster(context.binary) as cluster:
+        passing = cluster.add("passing")
+        for at in range(64):
+            passing.name = f"passing{at}"
+            passing.start()
+            until(lambda: any(f"new server name={passing.name}\n" in member.log_text() for member in cluster))
+            wipe(passing)
+            administer(cluster["n1"], "SERVER.REMOVE", {"peer": passing.name})
+        cluster.add("n4").start()
+        cluster.until_healthy()
+
+
+@test(only_ours=True)
+def a_removed_server_does_not_serve_the_stream_that_began_anew_without_it(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        gone = cluster["n3"]
+        create_filled(wire, "S", 1, ["!on:n1", "!on:n2"], allow_direct=True)
+        configure(wire, "UPDATE", "S", 1, allow_direct=True)
+        gone.kill()
+        ask(wire, "STREAM.INFO.S", wanted=lambda info: info.get("error", {}).get("err_code") == 10118)
+        administer(cluster["n1"], "SERVER.REMOVE", {"peer": "n3"})
+        until_on(wire, "S", 1)
+        gone.start().until_logged("this server was removed")
+        add_account(gone)
+        with gone.wire() as near:
+            ask(near, "STREAM.INFO.S", wanted=lambda info: "error" in info)
+            assert not near.request("$JS.API.DIRECT.GET.S.S").data
+            assert store(near, "S", "new")["seq"] == 1

@@ -48,14 +48,23 @@ void meta_seat_check(Catalog *catalog, const Member *member) {
                      slice_from(&said, sizeof said));
 }
 
+/* A stream whose only replica was here has begun anew elsewhere: no request may find this one. */
+static void stop_stream(Stream *stream) {
+    StreamRef *ref = jetstream_find(stream->js, stream->account, stream_name(stream));
+
+    stream->is_leaving = true;
+    journal_stop_replica(&stream->group, "the server was removed");
+    stream_serve(stream, false);
+    if (!stream->group.replica && ref && ref->stream == stream)
+        ref->stream = NULL;
+}
+
 static void stop_streams(Worker *here, Mail *mail) {
     uint64_t group;
     void *stream;
 
-    for (size_t at = 0; map64_next(&here->jetstream->streams, &at, &group, &stream);) {
-        journal_stop_replica(&((Stream *)stream)->group, "the server was removed");
-        stream_serve(stream, false);
-    }
+    for (size_t at = 0; map64_next(&here->jetstream->streams, &at, &group, &stream);)
+        stop_stream(stream);
     mem_free(mail);
 }
 

@@ -158,6 +158,7 @@ void stream_stop(Stream *stream) {
 void stream_serve(Stream *stream, bool is_served) {
     ASSERT_HOME(&stream->group);
 
+    is_served &= !stream->is_leaving;
     if (!stream->is_started || stream->is_unserved == !is_served)
         return;
     stream->is_unserved = !is_served;
