@@ -3,7 +3,7 @@ subdir('config')
 server_deps = [client_dep, leafnode_dep, cluster_dep, http_dep, mqtt_dep, websocket_dep, options_dep]
 
 # Parts of the server that stand alone.
-foreach name : ['log_sink', 'signal_command', 'store_dir']
+foreach name : ['account_book', 'log_sink', 'signal_command', 'store_dir']
   test(
     name + '_test',
     executable(name + '_test', name + '_test.c', name + '.c', dependencies: [options_dep, store_dep, cmocka]),

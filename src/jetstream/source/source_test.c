@@ -207,6 +207,19 @@ static void a_full_stream_takes_up_where_it_stopped(void **state) {
     assert_non_null(strstr(get("F", 3), "Nats-Stream-Source: O 3 > > o.a "));
 }
 
+static void a_counter_waits_at_a_message_that_is_no_total(void **state) {
+    (void)state;
+    make("O", ORIGIN);
+    put("o.a", "", "no total");
+    put("o.a", "", ""); /* it passes over one without a payload, as over a marker */
+    make("C", DIRECT ",\"allow_msg_counter\":true,\"sources\":[{\"name\":\"O\"}]");
+    await("C", "\"lag\":1,\"active\"");
+    world_step(50);
+    await("C", "\"lag\":1,\"active\"");
+    world_ask(API "STREAM.MSG.DELETE.O", "{\"seq\":1}");
+    await("C", "\"lag\":0,\"seq\":2,");
+}
+
 static void another_incarnation_of_the_origin_is_refused(void **state) {
     (void)state;
     three_messages();
@@ -286,6 +299,7 @@ int main(void) {
         WORLD_TEST(what_an_origin_says_is_no_other_subject),
         WORLD_TEST(what_a_config_calls_an_origin_is_no_other_subject),
         WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
+        WORLD_TEST(a_counter_waits_at_a_message_that_is_no_total),
         WORLD_TEST(another_incarnation_of_the_origin_is_refused),
         cmocka_unit_test(positions_come_back_as_they_were_saved),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_that_it_has),
