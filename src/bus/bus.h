@@ -242,6 +242,9 @@ bool bus_is_stream_congested(Account *account, Slice literal);
 /* The same for a message from another server: it looks neither at a third nor through imports. */
 bool bus_is_congested_here(Account *account, Slice literal);
 
+/* Whether another worker has much of this one's mail left to deal with. */
+bool bus_has_worker_behind(Bus *bus);
+
 /* The local plain subscription of that port that covers literal, or NULL (503 to a requester). */
 Sub *bus_find_sub(Account *account, Port *port, Slice literal);
 

@@ -177,6 +177,11 @@ static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const A
     return item;
 }
 
+static void add_to_load(Load *load, size_t bytes) {
+    load->bytes += bytes;
+    load->messages++;
+}
+
 /* The main worker has a bus only if it takes part. */
 static bool takes_part(const Bus *bus, unsigned worker) {
     const Worker *home = bus->home;
@@ -197,6 +202,7 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         item->subject_len = (uint16_t)subject.len;
         item->queue_len = (uint16_t)queue.len;
         bytes_put(bytes_put(item->text, subject), queue);
+        add_to_load(&bus->exchange.peers[i].unprocessed, item->item.size);
     }
     if (delta > 0)
         worker_fence(bus->home);
@@ -207,10 +213,8 @@ void exchange_send_stream_comes(Account *account) {
                    account);
 }
 
-static void add_to_load(Load *load, const MessageItem *item) {
-    load->bytes +=
-        item->item.size + (item->owner ? (size_t)item->headers_len + item->payload_len : 0);
-    load->messages++;
+static size_t message_bytes(const MessageItem *item) {
+    return item->item.size + (item->owner ? (size_t)item->headers_len + item->payload_len : 0);
 }
 
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,
@@ -260,7 +264,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     item->payload = is_shared ? message->payload.ptr : at;
     if (!is_shared)
         bytes_put(at, message->payload);
-    add_to_load(&bus->exchange.peers[to_worker].unprocessed, item);
+    add_to_load(&bus->exchange.peers[to_worker].unprocessed, message_bytes(item));
 }
 
 bool exchange_cut_pick(Slice *packed, Slice *out_queue) {
@@ -302,7 +306,24 @@ bool exchange_is_behind(Bus *bus, unsigned worker) {
     return true;
 }
 
+bool bus_has_worker_behind(Bus *bus) {
+    for (unsigned i = 0; i < bus->exchange.peer_count; i++)
+        if (exchange_is_behind(bus, i))
+            return true;
+    return false;
+}
+
 /* Arrival. */
+
+static void note_processed(Bus *bus, unsigned from, size_t bytes) {
+    Peer *peer = &bus->exchange.peers[from];
+    add_to_load(&peer->uncredited, bytes);
+    if (peer->uncredited.bytes < EXCHANGE_CREDIT_BYTES)
+        return;
+    CreditItem *credit = add_item(bus, from, sizeof *credit, ITEM_CREDIT, NULL);
+    credit->load = peer->uncredited;
+    peer->uncredited = (Load){0};
+}
 
 static void on_interest(Account *account, unsigned from, const InterestItem *item) {
     Slice subject = slice_from(item->text, item->subject_len);
@@ -312,6 +333,7 @@ static void on_interest(Account *account, unsigned from, const InterestItem *ite
     if (item->item.flag)
         account_count_unrouted(account, subject, queue, item->delta);
     watches_tell_of_worker(account, subject, queue, item->delta);
+    note_processed(account->bus, from, item->item.size);
 }
 
 static void on_message(Account *account, unsigned from, const MessageItem *item) {
@@ -334,15 +356,8 @@ static void on_message(Account *account, unsigned from, const MessageItem *item)
 
     if (message.trace)
         trace_release(message.trace);
-
-    Peer *peer = &bus->exchange.peers[from];
-    add_to_load(&peer->uncredited, item);
+    note_processed(bus, from, message_bytes(item));
     shared_unref(item->owner);
-    if (peer->uncredited.bytes < EXCHANGE_CREDIT_BYTES)
-        return;
-    CreditItem *credit = add_item(bus, from, sizeof *credit, ITEM_CREDIT, NULL);
-    credit->load = peer->uncredited;
-    peer->uncredited = (Load){0};
 }
 
 static void on_credit(Bus *bus, unsigned from, const CreditItem *item) {

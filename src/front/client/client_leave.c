@@ -21,8 +21,11 @@ static void deliver_nothing(Port *port, Sub *sub, const Message *message) {
 
 static const PortOps left_port_ops = {.kind = PORT_CLIENT, .deliver = deliver_nothing};
 
+/* Every worker learns of each removal, and would take all that has piled up in one turn. */
 static bool step(Chore *chore) {
     ClientLeave *leave = (ClientLeave *)chore;
+    if (bus_has_worker_behind(leave->client->clients->home->bus))
+        return false;
     for (unsigned i = 0; i < CLIENT_SUBS_PER_TURN; i++) {
         Sub *sub = sub_table_next(&leave->subs, &leave->at);
         if (!sub)

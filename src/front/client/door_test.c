@@ -525,6 +525,34 @@ static void very_many_subscriptions_come_and_go_in_steps(void **state) {
     rig_close(&rig);
 }
 
+static void a_client_leaves_no_faster_than_other_workers_learn_of_it(void **state) {
+    (void)state;
+    enum { SUBS = 20000, TURNS = 40 };
+    DoorRig rig;
+    Buf lines = {0};
+    rig_prepare(&rig);
+    rig_open(&rig);
+    Peer *many = plain_peer(&rig);
+    uint64_t few = subs_in_bus(&rig);
+    for (unsigned i = 0; i < SUBS; i++)
+        buf_printf(&lines, "SUB s.%u %u\r\n", i, i);
+    peer_send(many, buf_text(&lines));
+    peer_expect_before_pong(many, "");
+    peer_close(many);
+    RIG_UNTIL(&rig, subs_in_bus(&rig) < few + SUBS);
+    uint64_t before = subs_in_bus(&rig);
+    for (unsigned i = 0; i < RIG_WORKERS; i++) {
+        BusStats stats;
+        bus_stats(rig.all[i]->bus, &stats);
+        for (unsigned turn = 0; stats.subscriptions > few && turn < TURNS; turn++)
+            worker_turn(rig.all[i], false);
+    }
+    assert_in_range(before - subs_in_bus(&rig), 0, SUBS / 2);
+    RIG_UNTIL(&rig, subs_in_bus(&rig) == few);
+    buf_done(&lines);
+    rig_close(&rig);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(info_comes_first_and_again_after_the_first_ping),
@@ -538,6 +566,7 @@ int main(void) {
         cmocka_unit_test(unsub_counts_since_the_subscription),
         cmocka_unit_test(requesters_learn_that_nobody_answers),
         cmocka_unit_test(very_many_subscriptions_come_and_go_in_steps),
+        cmocka_unit_test(a_client_leaves_no_faster_than_other_workers_learn_of_it),
         cmocka_unit_test(a_second_connect_drops_subscriptions),
         cmocka_unit_test(the_connection_limit_counts_all_workers),
         cmocka_unit_test(clients_are_spread_over_workers),
