@@ -9,6 +9,7 @@
 #include "base/nuid.h"
 #include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_delta.h"
 #include "jetstream/consumer/consumer_tier.h"
 #include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/start_search.h"
@@ -572,19 +573,38 @@ typedef struct PreparedPut {
     Search *search;
 } PreparedPut;
 
-bool consumer_set_prepare_put(ConsumerSet *set, const Record *record) {
+static void prepare_put(ConsumerSet *set, const Record *record) {
     const ConsumerSet *serving = set->stream->serving;
     Put put;
+    if (parse_put(record->payload, &put) != OK)
+        return;
+    const Consumer *existing = consumer_set_find(serving, record->subject);
+    set->prepared->config = put.config;
+    if (put.kind == (existing ? PUT_UPDATE : PUT_CREATE))
+        set->prepared->search = start_search_begin(serving, existing, put.config, NULL, NULL);
+}
+
+/* Only entries change the consumers of this set, so the filters outlive the search. */
+static void prepare_reset(ConsumerSet *set, const Record *record) {
+    const Consumer *consumer = consumer_set_find(set, record->subject);
+    DeltaReader reader = delta_read(record->payload);
+    DeltaOp op;
+    if (consumer && consumer->is_logged && delta_next(&reader, &op) && op.kind == DELTA_RESET)
+        set->prepared->search = start_search_reset(consumer, op.sseq);
+}
+
+bool consumer_set_prepare(ConsumerSet *set, const Record *record) {
     if (set->prepared && set->prepared->index == record->index)
         return search_is_done(set->prepared->search);
     consumer_set_forget_prepared(set);
-    if (!stream_is_large(set->stream) || parse_put(record->payload, &put) != OK)
+    if (!stream_is_large(set->stream))
         return true;
-    const Consumer *existing = consumer_set_find(serving, record->subject);
-    set->prepared = mem_alloc(sizeof *set->prepared);
-    *set->prepared = (PreparedPut){record->index, put.config, NULL};
-    if (put.kind == (existing ? PUT_UPDATE : PUT_CREATE))
-        set->prepared->search = start_search_begin(serving, existing, put.config, NULL, NULL);
+    set->prepared = mem_zalloc(sizeof *set->prepared);
+    set->prepared->index = record->index;
+    if (record->type == RECORD_CONSUMER_PUT)
+        prepare_put(set, record);
+    else
+        prepare_reset(set, record);
     return search_is_done(set->prepared->search);
 }
 

@@ -70,9 +70,9 @@ void consumer_set_on_config(ConsumerSet *set);
  * were done when made: is_recovery says to do them now. ack_replies: see ConsumerProposal. */
 void consumer_set_apply(ConsumerSet *set, const Record *record, ApiCall *call, Slice ack_replies,
                         bool is_recovery);
-/* Of stream->consumers, before a RECORD_CONSUMER_PUT is applied in a running server: searches the
- * stream for what the consumer will ask. False: that goes on, and the entry is to wait. */
-bool consumer_set_prepare_put(ConsumerSet *set, const Record *record);
+/* Of stream->consumers, before a RECORD_CONSUMER_PUT or a reset is applied in a running server:
+ * searches the stream for what the consumer will ask. False: that goes on; the entry is to wait. */
+bool consumer_set_prepare(ConsumerSet *set, const Record *record);
 /* The entry is applied: frees what was prepared. */
 void consumer_set_forget_prepared(ConsumerSet *set);
 /* The entry did not become durable. */

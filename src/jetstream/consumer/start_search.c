@@ -51,3 +51,12 @@ Search *start_search_recount(Consumer *consumer, void (*done)(void *consumer)) {
         wanted = (SearchWanted){SEARCH_LASTS, wanted.filters, .upto = consumer->initial_upto};
     return search_begin(consumer_stream(consumer), &wanted, done, consumer);
 }
+
+Search *start_search_reset(const Consumer *consumer, uint64_t seq) {
+    Stream *stream = consumer_stream(consumer);
+    SearchWanted wanted = {SEARCH_COUNT, consumer_filters(consumer), seq};
+    if (consumer_config(consumer)->deliver_policy == DELIVER_LAST_PER_SUBJECT &&
+        stream->config->max_msgs_per_subject != 1)
+        wanted = (SearchWanted){SEARCH_LASTS, wanted.filters};
+    return search_begin(stream, &wanted, NULL, NULL);
+}

@@ -99,7 +99,7 @@ static void apply_ref(Stream *stream, const Entry *entry) {
     else if (entry->record->type == RECORD_COPY)
         apply_copy(stream, &whole);
     else
-        stream_apply_publish(stream, &whole);
+        (void)stream_apply_publish(stream, &whole, false);
     blob_ref_close(stream, &ref, is_live);
 }
 
@@ -127,9 +127,11 @@ static bool may_take_steps(const Entry *entry, const Stream *stream) {
 }
 
 /* False: a search comes first. */
-static bool apply_consumer_put(Stream *stream, const Entry *entry) {
-    if (may_take_steps(entry, stream) &&
-        !consumer_set_prepare_put(stream->consumers, entry->record))
+static bool apply_prepared(Stream *stream, const Entry *entry) {
+    const RecordType type = entry->record->type;
+    bool is_reset = type == RECORD_CONSUMER_STATE && entry->context && entry->context->pointer;
+    if ((type == RECORD_CONSUMER_PUT || is_reset) && may_take_steps(entry, stream) &&
+        !consumer_set_prepare(stream->consumers, entry->record))
         return false;
     apply_consumer(stream, entry->record, entry->context);
     consumer_set_forget_prepared(stream->consumers);
@@ -148,7 +150,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
         else if (record->flags & RECORD_REF)
             apply_ref(stream, entry);
         else
-            stream_apply_publish(stream, entry);
+            return stream_apply_publish(stream, entry, may_take_steps(entry, stream));
         break;
     case RECORD_COPY:
         if (record->flags & RECORD_REF)
@@ -196,12 +198,10 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
         apply_config(stream, record, context);
         break;
     case RECORD_CONSUMER_PUT:
-        return apply_consumer_put(stream, entry);
     case RECORD_CONSUMER_DELETE:
     case RECORD_CONSUMER_STATE:
     case RECORD_CONSUMER_RESTORE:
-        apply_consumer(stream, record, context);
-        break;
+        return apply_prepared(stream, entry);
     default: /* an entry of a later version does nothing here */
         LOG_WARNING("unknown entry of a stream", "stream=%.*s type=%d",
                     SLICE_ARG(stream_name(stream)), (int)record->type);

@@ -556,6 +556,47 @@ static void gets_and_pulls_search_in_steps(void **state) {
     }
 }
 
+static void a_reset_counts_in_steps(void **state) {
+    fill_for_searches(false);
+    create_consumer("a", ",\"filter_subject\":\"s.*.*.x\"");
+    create_consumer("b", ",\"filter_subject\":\"s.*.*.x\",\"deliver_policy\":\"last_per_subject\"");
+    world_step(STEPS);
+    expect_in_steps("$JS.API.CONSUMER.RESET.S.a", "{\"seq\":11}", 1, "\"num_pending\":29990,");
+    expect_in_steps("$JS.API.CONSUMER.RESET.S.b", "", 1, "\"num_pending\":30000,");
+}
+
+static void publish_expecting(const char *last) {
+    char headers[160];
+    (void)snprintf(headers, sizeof headers,
+                   "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: %s\r\n"
+                   "Nats-Expected-Last-Subject-Sequence-Subject: s.*.rare.x\r\n\r\n",
+                   last);
+    const Message message = {
+        .subject = LIT("s.new"), .reply = LIT("_INBOX.x"), .headers = slice_of_text(headers)};
+    (void)bus_publish(bus_account(world.all[0]->bus, 0), message.subject, &message, NULL);
+}
+
+static void the_last_sequence_of_a_wildcard_is_found_in_steps(void **state) {
+    fill_for_searches(false);
+    world.got_seen = world.got_count;
+    subjects_seen = 0;
+    publish_expecting("2");
+    publish_expecting("3");
+    world_tell("s.later", "_INBOX.x", "x");
+    assert_in_range(count_subjects_seen(), 0, MOST_PER_TURN);
+    (void)step_and_watch(count_subjects_seen, NULL);
+    assert_non_null(strstr(world_next(), "wrong last sequence: 3"));
+    assert_non_null(strstr(world_next(), "\"seq\":30002"));
+    assert_non_null(strstr(world_next(), "\"seq\":30003"));
+    expect_after_restart(MESSAGES + 3);
+    publish_expecting("3");
+    while (!stream_here()->is_searched)
+        world_step(1);
+    world_tell("$JS.API.STREAM.DELETE.S", "", "");
+    world_step(STEPS);
+    assert_null(stream_here());
+}
+
 static void a_stream_may_go_while_it_is_searched(void **state) {
     fill_for_searches(false);
     world.got_seen = world.got_count;
@@ -725,6 +766,8 @@ int main(void) {
         TEST(consumers_of_wide_filters_start_and_change_in_steps),
         TEST(consumers_count_in_steps_when_their_stream_starts),
         TEST(gets_and_pulls_search_in_steps),
+        TEST(a_reset_counts_in_steps),
+        TEST(the_last_sequence_of_a_wildcard_is_found_in_steps),
         TEST(a_stream_may_go_while_it_is_searched),
         TEST(long_lists_in_a_config_cost_by_their_length),
         TEST(wildcards_that_cross_cost_by_their_number),

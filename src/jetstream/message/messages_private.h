@@ -56,8 +56,6 @@ Found *search_found(Stream *stream, const SearchWanted *asked);
 bool filters_have_wildcard(const Filters *filters);
 /* Whether one of the first count filters covers subject. */
 bool filters_match_before(const Filters *filters, size_t count, Slice subject);
-/* stream_last of any sequence, if that is quick. */
-bool stream_last_nearby(Stream *stream, const Filters *filters, uint64_t *out_seq);
 
 void stream_waits_init(Stream *stream);
 void stream_end_fetch_waits(Stream *stream, WaitEnd end);

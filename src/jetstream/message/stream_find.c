@@ -317,7 +317,12 @@ static bool find_last(Stream *stream, const Filters *filters, uint64_t upto, uin
 }
 
 bool stream_last_nearby(Stream *stream, const Filters *filters, uint64_t *out_seq) {
-    return find_last(stream, filters, UINT64_MAX, out_seq);
+    Newest newest = {stream, UINT64_MAX, 0};
+    if (!find_last(stream, filters, UINT64_MAX, &newest.best) &&
+        !each_match_within(stream, filters, PASSES_NEARBY, take_newest, &newest))
+        return false;
+    *out_seq = newest.best;
+    return true;
 }
 
 uint64_t stream_last(Stream *stream, const Filters *filters, uint64_t upto) {

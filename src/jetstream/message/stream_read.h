@@ -125,6 +125,8 @@ uint64_t stream_next_of_all(const Stream *stream, uint64_t from);
 /* Newest live sequence (at or below upto; 0 = any) of a matching subject; 0 when there is none.
  * O(1) for literals when upto is 0. */
 uint64_t stream_last(Stream *stream, const Filters *filters, uint64_t upto);
+/* The same with upto 0, if that is quick. False: it takes a search (stream_search.h). */
+bool stream_last_nearby(Stream *stream, const Filters *filters, uint64_t *out_seq);
 /* First live sequence stored at or after the time; last_seq + 1 when there is none. O(log n). */
 uint64_t stream_seq_at_time(Stream *stream, int64_t time_ns);
 /* Matching messages at or after from. */

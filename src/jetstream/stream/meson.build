@@ -11,6 +11,7 @@ jetstream_sources += files(
   'counters_batch.c',
   'counters_publish.c',
   'damage.c',
+  'expected_search.c',
   'first_subjects.c',
   'piece_sweep.c',
   'pub_headers.c',

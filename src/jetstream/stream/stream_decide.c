@@ -1,5 +1,6 @@
 /* Whether a message is stored: decided from the state alone. */
 #include "base/limits.h"
+#include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/usage.h"
@@ -402,7 +403,7 @@ bool stream_admit(Stream *stream, const Record *draft, const PubHeaders *ask,
                   PubVerdict *out_verdict) {
     const StreamConfig *config = stream->config;
     *out_verdict = (PubVerdict){0};
-    if (stream_decides_early(stream)) {
+    if (stream_decides_early(stream) && !(ask && expected_search_is_needed(stream, ask))) {
         stream_expire_quietly(stream, draft->time_ns);
         if (ask || config->discard != DISCARD_OLD || config->object_value_size_max)
             out_verdict->error =

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/index/msg_base.h"
+#include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/purge_walk.h"
 #include "jetstream/stream/remains.h"
@@ -142,6 +143,7 @@ void stream_parts_abandon(Stream *stream) {
 }
 
 void stream_parts_leave(Stream *stream) {
+    expected_search_free(stream);
     stream_keys_done(stream);
     config_retry_done(stream);
     piece_sweep_done(stream);

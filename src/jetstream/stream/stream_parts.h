@@ -127,10 +127,11 @@ struct StreamParts {
     KeyOrder keys;
     PieceSweep piece_sweep;
     Uploads uploads;
-    struct UpdateRace *race;     /* NULL: nobody expects a last sequence */
-    List remains;                /* remains.h */
-    struct StreamRepair *repair; /* NULL until the first */
-    struct PurgeWalk *purge;     /* that is being applied; NULL: none */
+    struct UpdateRace *race;         /* NULL: nobody expects a last sequence */
+    List remains;                    /* remains.h */
+    struct StreamRepair *repair;     /* NULL until the first */
+    struct ExpectedSearch *expected; /* of the entry that is being applied; NULL: none */
+    struct PurgeWalk *purge;         /* that is being applied; NULL: none */
 
     /* Checkpoints. */
     uint64_t heap_count;       /* live messages that are kept in memory */

@@ -1,6 +1,7 @@
 /* Storing: what becomes of a message that was decided on, and who is told. Decided from the entry
  * and the state alone; the same in recovery, without effects. */
 #include "bus/trace.h"
+#include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/removal.h"
@@ -281,7 +282,7 @@ static void answer_decided(Stream *stream, const Record *record, const PubHeader
     stream_tell_trace(stream, context, record, ask, verdict);
 }
 
-void stream_apply_publish(Stream *stream, const Entry *entry) {
+bool stream_apply_publish(Stream *stream, const Entry *entry, bool may_take_steps) {
     const Record *record = entry->record;
     const ProposalContext *context = entry->context;
     PubHeaders headers, *ask = NULL;
@@ -290,6 +291,9 @@ void stream_apply_publish(Stream *stream, const Entry *entry) {
     if (record->headers.len) {
         pub_headers_parse(record->headers, &headers);
         ask = &headers;
+        if (ask->expected_subject.len && may_take_steps &&
+            !expected_search_prepare(stream, record->index, ask))
+            return false;
     }
     if (context)
         stream_note_completed(stream, record);
@@ -298,6 +302,8 @@ void stream_apply_publish(Stream *stream, const Entry *entry) {
                              .ask = ask,
                              .texts = context ? stream->group.home->turn : NULL},
                   &verdict);
+    if (ask && ask->expected_subject.len)
+        expected_search_free(stream);
     bool is_stored = !api_failed(verdict.error) && !verdict.is_duplicate;
     if (is_stored && !verdict.is_unwanted && stream->config->allow_msg_counter &&
         !counters_fit(stream, record, context != NULL)) {
@@ -318,6 +324,7 @@ void stream_apply_publish(Stream *stream, const Entry *entry) {
         stream_fast_drain(stream);
     if (context)
         update_race_on_refused(stream, record->subject, record->index);
+    return true;
 }
 
 void stream_apply_fired(Stream *stream, const Entry *entry) {

@@ -130,8 +130,8 @@ void stream_take_sequence(Stream *stream, int64_t time_ns);
 /* A message came in with that id (empty: none). */
 void stream_remember_msg_id(Stream *stream, const PubHeaders *ask, uint64_t seq, int64_t time_ns);
 
-/* RECORD_PUBLISH. */
-void stream_apply_publish(Stream *stream, const Entry *entry);
+/* RECORD_PUBLISH. False, with may_take_steps only: a search comes first. */
+bool stream_apply_publish(Stream *stream, const Entry *entry, bool may_take_steps);
 /* The blob of its payload did not become durable, though the message did. */
 void stream_refuse_unbacked(Stream *stream, const Entry *entry);
 /* What became of a publish, if it is traced. */
