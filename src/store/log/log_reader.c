@@ -76,7 +76,8 @@ typedef struct FetchJob {
     LogPosition start, end;
     Shared *range;
     char *range_at;
-    bool is_checked; /* the record's checksum is good */
+    bool is_checked;         /* the record's checksum is good */
+    LogPosition hopeless_to; /* as log_repair has it */
     Status status;
     void (*done)(void *cookie, Status status);
     void *cookie;
@@ -106,7 +107,9 @@ struct LogReader {
     VEC(SegmentFile *) files; /* most recently used last */
     List jobs;
     LogPrefetch *prefetch;
-    /* Records that do not fit their checksums, and could not be repaired when they were fetched. */
+    /* Records that do not fit their checksums, and could not be repaired when they were fetched;
+     * and how far the damage of the last of them reaches. */
+    LogPosition hopeless_from, hopeless_to;
     LogPosition rotten[READER_ROTTEN];
     unsigned rotten_at;
 };
@@ -565,6 +568,8 @@ static Status peek(LogReader *reader, LogPosition place, size_t bytes, Record *o
 }
 
 static bool is_rotten(const LogReader *reader, LogPosition place) {
+    if (reader->hopeless_from <= place && place < reader->hopeless_to)
+        return true;
     for (unsigned i = 0; i < READER_ROTTEN; i++)
         if (reader->rotten[i] == place)
             return true;
@@ -703,7 +708,8 @@ static void check_or_repair(FetchJob *fetch, DiskFile *file) {
     fetch->is_checked = record_parse(rest, &record, &used) == OK;
     if (!fetch->is_checked)
         (void)log_repair(fetch->reader->log, file, fetch->file_bytes,
-                         fetch->is_encrypted ? &fetch->head : NULL, fetch->place, &read);
+                         fetch->is_encrypted ? &fetch->head : NULL, fetch->place, &read,
+                         &fetch->hopeless_to);
 }
 
 /* A file that was cut within a page cannot be read to its end past the page cache. */
@@ -781,6 +787,10 @@ static void fetch_done(Worker *here, OffloadJob *job) {
     } else if (status == ERR_RANGE || status == ERR_NOT_FOUND) {
         status = ERR_CORRUPT;
     }
+    if (status == ERR_CORRUPT && fetch->hopeless_to > fetch->place) {
+        reader->hopeless_from = fetch->place;
+        reader->hopeless_to = fetch->hopeless_to;
+    }
     if (status == ERR_CORRUPT)
         reader->rotten[reader->rotten_at++ % READER_ROTTEN] = fetch->place;
     void (*done)(void *, Status) = fetch->done;
@@ -801,6 +811,7 @@ void log_reader_fetch(LogReader *reader, LogPosition place, size_t bytes,
     fetch->bytes = bytes;
     fetch->done = done;
     fetch->cookie = cookie;
+    fetch->hopeless_to = reader->hopeless_to <= place ? reader->hopeless_to : 0;
     list_push_back(&reader->jobs, &fetch->link);
 
     size_t ahead = ahead_bytes(reader, place);

@@ -14,6 +14,10 @@ typedef struct ReadBytes {
 
 /* For the record at place, of which some bytes were read. True: its block is right now, in read as
  * well, and on the disk soon. head: of an encrypted segment, else NULL; file may be a direct one.
- * Blocks: offload. */
+ * Blocks: offload.
+ *
+ * *hopeless_to is where the damage of the last call was followed to, or 0: no block that can be
+ * repaired lies across it. If the disk gives everything and the record stays damaged, it becomes
+ * the position up to which the next records cannot be repaired either. */
 bool log_repair(Log *log, DiskFile *file, uint64_t file_bytes, const CipherHead *head,
-                LogPosition place, const ReadBytes *read);
+                LogPosition place, const ReadBytes *read, LogPosition *hopeless_to);

@@ -757,6 +757,46 @@ static void who_reads_a_flipped_bit_sets_it_right(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
 
+static void wide_damage_is_given_up_in_few_fetches_and_no_further_than_it_reaches(void **state) {
+    (void)state;
+    begin();
+    LogOptions opts = options();
+    Seen seen;
+    Log *log = open_log(&opts, &seen);
+    assert_int_equal(log_start(log), OK);
+    enum { COUNT = 300, FIRST = 10, FLIPPED = 110 };
+    LogPosition places[COUNT];
+    size_t bytes = 0;
+    for (unsigned n = 0; n < COUNT; n++) {
+        submit(log, 2000, 1);
+        wait_for(n + 1);
+        places[n] = last_done->place;
+        bytes = last_done->len;
+    }
+    for (unsigned n = FIRST; n < FLIPPED; n++) {
+        long at = (long)log_position_offset(places[n]);
+        damage("log/1.log", at - at % BLOCK_ALIGN + 20); /* the head of its block */
+        damage("log/1.log", at + 500);
+    }
+    flip("log/1.log", (long)log_position_offset(places[FLIPPED]) + 500, 4);
+    LogReader *reader = log_reader_new(log, all[0], 0);
+    unsigned fetches = 0;
+    for (unsigned n = FIRST; n < FLIPPED; n++) {
+        Record record;
+        Shared *owner;
+        Status status = log_reader_peek(reader, places[n], bytes, &record, &owner);
+        fetches += status == ERR_AGAIN;
+        assert_int_equal(status == ERR_AGAIN ? fetch(reader, places[n], bytes) : status,
+                         ERR_CORRUPT);
+    }
+    assert_in_range(fetches, 1, (FLIPPED - FIRST) / 5);
+    read_one(reader, places[FLIPPED], bytes, FLIPPED + 1);
+    log_reader_free(reader);
+    forget_last();
+    log_stop(log);
+    log_close(log);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(what_a_helper_is_asked_when_it_has_ended_is_given_back),
@@ -776,6 +816,7 @@ int main(void) {
         TEST(the_reader_finds_new_records_in_memory_and_old_ones_on_disk),
         TEST(a_log_that_memory_has_room_for_is_brought_there_after_many_misses),
         TEST(who_reads_a_flipped_bit_sets_it_right),
+        TEST(wide_damage_is_given_up_in_few_fetches_and_no_further_than_it_reaches),
     };
     int failed = cmocka_run_group_tests_name("plain", tests, NULL, NULL);
     is_encrypted = true;
