@@ -104,8 +104,8 @@ typedef struct GroupOps {
      * it. */
     bool (*accepts)(const JournalGroup *group, uint64_t from);
 
-    /* Optional, in recovery: prefetches what an entry will need. The journal calls step 0, then
-     * step 1, then apply, with about 8 entries between them (LogPreview). */
+    /* Optional: prefetches what an entry will need. Recovery calls step 0, then step 1, then apply,
+     * with about 8 entries between them (LogPreview). A replica calls step 0 only. */
     void (*soon)(const JournalGroup *group, const Record *record, unsigned step);
 
     /* Recovery: the loaded checkpoint has this entry already. The group only notes its position, if

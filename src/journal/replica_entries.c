@@ -9,6 +9,8 @@
 
 /* So many applied entries are dropped from the front at once. */
 enum { ENTRIES_GONE_MIN = 64 };
+/* A group prefetches for so many entries at once. */
+enum { PREVIEW_ENTRIES = 32 };
 
 EntryPlace *replica_place_of(const Replica *replica, uint64_t index) {
     return &replica->places.at[index - replica_tail_first(&replica->tail)];
@@ -409,14 +411,36 @@ static bool may_apply(const Replica *replica) {
                                                              !replica_is_being_filled(replica)));
 }
 
+/* Lets the group prefetch what the entries up to `to` will need, if they are in memory. */
+static void preview(const Replica *replica, uint64_t to) {
+    const JournalGroup *group = replica->group;
+    uint64_t index = group->index_applied + 1;
+    for (uint64_t last = index + PREVIEW_ENTRIES; index <= to && index < last; index++) {
+        const ReplicaEntry *entry = replica_entry_of(replica, index);
+        Record record;
+        size_t used;
+        if (!entry->owner)
+            return;
+        Slice bytes = slice_from(shared_bytes(entry->owner) + entry->at,
+                                 replica_place_of(replica, index)->bytes);
+        if (record_parse_trusted(bytes, &record, &used) == OK)
+            group->ops->soon(group, &record, 0);
+    }
+}
+
 uint64_t replica_apply(Replica *replica, uint64_t max) {
     const JournalGroup *group = replica->group;
     uint64_t count = 0, to = replica->committed;
     if (replica->notes_commits && to > replica->durable.commit)
         to = replica->durable.commit;
     while (count < max && !replica->is_gone && may_apply(replica) && !replica->fetch &&
-           !task_is_listed(&replica->step) && group->index_applied < to && apply_next(replica))
+           !task_is_listed(&replica->step) && group->index_applied < to) {
+        if (count % PREVIEW_ENTRIES == 0 && group->ops->soon && group->index_applied + 1 < to)
+            preview(replica, to);
+        if (!apply_next(replica))
+            break;
         count++;
+    }
     if (count == max && !replica->is_gone)
         replica_schedule(replica);
     return count;
