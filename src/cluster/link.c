@@ -408,7 +408,7 @@ uint64_t link_sent_after_ns(const PeerLink *link) {
 
 /* Large bodies get memory of their own, so that a handler can keep them without a copy. */
 static void hand_over(PeerLink *link, const LinkHandler *handler, FrameType type, Slice body) {
-    if (body.len < FRAME_OWNED_BYTES) {
+    if (body.len < FRAME_OWNED_BYTES || handler->never_keeps) {
         handler->frame(handler->cookie, link, type, body, NULL);
         return;
     }

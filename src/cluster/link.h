@@ -59,6 +59,7 @@ typedef struct LinkHandler {
     void (*drained)(void *cookie, PeerLink *link);
     /* The link has closed. Called once after each `up`. */
     void (*down)(void *cookie, PeerLink *link);
+    bool never_keeps; /* frame gets no owner, which saves a copy of each large body */
 } LinkHandler;
 
 /* At set-up, before workers run, on each worker's Cluster. Ranges do not overlap. Each handler

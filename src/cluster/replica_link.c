@@ -217,7 +217,7 @@ static uint64_t epoch(void *cookie, uint32_t number) {
 
 ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses) {
     ReplicaLink *replicas = mem_zalloc(sizeof *replicas);
-    LinkHandler handler = {.cookie = replicas, .frame = on_frame};
+    LinkHandler handler = {.cookie = replicas, .frame = on_frame, .never_keeps = true};
 
     *replicas = (ReplicaLink){
         .cluster = cluster, .home = home, .pulses = pulses, .wire = {replicas, send, epoch}};
