@@ -169,7 +169,7 @@ static void on_tell(const RemoteCalls *calls, PeerLink *link, uint8_t kind, Slic
 
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
     RemoteCalls *calls = cookie;
-    RemoteRequest request = {0};
+    RemoteRequest request = {.sender = peer_name(link_peer(link))};
     Slice name;
 
     (void)owner;

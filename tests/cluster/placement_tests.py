@@ -70,6 +70,14 @@ def servers_take_turns_to_lead_new_streams(context):
 
 
 @test(only_ours=True)
+def among_equals_the_server_of_its_creator_leads_a_new_stream(context):
+    with healthy_cluster(context.binary) as cluster:
+        for at, name in enumerate(("n3", "n1", "n2", "n2", "n3", "n1")):
+            with cluster[name].wire() as wire:
+                assert configure(wire, "CREATE", f"S{at}", 3)["cluster"]["leader"] == name
+
+
+@test(only_ours=True)
 def a_follower_shows_the_time_of_the_first_message_after_a_restart(context):
     with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
         create_filled(wire, "S", 3)

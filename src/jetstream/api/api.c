@@ -367,6 +367,17 @@ static void run_call(ApiPort *port, const Message *message) {
     send_to_worker(call);
 }
 
+/* 0: not known. */
+static uint32_t number_of_server(const JetStream *js, Slice name) {
+    uint64_t number;
+    void *server;
+
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);)
+        if (slice_equal(remote_server_name(server), name))
+            return (uint32_t)number;
+    return 0;
+}
+
 /* Checked where the client is. */
 static void run_remote_call(ApiPort *port, const Message *message, const RemoteRequest *request) {
     ApiCall *call = new_call(port, message, request->client, request->presence);
@@ -377,6 +388,7 @@ static void run_remote_call(ApiPort *port, const Message *message, const RemoteR
     call->catalog_index = request->catalog_index;
     call->stage = request->stage;
     call->hops = request->hops;
+    call->sender = number_of_server(call->js, request->sender);
     if (call->endpoint && request->stage < API_STAGES)
         send_to_worker(call);
     else

@@ -62,6 +62,7 @@ struct ApiCall {
     uint64_t catalog_index;     /* what the catalog has to have applied before it is looked at */
     const RemoteServer *remote; /* private to api_pass_on */
     uint8_t hops;               /* servers that have passed it on */
+    uint32_t sender;            /* the number of the last of these; 0: none, or not known */
     ApiStage stage;
     uint64_t held_until_ns;    /* 0, or it has waited for a leader: no longer than this */
     bool is_unsure;            /* the answer says what is not certain yet (late_answer.h) */

@@ -52,6 +52,7 @@ typedef struct RemoteRequest {
     uint64_t catalog_index; /* what the catalog has to have applied before it is looked at */
     uint8_t stage;          /* ApiStage */
     uint8_t hops;           /* servers that have passed it on */
+    Slice sender; /* the name of the last of these; the link that receives the request sets it */
 } RemoteRequest;
 
 /* An update takes four hops: to the meta leader, to the stream's leader for a check, back, and

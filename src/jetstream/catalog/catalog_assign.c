@@ -15,6 +15,7 @@ void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change) {
             map64_put(&catalog->loads, server, load);
         }
         load->replicas += (uint32_t)change;
+        load->firsts += i == 0 ? (uint32_t)change : 0;
         load->ha_assets += asset->config->num_replicas > 1 ? (uint32_t)change : 0;
         *reserve_of(load, asset->config->storage) +=
             change * (int64_t)stream_config_reserves(asset->config);
@@ -41,6 +42,7 @@ ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server) {
             if (proposal->servers[i] != server)
                 continue;
             load.replicas++;
+            load.firsts += i == 0;
             load.ha_assets += proposal->replicas > 1;
             *reserve_of(&load, proposal->storage) += proposal->replica_reserve;
         }
@@ -51,7 +53,7 @@ ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server) {
 /* In the turn's arena. */
 typedef struct Servers {
     PlacementServer *at;
-    uint32_t *numbers;
+    uint32_t *numbers, *firsts;
     size_t count;
 } Servers;
 
@@ -61,10 +63,12 @@ static Servers list_servers(const Catalog *catalog, Storage storage) {
 
     servers.count = members_list(catalog->members, storage == STORAGE_MEMORY, home->now_ns,
                                  home->turn, &servers.at, &servers.numbers);
+    servers.firsts = arena_alloc(home->turn, (servers.count + 1) * sizeof *servers.firsts);
     for (size_t i = 0; i < servers.count; i++) {
         PlacementServer *server = &servers.at[i];
         ServerLoad load = catalog_load_of(catalog, servers.numbers[i]);
         uint64_t reserved = (uint64_t)*reserve_of(&load, storage);
+        servers.firsts[i] = load.firsts;
         server->replicas = load.replicas;
         server->ha_assets = load.ha_assets;
         server->free_bytes = server->free_bytes > reserved ? server->free_bytes - reserved : 0;
@@ -93,9 +97,8 @@ bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes)
     return true;
 }
 
-ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
-                        const PlacementGoal *goal, uint32_t *out_servers) {
-    Servers servers = list_servers(catalog, config->storage);
+static ApiError choose_among(const Catalog *catalog, Servers servers, const StreamConfig *config,
+                             const PlacementGoal *goal, uint32_t *out_servers) {
     size_t kept[ASSIGNED_MAX], avoided, chosen[STREAM_REPLICAS_MAX];
     Buf why = {0};
     const PlacementAsk ask = {
@@ -129,13 +132,30 @@ ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
     return API_OK;
 }
 
-/* The first replica leads a new stream. The online servers take turns, or one would lead all
- * streams that have a replica on each server. */
-static void put_leader_first(const Catalog *catalog, uint32_t *servers, size_t count) {
-    size_t at = catalog->group_last % count;
+ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
+                        const PlacementGoal *goal, uint32_t *out_servers) {
+    return choose_among(catalog, list_servers(catalog, config->storage), config, goal, out_servers);
+}
 
-    while (at > 0 && !catalog_is_online(catalog, servers[at]))
-        at--;
+/* The first replica leads a new stream. It is on the online server with the fewest first replicas,
+ * or one would lead all streams that have a replica on each server. Among equals the client's
+ * server wins: a client that creates a stream often uses it, and then its messages save a hop. */
+static void put_leader_first(const ApiCall *call, const Servers *all, uint32_t *servers,
+                             size_t count) {
+    const Catalog *catalog = call->js->catalog;
+    uint32_t asker = call->hops ? call->sender : members_own_number(catalog->members);
+    uint32_t fewest = UINT32_MAX;
+    size_t at = 0, positions[STREAM_REPLICAS_MAX];
+    size_t found = find_servers(all, servers, count, positions);
+
+    for (size_t i = 0; i < found; i++) {
+        uint32_t firsts = all->firsts[positions[i]];
+        if (catalog_is_online(catalog, servers[i]) &&
+            (firsts < fewest || (firsts == fewest && servers[i] == asker))) {
+            fewest = firsts;
+            at = i;
+        }
+    }
     uint32_t leader = servers[at];
     servers[at] = servers[0];
     servers[0] = leader;
@@ -149,10 +169,11 @@ ApiError catalog_assign(const ApiCall *call, const StreamConfig *config, AssetFa
 
     if (!call->js->catalog->members)
         return API_OK;
-    ApiError error = catalog_choose(call->js->catalog, config, &goal, servers);
+    Servers all = list_servers(call->js->catalog, config->storage);
+    ApiError error = choose_among(call->js->catalog, all, config, &goal, servers);
     if (api_failed(error))
         return error;
-    put_leader_first(call->js->catalog, servers, goal.count);
+    put_leader_first(call, &all, servers, goal.count);
     (void)assignment_want(&facts->assignment, servers, goal.count);
     return API_OK;
 }

@@ -242,6 +242,7 @@ ApiError catalog_choose(const Catalog *catalog, const StreamConfig *config,
 /* What the catalog has assigned to a server, and is about to. */
 typedef struct ServerLoad {
     uint32_t replicas, ha_assets; /* of all streams, and of those with several replicas */
+    uint32_t firsts; /* streams whose first replica it has: that one leads a new stream */
     Reserves reserves;
 } ServerLoad;
 ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server);
