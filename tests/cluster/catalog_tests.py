@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import signal
 
 from replicas import administer, configure, create_filled, error_of, lead_from, messages_of, until_on, wipe
 from rig import ACCOUNTS, Cluster, ask, healthy_cluster, store
@@ -218,3 +219,32 @@ def a_removed_server_does_not_serve_the_stream_that_began_anew_without_it(contex
             ask(near, "STREAM.INFO.S", wanted=lambda info: "error" in info)
             assert not near.request("$JS.API.DIRECT.GET.S.S").data
             assert store(near, "S", "new")["seq"] == 1
+
+
+@test(only_ours=True)
+def a_server_that_starts_stores_nothing_in_a_stream_that_was_deleted_meanwhile(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        late, others = cluster["n3"], [cluster["n1"], cluster["n2"]]
+        create_filled(wire, "S", 1, ["on:n3"])
+        late.kill()
+        ask(wire, "STREAM.DELETE.S", wanted=lambda answer: answer.get("error", {}).get("code", 404) == 404)
+        configure(wire, "CREATE", "S", 1, ["on:n1"])
+        for member in others:
+            member.signal(signal.SIGSTOP)
+        with late.start().wire() as near:
+            answer = near.request("S", "early")
+            for member in others:
+                member.signal(signal.SIGCONT)
+            assert not answer.data or "without a meta leader" in late.log_text(), answer
+            assert store(near, "S", "new")["seq"] == 1
+
+
+@test(only_ours=True)
+def a_server_that_starts_alone_serves_its_unreplicated_streams(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n3"].wire() as wire:
+            create_filled(wire, "S", 1, ["on:n3"])
+        for member in cluster:
+            member.stop()
+        with cluster["n3"].start().wire() as wire:
+            assert store(wire, "S", "alone")["seq"] == 11

@@ -30,7 +30,7 @@ typedef struct Question {
     Mail mail;
     Clients *clients;
     uint64_t cid;
-    bool is_replicated;
+    bool expects_leader;
     size_t account, subject_len;
     char subject[];
 } Question;
@@ -74,7 +74,7 @@ static void on_answer(Worker *here, Mail *mail) {
     Client *client = map64_get(&question->clients->by_cid, question->cid);
     LeaderWait *wait = client ? client->leader_wait : NULL;
 
-    if (wait && question->is_replicated) {
+    if (wait && question->expects_leader) {
         wait->until_ns = here->now_ns + LEADER_WAIT_NS;
         look(&wait->timer);
     } else if (wait) {
@@ -88,11 +88,11 @@ static void on_answer(Worker *here, Mail *mail) {
 static void on_question(Worker *here, Mail *mail) {
     Question *question = CONTAINER_OF(mail, Question, mail);
 
-    question->is_replicated =
+    question->expects_leader =
         here->jetstream &&
-        catalog_replicates(here->jetstream->catalog,
-                           account_name(bus_account(here->bus, question->account)),
-                           slice_from(question->subject, question->subject_len));
+        catalog_expects_leader(here->jetstream->catalog,
+                               account_name(bus_account(here->bus, question->account)),
+                               slice_from(question->subject, question->subject_len));
     mail->arrive = on_answer;
     worker_post(here, question->clients->home, mail);
 }

@@ -23,8 +23,9 @@ uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream);
  * none. Borrowed. */
 const StreamConfig *catalog_config_of(const Catalog *catalog, Slice account, Slice stream);
 
-/* Whether a stream with several replicas takes that literal subject. */
-bool catalog_replicates(const Catalog *catalog, Slice account, Slice subject);
+/* Whether that literal subject belongs to a stream that may soon have a leader: one with several
+ * replicas, or any while this server starts. */
+bool catalog_expects_leader(const Catalog *catalog, Slice account, Slice subject);
 
 /* 0: there is no such stream. */
 int64_t catalog_created_ns(const Catalog *catalog, Slice account, Slice stream);

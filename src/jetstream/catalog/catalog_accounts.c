@@ -40,9 +40,17 @@ static bool has_replicated(void *cookie, FilterNode *node) {
     return false;
 }
 
-bool catalog_replicates(const Catalog *catalog, Slice account, Slice subject) {
+static bool has_any(void *cookie, FilterNode *node) {
+    (void)cookie;
+    return node->slots.len > 0;
+}
+
+bool catalog_expects_leader(const Catalog *catalog, Slice account, Slice subject) {
     AccountAssets *assets = map_get(&catalog->accounts, account);
-    return assets && filter_index_visit(&assets->subjects, subject, has_replicated, NULL);
+    bool is_starting = reconciler_holds_streams(catalog);
+
+    return assets && filter_index_visit(&assets->subjects, subject,
+                                        is_starting ? has_any : has_replicated, NULL);
 }
 
 static bool collect(void *cookie, FilterNode *node) {

@@ -226,6 +226,7 @@ void catalog_on_leader(Catalog *catalog, uint32_t number) {
     if (number == 0)
         return;
     advise_meta_leader(catalog);
+    reconciler_note_meta_leader(catalog);
     release(catalog, NULL);
 }
 

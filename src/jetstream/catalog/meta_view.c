@@ -49,6 +49,7 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     if (!out_view->is_clustered)
         return;
     out_view->cluster = catalog->js->options->cluster_name;
+    out_view->holds_streams = reconciler_holds_streams(catalog);
     out_view->led_ns = catalog->led_ns;
     if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns)
         out_view->rescue_quorum = catalog->seat.rescue_quorum;
@@ -72,7 +73,9 @@ const char *meta_view_trouble(const MetaView *view) {
     if (view->group.voters < META_VOTERS &&
         !has_vote(&view->group, replica_server(view->group.status.replica)))
         return "JetStream has no vote in the meta group yet";
-    return view->group.status.keeps_up ? NULL : "JetStream is not current with the meta leader";
+    if (!view->group.status.keeps_up || view->holds_streams)
+        return "JetStream is not current with the meta leader";
+    return NULL;
 }
 
 static void write_group(Buf *out, const char *member, const MetaView *view, bool always_lists) {

@@ -4,9 +4,13 @@
  * hand the stream to replicas that the catalog is about to delete. So the catalog notes the term in
  * which the stream is led here, confirms that it is current, and probes with that term only then.
  * The same holds for the config: older limits would remove messages.
+ *
+ * An unreplicated stream may have been deleted, or given up, while its server was down. So after a
+ * start it takes no messages until the catalog is current, or until START_WAIT_NS have passed.
  */
 #include <string.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/vec.h"
 #include "io/clock.h"
@@ -17,6 +21,8 @@
 #define BUSY_NS  ((uint64_t)50 * NS_PER_MS)
 #define IDLE_NS  ((uint64_t)1 * NS_PER_S)
 #define SWEEP_NS ((uint64_t)3 * NS_PER_S)
+/* Longer than an election takes. */
+#define START_WAIT_NS ((uint64_t)3 * NS_PER_S)
 
 enum { ASSETS_PER_TICK = 256 }; /* the others have their turn in the next ticks */
 
@@ -35,7 +41,63 @@ typedef struct Reconciler {
     JournalRead lead_read;
     VEC(LedStream) new_leads;
     size_t leads_asked; /* the first so many wait for lead_read, the others for the next one */
+    JournalRead start_read;
+    bool holds_streams;      /* unreplicated streams wait for start_read, */
+    uint64_t start_until_ns; /* at most until then; 0 before the first tick */
 } Reconciler;
+
+static void serve_streams(Worker *here, Mail *mail) {
+    const JetStream *js = here->jetstream;
+    uint64_t group;
+    void *value;
+
+    for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &value);) {
+        Stream *stream = value;
+        if (stream->is_unserved)
+            stream_serve(stream, js->options->account_is_enabled[account_index(stream->account)]);
+    }
+    mem_free(mail);
+}
+
+static void end_start_wait(JournalRead *read) {
+    Reconciler *reconciler = CONTAINER_OF(read, Reconciler, start_read);
+    Worker *home = reconciler->catalog->js->home;
+
+    list_remove(&read->link);
+    reconciler->holds_streams = false;
+    for (unsigned i = 0; i < home->count; i++) {
+        Mail *mail = mem_zalloc(sizeof *mail);
+        mail->arrive = serve_streams;
+        worker_post(home, home->all[i], mail);
+    }
+    worker_fence(home);
+}
+
+/* In set-up. */
+static void begin_start_wait(Reconciler *reconciler) {
+    const Catalog *catalog = reconciler->catalog;
+    Slice key;
+    void *value;
+
+    for (size_t at = 0; catalog->group.replica && map_next(&catalog->assets, &at, &key, &value);) {
+        Stream *stream = catalog_stream_of(catalog, ((const Asset *)value)->group);
+        if (!stream || !stream->is_started || stream->is_replicated)
+            continue;
+        stream_serve(stream, false);
+        reconciler->holds_streams = true;
+    }
+}
+
+bool reconciler_holds_streams(const Catalog *catalog) {
+    return catalog->reconciler && catalog->reconciler->holds_streams;
+}
+
+void reconciler_note_meta_leader(Catalog *catalog) {
+    if (!reconciler_holds_streams(catalog))
+        return;
+    list_remove(&catalog->reconciler->start_read.link);
+    journal_confirm(catalog->js->journal, &catalog->group, &catalog->reconciler->start_read);
+}
 
 static void on_confirmed(JournalRead *read) {
     Reconciler *reconciler = CONTAINER_OF(read, Reconciler, read);
@@ -126,6 +188,13 @@ static void on_timer(Timer *timer) {
     Catalog *catalog = reconciler->catalog;
     Worker *home = catalog->js->home;
 
+    if (reconciler->start_until_ns == 0)
+        reconciler->start_until_ns = home->now_ns + START_WAIT_NS;
+    if (reconciler->holds_streams && home->now_ns >= reconciler->start_until_ns) {
+        LOG_WARNING("JetStream serves streams with one replica without a meta leader", "%s",
+                    "they may have been deleted meanwhile");
+        end_start_wait(&reconciler->start_read);
+    }
     reconciler->is_busy = false;
     if (catalog->group.replica && !catalog->seat.is_removed) {
         reconciler->is_busy = catalog_is_leading(catalog) && meta_members_tick(catalog);
@@ -161,6 +230,9 @@ void reconciler_start(Catalog *catalog) {
     link_init(&reconciler->read.link);
     reconciler->lead_read.ready = on_leads_confirmed;
     link_init(&reconciler->lead_read.link);
+    reconciler->start_read.ready = end_start_wait;
+    link_init(&reconciler->start_read.link);
+    begin_start_wait(reconciler);
     timer_init(&reconciler->timer, on_timer);
     catalog->reconciler = reconciler;
     reconciler_wake(catalog, NULL);
@@ -172,6 +244,7 @@ void reconciler_stop(Catalog *catalog) {
     timer_cancel(catalog->js->home, &reconciler->timer);
     list_remove(&reconciler->read.link);
     list_remove(&reconciler->lead_read.link);
+    list_remove(&reconciler->start_read.link);
     vec_done(&reconciler->led);
     vec_done(&reconciler->new_leads);
     mem_free(reconciler);
