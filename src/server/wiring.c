@@ -198,9 +198,9 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     out->journal.scrub_interval_ns = (uint64_t)js->scrub_interval_ns;
     out->journal.scrub_rate = js->scrub_rate > 0 ? (uint64_t)js->scrub_rate : 0;
     out->is_deduplicated = js->dedup;
-    out->max_in_flight = (uint64_t)js->max_buffered_msgs;
+    out->max_in_flight = limit_of(js->max_buffered_msgs);
     out->upload_timeout_ns = js->upload_timeout_ns;
-    out->max_in_flight_bytes = (uint64_t)js->max_buffered_bytes;
+    out->max_in_flight_bytes = limit_of(js->max_buffered_bytes);
     out->journal.log.cipher = (CipherOptions){
         .kind = slice_equal(js->cipher, CIPHER_NAME_AES) ? CIPHER_AES : CIPHER_CHACHA,
         .key = arena_copy(arena, js->key),

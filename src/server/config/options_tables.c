@@ -52,17 +52,17 @@ static const Directive top_rows[] = {
     ROW("log_file|logfile", TEXT, log_file, 0, 0, NULL, NULL),
     ROW("log_size_limit|logfile_size_limit", INT, log_size_limit, 0, 0, NULL, NULL),
     ROW("log_max_num|logfile_max_num", INT, log_max_num, 0, 0, NULL, NULL),
-    ROW("max_traced_msg_len", INT, max_traced_bytes, 0, INT_MAX_32, NULL, NULL),
+    ROW("max_traced_msg_len", INT, max_traced_bytes, -1, INT_MAX_32, NULL, NULL),
     ROW("syslog", BOOL, syslog, 0, 0, NULL, NULL),
     ROW("remote_syslog", TEXT, remote_syslog, 0, 0, NULL, NULL),
     ROW("pid_file|pidfile", TEXT, pid_file, 0, 0, NULL, NULL),
     ROW("ports_file_dir", TEXT, ports_file_dir, 0, 0, NULL, NULL),
 
     READ("max_connections|max_conn", read_max_connections, max_connections),
-    ROW("max_control_line", INT, max_control_line, 1, INT_MAX_32, NULL, NULL),
-    ROW("max_payload", INT, max_payload, 1, INT_MAX_32, NULL, NULL),
-    ROW("max_pending", INT, max_pending, 1, INT64_MAX, NULL, NULL),
-    ROW("max_subscriptions|max_subs", INT, max_subs, 0, INT_MAX_32, NULL, NULL),
+    ROW("max_control_line", INT, max_control_line, 0, INT_MAX_32, NULL, NULL),
+    ROW("max_payload", INT, max_payload, 0, INT_MAX_32, NULL, NULL),
+    ROW("max_pending", INT, max_pending, 0, INT64_MAX, NULL, NULL),
+    ROW("max_subscriptions|max_subs", INT, max_subs, -1, INT_MAX_32, NULL, NULL),
     ROW("max_subscription_tokens|max_sub_tokens", INT, max_sub_tokens, 1, 255, NULL, NULL),
     ROW("max_closed_clients", INT, max_closed_clients, 0, INT_MAX_32, NULL, "MaxClosedClients"),
     ROW("ping_interval", DURATION, ping_interval_ns, 0, 0, NULL, NULL),
@@ -152,8 +152,9 @@ static const Directive jetstream_rows[] = {
     HARMLESS("extension_hint"),
     ROW("unique_tag", TEXT, unique_tag, 0, 0, NULL, "JetStreamUniqueTag"),
     HARMLESS("max_outstanding_catchup"),
-    ROW("max_buffered_size", SIZE, max_buffered_bytes, 0, INT64_MAX, NULL, "StreamMaxBufferedSize"),
-    ROW("max_buffered_msgs", INT, max_buffered_msgs, 0, INT64_MAX, NULL, "StreamMaxBufferedMsgs"),
+    ROW("max_buffered_size", SIZE, max_buffered_bytes, -1, INT64_MAX, NULL,
+        "StreamMaxBufferedSize"),
+    ROW("max_buffered_msgs", INT, max_buffered_msgs, -1, INT64_MAX, NULL, "StreamMaxBufferedMsgs"),
     HARMLESS("request_queue_limit"),
     HARMLESS("info_queue_limit"),
     HARMLESS("meta_compact"),
@@ -188,9 +189,9 @@ static const Directive limits_rows[] = {
     { name, DIRECTIVE_##kind, offsetof(JetStreamBatchOptions, member), __VA_ARGS__ }
 
 static const Directive batch_rows[] = {
-    ROW("max_inflight_per_stream", INT, max_inflight_per_stream, 0, INT64_MAX, NULL, NULL),
-    ROW("max_inflight_total", INT, max_inflight_total, 0, INT64_MAX, NULL, NULL),
-    ROW("max_msgs", INT, max_msgs, 0, INT64_MAX, NULL, NULL),
+    ROW("max_inflight_per_stream", INT, max_inflight_per_stream, -1, INT64_MAX, NULL, NULL),
+    ROW("max_inflight_total", INT, max_inflight_total, -1, INT64_MAX, NULL, NULL),
+    ROW("max_msgs", INT, max_msgs, -1, INT64_MAX, NULL, NULL),
     ROW("timeout", DURATION_TEXT, timeout_ns, 0, 0, NULL, NULL),
 };
 

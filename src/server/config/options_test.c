@@ -70,6 +70,19 @@ static void nothing_configured_gives_the_defaults(void **state) {
     options_free(options);
 }
 
+static void limits_may_be_left_open_by_zero_or_minus_one(void **state) {
+    Options *options =
+        must_load("max_payload: 0\nmax_pending: 0\nmax_control_line: 0\nmax_subs: -1\n"
+                  "max_traced_msg_len: -1\n"
+                  "jetstream { max_buffered_msgs: -1, max_buffered_size: -1\n"
+                  "  limits { batch { max_msgs: -1, max_inflight_total: -1\n"
+                  "                   max_inflight_per_stream: -1 } } }\n");
+    assert_int_equal(options->max_payload, 1048576);
+    assert_int_equal(options->max_pending, 64 * 1048576);
+    assert_int_equal(options->max_control_line, 4096);
+    options_free(options);
+}
+
 static void numbers_and_flags_may_stand_in_quotes(void **state) {
     Options *options = must_load("port: \"4300\"\nmax_payload: '2MB'\ndebug: \"yes\"");
     assert_int_equal(options->port, 4300);
@@ -893,6 +906,7 @@ static void other_letters_behind_a_bare_number_are_no_duration(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_configured_gives_the_defaults),
+        cmocka_unit_test(limits_may_be_left_open_by_zero_or_minus_one),
         cmocka_unit_test(numbers_and_flags_may_stand_in_quotes),
         cmocka_unit_test(a_websocket_handshake_may_be_given_in_seconds),
         cmocka_unit_test(values_that_look_otherwise_than_they_are_are_noted),
