@@ -91,6 +91,7 @@ def a_member_without_jetstream_follows_the_leaders_and_can_get_it_later(context)
         del cluster["m1"].store
         cluster["m1"].reload()
         configure(wire, "CREATE", "T", 3)
+        until(lambda: cluster["m1"].health()[0] == 200, "the new server has the catalog")
         assert messages_of(wire, "S") == [*messages, "later"]
         wire.flush(), wire.flush(), wire.pending.clear()  # INFO follows the first PONG
         assert (pull(wire, "S"), list(wire.pending)) == (messages[1], []), wire.pending
