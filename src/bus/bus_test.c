@@ -485,9 +485,11 @@ static void publishers_wait_for_a_worker_that_has_a_turn_of_mail(void **state) {
         }
         assert_true(worker_mailings(fixture->all[0]) > mailings); /* the other has begun */
         assert_false(bus_is_stream_congested(account, LIT("b")));
+        assert_true(bus_is_congested(account, LIT("a"))); /* consumers wait too */
         bus_wait_for_drain(fixture->buses[0], &waiter.wait);
         settle(fixture);
         assert_int_equal(waiter.calls, round);
+        assert_false(bus_is_congested(account, LIT("a")));
         assert_false(bus_is_stream_congested(account, LIT("a")));
     }
     fixture_free(fixture);

@@ -289,6 +289,8 @@ void exchange_send_congestion(Account *account, unsigned to_worker, Slice to, bo
 
 bool exchange_is_congested(Bus *bus, unsigned worker) {
     Peer *peer = &bus->exchange.peers[worker];
+    if (peer->unprocessed.messages > EXCHANGE_BEHIND_MESSAGES)
+        return exchange_is_behind(bus, worker);
     if (peer->unprocessed.bytes <= EXCHANGE_UNPROCESSED_BYTES)
         return false;
     peer->was_congested = true;

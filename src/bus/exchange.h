@@ -19,7 +19,8 @@ enum {
     EXCHANGE_UNPROCESSED_BYTES = 8 * 1024 * 1024,
 
     /* A worker deals with all its mail before anything else, so publishers wait while more than
-     * either is on its way there: that takes it about 3 ms. Changes of interest count as messages.
+     * either is on its way there: that takes it about 3 ms. Consumers wait for the first too.
+     * Changes of interest count as messages.
      */
     EXCHANGE_BEHIND_MESSAGES = 8192,
     EXCHANGE_BEHIND_BYTES = 4 * 1024 * 1024,
