@@ -148,10 +148,14 @@ bool consumer_drop_removed(Consumer *consumer, uint64_t sseq) {
     return true;
 }
 
+static bool acks_remove(const Consumer *consumer) {
+    return consumer_stream(consumer)->config->retention != RETENTION_LIMITS &&
+           consumer_set_decides(consumer->set);
+}
+
 static void consumed(Consumer *consumer, uint64_t sseq) {
-    Stream *stream = consumer_stream(consumer);
-    if (stream->config->retention != RETENTION_LIMITS && consumer_set_decides(consumer->set))
-        stream_on_consumed(stream, consumer, sseq);
+    if (acks_remove(consumer))
+        stream_on_consumed(consumer_stream(consumer), consumer, sseq);
 }
 
 void consumer_apply_ack(Consumer *consumer, uint64_t dseq, uint64_t sseq) {
@@ -171,12 +175,14 @@ void consumer_apply_ack_all(Consumer *consumer, uint64_t dseq, uint64_t sseq) {
     Acks *acks = consumer->acks;
     if (acks == NULL)
         return;
+    VEC(uint64_t) seqs = {0};
     for (PendingEntry *entry;
          (entry = pending_above(&acks->pending, 0)) != NULL && entry->sseq <= sseq;) {
-        uint64_t acked = entry->sseq;
+        if (acks_remove(consumer))
+            vec_push(&seqs, entry->sseq);
         consumer_forget(consumer, entry);
-        consumed(consumer, acked);
     }
+    stream_on_many_consumed(consumer_stream(consumer), seqs.at, seqs.len);
     while (acks->max_delivered.len > 0 && acks->max_delivered.at[0].sseq <= sseq) {
         uint64_t acked = acks->max_delivered.at[0].sseq;
         vec_remove_ordered(&acks->max_delivered, 0);

@@ -18,6 +18,8 @@ bool stream_log_works(const Stream *stream);
 /* A consumer has finished with seq (acked, termed, or delivered with ack none), from an applied
  * entry: on interest and work-queue streams the message goes when nobody else needs it. */
 void stream_on_consumed(Stream *stream, Consumer *consumer, uint64_t seq);
+/* The same for each of seqs, which it takes (mem_free). Very many go in steps. */
+void stream_on_many_consumed(Stream *stream, uint64_t *seqs, size_t count);
 /* A consumer is gone, or its filters changed, and what they cover from that sequence on it needed:
  * interest streams drop what nobody needs any more. */
 void stream_on_consumer_gone(Stream *stream, const Filters *filters, uint64_t from);

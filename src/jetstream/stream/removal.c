@@ -13,6 +13,8 @@ struct Removal {
     uint64_t at;     /* the next sequence to look at; 0 = none is to be */
     int64_t now_ns;  /* of a trim */
     PurgeWalk *walk; /* of a rollup */
+    uint64_t *seqs;  /* that were acknowledged; at is a position in them */
+    size_t seq_count;
     size_t filter_count;
     Slice filters[]; /* their texts follow */
 };
@@ -47,6 +49,7 @@ static Removal *add(Stream *stream, bool (*step)(Stream *stream, Removal *remova
 static void removal_free(Removal *removal) {
     list_remove(&removal->link);
     purge_walk_free(removal->walk);
+    mem_free(removal->seqs);
     mem_free(removal);
 }
 
@@ -120,14 +123,18 @@ void removal_add_rollup(Stream *stream, Slice filter, uint64_t seq) {
 
 /* ---- what no consumer wants any more ---- */
 
+void removal_drop_unless_needed(Stream *stream, uint64_t seq) {
+    Slice subject;
+    if (stream_subject_of(stream, seq, &subject) == OK &&
+        !consumer_set_needs(stream->consumers, seq, subject))
+        stream_drop(stream, seq, false);
+}
+
 /* Returns where to go on; 0 at the end. */
 static uint64_t drop_some_unwanted(Stream *stream, const Filters *filters, uint64_t from) {
-    Slice subject;
     uint64_t seq = stream_next(stream, filters, from);
     for (unsigned looks = 0; seq && looks < STREAM_DROPS_PER_TURN; looks++) {
-        if (stream_subject_of(stream, seq, &subject) == OK &&
-            !consumer_set_needs(stream->consumers, seq, subject))
-            stream_drop(stream, seq, false);
+        removal_drop_unless_needed(stream, seq);
         seq = stream_next(stream, filters, seq + 1);
     }
     return seq;
@@ -155,6 +162,26 @@ void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from)
         removal->filters[i] = slice_from(memcpy(text, pattern.ptr, pattern.len), pattern.len);
         text += pattern.len;
     }
+}
+
+/* ---- what one acknowledgement covers ---- */
+
+static bool drop_acknowledged(Stream *stream, Removal *removal) {
+    for (unsigned n = 0; n < STREAM_DROPS_PER_TURN && removal->at < removal->seq_count; n++)
+        removal_drop_unless_needed(stream, removal->seqs[removal->at++]);
+    return removal->at == removal->seq_count;
+}
+
+void removal_add_acknowledged(Stream *stream, uint64_t *seqs, size_t count) {
+    if (count <= STREAM_DROPS_PER_TURN) {
+        for (size_t i = 0; i < count; i++)
+            removal_drop_unless_needed(stream, seqs[i]);
+        mem_free(seqs);
+        return;
+    }
+    Removal *removal = add(stream, drop_acknowledged, 0);
+    removal->seqs = seqs;
+    removal->seq_count = count;
 }
 
 /* ---- what was acknowledged before the stream got interest retention ---- */

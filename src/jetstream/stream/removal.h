@@ -12,6 +12,10 @@ void removal_add_rollup(Stream *stream, Slice filter, uint64_t seq);
 void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from);
 /* What the filter of a consumer covers, unless a consumer needs it. */
 void removal_add_consumed(Stream *stream);
+/* Each of seqs, unless a consumer needs it. It takes seqs (mem_free). Few go at once. */
+void removal_add_acknowledged(Stream *stream, uint64_t *seqs, size_t count);
+/* The same for one message, at once. */
+void removal_drop_unless_needed(Stream *stream, uint64_t seq);
 
 /* The following need stream->removals, which is NULL when there are none. */
 

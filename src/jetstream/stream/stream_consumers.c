@@ -20,13 +20,12 @@ bool stream_log_works(const Stream *stream) {
 
 void stream_on_consumed(Stream *stream, Consumer *consumer, uint64_t seq) {
     (void)consumer;
-    if (stream->config->retention == RETENTION_LIMITS)
-        return;
-    Slice subject;
-    if (stream_subject_of(stream, seq, &subject) ||
-        consumer_set_needs(stream->consumers, seq, subject))
-        return;
-    stream_drop(stream, seq, false);
+    if (stream->config->retention != RETENTION_LIMITS)
+        removal_drop_unless_needed(stream, seq);
+}
+
+void stream_on_many_consumed(Stream *stream, uint64_t *seqs, size_t count) {
+    removal_add_acknowledged(stream, seqs, count);
 }
 
 void stream_on_consumer_gone(Stream *stream, const Filters *filters, uint64_t from) {
