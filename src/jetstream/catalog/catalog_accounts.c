@@ -4,9 +4,13 @@
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/config/pattern_clash.h"
 #include "jetstream/index/prefix_filter.h"
 #include "journal/progress.h"
 #include "proto/subject.h"
+
+/* A lookup may visit every pattern of the account, so more are joined with these instead. */
+enum { WILDCARDS_LOOKED_UP_MAX = 64 };
 
 /* What is looked for among the owners of a filter. */
 typedef struct Search {
@@ -24,9 +28,36 @@ static bool has_another(void *cookie, FilterNode *node) {
     return false;
 }
 
+static bool has_many_wildcards(const StreamConfig *config) {
+    size_t wildcards = 0;
+    for (size_t i = 0; i < config->subject_count; i++)
+        wildcards += subject_has_wildcard(config->subjects[i]);
+    return wildcards > WILDCARDS_LOOKED_UP_MAX;
+}
+
+/* The config's own subjects come first, and do not overlap each other. */
+static bool overlaps_by_join(const AccountAssets *account_assets, const StreamConfig *config) {
+    VEC(Slice) subjects = {0};
+    void **assets = mem_alloc((account_assets->order.len + 1) * sizeof *assets);
+    size_t count = name_order_page(&account_assets->order, 0, account_assets->order.len, assets);
+    for (size_t k = 0; k < config->subject_count; k++)
+        vec_push(&subjects, config->subjects[k]);
+    for (size_t i = 0; i < count; i++) {
+        const StreamConfig *other = ((const Asset *)assets[i])->config;
+        for (size_t k = 0; k < other->subject_count && !slice_equal(other->name, config->name); k++)
+            vec_push(&subjects, other->subjects[k]);
+    }
+    size_t first = patterns_find_clash(subjects.at, subjects.len, false).with_later;
+    vec_done(&subjects);
+    mem_free(assets);
+    return first < config->subject_count;
+}
+
 bool catalog_overlaps(const Catalog *catalog, Slice account, const StreamConfig *config) {
     AccountAssets *account_assets = map_get(&catalog->accounts, account);
     Search search = {.but = config->name};
+    if (account_assets && has_many_wildcards(config))
+        return overlaps_by_join(account_assets, config);
     return account_assets &&
            filter_index_visit_overlaps_of(&account_assets->subjects, config->subjects,
                                           config->subject_count, has_another, &search);

@@ -265,6 +265,23 @@ static void what_only_a_deleted_consumer_wanted_goes_in_steps(void **state) {
     }
 }
 
+static void what_one_ack_covers_goes_in_steps(void **state) {
+    succeed("$JS.API.STREAM.CREATE.S", config(",\"retention\":\"interest\""));
+    succeed("$JS.API.CONSUMER.CREATE.S.a",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"a\",\"ack_policy\":\"all\","
+            "\"max_ack_pending\":-1}}");
+    create_consumer("b", ",\"durable_name\":\"b\",\"filter_subject\":\"s.00007\"");
+    world_step(STEPS);
+    flood(100);
+    world_step(STEPS);
+    world_tell("$JS.API.CONSUMER.MSG.NEXT.S.a", "_INBOX.x", "30000");
+    world_step(2 * STEPS);
+    world_tell("$JS.ACK.S.a.1.29999.29999.1.1", "", "+ACK");
+    assert_int_equal(step_and_watch(count_messages, NULL), MESSAGES / 100 + 1);
+    world.got_seen = world.got_count;
+    expect_after_restart(MESSAGES / 100 + 1);
+}
+
 static void a_stream_may_go_between_the_steps(void **state) {
     for (unsigned way = 0; way < 3; way++) {
         fill_for_two(",\"durable_name\":\"a\"");
@@ -684,6 +701,19 @@ static void wildcards_that_cross_cost_by_their_number(void **state) {
         assert_in_range(lookups + comparisons, 0, 2 * LISTED * 60);
         buf_done(&body);
     }
+    lookups = 0;
+    expect_linear("$JS.API.STREAM.CREATE.T", "{\"name\":\"T\",\"subjects\":[", "\"a.*.", ".d\"",
+                  "]}");
+    assert_in_range(lookups, 0, 3 * LISTED * 60);
+    expect_linear("$JS.API.STREAM.UPDATE.T", "{\"name\":\"T\",\"subjects\":[", "\"a.*.", ".d\"",
+                  ",\"more\"]}");
+    Buf body = {0};
+    buf_printf(&body, "{\"name\":\"U\",\"subjects\":[");
+    for (unsigned n = 0; n < LISTED; n++)
+        buf_printf(&body, "\"u.%u.*\",", n);
+    buf_printf(&body, "\"a.7.7.d\"]}");
+    assert_non_null(strstr(world_ask("$JS.API.STREAM.CREATE.U", buf_text(&body)), "10065"));
+    buf_done(&body);
 }
 
 enum { PIECE_BYTES = 128 * 1024, UPLOADS_MAX = 8 };
@@ -755,6 +785,7 @@ int main(void) {
         TEST(lower_limits_remove_in_steps_and_answer_after_them),
         TEST(a_rollup_removes_in_steps_and_is_acknowledged_after_them),
         TEST(what_only_a_deleted_consumer_wanted_goes_in_steps),
+        TEST(what_one_ack_covers_goes_in_steps),
         TEST(a_stream_may_go_between_the_steps),
         TEST(all_messages_give_their_space_back_in_steps),
         TEST(a_purge_looks_for_few_subjects_in_steps),
