@@ -499,6 +499,7 @@ static void write_done(Worker *here, OffloadJob *job) {
 static void write_out(Checkpointer *checkpointer) {
     JournalStore *store = checkpointer->store;
     checkpointer->phase = PHASE_WRITING;
+    log_save_end(store->log);
     WriteJob *write = mem_zalloc(sizeof *write);
     write->job.run = write_index_file;
     write->job.done = write_done;

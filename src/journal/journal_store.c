@@ -9,6 +9,7 @@
 #include "journal/replica_private.h"
 #include "journal/scrubber.h"
 #include "store/format/block.h"
+#include "store/format/witness_file.h"
 
 enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0 };
 
@@ -22,9 +23,10 @@ typedef struct Replay {
     bool is_whole;             /* the checkpoint; else, with all of the log there, it is not used */
     bool is_newer;             /* a record of a type that is not known */
     bool has_replicas;         /* others may lack entries that the states have: they are listed */
-    bool has_replicated_streams; /* the log has a record of one */
-    bool has_damage;             /* something could not be read */
-    bool is_log_needed;          /* a group wants records that its checkpoint covers */
+    bool is_in_gap; /* since the last record something is lost: it may reach beyond the floor */
+    bool has_replica_records; /* the log has an entry or a note of a replica */
+    bool has_damage;          /* something could not be read */
+    bool is_log_needed;       /* a group wants records that its checkpoint covers */
     /* Damage of which nobody knows whose entries it cost: how often, and how many at most. */
     uint64_t damages, lost_max;
     RecordType stray; /* of the last such record; 0 = not known */
@@ -165,6 +167,7 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
     const JournalRecovery *recovery = replay->recovery;
     Record untyped;
     replay->has_damage |= at >= replay->floor;
+    replay->is_in_gap |= record == NULL;
     if (record && !record_type_is_known((uint8_t)record->type)) {
         untyped = *record;
         untyped.type = 0; /* most likely a message */
@@ -267,8 +270,9 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
         on_damage(replay, record, at, damaged_bytes);
         return;
     }
-    replay->has_replicated_streams |=
-        record->group != CATALOG_GROUP && (record->term || record_is_note(record));
+    replay->has_damage |= replay->is_in_gap && at > replay->floor;
+    replay->is_in_gap = false;
+    replay->has_replica_records |= record->term || record->type == RECORD_REPLICA;
     JournalGroup *group = group_of(replay, record);
     if (record->group == CATALOG_GROUP)
         replay->near = NULL;
@@ -340,6 +344,7 @@ static Status load_checkpoint(Replay *replay) {
     }
     if (!is_absent && is_whole) {
         replay->floor = floor;
+        log_has_reached(store->log, floor);
         replay->replicas_from = replay->has_replicas ? log_floor(store->log) : 0;
         if (!replay->is_log_needed)
             replay->from = replay->has_replicas ? replay->replicas_from : floor;
@@ -364,12 +369,21 @@ static Status set_store_aside(const JournalStore *store) {
     return status == OK ? ERR_AGAIN : OK;
 }
 
+/* What is left of the log need not show it. */
+static bool is_of_a_member(const Replay *replay) {
+    WitnessFile file;
+    Status status = witness_file_read(replay->store->dir, &file);
+    if (status == OK)
+        vec_done(&file.peers);
+    return replay->has_replica_records || status != ERR_NOT_FOUND;
+}
+
 /* store_id: as it was known before the log was read. */
 static Status check_membership(Replay *replay, const uint8_t *store_id) {
     const JournalStore *store = replay->store;
     if (store->journals[0].wire == NULL)
         return OK;
-    if (replay->has_replicated_streams && checkpointer_is_disabled(store->checkpointer)) {
+    if (checkpointer_is_disabled(store->checkpointer) && is_of_a_member(replay)) {
         replay->has_damage = true;
         return set_store_aside(store);
     }
@@ -392,6 +406,7 @@ Status journal_store_recover(JournalStore *store, const JournalRecovery *recover
         buf_done(&store->report->text);
         store->report->text = text;
     }
+    replay.has_damage |= replay.is_in_gap;
     if (status == OK && replay.is_newer)
         status = ERR_VERSION;
     if (status == OK)

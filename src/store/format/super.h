@@ -12,8 +12,8 @@
  *       24    16  store id, made at the first start
  *       40     8  epoch of the newest start, or of going on after a failure
  *       48     8  floor: segments before its one may be missing
- *       56     8  durable: number of a block that is certainly on disk (set when the store is
- *                 closed)
+ *       56     8  durable: number of a block that is certainly on disk (set with checkpoints,
+ *                 and when the store is closed)
  *       64     8  place where that block ends
  *       72     8  hole end: segments before this one may be missing
  *      128   120  the data key, wrapped (store/format/cipher.h); zeros: the store is not encrypted

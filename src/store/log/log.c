@@ -62,19 +62,27 @@ void log_report_done(LogReport *report) {
     buf_done(&report->text);
 }
 
-/* A store that was closed in order says which block is certainly there: damage to the last one can
- * then not be mistaken for an unfinished write. */
+static bool is_open(const Log *log) {
+    return log->file != NULL && log->is_recovered && !log_is_failed(log);
+}
+
+/* SUPER is to say which block is certainly there: a start then takes neither damage to it for an
+ * unfinished write, nor a log without it for a whole one. False: there is nothing new to say. */
+static bool note_end(Log *log) {
+    if (log->durable + 1 != log->number_next || log->super.durable == log->durable)
+        return false;
+    log->super.durable = log->durable;
+    log->super.durable_end = log_position_of(log_head_segment(log)->number, log->offset);
+    return true;
+}
+
 static void close_super(Log *log) {
-    if (log->file == NULL || !log->is_recovered || log_is_failed(log))
+    if (!is_open(log))
         return;
     if (log->options.sync_interval_ns && disk_sync(log->file) == OK)
         log->durable = log->number_next - 1;
-    if (log->durable + 1 != log->number_next || log->super.durable == log->durable)
-        return;
-    log->super.durable = log->durable;
-    log->super.durable_end = log_position_of(log_head_segment(log)->number, log->offset);
-    if (super_write(log->dir, &log->super, false) != OK ||
-        super_write(log->dir, &log->super, false) != OK)
+    if (note_end(log) && (super_write(log->dir, &log->super, false) != OK ||
+                          super_write(log->dir, &log->super, false) != OK))
         LOG_WARNING("store closed without its last position", "dir=%s", log->dir);
 }
 
@@ -206,6 +214,11 @@ static void on_wake(Worker *here, Mail *mail) {
     mem_free(wake);
     atomic_count_publish(&log->wakes, 0);
     log_recycle(log);
+    if (!atomic_count_observe(&log->is_end_asked))
+        return;
+    atomic_count_set(&log->is_end_asked, false);
+    if (is_open(log) && note_end(log) && super_write(log->dir, &log->super, false) != OK)
+        LOG_WARNING("log position not saved", "dir=%s", log->dir);
 }
 
 void log_wake(Log *log) {
@@ -220,6 +233,15 @@ void log_wake(Log *log) {
 void log_set_floor(Log *log, LogPosition floor) {
     if (atomic_count_raise(&log->floor, floor))
         log_wake(log);
+}
+
+void log_save_end(Log *log) {
+    atomic_count_publish(&log->is_end_asked, true);
+    log_wake(log);
+}
+
+void log_has_reached(Log *log, LogPosition position) {
+    log->reached = position;
 }
 
 void log_keep_all(Log *log) {

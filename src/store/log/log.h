@@ -52,8 +52,11 @@ typedef void LogPreview(void *cookie, const Record *record, unsigned step);
 MUST_CHECK Status log_open(const LogOptions *options, LogVisitor *visit, void *cookie,
                            LogReport *out_report, Log **out_log);
 /* The same in two steps, for whoever needs the Log before its records are replayed. Between the two
- * only log_close, log_reader_new, log_add_live and log_drop_live are allowed. */
+ * only log_close, log_reader_new, log_has_reached, log_add_live and log_drop_live are allowed. */
 MUST_CHECK Status log_open_dir(const LogOptions *options, Log **out_log);
+/* Before log_recover: a checkpoint shows that the log was so long. If it has lost its end, it goes
+ * on behind that position: states name earlier ones, and a start does not read them. */
+void log_has_reached(Log *log, LogPosition position);
 /* Records before `from` need not be delivered, and segments that end before it are not read (unless
  * the newest block is in them): 0 = everything. */
 MUST_CHECK Status log_recover(Log *log, LogPosition from, LogVisitor *visit, LogPreview *soon,
@@ -179,6 +182,9 @@ uint64_t log_last_block(const Log *log);
 /* Everything before floor that is not live is covered by two durable checkpoints. Any thread; only
  * rises. */
 void log_set_floor(Log *log, LogPosition floor);
+/* SUPER is soon to say how far the log has come, so that a start notices if it is shorter. Any
+ * thread. */
+void log_save_end(Log *log);
 /* Before log_start: no segment is recycled until restart, since what is live is not known for
  * certain. */
 void log_keep_all(Log *log);

@@ -71,6 +71,7 @@ struct Log {
     Super super;
     bool is_new, is_super_lost, is_super_half;
     LogPosition floor_saved; /* in both copies of SUPER */
+    LogPosition reached;     /* by an earlier life: no position before it is used again */
     bool is_recovered;       /* before, nobody has said yet what is live: nothing may be recycled */
     bool is_keeping_all;
     bool is_threaded; /* between log_start and log_stop */
@@ -113,7 +114,7 @@ struct Log {
     /* Any thread. */
     AtomicCount records; /* read by this life's recovery and written since */
     AtomicCount head, floor, bytes_used, spare_bytes, is_full, is_tight, is_failed;
-    AtomicCount last_block;
+    AtomicCount last_block, is_end_asked;
     AtomicCount submitted_bytes; /* of batches that are not given back yet */
     AtomicCount small_wait_ns;
     LogCounts counts;

@@ -536,6 +536,8 @@ static void judge_end(Recovery *r) {
                          : BLOCK_ALIGN;
     report_lost_blocks(r, from, bytes, r->durable - last);
     r->is_end_rotten = true;
+    if (end > log->reached)
+        log->reached = end;
 }
 
 /* --- going on --- */
@@ -604,7 +606,8 @@ static Status continue_log(Recovery *r) {
         status = log_make_room(log, BLOCK_ALIGN);
     } else {
         const Segment *head = log_head_segment(log);
-        bool is_over = r->is_end_rotten || super_sealed_at(&log->super, head->number) != UINT64_MAX;
+        bool is_over = r->is_end_rotten || r->last_end < log->reached ||
+                       super_sealed_at(&log->super, head->number) != UINT64_MAX;
         status = log_open_head(log, &log->file);
         /* What is encrypted goes to a new segment, too: no offset of a key stream is used twice. */
         if (status == OK && !is_over && log->cipher.cipher)
