@@ -9,6 +9,7 @@
 
 #include "cluster_ambush.h"
 #include "cluster_clients.h"
+#include "cluster_damage.h"
 #include "cluster_faults.h"
 #include "cluster_watch.h"
 #include "jetstream/catalog/catalog.h"
@@ -226,12 +227,15 @@ static void step(void) {
     let_time_pass();
 }
 
-/* Only peers can tell a server that its disk was rolled back (docs/CLUSTER.md). They get the time
+/* Only peers can tell a server that its log has lost its end (docs/CLUSTER.md). They get the time
  * to save what they have heard, and they are up when it starts. */
-static void roll_back_with_witnesses(unsigned rolled_back) {
+static void damage_with_witnesses(void (*harm)(unsigned n)) {
     enum { SAVE_MS = 1500, ANSWER_MS = 1000 };
+    fault_heal_all();
+    world_run(HEAR_MS);
+    server_end(victim, (ServerEnd)pick(3));
     world_run(SAVE_MS);
-    fault_roll_back(rolled_back);
+    harm(victim);
     for (unsigned n = 0; n < world.count; n++)
         if (pick(2))
             server_end(n, (ServerEnd)pick(3));
@@ -240,15 +244,17 @@ static void roll_back_with_witnesses(unsigned rolled_back) {
 }
 
 static void damage(void) {
-    static void (*const kinds[])(unsigned n) = {fault_wipe, fault_restore, fault_rot,
-                                                roll_back_with_witnesses};
-    unsigned kind = pick(4);
-    if (kinds[kind] == roll_back_with_witnesses) {
-        fault_heal_all();
-        world_run(HEAR_MS);
+    static void (*const obvious[])(unsigned n) = {fault_wipe, fault_restore, fault_rot};
+    unsigned kind = pick(8);
+    if (kind < 3) {
+        server_end(victim, (ServerEnd)pick(3));
+        obvious[kind](victim);
+    } else if (kind < 7) {
+        damage_with_witnesses(kind == 3 ? fault_roll_back : damage_files);
+    } else {
+        fault_heal(victim);
+        damage_running(victim);
     }
-    server_end(victim, (ServerEnd)pick(3));
-    kinds[kind](victim);
 }
 
 static bool is_meta_member(unsigned n) {

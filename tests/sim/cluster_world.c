@@ -20,7 +20,7 @@
 #include "machine_sim.h"
 #include "offload_sim.h"
 
-enum { ACCOUNTS = 2, SEGMENT_BYTES = 64 * 1024 };
+enum { ACCOUNTS = 2, SEGMENT_BYTES = 64 * 1024, CACHE_BYTES_SMALL = 4096 };
 
 World world;
 
@@ -47,6 +47,7 @@ static void set_options(SimServer *server) {
                             .segment_bytes = SEGMENT_BYTES,
                             .offload = server->offload},
                     .checkpoint_bytes = world.checkpoint_bytes,
+                    .cache_bytes = pick(3) ? 0 : CACHE_BYTES_SMALL,
                     .clean_ns = 300 * NS_PER_MS,
                     .is_cleaned = !world.is_never_cleaned},
         .is_deduplicated = true,

@@ -42,6 +42,7 @@ typedef struct Disk {
     uint64_t capacity, stop_after, fail_after, fail_count, life;
     uint64_t reads_good, reads_bad; /* before reads fail, that fail */
     bool is_stopped, is_lying;
+    bool is_set_aside; /* no file can be made until a directory is */
     Entries now, safe;
     VEC(NameChange) changes;
     VEC(Inode *) inodes;
@@ -391,7 +392,7 @@ Status disk_open(const char *path, int flags, DiskFile **out_file) {
     Entry *entry = find(&disk->now, path);
     if (entry && flags & DISK_EXCLUSIVE)
         return ERR_EXISTS;
-    if (entry == NULL && !(flags & DISK_CREATE))
+    if (entry == NULL && (!(flags & DISK_CREATE) || disk->is_set_aside))
         return ERR_NOT_FOUND;
     Inode *inode = entry ? entry->inode : NULL;
     if (inode == NULL) {
@@ -581,12 +582,29 @@ Status disk_create_zeroed(const char *path, uint64_t bytes) {
     return OK;
 }
 
+/* Nobody looks into a directory that was set aside, so its files just go. */
+static Status set_dir_aside(const char *dir) {
+    Status status = ERR_NOT_FOUND;
+    size_t len = strlen(dir);
+    for (size_t i = disk->now.len; i-- > 0;) {
+        const char *path = disk->now.at[i].path;
+        if (strncmp(path, dir, len) == 0 && path[len] == '/') {
+            change_name(path, NULL, disk->now.at[i].inode);
+            status = OK;
+        }
+    }
+    for (size_t i = 0; status == OK && i < disk->dirs.len; i++)
+        sync_names(disk->dirs.at[i]);
+    disk->is_set_aside = status == OK;
+    return status;
+}
+
 Status disk_rename(const char *from, const char *to) {
     if (disk->is_stopped)
         return ERR_IO;
     Entry *entry = find(&disk->now, from);
     if (entry == NULL)
-        return ERR_NOT_FOUND;
+        return set_dir_aside(from);
     Turn turn = begin_change(true);
     if (turn == TURN_GO || rand_below(&disk->rand, 2))
         change_name(from, to, entry->inode);
@@ -608,6 +626,7 @@ Status disk_remove(const char *path) {
 Status disk_make_dirs(const char *path) {
     if (disk->is_stopped)
         return ERR_IO;
+    disk->is_set_aside = false;
     for (size_t i = 0; i < disk->dirs.len; i++)
         if (strcmp(disk->dirs.at[i], path) == 0)
             return OK;
