@@ -100,6 +100,27 @@ def two_empty_stores_wait_for_the_operator(context):
 
 
 @test(only_ours=True)
+def stores_stay_given_up_after_a_second_rescue_that_nobody_asked_for(context):
+    with healthy_cluster(context.binary, 5) as cluster, cluster["n1"].wire() as wire:
+        n1, n2, *lost = cluster
+        messages = create_filled(wire, "S", 3, ["!on:n2", "!on:n5"])
+        until_stored(n1, len(messages))
+        for member in lost:
+            wipe(member)
+        administer(n1, "META.RESCUE", {"quorum_needed": 2})
+        for member in (n1, n2):
+            until_meta(member, 5, 2)
+        wipe(n2)
+        rescues = n1.log_text().count("the meta group is rescued")
+        n2.start()
+        until(lambda: n1.log_text().count("the meta group is rescued") > rescues, "a second rescue")
+        for member in lost:
+            member.start()
+        until_on(wire, "S", 3)
+        assert messages_of(wire, "S") == messages
+
+
+@test(only_ours=True)
 def a_stream_of_two_replicas_goes_on_from_the_one_that_is_left(context):
     with healthy_cluster(context.binary) as cluster, cluster["n3"].wire() as wire:
         messages = create_filled(wire, "S", 2, ["!on:n3"])
