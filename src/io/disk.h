@@ -63,8 +63,9 @@ uint64_t disk_birth_ns(DiskFile *file);
 MUST_CHECK Status disk_cut(DiskFile *file, uint64_t bytes);
 
 /* A new file of that many zero bytes, written (not sparse) and synced, its directory too.
+ * is_gentle: in small writes, which cost more CPU and keep other writes waiting less.
  * ERR_EXISTS, ERR_FULL, ERR_IO; then there is no new file, unless the process died. */
-MUST_CHECK Status disk_create_zeroed(const char *path, uint64_t bytes);
+MUST_CHECK Status disk_create_zeroed(const char *path, uint64_t bytes, bool is_gentle);
 /* Replaces what is called so. Durable after disk_sync_dir. */
 MUST_CHECK Status disk_rename(const char *from, const char *to);
 /* A file or an empty directory. */

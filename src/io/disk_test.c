@@ -175,8 +175,8 @@ static void what_is_written_durably_is_read_back_on_any_file_system(void **state
 static void a_zeroed_file_is_whole_and_new(void **state) {
     (void)state;
     uint64_t bytes = 2 * 1024 * 1024 + 4096, size;
-    assert_int_equal(disk_create_zeroed(path("zeros"), bytes), OK);
-    assert_int_equal(disk_create_zeroed(path("zeros"), bytes), ERR_EXISTS);
+    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, true), OK);
+    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, false), ERR_EXISTS);
     struct stat info;
     assert_int_equal(stat(path("zeros"), &info), 0);
     assert_true((uint64_t)info.st_blocks * 512 >= bytes); /* not sparse */

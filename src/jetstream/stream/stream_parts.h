@@ -32,9 +32,8 @@ enum {
      * that is more than the first, the publishers of a stream with the second in flight wait. */
     STREAM_LOG_QUEUE_BYTES_MAX = 2 * 1024 * 1024,
     STREAM_BULK_BYTES = 256 * 1024,
-    /* For so long after a small put has found the second in the log's queue, that replaces both
-     * limits for streams of large messages. */
-    STREAM_YIELD_MS = 2000,
+    /* For a while after a small put has found this much in the log's queue, it replaces both limits
+     * for streams of large messages. */
     STREAM_YIELD_BYTES = 128 * 1024,
     STREAM_UNDER_WAY_FACTOR = 4, /* see stream_is_crowded */
 

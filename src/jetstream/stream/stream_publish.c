@@ -95,9 +95,7 @@ static void note_small_put(Stream *stream, const Record *draft) {
 }
 
 static bool yields_to_small_puts(const Stream *stream, const Log *log) {
-    uint64_t waited_ns = log_small_wait_ns(log);
-    return waited_ns &&
-           stream->group.home->now_ns < waited_ns + (uint64_t)STREAM_YIELD_MS * NS_PER_MS &&
+    return log_has_small_waits(log, stream->group.home->now_ns) &&
            stream->parts->intake.bytes >=
                (uint64_t)stream->group.in_flight * LIMIT_LARGE_MESSAGE_BYTES;
 }

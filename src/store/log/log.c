@@ -176,8 +176,9 @@ void log_note_small_wait(Log *log, uint64_t now_ns) {
     atomic_count_set(&log->small_wait_ns, now_ns);
 }
 
-uint64_t log_small_wait_ns(const Log *log) {
-    return atomic_count_get(&log->small_wait_ns);
+bool log_has_small_waits(const Log *log, uint64_t now_ns) {
+    uint64_t waited_ns = atomic_count_get(&log->small_wait_ns);
+    return waited_ns && now_ns < waited_ns + (uint64_t)LOG_SMALL_WAIT_MS * NS_PER_MS;
 }
 
 bool log_is_full(const Log *log) {

@@ -105,8 +105,9 @@ void log_submit(Log *log, WriteBatch *batch);
 uint64_t log_submitted_bytes(const Log *log);
 /* Any thread: a small write has had to wait behind large ones at that time (clock_mono_ns). */
 void log_note_small_wait(Log *log, uint64_t now_ns);
-/* The last such time; 0: never. */
-uint64_t log_small_wait_ns(const Log *log);
+/* Any thread: whether that was within LOG_SMALL_WAIT_MS. Large writes then yield. */
+enum { LOG_SMALL_WAIT_MS = 2000 };
+bool log_has_small_waits(const Log *log, uint64_t now_ns);
 
 /* With sync_interval, instead of log_submit: writes batch on the calling worker, which saves both
  * hand-overs. Place and status are set then, done is not called. False, and nothing has happened,

@@ -409,7 +409,8 @@ static Status remove_file(const Log *log, const char *path) {
 static void job_run(HelperJob *job) {
     switch (job->kind) {
     case JOB_MAKE:
-        job->status = disk_create_zeroed(job->path, job->spare.bytes);
+        job->status = disk_create_zeroed(job->path, job->spare.bytes,
+                                         log_has_small_waits(job->log, clock_mono_ns()));
         /* What was begun only takes space. */
         if (job->status != OK && disk_remove(job->path) != OK)
             LOG_DEBUG("unfinished segment not removed", "path=%s", job->path);
