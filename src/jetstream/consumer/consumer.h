@@ -124,7 +124,7 @@ struct Consumer {
     Priority *priority;
     Initial *initial;
     uint64_t initial_upto; /* what is not in initial is past; 0 = none of it */
-    uint64_t inactive_ns;  /* mono, when it became so; 0 = is active */
+    uint64_t inactive_ns;  /* mono, from when it is so; 0 = is active */
     int64_t created_ns;
     Timer timer;
     Task pump_task;
@@ -289,8 +289,9 @@ void consumer_on_timer(Timer *timer);
 void consumer_refresh_pause(Consumer *consumer);
 /* Somebody is interested (a push consumer's subscription, a pull request), or not any more. */
 void consumer_set_active(Consumer *consumer, bool is_active);
-/* Somebody works on its messages: the time until a pull consumer is inactive begins anew. */
-void consumer_note_work(Consumer *consumer);
+/* Somebody works on its messages until then (mono; 0 = no time): a pull consumer is inactive from
+ * that time at the earliest, or from its next request. */
+void consumer_note_work(Consumer *consumer, uint64_t until_ns);
 
 /* consumer_pump.c: the only sender */
 void consumer_pump(Consumer *consumer);

@@ -341,6 +341,7 @@ static void nak(Consumer *consumer, const AckTokens *tokens, Slice text) {
     if (entry == NULL || entry->flags & PENDING_ACKING)
         return;
     consumer_advise_nak(consumer, tokens->dseq, tokens->sseq, tokens->deliveries);
+    consumer_note_work(consumer, entry->due_ns); /* its worker may pause before it pulls again */
     int64_t delay_ns = nak_delay(consumer, text);
     if (delay_ns > 0) {
         unqueue(consumer->acks, entry);
@@ -484,7 +485,7 @@ bool consumer_on_ack(Consumer *consumer, Slice tokens, const Message *message) {
         return false;
     if (consumer->is_gone)
         return true;
-    consumer_note_work(consumer);
+    consumer_note_work(consumer, consumer->home->now_ns);
     if (status != OK || parsed.sseq > consumer->delivered.sseq || consumer_is_resetting(consumer)) {
         act_beyond(consumer, message);
         consumer_pump(consumer);

@@ -71,11 +71,28 @@ static void who_never_answers_is_inactive_after_the_ack_wait(void **state) {
     }
 }
 
+static void who_gives_a_message_back_has_its_ack_wait_to_pull_again(void **state) {
+    (void)state;
+    FOR_EACH_STORAGE(RETENTION_LIMITS) {
+        rig_sub(rig, "in");
+        store("aa");
+        create("W", "{" EXPLICIT ",\"ack_wait\":30000000000,\"inactive_threshold\":5000000000}");
+        rig_pull(rig, "W", "in", "2");
+        rig_ack(rig, "W", "1.1.1", "-NAK", "");
+        rig_ack(rig, "W", "1.2.2", "+ACK", "");
+        rig_advance_ms(rig, 34900);
+        assert_non_null(consumer_set_find(rig->set, LIT("W")));
+        rig_advance_ms(rig, 1200);
+        assert_null(consumer_set_find(rig->set, LIT("W")));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_inactive_go),
         cmocka_unit_test(who_works_on_a_message_is_not_inactive),
         cmocka_unit_test(who_never_answers_is_inactive_after_the_ack_wait),
+        cmocka_unit_test(who_gives_a_message_back_has_its_ack_wait_to_pull_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

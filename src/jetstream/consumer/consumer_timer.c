@@ -25,7 +25,8 @@ void consumer_refresh_pause(Consumer *consumer) {
 /* Pull consumers and push consumers that never had a subscriber get up to a second more. */
 static uint64_t inactive_due(const Consumer *consumer) {
     int64_t threshold_ns = consumer_config(consumer)->inactive_threshold_ns;
-    if (consumer->inactive_ns == 0 || threshold_ns <= 0 || consumer->is_deleting)
+    if (consumer->inactive_ns == 0 || threshold_ns <= 0 || consumer->is_deleting ||
+        consumer->inactive_ns > INT64_MAX / 2) /* behind an ack wait that means "for ever" */
         return 0;
     uint64_t jitter_ns = consumer->pull ? hash_u64((uint64_t)consumer->created_ns) % NS_PER_S : 0;
     return consumer->inactive_ns + (uint64_t)threshold_ns + jitter_ns;
@@ -56,7 +57,7 @@ static uint64_t tick_acks(Consumer *consumer, uint64_t now_ns) {
         return 0;
     PendingEntry *entry;
     for (uint64_t at = 0; (entry = pending_next_due(&acks->pending, now_ns, &at)) != NULL;) {
-        consumer_note_work(consumer); /* until now */
+        consumer_note_work(consumer, now_ns);
         bool is_over = max_deliver > 0 && entry->deliveries >= max_deliver;
         if (is_over && !(entry->flags & PENDING_ACKING))
             consumer_give_up(consumer, entry);
@@ -66,9 +67,9 @@ static uint64_t tick_acks(Consumer *consumer, uint64_t now_ns) {
     return pending_due(&acks->pending);
 }
 
-void consumer_note_work(Consumer *consumer) {
-    if (consumer->pull && consumer->inactive_ns)
-        consumer->inactive_ns = consumer->home->now_ns;
+void consumer_note_work(Consumer *consumer, uint64_t until_ns) {
+    if (consumer->pull && consumer->inactive_ns && consumer->inactive_ns < until_ns)
+        consumer->inactive_ns = until_ns;
 }
 
 /* Somebody waits for messages of a pull consumer, or works on one within its ack wait. */
