@@ -92,6 +92,17 @@ static void leader_is_paused_in_a_step_down(void) {
 
 /* ---- updates ---- */
 
+/* The stream waits for a meta leader, and takes requests meanwhile. */
+static void push_consumer_is_created_during_a_start(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    fault_isolate(a);
+    restart(a, END_KILL);
+    must(put_consumer("D", EXPLICIT ",\"deliver_subject\":\"push.0.0\""), "a consumer");
+    cluster_finish();
+}
+
 static void consumer_update_is_taken_back(void) {
     begin(3);
     must(put_consumer("D", EXPLICIT), "a consumer");
@@ -341,6 +352,7 @@ static void deposed_leader_is_asked(void) {
 const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(acks_of_all_have_other_numbers),
     SCENARIO(leader_is_paused_in_a_step_down),
+    SCENARIO(push_consumer_is_created_during_a_start),
     SCENARIO(consumer_update_is_taken_back),
     SCENARIO(creates_and_deletes_are_pipelined),
     SCENARIO(two_consumers_ask_for_one_subject_of_a_queue),

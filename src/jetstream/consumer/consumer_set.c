@@ -173,9 +173,9 @@ void consumer_set_serve(ConsumerSet *set, bool is_served) {
         pull_end_everywhere(set, LIT("409 Server Shutdown"));
     for (size_t i = 0; i < set->all.len; i++) {
         Consumer *consumer = set->all.at[i];
-        if (consumer->push && !is_served)
+        if (consumer->push) /* one that was created or moved meanwhile has started */
             push_stop(consumer);
-        else if (consumer->push && consumer->is_started)
+        if (consumer->push && is_served && consumer->is_started)
             push_start(consumer);
         if (is_served)
             consumer_pump_soon(consumer);

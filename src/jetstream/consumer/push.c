@@ -67,6 +67,7 @@ static void set_active(Consumer *consumer) {
 
 void push_start(Consumer *consumer) {
     Push *push = consumer->push;
+    ASSERT(!push->is_watching);
     interest_watch_add(consumer_stream(consumer)->account, &push->watch);
     push->is_watching = true;
     push->sent_ns = consumer->home->now_ns;
