@@ -313,6 +313,10 @@ static void forget_applied(Replica *replica) {
 
 /* A leader's first entry: all earlier ones are applied now. Further ones are barriers. */
 static void apply_first(Replica *replica, const Record *record) {
+    if (!list_is_empty(&replica->reads)) { /* a leader drops those that come before this entry */
+        replica->has_new_reads = true;
+        replica_schedule(replica);
+    }
     if (!replica->is_leading || replica->leads || record->term != replica->term)
         return;
     replica->leads = true;
