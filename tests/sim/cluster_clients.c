@@ -153,7 +153,8 @@ static const char *config_of(const Book *book, unsigned replicas) {
         [BOOK_LOG] =
             "\"duplicate_window\":3600000000000,\"allow_atomic\":true,\"allow_batched\":true",
         [BOOK_BUCKET] = "\"max_msgs_per_subject\":2",
-        [BOOK_COUNTER] = "\"allow_msg_counter\":true,\"max_msgs_per_subject\":2",
+        [BOOK_COUNTER] =
+            "\"allow_msg_counter\":true,\"max_msgs_per_subject\":2,\"allow_atomic\":true",
         [BOOK_QUEUE] = "\"retention\":\"workqueue\"",
         [BOOK_AGING] = "\"max_age\":2000000000"};
     if (book->origin)
@@ -312,6 +313,14 @@ Request *client_publish(unsigned via, Book *book) {
     return send_value(via, new_value(book));
 }
 
+static void count_in_a_batch(unsigned via, Book *book) {
+    for (unsigned at = 1, count = 2 + pick(3), id = request_count; at <= count; at++)
+        (void)ask(via, (Request){book}, text("s%u.0", book->number),
+                  text("Nats-Incr: +1\r\nNats-Batch-Id: c%u\r\nNats-Batch-Sequence: %u%s", id, at,
+                       at == count ? "\r\nNats-Batch-Commit: 1" : ""),
+                  "");
+}
+
 static void compare_and_swap(unsigned via, Book *book) {
     Value *value = new_value(book);
     value->is_conditional = true;
@@ -389,6 +398,18 @@ Request *client_read(unsigned via, Book *book) {
     return get(via, book, pick(KEYS), "HW-Linearizable: 1");
 }
 
+static void on_read_by_api(const Request *request, const Answer *answer) {
+    if (answer->is_success || strstr(answer->payload, "no message found"))
+        ledger_note_read(request->book, request->key, request->number,
+                         answer->is_success ? number_after(answer->payload, "\"seq\":") : 0);
+}
+
+static void read_by_api(unsigned via, Book *book) {
+    unsigned key = pick(KEYS);
+    (void)call(via, (Request){book, on_read_by_api, .key = key, .number = book->last_of_key[key]},
+               "STREAM.MSG.GET", text("{\"last_by_subj\":\"s%u.%u\"}", book->number, key));
+}
+
 Request *client_get(unsigned via, Book *book, unsigned key) {
     return get(via, book, key, "");
 }
@@ -407,7 +428,7 @@ Request *client_purge(unsigned via, Book *book) {
 
 Request *client_remove_message(unsigned via, Value *value) {
     return call(via, (Request){value->book, .confirms = &value->removed}, "STREAM.MSG.DELETE",
-                text("{\"seq\":%" PRIu64 ",\"no_erase\":true}", value->seq));
+                text("{\"seq\":%" PRIu64 ",\"no_erase\":%s}", value->seq, ANY_OF("true", "false")));
 }
 
 /* ---- the consumer ---- */
@@ -531,7 +552,8 @@ static void use_features(unsigned via, Book *book) {
         ack_some(via);
     else if (what < 10)
         (void)call(via, (Request){book}, "STREAM.PURGE",
-                   ANY_OF("", "{\"keep\":2}", text("{\"filter\":\"s%u.1\"}", book->number)));
+                   ANY_OF("", "{\"keep\":2}", text("{\"filter\":\"s%u.1\"}", book->number),
+                          text("{\"filter\":\"s%u.*\",\"keep\":%u}", book->number, pick(3))));
     else if (what < 11)
         (void)client_scale(via, book, book->replicas);
     else if (what < 12)
@@ -553,8 +575,12 @@ void client_do_anything(unsigned via, Book *book) {
     Value *stored = book->at[pick_wide(book->last_seq + 1)];
     if (book->kind == BOOK_MIXED)
         use_features(via, book);
+    else if (book->kind == BOOK_COUNTER && what < 4)
+        count_in_a_batch(via, book);
     else if (book->kind == BOOK_COUNTER)
         (void)client_publish(via, book);
+    else if (what < 1)
+        read_by_api(via, book);
     else if (what < 4)
         (void)client_read(via, book);
     else if (what < 6 && book->has_consumer != YES)

@@ -298,6 +298,8 @@ void world_run(uint64_t ms) {
 static void on_log_line(LogLevel level, const char *event, const char *facts) {
     seed_tell("    n%u | %s %s\n", machine_entered(), event, facts);
     ambush_on_log_line(event);
+    if (strstr(event, "begins empty")) /* the group uses its indexes anew; the ledger stays */
+        watch_forget();
     if (!world.has_damage &&
         (strstr(event, "replicas differ") || strstr(event, "snapshot does not fit")))
         seed_fail("n%u: %s", machine_entered(), event);
