@@ -6,10 +6,14 @@
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "io/atomic_count.h"
+#include "io/disk.h"
+#include "io/file_lease.h"
 
 enum {
     PAGE = 4096,
@@ -23,12 +27,17 @@ struct PageGuard {
     uint64_t bytes, page_count, sum_count;
     char *sums; /* page i belongs to sum i % sum_count */
     const char *mapped;
+    int lease; /* -1: none */
     AtomicCount repaired;
 };
 
 /* Also taken by the handler of the signal: nobody who has it touches mapped files. */
 static atomic_flag is_taken = ATOMIC_FLAG_INIT;
 static PageGuard *watching;
+static void (*on_copied)(void *cookie);
+static void *on_copied_cookie;
+
+static void on_lease_break(void);
 
 static void take(void) {
     while (atomic_flag_test_and_set_explicit(&is_taken, memory_order_acquire))
@@ -42,6 +51,7 @@ static void give(void) {
 PageGuard *page_guard_new(const char *path, uint64_t bytes) {
     PageGuard *guard = mem_zalloc(sizeof *guard);
     guard->path = mem_copy(path, strlen(path));
+    guard->lease = file_lease_open(path, on_lease_break);
     guard->bytes = bytes;
     guard->page_count = (bytes + PAGE - 1) / PAGE;
     guard->sum_count = (guard->page_count + PAGES_PER_SUM - 1) / PAGES_PER_SUM;
@@ -92,20 +102,33 @@ static bool make_again(const PageGuard *guard, uint64_t lost, char *to) {
     return is_made;
 }
 
-/* It takes the place of the lost one at once: others may be reading beside it. */
+/* The pages take the place of the mapped ones at once: other threads may be reading there. */
+static bool replace(PageGuard *guard, uint64_t first, char *pages, size_t len) {
+    void *address = (void *)(uintptr_t)(guard->mapped + first * PAGE);
+    if (mprotect(pages, len, PROT_READ) != 0 ||
+        mremap(pages, len, len, MREMAP_MAYMOVE | MREMAP_FIXED, address) == MAP_FAILED)
+        return false;
+    (void)atomic_count_add(&guard->repaired, 1);
+    return true;
+}
+
 static bool repair(PageGuard *guard, const char *at) {
     uint64_t lost = (uint64_t)(at - guard->mapped) / PAGE;
     char *page = mmap(NULL, PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (page == MAP_FAILED)
         return false;
-    void *address = (void *)(uintptr_t)(guard->mapped + lost * PAGE);
-    if (make_again(guard, lost, page) && mprotect(page, PAGE, PROT_READ) == 0 &&
-        mremap(page, PAGE, PAGE, MREMAP_MAYMOVE | MREMAP_FIXED, address) != MAP_FAILED) {
-        (void)atomic_count_add(&guard->repaired, 1);
+    if (make_again(guard, lost, page) && replace(guard, lost, page, PAGE))
         return true;
-    }
     (void)munmap(page, PAGE);
     return false;
+}
+
+static void tell_lost(const PageGuard *guard) {
+    static const char text[] = "mapped file cannot be read, the server ends: ";
+    const struct iovec parts[] = {{(void *)(uintptr_t)text, sizeof text - 1},
+                                  {guard->path, strlen(guard->path)},
+                                  {(void *)(uintptr_t)"\n", 1}};
+    (void)!writev(STDERR_FILENO, parts, 3);
 }
 
 static void on_bus_error(int number, siginfo_t *info, void *context) {
@@ -114,11 +137,64 @@ static void on_bus_error(int number, siginfo_t *info, void *context) {
     bool is_repaired = false;
     take();
     for (PageGuard *guard = watching; guard && !is_repaired; guard = guard->next)
-        if (at >= guard->mapped && at < guard->mapped + guard->page_count * PAGE)
+        if (at >= guard->mapped && at < guard->mapped + guard->page_count * PAGE) {
             is_repaired = repair(guard, at);
+            if (!is_repaired)
+                tell_lost(guard);
+        }
     give();
     if (!is_repaired)
         (void)signal(number, SIG_DFL); /* it happens again, and ends the process */
+}
+
+/* ---- when a writer waits for the lease ---- */
+
+/* False: the file is not what it was. That happens when the process stood still for so long that
+ * the writer went on. Uses up the sums. */
+static bool read_all(PageGuard *guard, char *to) {
+    for (uint64_t page = 0; page < guard->page_count; page++) {
+        size_t len = bytes_of(guard, page);
+        if (pread(guard->lease, to + page * PAGE, len, (off_t)(page * PAGE)) != (ssize_t)len &&
+            !make_again(guard, page, to + page * PAGE))
+            return false;
+    }
+    page_guard_add(guard, to, guard->bytes, 0);
+    for (size_t i = 0; i < guard->sum_count * PAGE; i++)
+        if (guard->sums[i])
+            return false;
+    return true;
+}
+
+static void copy_if_lease_is_broken(PageGuard *guard) {
+    if (guard->lease < 0 || !file_lease_is_broken(guard->lease))
+        return;
+    size_t len = guard->page_count * PAGE;
+    char *copy = mmap(NULL, len, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (copy == MAP_FAILED || !read_all(guard, copy) || !replace(guard, 0, copy, len)) {
+        LOG_AT(LOG_FATAL, "mapped file is written to and cannot be copied: the server ends",
+               "path=%s", guard->path);
+        _exit(1);
+    }
+    LOG_WARNING("mapped file is opened for writing: a copy in memory replaces it", "path=%s",
+                guard->path);
+    file_lease_close(guard->lease);
+    guard->lease = -1;
+    if (on_copied)
+        on_copied(on_copied_cookie);
+}
+
+static void on_lease_break(void) {
+    take();
+    for (PageGuard *guard = watching; guard; guard = guard->next)
+        copy_if_lease_is_broken(guard);
+    give();
+}
+
+void page_guard_on_copied(void (*told)(void *cookie), void *cookie) {
+    take();
+    on_copied = told;
+    on_copied_cookie = cookie;
+    give();
 }
 
 /* ---- watching ---- */
@@ -135,11 +211,19 @@ void page_guard_watch(PageGuard *guard, const void *mapped) {
     guard->next = watching;
     watching = guard;
     set_handler();
+    copy_if_lease_is_broken(guard); /* on_lease_break did not see this guard so far */
     give();
 }
 
 bool page_guard_has_repaired(const PageGuard *guard) {
     return atomic_count_get(&guard->repaired) != 0;
+}
+
+void page_guard_forget(PageGuard *guard) {
+    take();
+    if (!page_guard_has_repaired(guard))
+        disk_map_forget(guard->mapped, guard->bytes);
+    give();
 }
 
 void page_guard_free(PageGuard *guard) {
@@ -152,6 +236,7 @@ void page_guard_free(PageGuard *guard) {
             break;
         }
     give();
+    file_lease_close(guard->lease);
     mem_free(guard->sums);
     mem_free(guard->path);
     mem_free(guard);

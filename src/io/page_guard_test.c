@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,10 +58,18 @@ static void lose(unsigned pages) {
     assert_int_equal(truncate(path, (PAGES - pages) * PAGE_BYTES), 0);
 }
 
+/* The guard gets no lease on a file that is open for writing. */
+static const char *map_without_lease(PageGuard **out_guard) {
+    int writer = open(path, O_WRONLY | O_CLOEXEC);
+    const char *mapped = map_guarded(out_guard);
+    assert_int_equal(close(writer), 0);
+    return mapped;
+}
+
 static void pages_that_the_disk_lost_are_made_again(void **state) {
     (void)state;
     PageGuard *guard;
-    const char *mapped = map_guarded(&guard);
+    const char *mapped = map_without_lease(&guard);
     assert_false(page_guard_has_repaired(guard));
     lose(16);
     assert_memory_equal(mapped, want, BYTES);
@@ -73,7 +82,7 @@ static void pages_that_the_disk_lost_are_made_again(void **state) {
 static void what_cannot_be_made_again_is_never_read(void **state) {
     (void)state;
     PageGuard *guard;
-    const char *mapped = map_guarded(&guard);
+    const char *mapped = map_without_lease(&guard);
     int status = 0;
     lose(17);
     pid_t child = fork();
@@ -86,10 +95,50 @@ static void what_cannot_be_made_again_is_never_read(void **state) {
     disk_unmap(mapped, BYTES);
 }
 
+static void check_unchanged(PageGuard *guard, const char *mapped) {
+    assert_memory_equal(mapped, want, BYTES);
+    assert_true(page_guard_has_repaired(guard));
+    page_guard_forget(guard);
+    assert_memory_equal(mapped, want, BYTES);
+    page_guard_free(guard);
+    disk_unmap(mapped, BYTES);
+}
+
+static void a_write_does_not_reach_the_mapping(void **state) {
+    (void)state;
+    PageGuard *guard;
+    const char *mapped = map_guarded(&guard);
+    int writer = open(path, O_WRONLY | O_CLOEXEC);
+    assert_int_equal(pwrite(writer, "rotten", 6, 9000), 6);
+    assert_int_equal(close(writer), 0);
+    check_unchanged(guard, mapped);
+}
+
+static void a_cut_does_not_reach_the_mapping(void **state) {
+    (void)state;
+    PageGuard *guard;
+    const char *mapped = map_guarded(&guard);
+    assert_int_equal(truncate(path, 100), 0);
+    check_unchanged(guard, mapped);
+}
+
+static void a_reader_costs_no_copy(void **state) {
+    (void)state;
+    PageGuard *guard;
+    const char *mapped = map_guarded(&guard);
+    assert_int_equal(close(open(path, O_RDONLY | O_CLOEXEC)), 0);
+    assert_false(page_guard_has_repaired(guard));
+    page_guard_free(guard);
+    disk_unmap(mapped, BYTES);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(pages_that_the_disk_lost_are_made_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_cannot_be_made_again_is_never_read, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_write_does_not_reach_the_mapping, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_cut_does_not_reach_the_mapping, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_reader_costs_no_copy, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

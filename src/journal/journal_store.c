@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/disk.h"
+#include "io/page_guard.h"
 #include "journal/journal_private.h"
 #include "journal/replica_private.h"
 #include "journal/scrubber.h"
@@ -423,12 +424,30 @@ Status journal_store_recover(JournalStore *store, const JournalRecovery *recover
 
 /* --- running --- */
 
+/* A checkpoint writes the file anew, so that no start needs the one that is being changed. */
+static void replace_copied_files(Worker *here, Mail *mail) {
+    (void)here;
+    JournalStore *store = CONTAINER_OF(mail, JournalStore, copied);
+    atomic_count_publish(&store->is_copied_out, 0);
+    journal_request_checkpoints(store);
+}
+
+static void on_index_file_copied(void *cookie) {
+    JournalStore *store = cookie;
+    if (atomic_count_add(&store->is_copied_out, 1) > 1)
+        return;
+    store->copied.arrive = replace_copied_files;
+    worker_post_now(store->all[0], &store->copied);
+}
+
 Status journal_store_start(JournalStore *store) {
     Status status = log_start(store->log);
     store->is_started = status == OK;
-    if (store->is_started)
-        scrubber_start(store->scrubber);
-    return status;
+    if (!store->is_started)
+        return status;
+    scrubber_start(store->scrubber);
+    page_guard_on_copied(on_index_file_copied, store);
+    return OK;
 }
 
 static void on_checkpoint_asked(Worker *here, Mail *mail) {
@@ -466,8 +485,10 @@ void journal_store_set_key(JournalStore *store, Slice key) {
 void journal_store_close(JournalStore *store) {
     if (store == NULL)
         return;
-    if (store->is_started)
+    if (store->is_started) {
+        page_guard_on_copied(NULL, NULL);
         log_stop(store->log);
+    }
     unsigned count = store->all[0]->count;
     if (!store->is_started && log_submitted_bytes(store->log))
         log_commit_now(store->log); /* a stepped log has no thread that would take them */

@@ -1,5 +1,5 @@
 """The scrubber: damage that appears on the disk of a running server is found, named, and costs no more than what it hits."""
-import base64, glob, json, os, subprocess
+import base64, contextlib, glob, json, os, subprocess
 
 from run import test
 from server import Server, until
@@ -151,14 +151,72 @@ def a_checkpoint_that_is_damaged_is_replaced_at_once(context):
             assert wire.api("STREAM.INFO.S")["state"]["messages"] == 201
 
 
+def outlives(context, harm):
+    """harm(path) hits each index file of a running server."""
+    def check(wire):
+        assert wire.api("STREAM.INFO.S")["state"] == state
+        for key in range(0, 20_000, 97):
+            reply = wire.api("STREAM.MSG.GET.S", {"last_by_subj": f"S.key{key}"})
+            assert reply.get("message", {}).get("seq") == key + 1, reply
+
+    with Server(context.binary, monitor=True, jetstream=" scrub: off, checkpoint_bytes: 1M\n") as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["S.>"]})
+            for key in range(20_000):
+                wire.pub(f"S.key{key}", "x" * 100)
+            wire.request("S.end", "end")
+            state = wire.api("STREAM.INFO.S")["state"]
+        server.stop()
+        server.start()  # nothing of the index file is on the heap now
+        with Wire(server.port) as wire:
+            check(wire)
+            server.until_at_rest()
+            pattern = f"{server.dir}/store/jetstream/idx/*.run"
+            hit = sorted(glob.glob(pattern), key=lambda path: int(path.split(".")[-2]))
+            assert hit
+            for path in hit:
+                harm(path)
+            check(wire)
+            until(lambda: not set(hit) & set(glob.glob(pattern)), "the files are replaced")
+        server.kill()
+        server.start()
+        with Wire(server.port) as wire:
+            check(wire)
+        assert "damaged" not in server.log_text()
+
+
+@test()
+def overwriting_a_mapped_index_file_changes_no_answer(context):
+    def overwrite(path):
+        with open(path, "r+b") as file:
+            flipped = bytes(byte ^ 1 for byte in file.read())
+            file.seek(0)
+            file.write(flipped)
+
+    outlives(context, overwrite)
+
+
+@test()
+def cutting_a_mapped_index_file_changes_no_answer(context):
+    outlives(context, lambda path: os.truncate(path, 5000))
+
+
 @test()
 def a_damaged_index_run_is_never_written_on(context):
     with Server(context.binary, SYSTEM, monitor=True, jetstream=" scrub: off, checkpoint_bytes: 1M\n") as server:
         with Wire(server.port) as wire:
             fill(wire, streams="S", count=600)
             server.until_at_rest()
-            runs = glob.glob(f"{server.dir}/store/jetstream/idx/*.run")
-            assert runs
+        server.stop()
+        runs = glob.glob(f"{server.dir}/store/jetstream/idx/*.run")
+        assert runs
+        with contextlib.ExitStack() as writers:  # the server gets no lease on these files
+            for run in runs:
+                writers.enter_context(open(run, "r+b"))
+            server.start()
+            with Wire(server.port) as wire:
+                wire.api("STREAM.INFO.S")
+        with Wire(server.port) as wire:
             for run in runs:
                 flip(run, 4096 + 8)
             found = scrub(server)

@@ -1,5 +1,6 @@
 """What the disk of one server loses comes back from the others."""
 
+import contextlib
 import os
 import re
 import shutil
@@ -118,6 +119,12 @@ def an_index_file_that_is_damaged_while_it_is_mapped_is_replaced(context):
         create(cluster, "S")
         publish_many(wire, [("S.a.only.once", b"")] + numbered(0, 600))
         outrun_logs(cluster)
+        hit.stop()
+        with contextlib.ExitStack() as writers:  # the server gets no lease on these files
+            for path in store_of(hit).glob("idx/*.run"):
+                writers.enter_context(open(path, "r+b"))
+            hit.start()
+            contents(hit, "S")
         for path in store_of(hit).glob("idx/*.run"):
             if (at := path.read_bytes().find(b"only.once")) >= 0:
                 with open(path, "r+b") as file:

@@ -213,8 +213,8 @@ bool index_file_is_whole(const IndexFile *index_file) {
 }
 
 void index_file_forget(const IndexFile *index_file) {
-    if (!index_file->is_in_memory && !index_file_is_failing(index_file))
-        disk_map_forget(index_file->bytes, index_file->head.file_bytes);
+    if (index_file->guard)
+        page_guard_forget(index_file->guard);
 }
 
 const IndexFilePage *index_file_pages(const IndexFile *index_file, size_t *out_count) {

@@ -62,8 +62,8 @@ void index_file_free(IndexFile *file);
 /* What was touched of it counts as memory of the process no longer. Any thread. */
 void index_file_forget(const IndexFile *file);
 
-/* The disk no longer gives parts of it, which were made again in memory (io/page_guard.h): it
- * should be written anew. Any thread. */
+/* The disk no longer gives parts of it, or another process writes to it. Memory has what it held
+ * (io/page_guard.h), and it should be written anew. Any thread. */
 bool index_file_is_failing(const IndexFile *file);
 
 /* Whether what is mapped is still what was written. Reads all of it. Any thread. */
