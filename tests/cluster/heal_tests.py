@@ -119,19 +119,24 @@ def an_index_file_that_is_damaged_while_it_is_mapped_is_replaced(context):
         create(cluster, "S")
         publish_many(wire, [("S.a.only.once", b"")] + numbered(0, 600))
         outrun_logs(cluster)
-        hit.stop()
-        with contextlib.ExitStack() as writers:  # the server gets no lease on these files
-            for path in store_of(hit).glob("idx/*.run"):
-                writers.enter_context(open(path, "r+b"))
-            hit.start()
-            contents(hit, "S")
-        for path in store_of(hit).glob("idx/*.run"):
-            if (at := path.read_bytes().find(b"only.once")) >= 0:
-                with open(path, "r+b") as file:
-                    file.seek(at)
-                    file.write(b"rot")
-        publish_many(wire, numbered(600, 1200))
-        outrun_logs(cluster)  # no checkpoint is made from that file
+
+        def is_damage_found():
+            """False: the cleaner has made the server write a new file before the damage came."""
+            hit.stop()
+            with contextlib.ExitStack() as stack:  # the server gets no lease on these files
+                paths = list(store_of(hit).glob("idx/*.run"))
+                files = [stack.enter_context(open(path, "r+b")) for path in paths]
+                hit.start()
+                cluster.until_healthy()
+                for file in files:
+                    if (at := file.read().find(b"only.once")) >= 0:
+                        file.seek(at)
+                        file.write(b"rot")
+            publish_many(wire, numbered(600, 1200))
+            outrun_logs(cluster)  # no checkpoint is made from that file
+            return "its index file is damaged" in hit.log_text()
+
+        until(is_damage_found, "the damage is found")
         hit.until_logged("replica is healed")
         assert contents(hit, "S") == contents(cluster["n1"], "S")
 

@@ -2,7 +2,8 @@
  * that is mapped: their places, times, sizes and subjects, found by sequence and by subject. It
  * takes no memory of the process but what is touched, and that can be dropped again.
  *
- * Every byte is checked once, when it is opened. docs/storage/format.md draws the format. */
+ * Every byte is checked when it is opened; a PageGuard keeps it unchanged from then on.
+ * docs/storage/format.md draws the format. */
 #pragma once
 
 #include <stdbool.h>

@@ -432,6 +432,45 @@ static void damage_is_found_and_the_places_survive(void **state) {
     vec_done(&all);
 }
 
+static FILE *harmed;
+
+/* Hits the first bucket of the hash of an index file without messages. */
+static Slice harm_and_give_text(void *cookie, uint32_t name) {
+    assert_int_equal(fseek(harmed, 4096, SEEK_SET), 0);
+    assert_int_equal(fputc(1, harmed), 1);
+    assert_int_equal(fflush(harmed), 0);
+    return source_text(cookie, name);
+}
+
+static void damage_during_a_merge_gets_no_good_checksum(void **state) {
+    (void)state;
+    if (cipher != NULL)
+        return; /* it is not mapped */
+    Rand rand;
+    rand_init(&rand, 1);
+    Knowns none = {0}, added = make_messages(&rand, 1, 20, 5);
+    write_index_file(NULL, NULL, NULL, 0, &none);
+    harmed = fopen(path, "r+b"); /* so the base gets no lease */
+    IndexFile *base = open_index_file();
+    Source source = make_source(&added);
+    IndexFileInput input = {.base = base,
+                            .cookie = &source,
+                            .texts = source.names.at,
+                            .text_count = source.names.len,
+                            .text = harm_and_give_text,
+                            .numbered = source_numbered,
+                            .page_count = source.pages.len,
+                            .page = source_page};
+    assert_int_equal(index_file_write(dir, path, &input), ERR_CORRUPT);
+    assert_int_equal(fclose(harmed), 0);
+    index_file_free(base);
+    vec_done(&source.texts);
+    vec_done(&source.names);
+    vec_done(&source.ordinals);
+    vec_done(&source.pages);
+    vec_done(&added);
+}
+
 static void an_encrypted_index_file_needs_its_key(void **state) {
     (void)state;
     if (cipher == NULL)
@@ -462,6 +501,7 @@ int main(void) {
         TEST(a_merged_index_file_is_as_one_written_at_once),
         TEST(an_index_file_without_messages_is_one),
         TEST(damage_is_found_and_the_places_survive),
+        TEST(damage_during_a_merge_gets_no_good_checksum),
         TEST(an_encrypted_index_file_needs_its_key),
     };
     int failed = cmocka_run_group_tests_name("plain", tests, NULL, NULL);

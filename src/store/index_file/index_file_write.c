@@ -496,6 +496,8 @@ static void write_body(IndexFileWriter *out, const IndexFileInput *in) {
     vec_done(&merge.fresh);
     vec_done(&merge.pages);
     vec_done(&merge.segments);
+    if (in->base && out->status == OK && !index_file_is_whole(in->base)) /* damaged meanwhile */
+        out->status = ERR_CORRUPT;
     if (in->base)
         index_file_forget(in->base);
 }
