@@ -126,3 +126,45 @@ def a_restore_refuses_two_consumers_of_one_name(context):
     with Server(context.binary) as server, Wire(server.port) as wire:
         answer = archive.restore(wire, "S", whole, CONFIG)
         assert 'two consumers named "D"' in answer.get("error", {}).get("description", ""), answer
+
+
+@test()
+def a_value_that_expired_since_the_backup_ends_as_in_the_running_bucket(context):
+    markers = {"KV_none": 0, "KV_gone": 10**9, "KV_marked": 3600 * 10**9}
+
+    def held(wire, name):
+        state = wire.api(f"STREAM.INFO.{name}", {"subjects_filter": ">"})["state"]
+        key = last(wire, f"{name}.key", name)
+        return state.get("subjects"), key and headers_of(key)
+
+    def back_up(wire, name):
+        """None: the values expired before the snapshot had them."""
+        wire.api(f"STREAM.DELETE.{name}")
+        config = CONFIG | {"name": name, "subjects": [f"{name}.>"], "max_msgs_per_subject": 5}
+        config |= {"allow_rollup_hdrs": True, "deny_delete": True}
+        assert "error" not in wire.api(f"STREAM.CREATE.{name}", config)
+        for key in ("key", "key", "kept"):
+            wire.request(f"{name}.{key}", "old")
+        wire.request(f"{name}.kept", "expires", {"Nats-TTL": "2s"})
+        wire.request(f"{name}.kept", "newest")
+        wire.request(f"{name}.key", "expires", {"Nats-TTL": "2s"})
+        config["subject_delete_marker_ttl"] = markers[name]  # earlier, it would raise the TTLs
+        assert "error" not in wire.api(f"STREAM.UPDATE.{name}", config)
+        snapshot = archive.snapshot(wire, name)
+        return wire.api(f"STREAM.INFO.{name}")["state"]["messages"] == 6 and snapshot
+
+    with Server(context.binary) as server, Server(context.binary) as other:
+        with Wire(server.port) as wire:
+            backups = {name: until(lambda n=name: back_up(wire, n), name) for name in markers}
+            until(lambda: all(held(wire, name)[1] is None for name in ("KV_none", "KV_gone")), "gone")
+            until(lambda: "MaxAge" in held(wire, "KV_marked")[1], "its marker")
+            wanted = {name: held(wire, name) for name in markers}
+        with Wire(other.port) as wire:
+            for name, (response, whole, _) in backups.items():
+                assert "error" not in archive.restore(wire, name, whole, response["config"], response["state"])
+        for _ in ("at once", "from the log"):
+            with Wire(other.port) as wire:
+                for name in markers:
+                    until(lambda n=name: held(wire, n) == wanted[n], lambda n=name: (held(wire, n), wanted[n]))
+            other.kill()
+            other.start()

@@ -137,7 +137,8 @@ static void finish(Restore *restore) {
 
     if (!restore->is_failed && !restore->is_whole)
         restore_fail(restore, archive_reader_why(restore->reader));
-    if (!restore->is_failed && restore->stream->group.in_flight > 0) {
+    if (!restore->is_failed &&
+        (restore->stream->group.in_flight > 0 || !restore_drop_history(restore))) {
         timer_set(restore->stream->group.home, &restore->idle,
                   restore->stream->group.home->now_ns + 1000000);
         return; /* looked at again when more came back, or soon */
@@ -316,6 +317,8 @@ void restore_free(Restore *restore) {
     archive_reader_free(restore->reader);
     map64_done(&restore->dues);
     free_names(&restore->names);
+    vec_done(&restore->expired);
+    buf_done(&restore->expired_subjects);
     buf_done(&restore->replies);
     buf_done(&restore->why);
     buf_done(&restore->consumer);

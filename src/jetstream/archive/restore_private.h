@@ -3,6 +3,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "base/vec.h"
 #include "io/timer.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/call/call.h"
@@ -17,7 +18,15 @@ enum {
     RESTORE_BYTES_PER_TURN = 1024 * 1024,
     /* Published without waiting for answers: over it, the restore fails. */
     RESTORE_HELD_BYTES_MAX = 64 * 1024 * 1024,
+    /* Expired values that restore_drop_history looks at in one turn. */
+    RESTORE_EXPIRED_PER_TURN = 16 * 1024,
 };
+
+/* A value of a bucket that the restore has left out, as its time to live is over. */
+typedef struct ExpiredValue {
+    uint64_t seq;                   /* falls to that of the older value which was removed last */
+    size_t subject_at, subject_len; /* in Restore.expired_subjects */
+} ExpiredValue;
 
 struct Restore {
     Stream *stream;
@@ -39,8 +48,10 @@ struct Restore {
     uint64_t seq_last; /* proposed */
     uint64_t state_last_seq;
     int64_t state_last_ns;
-    Map64 dues;   /* of its state: sequence -> when a touch has made it due */
-    Map names;    /* of the consumers so far, as keys and values; owned */
+    Map64 dues; /* of its state: sequence -> when a touch has made it due */
+    Map names;  /* of the consumers so far, as keys and values; owned */
+    VEC(ExpiredValue) expired;
+    Buf expired_subjects;
     Buf consumer; /* scratch */
     Buf client;   /* who asked, a JSON object */
 };
@@ -50,3 +61,6 @@ void restore_fail(Restore *restore, Slice why);
 void restore_take(Restore *restore, const ArchiveItem *item);
 /* All was taken: what the state says of the end. */
 void restore_take_end(Restore *restore);
+/* All is applied. A key whose newest value has expired loses its older values, as in a running
+ * stream: proposes the next removals. True: none is left. */
+bool restore_drop_history(Restore *restore);

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/archive/restore_private.h"
+#include "jetstream/message/messages.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/stream_propose.h"
 #include "jetstream/stream/stream_write.h"
@@ -100,7 +101,8 @@ static bool is_leased(const StreamConfig *config, const PubHeaders *ask) {
            config->retention == RETENTION_LIMITS && !config->allow_msg_counter;
 }
 
-/* False: its time to live is over, and its sequence becomes a gap. */
+/* False: its time to live is over, and its sequence becomes a gap. While its marker would still be
+ * there, a message is restored all the same: it expires when the stream starts, and leaves it. */
 static bool find_end(const Restore *restore, const ArchiveItem *item, CopyEnd *out_end) {
     const StreamConfig *config = restore->stream->config;
     int64_t given_ns = (int64_t)(uintptr_t)map64_get(&restore->dues, item->seq);
@@ -109,7 +111,37 @@ static bool find_end(const Restore *restore, const ArchiveItem *item, CopyEnd *o
         pub_headers_parse(item->headers, &ask);
     int64_t due_ns = given_ns ? given_ns : stream_ttl_flags(&ask, item->time_ns, &(uint32_t){0});
     *out_end = (CopyEnd){given_ns, is_leased(config, &ask)};
-    return !config->allow_msg_ttl || due_ns == INT64_MAX || due_ns > jetstream_now_ns(restore->js);
+    int64_t marker_ns =
+        stream_has_markers(restore->stream) && !ask.is_purge_operation && !ask.is_marker
+            ? config->subject_delete_marker_ttl_ns
+            : 0;
+    return !config->allow_msg_ttl || due_ns == INT64_MAX ||
+           due_ns > jetstream_now_ns(restore->js) - marker_ns;
+}
+
+static void note_expired(Restore *restore, const ArchiveItem *item) {
+    if (!stream_is_bucket(restore->stream) || restore->stream->config->max_msgs_per_subject == 1)
+        return;
+    vec_push(&restore->expired,
+             ((ExpiredValue){item->seq, restore->expired_subjects.len, item->subject.len}));
+    buf_append(&restore->expired_subjects, item->subject);
+}
+
+bool restore_drop_history(Restore *restore) {
+    size_t at = restore->expired.len;
+    for (unsigned looked = 0; at > 0 && looked < RESTORE_EXPIRED_PER_TURN; looked++) {
+        ExpiredValue *value = &restore->expired.at[--at];
+        Slice subject =
+            slice_from(restore->expired_subjects.ptr + value->subject_at, value->subject_len);
+        uint64_t last = stream_last_of(restore->stream, subject);
+        if (last && last < value->seq) {
+            value->seq = last;
+            stream_propose_removed(restore->stream, last);
+        } else {
+            vec_remove_unordered(&restore->expired, at);
+        }
+    }
+    return restore->expired.len == 0;
 }
 
 static void note_source(Restore *restore, Slice headers) {
@@ -141,8 +173,10 @@ static void take_message(Restore *restore, const ArchiveItem *item) {
         return;
     }
     CopyEnd end;
-    if (!find_end(restore, item, &end))
+    if (!find_end(restore, item, &end)) {
+        note_expired(restore, item);
         return;
+    }
     const Record record = {
         .subject = item->subject, .headers = item->headers, .payload = item->payload};
     ApiError error = stream_check_server(restore->stream, &record);

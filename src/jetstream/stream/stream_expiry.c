@@ -42,15 +42,11 @@ static bool is_with_ttl(void *cookie, TtlDue due) {
     return slot && slot->size & MSG_HAS_TTL && stream_due_is_current(stream, due.seq, due.due_ns);
 }
 
-static bool is_bucket(const Stream *stream) {
-    return slice_starts_with(stream_name(stream), LIT("KV_"));
-}
-
 /* A key whose newest value is about to expire is gone: no older one becomes its value again. */
 static void drop_history(Stream *stream, uint64_t seq) {
     const MsgSlot *slot = msg_index_get(stream->index, seq);
 
-    if (!is_bucket(stream) || !slot->subject)
+    if (!stream_is_bucket(stream) || !slot->subject)
         return;
     SubjectId id = subject_index_own(&stream->subjects, slot->subject);
     const SubjectEntry *entry = subject_index_entry(&stream->subjects, id);
@@ -63,7 +59,7 @@ static void store_marker(Stream *stream, Slice subject, int64_t now_ns, bool is_
     buf_append_lit(&headers, "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: ");
     duration_write(&headers, stream->config->subject_delete_marker_ttl_ns);
     buf_append_lit(&headers, "\r\nNats-Rollup: sub\r\n");
-    if (is_bucket(stream)) /* clients that do not know markers know this */
+    if (stream_is_bucket(stream)) /* clients that do not know markers know this */
         buf_append_lit(&headers, "KV-Operation: PURGE\r\n");
     buf_append_lit(&headers, "\r\n");
 

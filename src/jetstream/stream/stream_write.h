@@ -182,6 +182,9 @@ void stream_expire_completed(Stream *stream);
 /* When seq with that slot is due, for the queue; INT64_MAX = never by TTL. Sets the flags in *size.
  */
 int64_t stream_ttl_flags(const PubHeaders *ask, int64_t time_ns, uint32_t *size);
+static inline bool stream_is_bucket(const Stream *stream) {
+    return slice_starts_with(stream_name(stream), LIT("KV_"));
+}
 static inline bool stream_has_markers(const Stream *stream) {
     return stream->config->subject_delete_marker_ttl_ns > 0;
 }
