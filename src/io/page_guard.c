@@ -127,7 +127,7 @@ static void tell_lost(const PageGuard *guard) {
     static const char text[] = "mapped file cannot be read, the server ends: ";
     const struct iovec parts[] = {{(void *)(uintptr_t)text, sizeof text - 1},
                                   {guard->path, strlen(guard->path)},
-                                  {(void *)(uintptr_t)"\n", 1}};
+                                  {(void *)(uintptr_t) "\n", 1}};
     (void)!writev(STDERR_FILENO, parts, 3);
 }
 

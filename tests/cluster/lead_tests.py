@@ -9,10 +9,11 @@ import time
 import nats
 from nats.js.api import ConsumerConfig
 from replicas import create_filled, error_of, peers_of
+from replicated import create, publish, three
 from rig import ask, healthy_cluster, store
 from run import test
-from server import HANG_S
-from stream_tests import clustered, connect
+from server import HANG_S, until
+from stream_tests import clustered, connect, leader_of
 
 
 async def until_led(js, stream, *, not_by=None):
@@ -224,3 +225,51 @@ def a_leader_that_hears_no_majority_gives_no_message(context):
             finally:
                 for member in others:
                     member.signal(signal.SIGCONT)
+
+
+def restart_with(member, limit):
+    block = f'jetstream {{ store_dir: "{member.dir}/store", {limit} }}\n'
+    member.stop()
+    member.store = lambda: block
+    member.start()
+
+
+def is_refused(wire, subject):
+    reply = wire.request(subject, bytes(100_000), timeout=3)
+    return reply and b"10023" in reply.data
+
+
+@test(only_ours=True)
+def a_leader_over_its_store_limit_hands_over_to_a_replica_with_room(context):
+    with three(context, "") as cluster:
+        restart_with(cluster["n1"], "max_file_store: 1MB, max_memory_store: 1MB")
+        cluster.until_healthy()
+        create(cluster, "F")
+        create(cluster, "M", storage="memory")
+        with cluster["n2"].wire() as wire:
+            for name in "FM":
+                assert leader_of(wire, name) == "n1"
+                for _ in range(15):
+                    publish(wire, f"{name}.x", bytes(100_000))
+                until(lambda name=name: leader_of(wire, name) in ("n2", "n3"), name)
+
+
+@test(only_ours=True)
+def a_lead_stays_when_all_replicas_are_over_their_store_limits(context):
+    with three(context, "max_file_store: 1MB") as cluster:
+        create(cluster, "F")
+        create(cluster, "CLOCK", storage="memory", allow_msg_ttl=True)
+        with cluster["n2"].wire() as wire:
+            until(lambda: is_refused(wire, "F.x"), "the stores are full")
+
+            def let_three_ticks_pass():
+                publish(wire, "CLOCK.x", TTL="3s")
+                until(lambda: not wire.api("STREAM.INFO.CLOCK")["state"]["messages"], "it expires")
+
+            let_three_ticks_pass()
+            before = until(lambda: leader_of(wire, "F"), "a leader")
+            wire.sub("$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.F")
+            let_three_ticks_pass()
+            assert not wire.take(lambda op: "ELECTED" in getattr(op, "subject", ""), timeout=0.01)
+            assert wire.api("STREAM.LEADER.STEPDOWN.F").get("success")
+            until(lambda: leader_of(wire, "F") not in (None, before), "another leader")

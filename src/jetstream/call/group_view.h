@@ -11,7 +11,7 @@ typedef struct PeerView {
     uint64_t active_ns; /* since the last contact; 0: never heard, or this server itself */
     bool is_self, is_learner, is_current, is_offline;
     bool is_unfit;     /* to lead: its disk is full or has failed */
-    bool is_reluctant; /* to lead: it lacks the account */
+    bool is_reluctant; /* to lead: it lacks the account, or room */
     bool is_pending;   /* assigned, and no member yet */
 } PeerView;
 

@@ -60,6 +60,7 @@ struct JetStream {
     struct Api *api;           /* ports and counters of this worker */
     JetStreamUsage *usage;     /* [account], of the streams at home here */
     size_t account_count;
+    bool lacks_room[2];      /* by Storage: catalog/unfit.h */
     struct UsageTable *held; /* usage.h: the bytes among it, as other workers may read them */
     struct BatchCounts *batch_counts; /* batch_counts.h; one for all workers */
     struct PrefixFilter *subjects;    /* of all streams; one for all workers */

@@ -1,8 +1,12 @@
 #include "jetstream/catalog/unfit.h"
 
+#include <string.h>
+
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/step_down.h"
+#include "jetstream/lifecycle/stream.h"
+#include "jetstream/stream/usage.h"
 #include "journal/replica.h"
 
 static void step_down_from_all(Worker *here, Mail *mail) {
@@ -10,7 +14,7 @@ static void step_down_from_all(Worker *here, Mail *mail) {
     mem_free(mail);
 }
 
-static void step_down_from_unserved(Worker *here, Mail *mail) {
+static void step_down_where_reluctant(Worker *here, Mail *mail) {
     step_down_reluctant(here->jetstream);
     mem_free(mail);
 }
@@ -20,6 +24,38 @@ static void tell_workers(Worker *home, void (*arrive)(Worker *here, Mail *mail))
         Mail *mail = mem_zalloc(sizeof *mail);
         mail->arrive = arrive;
         worker_post(home, home->all[i], mail);
+    }
+}
+
+typedef struct RoomNews {
+    Mail mail; /* first */
+    bool lacks_room[2];
+} RoomNews;
+
+static void take_room_news(Worker *here, Mail *mail) {
+    JetStream *js = here->jetstream;
+    uint64_t group;
+    void *stream;
+
+    memcpy(js->lacks_room, ((RoomNews *)mail)->lacks_room, sizeof js->lacks_room);
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
+        stream_note_reluctance(stream);
+    mem_free(mail);
+}
+
+/* JetStream.lacks_room changes after this tick. So the step-downs begin a tick later, when the
+ * replicas that crossed their limits with the same message have said so too. */
+static void note_room(const JetStream *js) {
+    RoomNews news = {.mail.arrive = take_room_news};
+
+    for (Storage storage = 0; storage < sizeof news.lacks_room; storage++)
+        news.lacks_room[storage] = usage_lacks_room(js, storage, js->lacks_room[storage]);
+    if (memcmp(news.lacks_room, js->lacks_room, sizeof news.lacks_room) == 0)
+        return;
+    for (unsigned i = 0; i < js->home->count; i++) {
+        RoomNews *copy = mem_alloc(sizeof *copy);
+        *copy = news;
+        worker_post(js->home, js->home->all[i], &copy->mail);
     }
 }
 
@@ -40,10 +76,12 @@ void unfit_tick(Catalog *catalog) {
     if (!catalog->members)
         return;
     journal_set_reluctant(&catalog->group, lacks_an_account(catalog));
+    note_room(js);
     if (journal_health(js->journal) != OK) {
         js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_UNFIT, (Slice){0});
         tell_workers(js->home, step_down_from_all);
-    } else if (catalog->group.is_reluctant) {
-        tell_workers(js->home, step_down_from_unserved);
+    } else if (catalog->group.is_reluctant || js->lacks_room[STORAGE_FILE] ||
+               js->lacks_room[STORAGE_MEMORY]) {
+        tell_workers(js->home, step_down_where_reluctant);
     }
 }

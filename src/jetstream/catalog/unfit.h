@@ -2,7 +2,9 @@
  * replicas can take. It says so to the other servers, and steps down in favour of fit ones.
  *
  * A server on which an account has streams and no JetStream steps down from those, and from the
- * catalog. */
+ * catalog. A server over max_file_store or max_memory_store steps down from the streams of that
+ * storage. Both are only reluctant to lead: they keep a lead for which no willing replica exists.
+ */
 #pragma once
 
 #include "jetstream/call/jetstream_root.h"

@@ -49,11 +49,11 @@ static void on_damaged(Stream *stream, uint64_t seq, Slice subject, bool is_dama
         stream_repair_start(stream, seq);
 }
 
-/* Another server shall lead a stream whose account has no JetStream here. */
-static void note_account(Stream *stream) {
+void stream_note_reluctance(Stream *stream) {
     const bool *is_enabled = stream->js->options->account_is_enabled;
     journal_set_reluctant(&stream->group,
-                          is_enabled && !is_enabled[account_index(stream->account)]);
+                          stream->js->lacks_room[stream->config->storage] ||
+                              (is_enabled && !is_enabled[account_index(stream->account)]));
 }
 
 Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig *config,
@@ -69,8 +69,8 @@ Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig
     stream->js = js;
     stream->usage = &js->usage[account_index(account)];
     stream->account = account;
-    note_account(stream);
     stream->config = config;
+    stream_note_reluctance(stream);
     stream->created_ns = stream->clock_ns = stream->applied_ns = created_ns;
     stream->index = mem_zalloc(sizeof *stream->index);
     stream->state.first_time_ns = stream->state.last_time_ns = TIME_ZERO;
@@ -174,7 +174,7 @@ void stream_serve(Stream *stream, bool is_served) {
 
 void stream_on_account(Stream *stream) {
     stream->usage = &stream->js->usage[account_index(stream->account)];
-    note_account(stream);
+    stream_note_reluctance(stream);
     stream_blobs_configure(stream);
 }
 

@@ -22,6 +22,9 @@ void stream_stop(Stream *stream);
 void stream_serve(Stream *stream, bool is_served);
 /* The account's limits, or its usage table, have changed. */
 void stream_on_account(Stream *stream);
+/* Another server shall lead the stream if its account has no JetStream here, or if this server
+ * lacks room for its kind of storage. */
+void stream_note_reluctance(Stream *stream);
 /* A new stream that nobody shall see yet, and the end of that (before stream_start). */
 void stream_hide(Stream *stream);
 void stream_reveal(Stream *stream);

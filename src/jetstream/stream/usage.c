@@ -141,17 +141,21 @@ static ApiError check_tier(const JetStream *js, size_t account, unsigned tier, u
                : API_OK;
 }
 
+bool usage_lacks_room(const JetStream *js, Storage storage, bool did_lack) {
+    int64_t max = storage == STORAGE_FILE ? js->options->max_file : js->options->max_memory;
+    return max >= 0 && held(js, OF_SERVER, storage) > (uint64_t)(did_lack ? max - max / 10 : max);
+}
+
 ApiError usage_check(Stream *stream, const Record *record) {
     JetStream *js = stream->js;
     const JetStreamOptions *options = js->options;
     unsigned kind = kind_of(stream);
     bool is_file = kind == STORAGE_FILE;
-    int64_t max = is_file ? options->max_file : options->max_memory;
 
-    if (max >= 0 && held(js, OF_SERVER, kind) > (uint64_t)max)
+    if (usage_lacks_room(js, kind, false))
         return api_error(JSInsufficientResourcesErr);
     const JetStreamAccountLimits *mine = jetstream_limits(options, account_index(stream->account));
-    max = is_file ? mine->max_file : mine->max_memory;
+    int64_t max = is_file ? mine->max_file : mine->max_memory;
     if ((max < 0 && !mine->tiers) || !record)
         return API_OK;
     bool is_kept = stream->config->retention != RETENTION_INTEREST ||

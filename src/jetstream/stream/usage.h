@@ -30,6 +30,12 @@ uint64_t usage_of_account(const JetStream *js, size_t account, unsigned tier, St
 void usage_set_elsewhere(JetStream *js, size_t account, unsigned tier, Storage storage,
                          uint64_t bytes);
 
+/* The server holds more than its limit for that storage. Once it did (did_lack), it lacks room
+ * until a tenth of the limit is free, so that a server at its limit does not change its mind each
+ * second.
+ */
+bool usage_lacks_room(const JetStream *js, Storage storage, bool did_lack);
+
 /* Whether an account may have so many bytes more of that storage, in streams of one replica. */
 ApiError usage_check_bytes(const JetStream *js, size_t account, bool is_memory, uint64_t bytes);
 
