@@ -457,10 +457,15 @@ def a_failing_sector_under_an_index_file_costs_nothing(context):
     try:
         load.check_log = lambda is_damaged: check_long(load)
         asyncio.run(fill())
+        server.kill()
         lost = glob.glob(server.store("idx/*.run"))
-        for path in lost:
-            must(os.path.getsize(path) <= 16 * 4096, "longer than what can fail at once:", os.path.getsize(path))
-            os.truncate(path, 0)
+        writers = [os.open(path, os.O_WRONLY) for path in lost]  # a failing sector breaks no lease: the server gets none
+        server.start()
+        asyncio.run(load.check(server.url))
+        for writer in writers:
+            must(os.fstat(writer).st_size <= 16 * 4096, "longer than what can fail at once:", os.fstat(writer).st_size)
+            os.ftruncate(writer, 0)
+            os.close(writer)
         asyncio.run(load.check(server.url))
         asyncio.run(write_anew())
         server.kill()
