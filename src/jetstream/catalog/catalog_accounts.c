@@ -9,9 +9,6 @@
 #include "journal/progress.h"
 #include "proto/subject.h"
 
-/* A lookup may visit every pattern of the account, so more are joined with these instead. */
-enum { WILDCARDS_LOOKED_UP_MAX = 64 };
-
 /* What is looked for among the owners of a filter. */
 typedef struct Search {
     Slice but; /* the stream of this name does not count */
@@ -28,39 +25,12 @@ static bool has_another(void *cookie, FilterNode *node) {
     return false;
 }
 
-static bool has_many_wildcards(const StreamConfig *config) {
-    size_t wildcards = 0;
-    for (size_t i = 0; i < config->subject_count; i++)
-        wildcards += subject_has_wildcard(config->subjects[i]);
-    return wildcards > WILDCARDS_LOOKED_UP_MAX;
-}
-
-/* The config's own subjects come first, and do not overlap each other. */
-static bool overlaps_by_join(const AccountAssets *account_assets, const StreamConfig *config) {
-    VEC(Slice) subjects = {0};
-    void **assets = mem_alloc((account_assets->order.len + 1) * sizeof *assets);
-    size_t count = name_order_page(&account_assets->order, 0, account_assets->order.len, assets);
-    for (size_t k = 0; k < config->subject_count; k++)
-        vec_push(&subjects, config->subjects[k]);
-    for (size_t i = 0; i < count; i++) {
-        const StreamConfig *other = ((const Asset *)assets[i])->config;
-        for (size_t k = 0; k < other->subject_count && !slice_equal(other->name, config->name); k++)
-            vec_push(&subjects, other->subjects[k]);
-    }
-    size_t first = patterns_find_clash(subjects.at, subjects.len, false).with_later;
-    vec_done(&subjects);
-    mem_free(assets);
-    return first < config->subject_count;
-}
-
 bool catalog_overlaps(const Catalog *catalog, Slice account, const StreamConfig *config) {
     AccountAssets *account_assets = map_get(&catalog->accounts, account);
     Search search = {.but = config->name};
-    if (account_assets && has_many_wildcards(config))
-        return overlaps_by_join(account_assets, config);
     return account_assets &&
-           filter_index_visit_overlaps_of(&account_assets->subjects, config->subjects,
-                                          config->subject_count, has_another, &search);
+           patterns_overlap_index(config->subjects, config->subject_count,
+                                  &account_assets->subjects, has_another, &search);
 }
 
 static bool has_replicated(void *cookie, FilterNode *node) {
@@ -151,8 +121,7 @@ static void reserve(Reserves *reserves, const StreamConfig *config, int64_t sign
     *(config->storage == STORAGE_MEMORY ? &reserves->memory : &reserves->file) += bytes;
 }
 
-/* What other streams and the limits must know of a config. */
-static void index_config(Catalog *catalog, Asset *asset) {
+static void index_subjects(Catalog *catalog, Asset *asset) {
     const StreamConfig *config = asset->config;
     asset->links = mem_zalloc((config->subject_count + 1) * sizeof *asset->links);
     for (size_t i = 0; i < config->subject_count; i++) {
@@ -160,13 +129,9 @@ static void index_config(Catalog *catalog, Asset *asset) {
                          &asset->links[i]);
         prefix_filter_add(catalog->js->subjects, asset_account(asset), config->subjects[i]);
     }
-    reserve(&asset->account_assets->reserves, config, 1);
-    reserve(&catalog->reserves, config, 1);
-    catalog_count_replicas(catalog, asset, 1);
-    alternates_note(catalog, asset_account(asset), config, true);
 }
 
-static void unindex_config(Catalog *catalog, Asset *asset) {
+static void unindex_subjects(Catalog *catalog, Asset *asset) {
     for (size_t i = 0; i < asset->config->subject_count; i++) {
         filter_index_remove(&asset->account_assets->subjects, &asset->links[i]);
         prefix_filter_remove(catalog->js->subjects, asset_account(asset),
@@ -174,10 +139,14 @@ static void unindex_config(Catalog *catalog, Asset *asset) {
     }
     mem_free(asset->links);
     asset->links = NULL;
-    reserve(&asset->account_assets->reserves, asset->config, -1);
-    reserve(&catalog->reserves, asset->config, -1);
-    catalog_count_replicas(catalog, asset, -1);
-    alternates_note(catalog, asset_account(asset), asset->config, false);
+}
+
+/* Adds (sign 1) or takes back (-1) what the limits and other streams know of a config. */
+static void count_config(Catalog *catalog, Asset *asset, int sign) {
+    reserve(&asset->account_assets->reserves, asset->config, sign);
+    reserve(&catalog->reserves, asset->config, sign);
+    catalog_count_replicas(catalog, asset, sign);
+    alternates_note(catalog, asset_account(asset), asset->config, sign > 0);
 }
 
 void catalog_insert(Catalog *catalog, Asset *asset) {
@@ -185,7 +154,8 @@ void catalog_insert(Catalog *catalog, Asset *asset) {
     map64_put(&catalog->by_group, asset->group, asset);
     asset->account_assets = need_account_assets(catalog, asset_account(asset));
     name_order_add(&asset->account_assets->order, asset);
-    index_config(catalog, asset);
+    index_subjects(catalog, asset);
+    count_config(catalog, asset, 1);
     if (catalog->members &&
         (asset->assignment.change != CHANGE_NONE || repair_is_due(catalog, asset)))
         reconciler_wake(catalog, asset);
@@ -195,7 +165,8 @@ void catalog_insert(Catalog *catalog, Asset *asset) {
 
 void catalog_erase(Catalog *catalog, Asset *asset) {
     list_remove(&asset->unsettled);
-    unindex_config(catalog, asset);
+    unindex_subjects(catalog, asset);
+    count_config(catalog, asset, -1);
     name_order_remove(&asset->account_assets->order, asset);
     asset->account_assets = NULL;
     if (!catalog->is_started)
@@ -209,11 +180,25 @@ void catalog_note_ready(Catalog *catalog, const Asset *asset) {
     journal_progress_drop(catalog->js->options->journal.progress, asset_key(asset));
 }
 
+static bool has_same_subjects(const StreamConfig *a, const StreamConfig *b) {
+    if (a->subject_count != b->subject_count)
+        return false;
+    for (size_t i = 0; i < a->subject_count; i++)
+        if (!slice_equal(a->subjects[i], b->subjects[i]))
+            return false;
+    return true;
+}
+
 void catalog_change_config(Catalog *catalog, Asset *asset, StreamConfig *config) {
-    unindex_config(catalog, asset);
+    bool has_new_subjects = !has_same_subjects(asset->config, config);
+    if (has_new_subjects)
+        unindex_subjects(catalog, asset);
+    count_config(catalog, asset, -1);
     stream_config_free(asset->config);
     asset->config = config;
-    index_config(catalog, asset);
+    if (has_new_subjects)
+        index_subjects(catalog, asset);
+    count_config(catalog, asset, 1);
 }
 
 void catalog_free_accounts(Catalog *catalog) {

@@ -4,9 +4,14 @@
 
 #include "base/map.h"
 #include "base/vec.h"
+#include "jetstream/index/subject_table.h"
 #include "proto/subject.h"
 
-enum { COMPARED_MAX = 2 }; /* so few are compared with each pattern of the other side */
+enum {
+    COMPARED_MAX = 2, /* so few are compared with each pattern of the other side */
+    /* A lookup may visit every pattern of an index, so more are joined with these instead. */
+    WILDCARDS_LOOKED_UP_MAX = 64,
+};
 
 typedef struct Item {
     size_t position;
@@ -117,24 +122,42 @@ static void split_join(Joiner *joiner, const Join *join) {
     vec_push(&joiner->due, split.across_star);
 }
 
+/* Works off the joins that are due. */
+static PatternClash finish(Joiner *joiner) {
+    while (joiner->due.len) {
+        Join join = vec_pop(&joiner->due);
+        if (join.wide.len <= COMPARED_MAX || join.other.len <= COMPARED_MAX)
+            compare_each(joiner, &join);
+        else
+            split_join(joiner, &join);
+        vec_done(&join.wide);
+        vec_done(&join.other);
+    }
+    vec_done(&joiner->due);
+    return joiner->found;
+}
+
 /* Finds the literals that come twice, and returns the join of everything else. */
 static Join begin(Joiner *joiner, size_t count) {
     const Slice *patterns = joiner->patterns;
-    Map literals = {0};
+    SubjectTable literals;
     Join all = {0};
+    subject_table_init(&literals, patterns, count);
     for (size_t i = 0; i < count; i++) {
         if (patterns[i].len == 0)
             continue;
-        vec_push(&all.other, ((Item){i, patterns[i]}));
         if (subject_has_wildcard(patterns[i])) {
             vec_push(&all.wide, ((Item){i, patterns[i]}));
             continue;
         }
-        uintptr_t before = (uintptr_t)map_put(&literals, patterns[i], (void *)(uintptr_t)(i + 1));
-        if (before)
-            note_clash(&joiner->found, before - 1, i);
+        size_t first = subject_table_add(&literals, i);
+        if (first != i)
+            note_clash(&joiner->found, first, i);
     }
-    map_done(&literals);
+    subject_table_done(&literals);
+    for (size_t i = 0; all.wide.len && i < count; i++)
+        if (patterns[i].len)
+            vec_push(&all.other, ((Item){i, patterns[i]}));
     return all;
 }
 
@@ -143,15 +166,60 @@ PatternClash patterns_find_clash(const Slice *patterns, size_t count, bool may_c
     if (count < 2)
         return joiner.found;
     vec_push(&joiner.due, begin(&joiner, count));
-    while (joiner.due.len) {
-        Join join = vec_pop(&joiner.due);
-        if (join.wide.len <= COMPARED_MAX || join.other.len <= COMPARED_MAX)
-            compare_each(&joiner, &join);
-        else
-            split_join(&joiner, &join);
-        vec_done(&join.wide);
-        vec_done(&join.other);
+    return finish(&joiner);
+}
+
+/* Whether one of the first own_count patterns overlaps one of the rest. A pattern that ends with
+ * ">" meets the others only where it is the wide one, so those of the rest have a second join. */
+static bool overlap_the_rest(const Slice *patterns, size_t own_count, size_t count) {
+    Joiner joiner = {.patterns = patterns, .found = {SIZE_MAX, SIZE_MAX}};
+    Join of_own = {0}, of_tails = {0};
+    for (size_t i = 0; i < count; i++) {
+        Item item = {i, patterns[i]};
+        if (i < own_count) {
+            vec_push(&of_own.wide, item);
+            vec_push(&of_tails.other, item);
+            continue;
+        }
+        vec_push(&of_own.other, item);
+        if (slice_ends_with(patterns[i], LIT(">")))
+            vec_push(&of_tails.wide, item);
     }
-    vec_done(&joiner.due);
-    return joiner.found;
+    vec_push(&joiner.due, of_own);
+    vec_push(&joiner.due, of_tails);
+    return finish(&joiner).with_later != SIZE_MAX;
+}
+
+typedef struct Gathered {
+    FilterVisit *counts;
+    void *cookie;
+    VEC(Slice) patterns;
+} Gathered;
+
+static void gather(Gathered *gathered, Slice pattern) {
+    vec_push(&gathered->patterns, pattern.len ? pattern : LIT(">"));
+}
+
+static bool gather_node(void *cookie, FilterNode *node) {
+    Gathered *gathered = cookie;
+    if (gathered->counts(gathered->cookie, node))
+        gather(gathered, slice_from(node->text, node->text_len));
+    return false;
+}
+
+bool patterns_overlap_index(const Slice *patterns, size_t count, FilterIndex *index,
+                            FilterVisit *counts, void *cookie) {
+    size_t wildcards = 0;
+    for (size_t i = 0; i < count; i++)
+        wildcards += subject_has_wildcard(patterns[i]);
+    if (wildcards <= WILDCARDS_LOOKED_UP_MAX)
+        return filter_index_visit_overlaps_of(index, patterns, count, counts, cookie);
+
+    Gathered gathered = {counts, cookie};
+    for (size_t i = 0; i < count; i++)
+        gather(&gathered, patterns[i]);
+    (void)filter_index_visit_overlaps(index, LIT(">"), gather_node, &gathered);
+    bool overlaps = overlap_the_rest(gathered.patterns.at, count, gathered.patterns.len);
+    vec_done(&gathered.patterns);
+    return overlaps;
 }

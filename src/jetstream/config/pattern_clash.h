@@ -1,9 +1,10 @@
-/* Finds patterns of one list that do not go together, without comparing each with each. */
+/* Finds patterns that do not go together, without comparing each with each. */
 #pragma once
 
 #include <stdint.h>
 
 #include "base/slice.h"
+#include "jetstream/index/filter_index.h"
 
 /* Positions in the list; both are SIZE_MAX when no two patterns clash. */
 typedef struct PatternClash {
@@ -19,3 +20,8 @@ PatternClash patterns_find_clash(const Slice *patterns, size_t count, bool may_c
 static inline bool patterns_clash(const Slice *patterns, size_t count, bool may_cross) {
     return patterns_find_clash(patterns, count, may_cross).with_later != SIZE_MAX;
 }
+
+/* Whether one of the patterns overlaps the filter of a node for which counts returns true. counts
+ * must not change the index. With many wildcards it costs as patterns_find_clash does for both. */
+bool patterns_overlap_index(const Slice *patterns, size_t count, FilterIndex *index,
+                            FilterVisit *counts, void *cookie);

@@ -70,9 +70,47 @@ static void the_join_finds_what_comparing_each_with_each_finds(void **state) {
     assert_in_range(clashes, LISTS / 10, LISTS - LISTS / 10);
 }
 
+static bool counts_all(void *cookie, FilterNode *node) {
+    return true;
+}
+
+/* The fillers overlap nothing, and are too many to be looked up one by one. */
+static void the_join_with_an_index_finds_what_its_lookups_find(void **state) {
+    enum { FILLERS = 70, OWN_MAX = 6 };
+    unsigned overlaps = 0;
+    for (unsigned list = 0; list < LISTS; list++) {
+        Buf texts[OWN_MAX] = {0}, text = {0};
+        Slice own[OWN_MAX + FILLERS];
+        FilterLink links[PATTERNS_MAX] = {0};
+        FilterIndex index = {0};
+        size_t count = 0;
+        uint64_t literals = 1 + draw(30);
+        for (size_t i = draw(PATTERNS_MAX); i-- > 0; buf_clear(&text)) {
+            write_pattern(&text, literals);
+            if (text.len > 1 || draw(10) == 0)
+                filter_index_add(&index, buf_slice(&text), links, &links[i]);
+        }
+        for (size_t i = draw(OWN_MAX + 1); i-- > 0;) {
+            write_pattern(&texts[i], literals);
+            own[count++] = buf_slice(&texts[i]);
+        }
+        for (size_t i = 0; i < FILLERS; i++)
+            own[count++] = LIT("f.i.l.l.e.*");
+        bool wanted = filter_index_visit_overlaps_of(&index, own, count, counts_all, NULL);
+        assert_int_equal(patterns_overlap_index(own, count, &index, counts_all, NULL), wanted);
+        overlaps += wanted;
+        filter_index_done(&index);
+        buf_done(&text);
+        for (size_t i = 0; i < OWN_MAX; i++)
+            buf_done(&texts[i]);
+    }
+    assert_in_range(overlaps, LISTS / 10, LISTS - LISTS / 10);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_join_finds_what_comparing_each_with_each_finds),
+        cmocka_unit_test(the_join_with_an_index_finds_what_its_lookups_find),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/nuid.h"
 #include "io/clock.h"
+#include "jetstream/config/pattern_clash.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_delta.h"
 #include "jetstream/consumer/consumer_tier.h"
@@ -138,8 +139,7 @@ static bool has_other(void *cookie, FilterNode *node) {
 static ApiError check_unique(ConsumerSet *set, Consumer *self, const ConsumerConfig *config) {
     if (config->filter_count == 0 && self == NULL && has_at_least(set, 1))
         return api_error(JSConsumerWQMultipleUnfilteredErr);
-    if (filter_index_visit_overlaps_of(&set->index, config->filters, config->filter_count,
-                                       has_other, self))
+    if (patterns_overlap_index(config->filters, config->filter_count, &set->index, has_other, self))
         return api_error(JSConsumerWQConsumerNotUniqueErr);
     return API_OK;
 }
@@ -324,8 +324,8 @@ static bool is_there(void *cookie, FilterNode *node) {
 static bool overlaps_one_in_flight(ConsumerSet *set, const ConsumerConfig *config) {
     if (config->filter_count == 0)
         return set->in_flight.links > 0;
-    return filter_index_visit_overlaps_of(&set->in_flight, config->filters, config->filter_count,
-                                          is_there, NULL);
+    return patterns_overlap_index(config->filters, config->filter_count, &set->in_flight, is_there,
+                                  NULL);
 }
 
 /* The limit on consumers is not reached, but would be with those in flight. */

@@ -125,7 +125,6 @@ ConsumerFilters *consumer_filters_new(const ConsumerConfig *config) {
         return NULL;
     ConsumerFilters *filters = mem_alloc(sizeof *filters + count * sizeof(Slice) + bytes);
     char *to = (char *)&filters->patterns[count];
-    filters->lookup = filter_lookup_new(config->filters, count);
     filters->count = (uint32_t)count;
     filters->is_everything = false;
     filters->are_plural = config->filters_are_plural;
@@ -136,6 +135,7 @@ ConsumerFilters *consumer_filters_new(const ConsumerConfig *config) {
         filters->is_everything |= slice_equal(filter, LIT(">"));
         to += filter.len;
     }
+    filters->lookup = filter_lookup_new(filters->patterns, count);
     return filters;
 }
 

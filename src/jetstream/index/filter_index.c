@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "jetstream/index/subject_table.h"
 #include "proto/subject.h"
 
 enum { FEW_FILTERS = 8 };
@@ -322,7 +323,8 @@ bool filter_index_visit_overlaps_of(FilterIndex *index, const Slice *filters, si
 /* ---- FilterLookup ---- */
 
 struct FilterLookup {
-    FilterIndex index;
+    SubjectTable literals;
+    FilterIndex index; /* of the other filters */
     size_t count;
     FilterLink links[]; /* in the order of the filters */
 };
@@ -332,8 +334,13 @@ FilterLookup *filter_lookup_new(const Slice *filters, size_t count) {
         return NULL;
     FilterLookup *lookup = mem_zalloc(sizeof *lookup + count * sizeof *lookup->links);
     lookup->count = count;
-    for (size_t i = 0; i < count; i++)
-        filter_index_add(&lookup->index, filters[i], lookup, &lookup->links[i]);
+    subject_table_init(&lookup->literals, filters, count);
+    for (size_t i = 0; i < count; i++) {
+        if (filters[i].len == 0 || subject_has_wildcard(filters[i]))
+            filter_index_add(&lookup->index, filters[i], lookup, &lookup->links[i]);
+        else
+            (void)subject_table_add(&lookup->literals, i);
+    }
     return lookup;
 }
 
@@ -343,6 +350,7 @@ void filter_lookup_free(FilterLookup *lookup) {
     for (size_t i = 0; i < lookup->count; i++) /* filter_index_done recurses for each token */
         filter_index_remove(&lookup->index, &lookup->links[i]);
     filter_index_done(&lookup->index);
+    subject_table_done(&lookup->literals);
     mem_free(lookup);
 }
 
@@ -352,5 +360,6 @@ static bool is_before(void *end, FilterNode *node) {
 }
 
 bool filter_lookup_covers(FilterLookup *lookup, size_t count, Slice subject) {
-    return visit_all(&lookup->index, subject, is_before, lookup->links + count);
+    return subject_table_find(&lookup->literals, subject) < count ||
+           visit_all(&lookup->index, subject, is_before, lookup->links + count);
 }

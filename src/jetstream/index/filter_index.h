@@ -68,7 +68,8 @@ bool filter_index_visit_overlaps_of(FilterIndex *index, const Slice *filters, si
 
 /* FilterLookup: tells which filters of a long list cover a subject, without comparing each. */
 typedef struct FilterLookup FilterLookup;
-/* NULL: the list is so short that comparing each is as quick. The filters are valid. */
+/* NULL: the list is so short that comparing each is as quick. The filters are valid, and outlive
+ * the lookup. */
 FilterLookup *filter_lookup_new(const Slice *filters, size_t count);
 /* NULL-safe. */
 void filter_lookup_free(FilterLookup *lookup);

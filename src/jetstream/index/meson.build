@@ -13,6 +13,7 @@ jetstream_sources += files(
   'subject_index.c',
   'subject_order.c',
   'subject_slab.c',
+  'subject_table.c',
   'subject_walk.c',
   'ttl_queue.c',
 )

@@ -1,9 +1,9 @@
 /* What stream/ keeps of a stream: made, configured, started, freed. */
 #include "jetstream/stream/stream_parts.h"
-#include "base/map.h"
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/index/msg_base.h"
+#include "jetstream/index/subject_table.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/purge_walk.h"
@@ -63,25 +63,32 @@ void stream_parts_new(Stream *stream) {
 void stream_subscribe(Stream *stream) {
     Intake *intake = &stream->parts->intake;
     const StreamConfig *config = stream->config;
-    Map missing = {0}; /* subjects of the config */
+    SubjectTable subjects;
+    bool *is_missing = mem_alloc((config->subject_count + 1) * sizeof *is_missing);
 
     if (stream->group.replica && intake->sub_count == 0) /* the new subscriptions cause pings */
         intake->lead_ns = clock_mono_ns();
-    for (size_t i = 0; i < config->subject_count; i++)
-        if (config->subjects[i].len <= UINT16_MAX) /* a stored config may have a longer one */
-            (void)map_put(&missing, config->subjects[i], &config->subjects[i]);
-    for (size_t i = intake->sub_count; i-- > 0;)
-        if (!map_remove(&missing, sub_subject(intake->subs[i]))) {
-            sub_remove(intake->subs[i]);
-            intake->subs[i] = intake->subs[--intake->sub_count];
+    subject_table_init(&subjects, config->subjects, config->subject_count);
+    for (size_t i = 0; i < config->subject_count; i++) /* a stored config may have a longer one */
+        is_missing[i] =
+            config->subjects[i].len <= UINT16_MAX && subject_table_add(&subjects, i) == i;
+    for (size_t i = intake->sub_count; i-- > 0;) {
+        size_t position = subject_table_find(&subjects, sub_subject(intake->subs[i]));
+        if (position != SIZE_MAX) {
+            is_missing[position] = false;
+            continue;
         }
+        sub_remove(intake->subs[i]);
+        intake->subs[i] = intake->subs[--intake->sub_count];
+    }
     intake->subs =
         mem_realloc(intake->subs, (intake->sub_count + config->subject_count + 1) * sizeof(Sub *));
     for (size_t i = 0; i < config->subject_count; i++)
-        if (map_remove(&missing, config->subjects[i]))
+        if (is_missing[i])
             intake->subs[intake->sub_count++] = sub_add(
                 stream->account, &intake->port, config->subjects[i], (Slice){0}, (Slice){0}, false);
-    map_done(&missing);
+    subject_table_done(&subjects);
+    mem_free(is_missing);
 }
 
 void stream_parts_configure(Stream *stream) {
