@@ -134,6 +134,11 @@ static void list(ApiCall *call, bool is_info) {
     size_t limit = is_info ? LIMIT_API_INFOS_PER_PAGE : LIMIT_API_NAMES_PER_PAGE;
     size_t offset = api_clamp_offset(request.offset, total);
     size_t count = consumer_set_page(stream->serving, offset, limit, &consumers);
+    for (size_t i = 0; is_info && i < count; i++)
+        if (consumer_hurry_count(consumers[i])) {
+            stream_run_next_turn(stream, call);
+            return;
+        }
 
     api_begin(call, &out);
     api_write_page(&out, total, offset, limit);
@@ -170,6 +175,10 @@ void api_on_consumer_info(ApiCall *call) {
     Consumer *consumer = consumer_set_find(stream->serving, call->consumer);
     if (!consumer) {
         api_reply_error(call, api_error(JSConsumerNotFoundErr));
+        return;
+    }
+    if (consumer_hurry_count(consumer)) {
+        stream_run_next_turn(stream, call);
         return;
     }
     api_begin(call, &out);

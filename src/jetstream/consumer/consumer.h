@@ -159,9 +159,12 @@ struct ConsumerSet {
     Map64 options;       /* hash -> ConsumerOptions */
     VEC(void *) retired; /* memory that a sender may still look at */
     Task sweep;
+    Task reconfigure;
+    size_t unconfigured; /* all.at below this index may not know the stream's new config yet */
     uint32_t direct_count;
     bool is_started;
-    uint64_t seen_seq; /* messages up to here were offered to, or counted by, the consumers */
+    bool owes_advisories; /* of the deletion of its consumers: they go out as it is freed */
+    uint64_t seen_seq;    /* messages up to here were offered to, or counted by, the consumers */
     TimeText time_text;
     int64_t wall_ns;               /* of this event */
     struct PreparedPut *prepared;  /* NULL, or what consumer_set_prepare_put works on */
@@ -393,6 +396,9 @@ void consumer_enter_log(Consumer *consumer);
 
 /* consumer_advisory.c */
 void consumer_advise_action(const Consumer *consumer, bool is_create);
+/* The same by names, for a consumer whose stream may be gone. */
+void consumer_advise_action_of(JetStream *js, Account *account, Slice stream, Slice name,
+                               bool is_create);
 void consumer_advise_leader(const Consumer *consumer);
 void consumer_advise_pause(const Consumer *consumer);
 void consumer_advise_nak(const Consumer *consumer, uint64_t dseq, uint64_t sseq,

@@ -1,18 +1,17 @@
 /* Advisories about a consumer; nothing is built when nobody listens. */
+#include "base/bytes.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/consumer/consumer.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
 
 /* <kind>.<stream>.<consumer>; in the turn arena. */
-static Slice tail_of(const Consumer *consumer, Slice kind) {
-    size_t stream_at = consumer->name_at - 1 - stream_name(consumer_stream(consumer)).len;
-    Slice names = slice_from_at(consumer_ack_prefix(consumer), stream_at);
-    char *text = arena_alloc(consumer->home->turn, kind.len + 1 + names.len);
-    memcpy(text, kind.ptr, kind.len);
-    text[kind.len] = '.';
-    memcpy(text + kind.len + 1, names.ptr, names.len - 1);
-    return slice_from(text, kind.len + names.len);
+static Slice tail_of(Worker *home, Slice kind, Slice stream, Slice name) {
+    size_t len = kind.len + 1 + stream.len + 1 + name.len;
+    char *text = arena_alloc(home->turn, len);
+    char *at = bytes_put(bytes_put(text, kind), LIT("."));
+    bytes_put(bytes_put(bytes_put(at, stream), LIT(".")), name);
+    return slice_from(text, len);
 }
 
 /* False when nobody wants it. Else fields holds stream and consumer. */
@@ -21,7 +20,7 @@ static bool begin(const Consumer *consumer, Slice kind, Slice *out_tail, Buf *fi
     Stream *stream = consumer_stream(consumer);
     if (!consumer->set->is_started)
         return false;
-    *out_tail = tail_of(consumer, kind);
+    *out_tail = tail_of(consumer->home, kind, stream_name(stream), consumer_name(consumer));
     if (!api_advisory_is_wanted(stream->js, stream->account, *out_tail))
         return false;
     if (has_account) {
@@ -44,14 +43,25 @@ static void add_delivery(Buf *fields, uint64_t dseq, uint64_t sseq, uint64_t del
     json_add_u64(fields, "deliveries", deliveries);
 }
 
-void consumer_advise_action(const Consumer *consumer, bool is_create) {
+void consumer_advise_action_of(JetStream *js, Account *account, Slice stream, Slice name,
+                               bool is_create) {
+    Slice kind = is_create ? LIT("ADVISORY.CONSUMER.CREATED") : LIT("ADVISORY.CONSUMER.DELETED");
+    Slice tail = tail_of(js->home, kind, stream, name);
     Buf fields = {0};
-    Slice tail,
-        kind = is_create ? LIT("ADVISORY.CONSUMER.CREATED") : LIT("ADVISORY.CONSUMER.DELETED");
-    if (!begin(consumer, kind, &tail, &fields, false))
+    if (!api_advisory_is_wanted(js, account, tail))
         return;
+    json_add_text(&fields, "stream", stream);
+    json_add_text(&fields, "consumer", name);
     json_add_text(&fields, "action", is_create ? LIT("create") : LIT("delete"));
-    finish(consumer, tail, LIT("consumer_action"), &fields);
+    api_advisory(js, account, tail, LIT("consumer_action"), buf_slice(&fields));
+    buf_done(&fields);
+}
+
+void consumer_advise_action(const Consumer *consumer, bool is_create) {
+    Stream *stream = consumer_stream(consumer);
+    if (consumer->set->is_started)
+        consumer_advise_action_of(stream->js, stream->account, stream_name(stream),
+                                  consumer_name(consumer), is_create);
 }
 
 void consumer_advise_leader(const Consumer *consumer) {

@@ -5,6 +5,7 @@
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
 #include "jetstream/message/copy_entry.h"
+#include "jetstream/message/stream_search.h"
 #include "proto/headers.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
@@ -15,6 +16,13 @@ static void write_sequences(Buf *out, SeqPair pair, int64_t active_ns) {
     if (active_ns)
         json_add_time(out, "last_active", active_ns);
     buf_append_char(out, '}');
+}
+
+bool consumer_hurry_count(Consumer *consumer) {
+    if (!consumer->is_counting || search_is_done(consumer->search))
+        return false;
+    search_hurry(consumer->search);
+    return true;
 }
 
 void consumer_stats(Consumer *consumer, ConsumerStats *out_stats) {

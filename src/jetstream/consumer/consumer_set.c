@@ -9,7 +9,7 @@
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
 
-enum { FREES_PER_STEP = 512 };
+enum { FREES_PER_STEP = 512, CONFIGS_PER_STEP = 2048 };
 
 static void sweep(ConsumerSet *set) {
     for (size_t i = 0; i < set->gone.len; i++)
@@ -24,6 +24,17 @@ static void run_sweep(Task *task) {
     sweep(CONTAINER_OF(task, ConsumerSet, sweep));
 }
 
+/* Goes down from the last consumer, so one that takes the place of a deleted one is not missed. */
+static void reconfigure(Task *task) {
+    ConsumerSet *set = CONTAINER_OF(task, ConsumerSet, reconfigure);
+    if (set->unconfigured > set->all.len)
+        set->unconfigured = set->all.len;
+    for (unsigned i = 0; i < CONFIGS_PER_STEP && set->unconfigured; i++)
+        consumer_on_stream_config(set->all.at[--set->unconfigured]);
+    if (set->unconfigured)
+        worker_run_next_turn(set->home, task);
+}
+
 ConsumerSet *consumer_set_new(Stream *stream) {
     ConsumerSet *set = mem_zalloc(sizeof *set);
     set->home = stream->group.home;
@@ -32,6 +43,7 @@ ConsumerSet *consumer_set_new(Stream *stream) {
     list_init(&set->drafts);
     list_init(&set->initial_lists);
     task_init(&set->sweep, run_sweep);
+    task_init(&set->reconfigure, reconfigure);
     return set;
 }
 
@@ -59,10 +71,22 @@ static void free_rest(ConsumerSet *set) {
 typedef struct Freeing {
     Chore chore; /* first */
     ConsumerSet *set;
+    JetStream *js;
+    Account *account;
+    size_t name_len;
+    char name[]; /* of the stream */
 } Freeing;
 
 static bool freeing_step(Chore *chore) {
-    return free_consumers(((Freeing *)chore)->set, FREES_PER_STEP);
+    Freeing *freeing = (Freeing *)chore;
+    ConsumerSet *set = freeing->set;
+    if (set->owes_advisories && bus_has_worker_behind(set->home->bus))
+        return false;
+    for (size_t i = 1; set->owes_advisories && i <= FREES_PER_STEP && i <= set->all.len; i++)
+        consumer_advise_action_of(freeing->js, freeing->account,
+                                  slice_from(freeing->name, freeing->name_len),
+                                  consumer_name(set->all.at[set->all.len - i]), false);
+    return free_consumers(set, FREES_PER_STEP);
 }
 
 static void freeing_end(Chore *chore) {
@@ -75,15 +99,23 @@ void consumer_set_free(ConsumerSet *set) {
         return;
     consumer_set_drop_drafts(set, false);
     consumer_set_forget_prepared(set);
-    if (set->all.len <= FREES_PER_STEP) {
+    task_cancel(&set->reconfigure);
+    if (set->all.len <= FREES_PER_STEP && !set->owes_advisories) {
         free_rest(set);
         return;
     }
     sweep(set);
     for (size_t i = 0; i < set->all.len; i++)
         consumer_quiet(set->all.at[i]);
-    Freeing *freeing = mem_alloc(sizeof *freeing);
-    *freeing = (Freeing){{.owner = set->stream->js, .step = freeing_step, .end = freeing_end}, set};
+    const Stream *stream = set->stream;
+    Slice name = stream_name(stream);
+    Freeing *freeing = mem_alloc(sizeof *freeing + name.len);
+    *freeing = (Freeing){.chore = {.owner = stream->js, .step = freeing_step, .end = freeing_end},
+                         .set = set,
+                         .js = stream->js,
+                         .account = stream->account,
+                         .name_len = name.len};
+    memcpy(freeing->name, name.ptr, name.len);
     set->stream = NULL;
     chore_begin(set->home, &freeing->chore);
 }
@@ -194,8 +226,14 @@ void consumer_set_hand_over(ConsumerSet *set) {
 void consumer_set_stop(ConsumerSet *set) {
     ASSERT_HOME(set);
     map_done(&set->by_name);
-    for (size_t i = set->all.len; i-- > 0;)
-        consumer_tell_deleted(set->all.at[i]);
+    set->owes_advisories = set->is_started && set->all.len > FREES_PER_STEP;
+    for (size_t i = set->all.len; i-- > 0;) {
+        Consumer *consumer = set->all.at[i];
+        if (!set->owes_advisories)
+            consumer_tell_deleted(consumer);
+        else if (consumer->pull)
+            pull_end_all(consumer, LIT("409 Consumer Deleted"));
+    }
     consumer_set_drop_drafts(set, true);
     set->is_started = false;
 }
@@ -416,8 +454,8 @@ bool consumer_set_wants(const ConsumerSet *set, Slice subject) {
 
 void consumer_set_on_config(ConsumerSet *set) {
     ASSERT_HOME(set);
-    for (size_t i = 0; i < set->all.len; i++)
-        consumer_on_stream_config(set->all.at[i]);
+    set->unconfigured = set->all.len;
+    reconfigure(&set->reconfigure);
 }
 
 void consumer_set_unpin(ConsumerSet *set, Slice name, Slice group, ApiCall *call) {

@@ -10,7 +10,7 @@ typedef struct Consumer Consumer;
 typedef struct ConsumerSet ConsumerSet;
 
 ConsumerSet *consumer_set_new(Stream *stream);
-/* Frees all consumers without effects. */
+/* Frees all consumers, without effects but for those that consumer_set_stop has left. */
 void consumer_set_free(ConsumerSet *set);
 size_t consumer_set_count(const ConsumerSet *set);
 /* Not counting direct (internal) ones. */
@@ -40,7 +40,8 @@ void consumer_set_start(ConsumerSet *set);
 void consumer_set_serve(ConsumerSet *set, bool is_served);
 /* Another server serves from now on: waiting pulls and watchers are told. Frees the set. */
 void consumer_set_hand_over(ConsumerSet *set);
-/* Before the stream goes: answers waiting requests (409 Consumer Deleted), advisories. */
+/* Before the stream goes: answers waiting requests (409 Consumer Deleted) and sends advisories.
+ * Those of very many consumers follow in steps after consumer_set_free. */
 void consumer_set_stop(ConsumerSet *set);
 
 /* The stream stored a message (bytes in memory): visits only consumers whose filters cover it;
@@ -63,7 +64,7 @@ bool consumer_set_wants(const ConsumerSet *set, Slice subject);
 /* The stream's clock was ahead and went back: the delays of NAKs that only entries tell of go back
  * with it. A set that has started has them by the monotonic clock. */
 void consumer_set_on_clock_back(ConsumerSet *set, int64_t from_ns, int64_t to_ns);
-/* The stream's config changed. */
+/* The stream's config changed. Very many consumers learn of it in steps. */
 void consumer_set_on_config(ConsumerSet *set);
 
 /* An applied entry of type RECORD_CONSUMER_*. call may be NULL. Deltas of _STATE by this process
@@ -122,6 +123,9 @@ void consumer_set_unpin(ConsumerSet *set, Slice name, Slice group, ApiCall *call
 /* is_forced: also where its deliver policy would not allow seq. */
 void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, bool is_forced, ApiCall *call);
 
+/* True: the consumer still counts its messages after a start, and is now the next to finish. Info
+ * and stats of such a consumer would count all of them in one turn. */
+bool consumer_hurry_count(Consumer *consumer);
 /* Object of consumer info, fields only (the caller has begun the object and closes it): stream_name
  * ... ts, priority_groups. */
 void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata);

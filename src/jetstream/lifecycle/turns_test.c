@@ -366,22 +366,92 @@ static void a_purge_looks_for_few_subjects_in_steps(void **state) {
     }
 }
 
+static void create_crowd(void) {
+    succeed("$JS.API.STREAM.CREATE.S", config(""));
+    for (unsigned i = 0; i < CONSUMERS; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "c%u", i);
+        create_consumer(name, ",\"filter_subject\":\"s.x\"");
+    }
+    world_step(STEPS);
+    assert_int_equal(consumer_set_count(stream_here()->consumers), CONSUMERS);
+    world.got_seen = world.got_count;
+}
+
 static void many_consumers_are_freed_in_steps(void **state) {
     for (unsigned way = 0; way < 2; way++) {
-        succeed("$JS.API.STREAM.CREATE.S", config(""));
-        for (unsigned i = 0; i < CONSUMERS; i++) {
-            char name[16];
-            (void)snprintf(name, sizeof name, "c%u", i);
-            create_consumer(name, ",\"filter_subject\":\"s.x\"");
-        }
-        world_step(STEPS);
-        assert_int_equal(consumer_set_count(stream_here()->consumers), CONSUMERS);
+        create_crowd();
         if (way == 1)
             break; /* JetStream closes with them */
         uint64_t before = frees;
         world_tell("$JS.API.STREAM.DELETE.S", "_INBOX.x", "");
         assert_true(step_and_watch(count_frees, NULL) - before >= 2 * CONSUMERS);
     }
+}
+
+static uint64_t consumers_told;
+
+WRAP(void, consumer_on_stream_config, Consumer *consumer) {
+    consumers_told++;
+    __real_consumer_on_stream_config(consumer);
+}
+
+WRAP(void, consumer_pass_purged, Consumer *consumer, Slice filter) {
+    consumers_told++;
+    __real_consumer_pass_purged(consumer, filter);
+}
+
+/* Each counts twice, so that one turn may not tell all CONSUMERS. */
+static uint64_t count_consumers_told(void) {
+    return 2 * consumers_told;
+}
+
+static void many_consumers_take_a_new_config_in_steps(void **state) {
+    create_crowd();
+    consumers_told = 0;
+    world_tell("$JS.API.STREAM.UPDATE.S", "_INBOX.x", config(",\"max_msg_size\":99"));
+    (void)step_and_watch(count_consumers_told, NULL);
+    assert_int_equal(consumers_told, CONSUMERS);
+    world_tell("$JS.API.STREAM.UPDATE.S", "_INBOX.x", config(""));
+    while (consumers_told == CONSUMERS)
+        world_step(1);
+    world_close(); /* between the steps */
+    world_open();
+}
+
+static void a_purge_of_everything_visits_the_consumers_once(void **state) {
+    create_crowd();
+    succeed("s.x", "x");
+    consumers_told = 0;
+    succeed("$JS.API.STREAM.PURGE.S", "");
+    assert_int_equal(consumers_told, 0);
+    assert_non_null(strstr(world_ask("$JS.API.CONSUMER.INFO.S.c7", ""),
+                           "\"delivered\":{\"consumer_seq\":0,\"stream_seq\":1}"));
+}
+
+static void on_advisory(Port *port, Sub *sub, const Message *message) {
+    Slice name = slice_from_at(message->subject, strlen("$JS.EVENT.ADVISORY.CONSUMER.DELETED.S."));
+    char fields[80];
+    (void)snprintf(fields, sizeof fields,
+                   "\"stream\":\"S\",\"consumer\":\"%.*s\",\"action\":\"delete\"", SLICE_ARG(name));
+    assert_true(slice_find_slice(message->payload, slice_of_text(fields)) < message->payload.len);
+    consumers_told++;
+}
+
+static void the_advisories_of_many_deleted_consumers_go_in_steps(void **state) {
+    static const PortOps ops = {.kind = PORT_CLIENT, .deliver = on_advisory};
+    create_crowd();
+    Port port = {.home = stream_here()->group.home, .ops = &ops};
+    Sub *sub = sub_add(stream_here()->account, &port,
+                       LIT("$JS.EVENT.ADVISORY.CONSUMER.DELETED.S.*"), (Slice){0}, LIT("1"), false);
+    world_tell("$JS.API.CONSUMER.MSG.NEXT.S.c7", "_INBOX.pull", "1");
+    world_step(STEPS);
+    consumers_told = 0;
+    world_tell("$JS.API.STREAM.DELETE.S", "", "");
+    (void)step_and_watch(count_consumers_told, NULL);
+    assert_int_equal(consumers_told, CONSUMERS);
+    assert_non_null(strstr(world_next(), "409 Consumer Deleted"));
+    sub_remove(sub);
 }
 
 enum { KEYS = 20000 }; /* the last messages of these begin at MESSAGES - KEYS + 1 */
@@ -552,6 +622,35 @@ static void expect_in_steps(const char *subject, const char *body, size_t answer
     assert_non_null(strstr(world_next(), in_last));
 }
 
+static void info_waits_for_the_count_of_its_consumer(void **state) {
+    enum { COUNTING = 12 };
+    fill_for_searches(true);
+    for (unsigned i = 0; i < COUNTING; i++)
+        create_consumer((const char[]){(char)('a' + i), '\0'}, ",\"filter_subject\":\"s.*.*.x\"");
+    world_step(4 * STEPS);
+    for (unsigned way = 0; way < 3; way++) {
+        world_close();
+        world_open();
+        world.got_seen = world.got_count;
+        ConsumerSet *set = stream_here()->serving;
+        Consumer *last = set->all.at[COUNTING - 1];
+        char info[32];
+        (void)snprintf(info, sizeof info, "$JS.API.CONSUMER.INFO.S.%c", consumer_name(last).ptr[0]);
+        assert_true(last->is_counting);
+        world_tell(way == 1 ? "$JS.API.CONSUMER.LIST.S" : info, "_INBOX.x", "");
+        if (way == 2)
+            world_tell("$JS.API.STREAM.DELETE.S", "", "");
+        for (unsigned i = 0; i < 4 * STEPS && world.got_count == world.got_seen; i++) {
+            subjects_seen = 0;
+            world_step(1);
+            assert_in_range(count_subjects_seen(), 0, MOST_PER_TURN);
+        }
+        assert_non_null(strstr(world_next(), way == 2 ? "10059" : "\"num_pending\":30000,"));
+        if (way == 0) /* it has overtaken the others */
+            assert_true(set->all.at[COUNTING - 2]->is_counting);
+    }
+}
+
 static void gets_and_pulls_search_in_steps(void **state) {
     static const char direct[] = "$JS.API.DIRECT.GET.S";
     for (unsigned way = 0; way < 2; way++) {
@@ -716,6 +815,46 @@ static void wildcards_that_cross_cost_by_their_number(void **state) {
     buf_done(&body);
 }
 
+#define FILTERS_BEGIN                                                                              \
+    "{\"stream_name\":\"S\",\"config\":{\"ack_policy\":\"explicit\",\"filter_subjects\":["
+
+static void the_filters_of_a_work_queue_cost_by_their_number(void **state) {
+    succeed("$JS.API.STREAM.CREATE.S", config(",\"retention\":\"workqueue\""));
+    expect_linear("$JS.API.CONSUMER.CREATE.S.a", FILTERS_BEGIN, "\"s.", ".*.c\"", "]}}");
+    lookups = 0;
+    expect_linear("$JS.API.CONSUMER.CREATE.S.b", FILTERS_BEGIN, "\"s.*.", ".b\"", "]}}");
+    expect_linear("$JS.API.CONSUMER.CREATE.S.b", FILTERS_BEGIN, "\"s.*.", ".b\"", ",\"s.more\"]}}");
+    assert_in_range(lookups, 0, 4 * LISTED * 60);
+    Buf body = {0};
+    buf_printf(&body, FILTERS_BEGIN);
+    for (unsigned n = 0; n < LISTED; n++)
+        buf_printf(&body, "\"s.*.%u.d\",", n);
+    buf_printf(&body, "\"s.*.x.c\"]}}");
+    assert_non_null(strstr(world_ask("$JS.API.CONSUMER.CREATE.S.c", buf_text(&body)), "10100"));
+    buf_done(&body);
+}
+
+static uint64_t indexed;
+
+WRAP(void *, map_put, Map *map, Slice key, void *value) {
+    indexed++;
+    return __real_map_put(map, key, value);
+}
+
+static void a_literal_subject_is_indexed_once(void **state) {
+    indexed = 0;
+    expect_linear("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[", "\"s.", "\"", "]}");
+    assert_in_range(indexed, LISTED, LISTED + 50);
+    indexed = 0;
+    expect_linear("$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[", "\"s.", "\"",
+                  "],\"description\":\"the same subjects\"}");
+    expect_linear("$JS.API.CONSUMER.CREATE.S.a", FILTERS_BEGIN, "\"s.", "\"", "]}}");
+    assert_in_range(indexed, LISTED, LISTED + 50);
+    succeed("s.7", "x");
+    assert_non_null(strstr(
+        world_ask("$JS.API.STREAM.CREATE.T", "{\"name\":\"T\",\"subjects\":[\"s.7\"]}"), "10065"));
+}
+
 enum { PIECE_BYTES = 128 * 1024, UPLOADS_MAX = 8 };
 
 static bool must_wait(const char *subject) {
@@ -790,18 +929,24 @@ int main(void) {
         TEST(all_messages_give_their_space_back_in_steps),
         TEST(a_purge_looks_for_few_subjects_in_steps),
         TEST(many_consumers_are_freed_in_steps),
+        TEST(many_consumers_take_a_new_config_in_steps),
+        TEST(a_purge_of_everything_visits_the_consumers_once),
+        TEST(the_advisories_of_many_deleted_consumers_go_in_steps),
         TEST(watchers_of_many_keys_start_in_steps),
         TEST(a_watcher_of_most_keys_starts_in_steps),
         TEST(a_watcher_looks_for_few_keys_in_steps),
         TEST(messages_may_come_and_go_while_a_watcher_starts),
         TEST(consumers_of_wide_filters_start_and_change_in_steps),
         TEST(consumers_count_in_steps_when_their_stream_starts),
+        TEST(info_waits_for_the_count_of_its_consumer),
         TEST(gets_and_pulls_search_in_steps),
         TEST(a_reset_counts_in_steps),
         TEST(the_last_sequence_of_a_wildcard_is_found_in_steps),
         TEST(a_stream_may_go_while_it_is_searched),
         TEST(long_lists_in_a_config_cost_by_their_length),
         TEST(wildcards_that_cross_cost_by_their_number),
+        TEST(the_filters_of_a_work_queue_cost_by_their_number),
+        TEST(a_literal_subject_is_indexed_once),
         TEST(a_small_put_waits_behind_little_of_the_uploads),
         TEST(uploads_send_little_to_a_worker_that_was_congested),
     };

@@ -29,7 +29,8 @@ struct RemovalWatch {
 
 /* With the stream, when it has its config. */
 void messages_new(Stream *stream);
-/* The stream has lost the lead: the calls of stream_run_settled get no answer. */
+/* The stream has lost the lead: the calls of stream_run_settled and stream_run_next_turn get no
+ * answer. */
 void stream_abandon_calls(Stream *stream);
 /* The stream is about to be freed. */
 void stream_end_waits(Stream *stream, WaitEnd end);

@@ -20,6 +20,7 @@ typedef enum WaitEvent {
     FOR_END,
     FOR_CALL_INDEX, /* calls, which end with the lead */
     FOR_END_OF_INPUT,
+    FOR_CALL_TURN,
     FOR_INDEX,
     FOR_SEQ,
     FOR_REPAIR,

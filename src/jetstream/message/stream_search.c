@@ -348,6 +348,14 @@ Search *search_begin(Stream *stream, const SearchWanted *wanted, void (*done)(vo
     return search;
 }
 
+void search_hurry(Search *search) {
+    Link *first = search->stream->messages->searches.next;
+    if (first == &search->link)
+        return;
+    list_remove(&search->link);
+    list_push_back(first->next, &search->link); /* in a ring, that is in front of the second */
+}
+
 bool search_is_done(const Search *search) {
     return search == NULL || search->is_done;
 }

@@ -34,6 +34,8 @@ bool stream_is_large(const Stream *stream);
  */
 Search *search_begin(Stream *stream, const SearchWanted *wanted, void (*done)(void *cookie),
                      void *cookie);
+/* The search, which is not done, goes right behind the one that is under way. */
+void search_hurry(Search *search);
 /* True for NULL too. */
 bool search_is_done(const Search *search);
 /* NULL-safe. Before the stream is freed. */

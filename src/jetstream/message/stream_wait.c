@@ -10,7 +10,9 @@ static List *waits_for(Stream *stream, WaitEvent event) {
 }
 
 static void on_turn(Task *task) {
-    waits_end(&CONTAINER_OF(task, Messages, turn_task)->waits[FOR_TURN], WAIT_READY);
+    List *waits = CONTAINER_OF(task, Messages, turn_task)->waits;
+    waits_end(&waits[FOR_TURN], WAIT_READY);
+    waits_end(&waits[FOR_CALL_TURN], WAIT_READY);
 }
 
 void stream_wait_for_turn(Stream *stream, Wait *wait) {
@@ -77,9 +79,16 @@ void stream_run_settled(Stream *stream, ApiCall *call) {
     worker_run_this_turn(stream->group.home, &stream->messages->input_task);
 }
 
+void stream_run_next_turn(Stream *stream, ApiCall *call) {
+    call->wait.done = on_call_settled;
+    wait_add(waits_for(stream, FOR_CALL_TURN), &call->wait);
+    worker_run_next_turn(stream->group.home, &stream->messages->turn_task);
+}
+
 void stream_abandon_calls(Stream *stream) {
     waits_end(waits_for(stream, FOR_CALL_INDEX), WAIT_ABANDONED);
     waits_end(waits_for(stream, FOR_END_OF_INPUT), WAIT_ABANDONED);
+    waits_end(waits_for(stream, FOR_CALL_TURN), WAIT_ABANDONED);
 }
 
 /* ---- states: the quorum first, then the entries in flight, then the sequence ---- */

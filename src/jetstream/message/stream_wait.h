@@ -16,6 +16,8 @@ void stream_wait_for_turn(Stream *stream, Wait *wait);
 /* Never ready: the owner waits for something else, and cancels this when that has come. */
 void stream_wait_for_end(Stream *stream, Wait *wait);
 
+/* Takes call, and runs it again in the next turn. */
+void stream_run_next_turn(Stream *stream, ApiCall *call);
 /* Takes call, whose wait has ended with WAIT_GONE or WAIT_ABANDONED. */
 void stream_end_call(ApiCall *call, WaitEnd end);
 

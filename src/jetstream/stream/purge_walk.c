@@ -28,6 +28,7 @@ struct PurgeWalk {
     uint64_t purged;
     PurgePhase phase;
     bool is_all_found;
+    bool has_dropped_all;
     VEC(uint64_t) found;
     size_t taken;                 /* of these */
     uint64_t at;                  /* PURGE_CUT, PURGE_SWEEP: the next sequence */
@@ -57,6 +58,10 @@ uint64_t purge_walk_purged(const PurgeWalk *walk) {
     return walk->purged;
 }
 
+bool purge_walk_has_dropped_all(const PurgeWalk *walk) {
+    return walk->has_dropped_all;
+}
+
 static Slice filter_of(const PurgeWalk *walk) {
     return slice_from(walk->filter, walk->filter_len);
 }
@@ -75,6 +80,7 @@ static bool purge_all(PurgeWalk *walk, Stream *stream, uint64_t max) {
     if (below > state->last_seq) {
         walk->purged += state->messages;
         stream_drop_all(stream, below);
+        walk->has_dropped_all = true;
         return true;
     }
     while (state->messages && (below ? state->first_seq < below : state->messages > walk->keep)) {

@@ -20,3 +20,5 @@ void purge_walk_free(PurgeWalk *walk);
 bool purge_walk_go_on(PurgeWalk *walk, Stream *stream, uint64_t max);
 /* So many are gone. */
 uint64_t purge_walk_purged(const PurgeWalk *walk);
+/* It emptied the stream at once, which has moved all consumers to the end. */
+bool purge_walk_has_dropped_all(const PurgeWalk *walk);

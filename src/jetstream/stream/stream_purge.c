@@ -130,11 +130,14 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
         if (is_live)
             return false;
     uint64_t purged = purge_walk_purged(parts->purge);
+    bool has_moved_consumers = purge_walk_has_dropped_all(parts->purge);
     purge_walk_free(parts->purge);
     parts->purge = NULL;
-    consumer_set_on_purged(stream->consumers, record->subject);
-    if (stream->serving != stream->consumers)
-        consumer_set_on_purged(stream->serving, record->subject);
+    if (!has_moved_consumers) {
+        consumer_set_on_purged(stream->consumers, record->subject);
+        if (stream->serving != stream->consumers)
+            consumer_set_on_purged(stream->serving, record->subject);
+    }
     if (call)
         answer_purge(call, purged);
     return true;
