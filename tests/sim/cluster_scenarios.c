@@ -316,6 +316,31 @@ static void late_replica_is_born_after_another_first_seq(void) {
     cluster_finish();
 }
 
+/* Both servers of a new stream get the catalog as a snapshot, in which its replicas have changed.
+ */
+static void no_replica_is_born_before_a_change(void) {
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(5);
+    while (!leads_catalog(a)) {
+        (void)client_wait(client_step_down(a, NULL));
+        watch_until_settled(SETTLE_MS);
+    }
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].is_paused = n != a && n != b && n != c;
+    Book *unborn = client_new_book(BOOK_LOG, 2);
+    (void)client_create(a, unborn);
+    world_run(4 * RETRY_MS);
+    (void)client_ask(a, unborn, "$JS.API.ACCOUNT.STREAM.MOVE.$G.S1", "");
+    world_run(ELECTIONS_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (world.servers[n].is_paused)
+            server_end(n, END_KILL);
+    publish(a, book, 300); /* the log of the catalog is let go */
+    fault_heal_all();
+    publish_within(a, unborn, SETTLE_MS);
+    cluster_finish();
+}
+
 /* B has the stream's new config from its log, and an old one with lower limits in its catalog. */
 static void new_leader_has_an_old_catalog(void) {
     world_begin(5);
@@ -668,6 +693,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(put_then_get),
     SCENARIO(old_replica_looks_new),
     SCENARIO(late_replica_is_born_after_an_update),
+    SCENARIO(no_replica_is_born_before_a_change),
     SCENARIO(late_replica_is_born_after_another_first_seq),
     SCENARIO(new_leader_has_an_old_catalog),
     SCENARIO(checkpoint_during_create),

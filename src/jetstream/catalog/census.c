@@ -46,6 +46,7 @@ Census census_take(const Assignment *assignment, const ReplicaReports *reports, 
             census.silent++;
         else if (!(marks & MARK_ABANDONED))
             census.absent |= bit;
+        census.has_seed |= (marks & MARK_SEED) != 0;
         census.misses_seed |= marks & MARK_SEED && census.absent & bit;
     }
     census.misses_seed &= !census.best || census.best->last_term < assignment->rescue_term;
@@ -69,6 +70,10 @@ static bool meets_each_quorum(VoterSet voters, unsigned bits) {
 bool census_has_quorum(const Census *census) {
     return census->best && is_majority(census->best->voters, ~census->unable) &&
            (!census->best_able || is_majority(census->best_able->voters, ~census->unable));
+}
+
+bool census_is_unborn(const Census *census) {
+    return !census->best && !census->has_seed && census->silent == 0;
 }
 
 /* A damaged replica may have forgotten what only it and an absent one had. */

@@ -36,6 +36,7 @@ typedef struct Census {
     unsigned absent; /* bits: lost with a store that may come back */
     unsigned whole;  /* bits: have reported a log without damage */
     uint64_t term;   /* the highest that was reported */
+    bool has_seed;   /* one replica is to found the group */
     /* The seed of the last rescue is absent, and no reported log goes on from it. The seed may have
      * acknowledged messages alone. */
     bool misses_seed;
@@ -45,6 +46,8 @@ typedef struct Census {
 Census census_take(const Assignment *assignment, const ReplicaReports *reports, uint64_t now_ns);
 /* The replicas can elect a leader without a rescue. */
 bool census_has_quorum(const Census *census);
+/* The assignment changed before any server had made its replica, so each waits to be filled. */
+bool census_is_unborn(const Census *census);
 /* No replica that is still to report can have acknowledged what the others lack. */
 bool census_is_complete(const Census *census);
 /* The replica from which a rescue goes on. Somebody must have reported a log. */

@@ -85,6 +85,24 @@ static void a_rescue_waits_for_an_absent_majority_until_it_is_given_up(void **st
     assert_int_equal(census_seed(&census), group.assignment.replicas[2]);
 }
 
+static void replicas_without_a_log_are_unborn_unless_one_is_to_found_the_group(void **state) {
+    (void)state;
+    Group group = group_with_lost(0);
+
+    report(&group, A, 0, 0);
+    report(&group, B, 0, 0);
+    Census census = census_of(&group);
+    assert_false(census_is_unborn(&census));
+
+    report(&group, C, 0, 0);
+    census = census_of(&group);
+    assert_true(census_is_unborn(&census));
+
+    group.assignment.marks[0] = MARK_SEED;
+    census = census_of(&group);
+    assert_false(census_is_unborn(&census));
+}
+
 /* B may have forgotten what only it and A had. */
 static void a_damaged_replica_does_not_vouch_for_an_absent_one(void **state) {
     (void)state;
@@ -140,6 +158,7 @@ int main(void) {
         cmocka_unit_test(two_of_three_voters_need_no_rescue),
         cmocka_unit_test(a_promotion_that_only_a_lost_replica_knows_gives_no_quorum),
         cmocka_unit_test(a_rescue_waits_for_an_absent_majority_until_it_is_given_up),
+        cmocka_unit_test(replicas_without_a_log_are_unborn_unless_one_is_to_found_the_group),
         cmocka_unit_test(a_damaged_replica_does_not_vouch_for_an_absent_one),
         cmocka_unit_test(a_second_rescue_waits_for_the_seed_of_the_first),
         cmocka_unit_test(a_damaged_log_is_the_seed_only_if_the_whole_ones_may_lack_something),

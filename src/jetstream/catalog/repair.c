@@ -156,7 +156,8 @@ static void consider_rescue(Catalog *catalog, Asset *asset) {
             propose_seed(catalog, asset, &census);
         return;
     }
-    if (census_has_quorum(&census) || !census.unable || has_working_seed(assignment))
+    if (census_has_quorum(&census) || (!census.unable && !census_is_unborn(&census)) ||
+        has_working_seed(assignment))
         return;
     if (census_is_complete(&census))
         next.rescue = RESCUE_FROZEN;
