@@ -355,7 +355,10 @@ static void a_damaged_run_is_never_merged_into_a_new_one(void **state) {
     CLEANUP(path_free) char *path = path_join(dir, "idx/7.3.run");
     CLEANUP(path_free) char *next = path_join(dir, "idx/7.4.run");
     CLEANUP(path_free) char *runs = path_join(dir, "idx");
+    DiskFile *writer; /* so the file gets no lease, and damage reaches the mapping */
+    assert_int_equal(disk_open(path, DISK_WRITE, &writer), OK);
     assert_int_equal(index_file_open(path, log_cipher(log_), &run), OK);
+    disk_close(writer);
     assert_true(index_file_is_whole(run));
     flip("idx/7.3.run", INDEX_FILE_HEAD_BYTES + 1000);
     /* What is encrypted is not mapped: it was decrypted when it was opened. */
