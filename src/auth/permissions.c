@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/slice_list.h"
 #include "base/vec.h"
 #include "bus/denials.h"
 #include "proto/subject.h"
@@ -100,19 +101,10 @@ static Shared *make_denials(const Rules *subscribe) {
     return made;
 }
 
-static bool is_same_list(const Slice *a, size_t a_count, const Slice *b, size_t b_count) {
-    if (a_count != b_count)
-        return false;
-    for (size_t i = 0; i < a_count; i++)
-        if (!slice_equal(a[i], b[i]))
-            return false;
-    return true;
-}
-
 static bool is_same_rules(const SubjectRules *a, const SubjectRules *b) {
     return a->has_allow == b->has_allow &&
-           is_same_list(a->allow, a->allow_count, b->allow, b->allow_count) &&
-           is_same_list(a->deny, a->deny_count, b->deny, b->deny_count);
+           slice_list_equal(a->allow, a->allow_count, b->allow, b->allow_count) &&
+           slice_list_equal(a->deny, a->deny_count, b->deny, b->deny_count);
 }
 
 bool permissions_options_equal(const PermissionsOptions *a, const PermissionsOptions *b) {

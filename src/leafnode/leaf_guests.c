@@ -1,5 +1,6 @@
 /* The port for leafnodes, on the main worker: its options, and the connections that it let in. */
 #include "auth/jwt_user.h"
+#include "base/slice_list.h"
 #include "leafnode/leaf_guest.h"
 
 #define AUTH_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
@@ -229,19 +230,13 @@ static void info_arrives(Worker *here, Mail *mail) {
     mem_free(info);
 }
 
-static bool is_same_list(const Slice *a, size_t a_count, const Slice *b, size_t b_count) {
-    for (size_t i = 0; i < a_count && a_count == b_count; i++)
-        if (!slice_equal(a[i], b[i]))
-            return false;
-    return a_count == b_count;
-}
-
 void leaf_guests_set_urls(LeafGuests *guests, const LeafUrls *urls) {
     LeafInfoParts parts = {.ip = guests->ip, .compression = LEAF_COMPRESSION_UNSUPPORTED};
     const LeafUrls *old = &guests->of_cluster;
     void *admitted;
-    if (is_same_list(old->tcp, old->tcp_count, urls->tcp, urls->tcp_count) &&
-        is_same_list(old->websocket, old->websocket_count, urls->websocket, urls->websocket_count))
+    if (slice_list_equal(old->tcp, old->tcp_count, urls->tcp, urls->tcp_count) &&
+        slice_list_equal(old->websocket, old->websocket_count, urls->websocket,
+                         urls->websocket_count))
         return;
     arena_free(guests->url_arena);
     Arena *arena = guests->url_arena = arena_new_small();

@@ -1,5 +1,6 @@
 /* Where clients reach this server and the others of its cluster: "host:port". */
 #include "base/mem.h"
+#include "base/slice_list.h"
 #include "io/addresses.h"
 #include "server/config/advertise.h"
 #include "server/server_private.h"
@@ -86,13 +87,9 @@ void server_own_urls(const Server *server, Arena *arena, UrlLists *out) {
 }
 
 static bool is_same(const UrlLists *a, const UrlLists *b) {
-    for (unsigned kind = 0; kind < URL_KINDS; kind++) {
-        if (a->count[kind] != b->count[kind])
+    for (unsigned kind = 0; kind < URL_KINDS; kind++)
+        if (!slice_list_equal(a->at[kind], a->count[kind], b->at[kind], b->count[kind]))
             return false;
-        for (size_t i = 0; i < a->count[kind]; i++)
-            if (!slice_equal(a->at[kind][i], b->at[kind][i]))
-                return false;
-    }
     return true;
 }
 

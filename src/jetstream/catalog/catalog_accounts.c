@@ -1,5 +1,6 @@
 /* The assets of each account: in the order of their names, and by the subjects they take. */
 
+#include "base/slice_list.h"
 #include "base/sort.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog_private.h"
@@ -180,17 +181,9 @@ void catalog_note_ready(Catalog *catalog, const Asset *asset) {
     journal_progress_drop(catalog->js->options->journal.progress, asset_key(asset));
 }
 
-static bool has_same_subjects(const StreamConfig *a, const StreamConfig *b) {
-    if (a->subject_count != b->subject_count)
-        return false;
-    for (size_t i = 0; i < a->subject_count; i++)
-        if (!slice_equal(a->subjects[i], b->subjects[i]))
-            return false;
-    return true;
-}
-
 void catalog_change_config(Catalog *catalog, Asset *asset, StreamConfig *config) {
-    bool has_new_subjects = !has_same_subjects(asset->config, config);
+    bool has_new_subjects = !slice_list_equal(asset->config->subjects, asset->config->subject_count,
+                                              config->subjects, config->subject_count);
     if (has_new_subjects)
         unindex_subjects(catalog, asset);
     count_config(catalog, asset, -1);

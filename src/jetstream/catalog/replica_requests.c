@@ -2,6 +2,7 @@
  * move and its cancel, the removal of a peer. Each only says which servers are wanted. */
 #include <string.h>
 
+#include "base/slice_list.h"
 #include "io/clock.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
@@ -69,13 +70,9 @@ static ApiError check_no_change(const Asset *asset) {
 /* ---- STREAM.UPDATE ---- */
 
 static bool has_same_placement(const StreamConfig *a, const StreamConfig *b) {
-    if (!slice_equal(a->placement_cluster, b->placement_cluster) ||
-        a->placement_tag_count != b->placement_tag_count)
-        return false;
-    for (size_t i = 0; i < a->placement_tag_count; i++)
-        if (!slice_equal(a->placement_tags[i], b->placement_tags[i]))
-            return false;
-    return true;
+    return slice_equal(a->placement_cluster, b->placement_cluster) &&
+           slice_list_equal(a->placement_tags, a->placement_tag_count, b->placement_tags,
+                            b->placement_tag_count);
 }
 
 static bool is_offline(const Catalog *catalog, const Assignment *assignment) {

@@ -1,4 +1,5 @@
 /* What a reload would change, row by row of the tables. */
+#include "base/slice_list.h"
 #include "proto/timefmt.h"
 #include "server/config/directive.h"
 #include "server/config/feature_flags.h"
@@ -12,12 +13,7 @@ static const void *field_of(const Directive *row, const void *base) {
 }
 
 static bool is_same_list(const TextList *a, const TextList *b) {
-    if (a->count != b->count)
-        return false;
-    for (size_t i = 0; i < a->count; i++)
-        if (!slice_equal(a->at[i], b->at[i]))
-            return false;
-    return true;
+    return slice_list_equal(a->at, a->count, b->at, b->count);
 }
 
 static bool is_same(const Directive *row, const void *a, const void *b) {
@@ -196,9 +192,7 @@ bool options_keep_jetstream(const Options *old, const Options *now) {
     bool is_same = old->accounts.len == now->accounts.len && a->is_enabled == b->is_enabled &&
                    a->is_strict == b->is_strict && a->dedup == b->dedup &&
                    a->max_memory == b->max_memory && a->max_file == b->max_file &&
-                   is_limits_same(&a->limits, &b->limits) && old->tags.count == now->tags.count;
-    for (size_t i = 0; is_same && i < now->tags.count; i++)
-        is_same = slice_equal(old->tags.at[i], now->tags.at[i]);
+                   is_limits_same(&a->limits, &b->limits) && is_same_list(&old->tags, &now->tags);
     for (size_t i = 0; is_same && i < now->accounts.len; i++)
         is_same = options_keep_account_jetstream(&old->accounts.at[i], &now->accounts.at[i]);
     return is_same;

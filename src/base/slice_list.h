@@ -1,0 +1,15 @@
+/* Arrays of slices. */
+#pragma once
+
+#include "base/slice.h"
+
+/* The same slices in the same order. */
+static inline bool slice_list_equal(const Slice *a, size_t a_count, const Slice *b,
+                                    size_t b_count) {
+    if (a_count != b_count)
+        return false;
+    for (size_t i = 0; i < a_count; i++)
+        if (!slice_equal(a[i], b[i]))
+            return false;
+    return true;
+}
