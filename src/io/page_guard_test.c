@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "base/rand.h"
 #include "io/disk.h"
 
@@ -132,8 +133,29 @@ static void a_reader_costs_no_copy(void **state) {
     disk_unmap(mapped, BYTES);
 }
 
+static unsigned lease_warnings;
+
+static void count_warnings(LogLevel level, const char *event, const char *facts) {
+    lease_warnings += level == LOG_WARN && strstr(event, "no lease") && strstr(facts, path);
+}
+
+/* It runs first: the process warns once. */
+static void the_first_file_without_a_lease_is_logged(void **state) {
+    (void)state;
+    for (unsigned i = 0; i < 3; i++) {
+        PageGuard *guard;
+        const char *mapped = i ? map_without_lease(&guard) : map_guarded(&guard);
+        assert_int_equal(lease_warnings, i > 0);
+        page_guard_free(guard);
+        disk_unmap(mapped, BYTES);
+    }
+}
+
 int main(void) {
+    log_init(count_warnings, LOG_WARN);
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_first_file_without_a_lease_is_logged, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(pages_that_the_disk_lost_are_made_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_cannot_be_made_again_is_never_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_write_does_not_reach_the_mapping, set_up, tear_down),
