@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "jetstream/stream/counters_private.h"
+#include "jetstream/stream/stream_fill.h"
 #include "rig/world_stream.h"
 
 #define COUNTED     "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_counter\":true}"
@@ -452,6 +453,24 @@ static void increments_behind_a_lost_one_stay(void **state) {
     }
 }
 
+/* A follower checks increments again once a fill has replaced its totals. */
+static void a_fill_ends_the_doubt_about_lost_increments(void **state) {
+    (void)state;
+    Stream *stream = world_stream(COUNTED);
+    Account *account = stream->account;
+    for (unsigned i = 0; i < 2; i++)
+        (void)world_request(stream, "s.a", "Nats-Incr: 5\n", "");
+    stream_free(stream);
+
+    const Record *second = &script.entries[1].record; /* it does not fit an empty counter */
+    Stream *copy = new_copy(account);
+    stream_group_ops.lost(&copy->group, &(Record){.index = script.entries[0].record.index}, 0);
+    assert_true(counters_fit(copy, second, false));
+    assert_int_equal(stream_fill_reset(copy), OK);
+    assert_false(counters_fit(copy, second, false));
+    stream_free(copy);
+}
+
 /* More increments than the account's limit would hold, if each were taken twice. */
 static void what_was_counted_is_not_in_flight_any_more(void **state) {
     (void)state;
@@ -496,6 +515,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(recovery_finds_the_totals_of_batches, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(increments_behind_a_lost_one_stay, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(a_fill_ends_the_doubt_about_lost_increments, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(what_was_counted_is_not_in_flight_any_more, script_setup,
                                         script_teardown),
