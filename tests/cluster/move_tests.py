@@ -54,6 +54,12 @@ def pull(wire, stream, name="C"):
     return int(message.data)
 
 
+def until_pulls_arrive(wire, stream):
+    """nats-server confirms a consumer before all servers know where its pulls go."""
+    subject = f"$JS.API.CONSUMER.MSG.NEXT.{stream}.C"
+    until(lambda: (answer := wire.request(subject, "{", timeout=1)) and " 400 " in answer.headers)
+
+
 def everything(wire, stream):
     """Config, last sequence, and the messages with their sequences, times and headers."""
     info = ask(wire, f"STREAM.INFO.{stream}")
@@ -111,6 +117,7 @@ def a_cluster_is_moved_while_its_clients_publish(context):
         for stream, retention in (("LOG", "limits"), ("JOBS", "workqueue")):
             make(there, stream, 5, num_replicas=3, retention=retention)
             make_consumer(there, stream, num_replicas=3)
+            until_pulls_arrive(there, stream)
             assert [pull(there, stream), pull(there, stream)] == [0, 1]
         counts = {stream: pool.submit(publish, stream.lower()) for stream in ("LOG", "JOBS")}
         try:
