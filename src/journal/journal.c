@@ -192,6 +192,12 @@ static Status refusal(const Journal *journal, const JournalGroup *group, const R
     return log_is_full(log) && !is_small ? ERR_FULL : OK;
 }
 
+/* With room for the heads of its block, and of the note in which a fill sends it. */
+static bool fits_segment(const Journal *journal, const Record *draft) {
+    enum { HEADS_BYTES = 1024 };
+    return record_bytes(draft) + HEADS_BYTES <= log_segment_bytes(journal->store->log);
+}
+
 /* record has its index. */
 static void write_record(Journal *journal, JournalGroup *group, const Record *record,
                          const ProposalContext *context, BatchKind kind, Status why) {
@@ -228,6 +234,8 @@ void journal_append(Journal *journal, JournalGroup *group, const Record *draft,
     }
     Status why = refusal(journal, group, draft, is_small);
     if (__builtin_expect(group->replica != NULL, 0)) {
+        if (why == OK && !fits_segment(journal, draft))
+            why = ERR_FULL; /* a refusal by the log would cost the replica its lead */
         if (why == OK && replica_takes(group->replica))
             replica_append(group->replica, draft, context);
         else

@@ -103,6 +103,10 @@ static Status add_messages(FillReader *reader) {
     while (reader->messages.records.len < max && (seq = stream_cursor_next(cursor))) {
         StoredMsg msg;
         Status status = stream_cursor_read(cursor, seq, &msg);
+        if (status == OK && reader->messages.count && msg.headers.len + msg.payload.len > max) {
+            stored_msg_done(&msg); /* it goes alone: with others it may fit into no segment */
+            break;
+        }
         if (status == OK) {
             stream_fill_add(cursor->stream, &msg, &reader->messages);
             stored_msg_done(&msg);
