@@ -234,6 +234,54 @@ static void origin_was_an_hour_ahead(void) {
     finish_following();
 }
 
+static void expect_same_total(void) {
+    char totals[2][TEXT_BYTES];
+    Book *const both[] = {book, follower};
+
+    for (size_t i = 0; i < 2; i++) {
+        Stream *stream = server_stream(watch_leader_of(both[i]), both[i]->name);
+        StoredMsg last;
+        if (stream_read(stream, stream->state.last_seq, &last) != OK)
+            seed_fail("the last message of %s is not in memory", both[i]->name);
+        (void)snprintf(totals[i], TEXT_BYTES, "%.*s", SLICE_ARG(last.payload));
+        stored_msg_done(&last);
+    }
+    if (strcmp(totals[0], totals[1]) != 0)
+        seed_fail("the counter has %s, and its source %s", totals[0], totals[1]);
+}
+
+/* A replicated counter sources another one under a new subject. */
+static void counter_is_sourced_under_faults(void) {
+    enum { STEPS = 300 };
+    begin_with(BOOK_COUNTER, "\"storage\":\"file\"");
+    follower = client_new_follower(book, 3);
+    follower->is_mirror = false;
+    follower->storage = "\"allow_msg_counter\":true,\"max_msgs_per_subject\":1,"
+                        "\"subject_transform\":{\"src\":\"s0.*\",\"dest\":\"sum.$1\"}";
+    must(client_create(a, follower), "a create");
+    for (unsigned i = 0; i < STEPS; i++) {
+        unsigned what = pick(100), n = pick(3);
+        if (what < 3)
+            fault_any(n, UINT32_MAX);
+        else if (what < 9)
+            fault_heal_all();
+        else if (what < 11)
+            (void)client_step_down(n, pick(2) ? book : follower);
+        else if (what < 12)
+            (void)client_scale(n, follower, 1 + pick(3));
+        else
+            (void)client_publish(n, book);
+        world_run(pick(pick(10) ? 10 : 1000));
+    }
+    fault_heal_all();
+    world_run(2 * FOLLOW_MS);
+    publish_within(a, book, SETTLE_MS);
+    world_run(FAILOVER_MS);
+    expect_same_total();
+    must(client_delete(a, follower), "a delete"); /* the ledger expects copies */
+    cluster_finish();
+}
+
 /* ---- restores ---- */
 
 /* A leads the catalog, and so restores the stream. */
@@ -321,6 +369,55 @@ static void restored_stream_is_scaled_before_its_fill(void) {
     cluster_finish();
 }
 
+/* ---- requests that overlap, or do not fit ---- */
+
+/* A leads the catalog. The stream is scaled to a server whose disk stalls, so the change lasts. */
+static void cancel_of_a_move_meets_an_update(void) {
+    begin_with(BOOK_LOG, "\"storage\":\"file\"");
+    must(client_scale(a, book, 1), "an update");
+    world_run(SETTLE_MS);
+    for (a = 0; !leads_catalog(a);)
+        a++;
+    b = watch_leader_of(book);
+    c = (a + 1) % 3 == b ? (a + 2) % 3 : (a + 1) % 3;
+    world.servers[c].is_disk_stalled = true;
+    must(client_scale(a, book, 3), "an update");
+    book->storage = "\"max_msgs\":1000";
+    const Request *update = client_scale(a, book, 3);
+    must(client_ask(a, pick(2) ? book : NULL, "$JS.API.ACCOUNT.STREAM.CANCEL_MOVE.$G.S0", ""),
+         "a cancel");
+    must(update, "an update");
+    fault_heal_all();
+    world_run(SETTLE_MS);
+    if (server_stream(watch_leader_of(book), book->name)->config->max_msgs != 1000)
+        seed_fail("the update is lost");
+    cluster_finish();
+}
+
+/* Each is stored or refused, and a new replica gets what was stored. */
+static void messages_are_as_large_as_a_segment(void) {
+    enum { STEP = 1500, COUNT = 10 };
+    static char payload[128 * 1024];
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 2));
+    size_t segment = world.servers[a].options.journal.log.segment_bytes;
+    for (size_t len = segment - COUNT * STEP; len < segment + STEP; len += STEP) {
+        memset(payload, 0, sizeof payload);
+        must(client_ask(a, book, "s0.0", memset(payload, 'x', segment / 10)), "a publish");
+        const Request *large = client_ask(a, book, "s0.0", memset(payload, 'x', len));
+        if (!client_wait(large) && client_error_of(large) == UINT64_MAX)
+            seed_fail("a publish of %zu bytes gets no answer", len);
+    }
+    must(client_scale(a, book, 3), "an update");
+    world_run(SETTLE_MS);
+    for (unsigned n = 1; n < world.count; n++)
+        if (server_stream(n, "S0")->state.bytes != server_stream(0, "S0")->state.bytes)
+            seed_fail("the new replica is not filled");
+    must(client_delete(a, book), "a delete"); /* the ledger does not know its messages */
+    cluster_finish();
+}
+
 const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(follower_was_a_day_ahead),
     SCENARIO(late_follower_sees_no_clock_step),
@@ -333,10 +430,13 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(follower_is_cut_off_after_interest_retention),
     SCENARIO(calls_wait_on_a_deleted_stream),
     SCENARIO(origin_was_an_hour_ahead),
+    SCENARIO(counter_is_sourced_under_faults),
     SCENARIO(server_misses_the_end_of_a_restore),
     SCENARIO(restore_of_a_memory_stream_is_killed),
     SCENARIO(restored_stream_loses_its_first_replica),
     SCENARIO(restored_memory_stream_is_killed_before_its_fill),
     SCENARIO(restored_stream_is_scaled_before_its_fill),
+    SCENARIO(cancel_of_a_move_meets_an_update),
+    SCENARIO(messages_are_as_large_as_a_segment),
     {0},
 };

@@ -1,6 +1,7 @@
 /* Calls that wait until what was proposed before them is applied. */
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/reassign.h"
 
 /* A client that did not wait for its answers must still see its own changes. So a list waits for
  * all entries of the account in flight, and any other call for those of the stream that it
@@ -14,7 +15,10 @@ static void on_settled(Wait *wait, WaitEnd end) {
         api_drop(call);
 }
 
-static bool is_about(const Proposal *proposal, const ApiCall *call) {
+/* asset: the one that call names, or NULL. A move names it in another way than an update. */
+static bool is_about(const Proposal *proposal, const ApiCall *call, const Asset *asset) {
+    if (asset && proposal->call && call_names(proposal->call, asset))
+        return true;
     if (proposal->account != account_index(call->account))
         return false;
     return call->stream.len == 0 ||
@@ -32,8 +36,10 @@ static void defer(Catalog *catalog, ApiCall *call) {
 
 bool catalog_defer(Catalog *catalog, ApiCall *call) {
     ASSERT_HOME(&catalog->group);
+    const Asset *asset = call->stream.len ? asset_of_call(call) : NULL;
+
     LIST_FOR_EACH(link, &catalog->proposals) {
-        if (!is_about(CONTAINER_OF(link, Proposal, link), call))
+        if (!is_about(CONTAINER_OF(link, Proposal, link), call, asset))
             continue;
         defer(catalog, call);
         return true;
