@@ -4,6 +4,7 @@
 #include "bus/trace_report.h"
 #include "cluster/peer_private.h"
 #include "jetstream/api/api.h"
+#include "jetstream/call/remote_reads.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 
@@ -189,6 +190,9 @@ static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner) {
         count++;
     if (__builtin_expect(frame->headers.len != 0, 0))
         message.trace = begin_trace(peer, frame);
+    JetStream *js = peer->port.home->jetstream;
+    if (js && js->remote_reads)
+        remote_reads_on_message(js, peer->account->account, frame->to);
     peer->origin = frame->origin;
     (void)bus_publish_directed(peer->account->account, frame->to, &message, &peer->port, names,
                                count);

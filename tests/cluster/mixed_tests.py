@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import time
 
 import nats
 from replicas import configure, create_filled, error_of, lead_from, messages_of
@@ -91,10 +92,20 @@ def a_member_without_jetstream_follows_the_leaders_and_can_get_it_later(context)
         del cluster["m1"].store
         cluster["m1"].reload()
         configure(wire, "CREATE", "T", 3)
-        until(lambda: cluster["m1"].health()[0] == 200, "the new server has the catalog")
         assert messages_of(wire, "S") == [*messages, "later"]
         wire.flush(), wire.flush(), wire.pending.clear()  # INFO follows the first PONG
         assert (pull(wire, "S"), list(wire.pending)) == (messages[1], []), wire.pending
+
+
+@test(only_ours=True)
+def a_publish_waits_on_a_server_that_has_yet_to_reach_the_others(context):
+    cluster = Cluster(context.binary, 2, jetstream=True)
+    with contextlib.closing(cluster):
+        began = time.monotonic()
+        with cluster["n2"].start().wire() as wire:
+            sent = time.monotonic()
+            assert wire.request("S", "early").headers.startswith("NATS/1.0 503")
+            assert time.monotonic() > min(sent + 0.9, began + 3), "a second, or the end of the start"
 
 
 @test(only_ours=True)

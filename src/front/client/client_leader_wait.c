@@ -1,7 +1,10 @@
 /* A publish to a stream that is between two leaders reaches nobody. It is stored nowhere, so the
  * server may keep it and publish it again when the next leader has subscribed. The client is not
  * read meanwhile, which keeps its order. Only the catalog knows the subjects of streams, so the
- * server asks there first, unless the prefix filter rules the subject out. */
+ * server asks there first, unless the prefix filter rules the subject out.
+ *
+ * A server that has just started knows neither all streams nor all subscribers, so there every
+ * request without a receiver waits. */
 #include "base/hash.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
@@ -23,6 +26,7 @@ struct LeaderWait {
     Buf bytes;
     uint64_t until_ns, impatient_until_ns;
     uint64_t plain_hash, plain_until_ns;
+    bool awaits_catalog;
 };
 
 /* To the catalog's worker and back. */
@@ -47,6 +51,12 @@ static void end(LeaderWait *wait, bool is_taken) {
     client_go_on(wait->client);
 }
 
+static void ask_catalog(Client *client, Slice subject);
+
+static bool awaits_catalog(const Worker *home) {
+    return home->jetstream && jetstream_awaits_catalog(home->jetstream);
+}
+
 static void look(Timer *timer) {
     LeaderWait *wait = CONTAINER_OF(timer, LeaderWait, timer);
     Client *client = wait->client;
@@ -61,6 +71,9 @@ static void look(Timer *timer) {
         if (client_is_open(client))
             end(wait, is_taken);
         buf_done(&bytes);
+    } else if (wait->awaits_catalog && !awaits_catalog(home)) {
+        wait->awaits_catalog = false;
+        ask_catalog(client, message.subject);
     } else if (home->now_ns < wait->until_ns) {
         timer_set(home, timer, home->now_ns + LOOK_NS);
     } else {
@@ -114,9 +127,12 @@ static bool may_wait(const Client *client, const Message *message) {
     const Worker *home = client->clients->home;
     const JetStream *js = home->jetstream;
     const LeaderWait *wait = client->leader_wait;
+    bool may_have_stream =
+        awaits_catalog(home) ||
+        (js && jetstream_is_clustered(js) &&
+         prefix_filter_may_match(js->subjects, account_name(client->account), message->subject));
 
-    if (!js || !jetstream_is_clustered(js) || message->trace || !client_is_open(client) ||
-        !prefix_filter_may_match(js->subjects, account_name(client->account), message->subject) ||
+    if (!may_have_stream || message->trace || !client_is_open(client) ||
         !subject_is_literal(message->subject))
         return false;
     return !wait || (home->now_ns >= wait->impatient_until_ns &&
@@ -149,9 +165,17 @@ void client_on_unanswered(Client *client, const Message *message) {
         client->leader_wait->client = client;
         timer_init(&client->leader_wait->timer, look);
     }
-    keep(client->leader_wait, message);
+    Worker *home = client->clients->home;
+    LeaderWait *wait = client->leader_wait;
+
+    keep(wait, message);
     conn_pause_reading(&client->conn);
-    ask_catalog(client, message->subject);
+    wait->awaits_catalog = awaits_catalog(home);
+    wait->until_ns = home->now_ns + LEADER_WAIT_NS;
+    if (wait->awaits_catalog)
+        timer_set(home, &wait->timer, home->now_ns + LOOK_NS);
+    else
+        ask_catalog(client, message->subject);
 }
 
 void client_forget_leader_wait(Client *client) {

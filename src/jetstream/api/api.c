@@ -186,15 +186,10 @@ static void on_message(Port *base, Sub *sub, const Message *message) {
         enter(port, sub->cookie, message);
 }
 
-static bool is_yet_to_join(const JetStream *js) {
-    return !jetstream_is_clustered(js) && js->remote_ops &&
-           js->remote_ops->named(js->remote_ops->cookie) > 1;
-}
-
 void api_on_relayed(JetStream *js, Account *account, const Message *message) {
     ApiPort *port = CONTAINER_OF(js->api, ApiPorts, api)->at[account_index(account)];
 
-    if (is_yet_to_join(js)) /* it would act besides the leader of the others */
+    if (jetstream_is_yet_to_join(js)) /* it would act besides the leader of the others */
         return;
     for (size_t i = 0; i < PREFIX_COUNT; i++) {
         const Sub *door = port->subs[i];
@@ -284,8 +279,8 @@ static ApiError refuse_early(const ApiPort *port, const ApiCall *call) {
     if (endpoint->flags & API_BY_CONSUMER)
         return API_OK;
     if (endpoint->flags & API_CLUSTER && port->api->js->servers.len == 0)
-        return api_error(is_yet_to_join(port->api->js) ? JSClusterNotAvailErr
-                                                       : JSClusterRequiredErr);
+        return api_error(jetstream_is_yet_to_join(port->api->js) ? JSClusterNotAvailErr
+                                                                 : JSClusterRequiredErr);
 
     if (!api_level_is_met(call->headers))
         return api_error(JSRequiredApiLevelErr);

@@ -3,13 +3,9 @@
 #include <string.h>
 
 #include "jetstream/api/forward.h"
-#include "jetstream/api/shared_request.h"
+#include "jetstream/api/plain_call.h"
 #include "jetstream/call/remote_pulls.h"
-#include "jetstream/catalog/call_route.h"
 #include "jetstream/consumer/consumer_set.h"
-
-/* So long a pull or an acknowledgement waits for the next leader of its stream. */
-#define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
 
 static const Slice pull_verb = LIT("CONSUMER.MSG.NEXT.");
 
@@ -22,36 +18,20 @@ static void send_unknown(ApiPort *port, const Message *message) {
         api_send_no_responders(port->api, port->account, message);
 }
 
-static void on_led(ApiCall *call) {
-    ApiPort *port = CONTAINER_OF(call->js->api, ApiPorts, api)->at[account_index(call->account)];
-    Message message = {.subject = call->subject,
-                       .reply = call->reply,
-                       .headers = call->headers,
-                       .payload = call->body};
-
-    if (slice_starts_with(call->subject, API_ACK_PREFIX))
-        consumer_route_ack(port, &message);
-    else
-        consumer_route_pull(port, &message);
-    api_drop(call);
+static void run_waiting(ApiCall *call) {
+    plain_call_run(call, slice_starts_with(call->subject, API_ACK_PREFIX) ? consumer_route_ack
+                                                                          : consumer_route_pull);
 }
 
-/* No consumer has seen the request, so it may go to the next leader as an API request would.
- * stream: a part of its subject. False: it does not wait. */
-static bool await_leader(ApiPort *port, Slice stream, const Message *message) {
-    static const ApiEndpoint led = {.scope = API_STREAM, .flags = API_NO_JSON, .run = on_led};
-    bool may_wait = message->reply.len && !is_from_hub(message) &&
-                    !slice_starts_with(message->subject, API_FLOW_PREFIX) &&
-                    port->api->calls < API_CALLS_MAX / 2;
-    ApiCall *call = may_wait ? api_call_new(port, message) : NULL;
+static const ApiEndpoint waiting = {.scope = API_STREAM, .flags = API_NO_JSON, .run = run_waiting};
 
-    if (!call)
-        return false;
-    call->endpoint = &led;
-    call->stream = slice_from(call->subject.ptr + (stream.ptr - message->subject.ptr), stream.len);
-    call->held_until_ns = port->port.home->now_ns + LEADER_WAIT_NS;
-    api_run(call);
-    return true;
+/* An answer to flow control means nothing to a later leader. */
+static bool may_wait(const Message *message) {
+    return !slice_starts_with(message->subject, API_FLOW_PREFIX);
+}
+
+static bool await_leader(ApiPort *port, Slice stream, const Message *message) {
+    return may_wait(message) && plain_call_to_leader(port, &waiting, stream, message);
 }
 
 static void send_far(ApiPort *port, StreamRef *ref, Slice stream, const Message *message) {
@@ -67,6 +47,8 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
                                void (*route)(ApiPort *port, const Message *message)) {
     StreamRef *ref = jetstream_find(port->api->js, port->account, stream);
 
+    if (!ref && may_wait(message) && plain_call_after_catalog(port, &waiting, message))
+        return NULL;
     if (ref && ref->home != port->port.home) {
         forward_to(port, ref->home, message, route);
         return NULL;

@@ -8,6 +8,7 @@
 #include "jetstream/api/direct_query.h"
 #include "jetstream/api/direct_share.h"
 #include "jetstream/api/forward.h"
+#include "jetstream/api/plain_call.h"
 #include "jetstream/message/stream_ahead.h"
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/source/mirror_direct.h"
@@ -166,6 +167,13 @@ static void answer_queue(DirectQueue *queue) {
     queue->count = 0;
 }
 
+static void run_passed(ApiCall *call) {
+    plain_call_run(call, direct_get_on_message);
+}
+
+static const ApiEndpoint passed = {
+    .scope = API_STREAM, .flags = API_NO_JSON | API_READS, .run = run_passed};
+
 /* A mirror stands in for a server that has fallen silent, or is not reached. If nobody answers, the
  * client asks again. */
 static void pass_to_server(ApiPort *port, const RemoteServer *server, Slice name,
@@ -173,10 +181,17 @@ static void pass_to_server(ApiPort *port, const RemoteServer *server, Slice name
     bool is_online = remote_server_is_online(server, port->port.home->now_ns);
     bool has_reported = atomic_count_get(&server->reported_ns) != 0;
 
-    if (!is_online && has_reported && mirror_direct_pass(port->account, name, message))
+    if (!has_reported && forward_to_server(port, server, message))
         return;
-    if (!forward_to_server(port, server, message) && !has_reported)
-        (void)mirror_direct_pass(port->account, name, message);
+    if (!is_online && mirror_direct_pass(port->account, name, message))
+        return;
+    if (!plain_call_to_leader(port, &passed, name, message))
+        (void)forward_to_server(port, server, message);
+}
+
+static bool await_stream(ApiPort *port, const StreamRef *ref, Slice name, const Message *message) {
+    return ref ? ref->is_unled && plain_call_to_leader(port, &passed, name, message)
+               : plain_call_after_catalog(port, &passed, message);
 }
 
 /* No replica on this server can answer. */
@@ -188,7 +203,8 @@ static void pass_on(ApiPort *port, const Message *message) {
         forward_to(port, ref->home, message, ref->remote ? pass_on : direct_get_on_message);
     else if (ref && ref->remote)
         pass_to_server(port, ref->remote, name, message);
-    else if (!mirror_direct_pass(port->account, name, message))
+    else if (!mirror_direct_pass(port->account, name, message) &&
+             !await_stream(port, ref, name, message))
         api_send_no_responders(port->api, port->account, message);
 }
 

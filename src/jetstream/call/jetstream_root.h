@@ -57,8 +57,12 @@ struct JetStream {
     Map64 streams;             /* group -> Stream, those at home here */
     Catalog *catalog;          /* on worker 0 */
     AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
-    struct Api *api;           /* ports and counters of this worker */
-    JetStreamUsage *usage;     /* [account], of the streams at home here */
+    AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */
+    bool is_starting;          /* no meta leader has confirmed its catalog; for seconds at most */
+    List catalog_waits;        /* they end with is_starting */
+    struct RemoteReads *remote_reads; /* remote_reads.h; NULL: none */
+    struct Api *api;                  /* ports and counters of this worker */
+    JetStreamUsage *usage;            /* [account], of the streams at home here */
     size_t account_count;
     bool lacks_room[2];      /* by Storage: catalog/unfit.h */
     struct UsageTable *held; /* usage.h: the bytes among it, as other workers may read them */
@@ -99,6 +103,17 @@ Account *jetstream_enabled_account(const JetStream *js, Slice name);
 
 static inline bool jetstream_is_clustered(const JetStream *js) {
     return js->servers.len > 0;
+}
+
+/* Its configuration names other servers, and it is no member of their cluster so far. */
+static inline bool jetstream_is_yet_to_join(const JetStream *js) {
+    return !jetstream_is_clustered(js) && js->remote_ops &&
+           js->remote_ops->named(js->remote_ops->cookie) > 1;
+}
+
+/* The cluster may have streams that this server has not heard of, and it will know soon. */
+static inline bool jetstream_awaits_catalog(const JetStream *js) {
+    return js->is_starting && (jetstream_is_clustered(js) || jetstream_is_yet_to_join(js));
 }
 
 /* Unix time, for all that streams and consumers store or decide by it. */

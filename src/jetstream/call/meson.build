@@ -8,6 +8,7 @@ jetstream_sources += files(
   'call.c',
   'cluster_clock.c',
   'remote_pulls.c',
+  'remote_reads.c',
   'remote_request.c',
   'group_view.c',
   'jetstream_root.c',

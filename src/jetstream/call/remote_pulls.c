@@ -7,9 +7,6 @@
 /* Of one stream. One more makes this server forget the others until they pull again. */
 enum { REMOTE_PULLS_MAX = 4096 };
 
-/* Servers report each second, and followers elect after a second of silence. */
-#define MISSED_REPORT_NS ((uint64_t)1 * NS_PER_S)
-
 /* Some clients keep one inbox, others add a token for each pull: "_INBOX.<id>.<pull>". */
 static Slice subscription_of(Slice inbox) {
     size_t dots = 0, last = 0;
@@ -40,8 +37,7 @@ void remote_pulls_end(JetStream *js, StreamRef *ref, const RemoteServer *before)
     void *inbox;
 
     /* A leader that lives has ended them itself. */
-    if (!pulls || (remote_server_is_online(before, now_ns) &&
-                   now_ns < atomic_count_get(&before->reported_ns) + MISSED_REPORT_NS)) {
+    if (!pulls || !remote_server_is_overdue(before, now_ns)) {
         remote_pulls_forget(ref);
         return;
     }

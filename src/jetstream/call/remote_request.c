@@ -1,6 +1,7 @@
 #include "jetstream/call/remote_request.h"
 
 #include "jetstream/call/call.h"
+#include "jetstream/call/remote_reads.h"
 
 bool remote_request_send(const JetStream *js, Account *account, const RemoteServer *server,
                          const RemoteRequest *request) {
@@ -21,8 +22,11 @@ static void send_call(ApiCall *call) {
         .stage = (uint8_t)call->stage,
         .hops = (uint8_t)(call->hops + 1),
     };
-    if (remote_request_send(call->js, call->account, call->remote, &request) ||
-        !call->js->on_stranded || request.hops >= REMOTE_HOPS_MAX)
+    bool is_sent = remote_request_send(call->js, call->account, call->remote, &request);
+
+    if (is_sent && call->endpoint->flags & API_READS && call->hops == 0 && call->reply.len)
+        remote_reads_keep(call); /* only the client's server sees the answer */
+    else if (is_sent || !call->js->on_stranded || request.hops >= REMOTE_HOPS_MAX)
         api_drop(call);
     else
         call->js->on_stranded(call);

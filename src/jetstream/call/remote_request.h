@@ -36,6 +36,12 @@ static inline bool remote_server_is_online(const RemoteServer *server, uint64_t 
            now_ns < reported_ns + SERVER_SILENCE_NS;
 }
 
+/* It has missed a report. Followers elect after as long a silence. */
+static inline bool remote_server_is_overdue(const RemoteServer *server, uint64_t now_ns) {
+    return !remote_server_is_online(server, now_ns) ||
+           now_ns >= atomic_count_get(&server->reported_ns) + NS_PER_S;
+}
+
 static inline Slice remote_server_name(const RemoteServer *server) {
     return slice_from(server->name, server->name_len);
 }

@@ -71,8 +71,25 @@ static void on_lead(Stream *stream, bool leads) {
         advise_stream_leader(stream);
 }
 
+/* Where the call would go now; NULL: to no other server. */
+static const RemoteServer *leader_for(const Catalog *catalog, const ApiCall *call) {
+    const Asset *asset = asset_of_call(call);
+    bool is_for_stream = call->stage == API_DECIDED || call->stage == API_IN_QUESTION ||
+                         (call->endpoint->scope == API_STREAM && asset && asset->account);
+
+    if (asset && is_for_stream)
+        return catalog_remote_of(catalog, asset);
+    return members_remote(catalog->members, members_leader(catalog->members));
+}
+
 static void hold(ApiCall *call) {
-    catalog_hold(call->js->catalog, call);
+    if (!call->js->catalog->members || leader_for(call->js->catalog, call) == call->remote) {
+        catalog_hold(call->js->catalog, call);
+        return;
+    }
+    /* The next leader is known already. The call goes behind the mail that tells the workers. */
+    call->hops++;
+    api_move(call, call->home);
 }
 
 /* Until its stream, or the catalog, has another leader. */

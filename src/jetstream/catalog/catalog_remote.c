@@ -223,6 +223,7 @@ void catalog_release(Catalog *catalog, const Asset *asset) {
 void catalog_on_leader(Catalog *catalog, uint32_t number) {
     members_set_leader(catalog->members, number);
     atomic_count_set(&catalog->js->leads_catalog, number != 0 && catalog_is_leading(catalog));
+    atomic_count_set(&catalog->js->meta_leader, number);
     if (number == 0)
         return;
     advise_meta_leader(catalog);

@@ -7,6 +7,7 @@
  *
  * An unreplicated stream may have been deleted, or given up, while its server was down. So after a
  * start it takes no messages until the catalog is current, or until START_WAIT_NS have passed.
+ * Requests for streams that the server does not know wait as long (jetstream_awaits_catalog).
  */
 #include <string.h>
 
@@ -42,21 +43,26 @@ typedef struct Reconciler {
     VEC(LedStream) new_leads;
     size_t leads_asked; /* the first so many wait for lead_read, the others for the next one */
     JournalRead start_read;
-    bool holds_streams;      /* unreplicated streams wait for start_read, */
+    bool holds_streams;      /* unreplicated streams are among those that wait */
+    bool is_starting;        /* the server waits for start_read, */
     uint64_t start_until_ns; /* at most until then; 0 before the first tick */
 } Reconciler;
 
-static void serve_streams(Worker *here, Mail *mail) {
-    const JetStream *js = here->jetstream;
+static void end_start(Worker *here, Mail *mail) {
+    JetStream *js = here->jetstream;
     uint64_t group;
     void *value;
 
-    for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &value);) {
+    mem_free(mail);
+    if (!js)
+        return;
+    for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
         Stream *stream = value;
         if (stream->is_unserved)
             stream_serve(stream, js->options->account_is_enabled[account_index(stream->account)]);
     }
-    mem_free(mail);
+    js->is_starting = false;
+    waits_end(&js->catalog_waits, WAIT_READY);
 }
 
 static void end_start_wait(JournalRead *read) {
@@ -64,10 +70,10 @@ static void end_start_wait(JournalRead *read) {
     Worker *home = reconciler->catalog->js->home;
 
     list_remove(&read->link);
-    reconciler->holds_streams = false;
+    reconciler->holds_streams = reconciler->is_starting = false;
     for (unsigned i = 0; i < home->count; i++) {
         Mail *mail = mem_zalloc(sizeof *mail);
-        mail->arrive = serve_streams;
+        mail->arrive = end_start;
         worker_post(home, home->all[i], mail);
     }
     worker_fence(home);
@@ -76,9 +82,13 @@ static void end_start_wait(JournalRead *read) {
 /* In set-up. */
 static void begin_start_wait(Reconciler *reconciler) {
     const Catalog *catalog = reconciler->catalog;
+    Worker *home = catalog->js->home;
     Slice key;
     void *value;
 
+    reconciler->is_starting = true;
+    for (unsigned i = 0; i < home->count; i++)
+        home->all[i]->jetstream->is_starting = true;
     for (size_t at = 0; catalog->group.replica && map_next(&catalog->assets, &at, &key, &value);) {
         Stream *stream = catalog_stream_of(catalog, ((const Asset *)value)->group);
         if (!stream || !stream->is_started || stream->is_replicated)
@@ -93,7 +103,7 @@ bool reconciler_holds_streams(const Catalog *catalog) {
 }
 
 void reconciler_note_meta_leader(Catalog *catalog) {
-    if (!reconciler_holds_streams(catalog))
+    if (!catalog->reconciler || !catalog->reconciler->is_starting)
         return;
     list_remove(&catalog->reconciler->start_read.link);
     journal_confirm(catalog->js->journal, &catalog->group, &catalog->reconciler->start_read);
@@ -190,9 +200,10 @@ static void on_timer(Timer *timer) {
 
     if (reconciler->start_until_ns == 0)
         reconciler->start_until_ns = home->now_ns + START_WAIT_NS;
-    if (reconciler->holds_streams && home->now_ns >= reconciler->start_until_ns) {
-        LOG_WARNING("JetStream serves streams with one replica without a meta leader", "%s",
-                    "they may have been deleted meanwhile");
+    if (reconciler->is_starting && home->now_ns >= reconciler->start_until_ns) {
+        if (reconciler->holds_streams)
+            LOG_WARNING("JetStream serves streams with one replica without a meta leader", "%s",
+                        "they may have been deleted meanwhile");
         end_start_wait(&reconciler->start_read);
     }
     reconciler->is_busy = false;

@@ -51,6 +51,8 @@ void stream_wake(Stream *stream) {
 void stream_end_call(ApiCall *call, WaitEnd end) {
     if (end == WAIT_GONE)
         api_on_stream_gone(call);
+    else if (call->endpoint->flags & API_READS && call->js->api) /* else the server stops */
+        api_on_lead_lost(call, &(Record){0});
     else
         api_drop(call);
 }

@@ -9,6 +9,7 @@
 #include "io/chore.h"
 #include "jetstream/api/api.h"
 #include "jetstream/call/remote_pulls.h"
+#include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/step_down.h"
@@ -40,6 +41,7 @@ static void new_on_worker(const JetStreamOptions *options, Worker *worker) {
     js->account_count = bus_account_count(worker->bus);
     js->usage = mem_zalloc(js->account_count * sizeof *js->usage);
     js->held = usage_table_new(js->account_count);
+    list_init(&js->catalog_waits);
     worker->jetstream = js;
 }
 
@@ -237,6 +239,8 @@ static void free_on_worker(Worker *worker) {
         return;
     api_free(js->api);
     js->api = NULL;
+    waits_end(&js->catalog_waits, WAIT_ABANDONED);
+    remote_reads_done(js);
     while (js->streams.len) /* each leaves the map, so a pass may miss some */
         for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);)
             stream_free(value);

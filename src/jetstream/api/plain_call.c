@@ -1,0 +1,62 @@
+#include "jetstream/api/plain_call.h"
+
+#include "jetstream/api/shared_request.h"
+#include "jetstream/catalog/call_route.h"
+
+#define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
+
+void plain_call_run(ApiCall *call, void (*route)(ApiPort *port, const Message *message)) {
+    ApiPort *port = CONTAINER_OF(call->js->api, ApiPorts, api)->at[account_index(call->account)];
+
+    route(port, &(Message){.subject = call->subject,
+                           .reply = call->reply,
+                           .headers = call->headers,
+                           .payload = call->body});
+    api_drop(call);
+}
+
+static ApiCall *new_call(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
+    bool may_wait = !is_from_hub(message) && port->api->calls < API_CALLS_MAX / 2;
+    ApiCall *call = may_wait ? api_call_new(port, message) : NULL;
+
+    if (call) {
+        call->endpoint = endpoint;
+        call->hops = message->from && message->from->ops->kind == PORT_PEER;
+    }
+    return call;
+}
+
+bool plain_call_to_leader(ApiPort *port, const ApiEndpoint *endpoint, Slice stream,
+                          const Message *message) {
+    ApiCall *call = message->reply.len ? new_call(port, endpoint, message) : NULL;
+
+    if (!call)
+        return false;
+    call->stream = slice_from(call->subject.ptr + (stream.ptr - message->subject.ptr), stream.len);
+    call->held_until_ns = port->port.home->now_ns + LEADER_WAIT_NS;
+    api_run(call);
+    return true;
+}
+
+static void on_catalog(Wait *wait, WaitEnd end) {
+    ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
+
+    if (end == WAIT_READY)
+        call->endpoint->run(call);
+    else
+        api_drop(call);
+}
+
+bool plain_call_after_catalog(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
+    JetStream *js = port->api->js;
+    /* A leafnode may ask for a stream that lies elsewhere, and must not get a 503 from here. */
+    bool is_from_leaf = message->from && message->from->ops->kind == PORT_LEAF;
+    ApiCall *call =
+        jetstream_awaits_catalog(js) && !is_from_leaf ? new_call(port, endpoint, message) : NULL;
+
+    if (!call)
+        return false;
+    call->wait.done = on_catalog;
+    wait_add(&js->catalog_waits, &call->wait);
+    return true;
+}
