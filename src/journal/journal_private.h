@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/map.h"
+#include "base/vec.h"
 #include "io/atomic_count.h"
 #include "io/timer.h"
 #include "journal/journal.h"
@@ -104,6 +105,7 @@ struct Journal {
     Map64 replicas_by_group;
     JournalFills fills;
     const struct ReplicaWire *wire;
+    VEC(struct Proposal *) spare_proposals;
     struct Outbox *outbox; /* messages of this turn */
     bool has_damage;       /* the log, at the start */
     JournalTicks ticks;

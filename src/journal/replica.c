@@ -117,6 +117,9 @@ void replicas_done(Journal *journal) {
     replicas_free(&journal->replicas);
     replicas_free(&journal->replicas_gone);
     map64_done(&journal->replicas_by_group);
+    while (journal->spare_proposals.len)
+        mem_free(vec_pop(&journal->spare_proposals));
+    vec_done(&journal->spare_proposals);
     replica_outbox_free(journal);
     replicas_stop_ticks(journal);
 }

@@ -11,6 +11,8 @@
 enum { ENTRIES_GONE_MIN = 64 };
 /* A group prefetches for so many entries at once. */
 enum { PREVIEW_ENTRIES = 32 };
+/* The data of a small proposal holds a client's usual reply subject. */
+enum { PROPOSAL_SMALL_BYTES = 72, SPARE_PROPOSALS_MAX = 1024 };
 
 EntryPlace *replica_place_of(const Replica *replica, uint64_t index) {
     return &replica->places.at[index - replica_tail_first(&replica->tail)];
@@ -20,6 +22,12 @@ ReplicaEntry *replica_entry_of(const Replica *replica, uint64_t index) {
     if (index <= replica->group->index_applied || index < replica->entries_from)
         return NULL;
     return &replica->entries.at[index - replica->entries_from];
+}
+
+Slice replica_entry_bytes(const Replica *replica, uint64_t index) {
+    const ReplicaEntry *entry = &replica->entries.at[index - replica->entries_from];
+    return slice_from(shared_bytes(entry->owner) + entry->at,
+                      replica_place_of(replica, index)->bytes);
 }
 
 /* --- writing --- */
@@ -100,11 +108,30 @@ void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Re
     note_writing(replica);
 }
 
-static Proposal *keep_context(const ProposalContext *context) {
+/* A batch has more proposals than the allocator keeps at hand, so the journal reuses small ones. */
+static Proposal *proposal_new(Journal *journal, size_t data_len) {
+    if (data_len > PROPOSAL_SMALL_BYTES)
+        return mem_alloc(sizeof(Proposal) + data_len);
+    return journal->spare_proposals.len ? vec_pop(&journal->spare_proposals)
+                                        : mem_alloc(sizeof(Proposal) + PROPOSAL_SMALL_BYTES);
+}
+
+/* NULL-safe. */
+static void proposal_free(Journal *journal, Proposal *proposal) {
+    if (proposal == NULL)
+        return;
+    if (proposal->context.data.len <= PROPOSAL_SMALL_BYTES &&
+        journal->spare_proposals.len < SPARE_PROPOSALS_MAX)
+        vec_push(&journal->spare_proposals, proposal);
+    else
+        mem_free(proposal);
+}
+
+static Proposal *keep_context(Journal *journal, const ProposalContext *context) {
     static const ProposalContext nobody;
     if (context == NULL)
         context = &nobody;
-    Proposal *proposal = mem_alloc(sizeof *proposal + context->data.len);
+    Proposal *proposal = proposal_new(journal, context->data.len);
     proposal->context = *context;
     proposal->context.data.ptr = proposal->data;
     if (context->data.len)
@@ -115,7 +142,7 @@ static Proposal *keep_context(const ProposalContext *context) {
 void replica_append(Replica *replica, const Record *draft, const ProposalContext *context) {
     replica->group->in_flight++;
     replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, draft, (Slice){0},
-                        keep_context(context));
+                        keep_context(replica->journal, context));
     replica->proposed++;
     replica_schedule(replica);
 }
@@ -221,8 +248,8 @@ static void on_group_note(Replica *replica, const Record *record, LogPosition pl
                           const ProposalContext *context) {
     JournalGroup *group = replica->group;
     if (replica->is_in_steps) {
-        vec_push(&replica->late_notes,
-                 ((LateNote){shared_ref(owner), record_raw(record), place, keep_context(context)}));
+        vec_push(&replica->late_notes, ((LateNote){shared_ref(owner), record_raw(record), place,
+                                                   keep_context(replica->journal, context)}));
         return;
     }
     group->in_flight--;
@@ -284,9 +311,8 @@ Status replica_read(const Replica *replica, uint64_t index, Record *out_record,
     const EntryPlace *place = replica_place_of(replica, index);
     if (entry && entry->owner) {
         size_t used;
-        Slice bytes = slice_from(shared_bytes(entry->owner) + entry->at, place->bytes);
         *out_owner = shared_ref(entry->owner);
-        return record_parse_trusted(bytes, out_record, &used);
+        return record_parse_trusted(replica_entry_bytes(replica, index), out_record, &used);
     }
     if (place->place == 0)
         return ERR_AGAIN;
@@ -390,7 +416,7 @@ static bool apply_next(Replica *replica) {
     if (is_again)
         step_back(replica, index, proposal);
     else
-        mem_free(proposal);
+        proposal_free(replica->journal, proposal);
     shared_unref(owner);
     if (is_again || replica->is_gone)
         return false;
@@ -399,7 +425,8 @@ static bool apply_next(Replica *replica) {
     entry_chain_add(&replica->fills.chain, index, checksum);
     entry_done(&replica->entries.at[index - replica->entries_from]);
     forget_applied(replica);
-    replica_end_late_notes(replica, OK);
+    if (replica->late_notes.len)
+        replica_end_late_notes(replica, OK);
     if (index % DIGEST_ENTRIES == 0 && !replica->is_gone)
         replica_send_digest(replica);
     return true;
@@ -415,20 +442,21 @@ static bool may_apply(const Replica *replica) {
                                                              !replica_is_being_filled(replica)));
 }
 
-/* Lets the group prefetch what the entries up to `to` will need, if they are in memory. */
+/* Lets the group prefetch what the entries up to `to` will need, if they are in memory. When a
+ * subject comes twice in a row the stream has few, and these are in the processor's cache. */
 static void preview(const Replica *replica, uint64_t to) {
     const JournalGroup *group = replica->group;
     uint64_t index = group->index_applied + 1;
+    Slice before = {0};
     for (uint64_t last = index + PREVIEW_ENTRIES; index <= to && index < last; index++) {
-        const ReplicaEntry *entry = replica_entry_of(replica, index);
         Record record;
         size_t used;
-        if (!entry->owner)
+        if (!replica_entry_of(replica, index)->owner ||
+            record_parse_trusted(replica_entry_bytes(replica, index), &record, &used) != OK ||
+            (before.len && slice_equal(record.subject, before)))
             return;
-        Slice bytes = slice_from(shared_bytes(entry->owner) + entry->at,
-                                 replica_place_of(replica, index)->bytes);
-        if (record_parse_trusted(bytes, &record, &used) == OK)
-            group->ops->soon(group, &record, 0);
+        group->ops->soon(group, &record, 0);
+        before = record.subject;
     }
 }
 

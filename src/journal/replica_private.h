@@ -288,6 +288,8 @@ void replica_let_go(Replica *replica, uint64_t index);
 EntryPlace *replica_place_of(const Replica *replica, uint64_t index);
 /* NULL: it is applied. */
 ReplicaEntry *replica_entry_of(const Replica *replica, uint64_t index);
+/* The record of an entry that has an owner. */
+Slice replica_entry_bytes(const Replica *replica, uint64_t index);
 /* ERR_AGAIN: it is to be fetched. The caller unrefs. */
 Status replica_read(const Replica *replica, uint64_t index, Record *out_record, Shared **out_owner);
 void replica_fetch(Replica *replica, uint64_t index, ReplicaFetch **slot,

@@ -126,14 +126,30 @@ void replica_forget_messages(Replica *replica, bool with_entries_only) {
     }
 }
 
+/* Borrows owner. */
 static void add_span(struct Outbox *outbox, Slice raw, Shared *owner) {
     RecordSpan *last = outbox->spans.len ? &outbox->spans.at[outbox->spans.len - 1] : NULL;
     if (last && last->owner == owner && last->bytes.ptr + last->bytes.len == raw.ptr) {
         last->bytes.len += raw.len;
-        shared_unref(owner);
         return;
     }
-    vec_push(&outbox->spans, ((RecordSpan){raw, owner}));
+    vec_push(&outbox->spans, ((RecordSpan){raw, shared_ref(owner)}));
+}
+
+/* False: the entry is not in memory. */
+static bool add_entry(struct Outbox *outbox, const Replica *replica, uint64_t index) {
+    const ReplicaEntry *entry = replica_entry_of(replica, index);
+    Record record;
+    Shared *owner;
+    if (entry && entry->owner) {
+        add_span(outbox, replica_entry_bytes(replica, index), entry->owner);
+        return true;
+    }
+    if (replica_read(replica, index, &record, &owner) != OK)
+        return false;
+    add_span(outbox, record_raw(&record), owner);
+    shared_unref(owner);
+    return true;
 }
 
 /* False: not all are in memory any more, or some were cut. */
@@ -142,19 +158,17 @@ static bool gather(struct Outbox *outbox, Outgoing *out) {
     const ConsensusMessage *message = &out->message;
     if (out->fill) {
         Slice raw = slice_from(shared_bytes(out->fill), shared_len(out->fill));
-        add_span(outbox, raw, shared_ref(out->fill));
+        add_span(outbox, raw, out->fill);
     }
     out->message.members = (ConsensusMembers){out->members.at, out->members.len};
-    for (uint64_t i = 1; i <= message->count; i++) {
-        Record record;
-        Shared *owner;
-        uint64_t index = message->index + i;
-        if (index < replica_tail_first(&replica->tail) ||
-            index > replica_tail_last(&replica->tail) ||
-            replica_read(replica, index, &record, &owner) != OK)
+    if (message->count == 0)
+        return true;
+    uint64_t first = message->index + 1, last = message->index + message->count;
+    if (first < replica_tail_first(&replica->tail) || last > replica_tail_last(&replica->tail))
+        return false;
+    for (uint64_t index = first; index <= last; index++)
+        if (!add_entry(outbox, replica, index))
             return false;
-        add_span(outbox, record_raw(&record), owner);
-    }
     return true;
 }
 
