@@ -36,6 +36,7 @@ struct ConnCodec {
     Buf replies;      /* written before anything else */
     size_t sent;      /* private: of replies, which begin with what was coded before */
     bool is_behind;
+    bool has_seen_end;  /* private: the connection ends when what was decoded has been offered */
     bool is_opening;    /* a handshake goes on: what the owner writes waits for its end */
     bool is_ended;      /* its last words were said */
     bool is_needless;   /* the other side speaks plainly: the codec may go */

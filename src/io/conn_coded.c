@@ -260,6 +260,7 @@ Status conn_act_on_coded(Conn *conn, Slice coded) {
     Status status = decode(conn->codec, coded, &conn->kept);
     if (conn->kept.len - before > coded.len) /* what it takes to act on counts */
         conn->home->loop->input_bytes += conn->kept.len - before - coded.len;
+    conn->codec->has_seen_end = status != OK;
     bool has_opened = was_opening && !conn_is_opening(conn);
     if (has_opened && !tell_of_handshake(conn, NULL))
         return OK;

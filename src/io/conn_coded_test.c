@@ -74,10 +74,12 @@ static Worker **all;
 static Conn conn;
 static int peer;
 static Buf got; /* by the owner */
-static bool is_closed;
+static bool is_closed, yields;
 static ConnEnd how;
 
 static size_t on_data(Conn *of, char *data, size_t len) {
+    if (yields && len > 1 && conn_yield(of))
+        len = 1;
     buf_append_bytes(&got, data, len);
     if (len && data[len - 1] == '.')
         conn_close_after_flush(of);
@@ -94,7 +96,7 @@ static int set_up(void **state) {
     static const ConnOps ops = {on_data, NULL, on_closed};
     (void)state;
     codecs = 0;
-    is_closed = false;
+    is_closed = yields = false;
     if (workers_new(1, &all) != OK)
         return -1;
     peer = rig_conn_open(&conn, all[0], &ops);
@@ -211,6 +213,18 @@ static void a_codec_that_is_behind_is_asked_again(void **state) {
 }
 
 /* Coded twice, bytes are as they were; what the upper one says goes through the lower one. */
+static void the_owner_may_yield_until_the_codec_has_seen_the_end(void **state) {
+    conn_set_codec(&conn, codec_new((Slice){0}));
+    yields = true;
+    assert_int_equal(send(peer, "ABCD", 4, 0), 4);
+    worker_turn(all[0], false);
+    assert_string_equal(buf_text(&got), "a");
+    say("EFGH!");
+    turns();
+    assert_string_equal(buf_text(&got), "abcdefgh");
+    assert_true(is_closed);
+}
+
 static void codecs_stand_on_each_other(void **state) {
     (void)state;
     conn_set_codec(&conn, conn_codec_stack(codec_new(LIT("UP")), codec_new(LIT("<low>"))));
@@ -246,6 +260,7 @@ int main(void) {
         TEST(who_closes_says_the_last_words),
         TEST(a_codec_may_end_it_after_the_replies),
         TEST(a_codec_that_is_behind_is_asked_again),
+        TEST(the_owner_may_yield_until_the_codec_has_seen_the_end),
         TEST(codecs_stand_on_each_other),
         TEST(a_detached_socket_lives_on),
     };

@@ -63,10 +63,9 @@ void conn_unread(Conn *conn, Slice plain) {
     conn_read_later(conn);
 }
 
-/* A codec may have seen the end of input behind these bytes, and would close without them. */
 bool conn_yield(Conn *conn) {
     ASSERT_HOME(conn);
-    if (conn->codec)
+    if (conn->codec && conn->codec->has_seen_end)
         return false;
     conn->is_kept_due = true;
     conn_read_later(conn);
