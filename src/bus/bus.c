@@ -230,6 +230,21 @@ void sub_remove(Sub *sub) {
     interest_remove(&account->interest, sub);
 }
 
+void port_begin_leaving(Port *port) {
+    ASSERT_HOME(port);
+    port->is_leaving = true;
+    if (port->home->bus->leaving_ports++ == 0)
+        exchange_send_leaving(port->home->bus, true);
+}
+
+void port_end_leaving(Port *port) {
+    ASSERT_HOME(port);
+    ASSERT(port->is_leaving);
+    port->is_leaving = false;
+    if (--port->home->bus->leaving_ports == 0)
+        exchange_send_leaving(port->home->bus, false);
+}
+
 /* Other workers count subscriptions by their denials: they hear of the new ones first, so that the
  * interest is never gone. */
 void port_set_denials(Port *port, Shared *denials, Sub *const *subs, size_t sub_count) {
@@ -326,6 +341,15 @@ void account_each_interest(Account *account,
     ASSERT_HOME(account->bus);
     interest_each_count(&account->interest, each_count, &(EachInterest){account, each, cookie});
     account_each_bare_mapping(account, each, cookie);
+}
+
+bool account_each_interest_part(Account *account, uint32_t *at,
+                                void (*each)(void *cookie, Slice subject, Slice queue,
+                                             uint64_t count),
+                                void *cookie) {
+    ASSERT_HOME(account->bus);
+    return interest_each_count_part(&account->interest, at, each_count,
+                                    &(EachInterest){account, each, cookie});
 }
 
 void account_set_trace(Account *account, Slice dest, unsigned percent) {

@@ -129,6 +129,7 @@ struct Port {
     Worker *home;
     uint64_t id;     /* of the connection; 0 = it is none */
     bool no_echo;    /* its own messages are not delivered to its own subscriptions */
+    bool is_leaving; /* see port_begin_leaving */
     Shared *denials; /* denials.h: of its subscriptions, owned; NULL = none. Set before the first of
                         them; then see port_set_denials */
 };
@@ -212,6 +213,11 @@ Sub *sub_add_group(Account *account, Port *port, Slice subject, Slice name, Slic
 void sub_set_members(Sub *sub, uint32_t members);
 /* Frees sub; inside deliver too: nothing is delivered to it any more. */
 void sub_remove(Sub *sub);
+/* The port has closed, and removes its members of queue groups over several turns. Their share goes
+ * to other members meanwhile: other workers choose this one only when a group has nobody else. */
+void port_begin_leaving(Port *port);
+/* It has removed the last one. Not needed when the server stops. */
+void port_end_leaving(Port *port);
 /* Takes denials. subs: all that the port has. */
 void port_set_denials(Port *port, Shared *denials, Sub *const *subs, size_t sub_count);
 
@@ -287,6 +293,11 @@ void account_remove_tap(Account *account, InterestTap *tap);
 void account_each_interest(Account *account,
                            void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
                            void *cookie);
+/* The subjects and queues of the same in parts, as account_each_sub_part goes, without mappings. */
+bool account_each_interest_part(Account *account, uint32_t *at,
+                                void (*each)(void *cookie, Slice subject, Slice queue,
+                                             uint64_t count),
+                                void *cookie);
 /* The count of one of them. */
 uint64_t account_interest(Account *account, Slice subject, Slice queue);
 /* Those that other servers have at this worker to exactly this subject: the plain ones, or to the

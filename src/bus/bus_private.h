@@ -44,6 +44,7 @@ struct Bus {
     Task watch_task;
     Buf mapped;                 /* what account_map_subject returned last */
     uint64_t last_broadcast_id; /* Message.broadcast_id */
+    unsigned leaving_ports;     /* see port_begin_leaving */
     Imports imports;
 };
 

@@ -11,6 +11,7 @@
 typedef enum ItemKind {
     ITEM_INTEREST,
     ITEM_STREAM_COMES,
+    ITEM_LEAVING,
     ITEM_MESSAGE,
     ITEM_CREDIT,
     ITEM_CONGESTION
@@ -20,7 +21,7 @@ typedef struct Item {
     uint32_t size;
     uint16_t account;
     uint8_t kind;
-    bool flag; /* is_congested, is_unrouted */
+    bool flag; /* is_congested, is_unrouted, has_leaving_ports */
 } Item;
 
 typedef struct InterestItem {
@@ -208,6 +209,15 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         worker_fence(bus->home);
 }
 
+void exchange_send_leaving(Bus *bus, bool has_leaving_ports) {
+    for (unsigned i = 0; i < bus->exchange.peer_count; i++) {
+        if (!takes_part(bus, i))
+            continue;
+        Item *item = add_item(bus, i, sizeof *item, ITEM_LEAVING, NULL);
+        item->flag = has_leaving_ports;
+    }
+}
+
 void exchange_send_stream_comes(Account *account) {
     (void)add_item(account->bus, account_home(account)->index, sizeof(Item), ITEM_STREAM_COMES,
                    account);
@@ -377,6 +387,13 @@ static void on_credit(Bus *bus, unsigned from, const CreditItem *item) {
     peer->was_behind = false;
 }
 
+static void on_leaving(Exchange *exchange, unsigned from, bool has_leaving_ports) {
+    Peer *peer = &exchange->peers[from];
+    exchange->peers_with_leaving_ports -= peer->has_leaving_ports;
+    exchange->peers_with_leaving_ports += has_leaving_ports;
+    peer->has_leaving_ports = has_leaving_ports;
+}
+
 static void on_item(Bus *bus, unsigned from, const Item *item) {
     Account *account = bus_account(bus, item->account);
     switch ((ItemKind)item->kind) {
@@ -385,6 +402,9 @@ static void on_item(Bus *bus, unsigned from, const Item *item) {
         return;
     case ITEM_STREAM_COMES:
         watches_tell_of_stream(account);
+        return;
+    case ITEM_LEAVING:
+        on_leaving(&bus->exchange, from, item->flag);
         return;
     case ITEM_MESSAGE:
         on_message(account, from, (const void *)item);

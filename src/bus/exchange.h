@@ -53,11 +53,13 @@ typedef struct Peer {
     Load unprocessed, uncredited;
     uint64_t paced_bytes; /* what is left of EXCHANGE_PACED_BYTES */
     bool was_congested, was_behind;
+    bool has_leaving_ports; /* see port_begin_leaving */
 } Peer;
 
 typedef struct Exchange {
     Peer *peers; /* [home->count + 1] */
     unsigned peer_count;
+    unsigned peers_with_leaving_ports;
     Task close_task;
     TurnHook hook;
     uint64_t closed_ns; /* the turn whose hooks have run: mail made after them is posted alone */
@@ -72,6 +74,9 @@ void exchange_done(Bus *bus);
 /* denials: of those subscriptions, NULL = none. is_unrouted: see account_unrouted. */
 void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared *denials,
                             int64_t delta, bool is_unrouted);
+
+/* To all: whether this worker has ports that are leaving. */
+void exchange_send_leaving(Bus *bus, bool has_leaving_ports);
 
 /* To the account's home: InterestTap.stream_comes. */
 void exchange_send_stream_comes(Account *account);

@@ -24,8 +24,22 @@ static void parts_add(Parts *parts, Ref ref, uint32_t hash, Slice name) {
     parts->at[parts->len++] = (Part){ref, hash, side, name};
 }
 
+static void parts_add_group(Parts *parts, const QueueGroup *group) {
+    parts_add(parts, ref_make(group, REF_QUEUE_GROUP), group->name_hash, queue_group_name(group));
+}
+
+static void parts_add_groups(Parts *parts, const SubjectInterest *entry, Slice only) {
+    if (!only.ptr) {
+        for (uint32_t i = 0; i < entry->group_count; i++)
+            parts_add_group(parts, entry->groups[i]);
+        return;
+    }
+    const QueueGroup *group = subject_interest_find_group(entry, only);
+    if (group)
+        parts_add_group(parts, group);
+}
+
 void parts_gather(Parts *parts, const Matched *matched, Slice only) {
-    uint32_t only_hash = only.ptr ? queue_hash(only) : 0;
     parts->at = parts->own;
     parts->len = 0;
     parts->cap = PARTS_AT_HAND;
@@ -33,22 +47,14 @@ void parts_gather(Parts *parts, const Matched *matched, Slice only) {
     for (size_t i = 0; i < matched->len; i++) {
         Ref ref = matched->at[i];
         if (ref_kind(ref) == REF_SUBJECT) {
-            const SubjectInterest *entry = ref_ptr(ref);
-            for (uint32_t k = 0; k < entry->group_count; k++) {
-                const QueueGroup *group = entry->groups[k];
-                if (only.ptr &&
-                    (group->name_hash != only_hash || !slice_equal(queue_group_name(group), only)))
-                    continue;
-                parts_add(parts, ref_make(group, REF_QUEUE_GROUP), group->name_hash,
-                          queue_group_name(group));
-            }
+            parts_add_groups(parts, ref_ptr(ref), only);
             continue;
         }
         Slice name =
             ref_kind(ref) == REF_SUB ? sub_queue(ref_ptr(ref)) : remote_queue(ref_ptr(ref));
         if (name.len == 0 || (only.ptr && !slice_equal(name, only)))
             continue;
-        parts_add(parts, ref, only.ptr ? only_hash : queue_hash(name), name);
+        parts_add(parts, ref, queue_hash(name), name);
     }
 }
 
@@ -82,11 +88,15 @@ static Sub *part_member(const Part *part, uint64_t i) {
     return ref_ptr(part->ref);
 }
 
+static bool is_avoided(const GroupChoice *choice, unsigned worker) {
+    return choice->avoided && choice->avoided[worker].has_leaving_ports;
+}
+
 /* Of them, those that may have the message. */
 static uint32_t count_allowed(const WorkerCount *members, const GroupChoice *choice, Slice queue) {
     bool is_denied =
         members->denials && message_is_denied(choice->message, members->denials, choice->to, queue);
-    return is_denied ? 0 : members->count;
+    return is_denied || is_avoided(choice, members->worker) ? 0 : members->count;
 }
 
 static __attribute__((noinline)) uint32_t
@@ -100,11 +110,14 @@ count_all_allowed(const RemoteSet *remote, const GroupChoice *choice, Slice queu
 uint32_t part_remote_total(const Part *part, const GroupChoice *choice) {
     if (ref_kind(part->ref) == REF_QUEUE_GROUP) {
         const RemoteSet *remote = &((const QueueGroup *)ref_ptr(part->ref))->remote;
-        return __builtin_expect(remote->filtered == 0, 1)
+        return __builtin_expect(remote->filtered == 0 && !choice->avoided, 1)
                    ? remote->total
                    : count_all_allowed(remote, choice, part->name);
     }
-    return ref_kind(part->ref) == REF_REMOTE ? ((const Remote *)ref_ptr(part->ref))->count : 0;
+    if (ref_kind(part->ref) != REF_REMOTE)
+        return 0;
+    const Remote *remote = ref_ptr(part->ref);
+    return is_avoided(choice, remote->worker) ? 0 : remote->count;
 }
 
 unsigned part_worker(const Part *part, uint64_t i, const GroupChoice *choice) {
@@ -127,7 +140,7 @@ Sub *parts_choose_member(const Part *parts, size_t count, uint64_t total, uint64
             return NULL;
         Sub *sub = part_member(&parts[k], i);
         if (sub && !(sub->flags & choice->flags_not) && sub->port != choice->no_echo &&
-            sub_may_have(sub, choice->to, choice->message, choice->from))
+            !sub->port->is_leaving && sub_may_have(sub, choice->to, choice->message, choice->from))
             return sub;
     }
     return NULL;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/rand.h"
+#include "bus/exchange.h"
 #include "bus/interest.h"
 
 /* Where the members are: the nearer ones come first. */
@@ -45,6 +46,7 @@ typedef struct GroupChoice {
     const Message *message;
     const Port *from, *no_echo;
     unsigned flags_not;
+    const Peer *avoided; /* by worker: those with leaving ports are left out. NULL: none is */
 } GroupChoice;
 
 /* Members on other workers that may have it, and where the i-th of them is. */

@@ -267,11 +267,7 @@ Ref interest_exact(Interest *interest, Slice subject) {
 }
 
 bool interest_receivers(Interest *interest, Slice subject, Slice queue, Receivers *out) {
-    Ref ref = interest_exact(interest, subject);
-    for (uint32_t i = 0; ref_next_receivers(ref, &i, out);)
-        if (slice_equal(out->queue, queue))
-            return true;
-    return false;
+    return ref_find_receivers(interest_exact(interest, subject), queue, out);
 }
 
 uint64_t interest_count(Interest *interest, Slice subject, Slice queue) {
@@ -339,12 +335,23 @@ void interest_each(Interest *interest, void (*each)(void *cookie, Sub *sub), voi
 }
 
 /* The cursor is a hash, which keeps its meaning when the tables change. */
-bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *cookie, Sub *sub),
-                        void *cookie) {
+static bool visit_part(Interest *interest, uint32_t *at, Tour *tour) {
     uint32_t last = ref_table_part_end((uint64_t)interest->literals.cap + interest->edges.cap, *at);
-    visit_between(interest, *at, last, &(Tour){each, NULL, cookie});
+    visit_between(interest, *at, last, tour);
     *at = last + 1;
     return last == UINT32_MAX;
+}
+
+bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *cookie, Sub *sub),
+                        void *cookie) {
+    return visit_part(interest, at, &(Tour){each, NULL, cookie});
+}
+
+bool interest_each_count_part(Interest *interest, uint32_t *at,
+                              void (*each)(void *cookie, Slice subject, Slice queue,
+                                           uint64_t count),
+                              void *cookie) {
+    return visit_part(interest, at, &(Tour){NULL, each, cookie});
 }
 
 void interest_each_count(Interest *interest,

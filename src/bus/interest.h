@@ -126,6 +126,10 @@ bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *coo
 void interest_each_count(Interest *interest,
                          void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
                          void *cookie);
+bool interest_each_count_part(Interest *interest, uint32_t *at,
+                              void (*each)(void *cookie, Slice subject, Slice queue,
+                                           uint64_t count),
+                              void *cookie);
 void ref_each_sub(Ref ref, void (*each)(void *cookie, Sub *sub), void *cookie);
 
 /* Frees it now, or when depth is back at 0. */

@@ -397,6 +397,30 @@ static void an_empty_token_is_found_wherever_it_is(void **state) {
     interest_done(&interest);
 }
 
+static void many_groups_of_one_subject_are_found_by_an_index(void **state) {
+    enum { GROUPS = 1000 };
+    Interest interest = {0};
+    Busy busy = {0};
+    Sub *subs[GROUPS];
+    char name[TEXT];
+    interest_init(&interest, &busy);
+    for (unsigned i = 0; i < GROUPS; i++) {
+        (void)snprintf(name, sizeof name, "q%u", i);
+        interest_add(&interest, subs[i] = make_sub("s", name, i));
+        interest_change_remote(&interest, LIT("s"), slice_of_text(name), 1, NULL, i % 2);
+    }
+    for (unsigned i = 0; i < GROUPS; i += 3)
+        interest_remove(&interest, subs[i]);
+    for (unsigned i = 0; i < GROUPS; i++) {
+        (void)snprintf(name, sizeof name, "q%u", i);
+        assert_int_equal(interest_count(&interest, LIT("s"), slice_of_text(name)),
+                         (i % 3 != 0) + i % 2);
+    }
+    const SubjectInterest *entry = ref_ptr(interest_exact(&interest, LIT("s")));
+    assert_int_equal(entry->groups_by_name->len, entry->group_count);
+    interest_done(&interest);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_sequence_of_changes_matches_like_a_plain_list),
@@ -404,6 +428,7 @@ int main(void) {
         cmocka_unit_test(a_subject_asked_for_again_sees_every_change),
         cmocka_unit_test(an_empty_token_is_found_wherever_it_is),
         cmocka_unit_test(one_time_subjects_do_not_enter_the_cache_and_hot_ones_stay),
+        cmocka_unit_test(many_groups_of_one_subject_are_found_by_an_index),
         cmocka_unit_test(the_cache_is_bounded),
         cmocka_unit_test(subjects_whose_match_is_cheap_enter_only_a_small_cache),
     };

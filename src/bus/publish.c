@@ -320,10 +320,10 @@ static uint64_t draw(Rand *rand, uint64_t total) {
 
 /* One member of one group, all of the same weight: of this worker, of other servers, of other
  * workers. False: none may have it. */
-static bool deliver_side(Fanout *fanout, const Part *parts, size_t count) {
+static bool deliver_side(Fanout *fanout, const Part *parts, size_t count, const Peer *avoided) {
     Rand *rand = &fanout->account->bus->home->rand;
-    const GroupChoice choice = {fanout->to, fanout->message, fanout->from, fanout->no_echo,
-                                SUB_GONE};
+    const GroupChoice choice = {fanout->to,      fanout->message, fanout->from,
+                                fanout->no_echo, SUB_GONE,        avoided};
     const size_t here = parts_count_here(parts, count);
     uint64_t own = parts_len(parts, here), servers = 0, remote = 0;
     Sub *sub = here < count ? parts_choose_server(parts, count, &choice, rand, &servers) : NULL;
@@ -359,10 +359,14 @@ static void deliver_group(Fanout *fanout, const Part *parts, size_t count) {
         near++;
     /* A hub does not send by way of our cluster. */
     size_t reached = fanout->message->via & VIA_HUB ? parts_count_here(parts, near) : near;
-    if (reached > 0 && deliver_side(fanout, parts, reached))
+    const Exchange *exchange = &fanout->account->bus->exchange;
+    if (reached > 0 && exchange->peers_with_leaving_ports > 0 &&
+        deliver_side(fanout, parts, reached, exchange->peers))
+        return;
+    if (reached > 0 && deliver_side(fanout, parts, reached, NULL))
         return;
     if (near < count)
-        (void)deliver_side(fanout, parts + near, count - near);
+        (void)deliver_side(fanout, parts + near, count - near, NULL);
 }
 
 static void deliver_groups(Fanout *fanout, const Matched *matched, size_t refs_with_groups) {
@@ -491,7 +495,8 @@ static void deliver_arrived_plain(Arrival *arrival, Ref ref) {
 
 /* A group that has lost its members here meanwhile does without, as it would between servers. */
 static void deliver_arrived_pick(Arrival *arrival, const Matched *matched, Slice queue) {
-    const GroupChoice choice = {arrival->to, arrival->message, NULL, NULL, SUB_GONE | SUB_LOCAL};
+    const GroupChoice choice = {arrival->to, arrival->message,     NULL,
+                                NULL,        SUB_GONE | SUB_LOCAL, NULL};
     Rand *rand = &arrival->account->bus->home->rand;
     Parts parts;
     parts_gather(&parts, matched, queue);

@@ -6,6 +6,9 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
+/* So many groups of a subject are searched one by one. */
+enum { GROUPS_UNINDEXED_MAX = 16 };
+
 static void set_add(SubSet *set, Sub *sub);
 static void set_remove(SubSet *set, Sub *sub, bool leave_hole);
 static void set_settle(SubSet *set);
@@ -25,6 +28,9 @@ SubjectInterest *subject_interest_new(Slice subject) {
 void subject_interest_free(SubjectInterest *entry) {
     while (entry->group_count)
         queue_group_free(entry->groups[entry->group_count - 1]);
+    if (entry->groups_by_name)
+        map_done(entry->groups_by_name);
+    mem_free(entry->groups_by_name);
     mem_free(entry->groups);
     mem_free(entry->plain.at);
     remote_set_done(&entry->remote);
@@ -86,6 +92,8 @@ bool subject_interest_is_empty(const SubjectInterest *entry) {
 }
 
 QueueGroup *subject_interest_find_group(const SubjectInterest *entry, Slice name) {
+    if (entry->groups_by_name)
+        return map_get(entry->groups_by_name, name);
     uint32_t hash = queue_hash(name);
     for (uint32_t i = 0; i < entry->group_count; i++) {
         QueueGroup *group = entry->groups[i];
@@ -202,6 +210,14 @@ static void remote_set_done(RemoteSet *set) {
     mem_free(set->at);
 }
 
+/* The index lacks only the last groups. */
+static void index_groups(SubjectInterest *entry) {
+    if (!entry->groups_by_name)
+        entry->groups_by_name = mem_zalloc(sizeof *entry->groups_by_name);
+    for (size_t i = entry->groups_by_name->len; i < entry->group_count; i++)
+        (void)map_put(entry->groups_by_name, queue_group_name(entry->groups[i]), entry->groups[i]);
+}
+
 static QueueGroup *queue_group_new(SubjectInterest *entry, Slice name) {
     ASSERT(name.len <= UINT16_MAX);
     QueueGroup *group = mem_zalloc(offsetof(QueueGroup, name) + name.len);
@@ -215,6 +231,8 @@ static QueueGroup *queue_group_new(SubjectInterest *entry, Slice name) {
     }
     group->index = entry->group_count;
     entry->groups[entry->group_count++] = group;
+    if (entry->groups_by_name || entry->group_count > GROUPS_UNINDEXED_MAX)
+        index_groups(entry);
     return group;
 }
 
@@ -223,6 +241,8 @@ static void queue_group_free(QueueGroup *group) {
     QueueGroup *last = entry->groups[--entry->group_count];
     entry->groups[group->index] = last;
     last->index = group->index;
+    if (entry->groups_by_name)
+        (void)map_remove(entry->groups_by_name, queue_group_name(group));
     mem_free(group->members.at);
     remote_set_done(&group->remote);
     mem_free(group);
@@ -272,4 +292,14 @@ bool ref_next_receivers(Ref ref, uint32_t *at, Receivers *out) {
             return true;
     }
     return false;
+}
+
+bool ref_find_receivers(Ref ref, Slice queue, Receivers *out) {
+    if (ref_kind(ref) != REF_SUBJECT)
+        return next_only(ref, &(uint32_t){0}, out) && slice_equal(out->queue, queue);
+    const SubjectInterest *entry = ref_ptr(ref);
+    if (queue.len == 0)
+        return is_filled(out, (Slice){0}, &entry->plain, &entry->remote);
+    const QueueGroup *group = subject_interest_find_group(entry, queue);
+    return group && is_filled(out, queue_group_name(group), &group->members, &group->remote);
 }

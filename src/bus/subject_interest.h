@@ -72,6 +72,7 @@ struct SubjectInterest {
     SubSet plain;
     RemoteSet remote;
     QueueGroup **groups;
+    Map *groups_by_name; /* NULL until there have been many */
     uint32_t group_count, group_cap;
     bool is_dirty; /* has holes, waits to be settled */
     uint16_t subject_len;
@@ -155,5 +156,8 @@ typedef struct Receivers {
 /* for (uint32_t i = 0; ref_next_receivers(ref, &i, &receivers);)   Sets without any are left out.
  */
 bool ref_next_receivers(Ref ref, uint32_t *at, Receivers *out);
+
+/* The set of that queue alone; false: it has nobody. */
+bool ref_find_receivers(Ref ref, Slice queue, Receivers *out);
 
 uint32_t queue_hash(Slice name);

@@ -28,8 +28,11 @@ static bool step(Chore *chore) {
         return false;
     for (unsigned i = 0; i < CLIENT_SUBS_PER_TURN; i++) {
         Sub *sub = sub_table_next(&leave->subs, &leave->at);
-        if (!sub)
+        if (!sub) {
+            if (leave->client->port.is_leaving)
+                port_end_leaving(&leave->client->port);
             return true;
+        }
         sub_remove(sub);
     }
     return false;
@@ -45,15 +48,19 @@ static void end(Chore *chore) {
     mem_free(leave);
 }
 
-/* Their share goes to the other members from now on. */
-static void leave_queue_groups(SubTable *subs) {
+/* Removes a turn's worth, so that other servers stop choosing them too. False: more are left. */
+static bool leave_queue_groups(SubTable *subs) {
+    unsigned removed = 0;
     Sub *sub;
     for (uint32_t at = 0; (sub = sub_table_next(subs, &at));) {
         if (!sub->queue_len)
             continue;
+        if (removed++ == CLIENT_SUBS_PER_TURN)
+            return false;
         sub_table_skip(subs, at);
         sub_remove(sub);
     }
+    return true;
 }
 
 void client_leave(Client *client) {
@@ -68,8 +75,8 @@ void client_leave(Client *client) {
     client->clients->stats.subscriptions -= client->subs.len;
     client->subs = (SubTable){0};
     client->port.ops = &left_port_ops;
-    if (client->had_queue)
-        leave_queue_groups(&leave->subs);
+    if (client->had_queue && !leave_queue_groups(&leave->subs))
+        port_begin_leaving(&client->port);
     chore_begin(client->clients->home, &leave->chore);
 }
 

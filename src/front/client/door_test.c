@@ -495,6 +495,13 @@ static bool has_come_to(const DoorRig *rig, uint64_t *count, uint64_t wanted) {
     return *count == wanted;
 }
 
+static void send_in_steps(DoorRig *rig, Peer *peer, Slice lines, uint64_t wanted) {
+    for (uint64_t count = subs_in_bus(rig); !has_come_to(rig, &count, wanted); rig_step(rig)) {
+        ssize_t sent = send(peer->fd, lines.ptr, lines.len, MSG_DONTWAIT);
+        lines = slice_from_at(lines, sent > 0 ? (size_t)sent : 0);
+    }
+}
+
 static void very_many_subscriptions_come_and_go_in_steps(void **state) {
     (void)state;
     enum { SUBS = 20000 };
@@ -505,14 +512,11 @@ static void very_many_subscriptions_come_and_go_in_steps(void **state) {
     Peer *many = plain_peer(&rig), *other = plain_peer(&rig);
     peer_send(other, "SUB work q 1\r\n");
     peer_expect_before_pong(other, "");
-    uint64_t few = subs_in_bus(&rig), count = few;
+    uint64_t few = subs_in_bus(&rig), count = few + SUBS;
     buf_append_lit(&lines, "SUB work q 0\r\n");
     for (unsigned i = 1; i < SUBS; i++)
         buf_printf(&lines, "SUB s %u\r\n", i);
-    for (Slice rest = buf_slice(&lines); !has_come_to(&rig, &count, few + SUBS); rig_step(&rig)) {
-        ssize_t sent = send(many->fd, rest.ptr, rest.len, MSG_DONTWAIT);
-        rest = slice_from_at(rest, sent > 0 ? (size_t)sent : 0);
-    }
+    send_in_steps(&rig, many, buf_slice(&lines), count);
     peer_close(many);
     RIG_UNTIL(&rig, !has_come_to(&rig, &count, few + SUBS));
 
@@ -521,6 +525,43 @@ static void very_many_subscriptions_come_and_go_in_steps(void **state) {
     RIG_UNTIL(&rig, has_come_to(&rig, &count, few));
     peer_expect(other, "MSG work 1 0\r\n\r\nMSG work 1 0\r\n\r\nMSG work 1 0\r\n\r\n");
     peer_close(other);
+    buf_done(&lines);
+    rig_close(&rig);
+}
+
+static void very_many_queue_members_leave_in_steps_and_lose_no_message(void **state) {
+    (void)state;
+    enum { SUBS = 30000, GROUPS = 10 };
+    static const Slice delivery = LIT("MSG work.0 1 0\r\n\r\n");
+    DoorRig rig;
+    Buf lines = {0};
+    rig_prepare(&rig);
+    rig_open(&rig);
+    /* One publisher shares its worker with those that leave, the other with the one that stays. */
+    Peer *many = plain_peer(&rig), *stays = plain_peer(&rig);
+    Peer *publishers[] = {plain_peer(&rig), plain_peer(&rig)};
+    peer_send(stays, "SUB work.* q 1\r\n");
+    peer_expect_before_pong(stays, "");
+    uint64_t few = subs_in_bus(&rig), count = few + SUBS;
+    for (unsigned i = 0; i < SUBS; i++)
+        buf_printf(&lines, "SUB work.%u q %u\r\n", i % GROUPS, i);
+    send_in_steps(&rig, many, buf_slice(&lines), count);
+    peer_close(many);
+    RIG_UNTIL(&rig, !has_come_to(&rig, &count, few + SUBS));
+
+    size_t published = 0;
+    for (; !has_come_to(&rig, &count, few); rig_step(&rig), published++) {
+        static const Slice line = LIT("PUB work.0 0\r\n\r\n");
+        assert_int_equal(send(publishers[published % 2]->fd, line.ptr, line.len, 0), line.len);
+    }
+    assert_true(published >= 10);
+    peer_expect_before_pong(publishers[0], "");
+    peer_expect_before_pong(publishers[1], "");
+    assert_int_equal(peer_take_until_pong(stays).len,
+                     published * delivery.len + strlen("PONG\r\n"));
+    peer_close(stays);
+    peer_close(publishers[0]);
+    peer_close(publishers[1]);
     buf_done(&lines);
     rig_close(&rig);
 }
@@ -566,6 +607,7 @@ int main(void) {
         cmocka_unit_test(unsub_counts_since_the_subscription),
         cmocka_unit_test(requesters_learn_that_nobody_answers),
         cmocka_unit_test(very_many_subscriptions_come_and_go_in_steps),
+        cmocka_unit_test(very_many_queue_members_leave_in_steps_and_lose_no_message),
         cmocka_unit_test(a_client_leaves_no_faster_than_other_workers_learn_of_it),
         cmocka_unit_test(a_second_connect_drops_subscriptions),
         cmocka_unit_test(the_connection_limit_counts_all_workers),
