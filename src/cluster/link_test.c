@@ -34,6 +34,8 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
     buf_append(&rig->seen, slice_first(body, 16));
     buf_append_char(&rig->seen, ' ');
     rig->was_owned = owner != NULL;
+    if (slice_equal(body, LIT("yield")))
+        link_yield(link);
     if (owner)
         assert_true(body.ptr == shared_bytes(owner));
 }
@@ -142,6 +144,22 @@ static void frames_arrive_whole_and_in_order(void **state) {
     close_rig(&rig);
 }
 
+static void frames_behind_a_yield_come_in_a_later_turn(void **state) {
+    Rig rig;
+    Buf early = {0};
+    append_frame(&early, 5, TYPE, LIT("yield"));
+    append_frame(&early, 5, TYPE, LIT("yield"));
+    append_frame(&early, 1, TYPE, LIT("z"));
+    open_rig(&rig, buf_slice(&early));
+    assert_string_equal(buf_text(&rig.seen), "up 32:5:yield ");
+    turn(&rig);
+    assert_string_equal(buf_text(&rig.seen), "up 32:5:yield 32:5:yield ");
+    turn(&rig);
+    assert_string_equal(buf_text(&rig.seen), "up 32:5:yield 32:5:yield 32:1:z ");
+    buf_done(&early);
+    close_rig(&rig);
+}
+
 static void what_is_sent_comes_behind_the_greeting(void **state) {
     static const char want[] = "hello\5\0\0\0\x20"
                                "ab"
@@ -239,6 +257,7 @@ static void passwords_are_proven_not_sent(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_arrive_whole_and_in_order),
+        cmocka_unit_test(frames_behind_a_yield_come_in_a_later_turn),
         cmocka_unit_test(what_is_sent_comes_behind_the_greeting),
         cmocka_unit_test(frames_that_can_wait_are_held_only_under_load),
         cmocka_unit_test(a_bad_frame_ends_the_link),

@@ -21,6 +21,6 @@ cluster_sources = files(
 cluster_lib = static_library('cluster', cluster_sources, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, openssl])
 cluster_dep = declare_dependency(link_with: cluster_lib, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep, openssl])
 
-foreach name : ['link_test', 'peer_port_test']
-  test(name, executable(name, name + '.c', dependencies: [cluster_dep, cmocka]), suite: 'unit')
-endforeach
+test('link_test', executable('link_test', 'link_test.c', dependencies: [cluster_dep, cmocka]), suite: 'unit')
+test('peer_port_test', executable('peer_port_test', 'peer_port_test.c', include_directories: test_inc,
+  link_args: '-Wl,--wrap=account_each_sub,--wrap=account_each_sub_part', dependencies: [cluster_dep, cmocka]), suite: 'unit')

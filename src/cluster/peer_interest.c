@@ -120,75 +120,52 @@ void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_acco
 
 /* ---- all of it, to a new one ---- */
 
-/* Queues a subject for a new peer, which later gets its count of that moment. Changes meanwhile go
- * out at once. */
-static void note(PeerPort *peer, Slice subject, Slice queue, Slice origin) {
-    const InterestFrame frame = {.subject = subject, .queue = queue, .origin = origin};
-    size_t room = interest_frame_room(&frame);
-    char *to = buf_reserve(&peer->untold, sizeof(uint32_t) + room);
-    memcpy(to, &(uint32_t){(uint32_t)room}, sizeof(uint32_t));
-    (void)interest_frame_write(to + sizeof(uint32_t), &frame);
-    peer->untold.len += sizeof(uint32_t) + room;
-}
-
-static void note_near(void *cookie, Slice subject, Slice queue, uint64_t count) {
-    (void)count;
-    note(cookie, subject, queue, (Slice){0});
-}
-
-static void note_of_leafnode(void *cookie, Sub *sub) {
-    if (is_of_leafnode(sub))
-        note(cookie, sub_subject(sub), queue_name(sub_queue(sub)), origin_of(sub));
-}
-
-static void tell_noted(PeerPort *peer, Slice noted) {
-    Account *account = peer->account->account;
-    InterestFrame frame;
-    Status status = interest_frame_read(noted, &frame);
-    ASSERT(status == OK);
-    uint64_t members =
-        frame.origin.len
-            ? wanted_by_leafnodes(account, frame.subject, frame.queue, frame.origin, NULL)
-            : routed(account, frame.subject, frame.queue,
-                     account_interest(account, frame.subject, frame.queue));
+/* The walk tells each count as it is then. Changes meanwhile go out at once. */
+static void tell_count(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t members) {
     if (members)
-        tell(peer, frame.subject, frame.queue, frame.origin, frame.queue.len ? members : 1);
+        tell(peer, subject, queue, origin, queue.len ? members : 1);
+}
+
+static void tell_near(void *cookie, Slice subject, Slice queue, uint64_t count) {
+    PeerPort *peer = cookie;
+    tell_count(peer, subject, queue, (Slice){0},
+               routed(peer->account->account, subject, queue, count));
+}
+
+static void tell_of_leafnode(void *cookie, Sub *sub) {
+    PeerPort *peer = cookie;
+    if (!is_of_leafnode(sub))
+        return;
+    Slice subject = sub_subject(sub), queue = queue_name(sub_queue(sub)), origin = origin_of(sub);
+    tell_count(peer, subject, queue, origin,
+               wanted_by_leafnodes(peer->account->account, subject, queue, origin, NULL));
+}
+
+/* True: that was the last part. */
+static bool tell_part(PeerPort *peer) {
+    Account *account = peer->account->account;
+    (void)account_each_interest_part(account, &(uint32_t){peer->walk_at}, tell_near, peer);
+    return account_each_sub_part(account, &peer->walk_at, tell_of_leafnode, peer);
 }
 
 void peer_tell_all(PeerPort *peer) {
-    Account *account = peer->account->account;
-    bool is_telling = peer->untold.len > 0;
     link_ping(peer->lane->link); /* as in on_stream_comes */
-    buf_clear(&peer->untold);
-    peer->untold_at = 0;
-    account_each_interest(account, note_near, peer);
-    account_each_sub(account, note_of_leafnode, peer);
-    if (!is_telling && peer->untold.len > 0)
+    if (!peer->is_walking)
         vec_push(&peer->lane->telling, peer);
+    peer->is_walking = true;
+    peer->walk_at = 0;
     peer_tell_more(peer->lane);
 }
 
 void peer_tell_more(PeerLane *lane) {
-    size_t left = PEER_SUBS_PER_TURN;
-    while (lane->telling.len > 0) {
-        PeerPort *peer = lane->telling.at[lane->telling.len - 1];
-        Slice rest = slice_from_at(buf_slice(&peer->untold), peer->untold_at);
-        if (rest.len == 0) {
-            buf_done(&peer->untold);
-            peer->untold_at = 0;
-            (void)vec_pop(&lane->telling);
-            continue;
-        }
-        if (link_is_congested(lane->link)) /* its handler's drained comes back here */
-            return;
-        if (left-- == 0) {
+    /* The link's drained comes back here. */
+    for (unsigned parts = 0; lane->telling.len > 0 && !link_is_congested(lane->link); parts++) {
+        if (parts == PEER_PARTS_PER_TURN) {
             worker_run_next_turn(lane->ports->home, &lane->tell_task);
             return;
         }
-        uint32_t size;
-        memcpy(&size, rest.ptr, sizeof size);
-        tell_noted(peer, slice_from(rest.ptr + sizeof size, size));
-        peer->untold_at += sizeof size + size;
+        if (tell_part(lane->telling.at[lane->telling.len - 1]))
+            vec_pop(&lane->telling)->is_walking = false;
     }
 }
 

@@ -91,7 +91,6 @@ static void port_free(PeerPort *peer) {
     peer_congestion_done(peer);
     shared_unref(peer->port.denials);
     vec_done(&peer->left);
-    buf_done(&peer->untold);
     mem_free(peer);
 }
 
@@ -204,27 +203,40 @@ static void leave(PeerPort *peer) {
     peer->lane = NULL;
     peer_congestion_done(peer);
     bus_port_drained(&peer->port);
-    account_each_sub(account->account, note_left, peer);
+    peer->is_walking = true;
+    peer->walk_at = 0;
     vec_push(&ports->gone, peer);
     worker_run_this_turn(ports->home, &ports->remove_task);
 }
 
+/* In no order: the walk has found them by their hashes, and a table that shrinks while it keeps
+ * only one end of the hashes is crowded there. */
+static void remove_one(PeerPort *peer) {
+    size_t i = rand_below(&peer->port.home->rand, peer->left.len);
+    Sub *sub = peer->left.at[i];
+    vec_remove_unordered(&peer->left, i);
+    sub_remove(sub);
+}
+
 static void run_remove(Task *task) {
+    enum { PART_COST = PEER_SUBS_PER_TURN / PEER_PARTS_PER_TURN };
     PeerPorts *ports = CONTAINER_OF(task, PeerPorts, remove_task);
-    size_t left = PEER_SUBS_PER_TURN;
-    while (ports->gone.len > 0) {
+    size_t cost = bus_has_worker_behind(ports->home->bus) ? PEER_SUBS_PER_TURN : 0;
+    while (ports->gone.len > 0 && cost < PEER_SUBS_PER_TURN) {
         PeerPort *peer = ports->gone.at[ports->gone.len - 1];
-        if (peer->left.len == 0) {
-            port_free(peer);
-            (void)vec_pop(&ports->gone);
-            continue;
+        if (peer->is_walking) {
+            peer->is_walking =
+                !account_each_sub_part(peer->account->account, &peer->walk_at, note_left, peer);
+            cost += PART_COST;
+        } else if (peer->left.len > 0) {
+            remove_one(peer);
+            cost++;
+        } else {
+            port_free(vec_pop(&ports->gone));
         }
-        if (left-- == 0) {
-            worker_run_next_turn(ports->home, &ports->remove_task);
-            return;
-        }
-        sub_remove(vec_pop(&peer->left));
     }
+    if (ports->gone.len > 0)
+        worker_run_next_turn(ports->home, &ports->remove_task);
 }
 
 static void lane_free(PeerLane *lane) {
@@ -279,7 +291,7 @@ static PeerPort *port_at(const PeerLane *lane, uint32_t account) {
     return account < lane->count ? lane->at[account] : NULL;
 }
 
-static bool take_interest(const PeerLane *lane, Slice body) {
+static bool take_interest(PeerLane *lane, Slice body) {
     InterestFrame frame;
     if (interest_frame_read(body, &frame) != OK || !subject_is_valid(frame.subject) ||
         queue_is_marked(frame.queue))
@@ -287,6 +299,8 @@ static bool take_interest(const PeerLane *lane, Slice body) {
     PeerPort *peer = port_at(lane, frame.account);
     if (peer)
         peer_on_interest(peer, &frame);
+    if (++lane->interest_frames % PEER_SUBS_PER_TURN == 0)
+        link_yield(lane->link);
     return peer != NULL;
 }
 

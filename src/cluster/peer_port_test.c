@@ -11,6 +11,7 @@
 #include "base/vec.h"
 #include "cluster/peer_port.h"
 #include "proto/subject.h"
+#include "rig/wrap.h"
 
 enum { SERVERS = 3, WORKERS = 2, ACCOUNTS = 4, ROUNDS = 4000 };
 
@@ -83,6 +84,9 @@ bool link_is_congested(const PeerLink *link) {
 void link_fail(PeerLink *link, const char *reason) {
     (void)reason;
     link->has_failed = true;
+}
+void link_yield(PeerLink *link) {
+    (void)link;
 }
 void link_ping(PeerLink *link) {
     (void)link;
@@ -454,6 +458,63 @@ static void a_server_that_comes_back_hears_of_all_interest(void **state) {
     assert_int_equal(publish(other, "gone", ""), 0);
 }
 
+static uint64_t work; /* subscriptions that the ports of peers were shown */
+
+typedef struct Counting {
+    void (*each)(void *cookie, Sub *sub);
+    void *cookie;
+} Counting;
+
+static void count_sub(void *cookie, Sub *sub) {
+    const Counting *to = cookie;
+    work++;
+    to->each(to->cookie, sub);
+}
+
+WRAP(void, account_each_sub, Account *account, void (*each)(void *, Sub *), void *cookie) {
+    __real_account_each_sub(account, count_sub, &(Counting){each, cookie});
+}
+
+WRAP(bool, account_each_sub_part, Account *account, uint32_t *at, void (*each)(void *, Sub *),
+     void *cookie) {
+    return __real_account_each_sub_part(account, at, count_sub, &(Counting){each, cookie});
+}
+
+static uint64_t subs_on(const Worker *worker) {
+    BusStats stats;
+    bus_stats(worker->bus, &stats);
+    return stats.subscriptions;
+}
+
+static void much_interest_is_told_and_removed_in_steps(void **state) {
+    enum { SUBJECTS = 30000, MOST_PER_TURN = 3000 };
+    Fixture *fixture = *state;
+    Node *node = &fixture->nodes[0];
+    Worker *home = home_of(node, 0);
+    Client *client = client_at(fixture, 1, home->index, 0);
+    char subject[16];
+    for (unsigned i = 0; i < SUBJECTS; i++) {
+        (void)snprintf(subject, sizeof subject, "s.%u", i);
+        (void)subscribe(client, subject, "");
+    }
+    settle(fixture);
+    work = 0;
+    part(fixture, 0, 1);
+    for (uint64_t before; (before = subs_on(home)) > 0; work = 0) {
+        assert_in_range(work, 0, MOST_PER_TURN);
+        for (unsigned i = 0; i < WORKERS; i++)
+            worker_turn(node->all[i], false);
+        assert_in_range(work + before - subs_on(home), 0, MOST_PER_TURN);
+    }
+    settle(fixture);
+    join(fixture, 0, 1);
+    work = 0;
+    (void)take_frames(&fixture->nodes[1].links[0][account_lane(LIT("$G"))]);
+    assert_in_range(work, 1, MOST_PER_TURN);
+    settle(fixture);
+    assert_int_equal(subs_on(home), SUBJECTS);
+}
+
 static bool is_stream_congested;
 
 static bool on_is_congested(Port *port) {
@@ -699,6 +760,7 @@ int main(void) {
         TEST(members_of_a_group_have_the_same_share_wherever_they_are),
         TEST(the_inbox_is_known_before_the_request),
         TEST(a_server_that_comes_back_hears_of_all_interest),
+        TEST(much_interest_is_told_and_removed_in_steps),
         TEST(publishers_wait_for_a_stream_on_another_server),
         TEST(nobody_waits_for_a_server_that_is_gone_or_was_not_told),
         TEST(accounts_are_apart_and_may_come_later),

@@ -18,9 +18,12 @@ enum {
 enum {
     /* Payloads from here on are shared instead of copied. */
     PEER_SHARED_PAYLOAD_BYTES = 4096,
-    /* A turn sends so many subjects to a new peer, and removes so many subscriptions of one that
-     * has gone. */
-    PEER_SUBS_PER_TURN = 4096,
+    /* A turn takes so many changes of a peer's interest, and removes so many subscriptions of one
+     * that has gone. */
+    PEER_SUBS_PER_TURN = 1024,
+    /* A turn walks so many parts of the interest (account_each_sub_part), for peers that come and
+     * for those that go. */
+    PEER_PARTS_PER_TURN = 8,
     /* A lane asks for congestion after so many bytes of messages; each counts the second more. */
     PEER_BYTES_PER_CHECK = 128 * 1024,
     PEER_CHECK_BYTES_PER_MESSAGE = 1024,
@@ -39,9 +42,9 @@ typedef struct PeerPort {
     PeerAccount *account;
     uint32_t number; /* of the account there */
     bool was_congested;
-    Slice origin; /* of the message that it publishes now */
-    Buf untold;   /* interest that is not sent yet, see peer_interest.c */
-    size_t untold_at;
+    Slice origin;    /* of the message that it publishes now */
+    bool is_walking; /* the account's interest: to tell it, or to fill left */
+    uint32_t walk_at;
     VEC(Sub *) left;                              /* when its link is down: what is to be removed */
     PeerSubjects congested_here, congested_there; /* see peer_congestion.c */
     DrainWait stream_wait;                        /* for the end of congested_here */
@@ -54,8 +57,9 @@ struct PeerLane {
     LinkCounts *counts; /* of link */
     PeerPort **at;      /* by account index; NULL: the other server does not have it */
     size_t count;
-    size_t unchecked_bytes;  /* see PEER_BYTES_PER_CHECK */
-    VEC(PeerPort *) telling; /* those with something in untold */
+    unsigned interest_frames; /* that came; see PEER_SUBS_PER_TURN */
+    size_t unchecked_bytes;   /* see PEER_BYTES_PER_CHECK */
+    VEC(PeerPort *) telling;  /* those that have not heard of all interest yet */
     Task tell_task;
     bool
         relays; /* the other server has no JetStream: it is told of the API here, and sends to it */
