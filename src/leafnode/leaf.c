@@ -259,7 +259,7 @@ void leaf_close(LeafConn *leaf, const char *reason, const char *error) {
     conn_close_after_flush(&leaf->conn);
 }
 
-static void free_leaf(LeafConn *leaf) {
+void leaf_free(LeafConn *leaf) {
     vec_done(&leaf->pings);
     leaf_rules_free(&leaf->rules);
     if (leaf->target)
@@ -277,7 +277,7 @@ void leaf_discard(LeafConn *leaf) {
     for (size_t i = 0; map_next(&leaf->subs, &i, &key, &sub);)
         mem_free(sub); /* the bus frees its own */
     map_done(&leaf->subs);
-    free_leaf(leaf);
+    leaf_free(leaf);
 }
 
 static void on_closed(Conn *conn, ConnEnd conn_end) {
@@ -297,7 +297,7 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
     else
         leaf_guests_tell_end(leafnodes, leaf->id);
     (void)map64_remove(&leafnodes->by_id, leaf->id);
-    free_leaf(leaf);
+    leaf_free_when_left(leaf);
 }
 
 static void on_drained(Conn *conn) {
@@ -428,7 +428,7 @@ static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause) {
     LeafParser parser = {leaf->searched,
                          leaf->leafnodes->facts->max_control_line * LEAF_CONTROL_LINE_FACTOR,
                          leaf_max_payload(leaf)};
-    size_t at = 0;
+    size_t at = 0, sub_changes = 0;
     while (at < len && leaf->phase != LEAF_CLOSING) {
         LeafOp op = {0};
         size_t used;
@@ -442,6 +442,9 @@ static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause) {
                 at = len;
             act(leaf, &op);
             if (conn->is_reading_paused && may_pause)
+                break;
+            if ((op.verb == LEAF_SUB || op.verb == LEAF_UNSUB) &&
+                ++sub_changes == LEAF_SUBS_PER_TURN && conn_yield(conn))
                 break;
             continue;
         }

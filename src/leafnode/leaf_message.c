@@ -32,7 +32,8 @@ static LeafConn *leaf_of(Port *port) {
 }
 
 static bool is_congested(Port *port) {
-    return conn_is_congested(&leaf_of(port)->conn);
+    const LeafConn *leaf = leaf_of(port);
+    return leaf->phase != LEAF_CLOSING && conn_is_congested(&leaf->conn);
 }
 
 static uint64_t rtt_ns(Port *port) {

@@ -37,6 +37,8 @@ enum {
     /* Messages, or bytes, between two looks at whether a stream is congested. */
     LEAF_MESSAGES_PER_STALL_CHECK = 64,
     LEAF_BYTES_PER_STALL_CHECK = 64 * 1024,
+    /* A turn takes so many changes of interest, and removes so many of a closed connection. */
+    LEAF_SUBS_PER_TURN = 1024,
     /* A connection is stale when it has had so many PINGs without catching up with its PONGs. */
     LEAF_PINGS_MAX = 1024 * 1024,
 };
@@ -154,7 +156,8 @@ struct LeafConn {
     LeafRules rules;
     LeafUserLimits user_limits;
     size_t searched;
-    Map subs; /* key -> LeafSub */
+    Map subs;                /* key -> LeafSub */
+    struct LeafLeave *leave; /* not NULL while its subscriptions are removed in steps */
     Slice name, cluster, domain, remote_account, user, version, proxy;
     LeafCompression compression; /* as agreed */
     Slice first_info;            /* its JSON, if that came before the handshake of TLS */
@@ -229,6 +232,8 @@ void leaf_close(LeafConn *leaf, const char *reason, const char *error);
 void leaf_info(const LeafConn *leaf, LeafInfo *out);
 /* After workers_join. */
 void leaf_discard(LeafConn *leaf);
+/* Of one that is closed and has no subscriptions. */
+void leaf_free(LeafConn *leaf);
 void leaf_send_error(LeafConn *leaf, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void leaf_log(const LeafConn *leaf, LogLevel level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -305,7 +310,10 @@ void leaf_on_message(LeafConn *leaf, const LeafOp *op);
 /* leaf_subs.c: interest of the other side. */
 void leaf_on_sub(LeafConn *leaf, const LeafOp *op);
 void leaf_on_unsub(LeafConn *leaf, const LeafOp *op);
+/* Of one that closes. Very many go in steps, and get nothing meanwhile. */
 void leaf_remove_subs(LeafConn *leaf);
+/* Calls leaf_free, at once or after the last of those steps. */
+void leaf_free_when_left(LeafConn *leaf);
 LeafSub *leaf_find_sub(const LeafConn *leaf, Slice subject, Slice queue);
 
 /* leaf_interest.c: interest told to the other side. */

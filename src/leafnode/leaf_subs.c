@@ -1,4 +1,5 @@
 /* The interest of the other side: entered into the bus as that of the connection's port. */
+#include "io/chore.h"
 #include "leafnode/leaf_private.h"
 #include "proto/subject.h"
 
@@ -100,8 +101,8 @@ void leaf_on_sub(LeafConn *leaf, const LeafOp *op) {
 }
 
 /* Others hear of it when it is gone. */
-static void drop(LeafConn *leaf, LeafSub *sub) {
-    (void)map_remove(&leaf->subs, slice_from(sub->key, sub->key_len));
+static void drop(LeafConn *leaf, Map *subs, LeafSub *sub) {
+    (void)map_remove(subs, slice_from(sub->key, sub->key_len));
     if (sub->sub) {
         sub_remove(sub->sub);
         leaf_tell_change(leaf, leaf_sub_subject(sub), leaf_sub_queue(sub), sub->members, 0);
@@ -112,13 +113,64 @@ static void drop(LeafConn *leaf, LeafSub *sub) {
 void leaf_on_unsub(LeafConn *leaf, const LeafOp *op) {
     LeafSub *sub = leaf_find_sub(leaf, op->subject, op->queue);
     if (sub)
-        drop(leaf, sub);
+        drop(leaf, &leaf->subs, sub);
+}
+
+typedef struct LeafLeave {
+    Chore chore; /* first */
+    LeafConn *leaf;
+    Map subs;
+    size_t at;
+    bool owns_leaf;
+} LeafLeave;
+
+/* Drops up to a turn's worth from *at on. True: none is left. */
+static bool drop_some(LeafConn *leaf, Map *subs, size_t *at) {
+    Slice key;
+    void *sub;
+    for (unsigned i = 0; i < LEAF_SUBS_PER_TURN && map_next(subs, at, &key, &sub); i++)
+        drop(leaf, subs, sub);
+    return subs->len == 0;
+}
+
+/* Every worker learns of each removal, and would take all that has piled up in one turn. */
+static bool leave_step(Chore *chore) {
+    LeafLeave *leave = (LeafLeave *)chore;
+    return !bus_has_worker_behind(leave->leaf->port.home->bus) &&
+           drop_some(leave->leaf, &leave->subs, &leave->at);
+}
+
+static void leave_end(Chore *chore) {
+    LeafLeave *leave = (LeafLeave *)chore;
+    Slice key;
+    void *sub;
+    while (map_next(&leave->subs, &leave->at, &key, &sub))
+        mem_free(sub); /* the bus frees its own */
+    map_done(&leave->subs);
+    leave->leaf->leave = NULL;
+    if (leave->owns_leaf)
+        leaf_free(leave->leaf);
+    mem_free(leave);
 }
 
 void leaf_remove_subs(LeafConn *leaf) {
-    Slice key;
-    void *sub;
-    for (size_t i = 0; map_next(&leaf->subs, &i, &key, &sub);)
-        drop(leaf, sub);
-    map_done(&leaf->subs);
+    if (leaf->subs.len <= LEAF_SUBS_PER_TURN) {
+        (void)drop_some(leaf, &leaf->subs, &(size_t){0});
+        map_done(&leaf->subs);
+        return;
+    }
+    leaf->leave = mem_alloc(sizeof *leaf->leave);
+    *leaf->leave =
+        (LeafLeave){.chore = {.owner = leaf->leafnodes, .step = leave_step, .end = leave_end},
+                    .leaf = leaf,
+                    .subs = leaf->subs};
+    leaf->subs = (Map){0};
+    chore_begin(leaf->port.home, &leaf->leave->chore);
+}
+
+void leaf_free_when_left(LeafConn *leaf) {
+    if (leaf->leave)
+        leaf->leave->owns_leaf = true;
+    else
+        leaf_free(leaf);
 }

@@ -1,3 +1,4 @@
+#include "io/chore.h"
 #include "leafnode/leaf_private.h"
 
 Leafnodes *leafnodes_new(Worker *home, const LeafFacts *facts) {
@@ -37,6 +38,7 @@ void leafnodes_free(Leafnodes *leafnodes) {
     void *leaf;
     if (!leafnodes)
         return;
+    chores_abandon(leafnodes->home, leafnodes);
     for (size_t i = 0; map64_next(&leafnodes->by_id, &i, &id, &leaf);)
         leaf_discard(leaf);
     map64_done(&leafnodes->by_id);

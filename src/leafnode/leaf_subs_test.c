@@ -1,0 +1,129 @@
+/* Very many subscriptions of a leafnode come and go in steps. The test plays the other servers. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "leafnode/leaf_private.h"
+
+enum { SUBS = 20000, MOST_PER_TURN = 2100, TURNS_MAX = 10000 };
+
+static Worker **all;
+static const bool shares_jetstream[2];
+static const LeafFacts facts = {.account_count = 2,
+                                .ping_max = 1000,
+                                .account_shares_jetstream = shares_jetstream,
+                                .system_account = 1,
+                                .max_control_line = 4096,
+                                .max_pending = 1 << 24,
+                                .write_deadline_ns = (uint64_t)3600 * NS_PER_S,
+                                .ping_interval_ns = (uint64_t)3600 * NS_PER_S};
+static int many, watcher; /* sockets */
+static Buf told;          /* to the watcher */
+
+static int connect_leaf(uint64_t id) {
+    int ends[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
+    LeafAdmission *admission = mem_alloc(sizeof *admission);
+    *admission = (LeafAdmission){.arena = arena_new_small(),
+                                 .fd = ends[0],
+                                 .id = id,
+                                 .compression.mode = LEAF_COMPRESSION_OFF,
+                                 .user_limits = leaf_user_limits(NULL),
+                                 .info = LIT("INFO {}\r\n")};
+    assert_int_equal(
+        leaf_rules_make(&facts, 0, (Slice){0}, &(LeafRuleParts){0}, NULL, &admission->rules), OK);
+    leaf_open_admitted(all[0]->leafnodes, admission);
+    return ends[1];
+}
+
+static uint64_t subs_in_bus(void) {
+    BusStats stats;
+    bus_stats(all[0]->bus, &stats);
+    return stats.subscriptions;
+}
+
+static void turn(void) {
+    uint64_t before = subs_in_bus();
+    worker_turn(all[0], false);
+    uint64_t after = subs_in_bus();
+    assert_in_range(after > before ? after - before : before - after, 0, MOST_PER_TURN);
+    for (ssize_t n; (n = recv(watcher, buf_reserve(&told, 65536), 65536, 0)) > 0;)
+        told.len += (size_t)n;
+}
+
+static size_t lines_told(Slice begin) {
+    size_t count = 0;
+    for (Slice rest = buf_slice(&told), line; slice_cut(&rest, '\n', &line);)
+        count += slice_starts_with(line, begin);
+    return count;
+}
+
+static int set_up(void **state) {
+    static const Slice names[] = {LIT("$G"), LIT("$SYS")};
+    assert_int_equal(workers_new(1, &all), OK);
+    (void)bus_new(all[0], names, 2);
+    all[0]->leafnodes = leafnodes_new(all[0], &facts);
+    all[0]->leafnodes->is_ending = true; /* there is no main worker to tell */
+    many = connect_leaf(1);
+    watcher = connect_leaf(2);
+    return 0;
+}
+
+static int tear_down(void **state) {
+    leafnodes_free(all[0]->leafnodes);
+    bus_free(all[0]->bus);
+    workers_free(all);
+    buf_done(&told);
+    return close(watcher);
+}
+
+static void subscribe_and_close(void) {
+    Buf lines = {0};
+    for (unsigned i = 0; i < SUBS; i++)
+        buf_printf(&lines, i % 2 ? "LS+ s.%u\r\n" : "LS+ s.%u q 1\r\n", i);
+    Slice rest = buf_slice(&lines);
+    for (unsigned i = 0; i < TURNS_MAX && subs_in_bus() < SUBS; i++) {
+        ssize_t sent = send(many, rest.ptr, rest.len, 0);
+        rest = slice_from_at(rest, sent > 0 ? (size_t)sent : 0);
+        turn();
+    }
+    assert_int_equal(lines_told(LIT("LS+ s.")), SUBS);
+    (void)close(many);
+    buf_done(&lines);
+}
+
+static void other_leafnodes_hear_of_each_that_comes_and_goes(void **state) {
+    subscribe_and_close();
+    for (unsigned i = 0; i < TURNS_MAX && subs_in_bus() > 0; i++)
+        turn();
+    assert_int_equal(lines_told(LIT("LS- s.")), SUBS);
+}
+
+static void those_that_are_left_get_nothing_and_the_server_may_stop(void **state) {
+    Account *account = bus_account(all[0]->bus, 0);
+    Buf subject = {0};
+    subscribe_and_close();
+    for (unsigned i = 0; i < TURNS_MAX && subs_in_bus() > SUBS / 2; i++)
+        turn();
+    for (unsigned i = 0; i < 100; i++) {
+        buf_clear(&subject);
+        buf_printf(&subject, "s.%u", i);
+        const Message message = {.subject = buf_slice(&subject)};
+        assert_int_equal(bus_publish(account, message.subject, &message, NULL), 0);
+    }
+    buf_done(&subject);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(other_leafnodes_hear_of_each_that_comes_and_goes),
+        TEST(those_that_are_left_get_nothing_and_the_server_may_stop),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
