@@ -1,6 +1,7 @@
 /* Endpoints of consumers: create, info, list, delete, pause, unpin, reset. */
 #include "base/limits.h"
 #include "jetstream/api/api_private.h"
+#include "jetstream/catalog/listings.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/message/stream_wait.h"
@@ -122,6 +123,8 @@ static void list(ApiCall *call, bool is_info) {
     PagedRequest request = {0};
     Buf out;
 
+    if (listing_waits(call))
+        return;
     if (json_looks_structured(call->body) &&
         !api_read_body(call, &paged_schema, JSON_STRICT, &request))
         return;
@@ -140,6 +143,7 @@ static void list(ApiCall *call, bool is_info) {
             return;
         }
 
+    listing_count(call, count * (is_info ? LISTING_COST_OF_INFO : LISTING_COST_OF_NAME));
     api_begin(call, &out);
     api_write_page(&out, total, offset, limit);
     buf_append_lit(&out, ",\"consumers\":[");

@@ -3,6 +3,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/tiers.h"
 #include "proto/json_members.h"
@@ -20,14 +21,19 @@ static const JsonField list_rows[] = {
 static const JsonSchema names_schema = JSON_SCHEMA("JSApiStreamNamesRequest", list_rows);
 static const JsonSchema list_schema = JSON_SCHEMA("JSApiStreamListRequest", list_rows);
 
+/* False: call was taken. */
 static bool read_page(ApiCall *call, const JsonSchema *schema, size_t limit, AssetPage *out_page) {
     ListRequest request = {0};
 
+    if (listing_waits(call))
+        return false;
     if (json_looks_structured(call->body) && !api_read_body(call, schema, JSON_STRICT, &request))
         return false;
     out_page->offset = request.offset > 0 ? (size_t)request.offset : 0;
     catalog_page(call->js->catalog, call->account, request.subject, limit, api_arena(call),
                  out_page);
+    listing_count(call, request.subject.len ? out_page->total * LISTING_COST_OF_MATCH
+                                            : out_page->count * LISTING_COST_OF_NAME);
     return true;
 }
 
@@ -91,6 +97,7 @@ void catalog_on_stream_list(ApiCall *call) {
 
     if (!read_page(call, &list_schema, LIMIT_API_INFOS_PER_PAGE, &page))
         return;
+    listing_count(call, page.count * LISTING_COST_OF_INFO);
     Survey *survey = survey_new(call, SURVEY_STREAMS, page.count);
     survey->end = end_list;
     survey->total = page.total;
@@ -179,8 +186,10 @@ static void end_account(Survey *survey, ApiCall *call) {
 }
 
 void catalog_on_account_info(ApiCall *call) {
+    if (listing_waits(call))
+        return;
+    listing_count(call, call->js->catalog->by_group.len * LISTING_COST_OF_NAME);
     Survey *survey = survey_new(call, SURVEY_ACCOUNT, 0);
-
     survey->end = end_account;
     survey_start(survey);
 }

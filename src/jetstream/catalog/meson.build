@@ -25,6 +25,7 @@ jetstream_sources += files(
   'founding.c',
   'leader_advisory.c',
   'leads.c',
+  'listings.c',
   'members.c',
   'membership_step.c',
   'meta_members.c',
@@ -51,4 +52,5 @@ jetstream_tests += files(
 )
 world_tests += files(
   'catalog_test.c',
+  'listings_test.c',
 )

@@ -1,0 +1,18 @@
+/* Listings: a worker answers only so many costly lists in a turn, however many were asked for at
+ * once. The others wait in order. They only read, so later requests may pass them. */
+#pragma once
+
+#include "jetstream/call/call.h"
+
+/* Costs, in units of about 100 ns. */
+enum {
+    LISTING_COST_OF_NAME = 1, /* or of a stream that is only counted */
+    LISTING_COST_OF_MATCH = 10,
+    LISTING_COST_OF_INFO = 50,
+    LISTING_COST_PER_TURN = 10000,
+};
+
+/* True: this turn has listed enough. Then it takes call, and runs it again in a later turn. */
+bool listing_waits(ApiCall *call);
+/* Counts what call makes this worker, or another one, do. */
+void listing_count(const ApiCall *call, size_t cost);

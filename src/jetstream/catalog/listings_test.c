@@ -1,0 +1,76 @@
+/* Many lists that are asked for at once are answered over many turns. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "rig/world.h"
+
+enum { ASSETS = 300, REQUESTS = 200, STEPS_MAX = 1000 };
+
+static void create_assets(void) {
+    char subject[64], body[64];
+    for (unsigned i = 0; i < ASSETS; i++) {
+        (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.S%u", i);
+        (void)snprintf(body, sizeof body, "{\"name\":\"S%u\",\"subjects\":[\"s.%u\"]}", i, i);
+        assert_null(strstr(world_ask(subject, body), "\"error\""));
+        (void)snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S0.c%u", i);
+        assert_null(
+            strstr(world_ask(subject, "{\"stream_name\":\"S0\",\"config\":{}}"), "\"error\""));
+    }
+}
+
+static void ask_many_times(const char *subject, const char *body) {
+    world.got_seen = world.got_count;
+    for (unsigned i = 0; i < REQUESTS; i++)
+        world_tell(subject, "_INBOX.x", body);
+}
+
+static void step_until_answered(size_t answers, size_t most_per_step) {
+    assert_in_range(world.got_count - world.got_seen, 0, most_per_step);
+    for (unsigned i = 0; i < STEPS_MAX && world.got_count - world.got_seen < answers; i++) {
+        size_t before = world.got_count;
+        world_step(1);
+        assert_in_range(world.got_count - before, 0, most_per_step);
+    }
+    assert_int_equal(world.got_count - world.got_seen, answers);
+}
+
+static void each_kind_of_list_leaves_room_for_others(void **state) {
+    static const struct {
+        const char *subject, *body;
+        size_t most_per_step;
+    } kinds[] = {
+        {"$JS.API.STREAM.NAMES", "", 80},      {"$JS.API.STREAM.NAMES", "{\"subject\":\">\"}", 10},
+        {"$JS.API.STREAM.LIST", "", 3},        {"$JS.API.INFO", "", 80},
+        {"$JS.API.CONSUMER.NAMES.S0", "", 80}, {"$JS.API.CONSUMER.LIST.S0", "", 3},
+    };
+    create_assets();
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        ask_many_times(kinds[i].subject, kinds[i].body);
+        step_until_answered(REQUESTS, kinds[i].most_per_step);
+        assert_null(strstr(world.got[world.got_count - 1].payload, "\"error\""));
+    }
+}
+
+static void the_stream_may_go_and_the_server_may_stop_while_lists_wait(void **state) {
+    create_assets();
+    ask_many_times("$JS.API.CONSUMER.LIST.S0", "");
+    world_tell("$JS.API.STREAM.DELETE.S0", "_INBOX.x", "");
+    step_until_answered(REQUESTS + 1, REQUESTS + 1);
+    ask_many_times("$JS.API.STREAM.LIST", "");
+    world_step(1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(each_kind_of_list_leaves_room_for_others),
+        TEST(the_stream_may_go_and_the_server_may_stop_while_lists_wait),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
