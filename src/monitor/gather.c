@@ -18,6 +18,10 @@ void gather_visit_again(Gather *gather) {
     gather->is_repeated = true;
 }
 
+void gather_finish_again(Gather *gather) {
+    worker_post(gather->main, gather->main, &gather->mail);
+}
+
 void gather_start(Gather *gather, Worker *main) {
     gather->main = main;
     gather->next = 0;

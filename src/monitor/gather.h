@@ -16,6 +16,8 @@ struct Gather {
 
 /* On the main worker. */
 void gather_start(Gather *gather, Worker *main);
+/* In finish: it is called again in a later turn, and has not taken gather yet. */
+void gather_finish_again(Gather *gather);
 /* In visit: the same worker gets another visit in a later turn, so long work can go in steps.
  * Whatever the worker owns may go between two visits, so the visitor keeps keys, not pointers. */
 void gather_visit_again(Gather *gather);

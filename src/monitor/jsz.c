@@ -11,11 +11,12 @@
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
+#include "monitor/stream_walk.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "store/log/blob_table.h"
 
-enum { ITEMS_PER_STEP = 200 }; /* streams and consumers */
+enum { JOINED_BYTES_PER_STEP = 512 * 1024 };
 
 typedef struct StreamText {
     size_t account;
@@ -45,8 +46,10 @@ typedef struct Jsz {
     size_t account_count;
     VEC(StreamText) texts;
     ScrubStatus scrub;
-    VEC(uint64_t) left; /* the groups of this worker's streams that are still to be written */
+    StreamWalk walk;
     Draft draft;
+    VEC(Buf) pieces; /* of the page, in order; empty until the workers were visited */
+    size_t joined;   /* of them */
 } Jsz;
 
 static bool shows_groups(const Jsz *all) {
@@ -78,7 +81,7 @@ static size_t write_consumers(Jsz *all, Stream *stream, size_t max) {
 }
 
 static bool is_shown(const Jsz *all, const Stream *stream) {
-    return !stream->is_hidden && (stream->is_started || !all->stream_leader_only);
+    return stream->is_started || !all->stream_leader_only;
 }
 
 static void begin_stream(Jsz *all, Stream *stream) {
@@ -133,8 +136,8 @@ static void clear_draft(Draft *draft) {
 
 /* A stream that has gone since the first step is left out, and so are all if js has gone. */
 static void add_some_streams(Jsz *all, JetStream *js) {
-    for (size_t room = ITEMS_PER_STEP; room > 0 && all->left.len > 0; room--) {
-        Stream *stream = js ? map64_get(&js->streams, all->left.at[all->left.len - 1]) : NULL;
+    for (size_t room = WALK_ITEMS_PER_STEP; room > 0 && !stream_walk_is_over(&all->walk); room--) {
+        Stream *stream = stream_walk_current(&all->walk, js);
         if (stream && is_shown(all, stream)) {
             if (!all->draft.text.name)
                 begin_stream(all, stream);
@@ -147,7 +150,7 @@ static void add_some_streams(Jsz *all, JetStream *js) {
             end_stream(all, stream);
         }
         clear_draft(&all->draft);
-        all->left.len--;
+        stream_walk_advance(&all->walk);
     }
 }
 
@@ -165,18 +168,16 @@ static void begin_worker(Jsz *all, Worker *here) {
         all->by_account[i].api_total += usage->api_total;
         all->by_account[i].api_errors += usage->api_errors;
     }
-    void *value;
-    uint64_t group;
-    for (size_t at = 0; all->streams && map64_next(&js->streams, &at, &group, &value);)
-        vec_push(&all->left, group);
+    if (all->streams)
+        stream_walk_begin(&all->walk, js);
 }
 
 static void visit(Gather *gather, Worker *here) {
     Jsz *all = CONTAINER_OF(gather, Jsz, gather);
-    if (all->left.len == 0 && here->jetstream)
+    if (stream_walk_is_over(&all->walk) && here->jetstream)
         begin_worker(all, here);
     add_some_streams(all, here->jetstream);
-    if (all->left.len > 0)
+    if (!stream_walk_is_over(&all->walk))
         gather_visit_again(gather);
 }
 
@@ -197,6 +198,12 @@ static void write_usage(Buf *out, const JetStreamUsage *usage, bool has_reserve,
                (unsigned long long)usage->api_total, (unsigned long long)usage->api_errors);
 }
 
+/* Takes what piece holds. */
+static void add_piece(Jsz *all, Buf *piece) {
+    vec_push(&all->pieces, *piece);
+    *piece = (Buf){0};
+}
+
 static void write_account(Jsz *all, Buf *out, size_t index, Slice name) {
     buf_append_char(out, '{');
     json_add_text(out, "name", name);
@@ -210,9 +217,10 @@ static void write_account(Jsz *all, Buf *out, size_t index, Slice name) {
             continue;
         buf_append(out, is_first ? LIT(",\"stream_detail\":[") : LIT(","));
         is_first = false;
+        add_piece(all, out);
         for (size_t k = 0; k < text->earlier.len; k++)
-            buf_append(out, buf_slice(&text->earlier.at[k]));
-        buf_append(out, buf_slice(&text->json));
+            add_piece(all, &text->earlier.at[k]);
+        add_piece(all, &text->json);
     }
     buf_append(out, is_first ? LIT("}") : LIT("]}"));
 }
@@ -245,7 +253,8 @@ static void jsz_free(Jsz *all) {
     for (size_t i = 0; i < all->texts.len; i++)
         text_done(&all->texts.at[i]);
     vec_done(&all->texts);
-    vec_done(&all->left);
+    vec_done(&all->pieces);
+    stream_walk_done(&all->walk);
     buf_done(&all->only);
     mem_free(all->by_account);
     mem_free(all);
@@ -298,20 +307,8 @@ static void write_disabled(Page *page, const MonitorFacts *facts) {
     page_finish(page);
 }
 
-static void finish(Gather *gather) {
-    Jsz *all = CONTAINER_OF(gather, Jsz, gather);
-    Buf *out = &all->page->body;
-    if (all->facts->jetstream == NULL) { /* switched off meanwhile */
-        write_disabled(all->page, all->facts);
-        jsz_free(all);
-        return;
-    }
-    if (all->leader_only && !meta_view_leads(&all->meta)) {
-        all->page->is_for_leader = true;
-        page_fail(all->page, 400, "filtered response: not leader");
-        jsz_free(all);
-        return;
-    }
+static void write_pieces(Jsz *all) {
+    Buf text = {0}, *out = &text;
     uint64_t accounts = enabled_accounts(all);
     buf_append_char(out, '{');
     write_usage(out, &all->sum, true, accounts, 5);
@@ -333,6 +330,47 @@ static void finish(Gather *gather) {
     buf_append_lit(out, ",\"scrub\":{");
     monitor_write_scrub(out, &all->scrub);
     buf_printf(out, "},\"total\":%llu}", (unsigned long long)accounts);
+    add_piece(all, out);
+}
+
+/* True: the page is whole. */
+static bool join_some(Jsz *all) {
+    Buf *out = &all->page->body;
+    for (size_t end = out->len + JOINED_BYTES_PER_STEP;
+         out->len < end && all->joined < all->pieces.len; all->joined++) {
+        buf_append(out, buf_slice(&all->pieces.at[all->joined]));
+        buf_done(&all->pieces.at[all->joined]);
+    }
+    return all->joined == all->pieces.len;
+}
+
+/* True: the page has ended without what was gathered. */
+static bool ends_early(Jsz *all) {
+    if (all->facts->jetstream == NULL) { /* switched off meanwhile */
+        write_disabled(all->page, all->facts);
+        return true;
+    }
+    if (all->leader_only && !meta_view_leads(&all->meta)) {
+        all->page->is_for_leader = true;
+        page_fail(all->page, 400, "filtered response: not leader");
+        return true;
+    }
+    return false;
+}
+
+static void finish(Gather *gather) {
+    Jsz *all = CONTAINER_OF(gather, Jsz, gather);
+    if (all->pieces.len == 0) {
+        if (ends_early(all)) {
+            jsz_free(all);
+            return;
+        }
+        write_pieces(all);
+    }
+    if (!join_some(all)) {
+        gather_finish_again(gather);
+        return;
+    }
     page_finish(all->page);
     jsz_free(all);
 }

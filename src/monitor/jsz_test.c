@@ -1,4 +1,5 @@
-/* /jsz lists many consumers in steps, whatever changes between the steps. */
+/* /jsz, /metrics and /streamz list many consumers and streams in steps, whatever changes between
+ * the steps. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,13 +9,17 @@
 #include <cmocka.h>
 
 #include "jetstream/consumer/consumer_set.h"
+#include "jetstream/stream/stream_state_info.h"
+#include "monitor/metrics.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
 #include "proto/json.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
 
-enum { CONSUMERS = 4000, MOST_PER_TURN = 300 };
+enum { CONSUMERS = 4000, MOST_PER_TURN = 300, MOST_BYTES_PER_TURN = 700 * 1024 };
+
+static const MonitorFacts facts = {.server_id = LIT("ID"), .jetstream = &world.options};
 
 static uint64_t written;
 static Page page;
@@ -25,20 +30,46 @@ WRAP(void, consumer_info_write, Buf *out, Consumer *consumer, bool has_dynamic_m
     __real_consumer_info_write(out, consumer, has_dynamic_metadata);
 }
 
+WRAP(void, consumer_stats, Consumer *consumer, ConsumerStats *out_stats) {
+    written++;
+    __real_consumer_stats(consumer, out_stats);
+}
+
+WRAP(void, stream_state_write, Buf *out, Stream *stream, const StateInfoOptions *options) {
+    written++;
+    __real_stream_state_write(out, stream, options);
+}
+
 static void on_done(Page *done) {
     is_done = true;
 }
 
 static void step(void) {
     uint64_t before = written;
+    size_t bytes = page.body.len;
     worker_turn(page.home, false);
+    assert_in_range(page.body.len - bytes, 0, MOST_BYTES_PER_TURN);
     world_step(1);
     assert_in_range(written - before, 0, MOST_PER_TURN);
 }
 
-/* Returns after the first step that writes a consumer. */
-static void begin_listing(void) {
-    static MonitorFacts facts = {.server_id = LIT("ID"), .jetstream = &world.options};
+/* Returns after the first step that writes something. */
+static void begin_page(Slice path, Slice query) {
+    static const MetricsFacts metrics = {.monitor = &facts};
+    Pages *pages = pages_new();
+    pages_add(pages, LIT("/jsz"), jsz_page, (void *)(uintptr_t)&facts);
+    pages_add(pages, LIT("/streamz"), streamz_page, (void *)(uintptr_t)&facts);
+    metrics_add_page(pages, &metrics);
+    page = (Page){.home = world.all[WORLD_WORKERS], .query = query, .done = on_done};
+    is_done = false;
+    written = 0;
+    assert_true(pages_serve(pages, path, &page));
+    pages_free(pages);
+    while (written == 0 && !is_done)
+        step();
+}
+
+static void create_consumers(void) {
     (void)world_ask("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}");
     for (unsigned i = 0; i < CONSUMERS; i++) {
         char subject[64];
@@ -47,12 +78,11 @@ static void begin_listing(void) {
         world_tell(subject, "_INBOX.x", "{\"stream_name\":\"S\",\"config\":{}}");
     }
     world_step(120);
-    page = (Page){.home = world.all[WORLD_WORKERS], .query = LIT("consumers=1"), .done = on_done};
-    is_done = false;
-    written = 0;
-    jsz_page(&page, &facts);
-    while (written == 0 && !is_done)
-        step();
+}
+
+static void begin_listing(void) {
+    create_consumers();
+    begin_page(LIT("/jsz"), LIT("consumers=1"));
 }
 
 static const char *answer(void) {
@@ -82,12 +112,63 @@ static void a_stream_may_go_between_steps(void **state) {
     buf_done(&page.body);
 }
 
+/* Of the lines of the finished page that begin so: what follows label must count up from first. */
+static unsigned count_series(Slice begin, Slice label, unsigned first) {
+    unsigned count = 0;
+    while (!is_done)
+        step();
+    for (Slice rest = buf_slice(&page.body), line; slice_cut(&rest, '\n', &line);)
+        if (slice_starts_with(line, begin))
+            assert_int_equal(
+                strtoul(line.ptr + slice_find_slice(line, label) + label.len, NULL, 10),
+                first + count++);
+    return count;
+}
+
+static void consumers_that_stay_have_each_series_once(void **state) {
+    static const Slice label = LIT("consumer_name=\"c");
+    create_consumers();
+    begin_page(LIT("/metrics"), LIT("offset=150&limit=450&prefix=x"));
+    assert_int_equal(count_series(LIT("x_consumer_num_pending{"), label, 150), 450);
+    buf_done(&page.body);
+
+    begin_page(LIT("/metrics"), LIT("consumers=1"));
+    world_tell("$JS.API.CONSUMER.DELETE.S.c0000", "_INBOX.x", "");
+    world_tell("$JS.API.CONSUMER.DELETE.S.c3999", "_INBOX.x", "");
+    assert_int_equal(count_series(LIT("jetstream_consumer_num_waiting{"), label, 0), CONSUMERS - 1);
+    assert_int_equal(count_series(LIT("jetstream_stream_last_seq{"), LIT("} "), 0), 1);
+    buf_done(&page.body);
+
+    begin_page(LIT("/metrics"), LIT("consumers=1"));
+    world_tell("$JS.API.STREAM.DELETE.S", "_INBOX.x", "");
+    assert_in_range(count_series(LIT("jetstream_consumer_num_waiting{"), label, 1), 1, 1000);
+    buf_done(&page.body);
+}
+
+static void many_streams_are_shown_in_steps(void **state) {
+    for (unsigned i = 0; i < 1000; i++) {
+        char subject[64], body[32];
+        (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.S%03u", i * 7 % 1000);
+        (void)snprintf(body, sizeof body, "{\"name\":\"S%03u\"}", i * 7 % 1000);
+        (void)world_ask(subject, body);
+    }
+    begin_page(LIT("/streamz"), LIT(""));
+    assert_non_null(strstr(answer(), "\"total\":1000,"));
+    buf_done(&page.body);
+    begin_page(LIT("/metrics"), LIT(""));
+    assert_int_equal(count_series(LIT("jetstream_stream_last_seq{"), LIT("stream_name=\"S"), 0),
+                     1000);
+    buf_done(&page.body);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(consumers_that_stay_are_listed_once_and_in_order),
         TEST(a_stream_may_go_between_steps),
+        TEST(consumers_that_stay_have_each_series_once),
+        TEST(many_streams_are_shown_in_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,10 +32,11 @@ typedef struct Metrics {
     AssetSamples assets;
     Buf prefix, account;         /* as asked for */
     VEC(double) longest_turns_s; /* by worker */
+    Buf labels;                  /* of JetStream's series; empty until the text begins */
+    Buf tail;                    /* what follows the series of streams and consumers */
 } Metrics;
 
-static void visit(Gather *gather, Worker *here) {
-    Metrics *all = CONTAINER_OF(gather, Metrics, gather);
+static void begin_worker(Metrics *all, Worker *here) {
     JetStream *js = here->jetstream;
     if (all->part)
         all->facts->part.visit(all->part, here);
@@ -57,7 +58,15 @@ static void visit(Gather *gather, Worker *here) {
     uint64_t group;
     for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
         all->failed_writes += ((const Stream *)stream)->failed_writes;
-    asset_samples_take(&all->assets, here);
+    asset_samples_begin(&all->assets, js);
+}
+
+static void visit(Gather *gather, Worker *here) {
+    Metrics *all = CONTAINER_OF(gather, Metrics, gather);
+    if (stream_walk_is_over(&all->assets.walk))
+        begin_worker(all, here);
+    if (!asset_samples_take_some(&all->assets, here->jetstream))
+        gather_visit_again(gather);
 }
 
 /* --- the text --- */
@@ -98,17 +107,22 @@ static void write_server(Metrics *all, Slice labels, Buf *out) {
                all->failed_writes);
 }
 
+/* Consumers that came during the walk are not in the total. */
+static uint64_t left_out(uint64_t total, const AssetRange *range) {
+    return total > range->taken ? total - range->taken : 0;
+}
+
 /* What was left out can be asked for, and an alarm can see it. */
 static void write_left_out(const Metrics *all, Slice labels, Buf *out) {
     const AssetRange *streams = &all->assets.streams, *consumers = &all->assets.consumers;
     if (streams->is_wanted)
         metric_one(out, "holdwater_metrics_streams_left_out", METRIC_GAUGE,
                    "Streams without series of their own on this page", labels,
-                   all->usage.streams - streams->taken);
+                   left_out(all->usage.streams, streams));
     if (consumers->is_wanted)
         metric_one(out, "holdwater_metrics_consumers_left_out", METRIC_GAUGE,
                    "Consumers without series of their own on this page", labels,
-                   all->usage.consumers - consumers->taken);
+                   left_out(all->usage.consumers, consumers));
 }
 
 /* -1 = no limit. */
@@ -184,45 +198,57 @@ static void metrics_free(Metrics *all) {
     asset_samples_done(&all->assets);
     vec_done(&all->by_account);
     vec_done(&all->longest_turns_s);
+    buf_done(&all->labels);
+    buf_done(&all->tail);
     buf_done(&all->prefix);
     buf_done(&all->account);
     mem_free(all);
 }
 
-/* Like the exporter's -prefix: one for all that it would name. */
-static void use_prefix(Metrics *all) {
+/* Takes text. The prefix is like the exporter's -prefix: one for all that it would name. */
+static void add_to_page(Metrics *all, Buf *text) {
     static const Slice named[] = {LIT("gnatsd_"), LIT("jetstream_")};
-    Buf text = all->page->body;
-    if (all->prefix.len == 0)
-        return;
-    buf_append_char(&all->prefix, '_');
-    all->page->body = (Buf){0};
-    metrics_rename(&all->page->body, buf_slice(&text), named, 2, buf_slice(&all->prefix));
-    buf_done(&text);
+    if (all->prefix.len)
+        metrics_rename(&all->page->body, buf_slice(text), named, 2, buf_slice(&all->prefix));
+    else
+        buf_append(&all->page->body, buf_slice(text));
+    buf_done(text);
 }
 
-static void finish(Gather *gather) {
-    Metrics *all = CONTAINER_OF(gather, Metrics, gather);
-    Buf *out = &all->page->body, id = {0}, labels = {0};
+/* Writes all that a reload may change, so later steps need only the samples. */
+static void write_totals(Metrics *all, Buf *out) {
+    Buf id = {0};
     metric_label(&id, "server_id", all->facts->monitor->server_id);
-    write_labels(all->facts->monitor, &all->replication.meta, &labels);
-    Slice common = buf_slice(&labels);
+    write_labels(all->facts->monitor, &all->replication.meta, &all->labels);
+    Slice common = buf_slice(&all->labels);
     if (all->part)
-        all->facts->part.write(all->part, gather->main, buf_slice(&id), out);
+        all->facts->part.write(all->part, all->gather.main, buf_slice(&id), out);
     write_health(all, buf_slice(&id), out);
     write_turns(all, buf_slice(&id), out);
     write_server(all, common, out);
     if (all->facts->monitor->jetstream && !all->is_recovering) {
         write_accounts(all, common, out);
-        asset_samples_write(&all->assets, all->facts->monitor, all->page->home->all[0]->bus, common,
-                            out);
-        write_left_out(all, buf_slice(&id), out);
-        replication_stats_write(&all->replication, buf_slice(&id), out);
-        store_stats_write(&all->store, &all->usage, all->journal, buf_slice(&id), out);
+        write_left_out(all, buf_slice(&id), &all->tail);
+        replication_stats_write(&all->replication, buf_slice(&id), &all->tail);
+        store_stats_write(&all->store, &all->usage, all->journal, buf_slice(&id), &all->tail);
     }
     buf_done(&id);
-    buf_done(&labels);
-    use_prefix(all);
+}
+
+static void finish(Gather *gather) {
+    Metrics *all = CONTAINER_OF(gather, Metrics, gather);
+    Buf text = {0};
+    if (all->labels.len == 0) {
+        write_totals(all, &text);
+        asset_samples_sort(&all->assets);
+    }
+    bool is_whole = asset_samples_write_some(&all->assets, buf_slice(&all->labels), &text);
+    add_to_page(all, &text);
+    if (!is_whole) {
+        gather_finish_again(gather);
+        return;
+    }
+    add_to_page(all, &all->tail);
     page_finish(all->page);
     metrics_free(all);
 }
@@ -258,6 +284,7 @@ static bool read_parameters(Page *page, Metrics *all) {
             page_fail(page, 400, "Error decoding prefix: letters, digits and _ only");
             return false;
         }
+        buf_append(&all->prefix, text.len ? LIT("_") : LIT(""));
     }
     all->assets.account = buf_slice(&all->account);
     return page_int(page, LIT("offset"), &offset) && page_int(page, LIT("limit"), &limit) &&

@@ -12,14 +12,19 @@
 #include "proto/json.h"
 
 enum { VALUES_MAX = 9 };
+enum { OF_STREAM, OF_MIRROR, OF_SOURCE, OF_CONSUMER, KINDS };
 
-/* A stream, a consumer, a mirror or a source, copied on its worker. */
-struct AssetSample {
-    size_t account;
-    char *stream;
-    Slice leader;   /* empty: none is known */
-    char *texts[3]; /* NULL: none. Which labels they are depends on the kind */
+/* A stream, a mirror, a source or a consumer, copied on its worker. */
+typedef struct Sample {
+    char *labels; /* beside those of its stream */
     double values[VALUES_MAX];
+} Sample;
+
+struct StreamSamples {
+    size_t account;
+    char *name;
+    Buf labels;
+    VEC(Sample) of[KINDS]; /* each in the order of names */
 };
 
 /* A family of samples: which of the values. Some names end as those of parts of histograms do; that
@@ -69,11 +74,8 @@ static const Family source_families[] = {
     {0},
 };
 
-/* What the texts of a sample are called. */
-static const char *const no_texts[3];
-static const char *const consumer_texts[3] = {"consumer_name", "consumer_desc"};
-static const char *const mirror_texts[3] = {"mirror_name", "mirror_api", "mirror_deliver"};
-static const char *const source_texts[3] = {"source_name", "source_api", "source_deliver"};
+static const Family *const families_of[KINDS] = {stream_families, mirror_families, source_families,
+                                                 consumer_families};
 
 /* What a stream's info says of its mirror and sources. */
 typedef struct SourceInfo {
@@ -114,40 +116,63 @@ static Slice leader_of(const Stream *stream) {
     return leader ? replica_server_name(stream->js, leader) : (Slice){0};
 }
 
-static AssetSample sample_of(const Stream *stream) {
-    return (AssetSample){.account = account_index(stream->account),
-                         .stream = slice_to_text(stream_name(stream)),
-                         .leader = leader_of(stream)};
+static void add_leader_labels(Buf *labels, const Stream *stream, const char *leader_label,
+                              const char *is_leader_label) {
+    Slice leader = leader_of(stream);
+    metric_label(labels, leader_label, leader);
+    metric_label(labels, is_leader_label,
+                 slice_equal(leader, stream->js->options->server_name) ? LIT("true")
+                                                                       : LIT("false"));
 }
 
-static void add_stream(AssetSamples *samples, const Stream *stream) {
+static StreamSamples *need_current(AssetSamples *samples, const Stream *stream) {
+    if (samples->current)
+        return samples->current;
+    StreamSamples *of = samples->current = mem_zalloc(sizeof *of);
+    Slice account = account_name(stream->account);
+    of->account = account_index(stream->account);
+    of->name = slice_to_text(stream_name(stream));
+    metric_label(&of->labels, "account", account);
+    metric_label(&of->labels, "account_name", account);
+    metric_label(&of->labels, "account_id", account);
+    metric_label(&of->labels, "stream_name", stream_name(stream));
+    add_leader_labels(&of->labels, stream, "stream_leader", "is_stream_leader");
+    vec_push(&samples->of_streams, of);
+    return of;
+}
+
+static void add_stream(StreamSamples *of, const Stream *stream) {
     const StreamState *state = &stream->state;
-    const double values[VALUES_MAX] = {
-        (double)state->messages,
-        (double)state->bytes,
-        (double)state->first_seq,
-        (double)state->last_seq,
-        (double)consumer_set_visible_count(stream->serving),
-        (double)state->num_subjects,
-        (double)stream->config->max_msgs,
-        (double)stream->config->max_bytes,
-        (double)stream->failed_writes,
-    };
-    AssetSample sample = sample_of(stream);
-    memcpy(sample.values, values, sizeof values);
-    vec_push(&samples->of_streams, sample);
+    const Sample sample = {.values = {
+                               (double)state->messages,
+                               (double)state->bytes,
+                               (double)state->first_seq,
+                               (double)state->last_seq,
+                               (double)consumer_set_visible_count(stream->serving),
+                               (double)state->num_subjects,
+                               (double)stream->config->max_msgs,
+                               (double)stream->config->max_bytes,
+                               (double)stream->failed_writes,
+                           }};
+    vec_push(&of->of[OF_STREAM], sample);
 }
 
-static AssetSample sample_of_source(const Stream *stream, const SourceInfo *info) {
-    AssetSample sample = sample_of(stream);
-    const Slice texts[] = {info->name, info->api, info->deliver};
-    for (size_t i = 0; i < 3; i++)
-        sample.texts[i] = slice_to_text(texts[i]);
-    sample.values[0] = (double)info->lag;
-    return sample;
+static void add_source(StreamSamples *of, size_t kind, const SourceInfo *info) {
+    const bool is_mirror = kind == OF_MIRROR;
+    Buf labels = {0};
+    metric_label(&labels, is_mirror ? "mirror_name" : "source_name", info->name);
+    metric_label(&labels, is_mirror ? "mirror_api" : "source_api", info->api);
+    metric_label(&labels, is_mirror ? "mirror_deliver" : "source_deliver", info->deliver);
+    const Sample sample = {slice_to_text(buf_slice(&labels)), {(double)info->lag}};
+    vec_push(&of->of[kind], sample);
+    buf_done(&labels);
 }
 
-static void add_sources(AssetSamples *samples, Stream *stream) {
+static int by_labels(const void *a, const void *b) {
+    return strcmp(((const Sample *)a)->labels, ((const Sample *)b)->labels);
+}
+
+static void add_sources(StreamSamples *of, Stream *stream) {
     SourcesInfo info = {0};
     Buf text = {0};
     if (!stream->config->has_mirror && stream->config->source_count == 0)
@@ -159,40 +184,54 @@ static void add_sources(AssetSamples *samples, Stream *stream) {
                               &info, NULL);
     ASSERT(status == OK);
     if (info.has_mirror)
-        vec_push(&samples->of_mirrors, sample_of_source(stream, &info.mirror));
+        add_source(of, OF_MIRROR, &info.mirror);
     for (size_t i = 0; i < info.source_count; i++)
-        vec_push(&samples->of_sources, sample_of_source(stream, &info.sources[i]));
+        add_source(of, OF_SOURCE, &info.sources[i]);
+    sort_vec(&of->of[OF_SOURCE], by_labels);
     buf_done(&text);
 }
 
-static void add_consumers(AssetSamples *samples, Stream *stream) {
+static void add_consumer(StreamSamples *of, const Stream *stream, Consumer *consumer) {
+    ConsumerStats stats;
+    Buf labels = {0};
+    consumer_stats(consumer, &stats);
+    metric_label(&labels, "consumer_name", consumer_name(consumer));
+    metric_label(&labels, "consumer_desc", stats.description);
+    add_leader_labels(&labels, stream, "consumer_leader", "is_consumer_leader");
+    const Sample sample = {slice_to_text(buf_slice(&labels)),
+                           {(double)stats.delivered_dseq, (double)stats.delivered_sseq,
+                            (double)stats.floor_dseq, (double)stats.floor_sseq,
+                            (double)stats.ack_pending, (double)stats.redelivered,
+                            (double)stats.waiting, (double)stats.pending}};
+    vec_push(&of->of[OF_CONSUMER], sample);
+    buf_done(&labels);
+}
+
+/* Takes up to max of those that follow the last one; how many. */
+static size_t add_consumers(AssetSamples *samples, Stream *stream, size_t max) {
     AssetRange *range = &samples->consumers;
+    Buf *last = &samples->last_consumer;
     size_t count = consumer_set_visible_count(stream->serving);
     Consumer **list;
     if (!range->is_wanted || range->left == 0)
-        return;
+        return 0;
     if (range->skip >= count) {
         range->skip -= count;
-        return;
+        return 0;
     }
-    size_t n = consumer_set_page(stream->serving, range->skip, range->left, &list);
+    size_t from =
+        last->len ? consumer_set_index_after(stream->serving, buf_slice(last)) : range->skip;
+    size_t n =
+        consumer_set_page(stream->serving, from, range->left < max ? range->left : max, &list);
     range->skip = 0;
     range->left -= n;
     range->taken += n;
     for (size_t i = 0; i < n; i++) {
-        ConsumerStats stats;
-        consumer_stats(list[i], &stats);
-        const double values[VALUES_MAX] = {
-            (double)stats.delivered_dseq, (double)stats.delivered_sseq, (double)stats.floor_dseq,
-            (double)stats.floor_sseq,     (double)stats.ack_pending,    (double)stats.redelivered,
-            (double)stats.waiting,        (double)stats.pending,
-        };
-        AssetSample sample = sample_of(stream);
-        sample.texts[0] = slice_to_text(consumer_name(list[i]));
-        sample.texts[1] = slice_to_text(stats.description);
-        memcpy(sample.values, values, sizeof values);
-        vec_push(&samples->of_consumers, sample);
+        add_consumer(need_current(samples, stream), stream, list[i]);
+        buf_clear(last);
+        buf_append(last, consumer_name(list[i]));
     }
+    return n;
 }
 
 static bool takes(AssetRange *range) {
@@ -207,114 +246,110 @@ static bool takes(AssetRange *range) {
     return true;
 }
 
-/* Groups are numbered as streams are made. */
-static int by_age(const void *a, const void *b) {
-    const Stream *const *left = a, *const *right = b;
-    uint32_t x = (*left)->group.id, y = (*right)->group.id;
-    return x < y ? -1 : x > y;
+static bool wants_more(const AssetRange *range) {
+    return range->is_wanted && range->left > 0;
 }
 
-void asset_samples_take(AssetSamples *samples, Worker *here) {
-    VEC(Stream *) all = {0};
-    void *value;
-    uint64_t group;
-    for (size_t at = 0; map64_next(&here->jetstream->streams, &at, &group, &value);) {
-        Stream *stream = value;
-        bool is_asked = samples->account.len == 0 ||
-                        slice_equal(account_name(stream->account), samples->account);
-        if (is_asked && !stream->is_hidden)
-            vec_push(&all, stream);
-    }
-    sort_vec(&all, by_age);
-    for (size_t i = 0; i < all.len; i++) {
-        if (takes(&samples->streams)) {
-            add_stream(samples, all.at[i]);
-            add_sources(samples, all.at[i]);
+void asset_samples_begin(AssetSamples *samples, const JetStream *js) {
+    if (wants_more(&samples->streams) || wants_more(&samples->consumers))
+        stream_walk_begin(&samples->walk, js);
+}
+
+bool asset_samples_take_some(AssetSamples *samples, const JetStream *js) {
+    StreamWalk *walk = &samples->walk;
+    for (size_t room = WALK_ITEMS_PER_STEP; room > 0 && !stream_walk_is_over(walk); room--) {
+        Stream *stream = stream_walk_current(walk, js);
+        if (stream && (samples->account.len == 0 ||
+                       slice_equal(account_name(stream->account), samples->account))) {
+            if (!samples->current && takes(&samples->streams)) {
+                add_stream(need_current(samples, stream), stream);
+                add_sources(samples->current, stream);
+            }
+            room -= add_consumers(samples, stream, room);
+            if (room == 0)
+                return false;
         }
-        add_consumers(samples, all.at[i]);
+        samples->current = NULL;
+        buf_clear(&samples->last_consumer);
+        stream_walk_advance(walk);
     }
-    vec_done(&all);
+    return stream_walk_is_over(walk);
 }
 
 /* --- the text --- */
 
 static int by_name(const void *a, const void *b) {
-    const AssetSample *left = a, *right = b;
-    int order = left->account < right->account ? -1 : left->account > right->account;
-    if (order == 0)
-        order = strcmp(left->stream, right->stream);
-    return order || left->texts[0] == NULL ? order : strcmp(left->texts[0], right->texts[0]);
+    const StreamSamples *left = *(StreamSamples *const *)a, *right = *(StreamSamples *const *)b;
+    if (left->account != right->account)
+        return left->account < right->account ? -1 : 1;
+    return strcmp(left->name, right->name);
 }
 
-typedef struct Kind {
-    const Family *families;
-    const char *const *texts;
-} Kind;
-
-static void write_labels(const Kind *kind, const MonitorFacts *facts, Bus *bus,
-                         const AssetSample *sample, Buf *out) {
-    Slice account = account_name(bus_account(bus, sample->account));
-    metric_label(out, "account", account);
-    metric_label(out, "account_name", account);
-    metric_label(out, "account_id", account);
-    metric_label(out, "stream_name", slice_of_text(sample->stream));
-    Slice leads = slice_equal(sample->leader, facts->server_name) ? LIT("true") : LIT("false");
-    metric_label(out, "stream_leader", sample->leader);
-    metric_label(out, "is_stream_leader", leads);
-    for (size_t i = 0; i < 3 && kind->texts[i]; i++)
-        metric_label(out, kind->texts[i], slice_of_text(sample->texts[i]));
-    if (kind->texts != consumer_texts)
-        return;
-    metric_label(out, "consumer_leader", sample->leader);
-    metric_label(out, "is_consumer_leader", leads);
+void asset_samples_sort(AssetSamples *samples) {
+    sort_vec(&samples->of_streams, by_name);
 }
 
-/* All samples of a family stand together. */
-static void write_samples(Kind kind, AssetSample *at, size_t count, const MonitorFacts *facts,
-                          Bus *bus, Slice common, Buf *out) {
-    Buf labels = {0};
-    if (count == 0)
-        return;
-    sort_array(at, count, by_name);
-    for (size_t f = 0; kind.families[f].name; f++) {
-        const Family *family = &kind.families[f];
-        metric_family(out, family->name, family->type, family->help);
-        for (size_t i = 0; i < count; i++) {
-            buf_clear(&labels);
-            buf_append(&labels, common);
-            write_labels(&kind, facts, bus, &at[i], &labels);
-            buf_printf(out, "%s{", family->name);
-            buf_append(out, buf_slice(&labels));
-            buf_printf(out, "} %.17g\n", at[i].values[f]);
+static void write_sample(const Family *family, Slice common, const StreamSamples *of,
+                         const char *labels, double value, Buf *out) {
+    buf_append(out, slice_of_text(family->name));
+    buf_append_char(out, '{');
+    buf_append(out, common);
+    buf_append_char(out, ',');
+    buf_append(out, buf_slice(&of->labels));
+    if (labels) {
+        buf_append_char(out, ',');
+        buf_append(out, slice_of_text(labels));
+    }
+    buf_append_lit(out, "} ");
+    if (value < 0x1p53) /* all are whole numbers, and printf is slow */
+        buf_append_i64(out, (int64_t)value);
+    else
+        buf_printf(out, "%.17g", value);
+    buf_append_char(out, '\n');
+}
+
+/* All samples of a family stand together. The last family frees their labels, so that this goes in
+ * steps too. False: out has reached end before the last sample. */
+static bool write_family(AssetSamples *samples, Slice common, size_t end, Buf *out) {
+    SampleCursor *at = &samples->cursor;
+    const Family *family = &families_of[at->kind][at->family];
+    for (; at->stream < samples->of_streams.len; at->stream++, at->sample = 0) {
+        StreamSamples *of = samples->of_streams.at[at->stream];
+        for (; at->sample < of->of[at->kind].len; at->sample++) {
+            Sample *sample = &of->of[at->kind].at[at->sample];
+            if (out->len >= end)
+                return false;
+            if (!at->has_head)
+                metric_family(out, family->name, family->type, family->help);
+            at->has_head = true;
+            write_sample(family, common, of, sample->labels, sample->values[at->family], out);
+            if (family[1].name == NULL)
+                mem_free(sample->labels);
         }
     }
-    buf_done(&labels);
+    return true;
 }
 
-void asset_samples_write(AssetSamples *samples, const MonitorFacts *facts, Bus *bus, Slice labels,
-                         Buf *out) {
-    write_samples((Kind){stream_families, no_texts}, samples->of_streams.at,
-                  samples->of_streams.len, facts, bus, labels, out);
-    write_samples((Kind){mirror_families, mirror_texts}, samples->of_mirrors.at,
-                  samples->of_mirrors.len, facts, bus, labels, out);
-    write_samples((Kind){source_families, source_texts}, samples->of_sources.at,
-                  samples->of_sources.len, facts, bus, labels, out);
-    write_samples((Kind){consumer_families, consumer_texts}, samples->of_consumers.at,
-                  samples->of_consumers.len, facts, bus, labels, out);
-}
-
-static void free_samples(AssetSample *at, size_t count) {
-    for (size_t i = 0; i < count; i++) {
-        mem_free(at[i].stream);
-        for (size_t k = 0; k < 3; k++)
-            mem_free(at[i].texts[k]);
+bool asset_samples_write_some(AssetSamples *samples, Slice labels, Buf *out) {
+    SampleCursor *at = &samples->cursor;
+    const size_t end = out->len + ASSET_BYTES_PER_STEP;
+    while (at->kind < KINDS && write_family(samples, labels, end, out)) {
+        bool is_last = families_of[at->kind][at->family + 1].name == NULL;
+        *at = (SampleCursor){.kind = at->kind + is_last, .family = is_last ? 0 : at->family + 1};
     }
-    mem_free(at);
+    return at->kind == KINDS;
 }
 
 void asset_samples_done(AssetSamples *samples) {
-    free_samples(samples->of_streams.at, samples->of_streams.len);
-    free_samples(samples->of_consumers.at, samples->of_consumers.len);
-    free_samples(samples->of_mirrors.at, samples->of_mirrors.len);
-    free_samples(samples->of_sources.at, samples->of_sources.len);
+    for (size_t i = 0; i < samples->of_streams.len; i++) {
+        StreamSamples *of = samples->of_streams.at[i];
+        for (size_t kind = 0; kind < KINDS; kind++)
+            vec_done(&of->of[kind]);
+        buf_done(&of->labels);
+        mem_free(of->name);
+        mem_free(of);
+    }
+    vec_done(&samples->of_streams);
+    stream_walk_done(&samples->walk);
+    buf_done(&samples->last_consumer);
 }

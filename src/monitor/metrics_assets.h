@@ -5,8 +5,9 @@
 
 #include "base/vec.h"
 #include "monitor/monitor.h"
+#include "monitor/stream_walk.h"
 
-typedef struct AssetSample AssetSample;
+typedef struct StreamSamples StreamSamples;
 
 /* Which of all streams, or of all consumers, a page holds. */
 typedef struct AssetRange {
@@ -15,15 +16,29 @@ typedef struct AssetRange {
     uint64_t taken;
 } AssetRange;
 
+/* Where the text goes on. */
+typedef struct SampleCursor {
+    size_t kind, family, stream, sample;
+    bool has_head; /* of that family */
+} SampleCursor;
+
 typedef struct AssetSamples {
     Slice account; /* borrowed; empty = all */
     AssetRange streams, consumers;
-    VEC(AssetSample) of_streams, of_consumers, of_mirrors, of_sources;
+    VEC(StreamSamples *) of_streams; /* the rest is private too */
+    StreamWalk walk;
+    StreamSamples *current; /* of the walk's stream, once it has begun; the last of of_streams */
+    Buf last_consumer;      /* of that stream; empty before the first */
+    SampleCursor cursor;
 } AssetSamples;
 
-/* On each worker, in order. */
-void asset_samples_take(AssetSamples *samples, Worker *here);
-/* On the main worker. labels: what all series have. */
-void asset_samples_write(AssetSamples *samples, const MonitorFacts *facts, Bus *bus, Slice labels,
-                         Buf *out);
+/* On each worker, in order: begin, then take_some in one turn after another until it is true. */
+void asset_samples_begin(AssetSamples *samples, const JetStream *js);
+bool asset_samples_take_some(AssetSamples *samples, const JetStream *js);
+/* Then on the main worker: sort, then write_some until it is true. That writes whole lines, about
+ * ASSET_BYTES_PER_STEP. labels: what all series have. */
+enum { ASSET_BYTES_PER_STEP = 512 * 1024 };
+void asset_samples_sort(AssetSamples *samples);
+bool asset_samples_write_some(AssetSamples *samples, Slice labels, Buf *out);
+/* After the last write_some, if any were taken. */
 void asset_samples_done(AssetSamples *samples);

@@ -10,6 +10,7 @@
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
+#include "monitor/stream_walk.h"
 #include "proto/json_members.h"
 
 typedef struct StreamRow {
@@ -24,6 +25,7 @@ typedef struct Streamz {
     Buf account, stream; /* as asked for; empty = all */
     int64_t offset, limit;
     uint64_t failed_writes;
+    StreamWalk walk;
     VEC(StreamRow) rows;
 } Streamz;
 
@@ -51,26 +53,32 @@ static void write_stream(Buf *out, Stream *stream) {
     buf_append_char(out, '}');
 }
 
+static void add_row(Streamz *all, Stream *stream) {
+    Slice account = account_name(stream->account), name = stream_name(stream);
+    if ((all->account.len && !slice_equal(account, buf_slice(&all->account))) ||
+        (all->stream.len && !slice_equal(name, buf_slice(&all->stream))))
+        return;
+    Buf key = {0}, json = {0};
+    buf_printf(&key, "%.*s %.*s", SLICE_ARG(account), SLICE_ARG(name));
+    write_stream(&json, stream);
+    all->failed_writes += stream->failed_writes;
+    (void)buf_text(&key);
+    (void)buf_text(&json);
+    vec_push(&all->rows, ((StreamRow){key.ptr, json.ptr}));
+}
+
 static void visit(Gather *gather, Worker *here) {
     Streamz *all = CONTAINER_OF(gather, Streamz, gather);
-    void *value;
-    uint64_t group;
-    for (size_t at = 0;
-         here->jetstream && map64_next(&here->jetstream->streams, &at, &group, &value);) {
-        Stream *stream = value;
-        Slice account = account_name(stream->account), name = stream_name(stream);
-        bool is_asked = (!all->account.len || slice_equal(account, buf_slice(&all->account))) &&
-                        (!all->stream.len || slice_equal(name, buf_slice(&all->stream)));
-        if (stream->is_hidden || !is_asked)
-            continue;
-        Buf key = {0}, json = {0};
-        buf_printf(&key, "%.*s %.*s", SLICE_ARG(account), SLICE_ARG(name));
-        write_stream(&json, stream);
-        all->failed_writes += stream->failed_writes;
-        (void)buf_text(&key);
-        (void)buf_text(&json);
-        vec_push(&all->rows, ((StreamRow){key.ptr, json.ptr}));
+    if (stream_walk_is_over(&all->walk) && here->jetstream)
+        stream_walk_begin(&all->walk, here->jetstream);
+    for (size_t i = 0; i < WALK_ITEMS_PER_STEP && !stream_walk_is_over(&all->walk); i++) {
+        Stream *stream = stream_walk_current(&all->walk, here->jetstream);
+        if (stream)
+            add_row(all, stream);
+        stream_walk_advance(&all->walk);
     }
+    if (!stream_walk_is_over(&all->walk))
+        gather_visit_again(gather);
 }
 
 static int by_key(const void *a, const void *b) {
@@ -83,6 +91,7 @@ static void streamz_free(Streamz *all) {
         mem_free(all->rows.at[i].json);
     }
     vec_done(&all->rows);
+    stream_walk_done(&all->walk);
     buf_done(&all->account);
     buf_done(&all->stream);
     mem_free(all);
