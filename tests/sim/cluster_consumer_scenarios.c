@@ -349,6 +349,24 @@ static void deposed_leader_is_asked(void) {
     cluster_finish();
 }
 
+/* A has confirmed the step-down, and may have chosen B. */
+static void follower_dies_in_a_step_down(void) {
+    begin(3);
+    for (unsigned i = 0; i < 4; i++) {
+        give_lead_to(a);
+        world.servers[b].is_paused = true;
+        must(client_step_down(a, book), "a step-down");
+        world_run(pick(RETRY_MS));
+        server_end(b, END_KILL);
+        publish_within(c, book, FAILOVER_MS / 2);
+        world_run(FAILOVER_MS / 2);
+        if (watch_leader_of(book) != c)
+            seed_fail("the leader stays");
+        server_start(b);
+    }
+    cluster_finish();
+}
+
 /* ---- requests that find no leader at first ---- */
 
 /* C has an empty store, or a catalog that is older than the stream. */
@@ -466,6 +484,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(follower_sees_schedules_fire),
     SCENARIO(consumers_do_anything),
     SCENARIO(deposed_leader_is_asked),
+    SCENARIO(follower_dies_in_a_step_down),
     SCENARIO(server_is_asked_before_it_has_the_catalog),
     SCENARIO(get_comes_between_two_leaders),
     SCENARIO(leader_dies_with_reads_on_their_way),

@@ -20,8 +20,9 @@ typedef struct StepDown {
     JetStream *js;
     uint32_t group;
     uint64_t from, to, until_ns;
-    bool has_paused;
-    bool is_withdrawing; /* other servers may not know yet that it takes no more publishes */
+    bool has_paused, is_drained;
+    bool may_choose_again; /* once, and only if the request named no server */
+    bool is_withdrawing;   /* other servers may not know yet that it takes no more publishes */
 } StepDown;
 
 /* NULL: it is gone. */
@@ -46,6 +47,7 @@ static void take_publishes(JournalGroup *group, bool takes) {
 
 static void on_drained(JournalGroup *group, void *cookie) {
     StepDown *down = cookie;
+    down->is_drained = true;
     bool has_begun = journal_transfer(down->js->journal, group, down->to) == OK;
     down->until_ns = has_begun ? down->js->home->now_ns + HAND_OVER_NS : 0;
 }
@@ -54,28 +56,6 @@ static void pause_group(StepDown *down, JournalGroup *group) {
     down->has_paused = true;
     take_publishes(group, false);
     journal_pause(down->js->journal, group, on_drained, down);
-}
-
-static void on_timer(Timer *timer) {
-    StepDown *down = CONTAINER_OF(timer, StepDown, timer);
-    JournalGroup *group = find_group(down);
-    Worker *home = down->js->home;
-    bool is_open = group && (journal_leader(group) == 0 || journal_leader(group) == down->from);
-
-    if (is_open && (home->now_ns < down->until_ns || journal_is_transferring(group))) {
-        timer_set(home, timer, home->now_ns + LOOK_NS);
-        if (!down->has_paused && !down->is_withdrawing && !journal_is_paused(group))
-            pause_group(down, group);
-        return;
-    }
-    map64_remove(&down->js->step_downs, down->group);
-    if (group && down->has_paused && journal_is_paused(group))
-        journal_resume(down->js->journal, group);
-    if (group && !down->has_paused)
-        take_publishes(group, false); /* it is withdrawn */
-    if (group)
-        take_publishes(group, true);
-    mem_free(down);
 }
 
 static bool is_better(const PeerView *peer, const PeerView *than) {
@@ -103,6 +83,42 @@ static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t prefer
     return best && !(must_be_willing && best->is_reluctant) ? best->replica : 0;
 }
 
+static void replace_lost_heir(StepDown *down, JournalGroup *group) {
+    const RemoteServer *heir = jetstream_server(down->js, replica_server(down->to));
+    if (!down->may_choose_again || !heir || remote_server_is_online(heir, down->js->home->now_ns))
+        return;
+    uint64_t other = choose(down->js, group, 0, group->is_reluctant);
+    if (!other || other == down->to)
+        return;
+    down->to = other;
+    down->may_choose_again = false;
+    if (down->is_drained)
+        on_drained(group, down);
+}
+
+static void on_timer(Timer *timer) {
+    StepDown *down = CONTAINER_OF(timer, StepDown, timer);
+    JournalGroup *group = find_group(down);
+    Worker *home = down->js->home;
+    bool is_open = group && (journal_leader(group) == 0 || journal_leader(group) == down->from);
+
+    if (is_open && (home->now_ns < down->until_ns || journal_is_transferring(group))) {
+        timer_set(home, timer, home->now_ns + LOOK_NS);
+        replace_lost_heir(down, group);
+        if (!down->has_paused && !down->is_withdrawing && !journal_is_paused(group))
+            pause_group(down, group);
+        return;
+    }
+    map64_remove(&down->js->step_downs, down->group);
+    if (group && down->has_paused && journal_is_paused(group))
+        journal_resume(down->js->journal, group);
+    if (group && !down->has_paused)
+        take_publishes(group, false); /* it is withdrawn */
+    if (group)
+        take_publishes(group, true);
+    mem_free(down);
+}
+
 /* What the other servers sent before they knew is still on its way until the next look. */
 static void on_withdrawn(JetStream *js, uint32_t group) {
     StepDown *down = map64_get(&js->step_downs, group);
@@ -121,7 +137,7 @@ static void withdraw(StepDown *down, Stream *stream) {
         barrier_pass(down->js, stream->account, down->group, on_withdrawn);
 }
 
-static Status begin(JetStream *js, JournalGroup *group, uint64_t to) {
+static Status begin(JetStream *js, JournalGroup *group, uint64_t to, bool is_preferred) {
     if (to == 0)
         return ERR_NOT_FOUND;
     if (journal_is_paused(group) || map64_get(&js->step_downs, group->id))
@@ -131,6 +147,7 @@ static Status begin(JetStream *js, JournalGroup *group, uint64_t to) {
                        .group = group->id,
                        .from = journal_replica(group),
                        .to = to,
+                       .may_choose_again = !is_preferred,
                        .until_ns = js->home->now_ns + HAND_OVER_NS};
     map64_put(&js->step_downs, group->id, down);
     timer_init(&down->timer, on_timer);
@@ -143,14 +160,14 @@ static Status begin(JetStream *js, JournalGroup *group, uint64_t to) {
 }
 
 Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
-    return begin(js, group, choose(js, group, preferred, false));
+    return begin(js, group, choose(js, group, preferred, false), preferred != 0);
 }
 
 /* If that fails, the others elect when this server is gone. */
 static void step_down_if_leading(JetStream *js, JournalGroup *group, bool if_reluctant) {
     if ((group->is_reluctant || !if_reluctant) && journal_replica(group) &&
         journal_leader(group) == journal_replica(group))
-        (void)(begin(js, group, choose(js, group, 0, if_reluctant)) == OK);
+        (void)(begin(js, group, choose(js, group, 0, if_reluctant), false) == OK);
 }
 
 static void step_down_each(JetStream *js, bool if_reluctant) {
