@@ -109,6 +109,17 @@ def a_publish_waits_on_a_server_that_has_yet_to_reach_the_others(context):
 
 
 @test(only_ours=True)
+def a_server_without_the_catalog_does_not_deny_a_bucket(context):
+    subject, body = "$JS.API.HW.OBJECT.GET.B", '{"name":"x"}'
+    with mixed_cluster(context.binary, 3, 1) as cluster:
+        for member in cluster:
+            with member.wire() as wire:
+                until(lambda wire=wire: (answer := wire.request(subject, body, timeout=6)) and "No Bucket" in answer.headers)
+        with cluster.add("late", routes=[cluster.add("absent").route]).start().wire() as late:
+            assert late.request(subject, body).headers.startswith("NATS/1.0 503")
+
+
+@test(only_ours=True)
 def an_only_server_with_jetstream_serves_all_members_and_their_leafnodes(context):
     with mixed_cluster(context.binary, 1, 1, domain="D") as cluster:
         hub = cluster.add("m2", conf='leafnodes { listen: "127.0.0.1:-1" }\n')

@@ -324,14 +324,16 @@ static void on_led(ApiCall *call) {
     answer(call, api_call_stream(call));
 }
 
-/* As a call that names the stream, it waits for a leader like any other. */
-static void send_to_leader(ApiCall *call, const StreamRef *ref) {
-    static const ApiEndpoint led = {.scope = API_STREAM, .flags = API_NO_JSON, .run = on_led};
-    ApiCall *next = api_call_make(call->js->api, call->account, &led, call->subject,
-                                  stream_ref_name(ref), call->reply, call->body);
+/* As a call that names the stream, it waits for a leader like any other, and only the meta leader
+ * says that there is no such stream. */
+static void send_to_leader(ApiCall *call, Slice name) {
+    static const ApiEndpoint led = {
+        .scope = API_STREAM, .flags = API_NO_JSON | API_READS, .run = on_led};
+    ApiCall *next = api_call_make(call->js->api, call->account, &led, call->subject, name,
+                                  call->reply, call->body);
     next->hops = call->hops;
     api_drop(call);
-    api_run(next);
+    api_move(next, next->home->all[0]);
 }
 
 /* The subject names the bucket; its stream may live on another worker. Without a leader a whole
@@ -341,11 +343,13 @@ void api_on_hw_object_get(ApiCall *call) {
     buf_append_lit(&name, "OBJ_");
     buf_append(&name, call->stream);
     StreamRef *ref = jetstream_find(call->js, call->account, buf_slice(&name));
-    buf_done(&name);
+    bool may_be_elsewhere = jetstream_is_clustered(call->js) || jetstream_is_yet_to_join(call->js);
+
     if (ref && ref->home != call->home)
         api_move(call, ref->home);
-    else if (ref && (ref->remote || !ref->stream || ref->stream->group.fill_index))
-        send_to_leader(call, ref);
+    else if (ref ? ref->remote || !ref->stream || ref->stream->group.fill_index : may_be_elsewhere)
+        send_to_leader(call, buf_slice(&name));
     else
         answer(call, ref ? ref->stream : NULL);
+    buf_done(&name);
 }
