@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "base/vec.h"
 
-/* Of one worker. Further ones are not kept. */
-enum { REMOTE_READS_MAX = 4096 };
+/* Of one worker, and of one request. Further or larger ones are not kept. */
+enum { REMOTE_READS_MAX = 4096, REMOTE_READ_BYTES_MAX = 4096 };
 
 #define LOOK_NS ((uint64_t)50 * NS_PER_MS)
 /* Clients wait about as long for an answer. */
@@ -79,7 +79,8 @@ void remote_reads_keep(ApiCall *call) {
     JetStream *js = call->js;
     RemoteReads *reads = js->remote_reads;
 
-    if (!js->retry_unwritten || (reads && reads->calls.len >= REMOTE_READS_MAX)) {
+    if (!js->retry_unwritten || call->headers.len + call->body.len > REMOTE_READ_BYTES_MAX ||
+        (reads && reads->calls.len >= REMOTE_READS_MAX)) {
         api_drop(call);
         return;
     }
