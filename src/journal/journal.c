@@ -400,6 +400,16 @@ static void recycle(JournalBatch *batch) {
     list_push_front(&journal->unused, &batch->link);
 }
 
+/* A replica applies nothing yet, so it takes the entries that follow `record` all at once. Returns
+ * how many of them, at most max. */
+static uint64_t deliver_run(JournalBatch *batch, Replica *replica, const Record *record,
+                            uint64_t max) {
+    uint64_t count =
+        replica_on_run_written(replica, record, batch->log.bytes, &batch->record_at, max);
+    batch->context_at += count * sizeof(ProposalHead); /* journal_reserve adds no data */
+    return count;
+}
+
 /* The callbacks may append, and may remove groups, even the one that is called. why: of all entries
  * of a batch for the log. Returns what is left of max. */
 static uint64_t deliver_entries(JournalBatch *batch, Status why_all, uint64_t max) {
@@ -416,6 +426,8 @@ static uint64_t deliver_entries(JournalBatch *batch, Status why_all, uint64_t ma
         if (__builtin_expect(group->replica != NULL, 0) && batch->kind == BATCH_LOG) {
             replica_on_written(group, &record, batch->log.place + at, batch->log.bytes, &context,
                                why_all);
+            if (why_all == OK && record.term) /* an entry: no callback has run */
+                max -= deliver_run(batch, group->replica, &record, max - 1);
             continue;
         }
         Status why = batch->kind == BATCH_REFUSED ? (Status)head->why

@@ -303,6 +303,35 @@ void replica_on_written(JournalGroup *group, const Record *record, LogPosition p
         on_durable(replica, record, place);
 }
 
+static bool lies_at(const ReplicaEntry *entry, const Shared *owner, size_t at) {
+    return entry && entry->owner == owner && entry->at == at;
+}
+
+/* It takes only entries that on_durable would add to the run. Terms never fall, so all entries
+ * have the run's term if the last one has. */
+uint64_t replica_on_run_written(Replica *replica, const Record *record, const Shared *owner,
+                                size_t *at, uint64_t max) {
+    uint64_t first = record->index + 1, last = replica_tail_last(&replica->tail), index = first;
+    if (first > last || replica->run.count == 0 ||
+        replica->run.first + replica->run.count != first ||
+        !lies_at(replica_entry_of(replica, record->index), owner, *at - record_bytes(record)) ||
+        replica_tail_term(&replica->tail, last) != replica->run.term)
+        return 0;
+    LogPosition place = replica->run.last + record_bytes(record);
+    for (; index <= last && index - first < max; index++) {
+        EntryPlace *known = replica_place_of(replica, index);
+        if (!lies_at(replica_entry_of(replica, index), owner, *at) || known->place ||
+            place - replica->run.place >= JOURNAL_BATCH_BYTES_MAX)
+            break;
+        replica->run.last = known->place = place;
+        place += known->bytes;
+        *at += known->bytes;
+    }
+    replica->run.count += index - first;
+    replica->returned += index - first;
+    return index - first;
+}
+
 /* --- reading --- */
 
 Status replica_read(const Replica *replica, uint64_t index, Record *out_record,

@@ -273,6 +273,11 @@ void replica_drop_entries(Replica *replica, uint64_t index);
 /* The log has written or refused one of its records. */
 void replica_on_written(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
                         const ProposalContext *context, Status why);
+/* After replica_on_written told that the entry `record` is durable: so are the entries that lie
+ * directly behind it in owner, from *at on. Takes up to max of them without reading their records,
+ * moves *at behind them, and returns how many. */
+uint64_t replica_on_run_written(Replica *replica, const Record *record, const Shared *owner,
+                                size_t *at, uint64_t max);
 /* The open batch of the log is closed: its bytes stay where they are. */
 void replicas_on_batch_closed(Journal *journal, Shared *bytes);
 void replica_tell_places(Replica *replica);
