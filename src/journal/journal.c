@@ -275,13 +275,17 @@ void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
     write_record(journal, group, &record, context, BATCH_LOG, OK);
 }
 
-char *journal_reserve(Journal *journal, JournalGroup *group, size_t bytes, uint32_t *out_at) {
+char *journal_reserve(Journal *journal, JournalGroup *group, size_t bytes, uint32_t count,
+                      uint32_t *out_at) {
     char *to = reserve(journal, BATCH_LOG, bytes);
     JournalBatch *batch = journal->open[BATCH_LOG];
     *out_at = (uint32_t)batch->log.len;
     batch->log.len += bytes;
-    batch->log.record_count++;
-    push_context(&batch->contexts, group, NULL, OK);
+    batch->log.record_count += count;
+    ProposalHead *heads = (void *)buf_reserve(&batch->contexts, count * sizeof *heads);
+    for (uint32_t i = 0; i < count; i++)
+        heads[i] = (ProposalHead){.group = group, .why = OK};
+    batch->contexts.len += count * sizeof *heads;
     return to;
 }
 

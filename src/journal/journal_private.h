@@ -231,9 +231,11 @@ void packer_note(Packer *packer, const CleanOrder *order, const GroupMove *move,
 /* PACK_ROLL could not be: the head is small. */
 void packer_note_unrolled(Packer *packer);
 
-/* Room for a record of a replicated group in the open batch of the log, to be filled at once, and
- * where in the batch it begins. replica_on_written tells of it. */
-char *journal_reserve(Journal *journal, JournalGroup *group, size_t bytes, uint32_t *out_at);
+/* Room for count records of a replicated group in the open batch of the log, to be filled at once,
+ * and where in the batch it begins. replica_on_written tells of them. Several records together must
+ * not have more than batch_bytes_max. */
+char *journal_reserve(Journal *journal, JournalGroup *group, size_t bytes, uint32_t count,
+                      uint32_t *out_at);
 /* The open batch of the log goes to it. */
 void journal_hand_over(Journal *journal);
 

@@ -134,24 +134,25 @@ static void write_own(Replica *replica, const ConsensusEntry *entry) {
         record.flags = (uint8_t)entry->kind;
         record.payload = slice_from(id, sizeof id);
     }
-    replica_write_entry(replica, entry, &record, (Slice){0}, NULL);
+    replica_write_entry(replica, entry, &record, NULL);
 }
 
 static void on_append(void *cookie, uint64_t first, const ConsensusEntry *entries, size_t count,
                       bool is_received) {
     Replica *replica = cookie;
-    if (is_received && first <= replica_tail_last(&replica->tail))
-        replica_cut(replica, first);
-    for (size_t i = 0; i < count; i++) {
-        uint64_t index = first + i;
-        if (is_received) {
-            ASSERT(index - replica->received_first < replica->received.len);
-            replica_write_entry(replica, &entries[i], NULL,
-                                replica->received.at[index - replica->received_first], NULL);
-        } else if (index > replica_tail_last(&replica->tail)) {
-            write_own(replica, &entries[i]);
-        }
+    if (!is_received) {
+        for (size_t i = 0; i < count; i++)
+            if (first + i > replica_tail_last(&replica->tail))
+                write_own(replica, &entries[i]);
+        return;
     }
+    ASSERT(first >= replica->received_first &&
+           first - replica->received_first + count <= replica->received.len);
+    const Slice *records = &replica->received.at[first - replica->received_first];
+    if (first <= replica_tail_last(&replica->tail))
+        replica_cut(replica, first);
+    for (size_t i = 0; i < count;)
+        i += replica_write_received(replica, entries + i, records + i, count - i);
 }
 
 static void on_send(void *cookie, const ConsensusMessage *message) {

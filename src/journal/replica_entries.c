@@ -11,6 +11,8 @@
 enum { ENTRIES_GONE_MIN = 64 };
 /* A group prefetches for so many entries at once. */
 enum { PREVIEW_ENTRIES = 32 };
+/* A follower copies received records in runs. Short ones fill a batch well. */
+enum { RUNS_PER_BATCH = 64 };
 /* The data of a small proposal holds a client's usual reply subject. */
 enum { PROPOSAL_SMALL_BYTES = 72, SPARE_PROPOSALS_MAX = 1024 };
 
@@ -32,8 +34,8 @@ Slice replica_entry_bytes(const Replica *replica, uint64_t index) {
 
 /* --- writing --- */
 
-static void note_writing(Replica *replica) {
-    replica->written++;
+static void note_writing(Replica *replica, uint64_t count) {
+    replica->written += count;
     if (!link_is_listed(&replica->writing))
         list_push_back(&replica->journal->writing, &replica->writing);
 }
@@ -59,18 +61,18 @@ void replica_write_note(Replica *replica, const ReplicaNote *note) {
                      .group = replica->group->id,
                      .time_ns = clock_wall_ns(),
                      .payload = buf_slice(&payload)};
-    char *to = journal_reserve(replica->journal, replica->group, record_bytes(&record), &at);
+    char *to = journal_reserve(replica->journal, replica->group, record_bytes(&record), 1, &at);
     record_write(&record, to);
     buf_done(&payload);
     demand_sync(replica);
-    note_writing(replica);
+    note_writing(replica, 1);
 }
 
 void replica_write_raw(Replica *replica, Slice raw) {
     uint32_t at;
-    char *to = journal_reserve(replica->journal, replica->group, raw.len, &at);
+    char *to = journal_reserve(replica->journal, replica->group, raw.len, 1, &at);
     memcpy(to, raw.ptr, raw.len);
-    note_writing(replica);
+    note_writing(replica, 1);
 }
 
 void replica_write_void(Replica *replica) {
@@ -80,32 +82,57 @@ void replica_write_void(Replica *replica) {
     replica->voids_pending = 0;
 }
 
-void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Record *draft,
-                         Slice raw, Proposal *proposal) {
-    uint64_t index = replica_tail_last(&replica->tail) + 1;
-    if (index <= replica->log_last) /* others stand there */
+/* Makes count entries like `entry` the last ones. The caller writes their records, which have so
+ * many bytes together, and calls list_entry for each. */
+static char *add_entries(Replica *replica, const ConsensusEntry *entry, uint32_t count,
+                         size_t bytes, uint32_t *out_at) {
+    uint64_t last = replica_tail_last(&replica->tail);
+    if (last < replica->log_last) /* others stand there */
         replica_write_void(replica);
-    uint32_t at;
-    size_t bytes = raw.len ? raw.len : record_bytes(draft);
-    char *to = journal_reserve(replica->journal, replica->group, bytes, &at);
-    if (raw.len) {
-        memcpy(to, raw.ptr, raw.len);
-        replica->journal->open[BATCH_LOG]->log.unread_count += !replica_has_readers(replica);
-    } else {
-        Record record = *draft;
-        record.group = replica->group->id;
-        record.term = (uint32_t)entry->term;
-        record.index = index;
-        record_write(&record, to);
-    }
+    char *to = journal_reserve(replica->journal, replica->group, bytes, count, out_at);
     if (entry->kind != ENTRY_PLAIN || replica->group->id == 0)
         demand_sync(replica);
-    replica->reappend_next = 0; /* a copy of the tail would lack it */
-    replica_tail_append(&replica->tail, entry);
+    replica->reappend_next = 0; /* a copy of the tail would lack them */
+    for (uint32_t i = 0; i < count; i++)
+        replica_tail_append(&replica->tail, entry);
+    replica->log_last = replica->group->index_last = last + count;
+    note_writing(replica, count);
+    return to;
+}
+
+static void list_entry(Replica *replica, uint32_t at, size_t bytes, Proposal *proposal) {
     vec_push(&replica->places, ((EntryPlace){0, bytes}));
     vec_push(&replica->entries, ((ReplicaEntry){.at = at, .is_open = true, .proposal = proposal}));
-    replica->log_last = replica->group->index_last = index;
-    note_writing(replica);
+}
+
+void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Record *draft,
+                         Proposal *proposal) {
+    uint32_t at;
+    size_t bytes = record_bytes(draft);
+    char *to = add_entries(replica, entry, 1, bytes, &at);
+    Record record = *draft;
+    record.group = replica->group->id;
+    record.term = (uint32_t)entry->term;
+    record.index = replica->log_last;
+    record_write(&record, to);
+    list_entry(replica, at, bytes, proposal);
+}
+
+size_t replica_write_received(Replica *replica, const ConsensusEntry *entries, const Slice *records,
+                              size_t max) {
+    Journal *journal = replica->journal;
+    size_t bytes = records[0].len;
+    uint32_t count = 1, at;
+    while (count < max && entries[0].kind == ENTRY_PLAIN && entries[count].kind == ENTRY_PLAIN &&
+           entries[count].term == entries[0].term &&
+           bytes + records[count].len <= journal->batch_bytes_max / RUNS_PER_BATCH)
+        bytes += records[count++].len;
+    memcpy(add_entries(replica, entries, count, bytes, &at), records[0].ptr, bytes);
+    if (!replica_has_readers(replica))
+        journal->open[BATCH_LOG]->log.unread_count += count;
+    for (uint32_t i = 0; i < count; at += (uint32_t)records[i++].len)
+        list_entry(replica, at, records[i].len, NULL);
+    return count;
 }
 
 /* A batch has more proposals than the allocator keeps at hand, so the journal reuses small ones. */
@@ -141,7 +168,7 @@ static Proposal *keep_context(Journal *journal, const ProposalContext *context) 
 
 void replica_append(Replica *replica, const Record *draft, const ProposalContext *context) {
     replica->group->in_flight++;
-    replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, draft, (Slice){0},
+    replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, draft,
                         keep_context(replica->journal, context));
     replica->proposed++;
     replica_schedule(replica);

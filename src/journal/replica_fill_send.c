@@ -180,8 +180,7 @@ static bool is_member(const Replica *replica, uint64_t id) {
 /* An entry that does nothing; see replica_fill_receive.c. Returns its index. */
 static uint64_t append_barrier(Replica *replica) {
     const Record barrier = {.type = RECORD_FIRST, .time_ns = clock_wall_ns()};
-    replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, &barrier, (Slice){0},
-                        NULL);
+    replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, &barrier, NULL);
     replica->proposed++;
     replica_schedule(replica);
     return replica->group->index_last;

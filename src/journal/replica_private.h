@@ -264,8 +264,12 @@ static inline bool replica_takes(const Replica *replica) {
 void replica_write_note(Replica *replica, const ReplicaNote *note);
 /* Writes a note that the log's entries behind the tail are void. */
 void replica_write_void(Replica *replica);
-void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Record *record,
-                         Slice raw, Proposal *proposal);
+void replica_write_entry(Replica *replica, const ConsensusEntry *entry, const Record *draft,
+                         Proposal *proposal);
+/* Writes the first of max received entries, and with the same copy those that are like it. Their
+ * records lie back to back. Returns how many it wrote. */
+size_t replica_write_received(Replica *replica, const ConsensusEntry *entries, const Slice *records,
+                              size_t max);
 /* Entries from index on are void: the next one that is written has a note before it. */
 void replica_cut(Replica *replica, uint64_t index);
 /* The same in recovery: the note was read. */

@@ -148,7 +148,7 @@ static void write_change(Replica *replica, EntryKind kind, uint64_t member) {
                            .time_ns = clock_wall_ns(),
                            .payload = slice_from(id, sizeof id)};
     const ConsensusEntry entry = {.term = replica->noted.term, .replica = member, .kind = kind};
-    replica_write_entry(replica, &entry, &record, (Slice){0}, NULL);
+    replica_write_entry(replica, &entry, &record, NULL);
 }
 
 static bool is_among(ConsensusMembers members, uint64_t replica) {
@@ -195,8 +195,7 @@ Status journal_force_members(JournalGroup *group, const ForcedMembers *forced) {
     write_change(replica, ENTRY_ADD_VOTER, replica->id);
     remove_others(replica, forced->kept);
     for (size_t i = 0; i < forced->draft_count; i++)
-        replica_write_entry(replica, &(ConsensusEntry){.term = term}, &forced->drafts[i],
-                            (Slice){0}, NULL);
+        replica_write_entry(replica, &(ConsensusEntry){.term = term}, &forced->drafts[i], NULL);
     write_vote(replica, term, replica_tail_last(&replica->tail));
     (void)journal_want_checkpoint(replica->journal); /* so that no start finds old damage again */
     replica_wake(replica);
