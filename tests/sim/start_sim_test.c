@@ -155,11 +155,30 @@ static void what_a_start_has_set_right_stays_right(void **state) {
     disk_sim_done();
 }
 
+static void a_full_disk_starts_without_the_third_copy_of_the_key(void **state) {
+    (void)state;
+    options = (LogOptions){
+        .dir = "/store", .segment_bytes = SEGMENT_BYTES, .cipher = {CIPHER_AES, LIT("key"), {0}}};
+    bool has_repaired;
+    disk_sim_reset(1, 0);
+    Log *log = open_log(&has_repaired);
+    write_one(log);
+    log_close(log);
+    assert_true(disk_sim_flip("/store/KEY", 20, 3));
+    disk_sim_set_capacity(disk_sim_used());
+    log = open_log(&has_repaired);
+    assert_non_null(log);
+    assert_int_equal(found, 1);
+    log_close(log);
+    disk_sim_done();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_store_that_was_made_in_three_starts_outlives_a_power_cut),
         cmocka_unit_test(an_encrypted_one_too),
         cmocka_unit_test(what_a_start_has_set_right_stays_right),
+        cmocka_unit_test(a_full_disk_starts_without_the_third_copy_of_the_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

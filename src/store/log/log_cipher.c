@@ -64,7 +64,12 @@ Status log_cipher_open(Log *log) {
 }
 
 Status log_cipher_save_key(const Log *log) {
-    return log->cipher.cipher ? key_file_write(log->dir, &log->super.key) : OK;
+    Status status = log->cipher.cipher ? key_file_write(log->dir, &log->super.key) : OK;
+    if (status != ERR_FULL || log->cipher.is_key_changed)
+        return status;
+    LOG_WARNING("KEY is lost, and the disk is full: a later start writes it anew", "dir=%s",
+                log->dir);
+    return OK;
 }
 
 static void key_mail_free(KeyMail *mail) {
@@ -110,7 +115,7 @@ static Status rewrap(Log *log, Slice key) {
         return status;
     }
     status = super_write(log->dir, &log->super, false);
-    return status == OK ? log_cipher_save_key(log) : status;
+    return status == OK ? key_file_write(log->dir, &log->super.key) : status;
 }
 
 void log_cipher_consider(Log *log) {
