@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "clock_sim.h"
+#include "heavy_damage.h"
 #include "life_sim.h"
 
 enum { LIVES = 4, STEPS = 60, CALLS_MAX = 8 };
@@ -73,6 +74,8 @@ static void run(void) {
         life_live(&delivery.options, STEPS, CALLS_MAX, ops_any);
         restart();
     }
+    if (pick(3) == 0)
+        heavy_damage_check(&delivery.options);
 }
 
 bool delivery_seed(uint64_t seed, bool is_telling, char *out_problem, size_t problem_size) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "clock_sim.h"
+#include "heavy_damage.h"
 #include "life_sim.h"
 
 enum { LIVES = 4, STEPS = 16, CALLS_MAX = 12 };
@@ -34,6 +35,8 @@ static void run(void) {
         restart();
     }
     timed_look(true);
+    if (pick(3) == 0)
+        heavy_damage_check(&timed_sim.options);
 }
 
 bool timed_seed(uint64_t seed, bool is_telling, char *out_problem, size_t problem_size) {

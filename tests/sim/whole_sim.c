@@ -4,6 +4,7 @@
 
 #include "clock_sim.h"
 #include "disk_sim.h"
+#include "heavy_damage.h"
 #include "life_sim.h"
 
 enum { LIVES = 4, STEPS = 24, RECOVERIES = 3, TICK_MS = 110, SPACE_WAIT_S = 10, RESUME_S = 7 };
@@ -193,6 +194,8 @@ static void run(void) {
         damage_flip();
     else if (pick(8) == 0)
         damage_check_room();
+    else if (pick(2))
+        heavy_damage_check(&whole.options);
 }
 
 bool whole_seed(uint64_t seed, bool is_telling, char *out_problem, size_t problem_size) {

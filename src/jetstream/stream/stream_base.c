@@ -403,7 +403,12 @@ static Status rebuild_without(Stream *stream, const char *path, const BasePart *
         journal_note_index_file_lost(stream->js->journal, &stream->group);
     LOG_ERR("index run damaged: the log is read instead", "stream=%.*s path=%s places_lost=%lld",
             SLICE_ARG(stream_name(stream)), path, (long long)lost);
-    return stream_load_messages(stream, from);
+    Status status = stream_load_messages(stream, from);
+    if (lost) { /* the first message may be among them */
+        uint64_t first = msg_index_next(stream->index, 0);
+        stream->state.first_seq = first ? first : stream->state.last_seq + 1;
+    }
+    return status;
 }
 
 Status stream_load_base(Stream *stream, bool has_moved, Slice *from) {

@@ -1,0 +1,65 @@
+#include "file_damage.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/slice.h"
+#include "disk_sim.h"
+#include "seed_sim.h"
+
+/* NULL: there is none. The caller frees it. */
+static char *any_file(void) {
+    static const char *const kinds[] = {"/log/", "/log/", "/checkpoint.", "/idx/", "/sim/"};
+    const char *kind = kinds[pick(sizeof kinds / sizeof kinds[0])], *chosen = NULL, *path;
+    unsigned count = 0;
+    for (size_t i = 0; (path = disk_sim_name(i)) != NULL; i++)
+        if (slice_starts_with(slice_of_text(path), LIT("/sim/")) && strstr(path, kind) &&
+            !strstr(path, "spare") && pick(++count) == 0)
+            chosen = path;
+    return chosen ? slice_to_text(slice_of_text(chosen)) : NULL;
+}
+
+/* Segments end in zeros. */
+static uint64_t written_bytes(const char *path) {
+    uint64_t len;
+    const char *bytes = disk_sim_bytes(path, &len);
+    while (len && bytes[len - 1] == 0)
+        len--;
+    return len;
+}
+
+void file_rot(const char *path) {
+    uint64_t at = pick_wide(written_bytes(path) + 1), len = pick(2) ? 1 : SECTOR_BYTES;
+    seed_tell("%s rots at %" PRIu64 ", %" PRIu64 " bytes\n", path, at, len);
+    while (len--)
+        (void)disk_sim_flip(path, at++, pick(DISK_SIM_FLIPS));
+}
+
+void file_cut(const char *path) {
+    uint64_t len = pick_wide(written_bytes(path) + 1), size;
+    char *bytes = mem_copy(disk_sim_bytes(path, &size), len);
+    seed_tell("%s is cut to %" PRIu64 " bytes\n", path, len);
+    disk_sim_put(path, bytes, len);
+    mem_free(bytes);
+}
+
+static void lose(const char *path) {
+    seed_tell("%s is gone\n", path);
+    if (disk_remove(path) != OK)
+        seed_fail("%s is not removed", path);
+}
+
+void file_harm_somehow(const char *path) {
+    static FileHarm *const harms[] = {file_rot, file_cut, lose};
+    harms[pick(sizeof harms / sizeof harms[0])](path);
+}
+
+void files_damage(FileHarm *harm) {
+    for (unsigned count = 1 + pick(2) * pick(6); count > 0; count--) {
+        char *path = any_file();
+        if (path)
+            harm(path);
+        mem_free(path);
+    }
+}

@@ -1,0 +1,149 @@
+#include "heavy_damage.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "clock_sim.h"
+#include "disk_sim.h"
+#include "file_damage.h"
+#include "jetstream/consumer/consumer.h"
+#include "seed_sim.h"
+#include "state_sim.h"
+
+enum { LIVES = 3, STEPS = 25, TEXT_BYTES = 256, PAYLOAD_BYTES_MAX = 4000, WAIT_MS_MAX = 4000 };
+
+/* What a step knows of the stream that it picked. */
+typedef struct Target {
+    unsigned among;
+    char stream[TEXT_BYTES], consumer[TEXT_BYTES], subject[TEXT_BYTES];
+    uint64_t seq;
+} Target;
+
+static void check_index(Stream *stream, void *cookie) {
+    const StreamState *state = &stream->state;
+    uint64_t count = 0, seq, first = msg_index_next(stream->index, 0);
+    MsgScan scan;
+    (void)cookie;
+    msg_scan_up(&scan, stream->index, 0);
+    while (msg_scan_next_up(&scan, &seq))
+        count++;
+    if (count != state->messages || (count && first != state->first_seq) ||
+        (!count && state->last_seq && state->first_seq != state->last_seq + 1))
+        seed_fail("%.*s says %" PRIu64 " messages from %" PRIu64 ", and has %" PRIu64
+                  " from %" PRIu64,
+                  SLICE_ARG(stream_name(stream)), state->messages, state->first_seq, count, first);
+}
+
+static void copy_text(char *to, Slice text) {
+    (void)snprintf(to, TEXT_BYTES, "%.*s", SLICE_ARG(text));
+}
+
+static void consider(Stream *stream, void *cookie) {
+    Target *target = cookie;
+    const ConsumerSet *set = stream->serving;
+    Slice subject;
+    if (pick(++target->among))
+        return;
+    copy_text(target->stream, stream_name(stream));
+    copy_text(target->consumer,
+              set->all.len ? consumer_name(set->all.at[pick((unsigned)set->all.len)]) : LIT("N"));
+    target->seq = stream->state.first_seq + pick_wide(stream->state.messages + 2);
+    uint64_t seq = msg_index_next(stream->index, target->seq);
+    bool has_subject = seq && stream_subject_of(stream, seq, &subject) == OK && subject.len;
+    copy_text(target->subject, has_subject ? subject : LIT("none"));
+}
+
+__attribute__((format(printf, 3, 4))) static void ask(const char *verb, const char *name,
+                                                      const char *format, ...) {
+    char subject[3 * TEXT_BYTES], body[2 * TEXT_BYTES];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(body, sizeof body, format, args);
+    va_end(args);
+    (void)snprintf(subject, sizeof subject, "$JS.API.%s.%s", verb, name);
+    seed_tell("%s %s\n", subject, body);
+    if (!sim_ask(subject, "", body))
+        seed_fail("no answer to %s %s", subject, body);
+}
+
+static void publish(const Target *target) {
+    static char payload[PAYLOAD_BYTES_MAX + 1];
+    unsigned len = pick(PAYLOAD_BYTES_MAX);
+    memset(payload, 'x', len);
+    payload[len] = 0;
+    seed_tell("publish %s\n", target->subject);
+    for (unsigned count = 1 + pick(4); count > 0; count--)
+        (void)sim_ask(target->subject, pick(8) ? "" : "Nats-Rollup: sub\r\n", payload);
+}
+
+static void consume(const Target *target) {
+    char name[2 * TEXT_BYTES], subject[3 * TEXT_BYTES];
+    (void)snprintf(name, sizeof name, "%s.%s", target->stream, target->consumer);
+    if (strcmp(target->consumer, "N") == 0)
+        ask("CONSUMER.CREATE", name,
+            "{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"N\",\"ack_policy\":"
+            "\"explicit\",\"filter_subject\":\"%s\"}}",
+            target->stream, pick(2) ? "" : target->subject);
+    (void)snprintf(subject, sizeof subject, "$JS.API.CONSUMER.MSG.NEXT.%s", name);
+    for (unsigned count = pick(8); count > 0; count--) {
+        const SimMsg *message = sim_ask(subject, "", "{\"batch\":1,\"no_wait\":true}");
+        if (message && message->reply && *message->reply && pick(4))
+            sim_tell(message->reply, "", "", pick(4) ? "+ACK" : "-NAK");
+    }
+    ask("CONSUMER.INFO", name, "{}");
+}
+
+static void step(void) {
+    Target target = {0};
+    sim_each_stream(consider, &target);
+    if (!target.among)
+        return;
+    const char *name = target.stream;
+    unsigned what = pick(20);
+    if (what < 1)
+        ask("STREAM.PURGE", name, "{\"%s\":%" PRIu64 "}", pick(2) ? "seq" : "keep", target.seq);
+    else if (what < 2)
+        ask("STREAM.PURGE", name, "{\"filter\":\"%s\",\"keep\":%u}", target.subject, pick(2));
+    else if (what < 3)
+        ask("STREAM.MSG.DELETE", name, "{\"seq\":%" PRIu64 "}", target.seq);
+    else if (what < 5)
+        ask("STREAM.MSG.GET", name, "{\"seq\":%" PRIu64 "}", target.seq);
+    else if (what < 6)
+        ask("STREAM.MSG.GET", name, "{\"last_by_subj\":\"%s\"}", target.subject);
+    else if (what < 7)
+        ask("STREAM.INFO", name, "{\"subjects_filter\":\">\",\"deleted_details\":true}");
+    else if (what < 10)
+        consume(&target);
+    else if (what < 17)
+        publish(&target);
+    else
+        clock_sim_move(pick(WAIT_MS_MAX) * (uint64_t)NS_PER_MS);
+    sim_run();
+}
+
+/* False: the store is refused. */
+static bool restart(SimOptions *options, bool has_damage) {
+    uint64_t lines = seed_lines();
+    if (pick(2))
+        disk_sim_stop_now();
+    sim_close();
+    disk_sim_kill();
+    if (has_damage)
+        files_damage(file_harm_somehow);
+    options->workers = 1 + pick(3);
+    bool is_open = sim_open(options);
+    if (!is_open && (!has_damage || seed_lines() == lines))
+        seed_fail("the store does not open%s", has_damage ? ", and says nothing" : "");
+    return is_open;
+}
+
+void heavy_damage_check(SimOptions *options) {
+    state_sim_forget();
+    for (unsigned life = 0; life < LIVES && restart(options, life == 0 || pick(2)); life++)
+        for (unsigned i = 0; i < STEPS; i++) {
+            sim_each_stream(check_index, NULL);
+            step();
+        }
+}
