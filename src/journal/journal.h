@@ -195,6 +195,8 @@ typedef struct JournalRecovery {
     void *cookie;
     JournalGroup *(*find)(void *cookie, uint32_t id);
     void (*damaged)(void *cookie, LogPosition at, uint64_t bytes);
+    /* After the log was read: a catalog was found, and it names no other servers. May be NULL. */
+    bool (*is_alone)(void *cookie);
 } JournalRecovery;
 /* ERR_AGAIN: the newest checkpoint lacks a file, or is not understood, and was set aside; or the
  * whole store of a cluster's member was. Close, and open anew. */

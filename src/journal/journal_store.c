@@ -370,13 +370,15 @@ static Status set_store_aside(const JournalStore *store) {
     return status == OK ? ERR_AGAIN : OK;
 }
 
-/* What is left of the log need not show it. */
-static bool is_of_a_member(const Replay *replay) {
+/* What is left of the store is a single server's, which nobody else can give back. */
+static bool is_of_a_single_server(const Replay *replay) {
+    const JournalRecovery *recovery = replay->recovery;
     WitnessFile file;
     Status status = witness_file_read(replay->store->dir, &file);
     if (status == OK)
         vec_done(&file.peers);
-    return replay->has_replica_records || status != ERR_NOT_FOUND;
+    return status == ERR_NOT_FOUND && !replay->has_replica_records &&
+           (!recovery->is_alone || recovery->is_alone(recovery->cookie));
 }
 
 /* store_id: as it was known before the log was read. */
@@ -384,7 +386,7 @@ static Status check_membership(Replay *replay, const uint8_t *store_id) {
     const JournalStore *store = replay->store;
     if (store->journals[0].wire == NULL)
         return OK;
-    if (checkpointer_is_disabled(store->checkpointer) && is_of_a_member(replay)) {
+    if (checkpointer_is_disabled(store->checkpointer) && !is_of_a_single_server(replay)) {
         replay->has_damage = true;
         return set_store_aside(store);
     }

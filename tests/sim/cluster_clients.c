@@ -389,8 +389,19 @@ static void on_read(const Request *request, const Answer *answer) {
     }
 }
 
+/* The least sequence that a read may give. A server that has missed the deletion of an earlier
+ * stream of that name answers from that one (docs/CLUSTER.md). */
+static uint64_t read_floor(const Book *book, unsigned key) {
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = server_stream(n, book->name);
+        if (stream && ledger_book_of(stream) < book)
+            return 0;
+    }
+    return book->last_of_key[key];
+}
+
 static Request *get(unsigned via, Book *book, unsigned key, const char *header) {
-    return ask(via, (Request){book, on_read, .key = key, .number = book->last_of_key[key]},
+    return ask(via, (Request){book, on_read, .key = key, .number = read_floor(book, key)},
                text("$JS.API.DIRECT.GET.%s.s%u.%u", book->name, book->number, key), header, "");
 }
 
@@ -406,7 +417,7 @@ static void on_read_by_api(const Request *request, const Answer *answer) {
 
 static void read_by_api(unsigned via, Book *book) {
     unsigned key = pick(KEYS);
-    (void)call(via, (Request){book, on_read_by_api, .key = key, .number = book->last_of_key[key]},
+    (void)call(via, (Request){book, on_read_by_api, .key = key, .number = read_floor(book, key)},
                "STREAM.MSG.GET", text("{\"last_by_subj\":\"s%u.%u\"}", book->number, key));
 }
 

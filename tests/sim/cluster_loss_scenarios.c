@@ -1,5 +1,7 @@
 /* Runs in which stores lose what they had: wiped, restored, rotten, or without syncs. */
 #include "cluster_stage.h"
+#include "file_damage.h"
+#include "store/format/path.h"
 
 /* ---- stores that forget ---- */
 
@@ -112,6 +114,45 @@ static void catalog_loses_its_birth(void) {
     for (unsigned i = 0; i < SECTOR_BYTES; i++)
         (void)disk_sim_flip("/sim/log/1.log", SECOND_BLOCK + i, pick(DISK_SIM_FLIPS));
     server_start(b);
+    cluster_finish();
+}
+
+/* Only SUPER and the beginning of a checkpoint can be left to show that it was a member. */
+static void member_loses_all_but_super(void) {
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    for (unsigned i = 0; i < 4; i++) {
+        publish(a, book, 20);
+        checkpoint(b);
+    }
+    server_end(b, END_STOP);
+    world.has_damage = true;
+    machine_enter(b);
+    const char *path;
+    for (size_t i = 0; (path = disk_sim_name(i)) != NULL; i++) {
+        CLEANUP(path_free) char *name = slice_to_text(slice_of_text(path));
+        if (strstr(name, "/checkpoint.") && pick(2))
+            file_cut(name);
+        else if (!strstr(name, "SUPER") && !strstr(name, "KEY") && disk_remove(name) == OK)
+            i = SIZE_MAX; /* the names have new numbers */
+    }
+    cluster_finish();
+}
+
+/* Nothing tells the server that the name is another stream's, until it hears the meta leader. */
+static void deleted_stream_is_cut_off(void) {
+    begin(3);
+    Book *old = cluster_make_book(BOOK_LOG, 1);
+    unsigned home = watch_leader_of(old), other = (home + 1) % world.count;
+    fault_isolate(home);
+    world_run(ELECTIONS_MS);
+    must(client_delete(other, old), "a delete");
+    must(client_create(other, book = client_new_book(BOOK_LOG, 1)), "a create");
+    publish(other, book, 20);
+    (void)client_wait(client_read(home, book));
+    fault_heal_all();
+    watch_until_settled(SETTLE_MS);
+    must(client_read(home, book), "a read");
     cluster_finish();
 }
 
@@ -317,6 +358,8 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(all_stores_move_to_new_disks),
     SCENARIO(rotten_store_votes),
     SCENARIO(catalog_loses_its_birth),
+    SCENARIO(member_loses_all_but_super),
+    SCENARIO(deleted_stream_is_cut_off),
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),
     SCENARIO(power_cuts_with_sync_interval),

@@ -68,6 +68,12 @@ static void on_damage(void *cookie, LogPosition at, uint64_t bytes) {
             (unsigned long long)log_position_offset(at), (unsigned long long)bytes);
 }
 
+static bool is_alone(void *cookie) {
+    Catalog *catalog = ((Recovery *)cookie)->all[0]->jetstream->catalog;
+
+    return catalog_group(catalog)->index_applied > 0 && !catalog_has_members(catalog);
+}
+
 static void mark_lost(const Recovery *recovery) {
     Worker **all = recovery->all;
     uint64_t group;
@@ -110,7 +116,8 @@ static void log_report(const JetStreamOptions *options, Worker **all, const LogR
 static Status open_store(const JetStreamOptions *options, Worker **all, JournalStore **out_store) {
     LogReport report = {0};
     Recovery recovery = {.all = all};
-    JournalRecovery callbacks = {.cookie = &recovery, .find = find_group, .damaged = on_damage};
+    JournalRecovery callbacks = {
+        .cookie = &recovery, .find = find_group, .damaged = on_damage, .is_alone = is_alone};
     JournalStore *store = NULL;
 
     Status status = journal_store_open(&options->journal, all, &report, &store);
