@@ -187,6 +187,14 @@ typedef struct JournalOptions {
 MUST_CHECK Status journal_store_open(const JournalOptions *options, Worker **all,
                                      LogReport *out_report, JournalStore **out_store);
 
+/* What a recovered catalog says of its store. */
+typedef enum StoreRole {
+    STORE_EMPTY, /* there is no catalog */
+    STORE_ALONE,
+    STORE_MEMBER,
+    STORE_STRANGER, /* it names the members of a cluster, and none has this store's id */
+} StoreRole;
+
 /* Set-up: replays the checkpoint and the log. find returns the group of an id, or NULL when the
  * group is deleted: the journal then skips its entries. The catalog's state and entries come first,
  * so find knows the groups that they create. damaged reports acknowledged bytes that cannot be
@@ -195,8 +203,7 @@ typedef struct JournalRecovery {
     void *cookie;
     JournalGroup *(*find)(void *cookie, uint32_t id);
     void (*damaged)(void *cookie, LogPosition at, uint64_t bytes);
-    /* After the log was read: a catalog was found, and it names no other servers. May be NULL. */
-    bool (*is_alone)(void *cookie);
+    StoreRole (*role)(void *cookie); /* asked after the log was read; may be NULL */
 } JournalRecovery;
 /* ERR_AGAIN: the newest checkpoint lacks a file, or is not understood, and was set aside; or the
  * whole store of a cluster's member was. Close, and open anew. */

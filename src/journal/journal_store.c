@@ -355,8 +355,8 @@ static Status load_checkpoint(Replay *replay) {
     return OK;
 }
 
-/* Without checkpoints no replica can heal. The server joins its cluster with a new store instead.
- */
+/* Without checkpoints, or without the store's id, no replica can heal. The server joins its cluster
+ * with a new store instead. */
 static Status set_store_aside(const JournalStore *store) {
     Buf aside = {0};
     buf_printf(&aside, "%s.damaged.%lld", store->dir, (long long)(clock_wall_ns() / NS_PER_S));
@@ -370,29 +370,30 @@ static Status set_store_aside(const JournalStore *store) {
     return status == OK ? ERR_AGAIN : OK;
 }
 
-/* What is left of the store is a single server's, which nobody else can give back. */
-static bool is_of_a_single_server(const Replay *replay) {
-    const JournalRecovery *recovery = replay->recovery;
+/* The catalog may have lost what told of its cluster. */
+static bool has_traces_of_a_cluster(const Replay *replay) {
     WitnessFile file;
     Status status = witness_file_read(replay->store->dir, &file);
     if (status == OK)
         vec_done(&file.peers);
-    return status == ERR_NOT_FOUND && !replay->has_replica_records &&
-           (!recovery->is_alone || recovery->is_alone(recovery->cookie));
+    return replay->has_replica_records || status != ERR_NOT_FOUND;
 }
 
 /* store_id: as it was known before the log was read. */
 static Status check_membership(Replay *replay, const uint8_t *store_id) {
     const JournalStore *store = replay->store;
-    if (store->journals[0].wire == NULL)
+    const JournalRecovery *recovery = replay->recovery;
+    if (store->journals[0].wire == NULL || recovery->role == NULL)
         return OK;
-    if (checkpointer_is_disabled(store->checkpointer) && !is_of_a_single_server(replay)) {
-        replay->has_damage = true;
-        return set_store_aside(store);
-    }
-    /* SUPER was lost and is written anew: the catalog must find itself among the members. */
-    bool is_other = memcmp(store_id, log_store_id(store->log), STORE_ID_BYTES) != 0;
-    return is_other && !list_is_empty(&store->journals[0].replicas) ? ERR_AGAIN : OK;
+    StoreRole role = recovery->role(recovery->cookie);
+    /* SUPER was lost and is written anew: the catalog must look for itself among the members. */
+    if (role == STORE_STRANGER && memcmp(store_id, log_store_id(store->log), STORE_ID_BYTES) != 0)
+        return ERR_AGAIN;
+    bool is_single = role == STORE_ALONE && !has_traces_of_a_cluster(replay);
+    if (role != STORE_STRANGER && (is_single || !checkpointer_is_disabled(store->checkpointer)))
+        return OK;
+    replay->has_damage = true;
+    return set_store_aside(store);
 }
 
 Status journal_store_recover(JournalStore *store, const JournalRecovery *recovery) {

@@ -1,7 +1,6 @@
 /* Runs in which stores lose what they had: wiped, restored, rotten, or without syncs. */
 #include "cluster_stage.h"
 #include "file_damage.h"
-#include "store/format/path.h"
 
 /* ---- stores that forget ---- */
 
@@ -117,8 +116,11 @@ static void catalog_loses_its_birth(void) {
     cluster_finish();
 }
 
-/* Only SUPER and the beginning of a checkpoint can be left to show that it was a member. */
-static void member_loses_all_but_super(void) {
+/* Stops B when its log has lost its first segments, and hands each of its files to harm. */
+static void harm_all_files(FileHarm *harm) {
+    enum { FILES_MAX = 64 };
+    char *paths[FILES_MAX];
+    size_t count = 0;
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
     begin(3);
     for (unsigned i = 0; i < 4; i++) {
@@ -128,15 +130,45 @@ static void member_loses_all_but_super(void) {
     server_end(b, END_STOP);
     world.has_damage = true;
     machine_enter(b);
-    const char *path;
-    for (size_t i = 0; (path = disk_sim_name(i)) != NULL; i++) {
-        CLEANUP(path_free) char *name = slice_to_text(slice_of_text(path));
-        if (strstr(name, "/checkpoint.") && pick(2))
-            file_cut(name);
-        else if (!strstr(name, "SUPER") && !strstr(name, "KEY") && disk_remove(name) == OK)
-            i = SIZE_MAX; /* the names have new numbers */
+    for (const char *path; count < FILES_MAX && (path = disk_sim_name(count)) != NULL;)
+        paths[count++] = slice_to_text(slice_of_text(path));
+    while (count--) {
+        if (!strstr(paths[count], "KEY"))
+            harm(paths[count]);
+        mem_free(paths[count]);
     }
     cluster_finish();
+}
+
+static void leave_super(const char *path) {
+    if (strstr(path, "/checkpoint.") && pick(2))
+        file_cut(path);
+    else if (!strstr(path, "SUPER"))
+        file_lose(path);
+}
+
+/* At most the beginning of a checkpoint shows that it was a member. */
+static void member_loses_all_but_super(void) {
+    harm_all_files(leave_super);
+}
+
+static void lose_store_id(const char *path) {
+    if (strstr(path, "SUPER") || strstr(path, "/log/"))
+        file_lose(path);
+}
+
+/* Its catalog is whole, and names a store that is no more. */
+static void member_loses_its_store_id(void) {
+    harm_all_files(lose_store_id);
+}
+
+static void harm_most(const char *path) {
+    if (pick(3))
+        file_harm_somehow(path);
+}
+
+static void member_loses_most_files(void) {
+    harm_all_files(harm_most);
 }
 
 /* Nothing tells the server that the name is another stream's, until it hears the meta leader. */
@@ -359,6 +391,8 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(rotten_store_votes),
     SCENARIO(catalog_loses_its_birth),
     SCENARIO(member_loses_all_but_super),
+    SCENARIO(member_loses_its_store_id),
+    SCENARIO(member_loses_most_files),
     SCENARIO(deleted_stream_is_cut_off),
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),

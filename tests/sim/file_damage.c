@@ -44,19 +44,19 @@ void file_cut(const char *path) {
     mem_free(bytes);
 }
 
-static void lose(const char *path) {
+void file_lose(const char *path) {
     seed_tell("%s is gone\n", path);
     if (disk_remove(path) != OK)
         seed_fail("%s is not removed", path);
 }
 
 void file_harm_somehow(const char *path) {
-    static FileHarm *const harms[] = {file_rot, file_cut, lose};
+    static FileHarm *const harms[] = {file_rot, file_cut, file_lose};
     harms[pick(sizeof harms / sizeof harms[0])](path);
 }
 
 void files_damage(FileHarm *harm) {
-    for (unsigned count = 1 + pick(2) * pick(6); count > 0; count--) {
+    for (unsigned count = 1 + pick(pick(2) ? 1 : pick(3) ? 6 : 20); count > 0; count--) {
         char *path = any_file();
         if (path)
             harm(path);

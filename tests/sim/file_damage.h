@@ -7,7 +7,8 @@ typedef void FileHarm(const char *path);
 void file_rot(const char *path);
 /* Anywhere in what was written. */
 void file_cut(const char *path);
+void file_lose(const char *path);
 /* Rots it, cuts it or removes it. */
 void file_harm_somehow(const char *path);
-/* Harms one file, or up to six. Each kind of file is as likely. */
+/* Harms one file, or several. Each kind of file is as likely. */
 void files_damage(FileHarm *harm);

@@ -124,6 +124,12 @@ bool catalog_has_members(const Catalog *catalog) {
     return catalog->members != NULL;
 }
 
+StoreRole catalog_store_role(const Catalog *catalog) {
+    if (!catalog->members)
+        return catalog->group.index_applied ? STORE_ALONE : STORE_EMPTY;
+    return members_own_number(catalog->members) ? STORE_MEMBER : STORE_STRANGER;
+}
+
 uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream) {
     const Asset *asset = catalog_find(catalog, account, stream);
     return asset ? asset->group : 0;

@@ -16,6 +16,7 @@ Txns *catalog_txns(Catalog *catalog);
 
 /* Whether this server is a member of a meta group. */
 bool catalog_has_members(const Catalog *catalog);
+StoreRole catalog_store_role(const Catalog *catalog);
 /* The number of a stream's group; 0: there is no such stream. */
 uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream);
 

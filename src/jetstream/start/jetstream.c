@@ -68,10 +68,8 @@ static void on_damage(void *cookie, LogPosition at, uint64_t bytes) {
             (unsigned long long)log_position_offset(at), (unsigned long long)bytes);
 }
 
-static bool is_alone(void *cookie) {
-    Catalog *catalog = ((Recovery *)cookie)->all[0]->jetstream->catalog;
-
-    return catalog_group(catalog)->index_applied > 0 && !catalog_has_members(catalog);
+static StoreRole role_of_store(void *cookie) {
+    return catalog_store_role(((Recovery *)cookie)->all[0]->jetstream->catalog);
 }
 
 static void mark_lost(const Recovery *recovery) {
@@ -117,7 +115,7 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalS
     LogReport report = {0};
     Recovery recovery = {.all = all};
     JournalRecovery callbacks = {
-        .cookie = &recovery, .find = find_group, .damaged = on_damage, .is_alone = is_alone};
+        .cookie = &recovery, .find = find_group, .damaged = on_damage, .role = role_of_store};
     JournalStore *store = NULL;
 
     Status status = journal_store_open(&options->journal, all, &report, &store);
