@@ -284,6 +284,21 @@ def required_api_level(trial):
 NOTHING_OF = "accounts { A { users [{user: a, password: a}], jetstream { disk: 0, mem: 10M } }, B { users [{user: b, password: b}], jetstream { mem: 0, disk: 10M } } }\n"
 
 
+LIMITS_OF_ZERO = """accounts { A { users [{user: a, password: a}], jetstream {
+  max_streams: 0, max_consumers: 0, max_ack_pending: 0, memory_max_stream_bytes: 0, disk_max_stream_bytes: 0 } } }
+"""
+
+
+@scenario(conf=LIMITS_OF_ZERO)
+def other_limits_of_zero_limit_nothing_and_are_shown(trial):
+    wire = trial.wire({"user": "a", "pass": "a"})
+    trial.note(wire.api("INFO")["limits"])
+    trial.note(wire.api("STREAM.CREATE.S", {"name": "S", "max_bytes": 1000}).get("error"))
+    consumer = {"stream_name": "S", "config": {"durable_name": "C", "ack_policy": "explicit"}}
+    trial.note(wire.api("CONSUMER.CREATE.S.C", consumer)["config"]["max_ack_pending"])
+    wire.api("STREAM.DELETE.S")
+
+
 @scenario(conf=NOTHING_OF)
 def an_account_without_any_storage_of_a_kind(trial):
     for user in ("a", "b"):

@@ -111,10 +111,6 @@ void catalog_on_stream_list(ApiCall *call) {
 
 /* Account info. */
 
-static int64_t shown(int64_t limit) {
-    return limit > 0 ? limit : -1;
-}
-
 /* An account with tiers, and a tier that it lacks, show zeros. */
 static void write_limits(Buf *out, const JetStreamAccountLimits *limits) {
     if (limits->tiers || limits->is_absent) {
@@ -131,10 +127,9 @@ static void write_limits(Buf *out, const JetStreamAccountLimits *limits) {
                "bytes\":%lld,"
                "\"max_bytes_required\":%s}",
                (long long)limits->max_memory, (long long)limits->max_file,
-               (long long)shown(limits->max_streams), (long long)shown(limits->max_consumers),
-               (long long)shown(limits->max_ack_pending),
-               (long long)shown(limits->max_memory_stream_bytes),
-               (long long)shown(limits->max_file_stream_bytes),
+               (long long)limits->max_streams, (long long)limits->max_consumers,
+               (long long)limits->max_ack_pending, (long long)limits->max_memory_stream_bytes,
+               (long long)limits->max_file_stream_bytes,
                limits->max_bytes_required ? "true" : "false");
 }
 
