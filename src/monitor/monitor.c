@@ -52,14 +52,35 @@ void monitor_write_js_config(Buf *out, const MonitorFacts *facts, bool has_dir) 
                                                   : SYNC_DEFAULT_NS);
     json_add_true_if(out, "sync_always", js->journal.log.sync_interval_ns == 0);
     json_add_text_unless_empty(out, "domain", js->domain);
+    json_add_text_unless_empty(out, "unique_tag", js->unique_tag);
     json_add_true_if(out, "strict", js->limits.is_strict);
     buf_append_char(out, '}');
 }
 
 void monitor_write_js_limits(Buf *out, const MonitorFacts *facts) {
     const JetStreamOptions *js = facts->jetstream;
-    buf_printf(out, ",\"limits\":{\"default_max_consumers\":%lld}",
-               (long long)js->max_consumers_default);
+    const struct {
+        const char *name;
+        int64_t value; /* 0: not set */
+    } limits[] = {
+        {"max_request_batch", js->limits.max_request_batch},
+        {"max_ack_pending", js->limits.max_ack_pending},
+        {"max_ha_assets", js->max_ha_assets},
+        {"max_duplicate_window", js->limits.duplicate_window_max_ns},
+        {"max_batch_inflight_per_stream", js->batch.max_inflight_per_stream},
+        {"max_batch_inflight_total", js->batch.max_inflight_total},
+        {"max_batch_size", js->batch.max_msgs},
+        {"max_batch_timeout", js->batch.timeout_ns},
+        {"default_max_consumers", js->max_consumers_default},
+    };
+    buf_append_lit(out, ",\"limits\":{");
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
+        if (limits[i].value == 0)
+            continue;
+        json_add_name(out, limits[i].name);
+        buf_append_i64(out, limits[i].value);
+    }
+    buf_append_char(out, '}');
 }
 
 static void add_stream(JetStreamUsage *sum, const Stream *stream) {

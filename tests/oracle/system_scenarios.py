@@ -65,6 +65,18 @@ def page_of_streams_that_copy(trial):
             trial.note(clean(sorted(account["stream_detail"], key=lambda stream: stream["name"])))
 
 
+SERVER_LIMITS = """unique_tag: "az:"
+limits { max_ack_pending: 5000, duplicate_window: "1m", max_request_batch: 10, max_ha_assets: 7, default_max_consumers: 9
+  batch { max_inflight_per_stream: 3, max_inflight_total: 4, max_msgs: 5, timeout: "6s" } }
+"""
+
+
+@scenario(monitor=True, jetstream=SERVER_LIMITS)
+def pages_show_the_limits_of_jetstream(trial):
+    for page in (trial.server.get("/jsz"), trial.server.get("/varz")["jetstream"]):
+        trial.note(page["limits"], page["config"].get("unique_tag"))
+
+
 SYSTEM = {"user": "sys", "pass": "sys"}
 
 
