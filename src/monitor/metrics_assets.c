@@ -172,6 +172,23 @@ static int by_labels(const void *a, const void *b) {
     return strcmp(((const Sample *)a)->labels, ((const Sample *)b)->labels);
 }
 
+/* Sources that differ only in their filters have equal labels: one series has the sum of their
+ * lags. */
+static void merge_equal_sources(StreamSamples *of) {
+    Sample *at = of->of[OF_SOURCE].at;
+    size_t kept = 0;
+    sort_vec(&of->of[OF_SOURCE], by_labels);
+    for (size_t i = 0; i < of->of[OF_SOURCE].len; i++) {
+        if (kept == 0 || by_labels(&at[kept - 1], &at[i]) != 0) {
+            at[kept++] = at[i];
+            continue;
+        }
+        at[kept - 1].values[0] += at[i].values[0];
+        mem_free(at[i].labels);
+    }
+    of->of[OF_SOURCE].len = kept;
+}
+
 static void add_sources(StreamSamples *of, Stream *stream) {
     SourcesInfo info = {0};
     Buf text = {0};
@@ -187,7 +204,7 @@ static void add_sources(StreamSamples *of, Stream *stream) {
         add_source(of, OF_MIRROR, &info.mirror);
     for (size_t i = 0; i < info.source_count; i++)
         add_source(of, OF_SOURCE, &info.sources[i]);
-    sort_vec(&of->of[OF_SOURCE], by_labels);
+    merge_equal_sources(of);
     buf_done(&text);
 }
 

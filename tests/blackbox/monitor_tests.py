@@ -160,9 +160,12 @@ def metrics_tell_how_far_copies_are(context, conf):
         wire.api("STREAM.CREATE.O", {"name": "O", "subjects": ["o"]})
         wire.api("STREAM.CREATE.M", {"name": "M", "mirror": {"name": "O"}})
         wire.api("STREAM.CREATE.X", {"name": "X", "sources": [{"name": "O"}, {"name": "P", "external": {"api": "$JS.hub.API", "deliver": "x>y"}}]})
+        twice = [{"name": "Q", "filter_subject": subject} for subject in "ab"]  # Prometheus refuses equal series
+        assert "error" not in wire.api("STREAM.CREATE.Y", {"name": "Y", "sources": twice})
         found = {(name, dict(labels).get("source_name") or dict(labels).get("mirror_name")): dict(labels) for name, labels in metrics(server)}
         assert found["jetstream_stream_mirror_lag", "O"]["stream_name"] == "M"
         assert found["jetstream_stream_source_lag", "O"]["stream_name"] == "X"
+        assert found["jetstream_stream_source_lag", "Q"]["stream_name"] == "Y"
         assert found["jetstream_stream_source_lag", "P"]["source_api"] == "$JS.hub.API" and found["jetstream_stream_source_lag", "P"]["source_deliver"] == "x>y"
 
 
