@@ -57,9 +57,9 @@ void sources_configure(Stream *stream) {
             source_origin_free(old[i]);
         }
     mem_free(old);
-    for (size_t i = 0; sources->is_started && i < sources->len; i++)
+    for (size_t i = 0, started = 0; sources->is_started && i < sources->len; i++)
         if (sources->at[i]->state == SOURCE_STOPPED)
-            source_origin_start(sources->at[i]);
+            source_origin_start(sources->at[i], started++);
 }
 
 void sources_start(Stream *stream) {
@@ -68,7 +68,7 @@ void sources_start(Stream *stream) {
         return;
     sources->is_started = true;
     for (size_t i = 0; i < sources->len; i++)
-        source_origin_start(sources->at[i]);
+        source_origin_start(sources->at[i], i);
 }
 
 void sources_stop(Stream *stream) {

@@ -7,7 +7,7 @@
 
 static const uint64_t retry_ns = 2000ull * NS_PER_MS, retry_max_ns = 10000ull * NS_PER_MS,
                       retry_soon_ns = 20ull * NS_PER_MS, answer_ns = 5000ull * NS_PER_MS,
-                      look_ns = 500ull * NS_PER_MS; /* for one that is not there */
+                      look_ns = 500ull * NS_PER_MS; /* for an origin, or a link to it */
 
 static void on_deliver(Port *port, Sub *sub, const Message *message) {
     SourceOrigin *source = CONTAINER_OF(port, SourceOrigin, port);
@@ -51,7 +51,18 @@ static void on_origin_led(Wait *wait, WaitEnd end) {
         return;
     }
     source_origin_restart(source);
-    source_origin_start(source);
+    source_origin_start(source, 0);
+}
+
+/* A server that was away, however briefly, may have lost the consumer. So a source looks for its
+ * link more often than a leafnode reconnects. */
+static void watch_consumer(SourceOrigin *source) {
+    const bool has_link = source->config->has_external && source->config->external_api.len;
+    uint64_t now_ns = source_home(source)->now_ns, due_ns = source->heard_ns + silence_ns(source);
+    if (now_ns - source->heard_ns >= silence_ns(source) || (has_link && !source_may_ask(source)))
+        source_origin_restart(source);
+    else
+        timer_set(source_home(source), &source->timer, has_link ? now_ns + look_ns : due_ns);
 }
 
 static void on_timer(Timer *timer) {
@@ -76,10 +87,7 @@ static void on_timer(Timer *timer) {
         source_origin_restart(source);
         break;
     case SOURCE_RUNNING:
-        if (now_ns - source->heard_ns >= silence_ns(source))
-            source_origin_restart(source);
-        else
-            timer_set(source_home(source), timer, source->heard_ns + silence_ns(source));
+        watch_consumer(source);
         break;
     }
 }
@@ -188,9 +196,10 @@ uint64_t source_position(const SourceOrigin *source) {
     return position && !source->has_forgotten ? position->seq : 0;
 }
 
-void source_origin_start(SourceOrigin *source) {
+void source_origin_start(SourceOrigin *source, size_t ahead) {
     source->state = SOURCE_WAITING;
-    timer_set(source_home(source), &source->timer, source_home(source)->now_ns);
+    timer_set(source_home(source), &source->timer,
+              source_home(source)->now_ns + ahead / SOURCE_STARTS_PER_MS * NS_PER_MS);
 }
 
 /* A stream may be made at any time, and a server of this cluster is ready soon after its start. */

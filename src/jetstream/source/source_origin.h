@@ -11,6 +11,8 @@
 enum {
     SOURCE_NAME_MAX = 32,
     SOURCE_TOKEN_LEN = 8,
+    /* Of one stream. A try takes some 15 microseconds, and leaves the rest to clients. */
+    SOURCE_STARTS_PER_MS = 16,
 };
 
 typedef enum SourceState {
@@ -92,8 +94,8 @@ SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, bo
 /* After source_origin_stop, or when the bus goes too. */
 void source_origin_free(SourceOrigin *source);
 uint64_t source_key(const SourceConfig *config);
-/* First try, now. */
-void source_origin_start(SourceOrigin *source);
+/* First try: now, unless many others that start with it are ahead. */
+void source_origin_start(SourceOrigin *source, size_t ahead);
 /* No more from this consumer; the next try keeps a distance to the last, as a rule two seconds. */
 void source_origin_restart(SourceOrigin *source);
 /* For good. */

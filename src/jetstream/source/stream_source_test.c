@@ -191,6 +191,43 @@ static void a_mirror_asks_the_next_leader_of_its_origin_at_once(void **state) {
     map64_done(&script.js->servers);
 }
 
+/* The origin's server may have restarted, and then the consumer there has gone. */
+static void a_mirror_notices_a_short_loss_of_its_link(void **state) {
+    Sub *link = world_listen(LIT("$JS.hub.API.>"), (Slice){0});
+    Stream *stream = world_stream(
+        "{\"name\":\"M\",\"mirror\":{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}}");
+    SourceOrigin *source = origin_of(stream);
+    assert_true(asks_at_once(source));
+    source->state = SOURCE_RUNNING;
+    source->heard_ns = script.worker->now_ns;
+    source->timer.fire(&source->timer);
+    assert_int_equal(source->state, SOURCE_RUNNING);
+    assert_true(source->timer.due_ns < script.worker->now_ns + NS_PER_S);
+    sub_remove(link);
+    source->timer.fire(&source->timer);
+    assert_int_equal(source->state, SOURCE_WAITING);
+    stream_free(stream);
+}
+
+static void many_sources_ask_a_few_at_a_time(void **state) {
+    enum { SOURCES = 1000 };
+    Buf json = {0};
+    buf_append_lit(&json, "{\"name\":\"S\",\"sources\":[");
+    for (unsigned i = 0; i < SOURCES; i++)
+        buf_printf(&json, "{\"name\":\"O%u\"}%s", i, i + 1 < SOURCES ? "," : "]}");
+    Stream *stream = world_stream(buf_text(&json));
+    unsigned soon = 0;
+    for (unsigned i = 0; i < SOURCES; i++) {
+        const SourceOrigin *source = stream->sources->at[i];
+        soon += source->state != SOURCE_WAITING || source->tried_ns ||
+                source->timer.due_ns < script.worker->now_ns + NS_PER_MS;
+        assert_true(timer_is_set(&source->timer));
+    }
+    assert_in_range(soon, 1, 100);
+    stream_free(stream);
+    buf_done(&json);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
 /* Earlier releases have logged such configs. */
@@ -223,6 +260,8 @@ int main(void) {
         TEST(sources_come_back_from_a_checkpoint),
         TEST(a_refused_copy_is_remembered),
         TEST(a_mirror_asks_the_next_leader_of_its_origin_at_once),
+        TEST(a_mirror_notices_a_short_loss_of_its_link),
+        TEST(many_sources_ask_a_few_at_a_time),
         TEST(an_origin_that_is_not_there_is_not_asked),
         TEST(what_an_archive_says_is_deleted_goes_though_clients_may_not),
         TEST(stored_configs_with_overlong_subjects_start),
