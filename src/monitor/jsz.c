@@ -56,14 +56,15 @@ static bool shows_groups(const Jsz *all) {
     return all->raft && all->meta.is_clustered;
 }
 
-/* Writes up to max of those that follow the last one; how many. Consumers are part of their
- * stream's group. */
+/* Writes up to max of those that follow the last one; how many, or max when the step has to end.
+ * Consumers are part of their stream's group. */
 static size_t write_consumers(Jsz *all, Stream *stream, size_t max) {
     Draft *draft = &all->draft;
     Buf *out = &draft->text.json, *last = &draft->last_consumer;
     Consumer **list;
     size_t from = consumer_set_index_after(stream->serving, buf_slice(last));
-    size_t n = consumer_set_page(stream->serving, from, max, &list);
+    size_t listed = consumer_set_page(stream->serving, from, max, &list);
+    size_t n = stream_walk_counted(&all->walk, list, listed);
     for (size_t i = 0; i < n; i++) {
         buf_append(out, last->len ? LIT(",{") : LIT(",\"consumer_detail\":[{"));
         consumer_info_write(out, list[i], false);
@@ -77,7 +78,7 @@ static size_t write_consumers(Jsz *all, Stream *stream, size_t max) {
         stream_add_group_name(&draft->groups, "raft_group", stream);
         buf_append_char(&draft->groups, '}');
     }
-    return n;
+    return n < listed ? max : n;
 }
 
 static bool is_shown(const Jsz *all, const Stream *stream) {
@@ -143,7 +144,8 @@ static void add_some_streams(Jsz *all, JetStream *js) {
                 begin_stream(all, stream);
             room -= all->consumers ? write_consumers(all, stream, room) : 0;
             if (room == 0) {
-                vec_push(&all->draft.text.earlier, all->draft.text.json);
+                if (all->draft.text.json.len)
+                    vec_push(&all->draft.text.earlier, all->draft.text.json);
                 all->draft.text.json = (Buf){0};
                 return;
             }

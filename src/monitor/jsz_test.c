@@ -27,11 +27,13 @@ static bool is_done;
 
 WRAP(void, consumer_info_write, Buf *out, Consumer *consumer, bool has_dynamic_metadata) {
     written++;
+    assert_false(consumer_hurry_count(consumer));
     __real_consumer_info_write(out, consumer, has_dynamic_metadata);
 }
 
 WRAP(void, consumer_stats, Consumer *consumer, ConsumerStats *out_stats) {
     written++;
+    assert_false(consumer_hurry_count(consumer));
     __real_consumer_stats(consumer, out_stats);
 }
 
@@ -161,6 +163,39 @@ static void many_streams_are_shown_in_steps(void **state) {
     buf_done(&page.body);
 }
 
+static void restart_and_begin_page(Slice path, Slice query) {
+    world_close();
+    world_open();
+    begin_page(path, query);
+}
+
+static void pages_wait_for_consumers_that_count_after_a_start(void **state) {
+    char text[64];
+    (void)world_ask("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    for (unsigned i = 0; i < 30000; i++) {
+        (void)snprintf(text, sizeof text, "s.%u.x", i);
+        world_tell(text, "", "x");
+    }
+    world_tell("s.other", "", "x");
+    (void)journal_want_checkpoint(world.all[0]->journal);
+    world_step(120);
+    for (unsigned i = 0; i < 12; i++) {
+        (void)snprintf(text, sizeof text, "$JS.API.CONSUMER.CREATE.S.c%02u", i);
+        world_tell(text, "_INBOX.x",
+                   "{\"stream_name\":\"S\",\"config\":{\"filter_subject\":\"s.*.x\","
+                   "\"inactive_threshold\":3600000000000}}");
+    }
+    world_step(500);
+    restart_and_begin_page(LIT("/metrics"), LIT("offset=2"));
+    assert_int_equal(
+        count_series(LIT("jetstream_consumer_num_pending{"), LIT("consumer_name=\"c"), 2), 10);
+    assert_non_null(strstr(buf_text(&page.body), "} 30000\n"));
+    buf_done(&page.body);
+    restart_and_begin_page(LIT("/jsz"), LIT("consumers=1"));
+    assert_non_null(strstr(answer(), "\"num_pending\":30000,"));
+    buf_done(&page.body);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -168,6 +203,7 @@ int main(void) {
         TEST(consumers_that_stay_are_listed_once_and_in_order),
         TEST(a_stream_may_go_between_steps),
         TEST(consumers_that_stay_have_each_series_once),
+        TEST(pages_wait_for_consumers_that_count_after_a_start),
         TEST(many_streams_are_shown_in_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

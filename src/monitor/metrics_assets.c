@@ -224,7 +224,7 @@ static void add_consumer(StreamSamples *of, const Stream *stream, Consumer *cons
     buf_done(&labels);
 }
 
-/* Takes up to max of those that follow the last one; how many. */
+/* Takes up to max of those that follow the last one; how many, or max when the step has to end. */
 static size_t add_consumers(AssetSamples *samples, Stream *stream, size_t max) {
     AssetRange *range = &samples->consumers;
     Buf *last = &samples->last_consumer;
@@ -238,17 +238,20 @@ static size_t add_consumers(AssetSamples *samples, Stream *stream, size_t max) {
     }
     size_t from =
         last->len ? consumer_set_index_after(stream->serving, buf_slice(last)) : range->skip;
-    size_t n =
+    size_t listed =
         consumer_set_page(stream->serving, from, range->left < max ? range->left : max, &list);
-    range->skip = 0;
+    size_t n = stream_walk_counted(&samples->walk, list, listed);
+    StreamSamples *of = need_current(samples, stream);
+    if (n > 0)
+        range->skip = 0;
     range->left -= n;
     range->taken += n;
     for (size_t i = 0; i < n; i++) {
-        add_consumer(need_current(samples, stream), stream, list[i]);
+        add_consumer(of, stream, list[i]);
         buf_clear(last);
         buf_append(last, consumer_name(list[i]));
     }
-    return n;
+    return n < listed ? max : n;
 }
 
 static bool takes(AssetRange *range) {

@@ -25,3 +25,14 @@ Stream *stream_walk_current(const StreamWalk *walk, const JetStream *js) {
     Stream *stream = js ? map64_get(&js->streams, walk->left.at[walk->left.len - 1]) : NULL;
     return stream && !stream->is_hidden ? stream : NULL;
 }
+
+size_t stream_walk_counted(StreamWalk *walk, Consumer **consumers, size_t count) {
+    /* While the server stops, steps come but no count goes on. Then the consumer counts at once. */
+    enum { WAITS_MAX = 10000 };
+    size_t counted = 0;
+    while (counted < count &&
+           (walk->waits == WAITS_MAX || !consumer_hurry_count(consumers[counted])))
+        counted++;
+    walk->waits = counted == 0 && count > 0 ? walk->waits + 1 : 0;
+    return counted;
+}
