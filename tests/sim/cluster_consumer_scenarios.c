@@ -245,8 +245,9 @@ static uint64_t digest(const Consumer *consumer) {
     for (const PendingEntry *entry = acks ? pending_above(&acks->pending, 0) : NULL; entry;
          entry = pending_above(&acks->pending, entry->sseq))
         sum = hash_u64(sum + entry->sseq) + entry->deliveries;
-    for (size_t i = 0; acks && i < acks->max_delivered.len; i++)
-        sum = hash_u64(sum - acks->max_delivered.at[i].sseq);
+    for (const MaxDelivered *entry = acks ? max_delivered_above(&acks->max_delivered, 0) : NULL;
+         entry; entry = max_delivered_next(&acks->max_delivered, entry))
+        sum = hash_u64(sum - entry->sseq);
     return sum;
 }
 

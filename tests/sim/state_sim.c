@@ -49,8 +49,9 @@ static void write_consumer(const Consumer *consumer, Buf *out) {
         buf_printf(out, " %llu (%llu) x%u", (unsigned long long)entry->sseq,
                    (unsigned long long)entry->dseq, entry->deliveries);
     buf_append_lit(out, ", given up");
-    for (size_t i = 0; acks && i < acks->max_delivered.len; i++)
-        buf_printf(out, " %llu", (unsigned long long)acks->max_delivered.at[i].sseq);
+    for (const MaxDelivered *entry = acks ? max_delivered_above(&acks->max_delivered, 0) : NULL;
+         entry; entry = max_delivered_next(&acks->max_delivered, entry))
+        buf_printf(out, " %llu", (unsigned long long)entry->sseq);
     buf_append_char(out, '\n');
 }
 

@@ -231,7 +231,7 @@ static void forget_acks(Consumer *consumer) {
         return;
     pending_done(&consumer->acks->pending);
     seq_queue_done(&consumer->acks->queue);
-    vec_done(&consumer->acks->max_delivered);
+    max_delivered_done(&consumer->acks->max_delivered);
     *consumer->acks = (Acks){0};
 }
 
@@ -337,9 +337,8 @@ uint64_t consumer_first_needed(const Consumer *consumer) {
     const PendingEntry *entry = pending_above(&consumer->acks->pending, 0);
     if (entry && entry->sseq < seq)
         seq = entry->sseq;
-    if (consumer->acks->max_delivered.len && consumer->acks->max_delivered.at[0].sseq < seq)
-        seq = consumer->acks->max_delivered.at[0].sseq;
-    return seq;
+    const MaxDelivered *given_up = max_delivered_above(&consumer->acks->max_delivered, 0);
+    return given_up && given_up->sseq < seq ? given_up->sseq : seq;
 }
 
 /* Of what lay in the stream at the start of a last_per_subject consumer, only the last per subject
@@ -393,11 +392,14 @@ void consumer_settle_pending(Consumer *consumer) {
             consumer_wake_entry(consumer, entry, now_ns, wall_ns);
         entry = pending_above(&acks->pending, sseq);
     }
-    for (size_t i = acks->max_delivered.len; i-- > 0;)
-        if (stream_subject_of(stream, acks->max_delivered.at[i].sseq, &subject) == ERR_NOT_FOUND)
-            vec_remove_ordered(&acks->max_delivered, i);
+    for (MaxDelivered *entry = max_delivered_above(&acks->max_delivered, 0); entry;) {
+        uint64_t sseq = entry->sseq;
+        if (stream_subject_of(stream, sseq, &subject) == ERR_NOT_FOUND)
+            max_delivered_remove(&acks->max_delivered, entry);
         else
             has_pending_outside_filters |= !filters_match(&filters, subject);
+        entry = max_delivered_above(&acks->max_delivered, sseq);
+    }
     note_pending_outside_filters(consumer, has_pending_outside_filters);
     consumer_arm(consumer, pending_due(&acks->pending));
 }

@@ -22,6 +22,7 @@
 #include "jetstream/consumer/consumer_options.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/consumer/consumer_stream.h"
+#include "jetstream/consumer/max_delivered.h"
 #include "jetstream/consumer/pending.h"
 #include "jetstream/index/filter_index.h"
 #include "jetstream/index/seq_queue.h"
@@ -31,21 +32,16 @@ typedef struct SeqPair {
     uint64_t dseq, sseq;
 } SeqPair;
 
-/* Delivered as often as allowed, never acknowledged: still needed, not pending. */
-typedef struct MaxDelivered {
-    uint64_t sseq, dseq;
-} MaxDelivered;
-
 /* What was delivered and waits for an ack. */
 typedef struct Acks {
     Pending pending;
     SeqQueue queue; /* due again, in order; entries are flagged PENDING_QUEUED, others are stale */
-    VEC(MaxDelivered) max_delivered; /* ascending */
-    size_t queued;                   /* entries flagged so */
-    size_t acking;                   /* entries flagged so */
-    size_t redelivered;              /* pending entries with more than one delivery */
-    uint64_t acking_all;             /* ack all: entries up to here were flagged PENDING_ACKING */
-    uint64_t acking_dseq;            /* ack all: the consumer sequence of the last logged ack */
+    MaxDeliveredSet max_delivered;
+    size_t queued;        /* entries flagged so */
+    size_t acking;        /* entries flagged so */
+    size_t redelivered;   /* pending entries with more than one delivery */
+    uint64_t acking_all;  /* ack all: entries up to here were flagged PENDING_ACKING */
+    uint64_t acking_dseq; /* ack all: the consumer sequence of the last logged ack */
 } Acks;
 
 /* last_per_subject: what lay in the stream at the start. */

@@ -24,18 +24,7 @@ static PendingEntry *find_pending(const Consumer *consumer, uint64_t sseq) {
 }
 
 MaxDelivered *consumer_find_max_delivered(const Consumer *consumer, uint64_t sseq) {
-    size_t low = 0, high = consumer->acks ? consumer->acks->max_delivered.len : 0;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (consumer->acks->max_delivered.at[middle].sseq < sseq)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (consumer->acks == NULL || low == consumer->acks->max_delivered.len ||
-        consumer->acks->max_delivered.at[low].sseq != sseq)
-        return NULL;
-    return &consumer->acks->max_delivered.at[low];
+    return consumer->acks ? max_delivered_find(&consumer->acks->max_delivered, sseq) : NULL;
 }
 
 static void unqueue(Acks *acks, PendingEntry *entry) {
@@ -78,23 +67,13 @@ void consumer_queue_all(Consumer *consumer) {
     }
 }
 
-static void insert_max_delivered(Acks *acks, MaxDelivered max_delivered) {
-    vec_push(&acks->max_delivered, max_delivered);
-    for (size_t i = acks->max_delivered.len - 1;
-         i > 0 && acks->max_delivered.at[i - 1].sseq > max_delivered.sseq; i--) {
-        acks->max_delivered.at[i] = acks->max_delivered.at[i - 1];
-        acks->max_delivered.at[i - 1] = max_delivered;
-    }
-}
-
 void consumer_apply_max_delivered(Consumer *consumer, uint64_t sseq) {
     consumer_will_change(consumer);
     PendingEntry *entry = find_pending(consumer, sseq);
     if (entry == NULL)
         return;
-    MaxDelivered max_delivered = {entry->sseq, entry->dseq};
+    max_delivered_add(&consumer->acks->max_delivered, entry->sseq, entry->dseq);
     consumer_forget(consumer, entry);
-    insert_max_delivered(consumer->acks, max_delivered);
 }
 
 void consumer_give_up(Consumer *consumer, PendingEntry *entry) {
@@ -131,8 +110,7 @@ static bool take_out(Consumer *consumer, uint64_t sseq, uint64_t *out_dseq) {
     if (max_delivered == NULL)
         return false;
     *out_dseq = max_delivered->dseq;
-    vec_remove_ordered(&consumer->acks->max_delivered,
-                       (size_t)(max_delivered - consumer->acks->max_delivered.at));
+    max_delivered_remove(&consumer->acks->max_delivered, max_delivered);
     return true;
 }
 
@@ -183,9 +161,10 @@ void consumer_apply_ack_all(Consumer *consumer, uint64_t dseq, uint64_t sseq) {
         consumer_forget(consumer, entry);
     }
     stream_on_many_consumed(consumer_stream(consumer), seqs.at, seqs.len);
-    while (acks->max_delivered.len > 0 && acks->max_delivered.at[0].sseq <= sseq) {
-        uint64_t acked = acks->max_delivered.at[0].sseq;
-        vec_remove_ordered(&acks->max_delivered, 0);
+    for (MaxDelivered *entry;
+         (entry = max_delivered_above(&acks->max_delivered, 0)) != NULL && entry->sseq <= sseq;) {
+        uint64_t acked = entry->sseq;
+        max_delivered_remove(&acks->max_delivered, entry);
         consumed(consumer, acked);
     }
 }

@@ -55,10 +55,9 @@ static void retell_one(DeltaWriter *writer, const Consumer *consumer, uint64_t s
 static void tell_all(DeltaWriter *writer, const Consumer *consumer) {
     Acks *acks = consumer->acks;
     int64_t wall_ns = stream_clock(consumer_stream(consumer));
-    size_t i = 0, count = acks ? acks->max_delivered.len : 0;
-    for (PendingEntry *entry = acks ? pending_above(&acks->pending, 0) : NULL;
-         entry || i < count;) {
-        if (entry && (i == count || entry->sseq < acks->max_delivered.at[i].sseq)) {
+    const MaxDelivered *given_up = acks ? max_delivered_above(&acks->max_delivered, 0) : NULL;
+    for (PendingEntry *entry = acks ? pending_above(&acks->pending, 0) : NULL; entry || given_up;) {
+        if (entry && (!given_up || entry->sseq < given_up->sseq)) {
             retell_one(writer, consumer, entry->sseq, entry->dseq, entry->deliveries);
             if (entry->flags & PENDING_DELAYED)
                 delta_add(writer, &(DeltaOp){DELTA_DELAY, entry->dseq, entry->sseq,
@@ -66,9 +65,9 @@ static void tell_all(DeltaWriter *writer, const Consumer *consumer) {
             entry = pending_above(&acks->pending, entry->sseq);
             continue;
         }
-        const MaxDelivered *max_delivered = &acks->max_delivered.at[i++];
-        retell_one(writer, consumer, max_delivered->sseq, max_delivered->dseq, 1);
-        delta_add(writer, &(DeltaOp){DELTA_MAX_DELIVERED, 0, max_delivered->sseq, 0});
+        retell_one(writer, consumer, given_up->sseq, given_up->dseq, 1);
+        delta_add(writer, &(DeltaOp){DELTA_MAX_DELIVERED, 0, given_up->sseq, 0});
+        given_up = max_delivered_next(&acks->max_delivered, given_up);
     }
 }
 

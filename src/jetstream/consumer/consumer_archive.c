@@ -37,10 +37,11 @@ static void write_redelivered(Buf *out, const Consumer *consumer) {
         comma = ',';
     }
     int64_t max_deliver = consumer_config(consumer)->max_deliver;
-    for (size_t i = 0; i < consumer->acks->max_delivered.len; i++) {
+    const MaxDeliveredSet *given_up = &consumer->acks->max_delivered;
+    for (const MaxDelivered *entry = max_delivered_above(given_up, 0); entry;
+         entry = max_delivered_next(given_up, entry)) {
         buf_append_char(out, comma);
-        buf_printf(out, "\"%llu\":%lld",
-                   (unsigned long long)consumer->acks->max_delivered.at[i].sseq,
+        buf_printf(out, "\"%llu\":%lld", (unsigned long long)entry->sseq,
                    (long long)(max_deliver > 0 ? max_deliver : 1));
         comma = ',';
     }

@@ -403,8 +403,9 @@ static void same_state(const Consumer *a, const Consumer *b) {
     }
     size_t max_delivered = b->acks ? b->acks->max_delivered.len : 0;
     assert_int_equal(a->acks->max_delivered.len, max_delivered);
-    for (size_t i = 0; i < max_delivered; i++)
-        assert_int_equal(a->acks->max_delivered.at[i].sseq, b->acks->max_delivered.at[i].sseq);
+    for (const MaxDelivered *entry = max_delivered_above(&a->acks->max_delivered, 0); entry;
+         entry = max_delivered_next(&a->acks->max_delivered, entry))
+        assert_non_null(max_delivered_find(&b->acks->max_delivered, entry->sseq));
 }
 
 /* Everything is committed: what recovery makes of the log must be what is. */

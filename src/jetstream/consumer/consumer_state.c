@@ -89,10 +89,11 @@ void consumer_save(const Consumer *consumer, Buf *out) {
     save_pending(consumer, wall_ns, out);
     uint64_t before = 0;
     varint_write(out, acks ? acks->max_delivered.len : 0);
-    for (size_t i = 0; acks && i < acks->max_delivered.len; i++) {
-        varint_write(out, acks->max_delivered.at[i].sseq - before);
-        varint_write(out, acks->max_delivered.at[i].dseq);
-        before = acks->max_delivered.at[i].sseq;
+    for (const MaxDelivered *entry = acks ? max_delivered_above(&acks->max_delivered, 0) : NULL;
+         entry; entry = max_delivered_next(&acks->max_delivered, entry)) {
+        varint_write(out, entry->sseq - before);
+        varint_write(out, entry->dseq);
+        before = entry->sseq;
     }
     save_delayed(consumer, wall_ns, out);
 }
@@ -295,8 +296,7 @@ static Status load_max_delivered(Consumer *consumer, Slice *rest) {
         if (read_numbers(rest, fields, 2) != OK || fields[0] == 0 || fields[0] > UINT64_MAX - sseq)
             return ERR_CORRUPT;
         sseq += fields[0];
-        MaxDelivered max_delivered = {sseq, fields[1]};
-        vec_push(&consumer_need_acks(consumer)->max_delivered, max_delivered);
+        max_delivered_add(&consumer_need_acks(consumer)->max_delivered, sseq, fields[1]);
     }
     return OK;
 }

@@ -19,6 +19,7 @@ jetstream_sources += files(
   'consumer_state.c',
   'consumer_timer.c',
   'initial_list.c',
+  'max_delivered.c',
   'pacing.c',
   'pending.c',
   'priority.c',
@@ -29,6 +30,7 @@ jetstream_sources += files(
 )
 jetstream_tests += files(
   'consumer_delta_test.c',
+  'max_delivered_test.c',
   'pending_test.c',
 )
 world_tests += files(
