@@ -336,7 +336,8 @@ static Status load_checkpoint(Replay *replay) {
     }
     if (damaged)
         buf_printf(&store->report->text, "damaged checkpoints set aside: %u\n", damaged);
-    if (!is_complete && ((is_absent && (damaged || log_floor(store->log) > 0)) || !is_whole)) {
+    bool is_lost = is_absent ? damaged || log_may_have_had_floor(store->log) : !is_whole;
+    if (is_lost && !is_complete) {
         /* Which old records are live is not known any more. Nothing is given up. */
         LOG_ERR("no whole checkpoint: log segments are kept until the store is repaired", "dir=%s",
                 store->dir);

@@ -118,25 +118,17 @@ static void catalog_loses_its_birth(void) {
 
 /* Stops B when its log has lost its first segments, and hands each of its files to harm. */
 static void harm_all_files(FileHarm *harm) {
-    enum { FILES_MAX = 64 };
-    char *paths[FILES_MAX];
-    size_t count = 0;
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
     begin(3);
     for (unsigned i = 0; i < 4; i++) {
         publish(a, book, 20);
         checkpoint(b);
     }
+    publish(a, cluster_make_book(BOOK_LOG, 3), 1); /* only the log has this one */
     server_end(b, END_STOP);
     world.has_damage = true;
     machine_enter(b);
-    for (const char *path; count < FILES_MAX && (path = disk_sim_name(count)) != NULL;)
-        paths[count++] = slice_to_text(slice_of_text(path));
-    while (count--) {
-        if (!strstr(paths[count], "KEY"))
-            harm(paths[count]);
-        mem_free(paths[count]);
-    }
+    files_harm_all(harm);
     cluster_finish();
 }
 
@@ -160,6 +152,16 @@ static void lose_store_id(const char *path) {
 /* Its catalog is whole, and names a store that is no more. */
 static void member_loses_its_store_id(void) {
     harm_all_files(lose_store_id);
+}
+
+static void leave_log(const char *path) {
+    if (!strstr(path, "/log/"))
+        file_lose(path);
+}
+
+/* Nothing says that the log had a beginning. */
+static void member_loses_all_but_its_log(void) {
+    harm_all_files(leave_log);
 }
 
 static void harm_most(const char *path) {
@@ -392,6 +394,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(catalog_loses_its_birth),
     SCENARIO(member_loses_all_but_super),
     SCENARIO(member_loses_its_store_id),
+    SCENARIO(member_loses_all_but_its_log),
     SCENARIO(member_loses_most_files),
     SCENARIO(deleted_stream_is_cut_off),
     SCENARIO(backup_is_older_than_the_stream),

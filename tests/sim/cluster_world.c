@@ -10,6 +10,7 @@
 #include "cluster/peer_port.h"
 #include "cluster_ambush.h"
 #include "cluster_clients.h"
+#include "cluster_faults.h"
 #include "cluster_watch.h"
 #include "disk_sim.h"
 #include "io/loop.h"
@@ -91,6 +92,10 @@ void server_start(unsigned n) {
     server->links = jetstream_links_new(all, world.count);
     set_options(server);
     Status status = jetstream_open(&server->options, all, &server->store);
+    if (status == ERR_DENIED && world.has_damage) { /* all copies of its key are lost */
+        fault_wipe(n);
+        status = jetstream_open(&server->options, all, &server->store);
+    }
     if (status != OK)
         seed_fail("the store of n%u does not open: %s", n, status_text(status));
     bool is_crowded = pick(2); /* a few streams then behave as thousands do */

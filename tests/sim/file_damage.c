@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/slice.h"
+#include "base/vec.h"
 #include "disk_sim.h"
 #include "seed_sim.h"
 
@@ -62,4 +63,16 @@ void files_damage(FileHarm *harm) {
             harm(path);
         mem_free(path);
     }
+}
+
+void files_harm_all(FileHarm *harm) {
+    VEC(char *) paths = {0};
+    for (const char *path; (path = disk_sim_name(paths.len)) != NULL;)
+        vec_push(&paths, slice_to_text(slice_of_text(path)));
+    for (size_t i = 0; i < paths.len; i++) {
+        if (!strstr(paths.at[i], "KEY"))
+            harm(paths.at[i]);
+        mem_free(paths.at[i]);
+    }
+    vec_done(&paths);
 }

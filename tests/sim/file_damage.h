@@ -12,3 +12,5 @@ void file_lose(const char *path);
 void file_harm_somehow(const char *path);
 /* Harms one file, or several. Each kind of file is as likely. */
 void files_damage(FileHarm *harm);
+/* Hands each file to harm, except KEY. */
+void files_harm_all(FileHarm *harm);

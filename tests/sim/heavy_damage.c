@@ -11,8 +11,10 @@
 #include "jetstream/consumer/consumer.h"
 #include "seed_sim.h"
 #include "state_sim.h"
+#include "store/format/super.h"
 
-enum { LIVES = 3, STEPS = 25, TEXT_BYTES = 256, PAYLOAD_BYTES_MAX = 4000, WAIT_MS_MAX = 4000 };
+enum { LIVES = 3, STEPS = 25, SEGMENTS_MAX = 1000 };
+enum { TEXT_BYTES = 256, PAYLOAD_BYTES_MAX = 4000, WAIT_MS_MAX = 4000 };
 
 /* What a step knows of the stream that it picked. */
 typedef struct Target {
@@ -123,27 +125,78 @@ static void step(void) {
     sim_run();
 }
 
-/* False: the store is refused. */
-static bool restart(SimOptions *options, bool has_damage) {
-    uint64_t lines = seed_lines();
+static void damage_any(void) {
+    files_damage(file_harm_somehow);
+}
+
+/* False: SUPER is lost and the store is refused, as it may look like something else, or have lost
+ * its key. damage may be NULL. */
+static bool restart(SimOptions *options, void (*damage)(void)) {
     if (pick(2))
         disk_sim_stop_now();
     sim_close();
     disk_sim_kill();
-    if (has_damage)
-        files_damage(file_harm_somehow);
+    if (damage)
+        damage();
     options->workers = 1 + pick(3);
     bool is_open = sim_open(options);
-    if (!is_open && (!has_damage || seed_lines() == lines))
-        seed_fail("the store does not open%s", has_damage ? ", and says nothing" : "");
+    if (!is_open && super_read("/sim", &(Super){0}, &(bool){0}) == OK)
+        seed_fail("the store does not open");
     return is_open;
+}
+
+static void live(void) {
+    for (unsigned i = 0; i < STEPS; i++) {
+        sim_each_stream(check_index, NULL);
+        step();
+    }
+}
+
+static void lose_bookkeeping(const char *path) {
+    if (strstr(path, "/SUPER") || strstr(path, "/checkpoint."))
+        file_lose(path);
+}
+
+static void leave_only_data(void) {
+    files_harm_all(lose_bookkeeping);
+}
+
+/* 0: there is none. */
+static unsigned first_segment(void) {
+    for (unsigned number = 1; number < SEGMENTS_MAX; number++) {
+        char path[TEXT_BYTES];
+        uint64_t len;
+        (void)snprintf(path, sizeof path, "/sim/log/%u.log", number);
+        const char *bytes = disk_sim_bytes(path, &len);
+        if (bytes && len && bytes[0])
+            return number;
+    }
+    return 0;
+}
+
+/* Nobody knows then which records are live: a backup of a checkpoint may still tell. */
+static void check_that_the_log_is_kept(SimOptions *options) {
+    if (!restart(options, leave_only_data))
+        seed_fail("the store does not open without SUPER and checkpoints");
+    unsigned first = first_segment();
+    for (unsigned life = 0; life < LIVES && first > 1; life++) {
+        ask("STREAM.CREATE", "NEW", "{\"name\":\"NEW\",\"subjects\":[\"none\"],\"max_msgs\":3}");
+        live();
+        (void)restart(options, NULL);
+        if (first_segment() != first)
+            seed_fail("segment %u is given up without a checkpoint that knows it", first);
+    }
 }
 
 void heavy_damage_check(SimOptions *options) {
     state_sim_forget();
-    for (unsigned life = 0; life < LIVES && restart(options, life == 0 || pick(2)); life++)
-        for (unsigned i = 0; i < STEPS; i++) {
-            sim_each_stream(check_index, NULL);
-            step();
-        }
+    if (pick(8) == 0) {
+        check_that_the_log_is_kept(options);
+        return;
+    }
+    for (unsigned life = 0; life < LIVES; life++) {
+        if (!restart(options, life == 0 || pick(2) ? damage_any : NULL))
+            return;
+        live();
+    }
 }

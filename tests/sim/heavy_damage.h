@@ -3,6 +3,6 @@
 
 #include "jetstream_sim.h"
 
-/* Fails the seed unless the store opens, or says why not, and its streams and consumers then answer
- * every request, over restarts and more damage. */
+/* Fails the seed unless the store opens, and its streams and consumers then answer every request,
+ * over restarts and more damage. */
 void heavy_damage_check(SimOptions *options);

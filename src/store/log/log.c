@@ -276,6 +276,10 @@ bool log_is_complete(const Log *log) {
     return log->segments.len != 0;
 }
 
+bool log_may_have_had_floor(const Log *log) {
+    return log_floor(log) > 0 || log->super.hole_end > 0 || (log->is_super_lost && !log->is_new);
+}
+
 LogPosition log_floor(const Log *log) {
     return atomic_count_get(&log->floor);
 }

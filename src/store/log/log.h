@@ -198,6 +198,8 @@ void log_set_key(Log *log, Slice key);
 const uint8_t *log_store_id(const Log *log);
 /* After log_open_dir: no segment was ever given up, so that the log alone tells everything. */
 bool log_is_complete(const Log *log);
+/* After log_open_dir: a checkpoint has set a floor, or SUPER was lost and cannot tell. */
+bool log_may_have_had_floor(const Log *log);
 /* As last set, now or before the restart. Any thread. */
 LogPosition log_floor(const Log *log);
 /* Bytes of segments from `after` up to the head. Any thread. */
