@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
+#include "bus/subject_interest.h"
 #include "proto/subject.h"
 
 enum { WORKERS_MAX = 4, PORTS = 8 };
@@ -416,6 +417,34 @@ static void a_congested_receiver_elsewhere_is_known_until_it_drains_or_goes(void
     fixture_free(fixture);
 }
 
+static void a_report_keeps_one_subscription_of_each_congested_port(void **state) {
+    (void)state;
+    Fixture *fixture = fixture_new(2);
+    TestPort *ports = fixture->ports[1];
+    for (unsigned i = 0; i < 1000; i++)
+        subscribe(fixture, 1, i % 2, "slow", "");
+    ports[0].is_congested = ports[1].is_congested = true;
+    settle(fixture);
+    (void)publish(fixture, 0, "slow", NULL);
+    settle(fixture);
+    unsigned reported = 0;
+    for (unsigned i = 0; i < 1000; i++)
+        reported += (ports[i % 2].subs.at[i / 2]->flags & SUB_REPORTED) != 0;
+    assert_int_equal(reported, 2);
+
+    unsubscribe(&ports[0], ports[0].subs.at[0]);
+    (void)publish(fixture, 0, "slow", NULL);
+    settle(fixture);
+    for (unsigned i = 2; i-- > 0;) {
+        assert_true(bus_is_congested(account_of(fixture, 0), LIT("slow")));
+        ports[i].is_congested = false;
+        bus_port_drained(&ports[i].port);
+        settle(fixture);
+    }
+    assert_false(bus_is_congested(account_of(fixture, 0), LIT("slow")));
+    fixture_free(fixture);
+}
+
 static void many_congested_subjects_are_reported_as_one_worker(void **state) {
     (void)state;
     Fixture *fixture = fixture_new(2);
@@ -767,6 +796,7 @@ int main(void) {
         cmocka_unit_test(local_subscriptions_are_not_known_elsewhere),
         cmocka_unit_test(large_payloads_cross_by_reference),
         cmocka_unit_test(a_congested_receiver_elsewhere_is_known_until_it_drains_or_goes),
+        cmocka_unit_test(a_report_keeps_one_subscription_of_each_congested_port),
         cmocka_unit_test(many_congested_subjects_are_reported_as_one_worker),
         cmocka_unit_test(bytes_not_yet_dealt_with_elsewhere_count_as_congestion),
         cmocka_unit_test(publishers_wait_for_a_worker_that_has_a_turn_of_mail),

@@ -8,7 +8,8 @@ typedef struct Report {
     Account *account;
     unsigned worker;
     bool of_stream; /* they are streams */
-    VEC(Sub *) subs;
+    /* Port -> one of its subscriptions. When that one goes, the next message reports another. */
+    Map64 receivers;
     uint32_t to_len;
     char key[]; /* worker, account, of_stream, to */
 } Report;
@@ -49,7 +50,7 @@ void congestion_init(Bus *bus) {
 }
 
 static void report_free(Report *report) {
-    vec_done(&report->subs);
+    map64_done(&report->receivers);
     mem_free(report);
 }
 
@@ -95,30 +96,25 @@ void congestion_report(Account *account, unsigned from, Slice to, Sub *sub, bool
         exchange_send_congestion(account, from, to, of_stream, true);
     }
     buf_done(&buf);
-    if (sub->flags & SUB_REPORTED)
-        for (size_t i = 0; i < report->subs.len; i++)
-            if (report->subs.at[i] == sub)
-                return;
+    if (map64_get(&report->receivers, (uintptr_t)sub->port))
+        return;
     sub->flags |= SUB_REPORTED;
-    vec_push(&report->subs, sub);
+    (void)map64_put(&report->receivers, (uintptr_t)sub->port, sub);
 }
 
-/* Takes those of a port, or one sub, out of all reports. */
+/* Takes a port out of all reports; with only, out of those that have this subscription of it. */
 static void forget(Bus *bus, const Port *port, const Sub *only) {
     Map *reports = &bus->congestion.reports;
     Slice key;
     void *value;
     for (size_t i = 0; map_next(reports, &i, &key, &value);) {
         Report *report = value;
-        size_t before = report->subs.len;
-        for (size_t k = before; k-- > 0;) {
-            Sub *sub = report->subs.at[k];
-            if (only ? sub != only : sub->port != port)
-                continue;
-            sub->flags &= (uint8_t)~SUB_REPORTED;
-            vec_remove_unordered(&report->subs, k);
-        }
-        if (report->subs.len > 0)
+        Sub *sub = map64_get(&report->receivers, (uintptr_t)port);
+        if (sub == NULL || (only && sub != only))
+            continue;
+        sub->flags &= (uint8_t)~SUB_REPORTED;
+        (void)map64_remove(&report->receivers, (uintptr_t)port);
+        if (report->receivers.len > 0)
             continue;
         exchange_send_congestion(report->account, report->worker,
                                  slice_from(report->key + KEY_HEAD, report->to_len),
@@ -131,7 +127,7 @@ static void forget(Bus *bus, const Port *port, const Sub *only) {
 void congestion_forget_sub(Sub *sub) {
     Bus *bus = sub->port->home->bus;
     if (sub->flags & SUB_REPORTED)
-        forget(bus, NULL, sub);
+        forget(bus, sub->port, sub);
     congestion_wake(bus);
 }
 
