@@ -4,6 +4,7 @@
 #include "jetstream/api/subjects_page.h"
 #include "jetstream/call/call.h"
 #include "jetstream/catalog/alternates.h"
+#include "jetstream/catalog/listings.h"
 #include "jetstream/lifecycle/stream.h"
 #include "proto/headers.h"
 
@@ -48,6 +49,8 @@ static void answer_info(ApiCall *call, Stream *stream, const SubjectsPage *page)
                   .subjects = page ? buf_slice(&page->list) : (Slice){0}},
     };
     stream_info_write(&out, stream, &options);
+    if (page || request.deleted_details)
+        listing_count(call, out.len / LISTING_BYTES_PER_COST);
     api_finish(call, &out);
 }
 
@@ -56,6 +59,8 @@ void api_on_stream_info(ApiCall *call) {
 
     if (json_looks_structured(call->body) &&
         !api_read_body(call, &info_schema, JSON_STRICT, &request))
+        return;
+    if ((request.subjects_filter.len || request.deleted_details) && listing_waits(call))
         return;
     Stream *stream = api_call_stream(call);
     if (!stream)

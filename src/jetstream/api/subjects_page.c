@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "jetstream/catalog/listings.h"
 #include "jetstream/index/subject_order.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/stream_wait.h"
@@ -172,6 +173,7 @@ void subjects_page_make(ApiCall *call, Stream *stream, Slice filter, uint64_t of
                         PageReady *ready) {
     SubjectsPage page = {0};
     if (!make_of_few(stream, filter, offset, &page)) {
+        listing_count(call, LISTING_COST_PER_TURN); /* no other walk begins in this turn */
         make_of_many(call, stream, filter, offset, ready);
         return;
     }

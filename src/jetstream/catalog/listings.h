@@ -9,6 +9,7 @@ enum {
     LISTING_COST_OF_NAME = 1, /* or of a stream that is only counted */
     LISTING_COST_OF_MATCH = 10,
     LISTING_COST_OF_INFO = 50,
+    LISTING_BYTES_PER_COST = 4, /* of the subjects or deleted sequences in a stream's info */
     LISTING_COST_PER_TURN = 10000,
 };
 

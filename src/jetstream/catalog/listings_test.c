@@ -15,8 +15,10 @@ static void create_assets(void) {
     char subject[64], body[64];
     for (unsigned i = 0; i < ASSETS; i++) {
         (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.S%u", i);
-        (void)snprintf(body, sizeof body, "{\"name\":\"S%u\",\"subjects\":[\"s.%u\"]}", i, i);
+        (void)snprintf(body, sizeof body, "{\"name\":\"S%u\",\"subjects\":[\"s.%u.*\"]}", i, i);
         assert_null(strstr(world_ask(subject, body), "\"error\""));
+        (void)snprintf(subject, sizeof subject, "s.0.%u", i);
+        (void)world_ask(subject, "x");
         (void)snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S0.c%u", i);
         assert_null(
             strstr(world_ask(subject, "{\"stream_name\":\"S0\",\"config\":{}}"), "\"error\""));
@@ -44,9 +46,13 @@ static void each_kind_of_list_leaves_room_for_others(void **state) {
         const char *subject, *body;
         size_t most_per_step;
     } kinds[] = {
-        {"$JS.API.STREAM.NAMES", "", 80},      {"$JS.API.STREAM.NAMES", "{\"subject\":\">\"}", 10},
-        {"$JS.API.STREAM.LIST", "", 3},        {"$JS.API.INFO", "", 80},
-        {"$JS.API.CONSUMER.NAMES.S0", "", 80}, {"$JS.API.CONSUMER.LIST.S0", "", 3},
+        {"$JS.API.STREAM.NAMES", "", 80},
+        {"$JS.API.STREAM.NAMES", "{\"subject\":\">\"}", 10},
+        {"$JS.API.STREAM.LIST", "", 3},
+        {"$JS.API.INFO", "", 80},
+        {"$JS.API.CONSUMER.NAMES.S0", "", 80},
+        {"$JS.API.CONSUMER.LIST.S0", "", 3},
+        {"$JS.API.STREAM.INFO.S0", "{\"subjects_filter\":\">\"}", 40},
     };
     create_assets();
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
