@@ -23,7 +23,7 @@ lists    one stream of n subjects, one consumer of n filters, n metadata keys (p
 removals what else takes n messages at once: lower limits, a rollup, their age, deleting their consumer or stream
 reads    of n keys: batches, last of many subjects, a watcher's start, a snapshot
 crowd    a stream with n consumers is updated, purged, shown on monitoring pages, deleted
-subs     a client makes n subscriptions, is shown on monitoring pages, leaves
+subs     a client makes n subscriptions, is shown on monitoring pages, leaves; the same in queue groups
 flood    n messages that are sent without waiting for anything"""
 import argparse, os, re, shutil, signal, socket, subprocess, tempfile, time, urllib.request
 
@@ -516,6 +516,10 @@ def subs(server, n):
     for page in ("subsz", "subsz?subs=1", "subsz?subs=1&test=s.1.x", "connz?subs=1", "connz?subs=detail", "varz", "metrics"):
         table.measure(page, n, lambda: server.page(page))
     table.measure("leave", n, lambda: (client.close(), server.until_idle()))
+    for what, line in (("queue members", b"SUB s.%d q %d\r\n"), ("groups", b"SUB s q%d %d\r\n")):
+        client = Client(server.port)
+        table.measure(what, n, lambda: (client.send(b"".join(line % (i, i + 10) for i in range(n))), client.request("$JS.API.INFO")))
+        table.measure(f"{what} leave", n, lambda: (client.close(), server.until_idle()))
     table.show()
 
 def flood(server, n):
