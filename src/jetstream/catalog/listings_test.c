@@ -67,7 +67,7 @@ static void the_stream_may_go_and_the_server_may_stop_while_lists_wait(void **st
     ask_many_times("$JS.API.CONSUMER.LIST.S0", "");
     world_tell("$JS.API.STREAM.DELETE.S0", "_INBOX.x", "");
     step_until_answered(REQUESTS + 1, REQUESTS + 1);
-    ask_many_times("$JS.API.STREAM.LIST", "");
+    ask_many_times("$JS.API.STREAM.NAMES", "{\"subject\":\">\"}");
     world_step(1);
 }
 
