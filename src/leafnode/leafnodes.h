@@ -62,6 +62,8 @@ Leafnodes *leafnodes_new(Worker *home, const LeafFacts *facts);
 void leafnodes_add_accounts(Leafnodes *leafnodes);
 /* JetStream is open, the workers do not run yet: from now on its streams are told of. */
 void leafnodes_attach(Leafnodes *leafnodes);
+/* At the same time: from now on hubs are pinged when a stream begins to lead. */
+void leafnodes_watch_leads(Leafnodes *leafnodes);
 /* After workers_join, before bus_free. NULL-safe. */
 void leafnodes_free(Leafnodes *leafnodes);
 

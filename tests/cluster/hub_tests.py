@@ -91,6 +91,27 @@ def a_publish_that_reaches_the_next_leader_late_is_stored_once(context):
         assert stored == ["the hub knows the leader", *subjects, "again", "again"], stored
 
 
+@test(only_ours=True)
+def a_publish_that_reaches_the_next_leader_late_by_an_import_is_stored_once(context):
+    with (
+        under_a_hub(context) as (cluster, far, relay),
+        cluster["n2"].wire() as near,
+        cluster["n2"].wire(**{"user": "b", "pass": "b"}) as owner,
+    ):
+        configure(owner, "CREATE", "theirs", 3)
+        lead_from(owner, "theirs", "n1")
+        until_heard(near, far, "before")
+        store(far, "theirs", "first")
+        relay.flows.clear()
+        assert "seq" in json.loads(far.request("theirs", "late").data)
+        lead_from(owner, "theirs", "n2")
+        relay.flows.set()
+        until_heard(near, far, "after")
+        store(far, "theirs", "last")
+        stored = messages_of(owner, "theirs")
+        assert stored == ["first", "late", "last"], stored
+
+
 @test()
 def a_publish_that_crosses_an_import_on_each_server_is_stored_once(context):
     with under_a_hub(context) as (cluster, far, _), cluster["n1"].wire(**{"user": "b", "pass": "b"}) as owner:

@@ -35,6 +35,30 @@ bool jetstream_has_level(const JetStream *js, unsigned level) {
     return true;
 }
 
+typedef struct PingMail {
+    Mail mail;
+    uint64_t since_ns;
+} PingMail;
+
+static void ping_arrived(Worker *here, Mail *mail) {
+    PingMail *ping = CONTAINER_OF(mail, PingMail, mail);
+    JetStream *js = here->jetstream;
+
+    if (js && js->ping_hubs && js->hubs_pinged_ns < ping->since_ns) {
+        js->hubs_pinged_ns = clock_mono_ns();
+        js->ping_hubs(js);
+    }
+    mem_free(ping);
+}
+
+void jetstream_ping_hubs(JetStream *js, uint64_t since_ns) {
+    for (unsigned i = 0; js->ping_hubs && i < js->home->count; i++) {
+        PingMail *ping = mem_alloc(sizeof *ping);
+        *ping = (PingMail){{.arrive = ping_arrived}, since_ns};
+        worker_post(js->home, js->home->all[i], &ping->mail);
+    }
+}
+
 Account *jetstream_enabled_account(const JetStream *js, Slice name) {
     Account *account = bus_account_by_name(js->home->bus, name);
     return account && js->options->account_is_enabled[account_index(account)] ? account : NULL;

@@ -89,6 +89,9 @@ struct JetStream {
     void (*on_lead)(Stream *stream, bool leads);
     /* NULL or: a stream has come into the directory of this worker, or gone from it. */
     void (*on_ref)(JetStream *js, const StreamRef *ref, bool is_there);
+    /* NULL or: pings the hubs of this worker's leafnode connections, of all accounts. */
+    void (*ping_hubs)(JetStream *js);
+    uint64_t hubs_pinged_ns;
 };
 
 static inline Slice stream_ref_name(const StreamRef *ref) {
@@ -123,6 +126,9 @@ static inline int64_t jetstream_now_ns(const JetStream *js) {
 
 /* All other servers have that level, or a higher one. */
 bool jetstream_has_level(const JetStream *js, unsigned level);
+
+/* Has all workers ping their hubs, unless they have done so after since_ns (clock_mono_ns). */
+void jetstream_ping_hubs(JetStream *js, uint64_t since_ns);
 
 /* The other server of that number; NULL when there is none. */
 static inline const RemoteServer *jetstream_server(const JetStream *js, uint32_t number) {

@@ -66,8 +66,12 @@ void stream_subscribe(Stream *stream) {
     SubjectTable subjects;
     bool *is_missing = mem_alloc((config->subject_count + 1) * sizeof *is_missing);
 
-    if (stream->group.replica && intake->sub_count == 0) /* the new subscriptions cause pings */
+    if (stream->group.replica && intake->sub_count == 0) {
+        /* The new subscriptions cause pings on the links of this account. A publish may also come
+         * from the hub of another account, by a service import. */
         intake->lead_ns = clock_mono_ns();
+        jetstream_ping_hubs(stream->js, intake->lead_ns);
+    }
     subject_table_init(&subjects, config->subjects, config->subject_count);
     for (size_t i = 0; i < config->subject_count; i++) /* a stored config may have a longer one */
         is_missing[i] =

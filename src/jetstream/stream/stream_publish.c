@@ -237,9 +237,9 @@ static void publish_one(Stream *stream, const Message *message, const PubHeaders
 
 /* A server sends a publish to all that want its subject. If it did so before this lead began, the
  * leader of that time may have stored it. Of the leaders that had begun, only the last can commit.
- * Behind a service import the time is that of another account's link, which nobody has pinged. */
+ */
 static bool precedes_lead(const Stream *stream, const Message *message) {
-    return ((message->via & VIA_PEER) || message->via == VIA_HUB) &&
+    return (message->via & (VIA_PEER | VIA_HUB)) &&
            message->sent_after_ns < stream->parts->intake.lead_ns;
 }
 
