@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/vec.h"
 #include "clock_sim.h"
 #include "disk_sim.h"
+#include "file_damage.h"
 #include "link_sim.h"
 #include "machine_sim.h"
 
@@ -105,24 +105,10 @@ static void fill_disk(unsigned n) {
     disk_sim_set_capacity(disk_sim_used() + 1 + pick(2) * pick(4 * CHECKPOINT_BYTES_MIN));
 }
 
-typedef struct SavedFile {
-    char *path, *bytes;
-    uint64_t len, birth_ns;
-} SavedFile;
-
-static VEC(SavedFile) backup;
-
 void fault_back_up(unsigned n) {
     machine_enter(n);
     seed_tell("the store of n%u is backed up\n", n);
-    vec_clear(&backup); /* the process of the seed ends soon */
-    for (const char *path; (path = disk_sim_name(backup.len)) != NULL;) {
-        SavedFile file = {.path = mem_copy(path, strlen(path)),
-                          .birth_ns = *disk_sim_birth_ns(path)};
-        const char *bytes = disk_sim_bytes(path, &file.len);
-        file.bytes = mem_copy(bytes, file.len);
-        vec_push(&backup, file);
-    }
+    files_back_up();
 }
 
 void fault_wipe(unsigned n) {
@@ -137,15 +123,13 @@ void fault_restore(unsigned n) {
     seed_tell("and put back from its backup\n");
     if (disk_make_dirs("/sim") != OK || disk_make_dirs("/sim/log") != OK)
         seed_fail("no folders");
-    for (size_t i = 0; i < backup.len; i++)
-        disk_sim_put(backup.at[i].path, backup.at[i].bytes, backup.at[i].len);
+    files_put_back();
 }
 
 void fault_roll_back(unsigned n) {
     fault_restore(n);
     seed_tell("which is a snapshot of its disk\n");
-    for (size_t i = 0; i < backup.len; i++)
-        *disk_sim_birth_ns(backup.at[i].path) = backup.at[i].birth_ns;
+    files_put_back_births();
 }
 
 void fault_rot(unsigned n) {

@@ -125,21 +125,47 @@ static void step(void) {
     sim_run();
 }
 
+/* A rolled-back SUPER and a log without its end look like an earlier day. */
+static bool is_super_harmed;
+
 static void damage_any(void) {
+    Super before = {0}, after = {0};
+    bool is_half;
+    bool had_super = super_read("/sim", &before, &is_half) == OK;
     files_damage(file_harm_somehow);
+    is_super_harmed = !had_super || super_read("/sim", &after, &is_half) != OK ||
+                      after.generation != before.generation;
+}
+
+static void add_messages(Stream *stream, void *cookie) {
+    const StreamConfig *config = stream->config;
+    if (!stream->group.is_memory && config->max_age_ns <= 0 && !config->allow_msg_ttl)
+        *(uint64_t *)cookie += 1 + stream->state.last_seq + stream->state.messages;
+}
+
+static uint64_t sum_of_messages(void) {
+    uint64_t sum = 0;
+    sim_each_stream(add_messages, &sum);
+    return sum;
 }
 
 /* False: SUPER is lost and the store is refused, as it may look like something else, or have lost
  * its key. damage may be NULL. */
 static bool restart(SimOptions *options, void (*damage)(void)) {
-    if (pick(2))
+    uint64_t sum = sum_of_messages();
+    bool is_killed = pick(2);
+    if (is_killed)
         disk_sim_stop_now();
     sim_close();
     disk_sim_kill();
     if (damage)
         damage();
     options->workers = 1 + pick(3);
+    uint64_t lines = seed_lines();
     bool is_open = sim_open(options);
+    if (is_open && damage == damage_any && !is_killed && !is_super_harmed &&
+        sum_of_messages() < sum && seed_lines() == lines)
+        seed_fail("messages are gone, and the store says nothing");
     if (!is_open && super_read("/sim", &(Super){0}, &(bool){0}) == OK)
         seed_fail("the store does not open");
     return is_open;
@@ -194,9 +220,14 @@ void heavy_damage_check(SimOptions *options) {
         check_that_the_log_is_kept(options);
         return;
     }
+    files_back_up();
+    live();
     for (unsigned life = 0; life < LIVES; life++) {
         if (!restart(options, life == 0 || pick(2) ? damage_any : NULL))
-            return;
+            break;
+        if (pick(4) == 0)
+            files_back_up();
         live();
     }
+    files_forget_backup();
 }

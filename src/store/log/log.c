@@ -284,6 +284,12 @@ LogPosition log_floor(const Log *log) {
     return atomic_count_get(&log->floor);
 }
 
+uint64_t log_lost_end_bytes(const Log *log, uint64_t file_bytes, uint64_t offset) {
+    uint64_t whole = log->options.segment_bytes;
+    uint64_t end = file_bytes > whole ? file_bytes : whole;
+    return end > offset ? end - offset : BLOCK_ALIGN;
+}
+
 uint64_t log_segment_bytes(const Log *log) {
     return log->options.segment_bytes;
 }

@@ -200,6 +200,9 @@ const uint8_t *log_store_id(const Log *log);
 bool log_is_complete(const Log *log);
 /* After log_open_dir: a checkpoint has set a floor, or SUPER was lost and cannot tell. */
 bool log_may_have_had_floor(const Log *log);
+/* The room that blocks may have had which are missing from offset to the end of a segment. Its file
+ * may have been cut, so it counts as a whole segment at least. */
+uint64_t log_lost_end_bytes(const Log *log, uint64_t file_bytes, uint64_t offset);
 /* As last set, now or before the restart. Any thread. */
 LogPosition log_floor(const Log *log);
 /* Bytes of segments from `after` up to the head. Any thread. */

@@ -413,17 +413,17 @@ static void explain_jump(Recovery *r, const BlockHead *head) {
                        (unsigned long long)head->segment, (unsigned long long)head->offset);
         return;
     }
-    /* The segment before was read just now: its rest is where they were. Any hole in the segments
-     * was explained. */
-    if (head->segment == log_position_segment(r->last_end) + 1) {
-        const Segment *segments = r->log->segments.at;
-        for (size_t i = 0; i < r->log->segments.len; i++)
-            if (segments[i].number == r->last.segment) {
-                uint64_t bytes = segments[i].bytes - log_position_offset(r->last_end);
-                if (bytes > 0)
-                    report_lost_blocks(r, r->last_end, bytes, head->number - r->last.number - 1);
-            }
-    }
+    /* They were at the end of that block's segment, unless a hole between the two was explained. */
+    uint64_t next = r->last.segment + 1;
+    while (next < head->segment && super_sealed_at(&r->log->super, next) == 0)
+        next++;
+    const Segment *segments = r->log->segments.at;
+    for (size_t i = 0; next == head->segment && i < r->log->segments.len; i++)
+        if (segments[i].number == r->last.segment)
+            report_lost_blocks(
+                r, r->last_end,
+                log_lost_end_bytes(r->log, segments[i].bytes, log_position_offset(r->last_end)),
+                head->number - r->last.number - 1);
 }
 
 /* Segment files may be missing before the floor (which is not known when SUPER was lost); after it

@@ -407,8 +407,7 @@ static void unknown_files_are_set_aside(void **state) {
 static Status fetched;
 static bool is_fetched;
 
-static void a_segment_cut_to_nothing_is_reported_as_damage(void **state) {
-    (void)state;
+static void check_cut_segment(off_t bytes) {
     begin();
     LogOptions opts = options();
     Seen seen;
@@ -422,7 +421,7 @@ static void a_segment_cut_to_nothing_is_reported_as_damage(void **state) {
     log_stop(log);
     log_close(log);
     char *path = path_join(dir, "log/2.log");
-    assert_int_equal(truncate(path, 0), 0);
+    assert_int_equal(truncate(path, bytes), 0);
     mem_free(path);
 
     LogReport report;
@@ -433,6 +432,16 @@ static void a_segment_cut_to_nothing_is_reported_as_damage(void **state) {
     assert_int_equal(after->index_last, 30);
     log_report_done(&report);
     log_close(log);
+}
+
+static void a_segment_cut_to_nothing_is_reported_as_damage(void **state) {
+    (void)state;
+    check_cut_segment(0);
+}
+
+static void a_segment_cut_between_two_blocks_too(void **state) {
+    (void)state;
+    check_cut_segment(104 * 1024);
 }
 
 typedef struct Told {
@@ -810,6 +819,7 @@ int main(void) {
         TEST(somebody_elses_directory_is_left_alone),
         TEST(unknown_files_are_set_aside),
         TEST(a_segment_cut_to_nothing_is_reported_as_damage),
+        TEST(a_segment_cut_between_two_blocks_too),
         TEST(a_flipped_bit_costs_nothing),
         TEST(reading_ahead_tells_the_same_as_reading_in_turn),
         TEST(the_cache_stays_small_for_records_that_nobody_reads),

@@ -99,7 +99,8 @@ static void note_hole(Scrub *scrub, uint64_t from, uint64_t to) {
 static void note_lost_end(Scrub *scrub) {
     const SegmentScrub *segment = &scrub->segment;
     ScrubFile before = {.kind = SCRUB_SEGMENT, .number = segment->last_segment};
-    scrub_note(scrub, &before, segment->last_end, segment->last_bytes - segment->last_end,
+    scrub_note(scrub, &before, segment->last_end,
+               log_lost_end_bytes(scrub->log, segment->last_bytes, segment->last_end),
                "blocks missing at the end", NULL);
 }
 
@@ -123,7 +124,7 @@ static bool fits(const Scrub *scrub, const BlockHead *head) {
 static void meet(Scrub *scrub, const BlockHead *head) {
     SegmentScrub *segment = &scrub->segment;
     if (segment->has_last && !segment->has_previous && head->offset == 0 &&
-        head->number > segment->last_number + 1 && segment->last_end < segment->last_bytes)
+        head->number > segment->last_number + 1)
         note_lost_end(scrub);
     if (head->offset > segment->expected)
         note_hole(scrub, segment->expected, head->offset);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -248,6 +249,19 @@ static void a_last_block_that_went_shows_by_the_next_segment(void **state) {
     scrub_damages_done(&damages);
 }
 
+static void a_cut_segment_shows_by_the_next_one(void **state) {
+    (void)state;
+    uint64_t bytes;
+    CLEANUP(path_free) char *path = path_join(dir, "log/1.log");
+    assert_int_equal(truncate(path, (off_t)block_of(places[1])), 0);
+    ScrubDamages damages = pass(&bytes);
+    assert_int_equal(damages.len, 1);
+    for (unsigned i = 0; i < RECORDS; i++)
+        assert_int_equal(scrub_damage_hits(&damages.at[0], places[i], record_len),
+                         i > 0 && log_position_segment(places[i]) == 1);
+    scrub_damages_done(&damages);
+}
+
 static void a_damaged_checkpoint_is_moved_and_named(void **state) {
     (void)state;
     uint64_t bytes;
@@ -402,6 +416,7 @@ int main(void) {
         TEST(one_bad_head_of_a_block_is_found),
         TEST(a_block_without_heads_is_a_hole_with_its_records),
         TEST(a_last_block_that_went_shows_by_the_next_segment),
+        TEST(a_cut_segment_shows_by_the_next_one),
         TEST(a_damaged_checkpoint_is_moved_and_named),
         TEST(each_part_of_a_run_is_checked),
         TEST(a_damaged_run_is_never_merged_into_a_new_one),
