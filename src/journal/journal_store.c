@@ -356,8 +356,8 @@ static Status load_checkpoint(Replay *replay) {
     return OK;
 }
 
-/* Without checkpoints, or without the store's id, no replica can heal. The server joins its cluster
- * with a new store instead. */
+/* No replica can heal without checkpoints, the store's id, or the catalog's list of members. The
+ * server joins its cluster with a new store instead. */
 static Status set_store_aside(const JournalStore *store) {
     Buf aside = {0};
     buf_printf(&aside, "%s.damaged.%lld", store->dir, (long long)(clock_wall_ns() / NS_PER_S));
@@ -371,13 +371,20 @@ static Status set_store_aside(const JournalStore *store) {
     return status == OK ? ERR_AGAIN : OK;
 }
 
-/* The catalog may have lost what told of its cluster. */
-static bool has_traces_of_a_cluster(const Replay *replay) {
+static bool has_witness_file(const JournalStore *store) {
     WitnessFile file;
-    Status status = witness_file_read(replay->store->dir, &file);
+    Status status = witness_file_read(store->dir, &file);
     if (status == OK)
         vec_done(&file.peers);
-    return replay->has_replica_records || status != ERR_NOT_FOUND;
+    return status != ERR_NOT_FOUND;
+}
+
+/* A single server's store is kept in any state: nobody else can give it back. */
+static bool is_beyond_healing(const Replay *replay, StoreRole role) {
+    if (role == STORE_STRANGER || (role != STORE_MEMBER && replay->has_replica_records))
+        return true;
+    return checkpointer_is_disabled(replay->store->checkpointer) &&
+           (role != STORE_ALONE || has_witness_file(replay->store));
 }
 
 /* store_id: as it was known before the log was read. */
@@ -390,8 +397,7 @@ static Status check_membership(Replay *replay, const uint8_t *store_id) {
     /* SUPER was lost and is written anew: the catalog must look for itself among the members. */
     if (role == STORE_STRANGER && memcmp(store_id, log_store_id(store->log), STORE_ID_BYTES) != 0)
         return ERR_AGAIN;
-    bool is_single = role == STORE_ALONE && !has_traces_of_a_cluster(replay);
-    if (role != STORE_STRANGER && (is_single || !checkpointer_is_disabled(store->checkpointer)))
+    if (!is_beyond_healing(replay, role))
         return OK;
     replay->has_damage = true;
     return set_store_aside(store);

@@ -190,6 +190,19 @@ static void deleted_stream_is_cut_off(void) {
     cluster_finish();
 }
 
+/* Only the terms of later entries show that it was a member. */
+static void catalog_loses_its_members(void) {
+    world.checkpoint_bytes = UINT64_C(1) << 30;
+    begin(3);
+    publish(a, book, 20);
+    publish(a, cluster_make_book(BOOK_LOG, 3), 1);
+    server_end(b, END_STOP);
+    machine_enter(b);
+    world.has_damage = true;
+    disk_sim_put("/sim/log/1.log", "", 0);
+    cluster_finish();
+}
+
 static void backup_is_older_than_the_stream(void) {
     begin(3);
     unsigned old = a;
@@ -397,6 +410,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(member_loses_all_but_its_log),
     SCENARIO(member_loses_most_files),
     SCENARIO(deleted_stream_is_cut_off),
+    SCENARIO(catalog_loses_its_members),
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),
     SCENARIO(power_cuts_with_sync_interval),
