@@ -28,7 +28,7 @@ struct Api {
     bool is_closing;           /* nothing is sent any more */
     Buf domain;                /* "$JS.<domain>.API." or empty */
     Buf headers;               /* of the reply being made */
-    struct Listings *listings; /* catalog/listings.h; NULL: none was made lately */
+    struct Listings *listings; /* catalog/listings.h; NULL before the first list */
     /* Answers a DIRECT.GET of a stream that lives here. rest: the subject behind the stream's name,
      * or empty. */
     void (*direct_get)(Api *api, Stream *stream, Slice rest, const Message *message);

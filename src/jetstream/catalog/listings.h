@@ -17,3 +17,5 @@ enum {
 bool listing_waits(ApiCall *call);
 /* Counts what call makes this worker, or another one, do. */
 void listing_count(const ApiCall *call, size_t cost);
+/* Before the API goes: drops the calls that wait. */
+void listings_done(JetStream *js);

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "io/chore.h"
 #include "rig/world.h"
 
 enum { ASSETS = 300, REQUESTS = 200, STEPS_MAX = 1000 };
@@ -71,11 +72,59 @@ static void the_stream_may_go_and_the_server_may_stop_while_lists_wait(void **st
     world_step(1);
 }
 
+static bool step_for_ever(Chore *chore) {
+    return false;
+}
+
+static void end_nothing(Chore *chore) {
+}
+
+static void lists_do_not_take_turns_with_chores(void **state) {
+    Chore chores[100];
+    create_assets();
+    for (size_t i = 0; i < sizeof chores / sizeof chores[0]; i++) {
+        chores[i] = (Chore){.owner = chores, .step = step_for_ever, .end = end_nothing};
+        chore_begin(world.all[0], &chores[i]);
+    }
+    ask_many_times("$JS.API.STREAM.LIST", "");
+    world_step(2 * REQUESTS);
+    chores_abandon(world.all[0], chores);
+    assert_int_equal(world.got_count - world.got_seen, REQUESTS);
+}
+
+static unsigned count_got(const char *subject) {
+    unsigned count = 0;
+    for (size_t i = world.got_seen; i < world.got_count; i++)
+        count += strcmp(world.got[i].subject, subject) == 0;
+    return count;
+}
+
+/* It waits for its stream's entries first. Some of the streams share the catalog's worker. */
+static void a_list_of_a_stream_keeps_its_place_among_other_lists(void **state) {
+    enum { STREAMS = 8 };
+    char subject[64];
+    create_assets();
+    ask_many_times("$JS.API.STREAM.LIST", "");
+    for (unsigned i = 0; i < STREAMS; i++) {
+        (void)snprintf(subject, sizeof subject, "$JS.API.CONSUMER.NAMES.S%u", i);
+        world_tell(subject, "_INBOX.names", "");
+    }
+    for (unsigned i = 0; i < 2 * REQUESTS; i++) {
+        world_tell("$JS.API.STREAM.LIST", "_INBOX.x", "");
+        world_step(1);
+    }
+    unsigned answers = count_got("_INBOX.names");
+    world_step(2 * REQUESTS);
+    assert_int_equal(answers, STREAMS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(each_kind_of_list_leaves_room_for_others),
+        TEST(lists_do_not_take_turns_with_chores),
+        TEST(a_list_of_a_stream_keeps_its_place_among_other_lists),
         TEST(the_stream_may_go_and_the_server_may_stop_while_lists_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,6 +12,7 @@
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/alternates.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/step_down.h"
 #include "jetstream/consumer/pull.h"
 #include "jetstream/extension/lease.h"
@@ -242,6 +243,7 @@ static void free_on_worker(Worker *worker) {
 
     if (!js)
         return;
+    listings_done(js);
     api_free(js->api);
     js->api = NULL;
     waits_end(&js->catalog_waits, WAIT_ABANDONED);
