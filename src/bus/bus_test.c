@@ -329,6 +329,32 @@ static void a_group_whose_member_left_meanwhile_does_without(void **state) {
     fixture_free(fixture);
 }
 
+/* A choice that passed over them one by one would be slow, and favour the member behind them. */
+static void members_that_leave_are_out_of_the_choice(void **state) {
+    (void)state;
+    enum { LEAVING = 1000, MESSAGES = 300 };
+    Fixture *fixture = fixture_new(1);
+    TestPort *ports = fixture->ports[0];
+    for (unsigned i = 0; i < LEAVING; i++)
+        subscribe(fixture, 0, 0, "work", "q");
+    port_begin_leaving(&ports[0].port);
+    assert_int_equal(publish(fixture, 0, "work", NULL), 0);
+    for (unsigned stays = 1; stays <= 3; stays++) {
+        subscribe(fixture, 0, stays, "work", "q");
+        for (unsigned i = 0; i < stays * MESSAGES; i++) {
+            assert_int_equal(publish(fixture, 0, "work", NULL), 1);
+            if (i == MESSAGES / 10)
+                sub_remove(vec_pop(&ports[0].subs));
+        }
+        for (unsigned k = 1; k <= stays; k++) {
+            assert_in_range(ports[k].received, MESSAGES / 2, MESSAGES * 3 / 2);
+            ports[k].received = 0;
+        }
+    }
+    assert_int_equal(ports[0].received, 0);
+    fixture_free(fixture);
+}
+
 static void local_subscriptions_are_not_known_elsewhere(void **state) {
     (void)state;
     Fixture *fixture = fixture_new(2);
@@ -793,6 +819,7 @@ int main(void) {
         cmocka_unit_test(a_receiver_may_answer_at_once),
         cmocka_unit_test(a_queue_group_shares_by_members_over_all_workers),
         cmocka_unit_test(a_group_whose_member_left_meanwhile_does_without),
+        cmocka_unit_test(members_that_leave_are_out_of_the_choice),
         cmocka_unit_test(local_subscriptions_are_not_known_elsewhere),
         cmocka_unit_test(large_payloads_cross_by_reference),
         cmocka_unit_test(a_congested_receiver_elsewhere_is_known_until_it_drains_or_goes),

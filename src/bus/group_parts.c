@@ -75,11 +75,12 @@ void parts_sort(Parts *parts) {
     sort_vec(parts, compare_parts);
 }
 
-/* Own members; holes are counted, and found to be NULL. */
+/* Own members that were not set aside; holes are counted, and found to be NULL. */
 static uint32_t part_len(const Part *part) {
-    if (ref_kind(part->ref) == REF_QUEUE_GROUP)
-        return ((const QueueGroup *)ref_ptr(part->ref))->members.len;
-    return ref_kind(part->ref) == REF_SUB;
+    if (ref_kind(part->ref) != REF_QUEUE_GROUP)
+        return ref_kind(part->ref) == REF_SUB;
+    const QueueGroup *group = ref_ptr(part->ref);
+    return group->members.len - group->aside;
 }
 
 static Sub *part_member(const Part *part, uint64_t i) {
@@ -88,22 +89,24 @@ static Sub *part_member(const Part *part, uint64_t i) {
     return ref_ptr(part->ref);
 }
 
-static bool is_avoided(const GroupChoice *choice, unsigned worker) {
-    return choice->avoided && choice->avoided[worker].has_leaving_ports;
+/* Only clients leave: that worker still passes messages on to other servers. */
+static bool is_avoided(const Part *part, const GroupChoice *choice, unsigned worker) {
+    return choice->avoided && choice->avoided[worker].has_leaving_ports && part->side == SIDE_HERE;
 }
 
 /* Of them, those that may have the message. */
-static uint32_t count_allowed(const WorkerCount *members, const GroupChoice *choice, Slice queue) {
-    bool is_denied =
-        members->denials && message_is_denied(choice->message, members->denials, choice->to, queue);
-    return is_denied || is_avoided(choice, members->worker) ? 0 : members->count;
+static uint32_t count_allowed(const WorkerCount *members, const Part *part,
+                              const GroupChoice *choice) {
+    bool is_denied = members->denials &&
+                     message_is_denied(choice->message, members->denials, choice->to, part->name);
+    return is_denied || is_avoided(part, choice, members->worker) ? 0 : members->count;
 }
 
 static __attribute__((noinline)) uint32_t
-count_all_allowed(const RemoteSet *remote, const GroupChoice *choice, Slice queue) {
+count_all_allowed(const RemoteSet *remote, const Part *part, const GroupChoice *choice) {
     uint32_t total = 0;
     for (uint32_t i = 0; i < remote->len; i++)
-        total += count_allowed(&remote->at[i], choice, queue);
+        total += count_allowed(&remote->at[i], part, choice);
     return total;
 }
 
@@ -112,19 +115,19 @@ uint32_t part_remote_total(const Part *part, const GroupChoice *choice) {
         const RemoteSet *remote = &((const QueueGroup *)ref_ptr(part->ref))->remote;
         return __builtin_expect(remote->filtered == 0 && !choice->avoided, 1)
                    ? remote->total
-                   : count_all_allowed(remote, choice, part->name);
+                   : count_all_allowed(remote, part, choice);
     }
     if (ref_kind(part->ref) != REF_REMOTE)
         return 0;
     const Remote *remote = ref_ptr(part->ref);
-    return is_avoided(choice, remote->worker) ? 0 : remote->count;
+    return is_avoided(part, choice, remote->worker) ? 0 : remote->count;
 }
 
 unsigned part_worker(const Part *part, uint64_t i, const GroupChoice *choice) {
     if (ref_kind(part->ref) == REF_REMOTE)
         return ((const Remote *)ref_ptr(part->ref))->worker;
     const WorkerCount *at = ((const QueueGroup *)ref_ptr(part->ref))->remote.at;
-    for (uint32_t count; i >= (count = count_allowed(at, choice, part->name)); at++)
+    for (uint32_t count; i >= (count = count_allowed(at, part, choice)); at++)
         i -= count;
     return at->worker;
 }
@@ -139,9 +142,17 @@ Sub *parts_choose_member(const Part *parts, size_t count, uint64_t total, uint64
         if (k == count) /* members went meanwhile */
             return NULL;
         Sub *sub = part_member(&parts[k], i);
-        if (sub && !(sub->flags & choice->flags_not) && sub->port != choice->no_echo &&
-            !sub->port->is_leaving && sub_may_have(sub, choice->to, choice->message, choice->from))
-            return sub;
+        if (!sub || (sub->flags & choice->flags_not) || sub->port == choice->no_echo)
+            continue;
+        if (__builtin_expect(!sub->port->is_leaving, 1)) {
+            if (sub_may_have(sub, choice->to, choice->message, choice->from))
+                return sub;
+        } else if (ref_kind(parts[k].ref) == REF_QUEUE_GROUP) {
+            /* Very many may leave, and no later message shall pass over them one by one. */
+            queue_group_set_leaving_aside(ref_ptr(parts[k].ref));
+            total = parts_len(parts, count);
+            return total ? parts_choose_member(parts, count, total, start % total, choice) : NULL;
+        }
     }
     return NULL;
 }

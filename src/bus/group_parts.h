@@ -46,7 +46,7 @@ typedef struct GroupChoice {
     const Message *message;
     const Port *from, *no_echo;
     unsigned flags_not;
-    const Peer *avoided; /* by worker: those with leaving ports are left out. NULL: none is */
+    const Peer *avoided; /* by worker: clients of those with leaving ports are left out; or NULL */
 } GroupChoice;
 
 /* Members on other workers that may have it, and where the i-th of them is. */

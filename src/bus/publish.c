@@ -322,8 +322,12 @@ static uint64_t draw(Rand *rand, uint64_t total) {
  * workers. False: none may have it. */
 static bool deliver_side(Fanout *fanout, const Part *parts, size_t count, const Peer *avoided) {
     Rand *rand = &fanout->account->bus->home->rand;
-    const GroupChoice choice = {fanout->to,      fanout->message, fanout->from,
-                                fanout->no_echo, SUB_GONE,        avoided};
+    const GroupChoice choice = {.to = fanout->to,
+                                .message = fanout->message,
+                                .from = fanout->from,
+                                .no_echo = fanout->no_echo,
+                                .flags_not = SUB_GONE,
+                                .avoided = avoided};
     const size_t here = parts_count_here(parts, count);
     uint64_t own = parts_len(parts, here), servers = 0, remote = 0;
     Sub *sub = here < count ? parts_choose_server(parts, count, &choice, rand, &servers) : NULL;
@@ -495,8 +499,8 @@ static void deliver_arrived_plain(Arrival *arrival, Ref ref) {
 
 /* A group that has lost its members here meanwhile does without, as it would between servers. */
 static void deliver_arrived_pick(Arrival *arrival, const Matched *matched, Slice queue) {
-    const GroupChoice choice = {arrival->to, arrival->message,     NULL,
-                                NULL,        SUB_GONE | SUB_LOCAL, NULL};
+    const GroupChoice choice = {
+        .to = arrival->to, .message = arrival->message, .flags_not = SUB_GONE | SUB_LOCAL};
     Rand *rand = &arrival->account->bus->home->rand;
     Parts parts;
     parts_gather(&parts, matched, queue);

@@ -48,6 +48,7 @@ void subject_interest_add_sub(SubjectInterest *entry, Sub *sub) {
         group = queue_group_new(entry, sub_queue(sub));
     sub->set = group;
     set_add(&group->members, sub);
+    group->aside = 0;
 }
 
 void subject_interest_remove_sub(SubjectInterest *entry, Sub *sub, bool leave_hole) {
@@ -57,6 +58,7 @@ void subject_interest_remove_sub(SubjectInterest *entry, Sub *sub, bool leave_ho
     }
     QueueGroup *group = sub->set;
     set_remove(&group->members, sub, leave_hole);
+    group->aside = 0;
     if (group->members.len == 0 && group->remote.len == 0)
         queue_group_free(group);
 }
@@ -124,6 +126,19 @@ static void put_at(const SubSet *set, uint32_t index, Sub *sub) {
     set->at[index] = sub;
     if (sub)
         sub->index = index;
+}
+
+void queue_group_set_leaving_aside(QueueGroup *group) {
+    const SubSet *set = &group->members;
+    uint32_t end = set->len - group->aside;
+    for (uint32_t i = end; i-- > 0;) {
+        Sub *sub = set->at[i];
+        if (sub == NULL || !sub->port->is_leaving)
+            continue;
+        put_at(set, i, set->at[--end]);
+        put_at(set, end, sub);
+    }
+    group->aside = set->len - end;
 }
 
 static void set_add(SubSet *set, Sub *sub) {

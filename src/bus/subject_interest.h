@@ -62,6 +62,7 @@ typedef struct QueueGroup {
     SubjectInterest *interest;
     SubSet members;
     RemoteSet remote;
+    uint32_t aside; /* the last so many members are of ports that leave; 0 after each change */
     uint32_t index; /* in interest->groups */
     uint32_t name_hash;
     uint16_t name_len;
@@ -102,6 +103,8 @@ void subject_interest_settle(SubjectInterest *entry);
 bool subject_interest_is_empty(const SubjectInterest *entry);
 /* NULL when there is none. */
 QueueGroup *subject_interest_find_group(const SubjectInterest *entry, Slice name);
+/* Moves the members whose ports are leaving to the end, and counts them in aside. */
+void queue_group_set_leaving_aside(QueueGroup *group);
 
 Remote *remote_new(Slice subject, Slice queue, unsigned worker, uint32_t count);
 

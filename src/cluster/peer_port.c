@@ -218,12 +218,19 @@ static void remove_one(PeerPort *peer) {
     sub_remove(sub);
 }
 
+/* Each worker learns of each removal, and would take all that has piled up in one turn. A few
+ * never wait: until they have gone, they take their share of queue groups. */
+static bool must_wait(const PeerPort *peer) {
+    return peer->left.len > PEER_SUBS_PER_TURN && bus_has_worker_behind(peer->port.home->bus);
+}
+
 static void run_remove(Task *task) {
     enum { PART_COST = PEER_SUBS_PER_TURN / PEER_PARTS_PER_TURN };
     PeerPorts *ports = CONTAINER_OF(task, PeerPorts, remove_task);
-    size_t cost = bus_has_worker_behind(ports->home->bus) ? PEER_SUBS_PER_TURN : 0;
-    while (ports->gone.len > 0 && cost < PEER_SUBS_PER_TURN) {
+    for (size_t cost = 0; ports->gone.len > 0 && cost < PEER_SUBS_PER_TURN;) {
         PeerPort *peer = ports->gone.at[ports->gone.len - 1];
+        if (must_wait(peer))
+            break;
         if (peer->is_walking) {
             peer->is_walking =
                 !account_each_sub_part(peer->account->account, &peer->walk_at, note_left, peer);

@@ -515,6 +515,36 @@ static void much_interest_is_told_and_removed_in_steps(void **state) {
     assert_int_equal(subs_on(home), SUBJECTS);
 }
 
+/* Until then it would take its share of each queue group. */
+static void little_interest_goes_at_once_though_a_worker_is_behind(void **state) {
+    Fixture *fixture = *state;
+    Worker *home = home_of(&fixture->nodes[0], 0);
+    (void)subscribe(client_at(fixture, 1, 0, 0), "work", "q");
+    (void)subscribe(client_at(fixture, 0, !home->index, 0), "flood", "");
+    settle(fixture);
+    while (!bus_has_worker_behind(home->bus))
+        assert_int_equal(publish(client_at(fixture, 0, home->index, 0), "flood", ""), 1);
+    part(fixture, 0, 1);
+    worker_turn(home, false);
+    assert_int_equal(subs_on(home), 0);
+}
+
+/* The subscriptions of other servers lie on the account's home, beside those that leave. */
+static void other_servers_get_the_share_of_members_that_leave(void **state) {
+    enum { MESSAGES = 100 };
+    Fixture *fixture = *state;
+    unsigned home = home_of(&fixture->nodes[0], 0)->index;
+    Client *leaving = client_at(fixture, 0, home, 0), *stays = client_at(fixture, 1, 0, 0);
+    (void)subscribe(leaving, "work", "q");
+    (void)subscribe(stays, "work", "q");
+    port_begin_leaving(&leaving->port);
+    settle(fixture);
+    for (unsigned i = 0; i < MESSAGES; i++)
+        (void)publish(client_at(fixture, 0, i % WORKERS, 1), "work", "");
+    settle(fixture);
+    assert_int_equal(stays->received, MESSAGES);
+}
+
 static bool is_stream_congested;
 
 static bool on_is_congested(Port *port) {
@@ -761,6 +791,8 @@ int main(void) {
         TEST(the_inbox_is_known_before_the_request),
         TEST(a_server_that_comes_back_hears_of_all_interest),
         TEST(much_interest_is_told_and_removed_in_steps),
+        TEST(little_interest_goes_at_once_though_a_worker_is_behind),
+        TEST(other_servers_get_the_share_of_members_that_leave),
         TEST(publishers_wait_for_a_stream_on_another_server),
         TEST(nobody_waits_for_a_server_that_is_gone_or_was_not_told),
         TEST(accounts_are_apart_and_may_come_later),

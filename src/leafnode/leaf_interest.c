@@ -169,7 +169,7 @@ static void on_stream_comes(InterestTap *tap) {
 void leaf_tell_change(LeafConn *from, Slice subject, Slice queue, uint32_t before, uint32_t after) {
     LeafAccount *account = from->account;
     bool is_loop = is_loop_subject(subject);
-    if (account->leafs.len == from->is_listed) /* there is no other */
+    if (account->leafs.len == (from->is_listed ? 1 : 0)) /* there is no other */
         return;
     uint64_t near =
         near_of(account, subject, queue, account_interest(account->account, subject, queue));
