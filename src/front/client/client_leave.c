@@ -9,7 +9,7 @@ struct ClientLeave {
     Chore chore; /* first */
     Client *client;
     SubTable subs;
-    uint32_t at;
+    uint32_t queue_at, at; /* of the walk for queue members, and of that for the rest */
     bool owns_client;
 };
 
@@ -21,18 +21,36 @@ static void deliver_nothing(Port *port, Sub *sub, const Message *message) {
 
 static const PortOps left_port_ops = {.kind = PORT_CLIENT, .deliver = deliver_nothing};
 
+/* They go first: other servers send to them until they hear of it. False: more may be left. */
+static bool remove_queue_members(ClientLeave *leave) {
+    for (unsigned removed = 0; removed < CLIENT_SUBS_PER_TURN;) {
+        Sub *sub = sub_table_next(&leave->subs, &leave->queue_at);
+        if (!sub)
+            return true;
+        if (!sub->queue_len)
+            continue;
+        sub_table_skip(&leave->subs, leave->queue_at);
+        sub_remove(sub);
+        removed++;
+    }
+    return false;
+}
+
 /* Every worker learns of each removal, and would take all that has piled up in one turn. */
 static bool step(Chore *chore) {
     ClientLeave *leave = (ClientLeave *)chore;
-    if (bus_has_worker_behind(leave->client->clients->home->bus))
+    Port *port = &leave->client->port;
+    if (bus_has_worker_behind(port->home->bus))
         return false;
+    if (port->is_leaving) {
+        if (remove_queue_members(leave))
+            port_end_leaving(port);
+        return false;
+    }
     for (unsigned i = 0; i < CLIENT_SUBS_PER_TURN; i++) {
         Sub *sub = sub_table_next(&leave->subs, &leave->at);
-        if (!sub) {
-            if (leave->client->port.is_leaving)
-                port_end_leaving(&leave->client->port);
+        if (!sub)
             return true;
-        }
         sub_remove(sub);
     }
     return false;
@@ -48,21 +66,6 @@ static void end(Chore *chore) {
     mem_free(leave);
 }
 
-/* Removes a turn's worth, so that other servers stop choosing them too. False: more are left. */
-static bool leave_queue_groups(SubTable *subs) {
-    unsigned removed = 0;
-    Sub *sub;
-    for (uint32_t at = 0; (sub = sub_table_next(subs, &at));) {
-        if (!sub->queue_len)
-            continue;
-        if (removed++ == CLIENT_SUBS_PER_TURN)
-            return false;
-        sub_table_skip(subs, at);
-        sub_remove(sub);
-    }
-    return true;
-}
-
 void client_leave(Client *client) {
     if (client->subs.len <= CLIENT_SUBS_PER_TURN || client->dialect || log_wants(LOG_TRACE_LEVEL)) {
         client_remove_subs(client);
@@ -75,7 +78,7 @@ void client_leave(Client *client) {
     client->clients->stats.subscriptions -= client->subs.len;
     client->subs = (SubTable){0};
     client->port.ops = &left_port_ops;
-    if (client->had_queue && !leave_queue_groups(&leave->subs))
+    if (client->had_queue && !remove_queue_members(leave))
         port_begin_leaving(&client->port);
     chore_begin(client->clients->home, &leave->chore);
 }

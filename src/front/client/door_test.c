@@ -566,6 +566,30 @@ static void very_many_queue_members_leave_in_steps_and_lose_no_message(void **st
     rig_close(&rig);
 }
 
+/* Other servers send to them until they hear that they have gone. */
+static void queue_members_leave_before_other_subscriptions(void **state) {
+    (void)state;
+    enum { PLAIN = 20000, MEMBERS = 3000 };
+    DoorRig rig;
+    Buf lines = {0};
+    rig_prepare(&rig);
+    rig_open(&rig);
+    Peer *many = plain_peer(&rig);
+    Account *account = bus_account(rig.all[0]->bus, 0);
+    uint64_t few = subs_in_bus(&rig);
+    for (unsigned i = 0; i < PLAIN + MEMBERS; i++)
+        buf_printf(&lines, i < PLAIN ? "SUB s %u\r\n" : "SUB work q %u\r\n", i);
+    peer_send(many, buf_text(&lines));
+    peer_expect_before_pong(many, "");
+    RIG_UNTIL(&rig, account_interest(account, LIT("work"), LIT("q")) == MEMBERS);
+    peer_close(many);
+    RIG_UNTIL(&rig, account_interest(account, LIT("work"), LIT("q")) == 0);
+    assert_true(subs_in_bus(&rig) > few + PLAIN / 2);
+    RIG_UNTIL(&rig, subs_in_bus(&rig) == few);
+    buf_done(&lines);
+    rig_close(&rig);
+}
+
 static void a_client_leaves_no_faster_than_other_workers_learn_of_it(void **state) {
     (void)state;
     enum { SUBS = 20000, TURNS = 40 };
@@ -608,6 +632,7 @@ int main(void) {
         cmocka_unit_test(requesters_learn_that_nobody_answers),
         cmocka_unit_test(very_many_subscriptions_come_and_go_in_steps),
         cmocka_unit_test(very_many_queue_members_leave_in_steps_and_lose_no_message),
+        cmocka_unit_test(queue_members_leave_before_other_subscriptions),
         cmocka_unit_test(a_client_leaves_no_faster_than_other_workers_learn_of_it),
         cmocka_unit_test(a_second_connect_drops_subscriptions),
         cmocka_unit_test(the_connection_limit_counts_all_workers),
