@@ -137,16 +137,30 @@ static uint64_t worthwhile(const Cleaner *cleaner, const Look *seen) {
     return share > min ? share : min;
 }
 
+static bool is_large_removal(const Cleaner *cleaner, uint64_t before, uint64_t live) {
+    uint64_t removed = before - least(live, before);
+    return removed >= log_segment_bytes(cleaner->store->log) &&
+           removed >= before / 100 * CLEAN_REMOVAL_PERCENT;
+}
+
 static void notice_removal(Cleaner *cleaner, const Look *seen) {
     if (seen->live > cleaner->live_most)
         cleaner->live_most = seen->live;
-    uint64_t removed = cleaner->live_most - seen->live;
-    if (removed < log_segment_bytes(cleaner->store->log) ||
-        removed < cleaner->live_most / 100 * CLEAN_REMOVAL_PERCENT)
+    if (!is_large_removal(cleaner, cleaner->live_most, seen->live))
         return;
     cleaner->live_most = seen->live;
     cleaner->removed_ns = clock_mono_ns();
     checkpointer_request(cleaner->store->checkpointer, CLEAN_REMOVAL_CHECKPOINTS);
+}
+
+/* Removals are measured from the start on, not from the first look. A log with much that is
+ * dead may have seen one just before the server stopped. */
+static void notice_start(Cleaner *cleaner) {
+    Look seen;
+    look(cleaner, &seen);
+    cleaner->live_most = seen.live;
+    if (is_large_removal(cleaner, seen.used, seen.live))
+        cleaner->removed_ns = clock_mono_ns();
 }
 
 /* Whoever removed much waits for the disk space. */
@@ -494,6 +508,8 @@ void cleaner_consider(Cleaner *cleaner) {
     bool is_woken = cleaner->is_caught_up && has_changed(cleaner);
     if (timer_is_set(&cleaner->timer) && !is_woken)
         return;
+    if (!timer_is_set(&cleaner->timer)) /* each look sets it again */
+        notice_start(cleaner);
     wake(cleaner);
     timer_set(cleaner->store->all[0], &cleaner->timer, clock_mono_ns() + cleaner->interval_ns);
 }

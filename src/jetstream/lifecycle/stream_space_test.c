@@ -72,6 +72,23 @@ static void an_idle_store_shrinks_after_a_stream_is_deleted(void **state) {
     assert_in_range(disk_bytes(), 0, 24 * MIB);
 }
 
+static void restart(void) {
+    world_close();
+    world_open();
+}
+
+static void an_idle_store_shrinks_after_a_purge_that_follows_a_start(void **state) {
+    restart();
+    an_idle_store_shrinks_after_a_purge(state);
+}
+
+static void an_idle_store_shrinks_after_a_start_that_follows_a_purge(void **state) {
+    succeed("$JS.API.STREAM.PURGE.O", "");
+    restart();
+    let_seconds_pass(SECONDS, false);
+    assert_in_range(disk_bytes(), 0, 24 * MIB);
+}
+
 static void a_busy_store_keeps_only_segments_to_write_into(void **state) {
     succeed("$JS.API.STREAM.PURGE.O", "");
     let_seconds_pass(SECONDS, true);
@@ -84,6 +101,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_idle_store_shrinks_after_a_purge),
         TEST(an_idle_store_shrinks_after_a_stream_is_deleted),
+        TEST(an_idle_store_shrinks_after_a_purge_that_follows_a_start),
+        TEST(an_idle_store_shrinks_after_a_start_that_follows_a_purge),
         TEST(a_busy_store_keeps_only_segments_to_write_into),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
