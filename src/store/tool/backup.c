@@ -17,6 +17,8 @@ typedef struct Backup {
     const char *target;
     BackupReport *report;
     ScanNumbers checkpoints; /* copied, or there already */
+    BlockHead previous;      /* the last block that was seen; number 0: none */
+    uint64_t durable;        /* the newest block that is known to have been synced */
     bool has_strange_dir;
 } Backup;
 
@@ -70,6 +72,20 @@ static Status copy_checkpoints(Backup *backup) {
     return OK;
 }
 
+static Status copy_index_files(Backup *backup) {
+    Status status = store_scan_copy_folder(&backup->scan, "idx", backup->target,
+                                           &backup->report->bytes_written);
+    return status == OK ? OK : fail(backup, status, "index file not copied");
+}
+
+/* How many blocks before head have left no trace. The store gives up whole segments, so one that
+ * does not follow the previous block's tells only whether it begins with a block. */
+static uint64_t count_missing(const BlockHead *previous, const BlockHead *head) {
+    if (previous->number == 0 || head->segment > previous->segment + 1)
+        return head->offset > 0;
+    return head->number > previous->number ? head->number - previous->number - 1 : 0;
+}
+
 /* Where the blocks of the segment end; blocks that are being written are left out. */
 static uint64_t end_of_blocks(Backup *backup, bool is_last) {
     ScanBlock block;
@@ -80,6 +96,10 @@ static uint64_t end_of_blocks(Backup *backup, bool is_last) {
          is_first = false) {
         previous = block.head;
         at = scan_block_end(&block);
+        bad += count_missing(&backup->previous, &block.head);
+        backup->previous = block.head;
+        if (block.head.durable > backup->durable)
+            backup->durable = block.head.durable;
         if (!block.is_body_good) {
             bad++;
             continue;
@@ -131,6 +151,21 @@ static Status write_rest(Backup *backup, const char *path, uint64_t end) {
     return status;
 }
 
+/* An earlier run may have copied the pages that the disk no longer gives. They are taken from the
+ * target, which would otherwise lose them too. */
+static void recall_unreadable(StoreScan *scan, const char *path) {
+    DiskFile *file;
+    char page[BLOCK_ALIGN];
+    if (scan->unreadable.len == 0 || disk_open(path, DISK_READ, &file) != OK)
+        return;
+    for (size_t i = 0; i < scan->unreadable.len; i++) {
+        uint64_t at = scan->unreadable.at[i];
+        if (at + sizeof page <= scan->bytes_len && disk_read(file, page, sizeof page, at) == OK)
+            memcpy(scan->bytes + at, page, sizeof page);
+    }
+    disk_close(file);
+}
+
 static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
     CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
@@ -139,12 +174,13 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
         return OK; /* given up meanwhile: nothing needs it, or it is done again */
     if (status != OK)
         return fail(backup, status, "log not read");
-    uint64_t end = end_of_blocks(backup, is_last);
-    if (end == 0)
-        return OK;
     /* Recycled while it was read: what was read may be of the next life. */
     CLEANUP(path_free) char *source = store_scan_path(&backup->scan, number);
     if (!exists(source))
+        return OK;
+    recall_unreadable(&backup->scan, path);
+    uint64_t end = end_of_blocks(backup, is_last);
+    if (end == 0)
         return OK;
     backup->report->segments++;
     status = write_rest(backup, path, end);
@@ -152,12 +188,17 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
 }
 
 static Status copy_log(Backup *backup) {
+    BackupReport *report = backup->report;
+    backup->previous = (BlockHead){0};
+    backup->durable = backup->scan.super.durable;
     for (size_t i = 0; i < backup->scan.segments.len; i++) {
         bool is_last = i + 1 == backup->scan.segments.len;
         Status status = copy_segment(backup, backup->scan.segments.at[i], is_last);
         if (status != OK)
             return status;
     }
+    if (backup->durable > report->last_block) /* the end is lost, not unfinished */
+        report->damaged_blocks += backup->durable - report->last_block;
     return OK;
 }
 
@@ -188,8 +229,7 @@ static Status copy_all(Backup *backup) {
         report->segments = report->damaged_blocks = 0;
         Status status = copy_checkpoints(backup);
         if (status == OK)
-            status = store_scan_copy_folder(&backup->scan, "idx", backup->target,
-                                            &report->bytes_written);
+            status = copy_index_files(backup);
         if (status == OK)
             status = copy_log(backup);
         if (status != OK)

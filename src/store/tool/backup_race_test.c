@@ -1,4 +1,4 @@
-/* A backup of a log that is written while it is read. */
+/* A backup of a log that is written while it is read, or lies on a failing sector. */
 #include <ftw.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,6 +18,7 @@ enum { SEGMENT_BYTES = 64 * 1024, PAGE_BYTES = 4096, OVERTAKING = 5 };
 
 static Log *served;
 static size_t overtaken_at; /* in the next read of a segment; 0: nowhere */
+static uint64_t failing_at; /* the page of the store's segments that no read gives; 0: none */
 
 static void on_done(Worker *home, WriteBatch *batch) {
     assert_int_equal(batch->status, OK);
@@ -37,6 +38,10 @@ static void write_block(void) {
 
 WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
     size_t first = overtaken_at;
+    uint64_t size;
+    assert_int_equal(disk_size(file, &size), OK);
+    if (failing_at && size == SEGMENT_BYTES && offset <= failing_at && failing_at < offset + len)
+        return ERR_IO;
     if (!first || len != SEGMENT_BYTES)
         return __real_disk_read(file, to, len, offset);
     overtaken_at = 0;
@@ -84,9 +89,55 @@ static void a_writer_that_overtakes_the_reader_leaves_no_hole(void **state) {
     }
 }
 
+static uint64_t back_up_over(uint64_t page) {
+    BackupReport report;
+    failing_at = page * PAGE_BYTES;
+    assert_int_equal(backup_run("./store", "./backup", &report), OK);
+    failing_at = 0;
+    return report.damaged_blocks;
+}
+
+/* Each block takes a page. */
+static void a_block_that_the_disk_does_not_give_is_counted(void **state) {
+    enum { BLOCKS = 4 };
+    for (uint64_t page = 1; page < BLOCKS; page++) {
+        unsigned records;
+        char dir[] = "/tmp/backup_race_XXXXXX";
+        assert_int_equal(chdir(mkdtemp(dir)), 0);
+        served = open_log("./store", &records);
+        for (int i = 0; i < BLOCKS; i++)
+            write_block();
+        log_close(served);
+        assert_int_equal(back_up_over(page), 1);
+        assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+    }
+}
+
+static void a_backup_keeps_a_block_that_the_disk_no_longer_gives(void **state) {
+    enum { BLOCKS = 4 };
+    for (uint64_t page = 1; page < BLOCKS; page++) {
+        unsigned records;
+        char dir[] = "/tmp/backup_race_XXXXXX";
+        assert_int_equal(chdir(mkdtemp(dir)), 0);
+        served = open_log("./store", &records);
+        for (int i = 0; i < BLOCKS; i++)
+            write_block();
+        assert_int_equal(back_up_over(0), 0);
+        write_block();
+        log_close(served);
+        uint64_t damaged_blocks = back_up_over(page);
+        log_close(open_log("./backup", &records));
+        assert_int_equal(records, BLOCKS + 1);
+        assert_int_equal(damaged_blocks, 0);
+        assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_writer_that_overtakes_the_reader_leaves_no_hole),
+        cmocka_unit_test(a_block_that_the_disk_does_not_give_is_counted),
+        cmocka_unit_test(a_backup_keeps_a_block_that_the_disk_no_longer_gives),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -74,6 +74,7 @@ void store_scan_done(StoreScan *scan) {
     path_free(scan->dir);
     vec_done(&scan->segments);
     vec_done(&scan->checkpoints);
+    vec_done(&scan->unreadable);
     mem_free(scan->bytes);
     mem_free(scan->records);
     cipher_stream_free(scan->stream);
@@ -143,14 +144,17 @@ static Status make_room(StoreScan *scan, uint64_t size) {
 }
 
 /* A page that the disk does not give is damage like any other: it reads as zeros. */
-static Status read_pages(DiskFile *file, char *to, uint64_t from, uint64_t len) {
+static Status read_pages(StoreScan *scan, DiskFile *file, uint64_t from, uint64_t len) {
+    char *to = scan->bytes;
     Status status = disk_read(file, to + from, len - from, from);
     if (status != ERR_IO)
         return status;
     for (uint64_t at = from; at < len; at += BLOCK_ALIGN) {
         uint64_t n = len - at < BLOCK_ALIGN ? len - at : BLOCK_ALIGN;
-        if (disk_read(file, to + at, n, at) != OK)
-            memset(to + at, 0, n);
+        if (disk_read(file, to + at, n, at) == OK)
+            continue;
+        memset(to + at, 0, n);
+        vec_push(&scan->unreadable, at);
     }
     return OK;
 }
@@ -167,7 +171,7 @@ static Status read_gaps_again(StoreScan *scan, DiskFile *file) {
         if (block.head.offset == whole_to && block.is_body_good && block.are_heads_good)
             whole_to = at;
     }
-    Status status = whole_to < at ? read_pages(file, scan->bytes, whole_to, at) : OK;
+    Status status = whole_to < at ? read_pages(scan, file, whole_to, at) : OK;
     return status == ERR_RANGE ? OK : status; /* the server has cut off an unfinished end */
 }
 
@@ -178,6 +182,7 @@ Status store_scan_read(StoreScan *scan, uint64_t segment) {
     bool is_cut;
     scan->segment = segment;
     scan->bytes_len = 0;
+    vec_clear(&scan->unreadable);
     cipher_stream_free(scan->stream);
     scan->stream = NULL;
     Status status = disk_open(path, DISK_READ, &file);
@@ -189,7 +194,7 @@ Status store_scan_read(StoreScan *scan, uint64_t segment) {
         if (status == OK)
             status = make_room(scan, size);
         if (status == OK && size)
-            status = read_pages(file, scan->bytes, 0, size);
+            status = read_pages(scan, file, 0, size);
         is_cut = status == ERR_RANGE && size != before;
     } while (is_cut); /* by the server, behind its blocks, while it was read */
     uint64_t sealed_at = super_sealed_at(&scan->super, segment);

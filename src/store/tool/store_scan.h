@@ -23,8 +23,9 @@ typedef struct StoreScan {
     char *bytes;                       /* of the segment read last */
     uint64_t bytes_len, bytes_cap;
     uint64_t segment;
-    Cipher *cipher;       /* NULL: not unlocked */
-    CipherStream *stream; /* of the segment read last; NULL: not known */
+    ScanNumbers unreadable; /* offsets of its pages that the disk did not give: they are zeros */
+    Cipher *cipher;         /* NULL: not unlocked */
+    CipherStream *stream;   /* of the segment read last; NULL: not known */
     CipherHead cipher_head;
     char *records; /* decrypted, of one block */
     uint64_t records_cap;
