@@ -275,15 +275,25 @@ static void write_value(Buf *out, const JsonField *field, const char *base) {
     }
 }
 
+static void write_name(Buf *out, Slice name, bool is_first) {
+    char *to = buf_reserve(out, name.len + 4);
+    if (!is_first)
+        *to++ = ',';
+    *to++ = '"';
+    memcpy(to, name.ptr, name.len);
+    to += name.len;
+    *to++ = '"';
+    *to++ = ':';
+    out->len = (size_t)(to - out->ptr);
+}
+
 bool json_write_fields(Buf *out, const JsonSchema *schema, const void *from, bool is_first) {
     for (size_t i = 0; i < schema->field_count; i++) {
         const JsonField *field = &schema->fields[i];
         if ((field->flags & JSON_READ_ONLY) ||
             ((field->flags & JSON_OMIT_EMPTY) && is_absent(field, from)))
             continue;
-        buf_append(out, is_first ? LIT("\"") : LIT(",\""));
-        buf_append(out, slice_of_text(field->name));
-        buf_append_lit(out, "\":");
+        write_name(out, slice_of_text(field->name), is_first);
         write_value(out, field, from);
         is_first = false;
     }

@@ -149,19 +149,24 @@ void snapshot_end_all(Stream *stream, Slice status) {
 
 /* ---- making the archive ---- */
 
-/* Whole blocks, or with is_last all of it, go through S2. */
-static void pack(Snapshot *snapshot, bool is_last) {
-    Slice plain = buf_slice(&snapshot->plain);
-    size_t least = is_last ? 1 : S2_WRITE_BYTES_MAX;
+static size_t plain_len(const Snapshot *snapshot) {
+    return snapshot->plain.len - snapshot->plain_at;
+}
+
+/* One block goes through S2. Returns its plain bytes. */
+static size_t pack_block(Snapshot *snapshot) {
+    Slice block = slice_first(slice_from_at(buf_slice(&snapshot->plain), snapshot->plain_at),
+                              S2_WRITE_BYTES_MAX);
 
     buf_consume(&snapshot->packed, snapshot->packed_at);
     snapshot->packed_at = 0;
-    while (plain.len >= least) {
-        Slice block = slice_first(plain, S2_WRITE_BYTES_MAX);
-        s2_write_chunk(&snapshot->packed, block);
-        plain = slice_from_at(plain, block.len);
+    s2_write_chunk(&snapshot->packed, block);
+    snapshot->plain_at += block.len;
+    if (plain_len(snapshot) < S2_WRITE_BYTES_MAX) {
+        buf_consume(&snapshot->plain, snapshot->plain_at);
+        snapshot->plain_at = 0;
     }
-    buf_consume(&snapshot->plain, snapshot->plain.len - plain.len);
+    return block.len;
 }
 
 static size_t packed_len(const Snapshot *snapshot) {
@@ -171,11 +176,16 @@ static size_t packed_len(const Snapshot *snapshot) {
 /* Fills packed to a chunk. OK, or ERR_AGAIN: not now (the budget is used up, or a read is under
  * way). */
 static Status fill(Snapshot *snapshot, size_t *budget) {
-    while (packed_len(snapshot) < snapshot->chunk_bytes && !snapshot->is_written) {
-        size_t before = snapshot->plain.len;
+    while (packed_len(snapshot) < snapshot->chunk_bytes &&
+           (!snapshot->is_written || plain_len(snapshot))) {
         if (*budget == 0) {
             worker_run_next_turn(snapshot->port.home, &snapshot->task);
             return ERR_AGAIN;
+        }
+        if (plain_len(snapshot) >= S2_WRITE_BYTES_MAX || snapshot->is_written) {
+            size_t packed = pack_block(snapshot);
+            *budget -= packed < *budget ? packed : *budget;
+            continue;
         }
         Status status = snapshot_read_next(snapshot);
         if (status == ERR_AGAIN)
@@ -184,10 +194,6 @@ static Status fill(Snapshot *snapshot, size_t *budget) {
             archive_write_end(&snapshot->plain);
             snapshot->is_written = true;
         }
-        size_t made = snapshot->plain.len - before;
-        *budget -= made < *budget ? made : *budget;
-        if (snapshot->plain.len >= S2_WRITE_BYTES_MAX || snapshot->is_written)
-            pack(snapshot, snapshot->is_written);
     }
     return OK;
 }

@@ -20,8 +20,8 @@ struct Snapshot {
     size_t in_flight; /* bytes */
     uint64_t chunks;
     bool is_started, is_written;
-    Buf plain, packed; /* before and after S2; packed from packed_at on is not sent yet */
-    size_t packed_at;
+    Buf plain, packed;               /* before and after S2 */
+    size_t plain_at, packed_at;      /* where the bytes begin that are not packed, not sent yet */
     uint64_t damaged, first_damaged; /* messages that are left out; the sequence of the first */
     int64_t start_ns;
     Buf client; /* who asked, a JSON object */

@@ -2,8 +2,11 @@
 #include "jetstream/consumer/consumer.h"
 
 static void write_pair(Buf *out, SeqPair pair) {
-    buf_printf(out, "{\"consumer_seq\":%llu,\"stream_seq\":%llu}", (unsigned long long)pair.dseq,
-               (unsigned long long)pair.sseq);
+    buf_append_lit(out, "{\"consumer_seq\":");
+    buf_append_u64(out, pair.dseq);
+    buf_append_lit(out, ",\"stream_seq\":");
+    buf_append_u64(out, pair.sseq);
+    buf_append_char(out, '}');
 }
 
 static void write_pending(Buf *out, const Consumer *consumer) {
