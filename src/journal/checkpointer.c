@@ -43,6 +43,15 @@ struct Checkpointer {
     unsigned asked;     /* checkpoints made for it, with the one that is being made */
 };
 
+/* A large state is not copied on a worker: the job that writes the checkpoint takes it. */
+typedef struct State {
+    uint32_t group;
+    uint64_t index, index_file;
+    LogPosition floor; /* of a replica: the first entry that the state lacks; 0 = none */
+    Buf bytes;
+} State;
+typedef VEC(State) States;
+
 /* Goes from all[0] to a worker and back, for each worker. */
 typedef struct Saving {
     Mail mail; /* first */
@@ -51,7 +60,8 @@ typedef struct Saving {
     uint64_t entries_durable; /* of the worker's journal: the states must have these */
     Link marker;              /* in that worker's list of groups: those before it are saved */
     Task task;
-    Buf states;   /* StateHead and state, one after the other */
+    States states;
+    size_t bytes; /* of all states */
     Buf replicas; /* their notes (replica_save) */
     LogPosition retained;
     GroupFreeze freeze;
@@ -60,16 +70,11 @@ typedef struct Saving {
     bool is_full; /* it failed for want of space */
 } Saving;
 
-typedef struct StateHead {
-    uint32_t group;
-    uint64_t index, index_file, len;
-    LogPosition floor; /* of a replica: the first entry that the state lacks; 0 = none */
-} StateHead;
-
 typedef struct WriteJob {
     OffloadJob job; /* first */
     Checkpointer *checkpointer;
     CheckpointWriter *writer;
+    States states; /* not yet given to the writer */
     LogPosition from;
     LogPosition floor;       /* of this checkpoint */
     LogPosition older_floor; /* out: of the one before */
@@ -90,12 +95,18 @@ Checkpointer *checkpointer_new(JournalStore *store, uint64_t log_bytes) {
     return checkpointer;
 }
 
+static void states_done(States *states) {
+    for (size_t i = 0; i < states->len; i++)
+        buf_done(&states->at[i].bytes);
+    vec_done(states);
+}
+
 void checkpointer_free(Checkpointer *checkpointer) {
     if (checkpointer == NULL)
         return;
     checkpoint_abandon(checkpointer->writer);
     if (checkpointer->saving) {
-        buf_done(&checkpointer->saving->states);
+        states_done(&checkpointer->saving->states);
         buf_done(&checkpointer->saving->replicas);
         buf_done(&checkpointer->saving->freeze.state);
         mem_free(checkpointer->saving);
@@ -240,37 +251,35 @@ static void begin(Checkpointer *checkpointer) {
 }
 
 static void on_saved(Worker *here, Mail *mail);
-static void write_out(Checkpointer *checkpointer);
+static void write_out(Checkpointer *checkpointer, States states);
 
 /* What the journal itself knows of a group whose state is saved. */
-static void save_replica(Saving *saving, const JournalGroup *group, StateHead *head) {
+static void save_replica(Saving *saving, const JournalGroup *group, State *state) {
     if (group->replica == NULL)
         return;
     LogPosition retained = replica_retained_floor(group->replica);
     group->replica->fills.is_retaining = retained != 0;
     if (retained && (!saving->retained || retained < saving->retained))
         saving->retained = retained;
-    head->floor = replica_floor(group->replica, head->index);
-    replica_save(group->replica, head->index, &saving->replicas);
+    state->floor = replica_floor(group->replica, state->index);
+    replica_save(group->replica, state->index, &saving->replicas);
 }
 
-static void add_state(Saving *saving, const JournalGroup *group, uint64_t index, Slice state) {
-    StateHead head = {
-        .group = group->id, .index = index, .index_file = group->index_file, .len = state.len};
-    save_replica(saving, group, &head);
-    buf_append_bytes(&saving->states, &head, sizeof head);
-    buf_append(&saving->states, state);
+/* Takes bytes. */
+static void add_state(Saving *saving, const JournalGroup *group, uint64_t index, Buf *bytes) {
+    State state = {
+        .group = group->id, .index = index, .index_file = group->index_file, .bytes = *bytes};
+    *bytes = (Buf){0};
+    save_replica(saving, group, &state);
+    vec_push(&saving->states, state);
+    saving->bytes += state.bytes.len;
 }
 
 static void save_now(Saving *saving, JournalGroup *group) {
-    StateHead head = {.group = group->id, .index = group->index_applied};
-    size_t at = saving->states.len;
-    buf_append_bytes(&saving->states, &head, sizeof head);
-    group->ops->save(group, &saving->states);
-    head.len = saving->states.len - at - sizeof head;
-    head.index_file = group->index_file;
-    save_replica(saving, group, &head);
-    memcpy(saving->states.ptr + at, &head, sizeof head);
+    uint64_t index = group->index_applied;
+    Buf bytes = {0};
+    group->ops->save(group, &bytes);
+    add_state(saving, group, index, &bytes);
 }
 
 /* Its state is between two entries. */
@@ -293,7 +302,7 @@ static void on_frozen(GroupFreeze *freeze) {
         before == &journal->groups ? NULL : CONTAINER_OF(before, JournalGroup, link);
     bool is_there = freeze->status != ERR_CLOSED && group && group->id == saving->frozen;
     if (is_there && freeze->status == OK)
-        add_state(saving, group, freeze->index, buf_slice(&freeze->state));
+        add_state(saving, group, freeze->index, &freeze->state);
     else if (is_there && freeze->status == ERR_AGAIN && is_in_steps(group))
         step_back(saving, before);
     else if (is_there && freeze->status == ERR_AGAIN)
@@ -322,7 +331,7 @@ static void save_some(Task *task) {
     Saving *saving = CONTAINER_OF(task, Saving, task);
     JournalStore *store = saving->checkpointer->store;
     Journal *journal = &store->journals[saving->worker];
-    size_t start = saving->states.len;
+    size_t start = saving->bytes;
     Link *next;
     if (journal->entries_delivered < saving->entries_durable) {
         worker_run_next_turn(journal->home, &saving->task);
@@ -330,7 +339,7 @@ static void save_some(Task *task) {
     }
     for (int saved = 0; (next = saving->marker.next) != &journal->groups; saved++) {
         if (saved == JOURNAL_SAVES_PER_TURN ||
-            saving->states.len - start > JOURNAL_SAVE_BYTES_PER_TURN) {
+            saving->bytes - start > JOURNAL_SAVE_BYTES_PER_TURN) {
             worker_run_next_turn(journal->home, &saving->task);
             return;
         }
@@ -374,34 +383,32 @@ static void on_saved(Worker *here, Mail *mail) {
     (void)here;
     Saving *saving = (Saving *)mail;
     Checkpointer *checkpointer = saving->checkpointer;
-    for (size_t at = 0; at < saving->states.len;) {
-        StateHead head;
-        memcpy(&head, saving->states.ptr + at, sizeof head);
-        at += sizeof head;
-        checkpoint_add(checkpointer->writer, head.group, head.index,
-                       slice_from(saving->states.ptr + at, head.len));
-        if (head.floor && head.floor < checkpointer->floor)
-            checkpointer->floor = head.floor;
-        if (head.index_file)
-            vec_push(&checkpointer->index_files, ((IndexFileName){head.group, head.index_file}));
-        at += head.len;
-    }
-    buf_done(&saving->states);
     if (++saving->worker < checkpointer->store->all[0]->count) {
         ask(saving);
         return;
     }
+    States states = saving->states;
+    for (size_t i = 0; i < states.len; i++) {
+        const State *state = &states.at[i];
+        if (state->floor && state->floor < checkpointer->floor)
+            checkpointer->floor = state->floor;
+        if (state->index_file)
+            vec_push(&checkpointer->index_files,
+                     ((IndexFileName){state->group, state->index_file}));
+    }
     checkpointer->retained = saving->retained;
     if (saving->replicas.len)
-        checkpoint_add(checkpointer->writer, CHECKPOINT_REPLICAS, 0, buf_slice(&saving->replicas));
-    buf_done(&saving->replicas);
+        vec_push(&states, ((State){.group = CHECKPOINT_REPLICAS, .bytes = saving->replicas}));
+    else
+        buf_done(&saving->replicas);
     bool has_failed = saving->has_failed, is_full = saving->is_full;
     mem_free(saving);
     checkpointer->saving = NULL;
     if (!has_failed) {
-        write_out(checkpointer);
+        write_out(checkpointer, states);
         return;
     }
+    states_done(&states);
     LOG_WARNING("checkpoint not made: a stream's index could not be written", "dir=%s",
                 checkpointer->store->dir);
     if (is_full)
@@ -447,6 +454,11 @@ static void remove_unneeded(void *cookie, const char *name, bool is_dir) {
 
 static void write_index_file(OffloadJob *job) {
     WriteJob *write = (WriteJob *)job;
+    for (size_t i = 0; i < write->states.len; i++) {
+        State *state = &write->states.at[i];
+        checkpoint_add(write->writer, state->group, state->index, buf_slice(&state->bytes));
+        buf_done(&state->bytes);
+    }
     /* What the states say must be in the log: with sync_interval it may still be on its way, and
      * what was moved would be lost with it. */
     write->status = log_sync_from(write->checkpointer->store->log, write->from);
@@ -459,6 +471,7 @@ static void write_index_file(OffloadJob *job) {
 }
 
 static void write_free(WriteJob *write) {
+    states_done(&write->states);
     vec_done(&write->needed);
     mem_free(write);
 }
@@ -496,7 +509,8 @@ static void write_done(Worker *here, OffloadJob *job) {
     rest(checkpointer, PHASE_IDLE);
 }
 
-static void write_out(Checkpointer *checkpointer) {
+/* Takes states. */
+static void write_out(Checkpointer *checkpointer, States states) {
     JournalStore *store = checkpointer->store;
     checkpointer->phase = PHASE_WRITING;
     log_save_end(store->log);
@@ -505,6 +519,7 @@ static void write_out(Checkpointer *checkpointer) {
     write->job.done = write_done;
     write->job.home = store->all[0];
     write->checkpointer = checkpointer;
+    write->states = states;
     write->index_dir = store->index_dir;
     write->from = checkpointer->begun_last;
     write->floor = checkpointer->floor;

@@ -166,8 +166,9 @@ static void make_parts(Consumer *consumer, const ConsumerConfig *config) {
     priority_refresh(consumer);
 }
 
-Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
-                       const ConsumerCreation *creation) {
+/* Takes options. */
+static Consumer *new_outside_set(ConsumerSet *set, const ConsumerConfig *config,
+                                 ConsumerOptions *options, const ConsumerCreation *creation) {
     Consumer *consumer = new_with_text(set->stream, creation->name);
     consumer->home = set->home;
     consumer->set = set;
@@ -177,10 +178,15 @@ Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
     link_init(&consumer->fetch.link);
     consumer->fetch.done = consumer_on_fetched;
     timer_init(&consumer->timer, consumer_on_timer);
-    consumer->options = consumer_options_take(&set->options, config);
+    consumer->options = options;
     consumer->filters = consumer_filters_new(config);
     make_parts(consumer, config);
-    seek_to_start(consumer, creation->initial);
+    return consumer;
+}
+
+static void enter_set(Consumer *consumer) {
+    ConsumerSet *set = consumer->set;
+    const ConsumerConfig *config = consumer_config(consumer);
     index_filters(consumer);
     consumer->set_at = (uint32_t)set->all.len;
     consumer->saved_in = set->save_round; /* what is being saved knows nothing of it */
@@ -193,6 +199,25 @@ Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
     if (consumer->ack_policy == ACK_NONE &&
         (consumer->is_logged || set->stream->config->retention != RETENTION_LIMITS))
         consumer_need_delta(consumer);
+}
+
+Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
+                       const ConsumerCreation *creation) {
+    ConsumerOptions *options = consumer_options_take(&set->options, config);
+    Consumer *consumer = new_outside_set(set, config, options, creation);
+    seek_to_start(consumer, creation->initial);
+    enter_set(consumer);
+    return consumer;
+}
+
+Consumer *consumer_new_copy(ConsumerSet *set, const Consumer *original) {
+    const ConsumerConfig config = consumer_whole_config(original);
+    const ConsumerCreation creation = {consumer_name(original), true, original->created_ns, NULL};
+    ConsumerOptions *options = consumer_options_copy(&set->options, original->options);
+    Consumer *consumer = new_outside_set(set, &config, options, &creation);
+    consumer->delivered_at_ns = original->delivered_at_ns;
+    consumer->acked_at_ns = original->acked_at_ns;
+    enter_set(consumer);
     return consumer;
 }
 

@@ -237,6 +237,9 @@ typedef struct ConsumerCreation {
 /* config is borrowed. At the start position that the config asks for. Not started. */
 Consumer *consumer_new(ConsumerSet *set, const ConsumerConfig *config,
                        const ConsumerCreation *creation);
+/* Of a logged consumer, for a set that has only such copies: its config and times, but no position.
+ * Not started. */
+Consumer *consumer_new_copy(ConsumerSet *set, const Consumer *original);
 /* Timers, interest, exact num_pending, first pump. With may_search a long count goes in steps, and
  * the consumer delivers after them. */
 void consumer_start(Consumer *consumer, bool may_search);

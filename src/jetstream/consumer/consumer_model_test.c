@@ -11,6 +11,7 @@
 
 #include "io/clock.h"
 #include "jetstream/consumer/pull.h"
+#include "jetstream/index/packed.h"
 
 enum { SEEDS = 1500, STEPS = 120, MSGS_MAX = 400, MAX_DELIVER = 3, MAX_ACK_PENDING = 9 };
 static const uint64_t WAIT_NS = 1000000000;
@@ -477,8 +478,11 @@ static void run_seed(uint64_t seed) {
         }
     }
     commit_all();
-    if (is_logged)
-        check_recovery(buf_slice(&saved), saved_at);
+    if (is_logged) {
+        Slice rest = buf_slice(&saved), consumers = {0};
+        assert_true(packed_read_slice(&rest, &consumers) && rest.len == 0);
+        check_recovery(consumers, saved_at);
+    }
     for (size_t i = 0; i < STEPS / 4; i++) { /* some entries are refused: no recovery afterwards */
         step(true);
         check_numbers();

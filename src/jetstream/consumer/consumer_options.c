@@ -109,6 +109,19 @@ ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *confi
     return options;
 }
 
+ConsumerOptions *consumer_options_copy(Map64 *table, const ConsumerOptions *original) {
+    ConsumerOptions *options = original->is_listed ? map64_get(table, original->hash) : NULL;
+    if (options) {
+        options->refs++;
+        return options;
+    }
+    options = options_new(&original->config, original->hash);
+    options->is_listed = original->is_listed;
+    if (options->is_listed)
+        map64_put(table, options->hash, options);
+    return options;
+}
+
 void consumer_options_release(Map64 *table, ConsumerOptions *options) {
     if (options == NULL || --options->refs > 0)
         return;

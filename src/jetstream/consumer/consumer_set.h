@@ -106,7 +106,7 @@ void consumer_set_save(const ConsumerSet *set, Buf *out);
 void consumer_set_save_begin(ConsumerSet *set);
 /* Saves one more; false when there is none. */
 bool consumer_set_save_one(ConsumerSet *set);
-/* out: NULL: it is given up. */
+/* Appends what consumer_set_load takes, as a packed slice. out: NULL: it is given up. */
 void consumer_set_save_end(ConsumerSet *set, Buf *out);
 MUST_CHECK Status consumer_set_load(ConsumerSet *set, Slice saved);
 

@@ -68,17 +68,10 @@ static void save_delayed(const Consumer *consumer, int64_t wall_ns, Buf *out) {
     }
 }
 
-void consumer_save(const Consumer *consumer, Buf *out) {
-    ConsumerConfig config = consumer_whole_config(consumer);
+static void save_numbers(const Consumer *consumer, Buf *out) {
     const Acks *acks = consumer->acks;
     SeqPair floor = consumer_tracks_acks(consumer) ? consumer->floor : consumer->delivered;
     int64_t wall_ns = stream_clock(consumer_stream(consumer));
-    Buf json = {0};
-    consumer_config_write(&json, &config, false);
-    write_text(out, consumer_name(consumer));
-    varint_write(out, (uint64_t)consumer->created_ns);
-    write_text(out, buf_slice(&json));
-    buf_done(&json);
     buf_append_char(out, consumer->is_initial ? FLAG_INITIAL : FLAG_INITIAL_OVER);
     varint_write(out, consumer->delivered.dseq);
     varint_write(out, consumer->delivered.sseq);
@@ -96,6 +89,17 @@ void consumer_save(const Consumer *consumer, Buf *out) {
         before = entry->sseq;
     }
     save_delayed(consumer, wall_ns, out);
+}
+
+void consumer_save(const Consumer *consumer, Buf *out) {
+    ConsumerConfig config = consumer_whole_config(consumer);
+    Buf json = {0};
+    consumer_config_write(&json, &config, false);
+    write_text(out, consumer_name(consumer));
+    varint_write(out, (uint64_t)consumer->created_ns);
+    write_text(out, buf_slice(&json));
+    buf_done(&json);
+    save_numbers(consumer, out);
 }
 
 /* Archives have no delays: such a message seems to have been delivered later, in its future. */
@@ -153,24 +157,6 @@ void consumer_set_save(const ConsumerSet *set, Buf *out) {
     for (size_t i = 0; i < n; i++)
         consumer_save(consumers[i], out);
     mem_free(consumers);
-}
-
-ConsumerSet *consumer_set_copy(ConsumerSet *set) {
-    ConsumerSet *copy = consumer_set_new(set->stream);
-    Buf state = {0};
-    for (size_t i = 0; i < set->all.len; i++)
-        consumer_settle_pending(set->all.at[i]);
-    consumer_set_save(set, &state);
-    Status status = consumer_set_load(copy, buf_slice(&state));
-    ASSERT(status == OK);
-    buf_done(&state);
-    for (size_t i = 0; i < copy->all.len; i++) {
-        Consumer *to = copy->all.at[i];
-        const Consumer *from = consumer_set_find(set, consumer_name(to));
-        to->delivered_at_ns = from->delivered_at_ns;
-        to->acked_at_ns = from->acked_at_ns;
-    }
-    return copy;
 }
 
 static void begin_logging(Consumer *consumer) {
@@ -241,12 +227,32 @@ bool consumer_set_save_one(ConsumerSet *set) {
     return true;
 }
 
+/* Appends rest to out in the memory of the longer one, as new pages cost more than a move. The
+ * caller frees rest. */
+static void join(Buf *out, Buf *rest) {
+    if (rest->len <= out->len) {
+        buf_append(out, buf_slice(rest));
+        return;
+    }
+    Buf first = *out;
+    (void)buf_reserve(rest, first.len);
+    memmove(rest->ptr + first.len, rest->ptr, rest->len);
+    memcpy(rest->ptr, first.ptr, first.len);
+    rest->len += first.len;
+    *out = *rest;
+    *rest = first;
+}
+
 void consumer_set_save_end(ConsumerSet *set, Buf *out) {
     ConsumerSaving *saving = set->saving;
     if (out) {
-        buf_append_char(out, STATE_VERSION);
-        varint_write(out, saving->count);
-        buf_append(out, buf_slice(&saving->bytes));
+        Buf head = {0};
+        buf_append_char(&head, STATE_VERSION);
+        varint_write(&head, saving->count);
+        packed_write_u64(out, head.len + saving->bytes.len);
+        buf_append(out, buf_slice(&head));
+        buf_done(&head);
+        join(out, &saving->bytes);
     }
     buf_done(&saving->bytes);
     mem_free(saving);
@@ -349,6 +355,12 @@ static Status load_numbers(Consumer *consumer, Slice *rest, int version) {
     return status == OK && version >= VERSION_DELAYED ? load_delayed(consumer, rest) : status;
 }
 
+static void note_loaded(Consumer *consumer) {
+    consumer_note_lagging(consumer);
+    if (consumer->filters && consumer_stream(consumer)->is_replicated) /* it may never start */
+        consumer_doubt_filters(consumer);
+}
+
 /* is_restore: from an archive, where consumers that the log does not keep are too. */
 static Status load_one(ConsumerSet *set, Slice *rest, int version, bool is_restore,
                        bool is_recovery) {
@@ -374,9 +386,7 @@ static Status load_one(ConsumerSet *set, Slice *rest, int version, bool is_resto
     if (status != OK && is_restore)
         consumer_free(consumer);
     else
-        consumer_note_lagging(consumer);
-    if (status == OK && consumer->filters && set->stream->is_replicated) /* it may never start */
-        consumer_doubt_filters(consumer);
+        note_loaded(consumer);
     return status;
 }
 
@@ -412,4 +422,25 @@ Status consumer_set_load(ConsumerSet *set, Slice saved) {
             return status;
     }
     return rest.len == 0 ? OK : ERR_CORRUPT;
+}
+
+/* Positions and acks are saved and loaded, so a copy begins as it would after a restart. */
+ConsumerSet *consumer_set_copy(ConsumerSet *set) {
+    ConsumerSet *copy = consumer_set_new(set->stream);
+    Buf numbers = {0};
+    for (size_t i = 0; i < set->all.len; i++) {
+        Consumer *original = set->all.at[i];
+        consumer_settle_pending(original);
+        if (!original->is_logged)
+            continue;
+        buf_clear(&numbers);
+        save_numbers(original, &numbers);
+        Consumer *consumer = consumer_new_copy(copy, original);
+        Slice rest = buf_slice(&numbers);
+        Status status = load_numbers(consumer, &rest, STATE_VERSION);
+        ASSERT(status == OK);
+        note_loaded(consumer);
+    }
+    buf_done(&numbers);
+    return copy;
 }

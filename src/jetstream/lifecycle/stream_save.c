@@ -122,11 +122,8 @@ static void save_begin(Stream *stream, const MessagesForm *form, Buf *out, Buf *
 }
 
 static void save_end(Stream *stream, Buf *out, const Buf *tail) {
-    Buf consumers = {0};
-    consumer_set_save_end(stream->consumers, &consumers);
-    packed_write_slice(out, buf_slice(&consumers));
+    consumer_set_save_end(stream->consumers, out);
     buf_append(out, buf_slice(tail));
-    buf_done(&consumers);
 }
 
 bool stream_freeze(JournalGroup *group, GroupFreeze *freeze) {
