@@ -15,7 +15,7 @@ import small_disk  # noqa: E402
 from layer import *  # noqa: E402,F403
 from load import Load, Wrong, must, until  # noqa: E402
 from results import Results, add_options, is_chosen  # noqa: E402
-from server import HANG_S  # noqa: E402
+from server import HANG_S, Server  # noqa: E402
 from wire import Wire  # noqa: E402
 
 TESTS = []
@@ -426,6 +426,24 @@ def a_read_error_costs_the_read_and_no_more(context):
             await load.nc.close()
         asyncio.run(read())
         asyncio.run(load.check(server.url))
+    finally:
+        server.close()
+
+
+@test
+def a_takeover_does_without_an_index_that_the_disk_does_not_give(context):
+    """A read reports a failing sector. A mapping ends the process, and the layer does not see it."""
+    server = context.server()
+    try:
+        genuine = os.path.join(os.path.dirname(sys.executable), "nats-server")
+        with Server(genuine, directory=server.dir) as first, Wire(first.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S"})
+            wire.request("S", "kept")
+        server.rule(READ, pattern="index.db")
+        server.start()
+        must(server.hits() > 0, "the index was mapped without being read")
+        with Wire(server.port) as wire:
+            must(wire.api("STREAM.INFO.S")["state"]["messages"] == 1, "the message is not there")
     finally:
         server.close()
 

@@ -130,6 +130,17 @@ static Status read_meta(NatsStream *stream, Slice folder, Slice sum_of, const Na
 
 /* ---- the index ---- */
 
+/* A failing sector fails a read; under a mapping it would end the process. */
+static Status check_readable(DiskFile *file, uint64_t bytes) {
+    enum { PIECE_BYTES = 256 * 1024 };
+    char *piece = mem_alloc(PIECE_BYTES);
+    Status status = OK;
+    for (uint64_t at = 0; at < bytes && status == OK; at += PIECE_BYTES)
+        status = disk_read(file, piece, bytes - at < PIECE_BYTES ? bytes - at : PIECE_BYTES, at);
+    mem_free(piece);
+    return status;
+}
+
 /* It names every subject, and may be large: only what is looked at of it takes memory. */
 static Status map_index(NatsStream *stream) {
     DiskFile *file;
@@ -140,6 +151,8 @@ static Status map_index(NatsStream *stream) {
     if (status != OK)
         return status;
     status = disk_size(file, &stream->index_bytes);
+    if (status == OK)
+        status = check_readable(file, stream->index_bytes);
     if (status == OK)
         status = stream->index_bytes < FILESTORE_SUM_BYTES
                      ? ERR_CORRUPT
