@@ -65,7 +65,7 @@ typedef struct Saving {
     Buf replicas; /* their notes (replica_save) */
     LogPosition retained;
     GroupFreeze freeze;
-    uint32_t frozen; /* the group that is saved meanwhile; 0 = none */
+    uint32_t frozen; /* the group that is saved meanwhile */
     bool is_freezing, has_failed;
     bool is_full; /* it failed for want of space */
 } Saving;

@@ -52,6 +52,7 @@ static const GroupOps group_ops = {
     .place = place_entry,
     .lost = lost_entry,
     .save = catalog_save,
+    .freeze = catalog_freeze,
     .load = catalog_load,
     .give = catalog_give,
     .take = catalog_take,
@@ -91,6 +92,7 @@ void catalog_free(Catalog *catalog) {
 
     if (!catalog)
         return;
+    catalog_end_saving(catalog, ERR_CLOSED);
     journal_remove_group(catalog->js->journal, &catalog->group);
     catalog_settle_done(catalog);
     remote_asks_drop(catalog);

@@ -113,8 +113,9 @@ struct Catalog {
     uint64_t last_ask;        /* its number */
     List held;                /* calls that came while nobody led the catalog (catalog_remote.c) */
     Timer held_timer;
-    int64_t led_ns;          /* wall: when this server last became the leader */
-    uint64_t quorum_look_ns; /* leader_advisory.c */
+    int64_t led_ns;               /* wall: when this server last became the leader */
+    uint64_t quorum_look_ns;      /* leader_advisory.c */
+    struct CatalogSaving *saving; /* catalog_save.c; NULL: no save in steps is under way */
 };
 
 /* An entry in flight, and what it will take from the limits when it is accepted. */
@@ -145,8 +146,11 @@ Stream *catalog_make_stream(Catalog *catalog, const Asset *asset);
 /* The stream of a group, in set-up. */
 Stream *catalog_stream_of(const Catalog *catalog, uint32_t group);
 
-/* catalog_save.c: GroupOps.save, .load, .give, .take. */
+/* catalog_save.c: GroupOps.save, .freeze, .load, .give, .take. */
 void catalog_save(JournalGroup *group, Buf *out);
+bool catalog_freeze(JournalGroup *group, GroupFreeze *freeze);
+/* Ends a save in steps with that status, if there is one. */
+void catalog_end_saving(Catalog *catalog, Status status);
 MUST_CHECK Status catalog_load(JournalGroup *group, Slice state);
 void catalog_give(JournalGroup *group, Buf *out);
 MUST_CHECK Status catalog_take(JournalGroup *group, Slice state);

@@ -8,7 +8,11 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "store/log/blob_table.h"
 
-enum { SAVED_VERSION = 4 };
+enum {
+    SAVED_VERSION = 4,
+    STREAMS_MANY = 512, /* more are saved in steps */
+    SAVE_BYTES_PER_STEP = 128 * 1024,
+};
 
 static void append_u32(Buf *out, uint32_t value) {
     buf_append_bytes(out, &value, sizeof value);
@@ -40,29 +44,104 @@ static uint32_t lowest_version(const Catalog *catalog) {
     return catalog->hidden.len ? 2 : 1;
 }
 
-/* The state that is equal on all servers: a checkpoint and a snapshot have it alike. */
-void catalog_give(JournalGroup *group, Buf *out) {
-    Catalog *catalog = CONTAINER_OF(group, Catalog, group);
+static void save_head(const Catalog *catalog, Buf *out) {
+    append_u32(out, lowest_version(catalog));
+    append_u32(out, catalog->group_last);
+    append_u32(out, (uint32_t)(catalog->assets.len + catalog->hidden.len));
+}
+
+/* Goes on from *at in catalog->assets. False: it has written bytes_max, and more is to come. */
+static bool save_body(const Catalog *catalog, size_t *at, size_t bytes_max, Buf *out) {
+    size_t start = out->len;
     uint64_t hidden;
     Slice key;
     void *value;
     Buf facts = {0};
 
-    append_u32(out, lowest_version(catalog));
-    append_u32(out, catalog->group_last);
-    append_u32(out, (uint32_t)(catalog->assets.len + catalog->hidden.len));
-    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);)
+    while (out->len - start < bytes_max && map_next(&catalog->assets, at, &key, &value))
         save_asset(catalog, value, &facts, out);
-    for (size_t at = 0; map64_next(&catalog->hidden, &at, &hidden, &value);)
+    bool is_whole = out->len - start < bytes_max;
+    for (size_t i = 0; is_whole && map64_next(&catalog->hidden, &i, &hidden, &value);)
         save_asset(catalog, value, &facts, out);
-    if (catalog->members)
+    if (is_whole && catalog->members)
         catalog_save_promise(catalog, out);
     buf_done(&facts);
+    return is_whole;
 }
 
+/* The state that is equal on all servers: a checkpoint and a snapshot have it alike. */
+void catalog_give(JournalGroup *group, Buf *out) {
+    Catalog *catalog = CONTAINER_OF(group, Catalog, group);
+
+    save_head(catalog, out);
+    (void)save_body(catalog, &(size_t){0}, SIZE_MAX, out);
+}
+
+/* The catalog is saved first, so it ages the blobs: once for each checkpoint. */
 void catalog_save(JournalGroup *group, Buf *out) {
-    blob_table_age(CONTAINER_OF(group, Catalog, group)->js->blobs); /* the catalog is saved first */
+    blob_table_age(CONTAINER_OF(group, Catalog, group)->js->blobs);
     catalog_give(group, out);
+}
+
+/* A large catalog is saved in steps. If it changes meanwhile, the steps end and the checkpointer
+ * calls catalog_save. */
+typedef struct CatalogSaving {
+    Task task;
+    Catalog *catalog;
+    GroupFreeze *freeze;
+    size_t at;    /* in catalog->assets */
+    bool is_void; /* a snapshot has replaced the state */
+} CatalogSaving;
+
+void catalog_end_saving(Catalog *catalog, Status status) {
+    CatalogSaving *saving = catalog->saving;
+
+    if (!saving)
+        return;
+    GroupFreeze *freeze = saving->freeze;
+    task_cancel(&saving->task);
+    mem_free(saving);
+    catalog->saving = NULL;
+    freeze->status = status;
+    freeze->done(freeze);
+}
+
+/* A promise to a cluster may be given up without an entry: the head shows that. */
+static bool has_changed(const Catalog *catalog, const GroupFreeze *freeze) {
+    Buf head = {0};
+
+    save_head(catalog, &head);
+    bool has_same_head = slice_starts_with(buf_slice(&freeze->state), buf_slice(&head));
+    buf_done(&head);
+    return !has_same_head || catalog->group.index_applied != freeze->index;
+}
+
+static void save_step(Task *task) {
+    CatalogSaving *saving = CONTAINER_OF(task, CatalogSaving, task);
+    Catalog *catalog = saving->catalog;
+
+    if (saving->is_void || has_changed(catalog, saving->freeze)) {
+        catalog_end_saving(catalog, ERR_AGAIN);
+    } else if (save_body(catalog, &saving->at, SAVE_BYTES_PER_STEP, &saving->freeze->state)) {
+        blob_table_age(catalog->js->blobs);
+        catalog_end_saving(catalog, OK);
+    } else {
+        worker_run_next_turn(catalog->group.home, task);
+    }
+}
+
+bool catalog_freeze(JournalGroup *group, GroupFreeze *freeze) {
+    Catalog *catalog = CONTAINER_OF(group, Catalog, group);
+
+    if (catalog->assets.len <= STREAMS_MANY)
+        return false;
+    CatalogSaving *saving = catalog->saving = mem_alloc(sizeof *saving);
+    *saving = (CatalogSaving){.catalog = catalog, .freeze = freeze};
+    freeze->index = group->index_applied;
+    save_head(catalog, &freeze->state);
+    task_init(&saving->task, save_step);
+    worker_run_next_turn(group->home, &saving->task);
+    return true;
 }
 
 /* kept: NULL at a start; else the state comes from another server, and groups in it are noted. */
@@ -138,6 +217,8 @@ Status catalog_take(JournalGroup *group, Slice state) {
     Map64 kept = {0};
     Status status = read_state(catalog, state, &kept);
 
+    if (catalog->saving)
+        catalog->saving->is_void = true;
     if (status == OK)
         catalog_remove_others(catalog, &kept);
     map64_done(&kept);

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "jetstream/catalog/catalog.h"
 #include "rig/world.h"
 
 /* Streams that come and go, also several at a time. */
@@ -131,6 +132,85 @@ static void a_purge_of_an_account_takes_all_its_streams(void **state) {
     assert_non_null(strstr(world_ask_as(2, API "STREAM.NAMES", ""), "\"total\":0"));
 }
 
+enum { MANY_STREAMS = 1000 };
+
+static void make_many(void) {
+    for (int i = 0; i < MANY_STREAMS; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "S%d", i);
+        make(name, name);
+        next_has("\"did_create\":true");
+    }
+}
+
+static bool is_done;
+
+static void on_frozen(GroupFreeze *freeze) {
+    is_done = true;
+}
+
+static void on_checkpoint(CheckpointAsk *ask) {
+    is_done = true;
+}
+
+static unsigned steps_until_done(void) {
+    unsigned steps = 0;
+    for (; !is_done; steps++) {
+        assert_true(steps < 10 * MANY_STREAMS);
+        world_step(1);
+    }
+    is_done = false;
+    return steps;
+}
+
+static void a_large_catalog_is_saved_in_steps(void **state) {
+    make_many();
+    JournalGroup *group = catalog_group(world.all[0]->jetstream->catalog);
+    GroupFreeze freeze = {.done = on_frozen};
+    Buf at_once = {0};
+    assert_true(group->ops->freeze && group->ops->freeze(group, &freeze));
+    assert_true(steps_until_done() > 2);
+    group->ops->give(group, &at_once);
+    assert_int_equal(freeze.status, OK);
+    assert_int_equal(freeze.index, group->index_applied);
+    assert_true(slice_equal(buf_slice(&freeze.state), buf_slice(&at_once)));
+    buf_done(&freeze.state);
+    buf_done(&at_once);
+}
+
+/* Each round sends its request one step later in the checkpoint. */
+static void a_checkpoint_has_what_changes_while_the_catalog_is_saved(void **state) {
+    make_many();
+    for (unsigned round = 0; round < 8; round++) {
+        char subject[64], config[64];
+        CheckpointAsk ask = {.store = world.store, .home = world.all[0], .done = on_checkpoint};
+        assert_non_null(strstr(world_ask("S999", "news"), "\"seq\""));
+        journal_store_checkpoint(&ask);
+        world_step(round);
+        (void)snprintf(subject, sizeof subject, API "STREAM.UPDATE.S%u", round);
+        (void)snprintf(config, sizeof config, "{\"name\":\"S%u\",\"max_msgs\":7}", round);
+        assert_non_null(strstr(world_ask(subject, config), "\"max_msgs\":7"));
+        (void)steps_until_done();
+        world_close();
+        world_open();
+        (void)snprintf(subject, sizeof subject, API "STREAM.INFO.S%u", round);
+        assert_non_null(strstr(world_ask(subject, ""), "\"max_msgs\":7"));
+        assert_non_null(strstr(world_ask(API "INFO", ""), "\"streams\":1000,"));
+    }
+}
+
+static void the_server_may_stop_while_the_catalog_is_saved(void **state) {
+    make_many();
+    JournalGroup *group = catalog_group(world.all[0]->jetstream->catalog);
+    GroupFreeze freeze = {.done = on_frozen};
+    assert_true(group->ops->freeze(group, &freeze));
+    world_close();
+    assert_int_equal(steps_until_done(), 0);
+    assert_int_equal(freeze.status, ERR_CLOSED);
+    buf_done(&freeze.state);
+    world_open();
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -140,6 +220,9 @@ int main(void) {
         TEST(restores_are_counted_while_they_come),
         TEST(streams_of_an_account_without_jetstream_are_kept_and_not_served),
         TEST(a_purge_of_an_account_takes_all_its_streams),
+        TEST(a_large_catalog_is_saved_in_steps),
+        TEST(a_checkpoint_has_what_changes_while_the_catalog_is_saved),
+        TEST(the_server_may_stop_while_the_catalog_is_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
