@@ -28,9 +28,26 @@ void leafnodes_add_accounts(Leafnodes *leafnodes) {
     }
 }
 
+/* A stream takes only what a hub sent after its lead began (stream_on_publish). By a service import
+ * that may be the hub of any account. */
+static void ping_hubs(JetStream *js) {
+    uint64_t id;
+    void *value;
+
+    for (size_t i = 0; map64_next(&js->home->leafnodes->by_id, &i, &id, &value);) {
+        LeafConn *leaf = value;
+        if (leaf->is_spoke && leaf->phase == LEAF_OPENED)
+            leaf_ping(leaf);
+    }
+}
+
 void leafnodes_attach(Leafnodes *leafnodes) {
-    if (leafnodes->home->jetstream)
-        leafnodes->home->jetstream->on_ref = leaf_on_stream;
+    JetStream *js = leafnodes->home->jetstream;
+
+    if (!js)
+        return;
+    js->on_ref = leaf_on_stream;
+    js->ping_hubs = ping_hubs;
 }
 
 void leafnodes_free(Leafnodes *leafnodes) {

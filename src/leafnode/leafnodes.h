@@ -60,10 +60,9 @@ typedef struct LeafFacts {
 Leafnodes *leafnodes_new(Worker *home, const LeafFacts *facts);
 /* facts have more accounts, as the bus has. While the workers do not run. */
 void leafnodes_add_accounts(Leafnodes *leafnodes);
-/* JetStream is open, the workers do not run yet: from now on its streams are told of. */
+/* JetStream is open, and the workers do not run yet. From now on the leafnodes tell the other side
+ * of its streams, and ping their hubs when one begins to lead. */
 void leafnodes_attach(Leafnodes *leafnodes);
-/* At the same time: from now on hubs are pinged when a stream begins to lead. */
-void leafnodes_watch_leads(Leafnodes *leafnodes);
 /* After workers_join, before bus_free. NULL-safe. */
 void leafnodes_free(Leafnodes *leafnodes);
 

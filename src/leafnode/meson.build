@@ -4,7 +4,6 @@ leafnode_sources = files(
   'leaf_compression.c',
   'leaf_guest.c',
   'leaf_guests.c',
-  'leaf_hub_pings.c',
   'leaf_interest.c',
   'leaf_limits.c',
   'leaf_login.c',

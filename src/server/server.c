@@ -447,10 +447,8 @@ void server_on_store(Server *server) {
     }
     Status status = server->store_status;
     for (unsigned i = 0; status == OK && i < server->main->count; i++)
-        if (server->all[i]->leafnodes != NULL) {
+        if (server->all[i]->leafnodes != NULL)
             leafnodes_attach(server->all[i]->leafnodes);
-            leafnodes_watch_leads(server->all[i]->leafnodes);
-        }
     server->staples = staples_new(server->main, server->offload, on_revoked, server);
     if (status == OK && !server->is_stopping)
         status = staples_start(server->staples, server->options);

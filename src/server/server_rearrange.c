@@ -87,10 +87,8 @@ void server_on_late_store(Server *server) {
     server->is_ready = true;
     atomic_count_publish(&server->recovery.stage, STAGE_READY);
     for (unsigned i = 0; server->store_status == OK && i < server->main->count; i++)
-        if (server->all[i]->leafnodes != NULL) {
+        if (server->all[i]->leafnodes != NULL)
             leafnodes_attach(server->all[i]->leafnodes);
-            leafnodes_watch_leads(server->all[i]->leafnodes);
-        }
     if (server->store_status != OK) {
         server->monitor.jetstream = NULL;
         server->options->jetstream.is_enabled = false;
