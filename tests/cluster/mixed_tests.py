@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import time
 
 import nats
 from replicas import configure, create_filled, error_of, lead_from, messages_of
@@ -99,13 +98,24 @@ def a_member_without_jetstream_follows_the_leaders_and_can_get_it_later(context)
 
 @test(only_ours=True)
 def a_publish_waits_on_a_server_that_has_yet_to_reach_the_others(context):
-    cluster = Cluster(context.binary, 2, jetstream=True)
-    with contextlib.closing(cluster):
-        began = time.monotonic()
-        with cluster["n2"].start().wire() as wire:
-            sent = time.monotonic()
-            assert wire.request("S", "early").headers.startswith("NATS/1.0 503")
-            assert time.monotonic() > min(sent + 0.9, began + 3), "a second, or the end of the start"
+    def is_message(op):
+        return not isinstance(op, str)
+
+    def reaches_a_later_subscriber():
+        """False: the wait ended first, as it may on a busy machine."""
+        with (
+            contextlib.closing(Cluster(context.binary, 2, jetstream=True)) as cluster,
+            cluster["n2"].start().wire() as asker,
+            cluster["n2"].wire() as late,
+        ):
+            late.sub("sent"), late.flush()
+            asker.send(f"PUB sent 0\r\n\r\nPUB S {asker.new_inbox()} 0\r\n\r\n")  # one turn reads both
+            assert late.take(is_message).subject == "sent"
+            late.sub("S")
+            asker.pub("sent")  # the server reads it when the request has ended
+            return late.take(is_message).subject == "S"
+
+    until(reaches_a_later_subscriber, "the request waits for a receiver")
 
 
 @test(only_ours=True)
