@@ -32,6 +32,7 @@ struct PeerLink {
     unsigned lane;
     uint64_t life; /* that `up` was told of; 0: it is down */
     uint64_t sent_after_ns;
+    bool is_drain_due; /* the other side has read so much that this one is not congested any more */
     VEC(Frame) frames;
     Buf room;
     FrameType type;
@@ -212,9 +213,22 @@ static void take(PeerLink *link, const Frame *frame) {
     ASSERT(false); /* somebody takes each type of frame */
 }
 
+/* True: the handlers were told. */
+static bool tell_drained(PeerLink *link) {
+    bool is_due = link->is_drain_due && link->life;
+    link->is_drain_due = false;
+    for (unsigned i = 0; is_due && i < link->cluster->handled_count; i++) {
+        const LinkHandler *handler = &link->cluster->handled[i].handler;
+        if (handler->drained)
+            handler->drained(handler->cookie, link);
+    }
+    return is_due;
+}
+
 static bool run_link(PeerLink *link, Rand *rand) {
     unsigned self = machine_entered(), other = link->peer->machine;
     bool has_changed = follow(link, self);
+    has_changed |= tell_drained(link);
     size_t count = link->frames.len;
     if (is_cut[other][self])
         return false;
@@ -223,6 +237,10 @@ static bool run_link(PeerLink *link, Rand *rand) {
     for (size_t i = 0; i < count; i++)
         if (link->frames.at[i].life == link->life)
             take(link, &link->frames.at[i]);
+    if (link->frames.len > FRAMES_MAX && link->frames.len - count <= FRAMES_MAX) {
+        servers[other].links[self][link->lane].is_drain_due = true;
+        stir(self, other, link->lane);
+    }
     drop_frames(link, count);
     if (link->frames.len)
         stir(other, self, link->lane);
