@@ -191,8 +191,8 @@ static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner) {
     if (__builtin_expect(frame->headers.len != 0, 0))
         message.trace = begin_trace(peer, frame);
     JetStream *js = peer->port.home->jetstream;
-    if (js && js->remote_reads)
-        remote_reads_on_message(js, peer->account->account, frame->to);
+    if (js && js->remote_reads) /* it may be the answer to one */
+        remote_reads_forget(js, peer->account->account, frame->to);
     peer->origin = frame->origin;
     (void)bus_publish_directed(peer->account->account, frame->to, &message, &peer->port, names,
                                count);

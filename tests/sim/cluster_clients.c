@@ -28,7 +28,8 @@ struct Request {
     Certainty *confirms; /* MAYBE when it is sent, YES by a success; may be NULL */
     const char *control; /* NULL, or the end of its reply subject */
     bool was_live;       /* its stream, when it was sent */
-    bool is_answered, is_success;
+    bool is_success;
+    unsigned answer_count;
     uint64_t error;
 };
 
@@ -90,13 +91,17 @@ Request *client_ask_with(unsigned via, Book *book, const char *subject, const ch
 
 bool client_wait(const Request *request) {
     for (uint64_t until_ms = world.now_ms + WAIT_MS;
-         !request->is_answered && world.now_ms < until_ms;)
+         request->answer_count == 0 && world.now_ms < until_ms;)
         world_step(WAIT_MS);
     return request->is_success;
 }
 
 uint64_t client_error_of(const Request *request) {
-    return request->is_answered ? request->error : UINT64_MAX;
+    return request->answer_count ? request->error : UINT64_MAX;
+}
+
+unsigned client_answer_count(const Request *request) {
+    return request->answer_count;
 }
 
 /* ---- streams ---- */
@@ -627,9 +632,9 @@ void clients_on_message(const Message *message) {
     const Answer answer = {headers, payload, !error && !strstr(headers, "NATS/1.0 ")};
     seed_tell("  #%td: %.*s %.130s\n", request - requests, (int)strcspn(headers, "\r"), headers,
               error ? error : payload);
-    if (request->book && !request->is_answered)
+    if (request->book && request->answer_count == 0)
         request->book->unanswered--;
-    request->is_answered = true;
+    request->answer_count++;
     request->is_success = answer.is_success;
     request->error = number_after(payload, "\"err_code\":");
     if (request->confirms && answer.is_success)

@@ -368,8 +368,6 @@ static void follower_dies_in_a_step_down(void) {
     cluster_finish();
 }
 
-/* ---- requests that find no leader at first ---- */
-
 /* C has an empty store, or a catalog that is older than the stream. */
 static void server_is_asked_before_it_has_the_catalog(void) {
     world_begin(3);
@@ -398,80 +396,6 @@ static void server_is_asked_before_it_has_the_catalog(void) {
     cluster_finish();
 }
 
-/* Returns a server without a replica of the stream. */
-static unsigned begin_with_an_outsider(void) {
-    unsigned outsider = 0;
-    begin(5);
-    while (server_stream(outsider, book->name))
-        outsider++;
-    return outsider;
-}
-
-static void get_comes_between_two_leaders(void) {
-    unsigned outsider = begin_with_an_outsider();
-    const Request *gets[40];
-    if (pick(2))
-        server_end(a, END_KILL);
-    else
-        (void)client_step_down(a, book);
-    for (size_t i = 0; i < sizeof gets / sizeof *gets; i++) {
-        gets[i] = client_get(outsider, book, book->at[1]->key);
-        world_step(1);
-    }
-    for (size_t i = 0; i < sizeof gets / sizeof *gets; i++)
-        must(gets[i], "a get");
-    cluster_finish();
-}
-
-static void end_or_isolate(unsigned n) {
-    if (pick(2))
-        server_end(n, END_KILL);
-    else
-        fault_isolate(n);
-}
-
-static void leader_dies_with_reads_on_their_way(void) {
-    unsigned outsider = begin_with_an_outsider();
-    world.servers[a].is_paused = true;
-    const Request *reads[] = {client_info(b, book), client_info(outsider, book),
-                              client_get(outsider, book, book->at[1]->key),
-                              client_ask(c, book, "$JS.API.STREAM.MSG.GET.S0", "{\"seq\":1}")};
-    const Request *purge = client_ask(b, book, "$JS.API.STREAM.PURGE.S0", "{\"seq\":1}");
-    world_run(RETRY_MS);
-    end_or_isolate(a);
-    for (size_t i = 0; i < sizeof reads / sizeof *reads; i++)
-        must(reads[i], "a read");
-    if (client_wait(purge))
-        seed_fail("a write is repeated");
-    cluster_finish();
-}
-
-/* They wait at A for an entry that A never commits. */
-static void reads_wait_at_a_leader_that_is_deposed(void) {
-    begin(3);
-    fault_isolate(a);
-    (void)client_publish(a, book);
-    const Request *reads[] = {client_info(a, book),
-                              client_ask(a, book, "$JS.API.STREAM.MSG.GET.S0", "{\"seq\":1}")};
-    publish_within(b, book, FAILOVER_MS);
-    fault_heal(a);
-    for (size_t i = 0; i < sizeof reads / sizeof *reads; i++)
-        must(reads[i], "a read");
-    cluster_finish();
-}
-
-static void meta_leader_dies_with_a_read_on_its_way(void) {
-    begin(3);
-    for (a = 0; !leads_catalog(a);)
-        a++;
-    world.servers[a].is_paused = true;
-    const Request *names = client_ask((a + 1) % 3, book, "$JS.API.STREAM.NAMES", "");
-    world_run(RETRY_MS);
-    end_or_isolate(a);
-    must(names, "a list of names");
-    cluster_finish();
-}
-
 const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(acks_of_all_have_other_numbers),
     SCENARIO(leader_is_paused_in_a_step_down),
@@ -487,9 +411,5 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(deposed_leader_is_asked),
     SCENARIO(follower_dies_in_a_step_down),
     SCENARIO(server_is_asked_before_it_has_the_catalog),
-    SCENARIO(get_comes_between_two_leaders),
-    SCENARIO(leader_dies_with_reads_on_their_way),
-    SCENARIO(reads_wait_at_a_leader_that_is_deposed),
-    SCENARIO(meta_leader_dies_with_a_read_on_its_way),
     {0},
 };

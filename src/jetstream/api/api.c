@@ -11,6 +11,7 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
 #include "jetstream/call/advisory.h"
+#include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/call_route.h"
 #include "proto/subject.h"
@@ -187,7 +188,7 @@ static void on_message(Port *base, Sub *sub, const Message *message) {
 }
 
 void api_on_relayed(JetStream *js, Account *account, const Message *message) {
-    ApiPort *port = CONTAINER_OF(js->api, ApiPorts, api)->at[account_index(account)];
+    ApiPort *port = api_port_of(js->api, account);
 
     if (jetstream_is_yet_to_join(js)) /* it would act besides the leader of the others */
         return;
@@ -414,14 +415,16 @@ static void on_api(ApiPort *port, const Message *message, const RemoteRequest *r
 }
 
 void api_on_remote_request(JetStream *js, Account *account, const RemoteRequest *request) {
-    ApiPort *port = CONTAINER_OF(js->api, ApiPorts, api)->at[account_index(account)];
+    ApiPort *port = api_port_of(js->api, account);
     Message message = {.subject = request->subject,
                        .reply = request->reply,
                        .headers = request->headers,
                        .payload = request->payload,
-                       .from = forward_peer()};
+                       .from = forward_peer(request->hops)};
 
     ASSERT_HOME(js);
+    if (js->remote_reads) /* one of ours may have come back: its answer will cross no link */
+        remote_reads_forget(js, account, request->reply);
     if (slice_starts_with(request->subject, API_ACK_PREFIX))
         consumer_route_ack(port, &message);
     else if (slice_starts_with(request->subject, API_FLOW_PREFIX))

@@ -29,6 +29,10 @@ typedef struct ApiPorts {
     DirectQueue *direct;
 } ApiPorts;
 
+static inline ApiPort *api_port_of(Api *api, const Account *account) {
+    return CONTAINER_OF(api, ApiPorts, api)->at[account_index(account)];
+}
+
 /* A call of message; its endpoint and names are not set. NULL: too many are under way, or there is
  * no memory. */
 ApiCall *api_call_new(ApiPort *port, const Message *message);

@@ -199,6 +199,8 @@ static void batch_ready(Wait *wait, WaitEnd end) {
     search_free(batch->search);
     if (end == WAIT_GONE)
         send_end(batch);
+    else
+        direct_send_interrupted(batch->stream, batch->reply, end);
     mem_free(batch);
 }
 

@@ -16,8 +16,7 @@
 #include "proto/headers.h"
 
 static const Slice verb = LIT("DIRECT.GET."), not_reached = LIT("408 Sequence Not Reached"),
-                   not_settled = LIT("408 Not Settled"), too_many = LIT("429 Too Many Waiting"),
-                   not_found = LIT("404 Message Not Found");
+                   not_settled = LIT("408 Not Settled"), too_many = LIT("429 Too Many Waiting");
 
 enum { FEW = 3 }; /* are not worth the looking ahead */
 
@@ -171,8 +170,15 @@ static void run_passed(ApiCall *call) {
     plain_call_run(call, direct_get_on_message);
 }
 
-static const ApiEndpoint passed = {
-    .scope = API_STREAM, .flags = API_NO_JSON | API_READS, .run = run_passed};
+/* Only a get with one answer may be sent again (remote_reads.h). */
+static const ApiEndpoint *endpoint_of(const ApiPort *port, const Message *message) {
+    static const ApiEndpoint of_one = {
+        .scope = API_STREAM, .flags = API_NO_JSON | API_READS, .run = run_passed};
+    static const ApiEndpoint of_many = {
+        .scope = API_STREAM, .flags = API_NO_JSON, .run = run_passed};
+
+    return direct_query_is_of_many(port->port.home->turn, message->payload) ? &of_many : &of_one;
+}
 
 /* A mirror stands in for a server that has fallen silent, or is not reached. If nobody answers, the
  * client asks again. */
@@ -185,13 +191,15 @@ static void pass_to_server(ApiPort *port, const RemoteServer *server, Slice name
         return;
     if (!is_online && mirror_direct_pass(port->account, name, message))
         return;
-    if (!plain_call_to_leader(port, &passed, name, message))
+    if (!plain_call_to_leader(port, endpoint_of(port, message), name, message))
         (void)forward_to_server(port, server, message);
 }
 
 static bool await_stream(ApiPort *port, const StreamRef *ref, Slice name, const Message *message) {
-    return ref ? ref->is_unled && plain_call_to_leader(port, &passed, name, message)
-               : plain_call_after_catalog(port, &passed, message);
+    const ApiEndpoint *endpoint = endpoint_of(port, message);
+
+    return ref ? ref->is_unled && plain_call_to_leader(port, endpoint, name, message)
+               : plain_call_after_catalog(port, endpoint, message);
 }
 
 /* No replica on this server can answer. */
@@ -246,7 +254,6 @@ static void send_late(Api *api, Stream *stream, Slice reply, Slice status) {
 /* A get that waits until its stream has applied what it wants to see. */
 typedef struct DirectWait {
     StateWait wait;
-    Api *api;
     GetOptions options;
     Slice rest;
     Message message;
@@ -256,20 +263,18 @@ typedef struct DirectWait {
 static void direct_ended(StateWait *wait, WaitEnd end) {
     DirectWait *waiting = CONTAINER_OF(wait, DirectWait, wait);
     Stream *stream = wait->stream;
+    Api *api = stream->js->api; /* NULL: the server stops */
 
-    if (end == WAIT_ABANDONED) {
-        mem_free(waiting);
-        return;
-    }
-    /* A replica may learn of the delete so late that another stream has the name by now. */
-    if (end == WAIT_GONE && stream->is_replicated)
-        api_send_status(waiting->api, stream->account, waiting->message.reply, LIT("503"));
-    else if (end == WAIT_GONE)
-        api_send_status(waiting->api, stream->account, waiting->message.reply, not_found);
+    /* The replica leaves, or a fill begins. When the mail arrives, the get goes to the leader. */
+    if (end == WAIT_ABANDONED && api)
+        forward_to(api_port_of(api, stream->account), stream->group.home, &waiting->message,
+                   direct_get_on_message);
+    else if (end == WAIT_ABANDONED || end == WAIT_GONE)
+        direct_send_interrupted(stream, waiting->message.reply, end);
     else if (end == WAIT_READY || !get_options_must_wait(&waiting->options))
-        direct_query(waiting->api, stream, waiting->rest, &waiting->message, &waiting->options);
+        direct_query(api, stream, waiting->rest, &waiting->message, &waiting->options);
     else
-        send_late(waiting->api, stream, waiting->message.reply,
+        send_late(api, stream, waiting->message.reply,
                   wait->wanted.is_settling ? not_settled : not_reached);
     mem_free(waiting);
 }
@@ -285,12 +290,14 @@ static bool wait_for_state(Api *api, Stream *stream, Slice rest, const Message *
     if (stream_has_state(stream, wanted))
         return false;
     DirectWait *waiting =
-        mem_zalloc(sizeof *waiting + rest.len + message->reply.len + message->payload.len);
+        mem_zalloc(sizeof *waiting + rest.len + message->subject.len + message->reply.len +
+                   message->headers.len + message->payload.len);
     char *at = waiting->bytes;
-    waiting->api = api;
     waiting->options = *options;
     waiting->rest = bytes_keep(&at, rest);
+    waiting->message.subject = bytes_keep(&at, message->subject);
     waiting->message.reply = bytes_keep(&at, message->reply);
+    waiting->message.headers = bytes_keep(&at, message->headers);
     waiting->message.payload = bytes_keep(&at, message->payload);
     waiting->wait = (StateWait){.wanted = wanted, .done = direct_ended};
     int64_t wait_ns = is_asked ? options->wait_ns : (int64_t)GET_WAIT_DEFAULT_MS * NS_PER_MS;

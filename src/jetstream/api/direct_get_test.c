@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "jetstream/message/messages.h"
 #include "jetstream/message/stream_read.h"
 #include "rig/world.h"
 
@@ -112,18 +113,19 @@ static void what_is_not_there_is_told_among_others(void **state) {
             assert_string_equal(answers[i], cases[i].want);
 }
 
+static Stream *stream_named(Slice name) {
+    Worker *first = world.all[0];
+    Worker *home = jetstream_find(first->jetstream, bus_account(first->bus, 0), name)->home;
+    return jetstream_find(home->jetstream, bus_account(home->bus, 0), name)->stream;
+}
+
 /* A replicated stream on the side that lost the others. */
 static void who_has_no_leader_says_so(void **state) {
     (void)state;
     const char *from = "$JS.API.DIRECT.GET.KV_b.$KV.b.key1";
     make_streams();
     assert_null(strstr(world_ask(from, ""), "HW-No-Leader-Since"));
-    for (unsigned i = 0; i < world.all[0]->count; i++) {
-        Account *account = bus_account(world.all[i]->bus, 0);
-        StreamRef *ref = jetstream_find(world.all[i]->jetstream, account, LIT("KV_b"));
-        if (ref->stream)
-            ref->stream->unled_ns = 1700000000ll * 1000000000;
-    }
+    stream_named(LIT("KV_b"))->unled_ns = 1700000000ll * 1000000000;
     const char *answer = world_ask(from, "");
     assert_non_null(strstr(answer, "HW-No-Leader-Since: T|"));
     assert_non_null(strstr(answer, "b1 of round 1"));
@@ -151,6 +153,22 @@ static void a_key_that_is_overwritten_while_the_disk_reads_it_is_found(void **st
     }
 }
 
+/* As when its replica leaves, or a fill begins. */
+static void a_get_whose_read_is_abandoned_gets_no_responders(void **state) {
+    static const char *const bodies[] = {"{\"seq\":50}", "{\"seq\":50,\"batch\":2}"};
+    (void)state;
+    make_streams();
+    for (size_t i = 0; i < sizeof bodies / sizeof bodies[0]; i++) {
+        world_close();
+        world_open();
+        world.holds_jobs = true;
+        assert_string_equal(world_ask("$JS.API.DIRECT.GET.KV_b", bodies[i]), "silence");
+        stream_end_waits(stream_named(LIT("KV_b")), WAIT_ABANDONED);
+        world.holds_jobs = false;
+        assert_non_null(strstr(world_next(), "NATS/1.0 503"));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_gets_its_own_however_many_ask_in_a_turn, world_setup,
@@ -159,6 +177,8 @@ int main(void) {
                                         world_teardown),
         cmocka_unit_test_setup_teardown(who_has_no_leader_says_so, world_setup, world_teardown),
         cmocka_unit_test_setup_teardown(a_key_that_is_overwritten_while_the_disk_reads_it_is_found,
+                                        world_setup, world_teardown),
+        cmocka_unit_test_setup_teardown(a_get_whose_read_is_abandoned_gets_no_responders,
                                         world_setup, world_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

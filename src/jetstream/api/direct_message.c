@@ -70,6 +70,15 @@ void direct_pick_renew(DirectPick *pick, Stream *stream) {
                                         : stream_next(stream, &filters, pick->seq);
 }
 
+/* A replica may learn of a delete so late that another stream has the name by now. */
+void direct_send_interrupted(const Stream *stream, Slice reply, WaitEnd end) {
+    bool is_absent = end == WAIT_GONE && !stream->is_replicated;
+
+    if (stream->js->api) /* else the server stops */
+        api_send_status(stream->js->api, stream->account, reply,
+                        is_absent ? not_found : LIT("503"));
+}
+
 /* A single message that comes from the disk. */
 typedef struct SingleWait {
     Wait wait;
@@ -113,8 +122,7 @@ static void single_ready(Wait *wait, WaitEnd end) {
         answer(stream->js->api, stream, &waiting->pick, waiting);
         return;
     }
-    if (end == WAIT_GONE)
-        api_send_status(stream->js->api, stream->account, waiting->pick.reply, not_found);
+    direct_send_interrupted(stream, waiting->pick.reply, end);
     mem_free(waiting);
 }
 

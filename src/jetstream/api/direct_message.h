@@ -29,6 +29,9 @@ void direct_pick_renew(DirectPick *pick, Stream *stream);
 /* Sends the message, now or when it was read from the disk; or 404. */
 void direct_message_send(Api *api, Stream *stream, const DirectPick *pick);
 
+/* Answers a get whose wait has ended with WAIT_GONE or WAIT_ABANDONED. */
+void direct_send_interrupted(const Stream *stream, Slice reply, WaitEnd end);
+
 /* The stored headers followed by Nats-Stream, -Subject, -Sequence, -Time-Stamp; not closed.
  * Replaces out. */
 void direct_write_headers(Buf *out, const Stream *stream, const StoredMsg *msg);

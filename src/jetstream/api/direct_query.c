@@ -207,18 +207,27 @@ static void on_searched(void *cookie, Stream *stream, const MsgQuery *request, W
 
     if (end == WAIT_READY)
         get_checked(get->api, stream, request, reply, &get->options);
-    else if (end == WAIT_GONE) /* a replica's stream may have a successor by now */
-        api_send_status(get->api, stream->account, reply,
-                        stream->is_replicated ? LIT("503") : not_found);
+    else
+        direct_send_interrupted(stream, reply, end);
     mem_free(get);
+}
+
+static bool is_of_many(const MsgQuery *request) {
+    return request->multi_last_count || request->batch != 0;
+}
+
+bool direct_query_is_of_many(Arena *arena, Slice body) {
+    MsgQuery request = {0};
+    return body.len &&
+           json_read(body, &MSG_QUERY_SCHEMA, JSON_LOOSE, arena, &request, NULL) == OK &&
+           is_of_many(&request);
 }
 
 static void get_by_request(Api *api, Stream *stream, const MsgQuery *request, Slice reply,
                            const GetOptions *options) {
-    bool is_many = request->multi_last_count || request->batch != 0;
     Slice refusal = check_request(request);
 
-    if (refusal.len == 0 && is_many && get_options_are_of_one_message(options))
+    if (refusal.len == 0 && is_of_many(request) && get_options_are_of_one_message(options))
         refusal = bad_request;
     if (refusal.len) {
         api_send_status(api, stream->account, reply, refusal);

@@ -15,16 +15,24 @@ typedef struct Forward {
 
 static const PortOps leaf_ops = {.kind = PORT_LEAF}, hub_ops = {.kind = PORT_HUB},
                      peer_ops = {.kind = PORT_PEER};
-static Port leaf_port = {.ops = &leaf_ops}, hub_port = {.ops = &hub_ops},
-            peer_port = {.ops = &peer_ops};
+static Port leaf_port = {.ops = &leaf_ops}, hub_port = {.ops = &hub_ops};
+static Port peer_ports[REMOTE_HOPS_MAX] = {[0 ... REMOTE_HOPS_MAX - 1] = {.ops = &peer_ops}};
 
-Port *forward_peer(void) {
-    return &peer_port;
+Port *forward_peer(unsigned hops) {
+    return &peer_ports[hops < REMOTE_HOPS_MAX ? hops : REMOTE_HOPS_MAX - 1];
+}
+
+uint8_t forward_hops(const Message *message) {
+    const Port *from = message->from;
+
+    if (from && from->ops == &peer_ops)
+        return (uint8_t)(from - peer_ports);
+    return from && from->ops->kind == PORT_PEER;
 }
 
 static Port *stand_in(const Message *message) {
     PortKind kind = message->from ? message->from->ops->kind : PORT_CLIENT;
-    return kind == PORT_PEER   ? &peer_port
+    return kind == PORT_PEER   ? forward_peer(forward_hops(message))
            : kind == PORT_LEAF ? &leaf_port
            : kind == PORT_HUB  ? &hub_port
                                : NULL;
@@ -83,6 +91,6 @@ bool forward_to_server(ApiPort *port, const RemoteServer *to, const Message *mes
         .payload = message->payload,
         .hops = 1,
     };
-    return stand_in(message) != &peer_port && stand_in(message) != &hub_port /* it tells all */ &&
+    return forward_hops(message) == 0 && stand_in(message) != &hub_port /* it tells all */ &&
            remote_request_send(port->api->js, port->account, to, &request);
 }

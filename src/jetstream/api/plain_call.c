@@ -1,17 +1,19 @@
 #include "jetstream/api/plain_call.h"
 
+#include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
 #include "jetstream/catalog/call_route.h"
 
 #define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
 
 void plain_call_run(ApiCall *call, void (*route)(ApiPort *port, const Message *message)) {
-    ApiPort *port = CONTAINER_OF(call->js->api, ApiPorts, api)->at[account_index(call->account)];
+    const Message message = {.subject = call->subject,
+                             .reply = call->reply,
+                             .headers = call->headers,
+                             .payload = call->body,
+                             .from = call->hops ? forward_peer(call->hops) : NULL};
 
-    route(port, &(Message){.subject = call->subject,
-                           .reply = call->reply,
-                           .headers = call->headers,
-                           .payload = call->body});
+    route(api_port_of(call->js->api, call->account), &message);
     api_drop(call);
 }
 
@@ -21,7 +23,7 @@ static ApiCall *new_call(ApiPort *port, const ApiEndpoint *endpoint, const Messa
 
     if (call) {
         call->endpoint = endpoint;
-        call->hops = message->from && message->from->ops->kind == PORT_PEER;
+        call->hops = forward_hops(message);
     }
     return call;
 }
@@ -34,7 +36,10 @@ bool plain_call_to_leader(ApiPort *port, const ApiEndpoint *endpoint, Slice stre
         return false;
     call->stream = slice_from(call->subject.ptr + (stream.ptr - message->subject.ptr), stream.len);
     call->held_until_ns = port->port.home->now_ns + LEADER_WAIT_NS;
-    api_run(call);
+    if (call->hops < REMOTE_HOPS_MAX / 2)
+        api_run(call);
+    else /* two servers take each other for the leader */
+        api_reply_error(call, api_error(JSClusterNotAvailErr));
     return true;
 }
 
@@ -49,7 +54,8 @@ static void on_catalog(Wait *wait, WaitEnd end) {
 
 bool plain_call_after_catalog(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
     JetStream *js = port->api->js;
-    /* A leafnode may ask for a stream that lies elsewhere, and must not get a 503 from here. */
+    /* A leafnode may ask for a stream of another system. After the wait nothing would tell that
+     * its request must get no 503 (send_unknown). */
     bool is_from_leaf = message->from && message->from->ops->kind == PORT_LEAF;
     ApiCall *call =
         jetstream_awaits_catalog(js) && !is_from_leaf ? new_call(port, endpoint, message) : NULL;

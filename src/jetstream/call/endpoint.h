@@ -32,7 +32,7 @@ enum {
     API_OF_ACCOUNT = 256, /* asked in the system account, its own stats */
     API_WRITES = 512,   /* its body names subjects that are written: the client needs permission */
     API_NO_JSON = 1024, /* api/plain_call.h: every error is "no responders" */
-    API_READS = 2048,   /* it changes nothing, so it may be sent again (remote_reads.h) */
+    API_READS = 2048,   /* no change and one answer: it may be sent again (remote_reads.h) */
     API_NAMES_ACCOUNT = 4096, /* of API_SYSTEM; the account that its subject names may ask too */
 };
 

@@ -29,8 +29,8 @@ static ApiCall *take(RemoteReads *reads, uint64_t key) {
     return call;
 }
 
-static void forget(RemoteReads *reads, uint64_t key) {
-    ApiCall *call = take(reads, key);
+void remote_reads_forget(JetStream *js, const Account *account, Slice reply) {
+    ApiCall *call = take(js->remote_reads, key_of(account, reply));
     if (call)
         api_drop(call);
 }
@@ -90,15 +90,10 @@ void remote_reads_keep(ApiCall *call) {
         timer_init(&reads->timer, on_timer);
         timer_set(js->home, &reads->timer, js->home->now_ns + LOOK_NS);
     }
-    uint64_t key = key_of(call->account, call->reply);
-    forget(reads, key);
+    remote_reads_forget(js, call->account, call->reply);
     call->wait.mark = js->home->now_ns + KEEP_NS;
     api_detach(call);
-    map64_put(&reads->calls, key, call);
-}
-
-void remote_reads_on_message(JetStream *js, const Account *account, Slice subject) {
-    forget(js->remote_reads, key_of(account, subject));
+    map64_put(&reads->calls, key_of(call->account, call->reply), call);
 }
 
 void remote_reads_done(JetStream *js) {

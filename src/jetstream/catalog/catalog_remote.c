@@ -97,6 +97,9 @@ void catalog_hold(Catalog *catalog, ApiCall *call) {
     if (call->held_until_ns == 0)
         call->held_until_ns = catalog->js->home->now_ns +
                               (is_for_offline(catalog, call) ? OFFLINE_WAIT_NS : LEADER_WAIT_NS);
+    /* Pulls and gets of all workers gather here, and must leave room for other requests. */
+    if (call->endpoint->flags & API_NO_JSON && catalog->js->api->calls > API_CALLS_MAX / 2)
+        call->held_until_ns = catalog->js->home->now_ns;
     list_push_back(&catalog->held, &held->link);
     if (!timer_is_set(&catalog->held_timer) || call->held_until_ns < catalog->held_timer.due_ns)
         timer_set(catalog->js->home, &catalog->held_timer, call->held_until_ns);

@@ -1,0 +1,208 @@
+/* Runs in which a read goes to another server, while the leader or the replicas change. */
+#include "cluster_stage.h"
+#include "jetstream/call/call.h"
+
+static void expect_answers(const Request *request, unsigned count) {
+    if (client_answer_count(request) != count)
+        seed_fail("a request gets %u answers, not %u", client_answer_count(request), count);
+}
+
+/* Returns a server without a replica of the stream. */
+static unsigned begin_with_an_outsider(void) {
+    unsigned outsider = 0;
+    begin(5);
+    while (server_stream(outsider, book->name))
+        outsider++;
+    return outsider;
+}
+
+static void get_comes_between_two_leaders(void) {
+    unsigned outsider = begin_with_an_outsider();
+    const Request *gets[40];
+    if (pick(2))
+        server_end(a, END_KILL);
+    else
+        (void)client_step_down(a, book);
+    for (size_t i = 0; i < sizeof gets / sizeof *gets; i++) {
+        gets[i] = client_get(outsider, book, book->at[1]->key);
+        world_step(1);
+    }
+    for (size_t i = 0; i < sizeof gets / sizeof *gets; i++)
+        must(gets[i], "a get");
+    cluster_finish();
+}
+
+static void end_or_isolate(unsigned n) {
+    if (pick(2))
+        server_end(n, END_KILL);
+    else
+        fault_isolate(n);
+}
+
+static void leader_dies_with_reads_on_their_way(void) {
+    unsigned outsider = begin_with_an_outsider();
+    world.servers[a].is_paused = true;
+    const Request *reads[] = {client_info(b, book), client_info(outsider, book),
+                              client_get(outsider, book, book->at[1]->key),
+                              client_ask(c, book, "$JS.API.STREAM.MSG.GET.S0", "{\"seq\":1}")};
+    const Request *purge = client_ask(b, book, "$JS.API.STREAM.PURGE.S0", "{\"seq\":1}");
+    world_run(RETRY_MS);
+    end_or_isolate(a);
+    for (size_t i = 0; i < sizeof reads / sizeof *reads; i++)
+        must(reads[i], "a read");
+    if (client_wait(purge))
+        seed_fail("a write is repeated");
+    cluster_finish();
+}
+
+/* They wait at A for an entry that A never commits. */
+static void reads_wait_at_a_leader_that_is_deposed(void) {
+    begin(3);
+    fault_isolate(a);
+    (void)client_publish(a, book);
+    const Request *reads[] = {client_info(a, book),
+                              client_ask(a, book, "$JS.API.STREAM.MSG.GET.S0", "{\"seq\":1}")};
+    publish_within(b, book, FAILOVER_MS);
+    fault_heal(a);
+    for (size_t i = 0; i < sizeof reads / sizeof *reads; i++)
+        must(reads[i], "a read");
+    cluster_finish();
+}
+
+static void meta_leader_dies_with_a_read_on_its_way(void) {
+    begin(3);
+    for (a = 0; !leads_catalog(a);)
+        a++;
+    world.servers[a].is_paused = true;
+    const Request *names = client_ask((a + 1) % 3, book, "$JS.API.STREAM.NAMES", "");
+    world_run(RETRY_MS);
+    end_or_isolate(a);
+    must(names, "a list of names");
+    cluster_finish();
+}
+
+/* The client's server keeps only the smaller one. */
+static void leader_dies_with_a_large_read_on_its_way(void) {
+    static char body[5000];
+    begin(3);
+    world.servers[a].is_paused = true;
+    (void)snprintf(body, sizeof body, "%-4096s", "{\"seq\":1}");
+    const Request *kept = client_ask(b, book, "$JS.API.STREAM.MSG.GET.S0", body);
+    (void)snprintf(body, sizeof body, "%-4097s", "{\"seq\":1}");
+    const Request *large = client_ask(b, book, "$JS.API.STREAM.MSG.GET.S0", body);
+    world_run(RETRY_MS);
+    server_end(a, END_KILL);
+    must(kept, "a read");
+    world_run(FAILOVER_MS);
+    expect_answers(large, 0);
+    cluster_finish();
+}
+
+/* A comes back after the next leader is known, and answers. Two batches in one inbox would mix. */
+static void leader_stalls_with_a_batch_on_its_way(void) {
+    unsigned outsider = begin_with_an_outsider();
+    world.servers[a].is_paused = true;
+    const Request *batch =
+        client_ask(outsider, book, "$JS.API.DIRECT.GET.S0", "{\"seq\":1,\"batch\":3}");
+    publish_within(b, book, FAILOVER_MS);
+    world_run(10 * RETRY_MS);
+    world.servers[a].is_paused = false;
+    world_run(FAILOVER_MS);
+    expect_answers(batch, 3 + 1); /* and the end of the batch */
+    cluster_finish();
+}
+
+/* A passes the reads back to B, where their answers cross no link. Then A dies. */
+static void reads_come_back_to_their_server(void) {
+    const Request *reads[60];
+    char body[64];
+    begin(3);
+    (void)snprintf(body, sizeof body, "{\"placement\":{\"preferred\":\"n%u\"}}", b);
+    (void)client_ask(a, book, "$JS.API.STREAM.LEADER.STEPDOWN.S0", body);
+    for (size_t i = 0; i < sizeof reads / sizeof *reads; i++) {
+        reads[i] = client_info(b, book);
+        world_step(1);
+    }
+    world_run(FAILOVER_MS);
+    server_end(a, END_KILL);
+    world_run(FAILOVER_MS);
+    for (size_t i = 0; i < sizeof reads / sizeof *reads; i++)
+        expect_answers(reads[i], 1);
+    cluster_finish();
+}
+
+static void get_waits_on_a_replica_that_leaves(void) {
+    begin(3);
+    const Request *get = client_ask_with(b, book, "$JS.API.DIRECT.GET.S0",
+                                         "HW-Min-Seq: 7\r\nHW-Max-Wait: 60s", "{\"seq\":7}");
+    must(client_scale(a, book, 1), "an update");
+    world_run(SETTLE_MS);
+    if (server_stream(b, book->name))
+        seed_fail("the replica stays");
+    publish(a, book, 1);
+    must(get, "a get");
+    expect_answers(get, 1);
+    cluster_finish();
+}
+
+/* The stream was on A, and is made anew on B. B cannot apply that, so each sends to the other. */
+static void two_servers_take_each_other_for_the_leader(void) {
+    Book *books[6];
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    for (size_t i = 0; i < sizeof books / sizeof *books; i++)
+        books[i] = cluster_make_book(BOOK_LOG, 1);
+    a = watch_leader_of(books[0]);
+    b = leads_catalog((a + 1) % 3) ? (a + 2) % 3 : (a + 1) % 3;
+    for (size_t i = 0; i < sizeof books / sizeof *books; i++)
+        if (server_stream(b, books[i]->name)) /* the server with the fewest gets the next one */
+            must(client_delete(a, books[i]), "a delete");
+    world_run(FAILOVER_MS);
+    world.servers[b].is_disk_stalled = true;
+    must(client_delete(a, books[0]), "a delete");
+    (void)client_create(a, book = client_new_book(BOOK_LOG, 1));
+    world_run(10 * RETRY_MS);
+    if (server_stream(a, "S0") || server_stream(3 - a - b, "S0"))
+        seed_fail("the stream is not assigned to B");
+    const Request *get = client_ask(a, book, "$JS.API.DIRECT.GET.S0", "{\"seq\":1}");
+    const Request *pull = client_pull(a, book, 1);
+    world_run(FAILOVER_MS);
+    expect_answers(get, 1);
+    expect_answers(pull, 1);
+    cluster_finish();
+}
+
+/* They wait on the catalog's worker, which takes no request at all beyond API_CALLS_MAX. */
+static void many_gets_wait_for_a_server_that_is_down(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    b = (a + 1) % 3;
+    server_end(a, END_KILL);
+    world_run(FAILOVER_MS);
+    for (unsigned i = 0; i < API_CALLS_MAX; i++) {
+        server_publish(
+            b, false,
+            &(Message){.subject = LIT("$JS.API.DIRECT.GET.S0.s0.0"), .reply = LIT("nobody")});
+        if (i % 1000 == 0)
+            world_step(1);
+    }
+    world_run(RETRY_MS);
+    if (world.servers[b].all[0]->jetstream->api->calls >= API_CALLS_MAX)
+        seed_fail("gets leave no room for other requests");
+    cluster_finish();
+}
+
+const ClusterScenario cluster_read_scenarios[] = {
+    SCENARIO(get_comes_between_two_leaders),
+    SCENARIO(leader_dies_with_reads_on_their_way),
+    SCENARIO(reads_wait_at_a_leader_that_is_deposed),
+    SCENARIO(meta_leader_dies_with_a_read_on_its_way),
+    SCENARIO(leader_dies_with_a_large_read_on_its_way),
+    SCENARIO(leader_stalls_with_a_batch_on_its_way),
+    SCENARIO(reads_come_back_to_their_server),
+    SCENARIO(get_waits_on_a_replica_that_leaves),
+    SCENARIO(two_servers_take_each_other_for_the_leader),
+    SCENARIO(many_gets_wait_for_a_server_that_is_down),
+    {0},
+};
