@@ -128,11 +128,19 @@ static void step(void) {
 /* A rolled-back SUPER and a log without its end look like an earlier day. */
 static bool is_super_harmed;
 
+static void lose_if_index_file(const char *path) {
+    if (strstr(path, "/idx/"))
+        file_lose(path);
+}
+
 static void damage_any(void) {
     Super before = {0}, after = {0};
     bool is_half;
     bool had_super = super_read("/sim", &before, &is_half) == OK;
-    files_damage(file_harm_somehow);
+    if (pick(6))
+        files_damage(file_harm_somehow);
+    else
+        files_harm_all(lose_if_index_file);
     is_super_harmed = !had_super || super_read("/sim", &after, &is_half) != OK ||
                       after.generation != before.generation;
 }

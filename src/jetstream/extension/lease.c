@@ -338,9 +338,12 @@ static Status load(Stream *stream, Slice bytes) {
     for (; count; count--) {
         if (!packed_read_u64(&bytes, &seq) || !packed_read_i64(&bytes, &ttl_ns) ||
             !packed_read_i64(&bytes, &due_ns) || !packed_read_slice(&bytes, &bind) ||
-            ttl_ns < ns_per_second || !msg_index_get(stream->index, seq) || lease_find(stream, seq))
+            ttl_ns < ns_per_second || lease_find(stream, seq))
             return ERR_CORRUPT;
-        put(stream, seq, ttl_ns, due_ns, bind);
+        if (msg_index_get(stream->index, seq))
+            put(stream, seq, ttl_ns, due_ns, bind);
+        else if (!stream->group.is_index_file_lost)
+            return ERR_CORRUPT;
     }
     return OK;
 }

@@ -7,10 +7,11 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "io/disk.h"
 #include "jetstream/extension/lease.h"
 #include "jetstream/extension/stream_refresh.h"
 #include "jetstream/message/messages_private.h"
-#include "rig/world_stream.h"
+#include "rig/world_index_file.h"
 
 /* What our extensions keep beside the messages, in checkpoints. */
 
@@ -157,6 +158,29 @@ static void damaged_checkpoints_break_nothing(void **state) {
     buf_done(&saved);
 }
 
+static void a_lost_index_file_takes_leases_and_touched_times_along(void **state) {
+    (void)state;
+    Stream *stream = filled();
+    for (unsigned i = 0; stream->state.last_seq + 1 < MSG_PAGE_SLOTS; i++) {
+        char subject[16];
+        (void)snprintf(subject, sizeof subject, "s.%u", i);
+        (void)world_request(stream, subject, NULL, "x");
+    }
+    world_freeze(stream, 1);
+    char *path = journal_index_path(script.js->journal, stream->group.id, 1);
+    assert_int_equal(disk_remove(path), OK);
+    Stream *copy =
+        stream_new(script.js, stream->account, stream->group.id, world_config(CONFIG), 1);
+    assert_int_equal(stream_load(&copy->group, buf_slice(&world_frozen)), OK);
+    assert_int_equal(copy->state.messages, 0);
+    assert_int_equal(copy->state.first_seq, stream->state.last_seq + 1);
+    assert_null(lease_find(copy, 5));
+    stream_free(copy);
+    stream_free(stream);
+    buf_done(&world_frozen);
+    mem_free(path);
+}
+
 static void a_purge_takes_leases_and_touched_times_along(void **state) {
     (void)state;
     Stream *stream = filled();
@@ -178,6 +202,7 @@ int main(void) {
         TEST(checkpoints_keep_a_lease_that_was_touched_for_centuries),
         TEST(checkpoints_keep_a_lease_with_a_bind_beyond_the_limit),
         TEST(damaged_checkpoints_break_nothing),
+        TEST(a_lost_index_file_takes_leases_and_touched_times_along),
         TEST(a_purge_takes_leases_and_touched_times_along),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

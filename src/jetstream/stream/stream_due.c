@@ -67,9 +67,10 @@ Status stream_dues_load(Stream *stream, Slice bytes) {
     for (; count; count--) {
         if (!packed_read_u64(&bytes, &seq) || !packed_read_i64(&bytes, &due_ns) || due_ns <= 0)
             return ERR_CORRUPT;
-        if (!msg_index_get(stream->index, seq))
+        if (msg_index_get(stream->index, seq))
+            remember(stream, seq, due_ns); /* the queue has it, or gets it when the record comes */
+        else if (!stream->group.is_index_file_lost)
             return ERR_CORRUPT;
-        remember(stream, seq, due_ns); /* the queue has it, or gets it when the record comes */
     }
     return OK;
 }

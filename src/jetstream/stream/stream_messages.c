@@ -283,6 +283,8 @@ static Status load_ttls(Stream *stream, Slice *from) {
         const MsgSlot *slot = msg_index_get(stream->index, seq);
         if (slot && slot->size & MSG_UNSEEN && !(slot->place & MSG_IN_HEAP))
             continue; /* its record says it again */
+        if (!slot && stream->group.is_index_file_lost)
+            continue;
         if (!slot || !(slot->size & MSG_HAS_TTL))
             return ERR_CORRUPT;
         ttl_queue_push(&stream->parts->expiry.ttls, due_ns, seq);
