@@ -157,8 +157,7 @@ static uint64_t sum_of_messages(void) {
     return sum;
 }
 
-/* False: SUPER is lost and the store is refused, as it may look like something else, or have lost
- * its key. damage may be NULL. */
+/* False: SUPER is lost and the store is refused, as it has lost its key. damage may be NULL. */
 static bool restart(SimOptions *options, void (*damage)(void)) {
     uint64_t sum = sum_of_messages();
     bool is_killed = pick(2);
@@ -174,7 +173,8 @@ static bool restart(SimOptions *options, void (*damage)(void)) {
     if (is_open && damage == damage_any && !is_killed && !is_super_harmed &&
         sum_of_messages() < sum && seed_lines() == lines)
         seed_fail("messages are gone, and the store says nothing");
-    if (!is_open && super_read("/sim", &(Super){0}, &(bool){0}) == OK)
+    Status super = is_open ? OK : super_read("/sim", &(Super){0}, &(bool){0});
+    if (!is_open && (super == OK || super == ERR_VERSION))
         seed_fail("the store does not open");
     return is_open;
 }

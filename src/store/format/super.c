@@ -36,7 +36,8 @@ typedef enum SourceState {
     COPY_GOOD,
     COPY_BLANK,
     COPY_DAMAGED,
-    COPY_FOREIGN
+    COPY_WITHOUT_MAGIC, /* damaged, or somebody else's */
+    COPY_NEWER
 } SourceState;
 
 static const char *source_name(uint64_t generation) {
@@ -51,18 +52,20 @@ static bool is_magic_like(const char *magic) {
     return equal >= 6;
 }
 
-static SourceState judge(const SuperPage *page, size_t len, Super *out_super) {
+static SourceState judge(const SuperPage *page, uint64_t len, Super *out_super) {
     static const char zeros[sizeof MAGIC];
     if (len < sizeof MAGIC || memcmp(page->magic, zeros, sizeof MAGIC) == 0)
         return COPY_BLANK;
     if (!is_magic_like(page->magic))
-        return COPY_FOREIGN;
+        return COPY_WITHOUT_MAGIC;
+    if (len > sizeof *page)
+        return COPY_NEWER;
     if (len != sizeof *page || memcmp(page->magic, MAGIC, sizeof MAGIC) != 0 ||
         page->checksum != hash_checksum(page, offsetof(SuperPage, checksum)))
         return COPY_DAMAGED;
     if (page->version < SUPER_VERSION || page->version > SUPER_VERSION_ENCRYPTED ||
         page->seal_count > SUPER_SEALS_MAX)
-        return COPY_FOREIGN;
+        return COPY_NEWER;
     *out_super = (Super){
         .generation = page->generation,
         .epoch = page->epoch,
@@ -102,8 +105,18 @@ static Status read_copy(const char *dir, const char *name, Super *out_super,
         status = disk_read(file, &page, len, 0);
     disk_close(file);
     if (status == OK)
-        *out_state = size > sizeof page ? COPY_FOREIGN : judge(&page, len, out_super);
+        *out_state = judge(&page, size, out_super);
     return status;
+}
+
+static void note_log(void *has_log, const char *name, bool is_dir) {
+    *(bool *)has_log |= is_dir && strcmp(name, "log") == 0;
+}
+
+/* A server makes the log's directory only after it has accepted dir as a store. */
+static bool has_been_store(const char *dir) {
+    bool has_log = false;
+    return disk_list(dir, note_log, &has_log) == OK && has_log;
 }
 
 Status super_read(const char *dir, Super *out_super, bool *out_is_one_damaged) {
@@ -122,8 +135,10 @@ Status super_read(const char *dir, Super *out_super, bool *out_is_one_damaged) {
         *out_is_one_damaged = !is_good[!newest];
         return OK;
     }
-    if (states[0] == COPY_FOREIGN || states[1] == COPY_FOREIGN)
+    if (states[0] == COPY_NEWER || states[1] == COPY_NEWER)
         return ERR_VERSION;
+    if (states[0] == COPY_WITHOUT_MAGIC || states[1] == COPY_WITHOUT_MAGIC)
+        return has_been_store(dir) ? ERR_CORRUPT : ERR_VERSION;
     if (states[0] == COPY_DAMAGED || states[1] == COPY_DAMAGED)
         return ERR_CORRUPT;
     return ERR_NOT_FOUND;

@@ -391,6 +391,17 @@ static void somebody_elses_directory_is_left_alone(void **state) {
     assert_false(is_there("SUPER.b"));
 }
 
+static void a_super_whose_magic_is_rotten_is_ours(void **state) {
+    (void)state;
+    LogOptions opts = options();
+    Seen seen;
+    log_close(open_log(&opts, &seen));
+    write_text("SUPER.a", "what rot has left of it");
+    write_text("SUPER.b", "");
+    log_close(open_log(&opts, &seen));
+    assert_int_equal(super_read(dir, &(Super){0}, &(bool){0}), OK);
+}
+
 static void unknown_files_are_set_aside(void **state) {
     (void)state;
     LogOptions opts = options();
@@ -817,6 +828,7 @@ int main(void) {
         TEST(a_segment_left_early_gives_back_what_was_not_written),
         TEST(a_second_opener_is_told_that_it_is_busy),
         TEST(somebody_elses_directory_is_left_alone),
+        TEST(a_super_whose_magic_is_rotten_is_ours),
         TEST(unknown_files_are_set_aside),
         TEST(a_segment_cut_to_nothing_is_reported_as_damage),
         TEST(a_segment_cut_between_two_blocks_too),
