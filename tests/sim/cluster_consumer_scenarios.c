@@ -217,6 +217,46 @@ static void last_of_a_subject_is_rotten(void) {
     expect_pending(server_stream(a, book->name)->state.num_subjects);
 }
 
+static void rot_on(unsigned n, uint64_t seq) {
+    world.has_damage = true;
+    (void)stream_mark_damaged(server_stream(n, book->name), seq);
+}
+
+/* Only C can give the last message of a key. A newer message of another key must wait behind it. */
+static void whole_copy_is_away(void) {
+    bool is_of_lasts = pick(2);
+    begin(3);
+    server_end(c, END_KILL);
+    uint64_t seq = book->last_of_key[book->at[1 + pick(6)]->key];
+    size_t count = is_of_lasts ? server_stream(a, book->name)->state.num_subjects : 6;
+    rot_on(b, seq);
+    rot_on(a, seq);
+    must(put_consumer("D", is_of_lasts ? EXPLICIT ",\"deliver_policy\":\"last_per_subject\","
+                                                  "\"filter_subject\":\"s0.*\""
+                                       : EXPLICIT),
+         "a consumer");
+    pull("7");
+    world_run(pick(12 * 1000));
+    publish(a, book, 1);
+    world_run(pick(2000));
+    server_start(c);
+    world_run(ELECTIONS_MS);
+    expect_pending(count + 1);
+}
+
+/* The consumer goes on once every replica has said that it lacks the message. */
+static void no_copy_is_whole(void) {
+    begin(3);
+    uint64_t seq = 1 + pick(6);
+    for (unsigned n = 0; n < world.count; n++)
+        rot_on(n, seq);
+    must(put_consumer("D", EXPLICIT), "a consumer");
+    pull("6");
+    world_run(ELECTIONS_MS);
+    if (consumer_pending_count(consumer_on(a, "D")) != 5)
+        seed_fail("the consumer waits for a message that no replica has");
+}
+
 static void follower_sees_schedules_fire(void) {
     enum { SCHEDULES = 200, FIRINGS = 2000 };
     char subject[TEXT_BYTES];
@@ -406,6 +446,8 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(delivery_precedes_the_return_of_a_source),
     SCENARIO(delivery_precedes_new_filters),
     SCENARIO(last_of_a_subject_is_rotten),
+    SCENARIO(whole_copy_is_away),
+    SCENARIO(no_copy_is_whole),
     SCENARIO(follower_sees_schedules_fire),
     SCENARIO(consumers_do_anything),
     SCENARIO(deposed_leader_is_asked),

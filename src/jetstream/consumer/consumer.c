@@ -68,14 +68,12 @@ static void initial_free(Consumer *consumer) {
     consumer->initial = NULL;
 }
 
-static void leave_out_damaged(const Stream *stream, Initial *initial) {
-    size_t kept = initial->at;
-    if (!stream->state.damaged)
-        return;
-    for (size_t i = initial->at; i < initial->len; i++)
-        if (!stream_is_damaged(stream, initial->seqs[i]))
-            initial->seqs[kept++] = initial->seqs[i];
-    initial->len = kept;
+/* Damaged messages stay in the list, as a repair may bring them back. */
+static size_t count_undamaged(const Stream *stream, const Initial *initial) {
+    size_t count = initial->len - initial->at;
+    for (size_t i = initial->at; stream->state.damaged && i < initial->len; i++)
+        count -= stream_is_damaged(stream, initial->seqs[i]);
+    return count;
 }
 
 /* The last message of each subject up to initial_upto, those not delivered yet. */
@@ -111,7 +109,6 @@ static uint64_t start_at_last_per_subject(Consumer *consumer, InitialList *list)
     Initial *initial = consumer->initial;
     uint64_t start = initial->len ? initial->seqs[0] : consumer->initial_upto + 1;
     consumer->is_initial = initial->len > 0;
-    leave_out_damaged(stream, initial); /* only now: all replicas must begin at the same sequence */
     if (!consumer->is_initial)
         initial_free(consumer);
     return start;
@@ -373,12 +370,10 @@ void consumer_recount(Consumer *consumer) {
     Stream *stream = consumer_stream(consumer);
     Filters filters = consumer_filters(consumer);
     if (consumer->is_initial && consumer->delivered.sseq < consumer->initial_upto) {
-        if (consumer->initial == NULL) {
+        if (consumer->initial == NULL)
             initial_build(consumer);
-            leave_out_damaged(stream, consumer->initial);
-        }
         consumer->next_seq = consumer->initial_upto + 1;
-        consumer->num_pending = consumer->initial->len - consumer->initial->at;
+        consumer->num_pending = count_undamaged(stream, consumer->initial);
     } else {
         initial_free(consumer);
         consumer->is_initial = false;

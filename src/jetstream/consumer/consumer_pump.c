@@ -131,16 +131,25 @@ enum {
     LOOK_AHEAD_LAST = 8,
 };
 
-/* ERR_AGAIN: a fetch is under way. */
+/* ERR_AGAIN: the consumer pumps again when the disk or another replica has given the message. */
+static Status read_or_fetch(Consumer *consumer, uint64_t seq, StoredMsg *out_msg) {
+    Stream *stream = consumer_stream(consumer);
+    Status status = stream_read(stream, seq, out_msg);
+    if (status != ERR_AGAIN && (status != ERR_CORRUPT || !stream->may_be_repaired))
+        return status;
+    consumer->is_fetching = true;
+    stream_fetch(stream, seq, &consumer->fetch);
+    return ERR_AGAIN;
+}
+
+/* ERR_AGAIN: the consumer pumps again when it can read the message. */
 static Status read_message(Consumer *consumer, uint64_t seq, StoredMsg *out_msg) {
-    Status status = stream_read(consumer_stream(consumer), seq, out_msg);
-    if (status == ERR_AGAIN) {
-        consumer->is_fetching = true;
-        stream_fetch(consumer_stream(consumer), seq, &consumer->fetch);
-    } else if (status == ERR_IO) { /* not damaged, as far as is known: a little later */
+    Status status = read_or_fetch(consumer, seq, out_msg);
+    if (status == ERR_IO) { /* not damaged, as far as is known: a little later */
         consumer_arm(consumer, consumer->home->now_ns + (uint64_t)READ_AGAIN_MS * NS_PER_MS);
         return ERR_AGAIN;
-    } else if (status != OK && status != ERR_NOT_FOUND) {
+    }
+    if (status != OK && status != ERR_AGAIN && status != ERR_NOT_FOUND) {
         if (!consumer->was_corrupt)
             LOG_ERR("damaged message skipped", "stream=%.*s consumer=%.*s seq=%llu status=%s",
                     SLICE_ARG(stream_name(consumer_stream(consumer))),
@@ -292,18 +301,14 @@ static uint64_t seq_behind(Consumer *consumer, uint64_t seq) {
  * is being sought or fetched. */
 static Status look_ahead(Consumer *consumer, uint64_t seq) {
     bool has_damage = consumer_stream(consumer)->state.damaged != 0;
-    bool is_repairing = consumer_stream(consumer)->is_repairing; /* more are about to be pending */
-    while ((consumer->num_pending > 1 || is_repairing) &&
+    bool may_have_more = consumer_stream(consumer)->may_be_repaired;
+    while ((consumer->num_pending > 1 || may_have_more) &&
            (has_damage || consumer->num_pending <= LOOK_AHEAD_LAST) &&
            (seq = seq_behind(consumer, seq)) != 0) {
         StoredMsg msg;
-        Status status = stream_read(consumer_stream(consumer), seq, &msg);
+        Status status = read_or_fetch(consumer, seq, &msg);
         if (status == OK)
             stored_msg_done(&msg);
-        if (status == ERR_AGAIN) {
-            consumer->is_fetching = true;
-            stream_fetch(consumer_stream(consumer), seq, &consumer->fetch);
-        }
         if (status != ERR_CORRUPT && status != ERR_NOT_FOUND)
             return status;
     }
@@ -368,9 +373,11 @@ void consumer_pump(Consumer *consumer) {
 }
 
 void consumer_offer(Consumer *consumer, const StoredMsg *msg) {
-    bool is_next = consumer->num_pending == 1 && consumer->initial == NULL &&
+    /* num_pending leaves out damaged messages, and a repair may bring one before this one. */
+    bool may_be_behind = consumer_stream(consumer)->may_be_repaired;
+    bool is_next = consumer->num_pending == 1 && consumer->initial == NULL && !may_be_behind &&
                    (consumer->acks == NULL || consumer->acks->queued == 0);
-    if (msg->is_unread) {
+    if (msg->is_unread || may_be_behind) {
         if (is_next)
             consumer->next_seq = msg->seq;
         consumer_pump_soon(consumer);

@@ -347,7 +347,7 @@ void stream_fetch(Stream *stream, uint64_t seq, Wait *wait) {
     BlobPart part;
     Blob *blob;
     if (!part_to_fetch(stream, seq, &part, &blob)) {
-        if (stream->is_repairing && stream_is_damaged(stream, seq))
+        if (stream->may_be_repaired && stream_is_damaged(stream, seq))
             wait_add(&messages->waits[FOR_REPAIR], wait);
         else
             stream_wait_for_turn(stream, wait);

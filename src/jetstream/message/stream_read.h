@@ -42,19 +42,20 @@ struct Stream {
     int64_t applied_ns; /* time of the newest entry */
     /* NULL, or: the clock was ahead by more than CLOCK_STEP_NS_MIN, and went back. */
     void (*on_clock_back)(Stream *stream, int64_t now_ns);
-    bool is_started;     /* it has subscribed; not in recovery, nor when it goes */
-    bool is_unserved;    /* its account has no JetStream now (stream_serve) */
-    bool is_leaving;     /* this replica is deleted, and the stream lives on elsewhere */
-    bool is_hidden;      /* being restored: not started, in no directory, nobody sees it */
-    bool is_repairing;   /* other replicas are asked for damaged messages: readers wait */
-    int64_t led_ns;      /* wall: since then it leads; of replicated streams */
-    bool is_replicated;  /* other servers have replicas: nothing changes without an entry */
-    bool is_new_restore; /* restored since this server's start, and not on a majority yet */
-    bool lacks_replicas; /* restored, and not on a majority yet: it takes no messages */
-    List replica_waits;  /* for the end of that */
-    int64_t unled_ns;    /* of a replicated stream: since when nobody leads it, as far as is known
-                            here; 0 = somebody does */
-    StreamState state;   /* bytes as nats-server counts them (22 + ... per message) */
+    bool is_started;      /* it has subscribed; not in recovery, nor when it goes */
+    bool is_unserved;     /* its account has no JetStream now (stream_serve) */
+    bool is_leaving;      /* this replica is deleted, and the stream lives on elsewhere */
+    bool is_hidden;       /* being restored: not started, in no directory, nobody sees it */
+    bool is_repairing;    /* other replicas are asked for damaged messages: readers wait */
+    bool may_be_repaired; /* the same, or one of them has yet to answer: consumers wait */
+    int64_t led_ns;       /* wall: since then it leads; of replicated streams */
+    bool is_replicated;   /* other servers have replicas: nothing changes without an entry */
+    bool is_new_restore;  /* restored since this server's start, and not on a majority yet */
+    bool lacks_replicas;  /* restored, and not on a majority yet: it takes no messages */
+    List replica_waits;   /* for the end of that */
+    int64_t unled_ns;     /* of a replicated stream: since when nobody leads it, as far as is known
+                             here; 0 = somebody does */
+    StreamState state;    /* bytes as nats-server counts them (22 + ... per message) */
     uint64_t failed_writes; /* entries that the store had no room for, or lost */
     MsgIndex *index;
     SubjectIndex subjects;

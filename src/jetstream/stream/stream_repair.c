@@ -12,10 +12,11 @@
 enum {
     SEQS_PER_REQUEST = 512,
     RETRY_MS = 250,
-    /* After so many requests in vain readers stop waiting, and other messages get their turn. */
+    /* After so many requests in vain gets stop waiting, and other messages get their turn. */
     TRIES_MAX = 20,
     /* What stayed damaged is asked for again after this. */
     RESCAN_MS = 20 * 1000,
+    RESCAN_FOR_CONSUMERS_MS = 1000,
     SLOTS_PER_TURN = 16 * 1024,
     /* Damage seldom hits one message alone: so many behind each damaged one are read. */
     PROBES = 64,
@@ -32,6 +33,8 @@ typedef struct StreamRepair {
     unsigned probes_left;
     Wait probe;
     unsigned tries;
+    VEC(uint64_t) lacking; /* replicas that had nothing for the last request */
+    bool is_unanswered;    /* this pass has left messages that a silent replica may have */
     bool is_writing;
 
     /* stream_repair_verify */
@@ -45,6 +48,7 @@ typedef struct StreamRepair {
     Buf request;
     Slice unread; /* of request */
     MovedWriter reply;
+    bool is_reply_unsure; /* the disk has refused a read, and may give the message later */
     Wait fetch;
 } StreamRepair;
 
@@ -78,6 +82,7 @@ void stream_repair_free(Stream *stream) {
     wait_cancel(&repair->verify);
     vec_done(&repair->survivors);
     vec_done(&repair->wanted);
+    vec_done(&repair->lacking);
     buf_done(&repair->request);
     moved_writer_done(&repair->reply);
     mem_free(repair);
@@ -97,6 +102,24 @@ static size_t count_voters(const Stream *stream) {
     return voters;
 }
 
+static bool is_lacking(const StreamRepair *repair, uint64_t replica) {
+    for (size_t i = 0; i < repair->lacking.len; i++)
+        if (repair->lacking.at[i] == replica)
+            return true;
+    return false;
+}
+
+static bool are_all_lacking(const StreamRepair *repair) {
+    const JournalGroup *group = &repair->stream->group;
+    ConsensusMember members[MEMBERS_MAX];
+    size_t count = journal_members(group, members, MEMBERS_MAX);
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++)
+        if (!members[i].is_learner && members[i].replica != journal_replica(group) &&
+            !is_lacking(repair, members[i].replica))
+            return false;
+    return true;
+}
+
 void stream_repair_start(Stream *stream, uint64_t seq) {
     bool has_survivors = stream->parts->repair && stream->parts->repair->survivors.len;
     if (!stream->state.damaged || (count_voters(stream) < 2 && !has_survivors))
@@ -111,10 +134,10 @@ void stream_repair_start(Stream *stream, uint64_t seq) {
     } else {
         repair->scan_seq = 1;
     }
+    repair->tries = 0;
     if (stream->is_repairing)
         return;
-    stream->is_repairing = true;
-    repair->tries = 0;
+    stream->is_repairing = stream->may_be_repaired = true;
     run_in(repair, 0);
 }
 
@@ -218,6 +241,7 @@ static size_t next_request(StreamRepair *repair) {
 
 static void ask(StreamRepair *repair, size_t count) {
     Buf seqs = {0};
+    vec_clear(&repair->lacking);
     for (size_t i = repair->wanted.len - count; i < repair->wanted.len; i++)
         packed_write_u64(&seqs, repair->wanted.at[i]);
     const Record request = {.type = RECORD_SKIP, .payload = buf_slice(&seqs)};
@@ -227,9 +251,41 @@ static void ask(StreamRepair *repair, size_t count) {
     buf_done(&seqs);
 }
 
-static void release_readers(Stream *stream) {
+static void release_gets(Stream *stream) {
     stream->is_repairing = false;
     stream_wake_for_repair(stream);
+}
+
+static void release_all(Stream *stream) {
+    stream->may_be_repaired = false;
+    release_gets(stream);
+}
+
+/* Each damaged message has been asked for. */
+static void end_pass(StreamRepair *repair) {
+    Stream *stream = repair->stream;
+    bool do_consumers_wait = repair->is_unanswered && stream->may_be_repaired;
+    repair->is_unanswered = false;
+    repair->scan_seq = 1;
+    run_in(repair, do_consumers_wait ? RESCAN_FOR_CONSUMERS_MS : RESCAN_MS);
+    if (do_consumers_wait)
+        release_gets(stream);
+    else
+        release_all(stream);
+}
+
+static void give_up_request(StreamRepair *repair, size_t count) {
+    Stream *stream = repair->stream;
+    bool is_unanswered = !are_all_lacking(repair);
+    if (is_unanswered && stream->is_repairing)
+        LOG_WARNING("damaged messages wait for a replica that does not answer",
+                    "stream=%.*s messages=%llu", SLICE_ARG(stream_name(stream)),
+                    (unsigned long long)stream->state.damaged);
+    repair->is_unanswered |= is_unanswered;
+    repair->wanted.len -= count;
+    repair->tries = 0;
+    run_in(repair, 0);
+    release_gets(stream);
 }
 
 static void on_timer(Timer *timer) {
@@ -238,22 +294,18 @@ static void on_timer(Timer *timer) {
     size_t count = next_request(repair);
     if (!stream->group.replica || !stream->state.damaged) {
         repair->scan_seq = 0;
-        release_readers(stream);
+        repair->is_unanswered = false;
+        release_all(stream);
     } else if (count && repair->tries++ < TRIES_MAX) {
         ask(repair, count);
         run_in(repair, RETRY_MS);
     } else if (count) {
-        repair->wanted.len -= count;
-        repair->tries = 0;
-        run_in(repair, 0);
-        release_readers(stream);
+        give_up_request(repair, count);
     } else if (repair->scan_seq) {
         scan_some(repair);
         run_in(repair, 0);
     } else {
-        repair->scan_seq = 1;
-        run_in(repair, RESCAN_MS);
-        release_readers(stream);
+        end_pass(repair);
     }
 }
 
@@ -274,9 +326,10 @@ static void answer(StreamRepair *repair) {
             stream_fetch(stream, seq, &repair->fetch);
             return;
         }
+        repair->is_reply_unsure |= status == ERR_IO;
     }
     const Record reply = moved_writer_record(&repair->reply);
-    if (repair->reply.count && stream->group.replica)
+    if ((repair->reply.count || !repair->is_reply_unsure) && stream->group.replica)
         journal_tell(&stream->group, repair->asker, &reply);
     moved_writer_clear(&repair->reply);
 }
@@ -290,6 +343,7 @@ static void on_request(StreamRepair *repair, uint64_t from, Slice seqs) {
     if (link_is_listed(&repair->fetch.link))
         return; /* it asks again */
     repair->asker = from;
+    repair->is_reply_unsure = false;
     buf_clear(&repair->request);
     buf_append(&repair->request, seqs);
     repair->unread = buf_slice(&repair->request);
@@ -322,7 +376,7 @@ static void add_for_slot(const MovedMember *member, const MsgSlot *slot, MovedWr
     buf_done(&payload);
 }
 
-static void on_reply(StreamRepair *repair, const Record *reply) {
+static void on_reply(StreamRepair *repair, uint64_t from, const Record *reply) {
     Stream *stream = repair->stream;
     MovedWriter writer = {0};
     MovedScan scan;
@@ -338,6 +392,8 @@ static void on_reply(StreamRepair *repair, const Record *reply) {
     if (repair->is_writing)
         journal_note(stream->js->journal, &stream->group, &note,
                      &(ProposalContext){.kind = PROPOSED_REPAIR}, true);
+    else if (!is_lacking(repair, from))
+        vec_push(&repair->lacking, from);
     moved_writer_done(&writer);
 }
 
@@ -346,7 +402,7 @@ void stream_repair_on_told(JournalGroup *group, uint64_t from, const Record *rec
     if (record->type == RECORD_SKIP)
         on_request(repair, from, record->payload);
     else if (record->type == RECORD_MOVED && !repair->is_writing)
-        on_reply(repair, record);
+        on_reply(repair, from, record);
 }
 
 static void replace(Stream *stream, const MovedMember *member, MsgSlot slot) {

@@ -1,10 +1,12 @@
 /* Repair: a replica fetches the messages that its disk no longer gives from the other replicas, and
- * appends them anew. Readers wait meanwhile (Stream.is_repairing), so consumers skip nothing that
- * another replica has. The next checkpoint makes a repair durable; a crash before it repeats it.
+ * appends them anew. Gets wait for some seconds (Stream.is_repairing). Consumers wait until every
+ * voter has answered (Stream.may_be_repaired), so they skip nothing that another replica has. The
+ * next checkpoint makes a repair durable; a crash before it repeats it.
  *
  * Replicas tell each other (journal_tell):
  *   RECORD_SKIP   a request. payload: sequences (packed.h)
- *   RECORD_MOVED  the reply: those that the replica can read, as in stream_fill.h */
+ *   RECORD_MOVED  the reply: those that the replica can read, as in stream_fill.h; empty if it has
+ *                 none */
 #pragma once
 
 #include "jetstream/message/stream_read.h"
