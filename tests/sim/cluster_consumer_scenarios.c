@@ -257,6 +257,31 @@ static void no_copy_is_whole(void) {
         seed_fail("the consumer waits for a message that no replica has");
 }
 
+/* Only C can give the schedule, or the message that it copies. */
+static void schedule_waits_for_a_repair(void) {
+    enum { SOURCE_SEQ = 1, SCHEDULE_SEQ, FIRED_SEQ };
+    StoredMsg fired;
+    begin_with(BOOK_LOG, "\"allow_msg_schedules\":true");
+    must(client_ask(a, book, "s0.source", "copied"), "a publish");
+    must(client_ask_with(a, book, "s0.timer",
+                         "Nats-Schedule: @every 2s\r\nNats-Schedule-Target: s0.0\r\n"
+                         "Nats-Schedule-Source: s0.source",
+                         ""),
+         "a schedule");
+    world_run(RETRY_MS);
+    server_end(c, END_KILL);
+    uint64_t seq = pick(2) ? SOURCE_SEQ : SCHEDULE_SEQ;
+    rot_on(b, seq);
+    rot_on(a, seq);
+    world_run(2 * ELECTIONS_MS);
+    server_start(c);
+    world_run(ELECTIONS_MS);
+    if (stream_read_now(server_stream(a, book->name), FIRED_SEQ, &fired) != OK ||
+        !slice_equal(fired.payload, LIT("copied")))
+        seed_fail("the schedule has not copied its source");
+    stored_msg_done(&fired);
+}
+
 static void follower_sees_schedules_fire(void) {
     enum { SCHEDULES = 200, FIRINGS = 2000 };
     char subject[TEXT_BYTES];
@@ -448,6 +473,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(last_of_a_subject_is_rotten),
     SCENARIO(whole_copy_is_away),
     SCENARIO(no_copy_is_whole),
+    SCENARIO(schedule_waits_for_a_repair),
     SCENARIO(follower_sees_schedules_fire),
     SCENARIO(consumers_do_anything),
     SCENARIO(deposed_leader_is_asked),

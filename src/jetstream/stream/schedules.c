@@ -20,7 +20,7 @@ enum {
     TICK_NS = 20 * 1000000, /* at the earliest after now: what is due together goes together */
     FIRE_PER_TICK = 256,    /* the rest goes in the next turns */
     QUEUE_SLACK = 1024,     /* dead entries of the queue before it is cleaned */
-    RETRY_NS = 1000000000,  /* after a refusal by the log */
+    RETRY_NS = 1000000000,  /* after a refusal by the log, or a read that failed */
 };
 static const int64_t SLEEP_MAX_NS = 10ll * 1000000000; /* the wall clock may be set meanwhile */
 
@@ -401,14 +401,17 @@ static void wait_for(Stream *stream, uint64_t seq, uint64_t wanted_seq) {
     stream_fetch(stream, wanted_seq, &firing->wait);
 }
 
-/* The source's latest message. ERR_NOT_FOUND: the schedule's own bytes serve. */
+/* The source's latest message. ERR_NOT_FOUND: the schedule's own bytes serve. ERR_IO: the disk or
+ * another replica may give it later. */
 static Status read_source(Stream *stream, Slice source, StoredMsg *out_msg, uint64_t *out_seq) {
     const SubjectEntry *entry = source.len ? live_entry(stream, source) : NULL;
     if (!entry)
         return ERR_NOT_FOUND;
     *out_seq = entry->last;
     Status status = stream_read(stream, entry->last, out_msg);
-    return status == OK || status == ERR_AGAIN ? status : ERR_NOT_FOUND;
+    if (status == ERR_CORRUPT)
+        return stream->may_be_repaired ? ERR_IO : ERR_NOT_FOUND;
+    return status;
 }
 
 static void append_fired(Stream *stream, uint64_t seq, int64_t next_ns, Record *message) {
@@ -452,6 +455,11 @@ static bool propose(Stream *stream, const Standing *standing, const StoredMsg *s
     return true;
 }
 
+static void retry_later(Stream *stream, Standing *standing) {
+    standing->is_under_way = false;
+    ttl_queue_push(&schedules_of(stream)->queue, stream->clock_ns + RETRY_NS, standing->seq);
+}
+
 static void fire(Stream *stream, uint64_t seq) {
     Standing *standing = standing_of(schedules_of(stream), seq);
     StoredMsg schedule_msg, source_msg;
@@ -465,15 +473,16 @@ static void fire(Stream *stream, uint64_t seq) {
         wait_for(stream, seq, seq);
         return;
     }
-    if (status) { /* damaged, which was said */
-        standing->due_ns = INT64_MAX;
-        standing->is_under_way = false;
+    if (status) {
+        retry_later(stream, standing);
         return;
     }
     schedule_ask(schedule_msg.headers, &ask);
     status = read_source(stream, ask.source, &source_msg, &source_seq);
     if (status == ERR_AGAIN) {
         wait_for(stream, seq, source_seq);
+    } else if (status == ERR_IO) {
+        retry_later(stream, standing);
     } else if (!propose(stream, standing, &schedule_msg, &ask,
                         status == OK ? &source_msg : &schedule_msg)) {
         standing->due_ns = INT64_MAX;
@@ -490,8 +499,8 @@ void schedules_completed(Stream *stream, void *pointer) {
     if (!standing)
         return;
     standing->is_under_way = false;
-    if (standing->due_ns <= stream->clock_ns) /* it was refused: once more, a little later */
-        ttl_queue_push(&schedules->queue, stream->clock_ns + RETRY_NS, standing->seq);
+    if (standing->due_ns <= stream->clock_ns) /* it was refused */
+        retry_later(stream, standing);
 }
 
 static void on_timer(Timer *timer) {
