@@ -14,9 +14,6 @@ typedef struct SegmentScrub {
     uint64_t expected; /* where the next block should begin */
     bool has_previous, is_in_block;
     BlockHead previous, head;
-    /* Across segments: the last block met, and where its segment has room behind it. */
-    bool has_last;
-    uint64_t last_segment, last_number, last_end, last_bytes;
 } SegmentScrub;
 
 typedef struct IndexFileScrub {

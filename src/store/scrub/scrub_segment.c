@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "io/io_memory.h"
+#include "store/format/path.h"
 #include "store/log/log_cipher.h"
 #include "store/log/log_heal.h"
 #include "store/repair/bad.h"
@@ -16,8 +17,6 @@ void scrub_segment_begin(Scrub *scrub) {
     SegmentScrub *segment = &scrub->segment;
     segment->expected = 0;
     segment->has_previous = segment->is_in_block = false;
-    if (segment->has_last && scrub->current.number != segment->last_segment + 1)
-        segment->has_last = false;
 }
 
 /* NULL: memory is out, or the disk does not give it. */
@@ -95,15 +94,6 @@ static void note_hole(Scrub *scrub, uint64_t from, uint64_t to) {
         shared_unref(content);
 }
 
-/* Blocks are missing between the last one of the segment before and the first one here. */
-static void note_lost_end(Scrub *scrub) {
-    const SegmentScrub *segment = &scrub->segment;
-    ScrubFile before = {.kind = SCRUB_SEGMENT, .number = segment->last_segment};
-    scrub_note(scrub, &before, segment->last_end,
-               log_lost_end_bytes(scrub->log, segment->last_bytes, segment->last_end),
-               "blocks missing at the end", NULL);
-}
-
 static bool fits(const Scrub *scrub, const BlockHead *head) {
     const SegmentScrub *segment = &scrub->segment;
     if (head->segment != scrub->current.number || head->offset % BLOCK_ALIGN != 0 ||
@@ -123,9 +113,6 @@ static bool fits(const Scrub *scrub, const BlockHead *head) {
 /* A block begins. */
 static void meet(Scrub *scrub, const BlockHead *head) {
     SegmentScrub *segment = &scrub->segment;
-    if (segment->has_last && !segment->has_previous && head->offset == 0 &&
-        head->number > segment->last_number + 1)
-        note_lost_end(scrub);
     if (head->offset > segment->expected)
         note_hole(scrub, segment->expected, head->offset);
     segment->head = *head;
@@ -178,18 +165,48 @@ static void take_page(Scrub *scrub, const char *page, uint64_t at) {
     }
 }
 
+/* False: no block of that segment begins there. */
+static bool read_head(const Scrub *scrub, uint64_t segment, uint64_t offset, BlockHead *out_head) {
+    CLEANUP(path_free) char *folder = path_join(scrub->dir, "log");
+    CLEANUP(path_free) char *path = path_numbered(folder, "", segment, ".log");
+    char bytes[BLOCK_HEAD_BYTES];
+    DiskFile *file;
+    if (disk_open(path, DISK_READ, &file) != OK)
+        return false;
+    Status status = disk_read(file, bytes, sizeof bytes, offset);
+    disk_close(file);
+    return status == OK && block_head_parse(bytes, out_head) && out_head->segment == segment &&
+           out_head->offset == offset &&
+           memcmp(out_head->store_id, log_store_id(scrub->log), STORE_ID_BYTES) == 0;
+}
+
+/* The file is shorter than the log knows it, or ends within a block. */
+static bool is_cut(const Scrub *scrub) {
+    uint64_t at = scrub->segment.expected, file_bytes;
+    BlockHead head;
+    if (scrub->size < log_size_of(scrub->log, scrub->current.number))
+        return true;
+    return read_head(scrub, scrub->current.number, at, &head) &&
+           disk_size(scrub->file, &file_bytes) == OK &&
+           at + block_bytes(head.body_len) > file_bytes;
+}
+
+/* The number of the next segment's first block tells whether blocks are missing. That segment may
+ * be recycled: then only a cut file tells. */
 static void end_segment(Scrub *scrub) {
-    SegmentScrub *segment = &scrub->segment;
-    if (!segment->has_previous) {
-        if (log_live_bytes(scrub->log, scrub->current.number) > 0)
-            note_hole(scrub, 0, scrub->size);
-        return;
-    }
-    segment->has_last = true;
-    segment->last_segment = scrub->current.number;
-    segment->last_number = segment->previous.number;
-    segment->last_end = segment->expected;
-    segment->last_bytes = scrub->size;
+    const SegmentScrub *segment = &scrub->segment;
+    BlockHead next;
+    bool has_next = segment->has_previous && read_head(scrub, scrub->current.number + 1, 0, &next);
+    bool is_empty = !segment->has_previous && log_live_bytes(scrub->log, scrub->current.number) > 0;
+    bool has_lost_end = has_next ? next.number > segment->previous.number + 1
+                                 : is_cut(scrub) || (is_empty && scrub->size < BLOCK_ALIGN);
+
+    if (has_lost_end && scrub_is_there(scrub))
+        scrub_note(scrub, &scrub->current, segment->expected,
+                   log_lost_end_bytes(scrub->log, scrub->size, segment->expected),
+                   "blocks missing at the end", NULL);
+    else if (is_empty)
+        note_hole(scrub, 0, scrub->size);
 }
 
 bool scrub_segment_step(Scrub *scrub, uint64_t *out_bytes) {

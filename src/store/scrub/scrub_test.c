@@ -64,17 +64,21 @@ static uint64_t block_of(LogPosition place) {
     return log_position_offset(place) - BLOCK_HEAD_BYTES - (is_encrypted ? CIPHER_HEAD_BYTES : 0);
 }
 
-static int setup(void **state) {
-    (void)state;
+static void open_log(void) {
     LogReport report;
-    (void)snprintf(dir, sizeof dir, "/tmp/scrub_test.XXXXXX");
-    if (!mkdtemp(dir) || workers_new(1, &all) != OK)
-        return -1;
     LogOptions options = {.dir = dir, .segment_bytes = 1024 * 1024};
     if (is_encrypted)
         options.cipher = (CipherOptions){.kind = CIPHER_AES, .key = LIT("key")};
     assert_int_equal(log_open(&options, visit, NULL, &report, &log_), OK);
     log_report_done(&report);
+}
+
+static int setup(void **state) {
+    (void)state;
+    (void)snprintf(dir, sizeof dir, "/tmp/scrub_test.XXXXXX");
+    if (!mkdtemp(dir) || workers_new(1, &all) != OK)
+        return -1;
+    open_log();
     for (unsigned i = 0; i < RECORDS; i++)
         write_record(i);
     assert_true(log_position_segment(log_head(log_)) >= 3);
@@ -262,6 +266,69 @@ static void a_cut_segment_shows_by_the_next_one(void **state) {
     scrub_damages_done(&damages);
 }
 
+static void restart(void) {
+    scrub_free(scrub);
+    log_close(log_);
+    open_log();
+    scrub = scrub_new(log_, dir);
+}
+
+static void recycle_the_second_segment(void) {
+    for (unsigned i = 0; i < RECORDS; i++)
+        if (log_position_segment(places[i]) == 2)
+            log_drop_live(log_, places[i], record_len);
+    log_set_floor(log_, log_position_of(3, 0));
+    LogPosition first[RECORDS];
+    memcpy(first, places, sizeof places);
+    for (unsigned i = 0; i < RECORDS; i++) /* the log recycles when it begins another segment */
+        write_record(i);
+    memcpy(places, first, sizeof places);
+    assert_false(exists("log/2.log"));
+}
+
+/* The one finding hits the records of that segment from the first one on. */
+static void check_lost_from(unsigned first) {
+    uint64_t bytes, segment = log_position_segment(places[first]);
+    ScrubDamages damages = pass(&bytes);
+    assert_int_equal(damages.len, 1);
+    for (unsigned i = 0; i < RECORDS; i++)
+        assert_int_equal(scrub_damage_hits(&damages.at[0], places[i], record_len),
+                         i >= first && log_position_segment(places[i]) == segment);
+    scrub_damages_done(&damages);
+}
+
+static void a_cut_segment_shows_without_the_next_one(void **state) {
+    (void)state;
+    uint64_t bytes;
+    CLEANUP(path_free) char *path = path_join(dir, "log/1.log");
+    recycle_the_second_segment();
+    ScrubDamages damages = pass(&bytes);
+    assert_int_equal(damages.len, 0);
+    assert_int_equal(truncate(path, (off_t)block_of(places[2])), 0);
+    check_lost_from(2);
+    assert_int_equal(truncate(path, 0), 0);
+    check_lost_from(0);
+}
+
+static void a_segment_that_was_cut_before_the_start_shows_by_half_a_block(void **state) {
+    (void)state;
+    CLEANUP(path_free) char *path = path_join(dir, "log/1.log");
+    recycle_the_second_segment();
+    assert_int_equal(truncate(path, (off_t)block_of(places[1]) + 1000), 0);
+    restart();
+    check_lost_from(1);
+}
+
+static void a_last_block_that_went_shows_by_the_open_segment(void **state) {
+    (void)state;
+    unsigned last = RECORDS - 1;
+    assert_int_equal(log_position_segment(log_head(log_)), 3);
+    while (log_position_segment(places[last]) == 3)
+        last--;
+    zero("log/2.log", block_of(places[last]), 1024 * 1024 - block_of(places[last]));
+    check_lost_from(last);
+}
+
 static void a_damaged_checkpoint_is_moved_and_named(void **state) {
     (void)state;
     uint64_t bytes;
@@ -417,6 +484,9 @@ int main(void) {
         TEST(a_block_without_heads_is_a_hole_with_its_records),
         TEST(a_last_block_that_went_shows_by_the_next_segment),
         TEST(a_cut_segment_shows_by_the_next_one),
+        TEST(a_cut_segment_shows_without_the_next_one),
+        TEST(a_segment_that_was_cut_before_the_start_shows_by_half_a_block),
+        TEST(a_last_block_that_went_shows_by_the_open_segment),
         TEST(a_damaged_checkpoint_is_moved_and_named),
         TEST(each_part_of_a_run_is_checked),
         TEST(a_damaged_run_is_never_merged_into_a_new_one),
