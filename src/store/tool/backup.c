@@ -8,6 +8,7 @@
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
+#include "store/tool/backup_recall.h"
 #include "store/tool/store_scan.h"
 
 enum { ATTEMPTS = 5, SMALL_FILE_BYTES_MAX = 1 << 30 };
@@ -127,43 +128,31 @@ static uint64_t shared_bytes_of(const Backup *backup, DiskFile *to, uint64_t end
     return size;
 }
 
-static Status write_rest(Backup *backup, const char *path, uint64_t end) {
+static Status write_rest(Backup *backup, DiskFile *to, uint64_t size, uint64_t from, uint64_t end) {
+    struct iovec part = {backup->scan.bytes + from, end - from};
+    Status status = disk_write(to, &part, 1, from);
+    if (status == OK && size > end)
+        status = disk_cut(to, end);
+    backup->report->bytes_written += end - from;
+    backup->report->segments_written++;
+    return status == OK ? disk_sync(to) : status;
+}
+
+/* Appends to the target's file. One that does not end as the store's is written anew. */
+static Status write_segment(Backup *backup, const char *path, uint64_t end) {
     DiskFile *to;
+    uint64_t size = 0;
     Status status = disk_open(path, DISK_READ | DISK_WRITE | DISK_CREATE, &to);
     if (status != OK)
         return status;
-    uint64_t from = shared_bytes_of(backup, to, end), size = 0;
-    if (from == 0 && disk_size(to, &size) == OK && size) { /* something else: begun anew */
-        disk_close(to);
-        status = disk_open(path, DISK_READ | DISK_WRITE | DISK_TRUNCATE, &to);
-        if (status != OK)
-            return status;
-    }
-    if (from < end) {
-        struct iovec part = {backup->scan.bytes + from, end - from};
-        status = disk_write(to, &part, 1, from);
-        if (status == OK)
-            status = disk_sync(to);
-        backup->report->bytes_written += end - from;
-        backup->report->segments_written++;
-    }
+    uint64_t from = shared_bytes_of(backup, to, end);
+    status = disk_size(to, &size);
+    if (status == OK && from == 0 && size)
+        status = backup_recall_blocks(&backup->scan, backup->target, &end);
+    if (status == OK && from < end)
+        status = write_rest(backup, to, size, from, end);
     disk_close(to);
     return status;
-}
-
-/* An earlier run may have copied the pages that the disk no longer gives. They are taken from the
- * target, which would otherwise lose them too. */
-static void recall_unreadable(StoreScan *scan, const char *path) {
-    DiskFile *file;
-    char page[BLOCK_ALIGN];
-    if (scan->unreadable.len == 0 || disk_open(path, DISK_READ, &file) != OK)
-        return;
-    for (size_t i = 0; i < scan->unreadable.len; i++) {
-        uint64_t at = scan->unreadable.at[i];
-        if (at + sizeof page <= scan->bytes_len && disk_read(file, page, sizeof page, at) == OK)
-            memcpy(scan->bytes + at, page, sizeof page);
-    }
-    disk_close(file);
 }
 
 static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
@@ -178,12 +167,12 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     CLEANUP(path_free) char *source = store_scan_path(&backup->scan, number);
     if (!exists(source))
         return OK;
-    recall_unreadable(&backup->scan, path);
+    backup_recall_pages(&backup->scan, path);
     uint64_t end = end_of_blocks(backup, is_last);
     if (end == 0)
         return OK;
     backup->report->segments++;
-    status = write_rest(backup, path, end);
+    status = write_segment(backup, path, end);
     return status == OK ? OK : fail(backup, status, "log not written");
 }
 

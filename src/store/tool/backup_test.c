@@ -14,6 +14,7 @@
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
+#include "store/format/super.h"
 #include "store/log/log.h"
 #include "store/tool/store_check.h"
 
@@ -276,6 +277,75 @@ static void damage_is_counted_and_named(void **state) {
     assert_int_equal(report.damaged_blocks, 1);
 }
 
+static void overwrite(uint64_t segment, uint64_t at, size_t len, int byte) {
+    CLEANUP(path_free) char *log = path_join(rig.store, "log");
+    CLEANUP(path_free) char *path = path_numbered(log, "", segment, ".log");
+    char bytes[BLOCK_ALIGN];
+    struct iovec part = {memset(bytes, byte, len), len};
+    DiskFile *file;
+    assert_int_equal(disk_open(path, DISK_WRITE, &file), OK);
+    assert_int_equal(disk_write(file, &part, 1, at), OK);
+    disk_close(file);
+}
+
+/* Each block takes a page, and a segment holds 16. Each step adds to the damage before it. */
+static void check_rot_at_the_end(uint64_t blocks) {
+    CLEANUP(path_free) char *path = path_join(rig.store, "log/1.log");
+    uint64_t last = ((blocks < 16 ? blocks : 16) - 1) * BLOCK_ALIGN;
+    BackupReport report;
+    for (uint64_t i = 0; i < blocks; i++)
+        put(1000, LIT("payload"));
+    (void)back_up();
+    overwrite(1, BLOCK_ALIGN + BLOCK_HEAD_BYTES, 8, 'x');
+    for (int step = 0; step < 5; step++) {
+        if (step == 0)
+            overwrite(1, last + BLOCK_HEAD_BYTES, 8, 'x');
+        else if (step == 1)
+            overwrite(1, last + BLOCK_ALIGN - 8, 8, 'x');
+        else if (step == 2)
+            overwrite(1, last, BLOCK_ALIGN, 0);
+        else
+            assert_int_equal(truncate(path, (off_t)(last - (step == 3 ? 0 : 100))), 0);
+        Status status = backup_run(rig.store, rig.target, &report);
+        assert_true(status == OK ? report.damaged_blocks > 0 : status == ERR_EXISTS);
+        restore_at(INT64_MAX, 2 * blocks, 0);
+    }
+}
+
+static void rot_at_the_end_of_the_log_does_not_replace_a_good_copy(void **state) {
+    (void)state;
+    check_rot_at_the_end(5);
+}
+
+static void rot_at_the_end_of_a_closed_segment_does_not_replace_a_good_copy(void **state) {
+    (void)state;
+    check_rot_at_the_end(20);
+}
+
+/* The store gives its number to another block, at the same place or in the next segment. */
+static void a_block_that_a_crash_took_from_the_store_leaves_the_backup(void **state) {
+    static char large[30 * 1024];
+    Super before;
+    bool is_half;
+    (void)state;
+    put(1000, LIT("payload"));
+    for (uint64_t kept = 1; kept <= 2; kept++) {
+        assert_int_equal(super_read(rig.store, &before, &is_half), OK);
+        put(1000, LIT("lost"));
+        (void)back_up();
+        LogPosition end = log_head(rig.log);
+        log_close(rig.log);
+        assert_int_equal(super_write(rig.store, &before, true), OK);
+        overwrite(log_position_segment(end), log_position_offset(end) - BLOCK_ALIGN, BLOCK_ALIGN,
+                  0);
+        open_log();
+        put(2000, kept == 1 ? LIT("other") : slice_from(large, sizeof large));
+        (void)back_up();
+        restore_at(INT64_MAX, 2 * (kept + 1), 0);
+        restore_at(1999, 2, 0);
+    }
+}
+
 static void without_its_key_an_encrypted_store_is_verified_and_restored_as_a_whole(void **state) {
     (void)state;
     if (!is_encrypted)
@@ -320,6 +390,9 @@ int main(void) {
         TEST(index_runs_are_taken_along_and_brought_back),
         TEST(wrong_paths_are_refused),
         TEST(damage_is_counted_and_named),
+        TEST(rot_at_the_end_of_the_log_does_not_replace_a_good_copy),
+        TEST(rot_at_the_end_of_a_closed_segment_does_not_replace_a_good_copy),
+        TEST(a_block_that_a_crash_took_from_the_store_leaves_the_backup),
         TEST(without_its_key_an_encrypted_store_is_verified_and_restored_as_a_whole),
     };
     int failed = cmocka_run_group_tests_name("plain", tests, NULL, NULL);
