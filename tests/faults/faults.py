@@ -15,7 +15,7 @@ import small_disk  # noqa: E402
 from layer import *  # noqa: E402,F403
 from load import Load, Wrong, must, until  # noqa: E402
 from results import Results, add_options, is_chosen  # noqa: E402
-from server import HANG_S, Server  # noqa: E402
+from server import HANG_S, Server, until as until_now  # noqa: E402
 from wire import Wire  # noqa: E402
 
 TESTS = []
@@ -444,6 +444,30 @@ def a_takeover_does_without_an_index_that_the_disk_does_not_give(context):
         must(server.hits() > 0, "the index was mapped without being read")
         with Wire(server.port) as wire:
             must(wire.api("STREAM.INFO.S")["state"]["messages"] == 1, "the message is not there")
+    finally:
+        server.close()
+
+
+@test
+def a_takeover_outlasts_an_index_that_shrinks(context):
+    """The index tells which messages of a block were deleted, and blocks are read after it."""
+    server = context.server()
+    try:
+        genuine = os.path.join(os.path.dirname(sys.executable), "nats-server")
+        with Server(genuine, directory=server.dir) as first, Wire(first.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S"})
+            for data in ("kept", "deleted", "kept"):
+                wire.request("S", data)
+            wire.api("STREAM.MSG.DELETE.S", {"seq": 2, "no_erase": True})
+        (index,) = glob.glob(f"{server.dir}/store/**/index.db", recursive=True)
+        server.rule(READ, kind=WAIT, error=200, pattern=".blk")
+        with ThreadPoolExecutor(1) as pool:
+            started = pool.submit(server.start)
+            until_now(server.hits, "a block is read")
+            os.truncate(index, 0)
+            started.result()
+        with Wire(server.port) as wire:
+            must(wire.api("STREAM.INFO.S")["state"]["messages"] == 2, "the messages are not as they were")
     finally:
         server.close()
 

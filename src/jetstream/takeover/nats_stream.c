@@ -32,11 +32,8 @@ struct NatsStream {
     NatsKey key;      /* of meta.inf and index.db */
     StreamConfig *config;
     Buf meta, state, sources;
-    const void *index_file; /* mapped; NULL: none */
-    uint64_t index_bytes;
-    Buf index_plain; /* when it is encrypted */
-    FilestoreIndex index;
-    bool is_indexed; /* index is up to date; else: */
+    FilestoreIndex index; /* its sets are in the arena */
+    bool is_indexed;      /* index is up to date; else: */
     NatsLive live_seqs;
     VEC(Slice) consumers;
     VEC(uint32_t) blocks; /* numbers, ascending */
@@ -130,54 +127,49 @@ static Status read_meta(NatsStream *stream, Slice folder, Slice sum_of, const Na
 
 /* ---- the index ---- */
 
-/* A failing sector fails a read; under a mapping it would end the process. */
-static Status check_readable(DiskFile *file, uint64_t bytes) {
-    enum { PIECE_BYTES = 256 * 1024 };
-    char *piece = mem_alloc(PIECE_BYTES);
-    Status status = OK;
-    for (uint64_t at = 0; at < bytes && status == OK; at += PIECE_BYTES)
-        status = disk_read(file, piece, bytes - at < PIECE_BYTES ? bytes - at : PIECE_BYTES, at);
-    mem_free(piece);
-    return status;
-}
-
-/* It names every subject, and may be large: only what is looked at of it takes memory. */
-static Status map_index(NatsStream *stream) {
+/* Under a mapping, a failing sector or a file that shrinks would end the process. */
+static Status read_index(const NatsStream *stream, Buf *to) {
     DiskFile *file;
     Buf path = {0};
+    uint64_t bytes = 0;
     buf_printf(&path, "%s/index.db", stream->msgs);
     Status status = disk_open(buf_text(&path), DISK_READ, &file);
     buf_done(&path);
     if (status != OK)
         return status;
-    status = disk_size(file, &stream->index_bytes);
-    if (status == OK)
-        status = check_readable(file, stream->index_bytes);
-    if (status == OK)
-        status = stream->index_bytes < FILESTORE_SUM_BYTES
-                     ? ERR_CORRUPT
-                     : disk_map(file, stream->index_bytes, &stream->index_file);
+    status = disk_size(file, &bytes);
+    if (status == OK && bytes < FILESTORE_SUM_BYTES)
+        status = ERR_CORRUPT;
+    if (status == OK) {
+        *to = (Buf){.ptr = mem_try_alloc(bytes), .len = bytes, .cap = bytes};
+        status = to->ptr ? disk_read(file, to->ptr, bytes, 0) : ERR_MEMORY;
+    }
     disk_close(file);
     return status;
 }
 
-static bool parse_index(NatsStream *stream) {
+/* Cuts off the checksum, and decrypts. */
+static Status unseal_index(const NatsStream *stream, Buf *bytes) {
     uint8_t key[FILESTORE_KEY_BYTES];
-    if (map_index(stream) != OK)
-        return false;
-    Slice bytes = slice_from(stream->index_file, stream->index_bytes - FILESTORE_SUM_BYTES);
     filestore_key(stream->dir->name, key);
-    if (filestore_sum(key, bytes) != bytes_get_u64(bytes.ptr + bytes.len))
-        return false;
-    if (stream->key.kind != CIPHER_NONE) {
-        buf_append(&stream->index_plain, bytes);
-        if (nats_key_unseal(&stream->key, &stream->index_plain) != OK)
-            return false;
-        bytes = buf_slice(&stream->index_plain);
+    bytes->len -= FILESTORE_SUM_BYTES;
+    if (filestore_sum(key, buf_slice(bytes)) != bytes_get_u64(bytes->ptr + bytes->len))
+        return ERR_CORRUPT;
+    return nats_key_unseal(&stream->key, bytes);
+}
+
+/* The file names every subject, and may be large. Only what it says of the blocks is kept. */
+static bool parse_index(NatsStream *stream) {
+    Buf bytes = {0};
+    bool is_whole = read_index(stream, &bytes) == OK && unseal_index(stream, &bytes) == OK &&
+                    filestore_index_parse(buf_slice(&bytes), &stream->index) == OK;
+    for (size_t i = 0; i < stream->index.blocks.len; i++) {
+        FilestoreBlock *block = &stream->index.blocks.at[i];
+        if (block->deleted.len)
+            block->deleted = arena_copy(stream->arena, block->deleted);
     }
-    Status status = filestore_index_parse(bytes, &stream->index);
-    disk_map_forget(stream->index_file, stream->index_bytes);
-    return status == OK;
+    buf_done(&bytes);
+    return is_whole;
 }
 
 /* It was written when the last block ended as it ends now. */
@@ -302,14 +294,12 @@ void nats_stream_close(NatsStream *stream) {
     if (!stream)
         return;
     nats_key_forget(&stream->key);
-    Buf *const buffers[] = {&stream->meta,    &stream->state,         &stream->index_plain,
-                            &stream->sources, &stream->consumer_meta, &stream->consumer_state};
+    Buf *const buffers[] = {&stream->meta, &stream->state, &stream->sources, &stream->consumer_meta,
+                            &stream->consumer_state};
     for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++)
         buf_done(buffers[i]);
     stream_config_free(stream->config);
     filestore_index_done(&stream->index);
-    if (stream->index_file)
-        disk_unmap(stream->index_file, stream->index_bytes);
     nats_live_done(&stream->live_seqs);
     filestore_set_done(&stream->deleted);
     nats_block_done(&stream->block);
