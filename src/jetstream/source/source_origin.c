@@ -35,18 +35,20 @@ static void watch_lead(SourceOrigin *source) {
     StreamRef *origin = jetstream_find(stream->js, stream->account, source->config->name);
 
     wait_cancel(&source->lead_wait);
-    if (origin && is_near(source))
+    if (origin && !source->config->has_external)
         wait_add(&origin->lead_waits, &source->lead_wait);
 }
 
 /* The consumer went with the last leader, and the next one can be asked at once. A request that is
- * under way has waited for this leader. */
+ * under way has waited for this leader. The consumer also goes when the origin is deleted. */
 static void on_origin_led(Wait *wait, WaitEnd end) {
     SourceOrigin *source = CONTAINER_OF(wait, SourceOrigin, lead_wait);
 
+    if (end == WAIT_GONE && source->state != SOURCE_WAITING)
+        source_origin_restart(source);
     if (end != WAIT_READY)
         return;
-    if (source->state == SOURCE_ASKING) {
+    if (source->state == SOURCE_ASKING || !is_near(source)) {
         watch_lead(source);
         return;
     }

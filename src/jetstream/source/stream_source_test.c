@@ -191,6 +191,19 @@ static void a_mirror_asks_the_next_leader_of_its_origin_at_once(void **state) {
     map64_done(&script.js->servers);
 }
 
+static void a_mirror_notices_at_once_that_its_origin_is_deleted(void **state) {
+    (void)state;
+    jetstream_add_ref(script.js, script.account, LIT("O"), 8, NULL);
+    Stream *stream = world_stream("{\"name\":\"M\",\"mirror\":{\"name\":\"O\"}}");
+    SourceOrigin *source = origin_of(stream);
+    assert_true(asks_at_once(source));
+    source->state = SOURCE_RUNNING;
+    jetstream_remove_ref(script.js, script.account, LIT("O"));
+    assert_int_equal(source->state, SOURCE_WAITING);
+    assert_true(timer_is_set(&source->timer));
+    stream_free(stream);
+}
+
 /* The origin's server may have restarted, and then the consumer there has gone. */
 static void a_mirror_notices_a_short_loss_of_its_link(void **state) {
     Sub *link = world_listen(LIT("$JS.hub.API.>"), (Slice){0});
@@ -260,6 +273,7 @@ int main(void) {
         TEST(sources_come_back_from_a_checkpoint),
         TEST(a_refused_copy_is_remembered),
         TEST(a_mirror_asks_the_next_leader_of_its_origin_at_once),
+        TEST(a_mirror_notices_at_once_that_its_origin_is_deleted),
         TEST(a_mirror_notices_a_short_loss_of_its_link),
         TEST(many_sources_ask_a_few_at_a_time),
         TEST(an_origin_that_is_not_there_is_not_asked),
