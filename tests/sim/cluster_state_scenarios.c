@@ -369,6 +369,53 @@ static void restored_stream_is_scaled_before_its_fill(void) {
     cluster_finish();
 }
 
+static void finish_without_hidden_streams(void) {
+    fault_heal_all();
+    world_run(SETTLE_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (server_has_hidden_streams(n))
+            seed_fail("n%u keeps a half restored stream", n);
+    cluster_finish();
+}
+
+/* The lead changes before the end of the archive, or while the catalog decides on it. */
+static void restore_outlasts_meta_leaders(void) {
+    begin_restore(pick(2) ? "\"storage\":\"file\"" : "\"storage\":\"memory\"", 1 + pick(3));
+    must(client_step_down(a, NULL), "a step-down");
+    if (pick(2))
+        world_run(FAILOVER_MS);
+    const Request *restore = client_end_restore(a, book);
+    world_run(pick(4));
+    if (leads_catalog(b) && pick(2))
+        restart(b, END_KILL);
+    else
+        (void)client_step_down(b, NULL);
+    must(restore, "the end of a restore");
+    finish_without_hidden_streams();
+}
+
+/* A knows no meta leader when the archive ends, and the others have given the restore up. */
+static void restoring_server_is_cut_off(void) {
+    begin_restore("\"storage\":\"file\"", 3);
+    fault_isolate(a);
+    world_run(FAILOVER_MS + FAILOVER_MS / 4);
+    const Request *restore = client_end_restore(a, book);
+    if (pick(2))
+        fault_heal_all();
+    if (!client_wait(restore) && client_error_of(restore) == UINT64_MAX)
+        seed_fail("the end of a restore gets no answer");
+    finish_without_hidden_streams();
+}
+
+/* The meta leader stays, so no election ends the restore. */
+static void restoring_follower_is_killed(void) {
+    begin_restore("\"storage\":\"file\"", 3);
+    must(client_step_down(a, NULL), "a step-down");
+    world_run(FAILOVER_MS);
+    restart(a, END_KILL);
+    finish_without_hidden_streams();
+}
+
 /* ---- requests that overlap, or do not fit ---- */
 
 /* A leads the catalog. The stream is scaled to a server whose disk stalls, so the change lasts. */
@@ -436,6 +483,9 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(restored_stream_loses_its_first_replica),
     SCENARIO(restored_memory_stream_is_killed_before_its_fill),
     SCENARIO(restored_stream_is_scaled_before_its_fill),
+    SCENARIO(restore_outlasts_meta_leaders),
+    SCENARIO(restoring_server_is_cut_off),
+    SCENARIO(restoring_follower_is_killed),
     SCENARIO(cancel_of_a_move_meets_an_update),
     SCENARIO(messages_are_as_large_as_a_segment),
     {0},

@@ -188,6 +188,10 @@ bool server_is_removed(unsigned n) {
     return world.servers[n].is_up && world.servers[n].all[0]->jetstream->catalog->seat.is_removed;
 }
 
+bool server_has_hidden_streams(unsigned n) {
+    return world.servers[n].is_up && world.servers[n].all[0]->jetstream->catalog->hidden.len > 0;
+}
+
 Stream *server_stream(unsigned n, const char *name) {
     const SimServer *server = &world.servers[n];
     uint64_t group;

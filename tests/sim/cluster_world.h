@@ -64,5 +64,7 @@ void server_publish(unsigned n, bool is_system, const Message *message);
 bool server_has_promised(unsigned n);
 /* From its cluster, as far as it knows. */
 bool server_is_removed(unsigned n);
+/* Its catalog has streams that are being restored. */
+bool server_has_hidden_streams(unsigned n);
 /* Its replica of that stream, or NULL. Enters its machine. */
 Stream *server_stream(unsigned n, const char *name);

@@ -56,7 +56,7 @@ void restore_fail(Restore *restore, Slice why) {
     buf_append(&restore->why, why);
 }
 
-/* Tells the catalog. Takes call. */
+/* Tells the catalog. Takes call, which gets an answer from there only if the archive is whole. */
 static void decide(Restore *restore, bool is_whole, ApiCall *call) {
     RestoreVerdict verdict = {restore->created_ns, restore->stream->group.id, is_whole};
 
@@ -69,7 +69,8 @@ static void decide(Restore *restore, bool is_whole, ApiCall *call) {
         call = api_call_make(restore->js->api, restore->account, &end_endpoint, (Slice){0},
                              stream_name(restore->stream), (Slice){0}, (Slice){0});
     ApiCall *told = api_call_make(restore->js->api, restore->account, &end_endpoint, call->subject,
-                                  call->stream, call->reply, slice_from(&verdict, sizeof verdict));
+                                  call->stream, is_whole ? call->reply : (Slice){0},
+                                  slice_from(&verdict, sizeof verdict));
     api_drop(call);
     api_continue(told, restore->js->home->all[0], end_endpoint.run);
 }
@@ -278,7 +279,17 @@ void restore_end(Stream *stream) {
     restore_free(stream->restore);
 }
 
+/* Later pieces find no responder. */
+static void answer_given_up(Restore *restore) {
+    answer_pieces(restore);
+    restore_fail(restore, LIT("the meta leader has given it up"));
+    if (restore->end_call)
+        answer_failure(restore, restore->end_call);
+}
+
 void restore_drop(Stream *stream, unsigned code, ApiCall *call) {
+    if (stream->restore && !stream->restore->is_decided)
+        answer_given_up(stream->restore);
     if (call && code) {
         Buf text = {0};
         Slice why = api_error(code).text;

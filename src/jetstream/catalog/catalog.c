@@ -32,10 +32,8 @@ static void lost_entry(JournalGroup *group, const Record *record, LogPosition pl
 
 static void on_lead(JournalGroup *group, bool leads) {
     Catalog *catalog = CONTAINER_OF(group, Catalog, group);
-    if (leads) {
-        catalog_end_restores(catalog);
+    if (leads)
         reconciler_wake(catalog, NULL);
-    }
     catalog_on_leader(catalog, leads ? members_own_number(catalog->members) : 0);
 }
 

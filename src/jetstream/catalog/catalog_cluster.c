@@ -11,6 +11,7 @@
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/unfit.h"
 #include "journal/replica.h"
@@ -443,6 +444,7 @@ static void on_timer(Timer *timer) {
     if (cluster->catalog->members) {
         check_founders(cluster);
         catalog_share_usage(cluster->catalog);
+        restore_report_tick(cluster->catalog);
     }
     advise_lost_quorums(cluster->catalog);
     unfit_tick(cluster->catalog);
@@ -671,6 +673,8 @@ void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body
         meta_seat_on_message(catalog, body);
     else if (kind == CATALOG_USAGE && catalog->members)
         catalog_on_usage(catalog, server, body);
+    else if (kind == CATALOG_RESTORE && catalog->members)
+        restore_report_on_message(catalog, server, body);
     else if (kind == CATALOG_ASK)
         survey_on_question(catalog, server, body);
     else if (kind == CATALOG_ANSWER && body.len >= sizeof number) {

@@ -25,6 +25,7 @@ typedef enum CatalogMessageType {
     CATALOG_REPLICA = 20, /* ReplicaReport, to the meta leader */
     CATALOG_SEAT = 21,    /* meta_seat.c */
     CATALOG_USAGE = 22,   /* cluster_usage.c */
+    CATALOG_RESTORE = 23, /* restore_report.h */
 } CatalogMessageType;
 
 /* Bytes reserved by max_bytes, by storage. */
@@ -64,6 +65,10 @@ typedef struct Asset {
     Link unsettled;                 /* in catalog->unsettled */
     uint64_t proposed_ns;           /* its next assignment is on its way since then; 0: none */
     struct ReplicaReports *reports; /* repair.c; may be NULL */
+    /* While it is hidden (restore_report.h). */
+    bool is_being_read;   /* this server takes its archive */
+    ApiCall *verdict;     /* it has taken all: the call that waits; may be NULL */
+    uint64_t reported_ns; /* when its server last spoke of it */
     size_t account_len, key_len;
     char key[]; /* "<account> <stream>": stream names hold no blank */
 } Asset;
@@ -189,9 +194,10 @@ void catalog_apply_reveal(Catalog *catalog, Slice key, const AssetFacts *facts, 
 bool catalog_apply_drop_hidden(Catalog *catalog, uint32_t group, ApiCall *call);
 /* At the start: deletes the streams that a crash left half restored. */
 void catalog_forget_hidden(Catalog *catalog);
-/* This server leads the catalog now. Only the leader reads archives, so the restores of its
- * predecessor fail. */
-void catalog_end_restores(Catalog *catalog);
+/* Of a hidden asset. Either entry does nothing when the asset is no longer hidden. created_ns: as
+ * in RestoreVerdict. */
+void catalog_propose_reveal(Catalog *catalog, const Asset *asset, int64_t created_ns);
+void catalog_propose_drop(Catalog *catalog, const Asset *asset);
 void catalog_hidden_done(Catalog *catalog);
 
 /* catalog_cluster.c */

@@ -9,6 +9,7 @@
 #include "io/clock.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/restore_report.h"
 
 enum {
     RESTORES_MAX = 64, /* at a time: over it, 10023 */
@@ -136,8 +137,8 @@ static ApiError check(ApiCall *call, StreamConfig *config) {
     return api_failed(error) ? error : catalog_assign(call, config, &(AssetFacts){0});
 }
 
-/* The meta leader reads the archive. Then repair.c adds the other replicas, and moves this one if
- * the stream's placement excludes it. */
+/* The server that is the meta leader now reads the archive. Then repair.c adds the other replicas,
+ * and moves this one if the stream's placement excludes it. */
 static Assignment assign_here(const Catalog *catalog, const StreamConfig *config) {
     uint32_t here = members_own_number(catalog->members), chosen;
     const PlacementGoal goal = {.count = 1, .kept = {here}, .kept_count = 1};
@@ -182,8 +183,16 @@ void catalog_on_stream_restore(ApiCall *call) {
     stream_config_free(config);
 }
 
-/* What a stream's home says when the archive was read: the call's body. */
+static void write_reveal(Buf *out, const Catalog *catalog, const Asset *asset, int64_t created_ns) {
+    AssetFacts facts = {
+        .group = asset->group,
+        .created_ns = created_ns ? created_ns : catalog_creation_time(catalog->js, asset->config),
+        .is_reveal = true,
+    };
+    asset_facts_write(out, &facts, asset->config);
+}
 
+/* What a stream's home says when the archive was read: the call's body. */
 void catalog_on_restored(ApiCall *call) {
     RestoreVerdict verdict;
 
@@ -194,21 +203,49 @@ void catalog_on_restored(ApiCall *call) {
         api_reply_error(call, api_error(JSStreamNotFoundErr));
         return;
     }
+    if (call->js->catalog->members) {
+        restore_report_verdict(call->js->catalog, asset, call);
+        return;
+    }
     if (!verdict.is_whole) {
         catalog_propose(call, RECORD_STREAM_DELETE, slice_from(&asset->group, sizeof asset->group),
                         NULL, NULL);
         return;
     }
     Buf payload = {0};
-    AssetFacts facts = {
-        .group = asset->group,
-        .created_ns = verdict.created_ns ? verdict.created_ns
-                                         : catalog_creation_time(call->js, asset->config),
-        .is_reveal = true,
-    };
-    asset_facts_write(&payload, &facts, asset->config);
+    write_reveal(&payload, call->js->catalog, asset, verdict.created_ns);
     catalog_propose(call, RECORD_STREAM_PUT, buf_slice(&payload), NULL, NULL);
     buf_done(&payload);
+}
+
+/* A full disk takes these entries too: no call hears of a refusal. */
+static void propose_end(Catalog *catalog, const Asset *asset, Record draft) {
+    Proposal *proposal = catalog_new_proposal(catalog, NULL);
+    const ProposalContext context = {.pointer = proposal};
+
+    if (asset->account)
+        proposal->account = account_index(asset->account);
+    draft.time_ns = clock_wall_ns();
+    journal_append(catalog->js->journal, &catalog->group, &draft, &context, true);
+}
+
+void catalog_propose_reveal(Catalog *catalog, const Asset *asset, int64_t created_ns) {
+    Buf payload = {0};
+
+    write_reveal(&payload, catalog, asset, created_ns);
+    propose_end(catalog, asset,
+                (Record){.type = RECORD_STREAM_PUT,
+                         .subject = asset_key(asset),
+                         .payload = buf_slice(&payload)});
+    buf_done(&payload);
+}
+
+/* With the stream's name the entry would delete it, if it followed the one that reveals it. */
+void catalog_propose_drop(Catalog *catalog, const Asset *asset) {
+    propose_end(catalog, asset,
+                (Record){.type = RECORD_STREAM_DELETE,
+                         .subject = asset_account(asset),
+                         .payload = slice_from(&asset->group, sizeof asset->group)});
 }
 
 /* Entries. */
@@ -221,6 +258,7 @@ void catalog_apply_hidden(Catalog *catalog, Slice key, const AssetFacts *facts,
     if (!catalog_is_here(catalog, asset))
         return;
     if (catalog->is_started) {
+        asset->is_being_read = true;
         catalog_tell_hidden(catalog, asset, call);
         return;
     }
@@ -234,8 +272,19 @@ static bool is_open_here(const Catalog *catalog, const Asset *asset) {
     return catalog_is_here(catalog, asset) && (asset->account || !catalog->is_started);
 }
 
-static void drop(Catalog *catalog, Asset *asset, unsigned code, ApiCall *call) {
+/* Returns the call that waits for the entry: the entry's own, or the one that the asset kept. */
+static ApiCall *end_hiding(Catalog *catalog, Asset *asset, ApiCall *call) {
     map64_remove(&catalog->hidden, asset->group);
+    if (!call)
+        call = asset->verdict;
+    asset->verdict = NULL;
+    return call;
+}
+
+static void drop(Catalog *catalog, Asset *asset, unsigned code, ApiCall *call) {
+    call = end_hiding(catalog, asset, call);
+    if (code == 0 && call && call->reply.len) /* the meta leader has given it up */
+        code = JSClusterNotAvailErr;
     if (!catalog_is_here(catalog, asset)) {
         asset_free(asset);
         return;
@@ -267,13 +316,13 @@ void catalog_apply_reveal(Catalog *catalog, Slice key, const AssetFacts *facts, 
         drop(catalog, asset, JSStreamSubjectOverlapErr, call);
         return;
     }
-    map64_remove(&catalog->hidden, asset->group);
+    call = end_hiding(catalog, asset, call);
     asset->created_ns = facts->created_ns;
     if (!asset->account && !catalog_is_here(catalog, asset)) /* a reload may have brought it */
         asset->account = jetstream_enabled_account(catalog->js, asset_account(asset));
     catalog_insert(catalog, asset);
     if (catalog->is_started && !is_open_here(catalog, asset)) {
-        catalog_tell_added(catalog, asset, NULL);
+        catalog_tell_added(catalog, asset, call);
         return;
     }
     if (catalog->is_started) {
@@ -296,40 +345,25 @@ bool catalog_apply_drop_hidden(Catalog *catalog, uint32_t group, ApiCall *call) 
     return true;
 }
 
-static void propose_drop(Catalog *catalog, const Asset *asset) {
-    Record draft = {
-        .type = RECORD_STREAM_DELETE,
-        .time_ns = clock_wall_ns(),
-        .subject = asset_key(asset),
-        .payload = slice_from(&asset->group, sizeof asset->group),
-    };
-    ProposalContext context = {0};
-    journal_append(catalog->js->journal, &catalog->group, &draft, &context, true);
-}
-
 void catalog_forget_hidden(Catalog *catalog) {
     uint64_t group;
     void *value;
 
     for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &value); at = 0) {
-        propose_drop(catalog, value);
+        catalog_propose_drop(catalog, value);
         drop(catalog, value, 0, NULL);
     }
-}
-
-void catalog_end_restores(Catalog *catalog) {
-    uint64_t group;
-    void *value;
-
-    for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &value);)
-        propose_drop(catalog, value);
 }
 
 void catalog_hidden_done(Catalog *catalog) {
     uint64_t group;
     void *value;
 
-    for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &value);)
-        asset_free(value);
+    for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &value);) {
+        Asset *asset = value;
+        if (asset->verdict)
+            api_drop(asset->verdict);
+        asset_free(asset);
+    }
     map64_done(&catalog->hidden);
 }

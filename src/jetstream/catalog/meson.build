@@ -38,6 +38,7 @@ jetstream_sources += files(
   'repair.c',
   'replica_probe.c',
   'replica_requests.c',
+  'restore_report.c',
   'server_change.c',
   'step_down.c',
   'survey.c',
