@@ -23,13 +23,17 @@ enum {
     RETRY_NS = 1000000000,  /* after a refusal by the log, or a read that failed */
 };
 static const int64_t SLEEP_MAX_NS = 10ll * 1000000000; /* the wall clock may be set meanwhile */
+/* The time zone was unreadable when the schedule was stored. The leader works out the first time
+ * when it can read the zone. */
+static const int64_t DUE_UNKNOWN_NS = 0;
 
 /* Of a subject whose last message it is. */
 typedef struct Standing {
     uint64_t seq;
-    int64_t due_ns;    /* INT64_MAX: never */
-    bool is_under_way; /* being read, or its entries are in flight */
-    bool recurs;       /* its time was reckoned from the one before, or the clock */
+    int64_t due_ns;        /* INT64_MAX: never */
+    bool is_under_way;     /* being read, or its entries are in flight */
+    bool recurs;           /* its time was reckoned from the one before, or the clock */
+    bool is_zone_reported; /* the log has said that its time zone is unreadable */
     uint16_t subject_len;
     char subject[];
 } Standing;
@@ -195,21 +199,34 @@ unsigned schedules_check_request(Stream *stream, Slice subject, const PubHeaders
 
 /* --- state --- */
 
-static int64_t first_due(Stream *stream, const StoreMsg *msg, bool *out_recurs) {
-    const TimeZone *zone = NULL;
-    ScheduleAsk ask;
+static Status read_zone(Stream *stream, Standing *standing, const ScheduleAsk *ask,
+                        const TimeZone **out_zone) {
+    *out_zone = NULL;
+    Status status =
+        ask->has_zone ? zones_get(&schedules_of(stream)->zones, ask->zone, out_zone) : OK;
+    if (status && !standing->is_zone_reported)
+        LOG_WARNING("schedule waits for its time zone", "stream=%.*s subject=%.*s zone=%.*s",
+                    SLICE_ARG(stream_name(stream)), (int)standing->subject_len, standing->subject,
+                    SLICE_ARG(ask->zone));
+    standing->is_zone_reported = status != OK;
+    return status;
+}
+
+static int64_t first_due(Stream *stream, Standing *standing, const ScheduleAsk *ask,
+                         int64_t stored_ns) {
+    const TimeZone *zone;
     Schedule schedule;
     int64_t due_ns;
-    schedule_ask(msg->headers, &ask);
-    if ((!ask.has_zone || zones_get(&schedules_of(stream)->zones, ask.zone, &zone) == OK) &&
-        schedule_parse(ask.pattern, ask.has_zone, zone, &schedule) == OK &&
-        schedule_next(&schedule, msg->time_ns, msg->time_ns, &due_ns) == OK) {
-        *out_recurs = schedule.kind != SCHEDULE_AT;
+    if (read_zone(stream, standing, ask, &zone))
+        return DUE_UNKNOWN_NS;
+    if (schedule_parse(ask->pattern, ask->has_zone, zone, &schedule) == OK &&
+        schedule_next(&schedule, stored_ns, stored_ns, &due_ns) == OK) {
+        standing->recurs = schedule.kind != SCHEDULE_AT;
         return due_ns;
     }
     LOG_WARNING("schedule not understood", "stream=%.*s subject=%.*s pattern=%.*s zone=%.*s",
-                SLICE_ARG(stream_name(stream)), SLICE_ARG(msg->subject), SLICE_ARG(ask.pattern),
-                SLICE_ARG(ask.zone));
+                SLICE_ARG(stream_name(stream)), (int)standing->subject_len, standing->subject,
+                SLICE_ARG(ask->pattern), SLICE_ARG(ask->zone));
     return INT64_MAX;
 }
 
@@ -227,7 +244,9 @@ void schedules_on_stored(Stream *stream, uint64_t seq, const StoreMsg *msg) {
     if (!is_schedule)
         return;
     Standing *standing = standing_new(schedules, msg->subject, seq);
-    set_due(schedules, standing, first_due(stream, msg, &standing->recurs));
+    ScheduleAsk ask;
+    schedule_ask(msg->headers, &ask);
+    set_due(schedules, standing, first_due(stream, standing, &ask, msg->time_ns));
 }
 
 void schedules_on_removed(Stream *stream, Slice subject, uint64_t seq) {
@@ -432,13 +451,10 @@ static void append_fired(Stream *stream, uint64_t seq, int64_t next_ns, Record *
 
 /* Both messages are in memory. False: the schedule makes no sense. */
 static bool propose(Stream *stream, const Standing *standing, const StoredMsg *schedule_msg,
-                    const ScheduleAsk *ask, const StoredMsg *from) {
-    Schedules *schedules = schedules_of(stream);
-    const TimeZone *zone = NULL;
+                    const ScheduleAsk *ask, const TimeZone *zone, const StoredMsg *from) {
     Schedule schedule;
     int64_t next_ns = INT64_MAX;
-    if ((ask->has_zone && zones_get(&schedules->zones, ask->zone, &zone)) ||
-        schedule_parse(ask->pattern, ask->has_zone, zone, &schedule))
+    if (schedule_parse(ask->pattern, ask->has_zone, zone, &schedule))
         return false;
     if (schedule.kind != SCHEDULE_AT &&
         schedule_next(&schedule, standing->due_ns, stream_clock(stream), &next_ns))
@@ -464,6 +480,7 @@ static void fire(Stream *stream, uint64_t seq) {
     Standing *standing = standing_of(schedules_of(stream), seq);
     StoredMsg schedule_msg, source_msg;
     ScheduleAsk ask;
+    const TimeZone *zone;
     uint64_t source_seq = 0;
     if (!standing || stream->config->sealed) /* a seal is for good: it leaves the queue */
         return;
@@ -478,12 +495,18 @@ static void fire(Stream *stream, uint64_t seq) {
         return;
     }
     schedule_ask(schedule_msg.headers, &ask);
-    status = read_source(stream, ask.source, &source_msg, &source_seq);
+    status = read_zone(stream, standing, &ask, &zone)
+                 ? ERR_IO
+                 : read_source(stream, ask.source, &source_msg, &source_seq);
     if (status == ERR_AGAIN) {
         wait_for(stream, seq, source_seq);
     } else if (status == ERR_IO) {
         retry_later(stream, standing);
-    } else if (!propose(stream, standing, &schedule_msg, &ask,
+    } else if (ask.has_zone && standing->due_ns == DUE_UNKNOWN_NS) {
+        standing->is_under_way = false;
+        set_due(schedules_of(stream), standing,
+                first_due(stream, standing, &ask, schedule_msg.time_ns));
+    } else if (!propose(stream, standing, &schedule_msg, &ask, zone,
                         status == OK ? &source_msg : &schedule_msg)) {
         standing->due_ns = INT64_MAX;
         standing->is_under_way = false;

@@ -10,6 +10,7 @@
 
 #include "io/clock.h"
 #include "rig/world_stream.h"
+#include "sim/disk_sim.h"
 
 /* The world begins at 2023-11-14T22:13:20Z. */
 #define CONFIG                                                                                     \
@@ -265,6 +266,63 @@ static void a_repetition_follows_a_clock_that_was_ahead(void **state) {
     }
 }
 
+static void put_zone(bool is_readable) {
+    static const char counts[] = "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\1\0\0\0\4";
+    Buf file = {0};
+    for (unsigned i = 0; i < 2; i++) {
+        buf_append_lit(&file, "TZif2\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0");
+        buf_append_bytes(&file, counts, 24);
+        buf_append_lit(&file, "\0\0\0\0\0\0LMT\0");
+    }
+    buf_append_lit(&file, "\nIST-5:30\n");
+    disk_sim_put("/usr/share/zoneinfo/Asia/Kolkata", file.ptr, is_readable ? file.len : 1);
+    buf_done(&file);
+}
+
+/* The stream comes back from its checkpoint, or from its log as a follower has it. */
+static void check_zone_that_comes_late(bool has_checkpoint) {
+    Stream *stream = world_stream(CONFIG);
+    Account *account = stream->account;
+    Buf checkpoint = {0};
+    put_zone(true);
+    assert_string_equal(world_request(stream, "s.a",
+                                      "Nats-Schedule: 0 * * * * *\nNats-Schedule-Target: t.a\n"
+                                      "Nats-Schedule-Time-Zone: Asia/Kolkata\n",
+                                      "body"),
+                        ACK(1));
+    stream_save(&stream->group, &checkpoint);
+    stream_free(stream);
+
+    put_zone(false);
+    const ScriptEntry *entry = &script.entries[0];
+    stream = stream_new(script.js, account, 7, world_config(CONFIG), world.wall_ns);
+    stream->group.index_last = 1;
+    if (has_checkpoint)
+        assert_int_equal(stream_load(&stream->group, buf_slice(&checkpoint)), OK);
+    else
+        stream_group_ops.apply(&stream->group, &entry->record, entry->place, entry->bytes, NULL);
+    stream_start(stream);
+    pass(stream, (has_checkpoint ? 40ll : 10ll) * NS_PER_S);
+    put_zone(true);
+    if (!has_checkpoint)
+        pass(stream, 29ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 1);
+    pass(stream, 1ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 2);
+    pass(stream, 60ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 3);
+    stream_free(stream);
+    buf_done(&checkpoint);
+}
+
+static void one_whose_zone_is_unreadable_when_it_is_due_fires_later(void **state) {
+    check_zone_that_comes_late(true);
+}
+
+static void one_whose_zone_is_unreadable_when_it_is_applied_fires_on_time(void **state) {
+    check_zone_that_comes_late(false);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_time_comes_once, script_setup, script_teardown),
@@ -286,6 +344,11 @@ int main(void) {
         cmocka_unit_test_setup_teardown(one_that_the_log_refused_fires_later, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(recovery_knows_what_is_due, script_setup, script_teardown),
+        cmocka_unit_test_setup_teardown(one_whose_zone_is_unreadable_when_it_is_due_fires_later,
+                                        script_setup, script_teardown),
+        cmocka_unit_test_setup_teardown(
+            one_whose_zone_is_unreadable_when_it_is_applied_fires_on_time, script_setup,
+            script_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
