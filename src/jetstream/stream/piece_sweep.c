@@ -168,7 +168,8 @@ static void finish(struct Sweep *sweep) {
     Stream *stream = sweep->stream;
     const UnnamedPieces *old = &sweep->old;
     stream->parts->piece_sweep.unnamed = sweep->young;
-    stream->parts->piece_sweep.swept_seq = sweep->last_seq;
+    /* The log may have refused a purge, so the next sweep looks again. */
+    stream->parts->piece_sweep.swept_seq = old->uploads ? 0 : sweep->last_seq;
     if (old->uploads)
         LOG_INFO("pieces of unfinished uploads removed",
                  "stream=%.*s uploads=%llu messages=%llu bytes=%llu",

@@ -92,6 +92,20 @@ static void nothing_goes_where_a_name_cannot_be_read(void **state) {
     }
 }
 
+static void the_next_sweep_repeats_a_purge_that_the_log_refused(void **state) {
+    (void)state;
+    Stream *stream = world_stream(OBJECTS "}");
+    put(stream, "$O.b.C.broken", "x");
+    world.wall_ns += 100 * hour_ns;
+    (void)begin_sweep(stream);
+    world_refuse(stream, ERR_FULL);
+    end_sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.broken"), 1);
+    sweep(stream);
+    assert_int_equal(count(stream, "$O.b.C.broken"), 0);
+    stream_free(stream);
+}
+
 #define OF_TWO "{\"nuid\":\"slow\",\"chunks\":2,\"size\":2}"
 
 static const char *describe(Stream *stream, const char *json) {
@@ -167,6 +181,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(pieces_that_nobody_names_go_after_hours),
         TEST(nothing_goes_where_a_name_cannot_be_read),
+        TEST(the_next_sweep_repeats_a_purge_that_the_log_refused),
         TEST(an_upload_that_goes_on_after_the_sweep_is_refused),
         TEST(descriptions_of_whole_objects_are_taken),
         TEST(many_uploads_are_swept_in_slices),
