@@ -87,12 +87,29 @@ static void who_gives_a_message_back_has_its_ack_wait_to_pull_again(void **state
     }
 }
 
+static void the_inactive_go_when_the_log_takes_entries_again(void **state) {
+    (void)state;
+    (void)rig_new(STORAGE_FILE, RETENTION_INTEREST);
+    create("P", "{" EXPLICIT ",\"deliver_subject\":\"d\",\"inactive_threshold\":300000000}");
+    store("a");
+    rig->holds_commits = true;
+    rig_advance_ms(rig, 300);
+    assert_int_equal(rig_proposals(), 1);
+    rig_refuse(rig, ERR_IO);
+    rig->holds_commits = false;
+    rig_advance_ms(rig, 1000);
+    assert_null(consumer_set_find(rig->set, LIT("P")));
+    assert_false(rig_is_live(1));
+    rig_free(rig);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_inactive_go),
         cmocka_unit_test(who_works_on_a_message_is_not_inactive),
         cmocka_unit_test(who_never_answers_is_inactive_after_the_ack_wait),
         cmocka_unit_test(who_gives_a_message_back_has_its_ack_wait_to_pull_again),
+        cmocka_unit_test(the_inactive_go_when_the_log_takes_entries_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,9 @@
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
 
+/* The log may refuse the deletion of an inactive consumer. */
+enum { DELETE_AGAIN_MS = 1000 };
+
 void consumer_arm(Consumer *consumer, uint64_t due_ns) {
     if (due_ns == 0 || consumer->is_gone || !consumer->is_started)
         return;
@@ -25,7 +28,7 @@ void consumer_refresh_pause(Consumer *consumer) {
 /* Pull consumers and push consumers that never had a subscriber get up to a second more. */
 static uint64_t inactive_due(const Consumer *consumer) {
     int64_t threshold_ns = consumer_config(consumer)->inactive_threshold_ns;
-    if (consumer->inactive_ns == 0 || threshold_ns <= 0 || consumer->is_deleting ||
+    if (consumer->inactive_ns == 0 || threshold_ns <= 0 ||
         consumer->inactive_ns > INT64_MAX / 2) /* behind an ack wait that means "for ever" */
         return 0;
     uint64_t jitter_ns = consumer->pull ? hash_u64((uint64_t)consumer->created_ns) % NS_PER_S : 0;
@@ -90,8 +93,10 @@ static bool tick_inactive(Consumer *consumer, uint64_t now_ns, uint64_t *next_ns
         sooner(next_ns, due_ns);
         return false;
     }
-    consumer_propose_delete(consumer, NULL);
-    return true;
+    if (!consumer->is_deleting)
+        consumer_propose_delete(consumer, NULL);
+    sooner(next_ns, now_ns + (uint64_t)DELETE_AGAIN_MS * NS_PER_MS);
+    return consumer->is_gone;
 }
 
 void consumer_on_timer(Timer *timer) {
