@@ -9,9 +9,10 @@
 
 /* What the release of a server understands. For levels 1 and 2 see CATALOG_LEVEL. */
 enum {
-    RULE_FLAGS_LEVEL = 3,  /* streams apply RECORD_ROLLS_UP and RECORD_DROPS_CONSUMED */
-    KEEPS_TIMES_LEVEL = 4, /* and RECORD_KEEPS_TIMES */
-    OWN_LEVEL = KEEPS_TIMES_LEVEL,
+    RULE_FLAGS_LEVEL = 3,      /* streams apply RECORD_ROLLS_UP and RECORD_DROPS_CONSUMED */
+    KEEPS_TIMES_LEVEL = 4,     /* and RECORD_KEEPS_TIMES */
+    KEEPS_POSITIONS_LEVEL = 5, /* and SOURCE_KEEPS_POSITIONS */
+    OWN_LEVEL = KEEPS_POSITIONS_LEVEL,
 };
 
 /* Another member of the cluster. The catalog owns it until it is freed itself, so any worker may

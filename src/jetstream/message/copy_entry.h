@@ -17,6 +17,7 @@ enum {
     SOURCE_OF_SOURCE = 2,   /* gets the next sequence, and the time of the record */
     SOURCE_NOTHING = 8,     /* has a sequence in the origin, is not stored; 4 means nothing */
     SOURCE_ROLLS_UP = 0x20, /* as RECORD_ROLLS_UP */
+    SOURCE_KEEPS_POSITIONS = 0x40, /* a new position evicts none of a source in the config */
 };
 
 typedef struct SourceEntry {

@@ -53,6 +53,20 @@ static void skip_to(Stream *stream, uint64_t next_seq) {
         state->first_seq = next_seq;
 }
 
+/* Evicts the oldest position of a source that has left the config, if there are too many. */
+static void add_position(Sources *sources, uint64_t key) {
+    SourcePositions *positions = &sources->positions;
+    if (source_positions_find(positions, key))
+        return;
+    if (positions->len >= SOURCE_POSITIONS_MAX + sources->len) {
+        size_t oldest = 0;
+        while (find_source(sources, &(SourceEntry){.key = positions->at[oldest].key}))
+            oldest++;
+        source_positions_remove(positions, oldest);
+    }
+    source_positions_add(positions, key);
+}
+
 static void act(Stream *stream, SourceVerdict verdict, const SourceEntry *entry,
                 const StoreMsg *store, const ProposalContext *context) {
     if (entry->is_mirror && verdict != SOURCE_REFUSE)
@@ -103,6 +117,9 @@ void source_apply(Stream *stream, const Entry *applied) {
                                 ? decide(stream, &entry, &message, ask, context != NULL)
                                 : SOURCE_DETACHED;
     StoreMsg store = stream_copy_of(applied, &message, ask);
+    bool is_taken = verdict != SOURCE_REFUSE && verdict != SOURCE_DETACHED;
+    if (is_taken && record->flags & SOURCE_KEEPS_POSITIONS)
+        add_position(stream->sources, entry.key);
     if (verdict != SOURCE_DETACHED)
         act(stream, verdict, &entry, &store, context);
     if (context && record->flags & RECORD_COUNTED)

@@ -157,9 +157,8 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
                          .time_ns = delivered->time_ns,
                          .is_mirror = source->is_mirror};
     memcpy(entry.identity, source->identity, SOURCE_IDENTITY_LEN);
-    uint8_t flags = source->is_mirror ? SOURCE_OF_MIRROR : SOURCE_OF_SOURCE;
     Record draft = {.type = RECORD_COPY,
-                    .flags = flags,
+                    .flags = source_entry_flags(source, entry.before),
                     .time_ns = stream_clock(stream),
                     .subject = make_subject(source, message->subject),
                     .headers = make_headers(source, message, delivered->sseq),

@@ -4,6 +4,7 @@
 
 #include "base/vec.h"
 #include "io/timer.h"
+#include "jetstream/call/remote_request.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/counters.h"
 #include "proto/transform.h"
@@ -88,6 +89,15 @@ static inline Stream *source_stream(const SourceOrigin *source) {
 
 /* The last sequence of the origin that is applied. */
 uint64_t source_position(const SourceOrigin *source);
+
+/* Record.flags of an entry that continues the position `before`. */
+static inline uint8_t source_entry_flags(const SourceOrigin *source, uint64_t before) {
+    if (source->is_mirror)
+        return SOURCE_OF_MIRROR;
+    bool keeps =
+        before == 0 && jetstream_has_level(source_stream(source)->js, KEEPS_POSITIONS_LEVEL);
+    return SOURCE_OF_SOURCE | (keeps ? SOURCE_KEEPS_POSITIONS : 0);
+}
 
 /* source_origin.c */
 SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, bool is_mirror);

@@ -22,10 +22,6 @@ const SourcePosition *source_positions_find(const SourcePositions *positions, ui
 }
 
 static SourcePosition *add(SourcePositions *positions, uint64_t key) {
-    if (positions->len == SOURCE_POSITIONS_MAX) {
-        memmove(positions->at, positions->at + 1, (positions->len - 1) * sizeof *positions->at);
-        positions->len--;
-    }
     if (positions->len == positions->cap) {
         positions->cap = positions->cap ? positions->cap * 2 : 4;
         positions->at = mem_realloc(positions->at, positions->cap * sizeof *positions->at);
@@ -34,8 +30,20 @@ static SourcePosition *add(SourcePositions *positions, uint64_t key) {
     return &positions->at[positions->len++];
 }
 
+void source_positions_add(SourcePositions *positions, uint64_t key) {
+    (void)add(positions, key);
+}
+
+void source_positions_remove(SourcePositions *positions, size_t index) {
+    positions->len--;
+    memmove(positions->at + index, positions->at + index + 1,
+            (positions->len - index) * sizeof *positions->at);
+}
+
 void source_positions_set(SourcePositions *positions, const SourceEntry *entry) {
     SourcePosition *position = find(positions, entry->key);
+    if (!position && positions->len == SOURCE_POSITIONS_MAX)
+        source_positions_remove(positions, 0);
     if (!position)
         position = add(positions, entry->key);
     position->seq = entry->seq;
@@ -58,7 +66,7 @@ void source_positions_save(const SourcePositions *positions, Buf *out) {
 Status source_positions_load(SourcePositions *positions, Slice bytes) {
     uint64_t count, seq;
     source_positions_done(positions);
-    if (!packed_read_u64(&bytes, &count) || count > SOURCE_POSITIONS_MAX)
+    if (!packed_read_u64(&bytes, &count))
         return ERR_CORRUPT;
     for (; count; count--) {
         uint64_t key = 0;

@@ -14,13 +14,18 @@ typedef struct SourcePosition {
 
 /* Zero-initialised is empty. */
 typedef struct SourcePositions {
-    SourcePosition *at; /* the last one is the one that moved last among those added */
+    SourcePosition *at; /* oldest first */
     size_t len, cap;
 } SourcePositions;
 
 void source_positions_done(SourcePositions *positions);
 /* NULL when nothing was copied yet. */
 const SourcePosition *source_positions_find(const SourcePositions *positions, uint64_t key);
+/* Adds a position for a key that has none. */
+void source_positions_add(SourcePositions *positions, uint64_t key);
+void source_positions_remove(SourcePositions *positions, size_t index);
+/* With exactly SOURCE_POSITIONS_MAX positions, a new key evicts the oldest, whoever has it. Entries
+ * without SOURCE_KEEPS_POSITIONS were applied so, and a replay must come to the same state. */
 void source_positions_set(SourcePositions *positions, const SourceEntry *entry);
 
 /* Number, then key (8 bytes, little endian), packed seq and identity of each. Nothing when empty.

@@ -17,7 +17,7 @@ static void adopt(SourceOrigin *source, uint64_t seq, const char identity[SOURCE
     source->appended++;
     stream_submit(sources->stream,
                   &(Record){.type = RECORD_COPY,
-                            .flags = SOURCE_OF_SOURCE | SOURCE_NOTHING,
+                            .flags = source_entry_flags(source, 0) | SOURCE_NOTHING,
                             .time_ns = stream_clock(sources->stream),
                             .subject = source->config->name,
                             .payload = buf_slice(&sources->payload)},

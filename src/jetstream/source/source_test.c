@@ -263,6 +263,53 @@ static void what_a_config_calls_an_origin_is_no_other_subject(void **state) {
     await("M", "\"err_code\":10142");
 }
 
+static void a_stream_keeps_the_positions_of_very_many_sources(void **state) {
+    enum { COUNT = SOURCE_POSITIONS_MAX + 1 };
+    Buf config = {0};
+    make("O", ORIGIN);
+    buf_append_lit(&config, "{\"name\":\"S\"" DIRECT ",\"sources\":[");
+    for (unsigned i = 0; i < COUNT; i++) {
+        char subject[32];
+        (void)snprintf(subject, sizeof subject, "o.%u", i);
+        put(subject, "", "first");
+        buf_printf(&config, "%s{\"name\":\"O\",\"filter_subject\":\"%s\"}", i ? "," : "", subject);
+    }
+    buf_append_lit(&config, "]}");
+    assert_non_null(strstr(world_ask(API "STREAM.CREATE.S", buf_text(&config)), "did_create"));
+    world_step(200);
+    assert_non_null(strstr(get("S", COUNT), "||first"));
+    world_close();
+    world_open();
+    world_step(200);
+    put("o.0", "", "second");
+    world_step(20);
+    assert_non_null(strstr(get("S", COUNT + 1), "||second"));
+    buf_done(&config);
+}
+
+static void a_source_keeps_its_position_while_others_come_and_go(void **state) {
+    enum { COUNT = SOURCE_POSITIONS_MAX + 4 };
+    make("O", ORIGIN);
+    put("o.stays", "", "first");
+    make("S", DIRECT ",\"sources\":[{\"name\":\"O\",\"filter_subject\":\"o.stays\"}]");
+    await("S", "\"messages\":1,");
+    for (unsigned i = 0; i < COUNT; i++) {
+        char subject[32], text[256];
+        (void)snprintf(subject, sizeof subject, "o.%u", i);
+        put(subject, "", "passing");
+        (void)snprintf(text, sizeof text,
+                       "{\"name\":\"S\"" DIRECT ",\"sources\":[{\"name\":\"O\",\"filter_subject\":"
+                       "\"o.stays\"},{\"name\":\"O\",\"filter_subject\":\"%s\"}]}",
+                       subject);
+        assert_null(strstr(world_ask(API "STREAM.UPDATE.S", text), "error"));
+        (void)snprintf(text, sizeof text, "\"messages\":%u,", i + 2);
+        await("S", text);
+    }
+    put("o.stays", "", "second");
+    world_step(20);
+    assert_non_null(strstr(get("S", COUNT + 2), "||second"));
+}
+
 static void positions_come_back_as_they_were_saved(void **state) {
     (void)state;
     SourcePositions positions = {0}, loaded = {0};
@@ -275,6 +322,11 @@ static void positions_come_back_as_they_were_saved(void **state) {
     source_positions_save(&positions, &saved);
     assert_int_equal(source_positions_load(&loaded, buf_slice(&saved)), OK);
     assert_int_equal(loaded.len, SOURCE_POSITIONS_MAX);
+    source_positions_add(&positions, 1);
+    buf_clear(&saved);
+    source_positions_save(&positions, &saved);
+    assert_int_equal(source_positions_load(&loaded, buf_slice(&saved)), OK);
+    assert_int_equal(loaded.len, SOURCE_POSITIONS_MAX + 1);
     assert_int_equal(source_positions_find(&loaded, ~(uint64_t)9)->seq, 81);
     assert_memory_equal(source_positions_find(&loaded, ~(uint64_t)9)->identity, "abcdefgh", 8);
     for (size_t cut = 0; cut < 40; cut++)
@@ -301,6 +353,8 @@ int main(void) {
         WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
         WORLD_TEST(a_counter_waits_at_a_message_that_is_no_total),
         WORLD_TEST(another_incarnation_of_the_origin_is_refused),
+        WORLD_TEST(a_stream_keeps_the_positions_of_very_many_sources),
+        WORLD_TEST(a_source_keeps_its_position_while_others_come_and_go),
         cmocka_unit_test(positions_come_back_as_they_were_saved),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_that_it_has),
         WORLD_TEST(a_mirror_answers_no_linearizable_get_in_place_of_its_origin),
