@@ -147,7 +147,7 @@ bool blob_ref_open(Stream *stream, const Record *record, LogPosition place, Shar
         return false;
     Blob *blob = take_blob(stream, &ref, is_live);
     bool is_fresh = blobs->fresh.blob == blob && blobs->fresh.index + 1 == record->index;
-    bool is_lost = blobs->lost_index && blobs->lost_index + 1 == record->index;
+    bool is_lost = stream->lost_index && stream->lost_index + 1 == record->index;
     if (ref.place && !is_live)
         blob_suggest(table, blob, (BlobSpot){ref.place, ref.bytes});
     if (is_lost && !is_fresh && !ref.place)

@@ -41,7 +41,6 @@ typedef struct StreamBlobs {
     struct FingerprintFetch *fetch; /* what it waits for otherwise; NULL: nothing */
     List waiting;                   /* drafts, each with a reserved slot in the journal */
     Task put_task;
-    uint64_t lost_index; /* recovery: of the entry that the disk lost last */
 } StreamBlobs;
 
 void stream_blobs_new(Stream *stream);
@@ -97,10 +96,6 @@ void blob_ref_close(Stream *stream, BlobRef *ref, bool is_live);
 
 /* Recovery: a RECORD_BLOB, of which the disk gives no more than what record says, unchecked. */
 void stream_lost_blob(Stream *stream, const Record *record, LogPosition place);
-/* Recovery: the disk lost the entry with that index. */
-static inline void stream_blob_note_lost(Stream *stream, uint64_t index) {
-    stream->blobs->lost_index = index;
-}
 /* A RECORD_PUBLISH or RECORD_COPY was refused; nothing without RECORD_REF. */
 void stream_blob_refused(Stream *stream, const Record *record);
 

@@ -59,11 +59,12 @@ struct Stream {
     uint64_t failed_writes; /* entries that the store had no room for, or lost */
     MsgIndex *index;
     SubjectIndex subjects;
-    Map64 blob_uses;  /* seq -> BlobUse (blob_read.h): messages whose payload is a blob */
-    uint64_t unseen;  /* recovery: live messages of the checkpoint whose record has not come */
-    bool has_waits;   /* readers may wait until entries are applied (stream_wake) */
-    bool is_searched; /* entries wait for a search (stream_search.h) */
-    List watches;     /* RemovalWatch (messages.h): who is told of messages that go */
+    Map64 blob_uses;     /* seq -> BlobUse (blob_read.h): messages whose payload is a blob */
+    uint64_t unseen;     /* recovery: live messages of the checkpoint whose record has not come */
+    uint64_t lost_index; /* recovery: of the entry that the disk lost last */
+    bool has_waits;      /* readers may wait until entries are applied (stream_wake) */
+    bool is_searched;    /* entries wait for a search (stream_search.h) */
+    List watches;        /* RemovalWatch (messages.h): who is told of messages that go */
     /* NULL, or: the disk does not give a live message; or gives it again. */
     void (*on_damaged)(Stream *stream, uint64_t seq, Slice subject, bool is_damaged);
 

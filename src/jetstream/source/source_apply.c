@@ -1,6 +1,8 @@
 /* What an entry of a mirror or source does: decided from the entry and the state alone. */
 #include "jetstream/source/source_origin.h"
 
+#include "jetstream/stream/stream_group.h"
+
 typedef enum SourceVerdict {
     SOURCE_STORE,
     SOURCE_PASS,    /* has a sequence in the origin, is not stored */
@@ -16,13 +18,28 @@ static SourceOrigin *find_source(const Sources *sources, const SourceEntry *entr
     return NULL;
 }
 
-static bool follows(const SourceOrigin *source, const SourceEntry *entry) {
+/* In the entry's incarnation of the origin. */
+static uint64_t position_for(const SourceOrigin *source, const SourceEntry *entry) {
     if (source->is_mirror)
-        return entry->before == source_stream(source)->state.last_seq && entry->seq > entry->before;
+        return source_stream(source)->state.last_seq;
     const SourcePosition *position = source_positions_find(&source->sources->positions, entry->key);
     bool is_same = position && (!entry->identity[0] || memcmp(position->identity, entry->identity,
                                                               SOURCE_IDENTITY_LEN) == 0);
-    return entry->before == (is_same ? position->seq : 0) && entry->seq > entry->before;
+    return is_same ? position->seq : 0;
+}
+
+/* Recovery: the disk has lost an entry since the last one of this source, and no refusal explains a
+ * gap. The origin may not have the messages behind the gap any more. */
+static bool may_have_lost_entry(const SourceOrigin *source) {
+    const Stream *stream = source_stream(source);
+    return stream->lost_index > source->entry_index && !source->was_refused &&
+           !stream->is_started && !stream->is_replicated;
+}
+
+static bool follows(const SourceOrigin *source, const SourceEntry *entry) {
+    uint64_t position = position_for(source, entry);
+    return entry->seq > entry->before &&
+           (entry->before == position || (entry->before > position && may_have_lost_entry(source)));
 }
 
 static SourceVerdict decide(Stream *stream, const SourceEntry *entry, const Record *message,
@@ -69,6 +86,10 @@ static void add_position(Sources *sources, uint64_t key) {
 
 static void act(Stream *stream, SourceVerdict verdict, const SourceEntry *entry,
                 const StoreMsg *store, const ProposalContext *context) {
+    if (entry->is_mirror && verdict != SOURCE_REFUSE && entry->before > stream->state.last_seq) {
+        skip_to(stream, entry->before); /* the message of the lost entry */
+        stream_add_lost(stream);
+    }
     if (entry->is_mirror && verdict != SOURCE_REFUSE)
         skip_to(stream, verdict == SOURCE_PASS ? entry->seq + 1 : entry->seq);
     if (verdict == SOURCE_SKIP)
@@ -118,6 +139,8 @@ void source_apply(Stream *stream, const Entry *applied) {
                                 : SOURCE_DETACHED;
     StoreMsg store = stream_copy_of(applied, &message, ask);
     bool is_taken = verdict != SOURCE_REFUSE && verdict != SOURCE_DETACHED;
+    source->entry_index = record->index;
+    source->was_refused = !is_taken;
     if (is_taken && record->flags & SOURCE_KEEPS_POSITIONS)
         add_position(stream->sources, entry.key);
     if (verdict != SOURCE_DETACHED)

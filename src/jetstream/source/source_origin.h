@@ -61,6 +61,8 @@ struct SourceOrigin {
     uint64_t restored_seq; /* while the stream is restored: the newest that its archive tells */
     char restored_identity[SOURCE_IDENTITY_LEN];
     uint64_t in_flight, appended, applied;
+    uint64_t entry_index; /* of its last entry that was applied */
+    bool was_refused;     /* that entry did not move the position */
     SourceFlow flow;
     Wait counter_wait;
     Wait lead_wait; /* for the next leader of an origin in this cluster */

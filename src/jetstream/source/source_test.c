@@ -9,6 +9,7 @@
 #include "io/clock.h"
 #include "jetstream/source/source_positions.h"
 #include "rig/world.h"
+#include "sim/disk_sim.h"
 
 /* Mirrors and sources, end to end over the bus, the log and restarts. */
 
@@ -310,6 +311,50 @@ static void a_source_keeps_its_position_while_others_come_and_go(void **state) {
     assert_non_null(strstr(get("S", COUNT + 2), "||second"));
 }
 
+/* Damages the last record of the log that has this text. */
+static void rot(const char *text) {
+    const char *path, *found_path = NULL;
+    uint64_t found_at = 0, len;
+    for (size_t n = 0; (path = disk_sim_name(n)); n++) {
+        const char *bytes = disk_sim_bytes(path, &len);
+        for (uint64_t at = 0; at + strlen(text) <= len; at++)
+            if (bytes[at] == text[0] && memcmp(bytes + at, text, strlen(text)) == 0) {
+                found_path = path;
+                found_at = at;
+            }
+    }
+    assert_non_null(found_path);
+    assert_true(disk_sim_flip(found_path, found_at, 8));
+}
+
+/* The work queue has let the messages go, so the copy is all there is. */
+static void check_copies_behind_a_rotten_one(const char *config) {
+    static const char *const payloads[] = {"first", "rotten", "third", "fourth"};
+    make("W", ",\"subjects\":[\"w.>\"],\"retention\":\"workqueue\"");
+    make("C", config);
+    for (unsigned i = 0; i < 4; i++) {
+        put("w.a", "", payloads[i]);
+        await("W", "\"messages\":0");
+    }
+    world_close();
+    rot("rotten");
+    world_open();
+    assert_non_null(strstr(get("C", 3), "||third"));
+    assert_non_null(strstr(get("C", 4), "||fourth"));
+    assert_non_null(strstr(get("C", 2), "NATS/1.0 500"));
+    put("w.a", "", "fifth");
+    await("C", "\"last_seq\":5");
+    assert_non_null(strstr(get("C", 5), "||fifth"));
+}
+
+static void a_rotten_entry_costs_a_mirror_only_its_own_message(void **state) {
+    check_copies_behind_a_rotten_one(DIRECT ",\"mirror\":{\"name\":\"W\"}");
+}
+
+static void a_rotten_entry_costs_a_source_only_its_own_message(void **state) {
+    check_copies_behind_a_rotten_one(DIRECT ",\"sources\":[{\"name\":\"W\"}]");
+}
+
 static void positions_come_back_as_they_were_saved(void **state) {
     (void)state;
     SourcePositions positions = {0}, loaded = {0};
@@ -355,6 +400,8 @@ int main(void) {
         WORLD_TEST(another_incarnation_of_the_origin_is_refused),
         WORLD_TEST(a_stream_keeps_the_positions_of_very_many_sources),
         WORLD_TEST(a_source_keeps_its_position_while_others_come_and_go),
+        WORLD_TEST(a_rotten_entry_costs_a_mirror_only_its_own_message),
+        WORLD_TEST(a_rotten_entry_costs_a_source_only_its_own_message),
         cmocka_unit_test(positions_come_back_as_they_were_saved),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_that_it_has),
         WORLD_TEST(a_mirror_answers_no_linearizable_get_in_place_of_its_origin),

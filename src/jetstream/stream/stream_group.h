@@ -44,6 +44,8 @@ void stream_config_completed(Stream *stream);
 bool stream_awaits_config(const Stream *stream);
 /* stream_lost.c, GroupOps.lost. */
 void stream_lost(JournalGroup *group, const Record *record, LogPosition place);
+/* A damaged message of which nothing is known takes the next sequence. */
+void stream_add_lost(Stream *stream);
 /* The members of a batch, or of a part of a transaction. */
 void stream_lost_batch(Stream *stream, const Record *batch, LogPosition place);
 

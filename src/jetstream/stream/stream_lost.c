@@ -53,6 +53,10 @@ static void add_damaged(Stream *stream, const Record *record, LogPosition place)
     stream_enforce_limits(stream, id);
 }
 
+void stream_add_lost(Stream *stream) {
+    add_damaged(stream, &(Record){0}, 0);
+}
+
 /* The catalog has it, too. */
 static void take_config(Stream *stream, const Record *record) {
     const JetStream *first = stream->js->home->all[0]->jetstream;
@@ -128,6 +132,6 @@ void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
     default:
         break;
     }
-    stream_blob_note_lost(stream, record->index);
+    stream->lost_index = record->index;
     tell(stream, record, first);
 }
