@@ -128,6 +128,8 @@ void counters_on_lost(Stream *stream, Slice subject) {
 bool counters_is_behind(Stream *stream, Slice subject) {
     const Counters *counters = counters_of(stream);
     const Total *total = live_entry(stream, subject) ? find_total(counters, subject) : NULL;
+    if (total && total->kind == COUNTER_UNKNOWN) /* a lost entry may have been its base */
+        return stream->lost_index && !stream->is_replicated;
     return total ? total->kind == COUNTER_LOST : counters->has_lost;
 }
 

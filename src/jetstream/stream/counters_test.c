@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "jetstream/stream/counters_private.h"
 #include "jetstream/stream/stream_fill.h"
+#include "jetstream/stream/stream_propose.h"
 #include "rig/world_stream.h"
 
 #define COUNTED     "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_counter\":true}"
@@ -453,6 +454,29 @@ static void increments_behind_a_lost_one_stay(void **state) {
     }
 }
 
+static void increments_behind_a_lost_base_stay(void **state) {
+    (void)state;
+    Stream *stream = world_stream(COUNTED);
+    Account *account = stream->account;
+    for (unsigned i = 0; i < 2; i++)
+        (void)world_request(stream, "s.a", "Nats-Incr: 5\n", "");
+    stream_propose_delete(stream, 2, false, world_call());
+    world_flush(stream);
+    (void)world_request(stream, "s.a", "Nats-Incr: 1\n", "");
+    assert_string_equal(world_request(stream, "s.a", "Nats-Incr: 1\n", ""), VAL(4, "7"));
+    stream_free(stream);
+
+    Stream *copy = new_copy(account);
+    const ScriptEntry *entry = script.entries;
+    for (; entry->record.type != RECORD_COUNTER_BASE; entry++)
+        stream_group_ops.apply(&copy->group, &entry->record, entry->place, entry->bytes, NULL);
+    stream_group_ops.lost(&copy->group, &entry->record, entry->place);
+    apply_again(copy, (size_t)(entry - script.entries) + 1);
+    assert_int_equal(copy->state.last_seq, 4);
+    expect_payload(copy, 4, "{\"val\":\"7\"}");
+    stream_free(copy);
+}
+
 /* A follower checks increments again once a fill has replaced its totals. */
 static void a_fill_ends_the_doubt_about_lost_increments(void **state) {
     (void)state;
@@ -515,6 +539,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(recovery_finds_the_totals_of_batches, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(increments_behind_a_lost_one_stay, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(increments_behind_a_lost_base_stay, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(a_fill_ends_the_doubt_about_lost_increments, script_setup,
                                         script_teardown),

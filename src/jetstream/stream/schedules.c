@@ -15,6 +15,7 @@
 #include "jetstream/stream/stream_parts.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
+#include "proto/timefmt.h"
 
 enum {
     TICK_NS = 20 * 1000000, /* at the earliest after now: what is due together goes together */
@@ -282,8 +283,22 @@ void schedules_apply_fire(Stream *stream, const Record *record) {
     schedules->fire_next_ns = next_ns;
 }
 
+/* Recovery: the disk has lost the RECORD_SCHEDULE_FIRE of this message. Its headers say the same,
+ * to the second. */
+static void infer_fire(Schedules *schedules, const Record *record) {
+    PubHeaders ask;
+    int64_t next_ns;
+    pub_headers_parse(record->headers, &ask);
+    const Standing *standing = map_get(&schedules->standing, ask.scheduler);
+    schedules->fire_index = record->index;
+    schedules->fire_seq = standing ? standing->seq : 0;
+    schedules->fire_next_ns = time_parse(ask.schedule_next, &next_ns) == OK ? next_ns : INT64_MAX;
+}
+
 bool schedules_take_fired(Stream *stream, const Record *record) {
     Schedules *schedules = schedules_of(stream);
+    if (stream->lost_index && stream->lost_index + 1 == record->index && !stream->is_started)
+        infer_fire(schedules, record);
     return schedules->fire_index == record->index &&
            standing_of(schedules, schedules->fire_seq) != NULL;
 }

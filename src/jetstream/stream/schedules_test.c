@@ -266,6 +266,37 @@ static void a_repetition_follows_a_clock_that_was_ahead(void **state) {
     }
 }
 
+static void a_message_stays_when_the_entry_that_fired_it_is_lost(void **state) {
+    (void)state;
+    Stream *stream = world_stream(CONFIG);
+    Account *account = stream->account;
+    (void)world_request(stream, "s.a", IN_10_S, "once");
+    (void)world_request(stream, "s.b", EVERY_5S, "again");
+    pass(stream, 5ll * NS_PER_S);
+    pass(stream, 5ll * NS_PER_S);
+    assert_string_equal(world_request(stream, "t.b", NULL, "later"), ACK(6));
+    stream_free(stream);
+
+    stream = stream_new(script.js, account, 7, world_config(CONFIG), world.wall_ns);
+    stream->group.index_last = script.entry_count;
+    for (size_t i = 0; i < script.entry_count; i++) {
+        const ScriptEntry *entry = &script.entries[i];
+        if (entry->record.type == RECORD_SCHEDULE_FIRE)
+            stream_group_ops.lost(&stream->group, &entry->record, entry->place);
+        else
+            stream_group_ops.apply(&stream->group, &entry->record, entry->place, entry->bytes,
+                                   NULL);
+    }
+    stream_start(stream);
+    expect(stream, 6, "t.b", "", "later");
+    expect_gone(stream, 1);
+    pass(stream, 4ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 6);
+    pass(stream, 1ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 7);
+    stream_free(stream);
+}
+
 static void put_zone(bool is_readable) {
     static const char counts[] = "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\1\0\0\0\4";
     Buf file = {0};
@@ -349,6 +380,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(
             one_whose_zone_is_unreadable_when_it_is_applied_fires_on_time, script_setup,
             script_teardown),
+        cmocka_unit_test_setup_teardown(a_message_stays_when_the_entry_that_fired_it_is_lost,
+                                        script_setup, script_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
