@@ -71,6 +71,7 @@ typedef struct PageWalk {
 } PageWalk;
 
 static void walk_free(PageWalk *walk) {
+    listing_end_walk(walk->stream->js);
     buf_done(&walk->page.list);
     buf_done(&walk->filter);
     buf_done(&walk->after);
@@ -173,8 +174,8 @@ void subjects_page_make(ApiCall *call, Stream *stream, Slice filter, uint64_t of
                         PageReady *ready) {
     SubjectsPage page = {0};
     if (!make_of_few(stream, filter, offset, &page)) {
-        listing_count(call, LISTING_COST_PER_TURN); /* no other walk begins in this turn */
-        make_of_many(call, stream, filter, offset, ready);
+        if (listing_begin_walk(call))
+            make_of_many(call, stream, filter, offset, ready);
         return;
     }
     ready(call, stream, &page);

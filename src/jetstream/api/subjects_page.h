@@ -12,6 +12,7 @@ typedef struct SubjectsPage {
 } SubjectsPage;
 
 /* Calls ready, now or later, with a page that is its own until it returns; unless the stream goes:
- * then the call is answered. On the stream's home. */
+ * then the call is answered. Or the call waits behind other pages, and is run again (listings.h).
+ * On the stream's home. */
 void subjects_page_make(ApiCall *call, Stream *stream, Slice filter, uint64_t offset,
                         void (*ready)(ApiCall *call, Stream *stream, const SubjectsPage *page));

@@ -13,9 +13,17 @@ enum {
     LISTING_COST_PER_TURN = 10000,
 };
 
+/* Lists that wait on one worker; the next ones get 10008. They do not count for API_CALLS_MAX, so
+ * they leave room for other requests. */
+enum { LISTINGS_WAITING_MAX = 10000 };
+
 /* True: this turn has listed enough. Then it takes call, and runs it again in a later turn. */
 bool listing_waits(ApiCall *call);
 /* Counts what call makes this worker, or another one, do. */
 void listing_count(const ApiCall *call, size_t cost);
+/* A walk is a list that takes a step in each of many turns. A worker has one at a time. False:
+ * another is under way. Then it takes call, and runs it again after those that came before. */
+bool listing_begin_walk(ApiCall *call);
+void listing_end_walk(JetStream *js);
 /* Before the API goes: drops the calls that wait. */
 void listings_done(JetStream *js);

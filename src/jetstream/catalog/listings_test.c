@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "io/chore.h"
+#include "jetstream/call/call.h"
 #include "rig/world.h"
 
 enum { ASSETS = 300, REQUESTS = 200, STEPS_MAX = 1000 };
@@ -118,11 +119,23 @@ static void a_list_of_a_stream_keeps_its_place_among_other_lists(void **state) {
     assert_int_equal(answers, STREAMS);
 }
 
+static void a_flood_of_lists_leaves_room_for_other_requests(void **state) {
+    create_assets();
+    for (unsigned i = 0; i < API_CALLS_MAX + REQUESTS; i++)
+        world_tell("$JS.API.STREAM.LIST", "", "");
+    assert_non_null(strstr(world_ask("$JS.API.STREAM.INFO.S1", ""), "\"name\":\"S1\""));
+    assert_non_null(strstr(world_ask("$JS.API.STREAM.DELETE.S1", ""), "\"success\":true"));
+    for (unsigned i = 0; i < REQUESTS; i++)
+        world_tell("$JS.API.STREAM.LIST", "", "");
+    assert_non_null(strstr(world_ask("$JS.API.STREAM.NAMES", ""), "\"err_code\":10008"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(each_kind_of_list_leaves_room_for_others),
+        TEST(a_flood_of_lists_leaves_room_for_other_requests),
         TEST(lists_do_not_take_turns_with_chores),
         TEST(a_list_of_a_stream_keeps_its_place_among_other_lists),
         TEST(the_stream_may_go_and_the_server_may_stop_while_lists_wait),

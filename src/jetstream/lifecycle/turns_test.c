@@ -728,6 +728,33 @@ static void a_stream_may_go_while_it_is_searched(void **state) {
     assert_int_equal(world.got_count - world.got_seen, 12);
 }
 
+static uint64_t count_comparisons(void) {
+    return comparisons / 2; /* a step of a walk makes two for each that MOST_PER_TURN counts */
+}
+
+/* Each request looks at all subjects, and finds two. */
+static void requests_for_many_subjects_take_turns(void **state) {
+    enum { REQUESTS = 6 };
+    static const char request[] = "{\"subjects_filter\":\"*.*.rare.x\"}";
+    fill_for_searches(false);
+    for (unsigned way = 0; way < 3; way++) {
+        world.got_seen = world.got_count;
+        for (unsigned i = 0; i < REQUESTS; i++)
+            world_tell("$JS.API.STREAM.INFO.S", "_INBOX.x", request);
+        world_step(way ? 4 : 0);
+        if (way == 1) {
+            expect_after_restart(MESSAGES + 1);
+            continue;
+        }
+        if (way == 2)
+            world_tell("$JS.API.STREAM.DELETE.S", "", "");
+        (void)step_and_watch(count_comparisons, NULL);
+        assert_int_equal(world.got_count - world.got_seen, REQUESTS);
+        world.got_seen = world.got_count - 1;
+        assert_non_null(strstr(world_next(), way ? "10059" : "\"total\":2,"));
+    }
+}
+
 enum { LISTED = 500, COMPARISONS_PER_ITEM = 20 };
 
 /* The body is before, then LISTED items with their numbers between left and right, then after. */
@@ -941,6 +968,7 @@ int main(void) {
         TEST(info_waits_for_the_count_of_its_consumer),
         TEST(gets_and_pulls_search_in_steps),
         TEST(a_reset_counts_in_steps),
+        TEST(requests_for_many_subjects_take_turns),
         TEST(the_last_sequence_of_a_wildcard_is_found_in_steps),
         TEST(a_stream_may_go_while_it_is_searched),
         TEST(long_lists_in_a_config_cost_by_their_length),
