@@ -18,11 +18,12 @@ keys     a bucket of n keys: what a watcher's start costs
 bounded  consumers of a stream with max_consumers, all created at once
 streams  streams, at most 10,000
 purges   n messages of as many subjects, purged by pattern, by pattern but for some, by sequence, wholly
-pages    stream info with subjects of n, page by page
-lists    one stream of n subjects, one consumer of n filters, n metadata keys (per subject, filter, key)
+pages    stream info with subjects of n, page by page, and 50 requests at once
+lists    one stream of n subjects, one consumer of n filters, a get of n patterns, n metadata keys (per item)
 removals what else takes n messages at once: lower limits, a rollup, their age, deleting their consumer or stream
 reads    of n keys: batches, last of many subjects, a watcher's start, a snapshot
-crowd    a stream with n consumers is updated, purged, shown on monitoring pages, deleted
+crowd    a stream with n consumers is updated, purged, shown on monitoring pages, put in a snapshot, deleted
+leader   a stream with n consumers on three servers changes its leader, unheard and with its advisories heard
 subs     a client makes n subscriptions, is shown on monitoring pages, leaves; the same in queue groups
 flood    n messages that are sent without waiting for anything"""
 import argparse, os, re, shutil, signal, socket, subprocess, tempfile, time, urllib.request
@@ -30,22 +31,24 @@ import argparse, os, re, shutil, signal, socket, subprocess, tempfile, time, url
 WINDOW = 256
 
 class Server:
-    def __init__(self, binary, folder):
+    def __init__(self, binary, folder, more=""):
         self.folder = folder
         with socket.socket() as s, socket.socket() as m:
             s.bind(("127.0.0.1", 0)); m.bind(("127.0.0.1", 0))
             self.port, self.monitor = s.getsockname()[1], m.getsockname()[1]
         with open(f"{folder}/server.conf", "w") as f:
             f.write(f'listen: "127.0.0.1:{self.port}"\nhttp: "127.0.0.1:{self.monitor}"\nmax_control_line: 4096\nmax_payload: 8MB\n'
-                    f'jetstream {{ store_dir: "{folder}/js", max_mem: 4GB, max_file: 16GB }}\n')
-        self.binary = binary
+                    f'jetstream {{ store_dir: "{folder}/js", max_mem: 4GB, max_file: 16GB }}\n' + more)
+        self.binary, self.is_alone = binary, not more
         self.start()
     def start(self):
         began = time.monotonic()
         self.process = subprocess.Popen([self.binary, "-c", f"{self.folder}/server.conf"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         while True:
             try:
-                Client(self.port).request("$JS.API.INFO")
+                client = Client(self.port)
+                if self.is_alone:
+                    client.request("$JS.API.INFO")
                 return time.monotonic() - began
             except OSError:
                 if self.process.poll() is not None or time.monotonic() - began > 120:
@@ -371,6 +374,8 @@ def pages_of_subjects(server, n):
     table.measure("last page", 1, lambda: page(n - 1))
     table.measure("10 pages", 10, lambda: [page(i * n // 10) for i in range(10)])
     table.row["B more"] = server.rss() - before
+    fill(client, "Q", n)
+    table.measure("50 at once", 50, lambda: client.many([("$JS.API.STREAM.INFO.Q", b'{"subjects_filter":">"}')] * 50))
     table.show()
 
 def lists(server, n):
@@ -379,12 +384,14 @@ def lists(server, n):
     order = sorted(range(n), key=lambda i: -i)
     def ask(subject, **config):
         table.answer = client.request(subject, json.dumps(config).encode())
-    table.measure("stream", n, lambda: ask("$JS.API.STREAM.CREATE.L", name="L", subjects=[f"l.{i}.x" for i in order]))
+    table.measure("stream", n, lambda: ask("$JS.API.STREAM.CREATE.L", name="L", subjects=[f"l.{i}.x" for i in order], allow_direct=True))
     client.check(table.answer)
     config = dict(name="c", ack_policy="explicit", filter_subjects=[f"l.{i}.x" for i in order])
     table.measure("consumer", n, lambda: ask("$JS.API.CONSUMER.CREATE.L.c", stream_name="L", config=config))
     client.check(table.answer)
     table.measure("put", 1000, lambda: client.many((f"l.{i % n}.x", b"v") for i in range(1000)))
+    table.measure("multi_last", n, lambda: ask("$JS.API.DIRECT.GET.L", multi_last=[f"m.{i}.*" for i in order]))
+    table.measure("delete", n, lambda: (client.check(client.request("$JS.API.STREAM.DELETE.L")), server.until_idle()))
     table.measure("metadata", n, lambda: ask("$JS.API.STREAM.CREATE.M", name="M", metadata={f"{i:07}": "" for i in order}))
     table.show()
 
@@ -473,6 +480,11 @@ def removals(server, n):
                 ask(client, "$JS.API.STREAM.DELETE.P")
     table.show()
 
+def snapshot(client, stream):
+    ask(client, f"$JS.API.STREAM.SNAPSHOT.{stream}", deliver_subject=f"{client.inbox}.s")
+    while (piece := client.next())[0]:
+        client.send(b"PUB %s 0\r\n\r\n" % piece[0])
+
 def reads(server, n):
     client, table = Client(server.port), Table("reads", server, n)
     fill(client, "P", n, allow_direct=True, max_msgs_per_subject=5)
@@ -486,11 +498,7 @@ def reads(server, n):
     table.measure("last by pattern", 1, lambda: client.request("$JS.API.DIRECT.GET.P", b'{"last_by_subj":"P.*.7"}'))
     for i, (what, pattern, policy) in enumerate((("watch all", "P.>", "last_per_subject"), ("watch some", "P.7.*", "last_per_subject"), ("consume some", "P.7.*", "all"))):
         table.measure(what, 1, lambda: client.many([create("P", f"w{i}", deliver_subject="nobody", deliver_policy=policy, ack_policy="none", filter_subject=pattern)]))
-    def snapshot():
-        ask(client, "$JS.API.STREAM.SNAPSHOT.P", deliver_subject=f"{client.inbox}.s")
-        while (piece := client.next())[0]:
-            client.send(b"PUB %s 0\r\n\r\n" % piece[0])
-    table.measure("snapshot", n, snapshot)
+    table.measure("snapshot", n, lambda: snapshot(client, "P"))
     table.show()
 
 def crowd(server, n):
@@ -504,8 +512,43 @@ def crowd(server, n):
     table.measure("purge", n, lambda: ask(client, "$JS.API.STREAM.PURGE.C"))
     for page in ("jsz", "jsz?consumers=1", "metrics", "healthz"):
         table.measure(page, n, lambda: server.page(page))
+    table.measure("snapshot", n, lambda: snapshot(Client(server.port), "C"))
     table.measure("delete", n, lambda: (ask(client, "$JS.API.STREAM.DELETE.C"), server.until_idle()))
     table.show()
+
+class Cluster(list):
+    """Servers that are measured together."""
+    def cpu_us(self):
+        return sum(server.cpu_us() for server in self)
+    def longest_turn_ms(self):
+        return max(server.longest_turn_ms() for server in self)
+
+def leader(server, n):
+    with socket.socket() as a, socket.socket() as b, socket.socket() as c:
+        ports = [s.bind(("127.0.0.1", 0)) or s.getsockname()[1] for s in (a, b, c)]
+    routes, cluster = ", ".join(f'"nats://127.0.0.1:{port}"' for port in ports), Cluster()
+    try:
+        for i, port in enumerate(ports):
+            os.mkdir(folder := f"{server.folder}/{i}")
+            cluster.append(Server(server.binary, folder, f'server_name: s{i}\ncluster {{ name: c, listen: "127.0.0.1:{port}", routes: [{routes}] }}\n'))
+        client, listener, table = Client(cluster[0].port), Client(cluster[0].port), Table("leader", cluster, n)
+        ask(client, "$JS.API.STREAM.CREATE.R", name="R", subjects=["r.>"], num_replicas=3)
+        client.many(create("R", f"c{i}", durable_name=f"c{i}", ack_policy="explicit", filter_subject=f"r.{i}") for i in range(n))
+        def change(advisories):
+            ask(client, "$JS.API.STREAM.LEADER.STEPDOWN.R")
+            for _ in range(advisories):
+                listener.next()
+            time.sleep(1)
+            ask(client, "$JS.API.CONSUMER.INFO.R.c0")
+        time.sleep(1)
+        table.measure("unheard", n, lambda: change(0))
+        listener.send(b"SUB $JS.EVENT.ADVISORY.CONSUMER.LEADER_ELECTED.> 2\r\n")
+        listener.request("$JS.API.INFO")
+        table.measure("heard", n, lambda: change(n))
+        table.show()
+    finally:
+        for member in cluster:
+            member.process.kill(); member.process.wait()
 
 def subs(server, n):
     client, table = Client(server.port), Table("subs", server, n)
@@ -539,7 +582,7 @@ def main():
     parser.add_argument("--only", default="")
     args = parser.parse_args()
     for run in (watch, fanout, durable, queue, shared, interest, pulls, waiting, keys, bounded, streams, purges, pages_of_subjects, lists,
-                removals, reads, crowd, subs, flood):
+                removals, reads, crowd, leader, subs, flood):
         if args.only and run.__name__.split("_")[0] not in args.only.split(","):
             continue
         n = args.start

@@ -88,6 +88,7 @@ static void free_snapshot(Snapshot *snapshot) {
     interest_watch_remove(snapshot->stream->account, &snapshot->watch);
     sub_remove(snapshot->ack_sub);
     stream_cursor_done(&snapshot->cursor);
+    consumer_archiving_done(&snapshot->consumers);
     buf_done(&snapshot->client);
     buf_done(&snapshot->deliver);
     buf_done(&snapshot->ack_prefix);

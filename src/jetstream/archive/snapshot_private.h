@@ -4,11 +4,13 @@
 #include "io/timer.h"
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/call/call.h"
+#include "jetstream/consumer/consumer_archiving.h"
 #include "jetstream/stream/stream_cursor.h"
 #include "jetstream/stream/stream_write.h"
 
 struct Snapshot {
     StreamCursor cursor;
+    ConsumerArchiving consumers;
     Stream *stream;
     Port port;
     Sub *ack_sub;
@@ -28,8 +30,8 @@ struct Snapshot {
 };
 
 /* snapshot_read.c */
-/* Appends the next message to plain. ERR_NOT_FOUND: that was all; ERR_AGAIN: task runs when it
- * came. */
+/* Appends the next consumers to plain, or else the next message. ERR_NOT_FOUND: that was all;
+ * ERR_AGAIN: task runs when it came. */
 MUST_CHECK Status snapshot_read_next(Snapshot *snapshot);
-/* What stands before the messages: state and consumers. */
+/* Appends the state and the first consumers. */
 void snapshot_write_start(Snapshot *snapshot, bool has_consumers);

@@ -21,6 +21,8 @@ static void write_message(Snapshot *snapshot, const StoredMsg *msg) {
 }
 
 Status snapshot_read_next(Snapshot *snapshot) {
+    if (consumer_archiving_step(&snapshot->consumers))
+        return OK;
     uint64_t seq = stream_cursor_next(&snapshot->cursor);
     StoredMsg msg;
     if (!seq)
@@ -91,24 +93,24 @@ static void write_json(Snapshot *snapshot, Slice name, Slice json) {
     buf_append(&snapshot->plain, json);
 }
 
-void snapshot_write_start(Snapshot *snapshot, bool has_consumers) {
-    Stream *stream = snapshot->stream;
-    Consumer **consumers = NULL;
+static void write_consumer(ConsumerArchiving *archiving, const Consumer *consumer) {
     Buf json = {0}, name = {0};
-    size_t n = 0;
-    if (has_consumers)
-        n = consumer_set_page(stream->serving, 0, SIZE_MAX, &consumers);
-    archive_write_magic(&snapshot->plain);
-    write_state(&json, stream, n);
-    write_json(snapshot, LIT("state.json"), buf_slice(&json));
-    for (size_t i = 0; i < n; i++) {
-        buf_clear(&json);
-        buf_clear(&name);
-        buf_append_lit(&name, "consumers/");
-        buf_append(&name, consumer_name(consumers[i]));
-        consumer_archive_write(&json, consumers[i]);
-        write_json(snapshot, buf_slice(&name), buf_slice(&json));
-    }
+    buf_append_lit(&name, "consumers/");
+    buf_append(&name, consumer_name(consumer));
+    consumer_archive_write(&json, consumer);
+    write_json(CONTAINER_OF(archiving, Snapshot, consumers), buf_slice(&name), buf_slice(&json));
     buf_done(&json);
     buf_done(&name);
+}
+
+void snapshot_write_start(Snapshot *snapshot, bool has_consumers) {
+    Stream *stream = snapshot->stream;
+    Buf json = {0};
+    archive_write_magic(&snapshot->plain);
+    write_state(&json, stream, has_consumers ? consumer_set_visible_count(stream->serving) : 0);
+    write_json(snapshot, LIT("state.json"), buf_slice(&json));
+    buf_done(&json);
+    snapshot->consumers.write = write_consumer;
+    if (has_consumers)
+        consumer_archiving_begin(&snapshot->consumers, stream->serving);
 }

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/chore.h"
 #include "io/clock.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/group_view.h"
@@ -16,6 +17,7 @@
 
 /* Streams that one look of one worker names in the log. */
 enum { LOGGED_STREAMS_MAX = 10 };
+enum { CONSUMERS_PER_STEP = 128 };
 
 typedef struct Event {
     const char *subject, *type;
@@ -56,14 +58,67 @@ static void advise(const Event *event, Stream *stream, Slice consumer) {
     buf_done(&fields);
 }
 
-static void advise_with_consumers(const Event *event, Stream *stream) {
+/* For the next consumers by name behind after, which it moves. False: more may follow. */
+static bool advise_consumers(const Event *event, Stream *stream, Buf *after) {
     Consumer **consumers;
+    size_t from = consumer_set_index_after(stream->serving, buf_slice(after));
+    size_t count = consumer_set_page(stream->serving, from, CONSUMERS_PER_STEP, &consumers);
 
-    advise(event, stream, (Slice){0});
-    size_t count = consumer_set_page(stream->serving, 0, SIZE_MAX, &consumers);
     for (size_t i = 0; i < count; i++)
         if (consumer_shown_replicas(consumers[i]) > 1)
             advise(event, stream, consumer_name(consumers[i]));
+    if (count < CONSUMERS_PER_STEP)
+        return true;
+    buf_clear(after);
+    buf_append(after, consumer_name(consumers[count - 1]));
+    return false;
+}
+
+/* The advisories of many consumers. They end when the stream goes, or its lead changes again. */
+typedef struct Advising {
+    Chore chore; /* first */
+    const Event *event;
+    JetStream *js;
+    uint32_t group;
+    uint64_t leader;
+    int64_t led_ns;
+    bool is_started;
+    Buf after;
+} Advising;
+
+static bool advising_step(Chore *chore) {
+    Advising *advising = (Advising *)chore;
+    Stream *stream = map64_get(&advising->js->streams, advising->group);
+
+    if (!stream || stream->is_started != advising->is_started ||
+        stream->led_ns != advising->led_ns || journal_leader(&stream->group) != advising->leader)
+        return true;
+    return !bus_has_worker_behind(advising->js->home->bus) &&
+           advise_consumers(advising->event, stream, &advising->after);
+}
+
+static void advising_end(Chore *chore) {
+    buf_done(&((Advising *)chore)->after);
+    mem_free(chore);
+}
+
+static void advise_with_consumers(const Event *event, Stream *stream) {
+    Buf after = {0};
+
+    advise(event, stream, (Slice){0});
+    if (advise_consumers(event, stream, &after))
+        return;
+    Advising *advising = mem_alloc(sizeof *advising);
+    *advising =
+        (Advising){.chore = {.owner = stream->js, .step = advising_step, .end = advising_end},
+                   .event = event,
+                   .js = stream->js,
+                   .group = stream->group.id,
+                   .leader = journal_leader(&stream->group),
+                   .led_ns = stream->led_ns,
+                   .is_started = stream->is_started,
+                   .after = after};
+    chore_begin(stream->js->home, &advising->chore);
 }
 
 void advise_stream_leader(Stream *stream) {

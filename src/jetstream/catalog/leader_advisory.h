@@ -4,7 +4,8 @@
 
 #include "jetstream/call/jetstream_root.h"
 
-/* On the stream's home: this server leads it now, and so its consumers. */
+/* On the stream's home: this server leads it now, and so its consumers. The advisories of many
+ * consumers follow in steps. */
 void advise_stream_leader(Stream *stream);
 /* The same for a replicated consumer that was just made. */
 void advise_consumer_leader(Stream *stream, Slice consumer);

@@ -166,14 +166,20 @@ struct ConsumerSet {
     struct PreparedPut *prepared;  /* NULL, or what consumer_set_prepare_put works on */
     struct ConsumerSaving *saving; /* NULL: none is under way */
     uint32_t save_round;
+    struct ConsumerCopying *copying; /* NULL: no copy is made ahead */
+    List archivings;                 /* consumer_archiving.h */
 };
 
 /* consumer_state.c: a consumer that is not yet in the state that is being saved goes into it. */
 void consumer_save_early(Consumer *consumer);
-/* Before what is saved of it changes. */
+/* consumer_archiving.c: the same for the archives that are being written. */
+void consumer_archive_early(Consumer *consumer);
+/* Before what is saved or archived of it changes. */
 static inline void consumer_will_change(Consumer *consumer) {
     if (__builtin_expect(consumer->set->saving != NULL, 0))
         consumer_save_early(consumer);
+    if (__builtin_expect(!list_is_empty(&consumer->set->archivings), 0))
+        consumer_archive_early(consumer);
 }
 
 /* What its consumers have done with decides what the stream keeps. */
@@ -390,8 +396,16 @@ Slice consumer_prepare_sourcing(ConsumerSet *set, ConsumerConfig *config, Slice 
 /* A stream that is being restored: not started yet. */
 void consumer_set_apply_restore(ConsumerSet *set, const Record *record, bool is_recovery);
 void consumer_save(const Consumer *consumer, Buf *out);
+/* Adds a copy of original, if that is logged. */
+void consumer_copy_into(ConsumerSet *copy, Consumer *original, Buf *scratch);
 /* Proposes its state, unless the log keeps it already. From now on it does. */
 void consumer_enter_log(Consumer *consumer);
+
+/* consumer_archiving.c */
+/* It has become visible after the archives that are being written began. */
+void consumer_archive_never(Consumer *consumer);
+/* The set goes: these archives get what they lack. */
+void consumer_set_archive_rest(ConsumerSet *set);
 
 /* consumer_advisory.c */
 void consumer_advise_action(const Consumer *consumer, bool is_create);

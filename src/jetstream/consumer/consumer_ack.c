@@ -137,6 +137,7 @@ static void consumed(Consumer *consumer, uint64_t sseq) {
 }
 
 void consumer_apply_ack(Consumer *consumer, uint64_t dseq, uint64_t sseq) {
+    consumer_will_change(consumer);
     uint64_t first_dseq;
     if (!take_out(consumer, sseq, &first_dseq))
         return;
@@ -148,6 +149,7 @@ void consumer_apply_ack(Consumer *consumer, uint64_t dseq, uint64_t sseq) {
 void consumer_apply_ack_all(Consumer *consumer, uint64_t dseq, uint64_t sseq) {
     if (dseq <= consumer->floor.dseq || sseq <= consumer->floor.sseq)
         return;
+    consumer_will_change(consumer);
     consumer->floor = (SeqPair){dseq, sseq};
     consumer->acked_at_ns = consumer->set->wall_ns;
     Acks *acks = consumer->acks;

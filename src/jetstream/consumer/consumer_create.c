@@ -215,6 +215,7 @@ static void set_threshold(ConsumerConfig *config, bool is_durable) {
 /* A sourcing consumer begins anew behind what it acknowledged, and must have the answer before the
  * first message. */
 static void take_change(Consumer *consumer, const ConsumerConfig *config) {
+    consumer_will_change(consumer);
     if (!config->sourcing) {
         consumer_change(consumer, config);
         return;
@@ -513,6 +514,7 @@ void consumer_set_pause(ConsumerSet *set, Slice name, int64_t until_ns, ApiCall 
 }
 
 void consumer_take_pause(Consumer *consumer, const ConsumerConfig *with) {
+    consumer_will_change(consumer);
     ConsumerConfig config = consumer_whole_config(consumer);
     ConsumerOptions *old = consumer->options;
     config.has_pause_until = with->has_pause_until;

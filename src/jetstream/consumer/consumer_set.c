@@ -42,6 +42,7 @@ ConsumerSet *consumer_set_new(Stream *stream) {
     list_init(&set->behind);
     list_init(&set->drafts);
     list_init(&set->initial_lists);
+    list_init(&set->archivings);
     task_init(&set->sweep, run_sweep);
     task_init(&set->reconfigure, reconfigure);
     return set;
@@ -97,6 +98,8 @@ static void freeing_end(Chore *chore) {
 void consumer_set_free(ConsumerSet *set) {
     if (set == NULL)
         return;
+    consumer_set_cancel_copy(set);
+    consumer_set_archive_rest(set);
     consumer_set_drop_drafts(set, false);
     consumer_set_forget_prepared(set);
     task_cancel(&set->reconfigure);
@@ -146,6 +149,7 @@ void consumer_sort(Consumer **consumers, size_t n) {
 }
 
 void consumer_set_note_shown(ConsumerSet *set, Consumer *consumer) {
+    consumer_archive_never(consumer);
     if (set->is_ordered)
         name_order_add(&set->order, consumer);
 }

@@ -24,6 +24,11 @@ size_t consumer_set_index_after(ConsumerSet *set, Slice name);
 
 /* The logged consumers of a set that has not started, once more. */
 ConsumerSet *consumer_set_copy(ConsumerSet *set);
+/* False: the set is small. Else it is copied in steps, and then ready is to call consumer_set_copy,
+ * which is quick unless the stream has applied an entry meanwhile. */
+bool consumer_set_copy_ahead(ConsumerSet *set, void (*ready)(Stream *stream));
+/* Ends those steps, if there are any, without ready. */
+void consumer_set_cancel_copy(ConsumerSet *set);
 /* The stream has become replicated, so more of its consumers have entries. True: there were some.
  */
 bool consumer_set_log_more(ConsumerSet *set);

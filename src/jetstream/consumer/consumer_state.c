@@ -425,22 +425,15 @@ Status consumer_set_load(ConsumerSet *set, Slice saved) {
 }
 
 /* Positions and acks are saved and loaded, so a copy begins as it would after a restart. */
-ConsumerSet *consumer_set_copy(ConsumerSet *set) {
-    ConsumerSet *copy = consumer_set_new(set->stream);
-    Buf numbers = {0};
-    for (size_t i = 0; i < set->all.len; i++) {
-        Consumer *original = set->all.at[i];
-        consumer_settle_pending(original);
-        if (!original->is_logged)
-            continue;
-        buf_clear(&numbers);
-        save_numbers(original, &numbers);
-        Consumer *consumer = consumer_new_copy(copy, original);
-        Slice rest = buf_slice(&numbers);
-        Status status = load_numbers(consumer, &rest, STATE_VERSION);
-        ASSERT(status == OK);
-        note_loaded(consumer);
-    }
-    buf_done(&numbers);
-    return copy;
+void consumer_copy_into(ConsumerSet *copy, Consumer *original, Buf *scratch) {
+    consumer_settle_pending(original);
+    if (!original->is_logged)
+        return;
+    buf_clear(scratch);
+    save_numbers(original, scratch);
+    Consumer *consumer = consumer_new_copy(copy, original);
+    Slice rest = buf_slice(scratch);
+    Status status = load_numbers(consumer, &rest, STATE_VERSION);
+    ASSERT(status == OK);
+    note_loaded(consumer);
 }

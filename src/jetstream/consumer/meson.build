@@ -6,6 +6,8 @@ jetstream_sources += files(
   'consumer_advisory.c',
   'consumer_apply.c',
   'consumer_archive.c',
+  'consumer_archiving.c',
+  'consumer_copy.c',
   'consumer_create.c',
   'consumer_deadline.c',
   'consumer_deliver.c',

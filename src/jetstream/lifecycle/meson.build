@@ -11,6 +11,7 @@ jetstream_sources += files(
   'stream_save.c',
 )
 world_tests += files(
+  'crowd_test.c',
   'stream_lead_test.c',
   'stream_replica_test.c',
   'stream_space_test.c',

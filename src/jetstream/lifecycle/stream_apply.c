@@ -427,19 +427,33 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
     stream_end_congestion(stream);
 }
 
+static void tell_lead(Stream *stream) {
+    if (stream->js->on_lead)
+        stream->js->on_lead(stream, stream->is_started);
+}
+
+static void begin_lead(Stream *stream) {
+    const bool *is_enabled = stream->js->options->account_is_enabled;
+    stream_start(stream);
+    stream_serve(stream, !is_enabled || is_enabled[account_index(stream->account)]);
+    tell_lead(stream);
+}
+
+/* While very many consumers are copied the stream stays a follower, so it appends nothing. */
 static void on_lead(JournalGroup *group, bool leads) {
     Stream *stream = (Stream *)group;
-    const bool *is_enabled = stream->js->options->account_is_enabled;
+    consumer_set_cancel_copy(stream->consumers);
     if (stream_end_founding(stream, leads) || stream->is_started == leads || stream->is_hidden)
         return;
-    if (leads) {
-        stream_start(stream);
-        stream_serve(stream, !is_enabled || is_enabled[account_index(stream->account)]);
-    } else {
+    if (!leads) {
         stream_stop(stream);
+        tell_lead(stream);
+        return;
     }
-    if (stream->js->on_lead)
-        stream->js->on_lead(stream, leads);
+    if (stream->unseen) /* the copy looks for the messages that are pending */
+        stream_settle_places(stream);
+    if (!consumer_set_copy_ahead(stream->consumers, begin_lead))
+        begin_lead(stream);
 }
 
 static void on_leader(JournalGroup *group) {
