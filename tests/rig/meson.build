@@ -50,7 +50,7 @@ own_wraps = {
   'turns_test': ['-Wl,--wrap=mem_free,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
     '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next',
     '-Wl,--wrap=subject_matches,--wrap=subject_overlaps,--wrap=subject_is_subset',
-    '-Wl,--wrap=subject_index_find,--wrap=map_get,--wrap=map_put',
+    '-Wl,--wrap=subject_index_find,--wrap=subject_chain_count,--wrap=map_get,--wrap=map_put',
     '-Wl,--wrap=consumer_on_stream_config,--wrap=consumer_pass_purged'],
 }
 foreach source : world_tests

@@ -575,7 +575,10 @@ void consumer_reset(Consumer *consumer, uint64_t seq) {
     consumer->initial_upto = consumer->is_initial ? consumer_stream(consumer)->state.last_seq : 0;
     if (!consumer->is_started)
         return;
-    consumer_recount(consumer);
+    if (consumer->is_logged) /* its entry has waited for a search */
+        consumer_recount(consumer);
+    else
+        recount_in_steps(consumer);
     consumer_pump_soon(consumer);
 }
 

@@ -70,7 +70,7 @@ typedef struct Delta {
     Buf replies; /* NUL separated: who asked for the answer to an ack */
     Task soon;
     uint64_t consumed_sseq; /* ack none: the entries up to here are applied */
-    uint32_t resets;        /* proposed, and not applied yet */
+    uint32_t resets;        /* not applied yet, or not answered yet */
 } Delta;
 
 typedef struct Pull Pull;

@@ -1,6 +1,7 @@
 /* Between a consumer's deeds and the journal: collects deltas, proposes them, applies entries. */
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/message/stream_wait.h"
 
 static void on_end_of_turn(Task *task) {
     consumer_log_flush(CONTAINER_OF(task, Delta, soon)->consumer);
@@ -178,11 +179,50 @@ void consumer_propose_delete(Consumer *consumer, ApiCall *call) {
     stream_propose_consumer(consumer_stream(consumer), &proposal);
 }
 
+/* The answer to the reset of a consumer that is not logged waits for its new count. */
+typedef struct ResetWait {
+    Wait wait;
+    Stream *stream;
+    ApiCall *call;
+    int64_t created_ns; /* another consumer may take its name */
+} ResetWait;
+
+static void answer_when_counted(Wait *wait, WaitEnd end) {
+    ResetWait *reset = CONTAINER_OF(wait, ResetWait, wait);
+    Stream *stream = reset->stream;
+    Consumer *consumer = consumer_set_find(stream->serving, reset->call->consumer);
+    if (end != WAIT_READY || !stream->is_started) {
+        stream_end_call(reset->call, end == WAIT_READY ? WAIT_ABANDONED : end);
+    } else if (!consumer || consumer->created_ns != reset->created_ns) {
+        api_reply_error(reset->call, api_error(JSConsumerNotFoundErr));
+    } else if (consumer->is_counting) {
+        stream_wait_for_turn(stream, wait);
+        return;
+    } else {
+        end_reset(consumer);
+        consumer_pump_soon(consumer);
+        consumer_reply_reset(consumer, reset->call);
+    }
+    mem_free(reset);
+}
+
+static void reset_unlogged(Consumer *consumer, uint64_t seq, ApiCall *call) {
+    consumer_reset(consumer, seq);
+    if (!consumer_hurry_count(consumer)) {
+        consumer_reply_reset(consumer, call);
+        return;
+    }
+    ResetWait *reset = mem_alloc(sizeof *reset);
+    *reset = (ResetWait){
+        {.done = answer_when_counted}, consumer_stream(consumer), call, consumer->created_ns};
+    consumer_need_delta(consumer)->resets++; /* the answer comes before the first delivery */
+    stream_wait_for_turn(reset->stream, &reset->wait);
+}
+
 void consumer_propose_reset(Consumer *consumer, uint64_t seq, ApiCall *call) {
     consumer_log_flush(consumer);
     if (!consumer->is_logged) {
-        consumer_reset(consumer, seq);
-        consumer_reply_reset(consumer, call);
+        reset_unlogged(consumer, seq, call);
         return;
     }
     DeltaWriter writer = {0};

@@ -10,6 +10,7 @@
 #include "jetstream/source/source.h"
 #include "jetstream/stream/clock_step.h"
 #include "jetstream/stream/counters.h"
+#include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/removal.h"
@@ -138,6 +139,28 @@ static bool apply_prepared(Stream *stream, const Entry *entry) {
     return true;
 }
 
+/* Likewise. */
+static bool apply_published_ref(Stream *stream, const Entry *entry) {
+    PubHeaders ask;
+    if (entry->record->headers.len && may_take_steps(entry, stream)) {
+        pub_headers_parse(entry->record->headers, &ask);
+        if (!expected_search_prepare(stream, entry->record->index, &ask))
+            return false;
+    }
+    apply_ref(stream, entry);
+    expected_search_free(stream);
+    return true;
+}
+
+/* Likewise. */
+static bool apply_batch(Stream *stream, const Entry *entry) {
+    if (may_take_steps(entry, stream) && !expected_search_prepare_batch(stream, entry->record))
+        return false;
+    stream_apply_batch(stream, entry);
+    expected_search_free(stream);
+    return true;
+}
+
 /* False: there is more to do than one turn should. */
 static bool apply_by_type(Stream *stream, const Entry *entry) {
     const Record *record = entry->record;
@@ -148,7 +171,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
         if (record->flags & RECORD_FIRED)
             stream_apply_fired(stream, entry);
         else if (record->flags & RECORD_REF)
-            apply_ref(stream, entry);
+            return apply_published_ref(stream, entry);
         else
             return stream_apply_publish(stream, entry, may_take_steps(entry, stream));
         break;
@@ -165,8 +188,7 @@ static bool apply_by_type(Stream *stream, const Entry *entry) {
         stream_apply_skip(stream, record);
         break;
     case RECORD_BATCH:
-        stream_apply_batch(stream, entry);
-        break;
+        return apply_batch(stream, entry);
     case RECORD_MOVED:
         stream_apply_moved(stream, record, entry->place);
         if (context)

@@ -62,6 +62,12 @@ WRAP(uint32_t, subject_index_find_node, const SubjectIndex *index, uint32_t pare
     return __real_subject_index_find_node(index, parent, token);
 }
 
+WRAP(uint64_t, subject_chain_count, const MsgIndex *msgs, const SubjectIndex *subjects,
+     SubjectId id, const SubjectEntry *entry, uint64_t from) {
+    subjects_seen++;
+    return __real_subject_chain_count(msgs, subjects, id, entry, from);
+}
+
 static uint64_t comparisons; /* of a subject with another one, or with the index */
 
 WRAP(bool, subject_matches, Slice pattern, Slice subject) {
@@ -681,15 +687,78 @@ static void a_reset_counts_in_steps(void **state) {
     expect_in_steps("$JS.API.CONSUMER.RESET.S.b", "", 1, "\"num_pending\":30000,");
 }
 
-static void publish_expecting(const char *last) {
-    char headers[160];
+static void a_consumer_that_is_not_stored_answers_a_reset_before_it_delivers(void **state) {
+    static const char reset[] = "$JS.API.CONSUMER.RESET.S.a";
+    fill_for_searches(false);
+    create_consumer("a", ",\"mem_storage\":true,\"filter_subject\":\"s.*.*.x\"");
+    world_step(STEPS);
+    world.got_seen = world.got_count;
+    subjects_seen = 0;
+    world_tell(reset, "_INBOX.x", "{\"seq\":11}");
+    world_tell("$JS.API.CONSUMER.MSG.NEXT.S.a", "_INBOX.x", "1");
+    assert_in_range(count_subjects_seen(), 0, MOST_PER_TURN);
+    (void)step_and_watch(count_subjects_seen, NULL);
+    const char *answer = world_next();
+    assert_true(strstr(answer, "\"num_pending\":29990,") && strstr(answer, "\"reset_seq\":11}"));
+    assert_non_null(strstr(world_next(), "s.10.common.x"));
+
+    for (unsigned way = 0; way < 2; way++) {
+        world.got_seen = world.got_count;
+        world_tell(reset, "_INBOX.x", "{\"seq\":11}");
+        world_tell(way ? "$JS.API.STREAM.DELETE.S" : "$JS.API.CONSUMER.DELETE.S.a", "", "");
+        create_consumer("a", ",\"mem_storage\":true,\"filter_subject\":\"s.*.*.x\"");
+        world_step(STEPS);
+        assert_int_equal(world.got_count - world.got_seen, 2);
+    }
+}
+
+/* more: whole lines of headers. */
+static void publish_expecting_of(const char *pattern, const char *last, const char *more,
+                                 Slice payload) {
+    char headers[256];
     (void)snprintf(headers, sizeof headers,
                    "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: %s\r\n"
-                   "Nats-Expected-Last-Subject-Sequence-Subject: s.*.rare.x\r\n\r\n",
-                   last);
-    const Message message = {
-        .subject = LIT("s.new"), .reply = LIT("_INBOX.x"), .headers = slice_of_text(headers)};
+                   "Nats-Expected-Last-Subject-Sequence-Subject: %s\r\n%s\r\n",
+                   last, pattern, more);
+    const Message message = {.subject = LIT("s.new"),
+                             .reply = LIT("_INBOX.x"),
+                             .headers = slice_of_text(headers),
+                             .payload = payload};
     (void)bus_publish(bus_account(world.all[0]->bus, 0), message.subject, &message, NULL);
+}
+
+static void publish_expecting(const char *last) {
+    publish_expecting_of("s.*.rare.x", last, "", (Slice){0});
+}
+
+static void expect_last_in_steps(const char *in_answer) {
+    assert_in_range(count_subjects_seen(), 0, MOST_PER_TURN);
+    (void)step_and_watch(count_subjects_seen, NULL);
+    world.got_seen = world.got_count - 1;
+    assert_non_null(strstr(world_next(), in_answer));
+    subjects_seen = 0;
+}
+
+static void batches_and_blobs_find_their_last_sequences_in_steps(void **state) {
+    static const char first[] = "Nats-Batch-Id: b\r\nNats-Batch-Sequence: 1\r\n",
+                      second[] = "Nats-Batch-Id: b\r\nNats-Batch-Sequence: 2\r\n"
+                                 "Nats-Batch-Commit: 1\r\n",
+                      large[2 * BLOB_PAYLOAD_MIN];
+    fill_for_searches(false);
+    succeed("$JS.API.STREAM.UPDATE.S", config(",\"allow_atomic\":true"));
+    subjects_seen = 0;
+    for (unsigned is_right = 0; is_right < 2; is_right++) {
+        publish_expecting_of("s.*.rare.x", "3", first, (Slice){0});
+        publish_expecting_of("s.*.none.x", is_right ? "0" : "1", second, (Slice){0});
+        expect_last_in_steps(is_right ? "\"seq\":30003," : "wrong last sequence: 0");
+    }
+    for (unsigned is_right = 0; is_right < 2; is_right++) {
+        publish_expecting_of("s.*.rare.x", is_right ? "3" : "2", "",
+                             slice_from(large, sizeof large));
+        expect_last_in_steps(is_right ? "\"seq\":30004}" : "wrong last sequence: 3");
+    }
+    assert_int_equal(stream_here()->blob_uses.len, 1);
+    expect_after_restart(MESSAGES + 4);
 }
 
 static void the_last_sequence_of_a_wildcard_is_found_in_steps(void **state) {
@@ -882,66 +951,6 @@ static void a_literal_subject_is_indexed_once(void **state) {
         world_ask("$JS.API.STREAM.CREATE.T", "{\"name\":\"T\",\"subjects\":[\"s.7\"]}"), "10065"));
 }
 
-enum { PIECE_BYTES = 128 * 1024, UPLOADS_MAX = 8 };
-
-static bool must_wait(const char *subject) {
-    return bus_is_stream_congested(bus_account(world.all[0]->bus, 0), slice_of_text(subject));
-}
-
-/* The disk stands still, and each client sends pieces until it has to wait. Only so many workers
- * get turns; the first has the clients. Returns the bytes of the pieces. */
-static uint64_t upload_until_paused(unsigned uploads, unsigned workers) {
-    static char piece[PIECE_BYTES + 1];
-    static unsigned number;
-    uint64_t bytes = 0, before;
-    memset(piece, 'x', PIECE_BYTES);
-    do {
-        before = bytes;
-        for (unsigned i = 0; i < uploads; i++) {
-            const char subject[] = {'O', (char)('0' + i), '\0'};
-            if (must_wait(subject))
-                continue;
-            piece[snprintf(piece, 16, "%u", number++)] = ' ';
-            world_tell(subject, "", piece);
-            bytes += PIECE_BYTES;
-        }
-        for (unsigned i = 0; i < 2 * WORLD_WORKERS; i++)
-            worker_turn(world.all[i % workers], false);
-    } while (bytes > before);
-    return bytes;
-}
-
-static void create_upload_streams(void) {
-    succeed("$JS.API.STREAM.CREATE.S", config(""));
-    for (unsigned i = 0; i < UPLOADS_MAX; i++) {
-        char subject[32], body[32];
-        (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.O%u", i);
-        (void)snprintf(body, sizeof body, "{\"name\":\"O%u\"}", i);
-        succeed(subject, body);
-    }
-}
-
-static void a_small_put_waits_behind_little_of_the_uploads(void **state) {
-    create_upload_streams();
-    for (unsigned uploads = 1; uploads <= UPLOADS_MAX; uploads *= 2) {
-        assert_in_range(upload_until_paused(uploads, WORLD_WORKERS), 1 << 20, 3 << 20);
-        assert_false(must_wait("s.small"));
-        succeed("s.small", "x");
-        world_step(STEPS);
-        assert_in_range(upload_until_paused(uploads, WORLD_WORKERS), 1, uploads * PIECE_BYTES);
-        world_step(STEPS);
-        world.mono_ns += (uint64_t)LOG_SMALL_WAIT_MS * NS_PER_MS;
-    }
-}
-
-static void uploads_send_little_to_a_worker_that_was_congested(void **state) {
-    create_upload_streams();
-    (void)upload_until_paused(UPLOADS_MAX, WORLD_WORKERS);
-    succeed("s.small", "x");
-    world_step(STEPS);
-    assert_in_range(upload_until_paused(UPLOADS_MAX, 1), 1, UPLOADS_MAX * PIECE_BYTES);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -968,6 +977,8 @@ int main(void) {
         TEST(info_waits_for_the_count_of_its_consumer),
         TEST(gets_and_pulls_search_in_steps),
         TEST(a_reset_counts_in_steps),
+        TEST(a_consumer_that_is_not_stored_answers_a_reset_before_it_delivers),
+        TEST(batches_and_blobs_find_their_last_sequences_in_steps),
         TEST(requests_for_many_subjects_take_turns),
         TEST(the_last_sequence_of_a_wildcard_is_found_in_steps),
         TEST(a_stream_may_go_while_it_is_searched),
@@ -975,8 +986,6 @@ int main(void) {
         TEST(wildcards_that_cross_cost_by_their_number),
         TEST(the_filters_of_a_work_queue_cost_by_their_number),
         TEST(a_literal_subject_is_indexed_once),
-        TEST(a_small_put_waits_behind_little_of_the_uploads),
-        TEST(uploads_send_little_to_a_worker_that_was_congested),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

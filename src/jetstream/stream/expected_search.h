@@ -10,5 +10,8 @@
 bool expected_search_is_needed(Stream *stream, const PubHeaders *ask);
 /* Begins the search for that entry if it needs one. False: the entry is to be applied again. */
 bool expected_search_prepare(Stream *stream, uint64_t index, const PubHeaders *ask);
+/* Both for the members of an atomic batch, whose searches come one after the other. */
+bool expected_search_is_needed_by_batch(Stream *stream, const Record *batch);
+bool expected_search_prepare_batch(Stream *stream, const Record *batch);
 /* After the entry is decided, and before the stream is freed. */
 void expected_search_free(Stream *stream);

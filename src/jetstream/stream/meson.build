@@ -68,4 +68,5 @@ world_tests += files(
   'stream_purge_test.c',
   'stream_test.c',
   'update_race_test.c',
+  'upload_test.c',
 )

@@ -8,6 +8,7 @@
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/call.h"
 #include "jetstream/stream/batch_counts.h"
+#include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/puback.h"
 #include "proto/headers.h"
 #include "proto/json.h"
@@ -247,7 +248,7 @@ static void propose(Stream *stream, const Record *entry, Slice reply, Trace *tra
                                .pointer = trace};
     if (trace)
         trace_hold(trace);
-    if (stream_decides_early(stream)) {
+    if (stream_decides_early(stream) && !expected_search_is_needed_by_batch(stream, entry)) {
         stream_expire_quietly(stream, entry->time_ns);
         stream_decide_batch(stream, entry, stream->group.home->turn, &verdict);
     }
