@@ -369,6 +369,10 @@ static ApiCall *end_proposal(const ProposalContext *context) {
 
 static void apply(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
                   const ProposalContext *context) {
+    if (CONTAINER_OF(group, Catalog, group)->saving) {
+        journal_apply_again(CONTAINER_OF(group, Catalog, group)->js->journal, group);
+        return;
+    }
     if (record->type == RECORD_TRANSACTION) {
         txn_apply(CONTAINER_OF(group, Catalog, group)->js, record, place, owner, context);
         if (CONTAINER_OF(group, Catalog, group)->is_started)

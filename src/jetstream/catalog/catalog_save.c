@@ -83,8 +83,8 @@ void catalog_save(JournalGroup *group, Buf *out) {
     catalog_give(group, out);
 }
 
-/* A large catalog is saved in steps. If it changes meanwhile, the steps end and the checkpointer
- * calls catalog_save. */
+/* A large catalog is saved in steps. Its entries wait meanwhile. If something else changes it, as a
+ * new leader or a snapshot does, the steps end and the checkpointer calls catalog_save. */
 typedef struct CatalogSaving {
     Task task;
     Catalog *catalog;

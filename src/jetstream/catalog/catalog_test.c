@@ -178,6 +178,23 @@ static void a_large_catalog_is_saved_in_steps(void **state) {
     buf_done(&at_once);
 }
 
+static void a_change_waits_while_the_catalog_is_saved(void **state) {
+    make_many();
+    JournalGroup *group = catalog_group(world.all[0]->jetstream->catalog);
+    GroupFreeze freeze = {.done = on_frozen};
+    Buf before = {0};
+    group->ops->give(group, &before);
+    assert_true(group->ops->freeze(group, &freeze));
+    world.got_seen = world.got_count;
+    world_tell(API "STREAM.DELETE.S7", "_INBOX.x", "");
+    (void)steps_until_done();
+    assert_int_equal(freeze.status, OK);
+    assert_true(slice_equal(buf_slice(&freeze.state), buf_slice(&before)));
+    assert_non_null(strstr(world_next(), "\"success\":true"));
+    buf_done(&freeze.state);
+    buf_done(&before);
+}
+
 /* Each round sends its request one step later in the checkpoint. */
 static void a_checkpoint_has_what_changes_while_the_catalog_is_saved(void **state) {
     make_many();
@@ -211,6 +228,23 @@ static void the_server_may_stop_while_the_catalog_is_saved(void **state) {
     world_open();
 }
 
+static void a_start_applies_the_change_that_waited_for_the_save(void **state) {
+    make_many();
+    JournalGroup *group = catalog_group(world.all[0]->jetstream->catalog);
+    GroupFreeze freeze = {.done = on_frozen};
+    assert_true(group->ops->freeze(group, &freeze));
+    world_tell(API "STREAM.DELETE.S7", "_INBOX.x", "");
+    while (!group->backlog) {
+        assert_false(is_done);
+        world_step(1);
+    }
+    world_close();
+    assert_int_equal(steps_until_done(), 0);
+    buf_done(&freeze.state);
+    world_open();
+    assert_non_null(strstr(world_ask(API "INFO", ""), "\"streams\":999,"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -221,6 +255,8 @@ int main(void) {
         TEST(streams_of_an_account_without_jetstream_are_kept_and_not_served),
         TEST(a_purge_of_an_account_takes_all_its_streams),
         TEST(a_large_catalog_is_saved_in_steps),
+        TEST(a_change_waits_while_the_catalog_is_saved),
+        TEST(a_start_applies_the_change_that_waited_for_the_save),
         TEST(a_checkpoint_has_what_changes_while_the_catalog_is_saved),
         TEST(the_server_may_stop_while_the_catalog_is_saved),
     };
