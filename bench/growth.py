@@ -18,7 +18,7 @@ keys     a bucket of n keys: what a watcher's start costs
 bounded  consumers of a stream with max_consumers, all created at once
 streams  streams, at most 10,000
 purges   n messages of as many subjects, purged by pattern, by pattern but for some, by sequence, wholly
-pages    stream info with subjects of n, page by page, and 50 requests at once
+pages    stream info with subjects of n, page by page; 50 such requests at once, and 50 of HW.KEYS
 lists    one stream of n subjects, one consumer of n filters, a get of n patterns, n metadata keys (per item)
 removals what else takes n messages at once: lower limits, a rollup, their age, deleting their consumer or stream
 reads    of n keys: batches, last of many subjects, a watcher's start, a snapshot
@@ -340,6 +340,7 @@ def streams(server, n):
     table.measure("info", 1000, lambda: client.many((f"$JS.API.STREAM.INFO.S{i % n}", b"") for i in range(1000)))
     table.measure("names page", 20, lambda: [client.request("$JS.API.STREAM.NAMES") for _ in range(20)])
     table.measure("names of subject", 50, lambda: [client.request("$JS.API.STREAM.NAMES", b'{"subject":"s.7.x"}') for _ in range(50)])
+    table.measure("names of all", 5, lambda: [client.request("$JS.API.STREAM.NAMES", b'{"subject":">"}') for _ in range(5)])
     table.measure("list page", 20, lambda: [client.request("$JS.API.STREAM.LIST") for _ in range(20)])
     table.measure("account", 20, lambda: [client.request("$JS.API.INFO") for _ in range(20)])
     server.stop()
@@ -376,6 +377,7 @@ def pages_of_subjects(server, n):
     table.row["B more"] = server.rss() - before
     fill(client, "Q", n)
     table.measure("50 at once", 50, lambda: client.many([("$JS.API.STREAM.INFO.Q", b'{"subjects_filter":">"}')] * 50))
+    table.measure("50 counts of keys", 50, lambda: client.many([("$JS.API.HW.KEYS.Q", b'{"count_only":true}')] * 50))
     table.show()
 
 def lists(server, n):
