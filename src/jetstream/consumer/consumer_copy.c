@@ -20,17 +20,16 @@ static size_t copy_some(ConsumerSet *set, size_t at, size_t max, ConsumerSet *co
     return at;
 }
 
+static bool is_outdated(const ConsumerCopying *copying) {
+    return copying->index != copying->set->stream->group.index_applied;
+}
+
 static void step(Task *task) {
     ConsumerCopying *copying = CONTAINER_OF(task, ConsumerCopying, task);
     ConsumerSet *set = copying->set;
-    if (copying->index != set->stream->group.index_applied) {
-        void (*ready)(Stream * stream) = copying->ready;
-        consumer_set_cancel_copy(set);
-        ready(set->stream);
-        return;
-    }
-    copying->at = copy_some(set, copying->at, COPIES_PER_STEP, copying->copy);
-    if (copying->at < set->all.len)
+    if (!is_outdated(copying))
+        copying->at = copy_some(set, copying->at, COPIES_PER_STEP, copying->copy);
+    if (!is_outdated(copying) && copying->at < set->all.len)
         worker_run_next_turn(set->home, task);
     else
         copying->ready(set->stream);
@@ -65,11 +64,10 @@ void consumer_set_cancel_copy(ConsumerSet *set) {
 }
 
 ConsumerSet *consumer_set_copy(ConsumerSet *set) {
-    if (set->copying) {
-        ASSERT(set->copying->at == set->all.len);
-        return end_copying(set);
-    }
-    ConsumerSet *copy = consumer_set_new(set->stream);
-    (void)copy_some(set, 0, SIZE_MAX, copy);
+    if (set->copying && is_outdated(set->copying))
+        consumer_set_cancel_copy(set);
+    size_t at = set->copying ? set->copying->at : 0;
+    ConsumerSet *copy = set->copying ? end_copying(set) : consumer_set_new(set->stream);
+    (void)copy_some(set, at, SIZE_MAX, copy);
     return copy;
 }
