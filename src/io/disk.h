@@ -62,14 +62,10 @@ uint64_t disk_birth_ns(DiskFile *file);
  */
 MUST_CHECK Status disk_cut(DiskFile *file, uint64_t bytes);
 
-enum { DISK_ZEROS_AT_ONCE_MAX = 2 * 1024 * 1024 };
-/* Asked before each write of zeros, and may sleep. Returns the size of that write: a multiple of
- * DISK_ALIGN, up to DISK_ZEROS_AT_ONCE_MAX. */
-typedef size_t DiskPace(void *cookie, uint64_t done);
-/* A new file of that many zero bytes, written (not sparse) and synced, its directory too. pace may
- * be NULL. ERR_EXISTS, ERR_FULL, ERR_IO; then there is no new file, unless the process died. */
-MUST_CHECK Status disk_create_zeroed(const char *path, uint64_t bytes, DiskPace *pace,
-                                     void *cookie);
+/* A new file of that many zero bytes, written (not sparse) and synced, its directory too.
+ * is_gentle: in small writes, which cost more CPU and keep other writes waiting less.
+ * ERR_EXISTS, ERR_FULL, ERR_IO; then there is no new file, unless the process died. */
+MUST_CHECK Status disk_create_zeroed(const char *path, uint64_t bytes, bool is_gentle);
 /* Replaces what is called so. Durable after disk_sync_dir. */
 MUST_CHECK Status disk_rename(const char *from, const char *to);
 /* A file or an empty directory. */

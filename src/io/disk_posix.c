@@ -24,6 +24,9 @@
 
 enum {
     PARTS_AT_ONCE = 64,
+    /* Each step of a commit waits for one such write. */
+    ZEROS_AT_ONCE = 2 * 1024 * 1024,
+    ZEROS_AT_ONCE_GENTLY = 512 * 1024,
     FILE_MODE = 0600, /* what is stored is nobody else's business */
     DIR_MODE = 0700,
 };
@@ -317,28 +320,27 @@ static Status sync_parent(const char *path) {
     return status;
 }
 
-static Status write_zeros(DiskFile *file, uint64_t bytes, DiskPace *pace, void *cookie) {
-    char *zeros = io_memory_new(DISK_ZEROS_AT_ONCE_MAX);
+static Status write_zeros(DiskFile *file, uint64_t bytes, size_t at_once) {
+    char *zeros = io_memory_new(at_once);
     Status status = OK;
     for (uint64_t at = 0; at < bytes && status == OK;) {
         uint64_t rest = bytes - at;
-        size_t at_once = pace ? pace(cookie, at) : DISK_ZEROS_AT_ONCE_MAX;
         struct iovec part = {zeros, rest < at_once ? (size_t)rest : at_once};
         status = disk_write(file, &part, 1, at);
         at += part.iov_len;
     }
-    io_memory_free(zeros, DISK_ZEROS_AT_ONCE_MAX);
+    io_memory_free(zeros, at_once);
     return status;
 }
 
-Status disk_create_zeroed(const char *path, uint64_t bytes, DiskPace *pace, void *cookie) {
+Status disk_create_zeroed(const char *path, uint64_t bytes, bool is_gentle) {
     DiskFile *file;
     /* Through the page cache, zeros would cost more than all that is written over them later. */
     int direct = bytes % DISK_ALIGN == 0 ? DISK_DIRECT : 0;
     Status status = disk_open(path, DISK_WRITE | DISK_CREATE | DISK_EXCLUSIVE | direct, &file);
     if (status != OK)
         return status;
-    status = write_zeros(file, bytes, pace, cookie);
+    status = write_zeros(file, bytes, is_gentle ? ZEROS_AT_ONCE_GENTLY : ZEROS_AT_ONCE);
     /* Not only the data: the blocks must be marked as written, so that later syncs need no
      * metadata. */
     if (status == OK && fsync(file->fd) != 0)

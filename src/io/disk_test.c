@@ -172,19 +172,11 @@ static void what_is_written_durably_is_read_back_on_any_file_system(void **state
     mem_free(ours);
 }
 
-static size_t pace_in_quarters(void *cookie, uint64_t done) {
-    unsigned *writes = cookie;
-    assert_int_equal(done, (*writes)++ * (DISK_ZEROS_AT_ONCE_MAX / 4));
-    return DISK_ZEROS_AT_ONCE_MAX / 4;
-}
-
 static void a_zeroed_file_is_whole_and_new(void **state) {
     (void)state;
     uint64_t bytes = 2 * 1024 * 1024 + 4096, size;
-    unsigned writes = 0;
-    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, pace_in_quarters, &writes), OK);
-    assert_int_equal(writes, 5);
-    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, NULL, NULL), ERR_EXISTS);
+    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, true), OK);
+    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, false), ERR_EXISTS);
     struct stat info;
     assert_int_equal(stat(path("zeros"), &info), 0);
     assert_true((uint64_t)info.st_blocks * 512 >= bytes); /* not sparse */

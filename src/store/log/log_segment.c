@@ -4,10 +4,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "io/thread.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
-#include "store/log/spare_pace.h"
 
 typedef enum JobKind { JOB_MAKE, JOB_REMOVE, JOB_SYNC, JOB_RESUME, JOB_STOP } JobKind;
 
@@ -17,7 +15,6 @@ struct HelperJob {
     JobKind kind;
     char *path;       /* JOB_MAKE, JOB_REMOVE */
     Segment spare;    /* JOB_MAKE */
-    SparePace pace;   /* JOB_MAKE */
     DiskFile *file;   /* JOB_SYNC */
     bool is_last_use; /* JOB_SYNC: close the file */
     uint64_t number;  /* JOB_SYNC: newest block that it makes durable */
@@ -369,10 +366,6 @@ void log_ask_for_spare(Log *log, uint64_t bytes_min) {
     job->kind = JOB_MAKE;
     job->spare = (Segment){++log->spare_number_last, want};
     job->path = path_numbered(log->log_dir, "spare.", job->spare.number, "");
-    /* With bytes_min, or when it is full, the log waits for the spare. With sync_interval, syncs
-     * would wait behind it. */
-    job->pace.may_pause = log->is_threaded && bytes_min == 0 && !log_is_full(log) &&
-                          log->options.sync_interval_ns == 0;
     log->is_spare_coming = true;
     job_submit(log, job);
 }
@@ -413,29 +406,11 @@ static Status remove_file(const Log *log, const char *path) {
     return disk_remove(path);
 }
 
-static size_t pace_zeros(void *cookie, uint64_t done) {
-    HelperJob *job = cookie;
-    LogPosition head = log_head(job->log);
-    uint64_t now_ns = clock_mono_ns();
-    const SpareProgress progress = {
-        .now_ns = now_ns,
-        .done = done,
-        .bytes = job->spare.bytes,
-        .head = head,
-        .head_bytes = log_size_of(job->log, log_position_segment(head)),
-        .last_block = log_last_block(job->log),
-        .has_small_waits = log_has_small_waits(job->log, now_ns),
-    };
-    SpareWrite write = spare_pace_next(&job->pace, &progress);
-    if (write.pause_ns)
-        thread_sleep(write.pause_ns);
-    return write.bytes;
-}
-
 static void job_run(HelperJob *job) {
     switch (job->kind) {
     case JOB_MAKE:
-        job->status = disk_create_zeroed(job->path, job->spare.bytes, pace_zeros, job);
+        job->status = disk_create_zeroed(job->path, job->spare.bytes,
+                                         log_has_small_waits(job->log, clock_mono_ns()));
         /* What was begun only takes space. */
         if (job->status != OK && disk_remove(job->path) != OK)
             LOG_DEBUG("unfinished segment not removed", "path=%s", job->path);

@@ -209,7 +209,7 @@ static void what_a_helper_is_asked_when_it_has_ended_is_given_back(void **state)
     log->is_helper_stopping = true;
     assert_int_equal(thread_start("log-helper", log_helper_run, log, &log->helper), OK);
     (void)snprintf(path, sizeof path, "%s/used", dir);
-    assert_int_equal(disk_create_zeroed(path, DISK_ALIGN, NULL, NULL), OK);
+    assert_int_equal(disk_create_zeroed(path, DISK_ALIGN, false), OK);
     assert_int_equal(disk_open(path, O_RDWR, &file), OK);
     log_retire_file(log, file);
     log_ask_for_spare(log, 0);

@@ -16,10 +16,8 @@ store_sources += files(
   'log_space.c',
   'log_stats.c',
   'log_wait.c',
-  'spare_pace.c',
 )
 store_tests += files(
   'log_cipher_test.c',
   'log_test.c',
-  'spare_pace_test.c',
 )
