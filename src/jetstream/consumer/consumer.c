@@ -443,6 +443,7 @@ static void recount_in_steps(Consumer *consumer) {
 
 void consumer_start(Consumer *consumer, bool may_search) {
     consumer->is_started = true;
+    consumer->may_lack_deliveries = false;
     consumer_settle_pending(consumer);
     if (may_search)
         recount_in_steps(consumer);

@@ -95,10 +95,12 @@ struct Consumer {
     bool is_started : 1;
     bool is_logged : 1;
     bool is_durable : 1;
-    bool has_given_name : 1; /* config.name is shown */
-    bool is_deleting : 1;    /* proposed */
-    bool is_gone : 1;        /* freed soon */
-    bool is_untold : 1;      /* the log refused what was delivered */
+    bool has_given_name : 1;      /* config.name is shown */
+    bool is_deleting : 1;         /* proposed */
+    bool is_gone : 1;             /* freed soon */
+    bool is_untold : 1;           /* the log refused what was delivered */
+    bool is_state_refused : 1;    /* the log refused the entry of consumer_enter_log */
+    bool may_lack_deliveries : 1; /* recovery: the disk lost an entry since its last delivery */
     bool is_paused : 1;
     bool is_fetching : 1;
     bool is_counting : 1; /* its search is for num_pending, which is too high meanwhile */

@@ -285,9 +285,43 @@ static void settle_replayed(Consumer *consumer, uint64_t sseq) {
         consumer_doubt_filters(consumer);
 }
 
+void consumer_set_on_lost(ConsumerSet *set) {
+    for (size_t i = 0; i < set->all.len; i++)
+        set->all.at[i]->may_lack_deliveries = true;
+}
+
+/* A last_per_subject consumer passes over the older messages of each subject. */
+static bool is_passed_over(const Consumer *consumer, uint64_t sseq) {
+    Stream *stream = consumer_stream(consumer);
+    Slice subject;
+    return stream_subject_of(stream, sseq, &subject) != OK ||
+           (sseq <= consumer->initial_upto &&
+            stream_last(stream, &(Filters){&subject, 1}, consumer->initial_upto) != sseq);
+}
+
+/* The lost entry has told of the messages between the last known delivery and the next one. They
+ * become pending, as nobody knows of their acks. */
+static void replay_lost_deliveries(Consumer *consumer, const DeltaOp *next, int64_t time_ns) {
+    Filters filters = consumer_filters(consumer);
+    Pending *pending = &consumer_need_acks(consumer)->pending;
+    uint64_t dseq = consumer->delivered.dseq, sseq = consumer->delivered.sseq;
+    if (sseq < consumer->floor.sseq)
+        sseq = consumer->floor.sseq;
+    consumer->may_lack_deliveries = false;
+    while ((sseq = stream_next(consumer_stream(consumer), &filters, sseq + 1)) &&
+           sseq < next->sseq) {
+        if (is_passed_over(consumer, sseq) || sseq <= pending_last_sseq(pending))
+            continue;
+        dseq += dseq + 1 < next->dseq;
+        pending_add(pending, sseq, dseq, 1, (uint64_t)time_ns);
+    }
+}
+
 /* Recovery: a delivery as the log tells it, which may be later than the removal of its message.
  * time_ns: of the entry. */
 static void replay_delivery(Consumer *consumer, const DeltaOp *op, int64_t time_ns) {
+    if (consumer->may_lack_deliveries && op->kind == DELTA_DELIVERED)
+        replay_lost_deliveries(consumer, op, time_ns);
     consumer->delivered_at_ns = consumer->set->wall_ns;
     if (op->dseq > consumer->delivered.dseq)
         consumer->delivered.dseq = op->dseq;
@@ -439,6 +473,8 @@ void consumer_set_refused(ConsumerSet *set, const Record *record, ApiCall *call,
         refuse_ops(consumer, record->payload);
     else if (record->type == RECORD_CONSUMER_DELETE && consumer)
         consumer->is_deleting = false;
+    else if (record->type == RECORD_CONSUMER_RESTORE && consumer)
+        consumer->is_state_refused = true;
     if (call && why == ERR_CLOSED)
         api_on_stream_gone(call);
     else if (call)

@@ -39,6 +39,59 @@ static void deliveries_whose_entry_was_refused_are_told_again(void **state) {
     rig_free(rig);
 }
 
+static void deliveries_whose_entry_is_damaged_are_pending_after_a_restart(void **state) {
+    (void)state;
+    (void)rig_new(STORAGE_FILE, RETENTION_WORKQUEUE);
+    rig_sub(rig, "in");
+    store("aabaaa");
+    create("C", "{" EXPLICIT ",\"filter_subject\":\"s.a\"}");
+    rig_pull(rig, "C", "in", "1");
+    rig_ack(rig, "C", "1.1.1", "", "r");
+    size_t damaged = script.entry_count;
+    rig_pull(rig, "C", "in", "2");
+    rig_pull(rig, "C", "in", "1");
+    info("C", "delivered 4/5 floor 1/1 ack 3 redelivered 0 waiting 0 pending 1");
+
+    ConsumerSet *other = rig_other_set(rig, 0);
+    for (size_t i = 0; i < script.entry_count; i++) {
+        const ScriptEntry *entry = &script.entries[i];
+        JournalGroup *group = &other->stream->group;
+        if (i == damaged)
+            stream_group_ops.lost(group, &entry->record, entry->place);
+        else
+            stream_group_ops.apply(group, &entry->record, entry->place, entry->bytes, NULL);
+    }
+    consumer_set_start(other);
+    Consumer *consumer = consumer_set_find(other, LIT("C"));
+    assert_int_equal(consumer->delivered.sseq, 5);
+    assert_int_equal(consumer_pending_count(consumer), 3);
+    assert_int_equal(pending_find(&consumer->acks->pending, 2)->dseq, 2);
+    assert_int_equal(pending_find(&consumer->acks->pending, 4)->dseq, 3);
+    rig_other_free(other);
+    rig_free(rig);
+}
+
+static void a_consumer_whose_state_was_refused_enters_the_log_with_the_config(void **state) {
+    (void)state;
+    (void)rig_new(STORAGE_FILE, RETENTION_LIMITS);
+    create("C", "{" EXPLICIT ",\"durable_name\":\"C\",\"mem_storage\":true}");
+    StreamConfig *config = stream_config_copy(rig->stream->config);
+    config->retention = RETENTION_INTEREST;
+    stream_propose_config(rig->stream, config, NULL);
+    size_t refused = script.entry_count;
+    rig_refuse(rig, ERR_IO);
+    rig_advance_ms(rig, 1000);
+    assert_int_equal(rig->stream->config->retention, RETENTION_INTEREST);
+    store("a");
+
+    ConsumerSet *other = rig_other_set(rig, 0);
+    rig_replay(rig, other, refused);
+    assert_int_equal(other->stream->state.messages, 1);
+    assert_non_null(consumer_set_find(other, LIT("C")));
+    rig_other_free(other);
+    rig_free(rig);
+}
+
 /* An ack that came in the turn in which the refusal becomes known. */
 static void
 what_was_collected_before_a_refusal_was_known_stands_behind_what_is_told_again(void **state) {
@@ -267,6 +320,8 @@ int main(void) {
         cmocka_unit_test(a_checkpoint_of_version_2_lets_deadlines_begin_anew),
         cmocka_unit_test(a_new_filter_lets_messages_go_in_a_replay_too),
         cmocka_unit_test(who_serves_changes_nothing_before_the_others_are_told),
+        cmocka_unit_test(deliveries_whose_entry_is_damaged_are_pending_after_a_restart),
+        cmocka_unit_test(a_consumer_whose_state_was_refused_enters_the_log_with_the_config),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,6 +81,8 @@ void consumer_set_apply(ConsumerSet *set, const Record *record, ApiCall *call, S
 bool consumer_set_prepare(ConsumerSet *set, const Record *record);
 /* The entry is applied: frees what was prepared. */
 void consumer_set_forget_prepared(ConsumerSet *set);
+/* Recovery: the disk has lost an entry, which may have told of deliveries. */
+void consumer_set_on_lost(ConsumerSet *set);
 /* The entry did not become durable. */
 void consumer_set_refused(ConsumerSet *set, const Record *record, ApiCall *call, Status why);
 

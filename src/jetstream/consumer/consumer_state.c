@@ -181,8 +181,9 @@ bool consumer_set_log_more(ConsumerSet *set) {
 
 void consumer_enter_log(Consumer *consumer) {
     Buf state = {0};
-    if (consumer->is_logged)
+    if (consumer->is_logged && !consumer->is_state_refused)
         return;
+    consumer->is_state_refused = false;
     consumer_log_flush(consumer);
     begin_logging(consumer);
     buf_append_char(&state, STATE_VERSION);

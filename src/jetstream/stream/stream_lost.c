@@ -133,5 +133,6 @@ void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
         break;
     }
     stream->lost_index = record->index;
+    consumer_set_on_lost(stream->consumers);
     tell(stream, record, first);
 }
