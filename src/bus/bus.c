@@ -10,6 +10,13 @@
 #include "bus/denials.h"
 #include "bus/shadow.h"
 
+enum {
+    /* A turn makes or removes about so many subscriptions; each costs its share of the budget. */
+    SUBS_PER_TURN = 1024,
+    /* A port removes so few at once, however much the turn has done. */
+    SUBS_FEW = 16,
+};
+
 void bus_add_account(Bus *bus, Slice name) {
     ASSERT_HOME(bus);
     ASSERT(bus->account_count < UINT16_MAX);
@@ -135,6 +142,7 @@ static bool is_unrouted(const Sub *sub) {
 /* Tells other workers, watches and taps that its members change. */
 static inline void announce(Account *account, const Sub *sub, uint32_t before, uint32_t after) {
     int64_t delta = (int64_t)after - before;
+    worker_spend(account->bus->home, WORKER_BUDGET / SUBS_PER_TURN);
     if (delta > 0 && sub->port->ops->kind == PORT_STREAM)
         watches_tell_of_stream(account);
     if (is_unrouted(sub))
@@ -228,6 +236,10 @@ void sub_remove(Sub *sub) {
     }
     announce(account, sub, sub_members(sub), 0);
     interest_remove(&account->interest, sub);
+}
+
+bool port_may_leave_at_once(const Port *port, size_t sub_count) {
+    return sub_count <= (worker_is_spent(port->home) ? SUBS_FEW : SUBS_PER_TURN);
 }
 
 void port_begin_leaving(Port *port) {

@@ -213,6 +213,9 @@ Sub *sub_add_group(Account *account, Port *port, Slice subject, Slice name, Slic
 void sub_set_members(Sub *sub, uint32_t members);
 /* Frees sub; inside deliver too: nothing is delivered to it any more. */
 void sub_remove(Sub *sub);
+/* Whether a port that closes removes so many subscriptions in this turn, or else in steps: many
+ * ports may close at once. */
+bool port_may_leave_at_once(const Port *port, size_t sub_count);
 /* The port has closed, and removes its members of queue groups over several turns. Their share goes
  * to other members meanwhile: other workers choose this one only when a group has nobody else. */
 void port_begin_leaving(Port *port);

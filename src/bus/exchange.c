@@ -38,7 +38,7 @@ typedef struct MessageItem {
     Trace *trace;  /* of the sender, held for us; NULL = none */
     bool is_trace_only;
     uint8_t via;
-    uint32_t origin;
+    uint32_t origin, deliveries;
     uint64_t sent_after_ns;
     const char *headers, *payload;
     uint32_t to_len, subject_len, reply_len, headers_len, payload_len, picks_size;
@@ -178,9 +178,19 @@ static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const A
     return item;
 }
 
-static void add_to_load(Load *load, size_t bytes) {
+static void add_to_load(Load *load, size_t bytes, uint32_t deliveries) {
     load->bytes += bytes;
+    load->deliveries += deliveries;
     load->messages++;
+}
+
+static inline void note_sent(Bus *bus, unsigned to, size_t bytes, uint32_t deliveries) {
+    Peer *peer = &bus->exchange.peers[to];
+    add_to_load(&peer->unprocessed, bytes, deliveries);
+    if (deliveries > 0 && peer->unprocessed.deliveries > EXCHANGE_BEHIND_DELIVERIES) {
+        peer->holds_input = true;
+        worker_hold_input(bus->home);
+    }
 }
 
 /* The main worker has a bus only if it takes part. */
@@ -203,7 +213,7 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         item->subject_len = (uint16_t)subject.len;
         item->queue_len = (uint16_t)queue.len;
         bytes_put(bytes_put(item->text, subject), queue);
-        add_to_load(&bus->exchange.peers[i].unprocessed, item->item.size);
+        note_sent(bus, i, item->item.size, EXCHANGE_INTEREST_DELIVERIES);
     }
     if (delta > 0)
         worker_fence(bus->home);
@@ -228,7 +238,7 @@ static size_t message_bytes(const MessageItem *item) {
 }
 
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,
-                           const Pick *picks, size_t pick_count) {
+                           const Pick *picks, size_t pick_count, uint32_t deliveries) {
     Bus *bus = account->bus;
     Message room;
     const Message *held =
@@ -249,6 +259,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     item->owner = is_shared ? shared_ref(message->owner) : NULL;
     item->via = (uint8_t)message->via;
     item->origin = message->origin;
+    item->deliveries = deliveries;
     item->sent_after_ns = message->sent_after_ns;
     item->trace = message->trace;
     if (message->trace) {
@@ -274,7 +285,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     item->payload = is_shared ? message->payload.ptr : at;
     if (!is_shared)
         bytes_put(at, message->payload);
-    add_to_load(&bus->exchange.peers[to_worker].unprocessed, message_bytes(item));
+    note_sent(bus, to_worker, message_bytes(item), deliveries);
 }
 
 bool exchange_cut_pick(Slice *packed, Slice *out_queue) {
@@ -327,10 +338,11 @@ bool bus_has_worker_behind(Bus *bus) {
 
 /* Arrival. */
 
-static void note_processed(Bus *bus, unsigned from, size_t bytes) {
+static void note_processed(Bus *bus, unsigned from, size_t bytes, uint32_t deliveries) {
     Peer *peer = &bus->exchange.peers[from];
-    add_to_load(&peer->uncredited, bytes);
-    if (peer->uncredited.bytes < EXCHANGE_CREDIT_BYTES)
+    add_to_load(&peer->uncredited, bytes, deliveries);
+    if (peer->uncredited.bytes < EXCHANGE_CREDIT_BYTES &&
+        peer->uncredited.deliveries < EXCHANGE_CREDIT_DELIVERIES)
         return;
     CreditItem *credit = add_item(bus, from, sizeof *credit, ITEM_CREDIT, NULL);
     credit->load = peer->uncredited;
@@ -345,7 +357,7 @@ static void on_interest(Account *account, unsigned from, const InterestItem *ite
     if (item->item.flag)
         account_count_unrouted(account, subject, queue, item->delta);
     watches_tell_of_worker(account, subject, queue, item->delta);
-    note_processed(account->bus, from, item->item.size);
+    note_processed(account->bus, from, item->item.size, EXCHANGE_INTEREST_DELIVERIES);
 }
 
 static void on_message(Account *account, unsigned from, const MessageItem *item) {
@@ -368,7 +380,7 @@ static void on_message(Account *account, unsigned from, const MessageItem *item)
 
     if (message.trace)
         trace_release(message.trace);
-    note_processed(bus, from, message_bytes(item));
+    note_processed(bus, from, message_bytes(item), item->deliveries);
     shared_unref(item->owner);
 }
 
@@ -377,6 +389,10 @@ static void on_credit(Bus *bus, unsigned from, const CreditItem *item) {
     ASSERT(peer->unprocessed.bytes >= item->load.bytes);
     peer->unprocessed.bytes -= item->load.bytes;
     peer->unprocessed.messages -= item->load.messages;
+    peer->unprocessed.deliveries -= item->load.deliveries;
+    if (peer->holds_input) /* even if it is still behind: consumers could keep it so for ever */
+        worker_release_input(bus->home);
+    peer->holds_input = false;
     peer->paced_bytes -=
         item->load.bytes < peer->paced_bytes ? item->load.bytes : peer->paced_bytes;
     bool has_drained =

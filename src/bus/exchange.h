@@ -24,6 +24,11 @@ enum {
      */
     EXCHANGE_BEHIND_MESSAGES = 8192,
     EXCHANGE_BEHIND_BYTES = 4 * 1024 * 1024,
+    /* The same for what messages with many receivers make it deliver: above this, the connection
+     * that brought the last one waits (worker_hold_input). */
+    EXCHANGE_BEHIND_DELIVERIES = WORKER_BUDGET,
+    /* A change of interest counts as so many of those. */
+    EXCHANGE_INTEREST_DELIVERIES = 32,
     /* A stream can say that it is congested only when it has the mail. For so many bytes after it
      * has said so, publishers of large messages wait for each credit, and so hear it in time. */
     EXCHANGE_PACED_BYTES = 16 * 1024 * 1024,
@@ -33,6 +38,7 @@ enum {
     /* The receiver reports this often what it has dealt with; far below the limit, or the sender
        would wait for ever. */
     EXCHANGE_CREDIT_BYTES = 256 * 1024,
+    EXCHANGE_CREDIT_DELIVERIES = EXCHANGE_BEHIND_DELIVERIES / 4,
 };
 
 typedef struct ExchangeMail ExchangeMail;
@@ -45,6 +51,7 @@ typedef struct Pick {
 
 typedef struct Load {
     uint64_t bytes, messages;
+    uint64_t deliveries; /* see EXCHANGE_BEHIND_DELIVERIES */
 } Load;
 
 typedef struct Peer {
@@ -53,6 +60,7 @@ typedef struct Peer {
     Load unprocessed, uncredited;
     uint64_t paced_bytes; /* what is left of EXCHANGE_PACED_BYTES */
     bool was_congested, was_behind;
+    bool holds_input;       /* until its next credit */
     bool has_leaving_ports; /* see port_begin_leaving */
 } Peer;
 
@@ -81,9 +89,10 @@ void exchange_send_leaving(Bus *bus, bool has_leaving_ports);
 /* To the account's home: InterestTap.stream_comes. */
 void exchange_send_stream_comes(Account *account);
 
-/* picks: those of other workers are skipped. */
+/* picks: those of other workers are skipped. deliveries: about how many that worker makes of it,
+ * if they are many; else 0. */
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,
-                           const Pick *picks, size_t pick_count);
+                           const Pick *picks, size_t pick_count, uint32_t deliveries);
 /* Cuts the next queue name off the picks that came with a message. */
 bool exchange_cut_pick(Slice *packed, Slice *out_queue);
 

@@ -9,6 +9,7 @@
 #include "bus/service.h"
 #include "bus/shadow.h"
 #include "bus/trace.h"
+#include "io/crowd.h"
 
 enum { PICKS_AT_HAND = 8, RECEIVERS_MANY = 6 };
 
@@ -26,6 +27,7 @@ typedef struct Fanout {
     size_t receivers;
     WorkerSet workers; /* to be mailed */
     bool has_workers;
+    uint32_t most_there; /* plain subscriptions of one subject on one of them */
     Pick *picks;
     size_t pick_count, pick_cap;
     Pick own[PICKS_AT_HAND];
@@ -179,14 +181,22 @@ static inline bool hand_over(Forwards *forwards, Sub *sub, Slice to, const Messa
     return true;
 }
 
-/* The message, or *room made from it when it goes to many. */
-static inline const Message *message_for(uint32_t receivers, const Message *message, Bus *bus,
-                                         Message *room) {
+/* Before the deliveries to the plain subscriptions of one subject. Returns the message, or *room
+ * made from it when it goes to many. */
+static inline const Message *deliveries_begin(uint32_t receivers, const Message *message, Bus *bus,
+                                              Message *room) {
     if (receivers < RECEIVERS_MANY)
         return message;
+    if (receivers > CROWD_SHARE)
+        crowd_begin(bus->home, receivers);
     *room = *message;
     room->broadcast_id = ++bus->last_broadcast_id;
     return room;
+}
+
+static inline void deliveries_end(uint32_t receivers, Bus *bus) {
+    if (receivers > CROWD_SHARE)
+        crowd_end(bus->home);
 }
 
 /* Members of queue groups are judged by what the message was published to, the others by what they
@@ -235,18 +245,20 @@ static inline void add_worker(Fanout *fanout, unsigned worker) {
     fanout->has_workers = true;
 }
 
-static void want_plain_of(Fanout *fanout, unsigned worker) {
+static void want_plain_of(Fanout *fanout, unsigned worker, uint32_t count) {
+    if (count > fanout->most_there)
+        fanout->most_there = count;
     if (!worker_set_has(&fanout->workers, worker))
         fanout->receivers++;
     add_worker(fanout, worker);
 }
 
 /* Those with these denials. A worker where none may have it hears of it when it is traced. */
-static void want_filtered_of(Fanout *fanout, unsigned worker, Shared *denials) {
-    if (!message_is_denied(fanout->message, denials, fanout->message->subject, (Slice){0}))
-        want_plain_of(fanout, worker);
+static void want_filtered_of(Fanout *fanout, const WorkerCount *remote) {
+    if (!message_is_denied(fanout->message, remote->denials, fanout->message->subject, (Slice){0}))
+        want_plain_of(fanout, remote->worker, remote->count);
     else if (fanout->message->trace)
-        add_worker(fanout, worker);
+        add_worker(fanout, remote->worker);
 }
 
 /* To the plain ones; true when there are queue groups. */
@@ -262,24 +274,25 @@ static bool deliver_plain(Fanout *fanout, Ref ref) {
     if (ref_kind(ref) == REF_REMOTE) {
         const Remote *remote = ref_ptr(ref);
         if (remote->queue_len == 0)
-            want_plain_of(fanout, remote->worker);
+            want_plain_of(fanout, remote->worker, remote->count);
         return remote->queue_len != 0;
     }
     SubjectInterest *entry = ref_ptr(ref);
     for (uint32_t i = 0; i < entry->remote.len; i++) {
         const WorkerCount *remote = &entry->remote.at[i];
         if (__builtin_expect(remote->denials == NULL, 1))
-            want_plain_of(fanout, remote->worker);
+            want_plain_of(fanout, remote->worker, remote->count);
         else
-            want_filtered_of(fanout, remote->worker, remote->denials);
+            want_filtered_of(fanout, remote);
     }
     uint32_t count = entry->plain.len; /* later ones are too late */
     const Message *message = fanout->message;
     Message room;
-    fanout->message = message_for(count, message, fanout->account->bus, &room);
+    fanout->message = deliveries_begin(count, message, fanout->account->bus, &room);
     for (uint32_t i = 0; i < count; i++)
         if (entry->plain.at[i])
             deliver_here(fanout, entry->plain.at[i]);
+    deliveries_end(count, fanout->account->bus);
     fanout->message = message;
     return entry->group_count != 0;
 }
@@ -390,10 +403,11 @@ static void deliver_groups(Fanout *fanout, const Matched *matched, size_t refs_w
 
 static void mail_workers(Fanout *fanout, Slice to) {
     Worker *home = fanout->account->bus->home;
+    const uint32_t deliveries = fanout->most_there + (uint32_t)fanout->pick_count;
     for (unsigned i = 0; i <= home->count; i++)
         if (worker_set_has(&fanout->workers, i))
             exchange_send_message(fanout->account, i, to, fanout->message, fanout->picks,
-                                  fanout->pick_count);
+                                  fanout->pick_count, deliveries < RECEIVERS_MANY ? 0 : deliveries);
     if (++fanout->account->bus->exchange.messages % EXCHANGE_MESSAGES_PER_POST == 0)
         worker_fence(home);
 }
@@ -423,6 +437,7 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
     fanout.receivers = 0;
     fanout.workers = (WorkerSet){0};
     fanout.has_workers = false;
+    fanout.most_there = 0;
     fanout.picks = fanout.own;
     fanout.pick_count = 0;
     fanout.pick_cap = PICKS_AT_HAND;
@@ -441,6 +456,8 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
         mem_free(fanout.picks);
     busy_leave(bus);
     matched_done(matched);
+    if (fanout.receivers >= RECEIVERS_MANY) /* the limit on input bytes bounds the others */
+        worker_spend(bus->home, fanout.receivers);
     return count_receivers(bus, fanout.receivers);
 }
 
@@ -488,12 +505,13 @@ static void deliver_arrived_plain(Arrival *arrival, Ref ref) {
     uint32_t count = entry->plain.len;
     const Message *message = arrival->message;
     Message room;
-    arrival->message = message_for(count, message, arrival->account->bus, &room);
+    arrival->message = deliveries_begin(count, message, arrival->account->bus, &room);
     for (uint32_t i = 0; i < count; i++) {
         Sub *sub = entry->plain.at[i];
         if (sub && !(sub->flags & SUB_LOCAL))
             deliver_arrived(arrival, sub);
     }
+    deliveries_end(count, arrival->account->bus);
     arrival->message = message;
 }
 

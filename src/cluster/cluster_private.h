@@ -118,7 +118,6 @@ struct PeerLink {
     unsigned pings_out;
     uint64_t doubted_ns; /* when link_doubt was called; 0 = it has answered since */
     bool is_up;
-    bool is_yielding;   /* see link_yield */
     const char *reason; /* of the end, when it is ours */
     char *reserved;     /* between link_reserve and link_commit */
     FrameType reserved_type;

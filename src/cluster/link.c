@@ -434,15 +434,10 @@ static void act(PeerLink *link, FrameType type, Slice body) {
         link_fail(link, "its type is not known");
 }
 
-void link_yield(PeerLink *link) {
-    link->is_yielding = conn_yield(&link->conn);
-}
-
 static size_t on_data(Conn *conn, char *data, size_t len) {
     PeerLink *link = link_of(conn);
     size_t at = 0;
-    link->is_yielding = false;
-    while (link->is_up && !link->reason && !link->is_yielding && len - at >= FRAME_HEAD_BYTES) {
+    while (link->is_up && !link->reason && len - at >= FRAME_HEAD_BYTES) {
         uint32_t size;
         FrameType type = (FrameType)data[at + sizeof size];
         memcpy(&size, data + at, sizeof size);
@@ -457,6 +452,8 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
         }
         act(link, type, slice_from(data + at + FRAME_HEAD_BYTES, size));
         at += FRAME_HEAD_BYTES + size;
+        if (conn_yields(conn))
+            break;
     }
     return link->is_up && !link->reason ? at : len;
 }

@@ -94,8 +94,6 @@ uint64_t link_sent_after_ns(const PeerLink *link);
 /* The peer has sent an invalid frame: logs the reason (static text) and closes the link, which is
  * dialled again. `down` comes later. */
 void link_fail(PeerLink *link, const char *reason);
-/* From a handler of frames: those behind this one wait for a later turn. */
-void link_yield(PeerLink *link);
 
 /* What monitoring shows of a link. The code that sends and receives its messages counts. */
 typedef struct LinkCounts {

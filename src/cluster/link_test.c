@@ -35,7 +35,7 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
     buf_append_char(&rig->seen, ' ');
     rig->was_owned = owner != NULL;
     if (slice_equal(body, LIT("yield")))
-        link_yield(link);
+        worker_spend(rig->all[0], WORKER_BUDGET);
     if (owner)
         assert_true(body.ptr == shared_bytes(owner));
 }

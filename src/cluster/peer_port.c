@@ -306,8 +306,6 @@ static bool take_interest(PeerLane *lane, Slice body) {
     PeerPort *peer = port_at(lane, frame.account);
     if (peer)
         peer_on_interest(peer, &frame);
-    if (++lane->interest_frames % PEER_SUBS_PER_TURN == 0)
-        link_yield(lane->link);
     return peer != NULL;
 }
 

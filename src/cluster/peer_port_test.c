@@ -85,9 +85,6 @@ void link_fail(PeerLink *link, const char *reason) {
     (void)reason;
     link->has_failed = true;
 }
-void link_yield(PeerLink *link) {
-    (void)link;
-}
 void link_ping(PeerLink *link) {
     (void)link;
 }

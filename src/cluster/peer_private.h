@@ -18,8 +18,7 @@ enum {
 enum {
     /* Payloads from here on are shared instead of copied. */
     PEER_SHARED_PAYLOAD_BYTES = 4096,
-    /* A turn takes so many changes of a peer's interest, and removes so many subscriptions of one
-     * that has gone. */
+    /* A turn removes so many subscriptions of a peer that has gone. */
     PEER_SUBS_PER_TURN = 1024,
     /* A turn walks so many parts of the interest (account_each_sub_part), for peers that come and
      * for those that go. */

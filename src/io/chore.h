@@ -1,5 +1,5 @@
 /* Chore: long work that nobody waits for, such as freeing much. The chores of a worker take turns,
- * and together they get one step in each turn of the worker. */
+ * and together they get one step in each turn of the worker, or as many as its budget allows. */
 #pragma once
 
 #include <stdbool.h>
@@ -14,6 +14,8 @@ struct Chore {
     bool (*step)(Chore *chore);
     /* Takes chore, and frees what is left of it: after the last step, or instead of the rest. */
     void (*end)(Chore *chore);
+    /* Its steps count their work (worker_spend): while the budget lasts, another step follows. */
+    bool spends_budget;
 };
 
 /* owner, step and end are set. The first step comes in a later turn. */

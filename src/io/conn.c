@@ -104,7 +104,7 @@ static inline void added(Conn *conn, size_t n) {
     loop->out.pending += n;
     loop->out.appended += n;
     if (!link_is_listed(&conn->flush_link))
-        list_push_back(&loop->flush, &conn->flush_link);
+        list_push_back(loop->crowd.depth ? &loop->crowd.conns : &loop->flush, &conn->flush_link);
     if (conn->congested_bytes != 0 && conn->pending_bytes > conn->congested_bytes)
         conn->is_congested = true;
     /* While the socket takes data only the end of the turn can tell what is really pending. */
@@ -391,6 +391,7 @@ static void flush_wide(WorkerLoop *loop, List *due) {
 void conns_flush_all(WorkerLoop *loop) {
     List due;
     loop_move_list(&due, &loop->flush);
+    crowd_take_share(loop, &due);
     while (is_wide(&due) && ring_of(loop) != NULL)
         flush_wide(loop, &due);
     for (Link *link; (link = list_pop_front(&due));) {
@@ -425,6 +426,8 @@ static void on_event(Watch *watch, uint32_t events) {
     }
     if (events & ~(uint32_t)EPOLLOUT) {
         conn->is_readable = true;
+        if (conn->has_yielded)
+            return;
         if (conn_takes_input(conn))
             conn_read(conn);
         else if (conn->is_hung_up && conn->state == CONN_OPEN && conn->ops->on_hung_up)

@@ -81,6 +81,7 @@ struct Conn {
     bool is_readable;    /* private: the socket may hold more input */
     bool is_hung_up;     /* private: the peer has shut down its side */
     bool is_kept_due;    /* private: kept was not offered to on_data yet */
+    bool has_yielded;    /* private: new input does not make it go on earlier */
     bool is_last_flush;  /* private: what does not go at once is dropped */
     bool is_lingering;   /* private: closed by us after its last words were written */
     bool is_resetting;   /* private: by conn_reset_after_flush */
@@ -109,6 +110,11 @@ int conn_detach(Conn *conn, ConnCodec **out_codec);
 void conn_unread(Conn *conn, Slice plain);
 /* From on_data: what it leaves unused now comes again in a later turn. False: it would not. */
 bool conn_yield(Conn *conn);
+/* From on_data, after each operation. True: that one has overdrawn the turn's budget (worker.h),
+ * the connection has yielded, and on_data returns. */
+static inline bool conn_yields(Conn *conn) {
+    return __builtin_expect(conn->home->must_yield, 0) && conn_yield(conn);
+}
 
 /* Room for n bytes at the end of the outbox; borrowed until the next call on conn. After a close
  * the bytes go nowhere. */

@@ -44,6 +44,7 @@ static bool is_behind(const Conn *conn) {
 void conn_pause_reading(Conn *conn) {
     ASSERT_HOME(conn);
     conn->is_reading_paused = true;
+    conn->has_yielded = false;
     list_remove(&conn->read_link);
 }
 
@@ -65,10 +66,17 @@ void conn_unread(Conn *conn, Slice plain) {
 
 bool conn_yield(Conn *conn) {
     ASSERT_HOME(conn);
+    WorkerLoop *loop = conn->home->loop;
     if (conn->codec && conn->codec->has_seen_end)
         return false;
     conn->is_kept_due = true;
-    conn_read_later(conn);
+    if (!conn_takes_input(conn))
+        return true;
+    conn->has_yielded = true;
+    conn->last_input_ns = conn->home->now_ns; /* its peer is not silent: we do not read */
+    loop->is_holding |= loop->is_hold_due;
+    list_remove(&conn->read_link);
+    list_push_back(&loop->yielded, &conn->read_link);
     return true;
 }
 
@@ -81,6 +89,7 @@ void conn_read_later(Conn *conn) {
 /* Calls on_data while it can use something; returns how much it used. */
 static size_t offer(Conn *conn, char *data, size_t len) {
     size_t used = 0;
+    conn->home->must_yield = conn->home->loop->is_hold_due = false; /* others made that work */
     while (used < len && conn_takes_input(conn) && len - used >= conn->want) {
         conn->want = 0;
         size_t n = conn->ops->on_data(conn, data + used, len - used);
@@ -162,6 +171,8 @@ static Status act_in_place(Conn *conn, char *lent, size_t n, size_t room) {
     size_t rest = n - in_place;
     if (rest == 0)
         return OK;
+    if (conn->has_yielded)
+        return keep(conn, lent, rest);
     if (conn->kept.len == 0)
         return act_on_lent(conn, lent, rest);
     Status status = keep(conn, lent, rest);
@@ -243,7 +254,8 @@ static void on_no_input(Conn *conn, ssize_t n) {
 void conn_read(Conn *conn) {
     WorkerLoop *loop = conn->home->loop;
     list_remove(&conn->read_link);
-    if (conn->is_kept_due) { /* a pause came between */
+    conn->has_yielded = false;
+    if (conn->is_kept_due) { /* a pause or a yield came between */
         (void)loop_take_mail(loop);
         if (conn_takes_input(conn))
             conn_offer_kept(conn);
@@ -297,15 +309,6 @@ void conn_read(Conn *conn) {
     act(conn, lent, (size_t)n, room);
     if (conn->is_readable && conn_takes_input(conn))
         conn_read_later(conn);
-}
-
-void conns_read_again(WorkerLoop *loop, List *due) {
-    while (!loop_is_input_spent(loop)) {
-        Link *link = list_pop_front(due);
-        if (link == NULL)
-            return;
-        conn_read(CONTAINER_OF(link, Conn, read_link));
-    }
 }
 
 /* A thousand who come at once do not hold up those who are here: these have every turn in between.

@@ -39,13 +39,12 @@ void conn_end_after_flush(Conn *conn, ConnEnd end);
 
 /* Lists it for a read in the next turn. */
 void conn_read_later(Conn *conn);
-/* Reads once, takes mail, acts. */
+/* Takes conn off its list, reads once, takes mail, acts. */
 void conn_read(Conn *conn);
 /* The peer said it will send no more: writes what goes at once, then closes. */
 void conn_end_by_peer(Conn *conn);
 
 /* Steps of the turn. */
-void conns_read_again(WorkerLoop *loop, List *due);
 /* Goes on with handshakes, which take a processor long, for HANDSHAKES_NS_PER_TURN. */
 void conns_shake_hands(WorkerLoop *loop);
 void conns_flush_all(WorkerLoop *loop);

@@ -36,6 +36,16 @@ typedef struct MailBatch {
     Mail *newest, *oldest; /* next leads from the newest to the oldest */
 } MailBatch;
 
+/* See crowd.h. */
+typedef struct Crowd {
+    List conns;     /* by flush_link */
+    unsigned depth; /* of crowd_begin */
+    uint64_t mark;  /* out.appended at the first of them */
+    uint64_t bytes; /* what conns have pending, or more: it counts what other receivers got too */
+    size_t deliveries; /* of this turn */
+    Timer pause;
+} Crowd;
+
 struct WorkerLoop {
     Worker *worker;
     Thread *thread; /* NULL for the main worker */
@@ -61,6 +71,7 @@ struct WorkerLoop {
     Task chore_task;
 
     List readable; /* connections that may have more input */
+    List yielded;  /* connections that wait for a new budget */
     List opening;  /* connections whose handshake can go on */
     List flush;    /* connections with output to write this turn */
     List blocked;  /* connections whose socket takes no more */
@@ -69,7 +80,11 @@ struct WorkerLoop {
     char *lent;           /* read buffer: head room, then LIMIT_READ_BYTES_PER_TURN */
     size_t read_bytes;    /* how much of it is read at once: less when fan-out is high */
     size_t input_bytes;   /* read in this phase of the turn */
-    uint64_t output_mark; /* out.appended at the start of the turn */
+    uint64_t output_mark; /* out.appended at the start of this phase */
+    size_t spent;         /* of WORKER_BUDGET, in this phase of the turn */
+    bool is_hold_due;     /* with must_yield: see worker_hold_input */
+    bool is_holding;      /* the connections that have yielded wait for worker_release_input */
+    Crowd crowd;
     OutPool out;
     SendRing *ring;   /* NULL until many sockets are written to at once */
     bool is_ringless; /* there is none to be had */
@@ -86,6 +101,11 @@ void loop_post_mail(WorkerLoop *loop);
 void loop_forget_events(WorkerLoop *loop, const Watch *watch);
 void loop_free_lent(WorkerLoop *loop);
 void chores_init(WorkerLoop *loop);
+void crowd_init(Crowd *crowd);
+/* True: the next turn writes to some of it. */
+bool crowd_is_due(const Crowd *crowd);
+/* Once in each turn: moves the connections that it writes to behind those of due. */
+void crowd_take_share(WorkerLoop *loop, List *due);
 /* Any thread: makes it run a turn. */
 void loop_nudge(WorkerLoop *loop);
 
@@ -100,6 +120,6 @@ static inline void loop_move_list(List *to, List *from) {
 
 /* True when the rest of the input waits for the next turn. */
 static inline bool loop_is_input_spent(const WorkerLoop *loop) {
-    return loop->input_bytes >= LOOP_INPUT_BYTES_PER_TURN ||
+    return loop->input_bytes >= LOOP_INPUT_BYTES_PER_TURN || loop->spent >= WORKER_BUDGET ||
            loop->out.appended - loop->output_mark >= LOOP_OUTPUT_BYTES_PER_TURN;
 }

@@ -60,12 +60,13 @@ static Worker *worker_new(Worker **all, unsigned index, unsigned count) {
     loop->read_bytes = LIMIT_READ_BYTES_PER_TURN;
     loop->batches = mem_zalloc((count + 1) * sizeof *loop->batches);
     loop->dirty = mem_zalloc((count + 1) * sizeof *loop->dirty);
-    List *lists[] = {&loop->ready,    &loop->soon,    &loop->hooks,
-                     &loop->readable, &loop->opening, &loop->flush,
-                     &loop->blocked,  &loop->closing, &loop->lingering.all};
+    List *lists[] = {&loop->ready,   &loop->soon,         &loop->hooks, &loop->readable,
+                     &loop->yielded, &loop->opening,      &loop->flush, &loop->blocked,
+                     &loop->closing, &loop->lingering.all};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
         list_init(lists[i]);
     chores_init(loop);
+    crowd_init(&loop->crowd);
 
     loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     if (loop->epoll_fd < 0 || mailbox_open(&loop->box) != OK)
@@ -238,6 +239,25 @@ void loop_nudge(WorkerLoop *loop) {
     mailbox_nudge(loop->box);
 }
 
+/* The budget. */
+
+void worker_spend(Worker *worker, size_t units) {
+    worker->loop->spent += units;
+    worker->must_yield |= worker_is_spent(worker);
+}
+
+bool worker_is_spent(const Worker *worker) {
+    return worker->loop->spent >= WORKER_BUDGET;
+}
+
+void worker_hold_input(Worker *worker) {
+    worker->must_yield = worker->loop->is_hold_due = true;
+}
+
+void worker_release_input(Worker *worker) {
+    worker->loop->is_hold_due = worker->loop->is_holding = false;
+}
+
 /* Tasks and hooks. */
 
 void task_init(Task *task, void (*run)(Task *task)) {
@@ -305,7 +325,8 @@ static bool has_work(const WorkerLoop *loop) {
     return loop->is_restless || loop->is_quitting || loop->dirty_count != 0 ||
            !list_is_empty(&loop->ready) || !list_is_empty(&loop->soon) ||
            !list_is_empty(&loop->readable) || !list_is_empty(&loop->opening) ||
-           !list_is_empty(&loop->flush) || !list_is_empty(&loop->closing);
+           (!list_is_empty(&loop->yielded) && !loop->is_holding) || !list_is_empty(&loop->flush) ||
+           crowd_is_due(&loop->crowd) || !list_is_empty(&loop->closing);
 }
 
 /* Until the next timer; UINT64_MAX = for ever. */
@@ -346,18 +367,35 @@ static void fetch_events(WorkerLoop *loop, bool may_wait) {
     worker->now_ns = clock_mono_ns();
 }
 
+static void begin_phase(WorkerLoop *loop) {
+    loop->input_bytes = 0;
+    loop->output_mark = loop->out.appended;
+    loop->spent = 0;
+}
+
+/* Reads connections of due while the allowance lasts. The rest stay ahead of those that have come
+ * into list meanwhile. */
+static void read_again(WorkerLoop *loop, List *due, List *list) {
+    begin_phase(loop);
+    while (!list_is_empty(due) && !loop_is_input_spent(loop) &&
+           !(list == &loop->yielded && loop->is_holding))
+        conn_read(CONTAINER_OF(due->next, Conn, read_link));
+    if (list_is_empty(due))
+        return;
+    for (Link *link; (link = list_pop_front(list));)
+        list_push_back(due, link);
+    loop_move_list(list, due);
+}
+
 /* Sockets left over from the turn before come first; the others have an allowance of their own. */
 static void read_sockets(WorkerLoop *loop) {
-    List due;
-    loop_move_list(&due, &loop->readable);
-    loop->input_bytes = 0;
-    loop->output_mark = loop->out.appended;
-    conns_read_again(loop, &due);
-    for (Link *link; (link = list_pop_front(&due));)
-        list_push_back(&loop->readable, link);
+    List readable, yielded;
+    loop_move_list(&readable, &loop->readable);
+    loop_move_list(&yielded, &loop->yielded);
+    read_again(loop, &yielded, &loop->yielded);
+    read_again(loop, &readable, &loop->readable);
 
-    loop->input_bytes = 0;
-    loop->output_mark = loop->out.appended;
+    begin_phase(loop);
     while (loop->event_at < loop->event_count && !loop_is_input_spent(loop)) {
         struct epoll_event event = loop->events[loop->event_at++];
         Watch *watch = event.data.ptr;
@@ -365,6 +403,7 @@ static void read_sockets(WorkerLoop *loop) {
             watch->fire(watch, event.events);
     }
     conns_shake_hands(loop);
+    begin_phase(loop);
 }
 
 static void run_ready(WorkerLoop *loop) {

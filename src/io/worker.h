@@ -32,6 +32,7 @@ struct Worker {
     Rand rand;
     uint64_t now_ns; /* monotonic, as of the start of this turn or the last read */
     WorkerLoop *loop;
+    bool must_yield; /* private to io/: see conn_yields */
 
     /* Roots of what lives here, each set by its folder at start. */
     struct Bus *bus;
@@ -86,6 +87,21 @@ void worker_fence(Worker *from);
 void worker_fence_now(Worker *from);
 /* Rises when mail goes out: what is the same as before was not. */
 uint64_t worker_mailings(const Worker *worker);
+
+/* The budget of a turn. A few bytes of input can make much work: a message with many receivers, a
+ * subscription. The unit is one delivery, so this takes a millisecond or two. The connections that
+ * have yielded, those that have more to read, those with new input and the rest of the turn each
+ * get as much, so that none of them starves another. */
+enum { WORKER_BUDGET = 64 * 1024 };
+/* Counts work. Once the budget is spent, the connection whose input made the work yields
+ * (conn_yields), and other input waits for the next turn. */
+void worker_spend(Worker *worker, size_t units);
+bool worker_is_spent(const Worker *worker);
+/* The input that is acted on now has made too much work for another worker. Its connection yields,
+ * and no connection that has yielded goes on before worker_release_input. Others are read as
+ * usual. */
+void worker_hold_input(Worker *worker);
+void worker_release_input(Worker *worker);
 
 /* How long the longest turn took since the last ask, without its wait; forgets it. By the clock on
  * the wall: also what the thread waited for a core. */

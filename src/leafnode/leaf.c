@@ -428,7 +428,7 @@ static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause) {
     LeafParser parser = {leaf->searched,
                          leaf->leafnodes->facts->max_control_line * LEAF_CONTROL_LINE_FACTOR,
                          leaf_max_payload(leaf)};
-    size_t at = 0, sub_changes = 0;
+    size_t at = 0;
     while (at < len && leaf->phase != LEAF_CLOSING) {
         LeafOp op = {0};
         size_t used;
@@ -441,10 +441,7 @@ static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause) {
                 leaf_on_info(leaf, op.args, slice_from(data + at, len - at)))
                 at = len;
             act(leaf, &op);
-            if (conn->is_reading_paused && may_pause)
-                break;
-            if ((op.verb == LEAF_SUB || op.verb == LEAF_UNSUB) &&
-                ++sub_changes == LEAF_SUBS_PER_TURN && conn_yield(conn))
+            if ((conn->is_reading_paused && may_pause) || conn_yields(conn))
                 break;
             continue;
         }

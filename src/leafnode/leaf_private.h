@@ -37,7 +37,7 @@ enum {
     /* Messages, or bytes, between two looks at whether a stream is congested. */
     LEAF_MESSAGES_PER_STALL_CHECK = 64,
     LEAF_BYTES_PER_STALL_CHECK = 64 * 1024,
-    /* A turn takes so many changes of interest, and removes so many of a closed connection. */
+    /* A step removes so many subscriptions of a closed connection. */
     LEAF_SUBS_PER_TURN = 1024,
     /* A connection is stale when it has had so many PINGs without catching up with its PONGs. */
     LEAF_PINGS_MAX = 1024 * 1024,

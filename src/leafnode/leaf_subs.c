@@ -160,10 +160,12 @@ void leaf_remove_subs(LeafConn *leaf) {
         return;
     }
     leaf->leave = mem_alloc(sizeof *leaf->leave);
-    *leaf->leave =
-        (LeafLeave){.chore = {.owner = leaf->leafnodes, .step = leave_step, .end = leave_end},
-                    .leaf = leaf,
-                    .subs = leaf->subs};
+    *leaf->leave = (LeafLeave){.chore = {.owner = leaf->leafnodes,
+                                         .step = leave_step,
+                                         .end = leave_end,
+                                         .spends_budget = true},
+                               .leaf = leaf,
+                               .subs = leaf->subs};
     leaf->subs = (Map){0};
     chore_begin(leaf->port.home, &leaf->leave->chore);
 }

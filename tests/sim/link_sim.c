@@ -331,11 +331,6 @@ bool link_is_congested(const PeerLink *link) {
            FRAMES_MAX;
 }
 
-/* A simulated turn takes no time, so no frame has to wait. */
-void link_yield(PeerLink *link) {
-    (void)link;
-}
-
 void link_fail(PeerLink *link, const char *reason) {
     (void)reason;
     link_sim_break(machine_entered(), link->peer->machine);

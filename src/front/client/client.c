@@ -94,14 +94,8 @@ void client_begin(Client *client) {
     client_start_timer(client);
 }
 
-/* A few bytes of SUB or UNSUB make much work, so a long row of them takes several turns. */
-static bool may_change_more_subs(Client *client, unsigned *sub_changes) {
-    return client_is_open(client) && !client->conn.is_reading_paused &&
-           (++*sub_changes != CLIENT_SUBS_PER_TURN || !conn_yield(&client->conn));
-}
-
 /* False when nothing more is to be read now. */
-static bool act(Client *client, const NatsOp *op, unsigned *sub_changes) {
+static bool act(Client *client, const NatsOp *op) {
     switch (op->verb) {
     case NATS_PUB:
     case NATS_HPUB:
@@ -115,10 +109,10 @@ static bool act(Client *client, const NatsOp *op, unsigned *sub_changes) {
         break;
     case NATS_SUB:
         client_subscribe(client, op);
-        return may_change_more_subs(client, sub_changes);
+        break;
     case NATS_UNSUB:
         client_unsubscribe(client, op);
-        return may_change_more_subs(client, sub_changes);
+        break;
     case NATS_CONNECT:
         client_connect(client, op->args);
         break;
@@ -130,7 +124,7 @@ static bool act(Client *client, const NatsOp *op, unsigned *sub_changes) {
         client_close(client, CLOSE_PARSE_ERROR, NULL);
         break;
     }
-    return client_is_open(client) && !client->conn.is_reading_paused;
+    return client_is_open(client) && !client->conn.is_reading_paused && !conn_yields(&client->conn);
 }
 
 static void refuse_bytes(Client *client, NatsParse parse, const NatsOp *op, Slice bytes) {
@@ -172,7 +166,6 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
                          client->payload_max};
     const bool is_traced = log_wants(LOG_TRACE_LEVEL);
     size_t at = 0;
-    unsigned sub_changes = 0;
 
     client->last_ns = conn->home->now_ns;
     if (!client_is_open(client) || client->is_waiting)
@@ -197,7 +190,7 @@ static size_t on_data(Conn *conn, char *data, size_t len) {
             at += used;
             if (__builtin_expect(is_traced, 0))
                 client_trace_in(client, &op);
-            if (!act(client, &op, &sub_changes))
+            if (!act(client, &op))
                 break;
             parser.payload_max = client->payload_max; /* CONNECT may have changed it */
             continue;

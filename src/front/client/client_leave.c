@@ -1,5 +1,6 @@
-/* Removes the subscriptions of a client that is closed. Very many go in steps: they get nothing
- * meanwhile, and the client is freed after the last of them. */
+/* Removes the subscriptions of a client that is closed. Very many go in steps, and so do those of
+ * many clients that close at once: they get nothing meanwhile, and the client is freed after the
+ * last of them. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
@@ -67,18 +68,20 @@ static void end(Chore *chore) {
 }
 
 void client_leave(Client *client) {
-    if (client->subs.len <= CLIENT_SUBS_PER_TURN || client->dialect || log_wants(LOG_TRACE_LEVEL)) {
+    if (port_may_leave_at_once(&client->port, client->subs.len) || client->dialect ||
+        log_wants(LOG_TRACE_LEVEL)) {
         client_remove_subs(client);
         return;
     }
     ClientLeave *leave = client->leave = mem_alloc(sizeof *leave);
-    *leave = (ClientLeave){.chore = {.owner = client->clients, .step = step, .end = end},
-                           .client = client,
-                           .subs = client->subs};
+    *leave = (ClientLeave){
+        .chore = {.owner = client->clients, .step = step, .end = end, .spends_budget = true},
+        .client = client,
+        .subs = client->subs};
     client->clients->stats.subscriptions -= client->subs.len;
     client->subs = (SubTable){0};
     client->port.ops = &left_port_ops;
-    if (client->had_queue && !remove_queue_members(leave))
+    if (client->had_queue && (worker_is_spent(client->port.home) || !remove_queue_members(leave)))
         port_begin_leaving(&client->port);
     chore_begin(client->clients->home, &leave->chore);
 }

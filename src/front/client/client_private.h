@@ -16,7 +16,7 @@
 #include "tls/tls_codec.h"
 
 enum {
-    /* Subscriptions that a client makes or ends in one turn. */
+    /* Subscriptions of a closed client that one step removes. */
     CLIENT_SUBS_PER_TURN = 1024,
 
     /* Outbox from which a client counts as congested: those who can wait, wait. */

@@ -44,7 +44,7 @@ endforeach
 
 # Tests with a whole door and peers.
 door_tests = [
-  'door_test', 'door_auth_test', 'door_admin_test',
+  'door_test', 'door_auth_test', 'door_admin_test', 'fan_out_test',
 ]
 foreach name : door_tests
   test(name, executable(name, name + '.c', 'door_rig.c', dependencies: [client_dep, cmocka]), suite: 'unit')

@@ -310,9 +310,12 @@ static size_t on_data(Client *base, Slice data) {
                              ? "MQTT clients over websocket must connect to the Websocket port, "
                                "not the MQTT port"
                              : "the first packet should be a CONNECT");
-    for (; used && at < data.len && client_is_open(base) && !client_conn(base)->is_reading_paused;
-         at += used)
+    while (used && at < data.len && client_is_open(base) && !client_conn(base)->is_reading_paused) {
         used = read_packet(client, slice_from_at(data, at));
+        at += used;
+        if (conn_yields(client_conn(base)))
+            break;
+    }
     return client_is_open(base) ? at : data.len;
 }
 
