@@ -347,14 +347,6 @@ static void each_count(void *cookie, Slice subject, Slice queue, uint64_t count)
     all->each(all->cookie, subject, queue, count);
 }
 
-void account_each_interest(Account *account,
-                           void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
-                           void *cookie) {
-    ASSERT_HOME(account->bus);
-    interest_each_count(&account->interest, each_count, &(EachInterest){account, each, cookie});
-    account_each_bare_mapping(account, each, cookie);
-}
-
 bool account_each_interest_part(Account *account, uint32_t *at,
                                 void (*each)(void *cookie, Slice subject, Slice queue,
                                              uint64_t count),
@@ -362,6 +354,20 @@ bool account_each_interest_part(Account *account, uint32_t *at,
     ASSERT_HOME(account->bus);
     return interest_each_count_part(&account->interest, at, each_count,
                                     &(EachInterest){account, each, cookie});
+}
+
+void account_each_covering(Account *account, Slice literal,
+                           void (*each_interest)(void *cookie, Slice subject, Slice queue,
+                                                 uint64_t count),
+                           void (*each_sub)(void *cookie, Sub *sub), void *cookie) {
+    ASSERT_HOME(account->bus);
+    Matched matched;
+    interest_match(&account->interest, literal, &matched);
+    for (size_t i = 0; i < matched.len; i++) {
+        ref_each_count(matched.at[i], each_count, &(EachInterest){account, each_interest, cookie});
+        ref_each_unlinked_sub(matched.at[i], each_sub, cookie);
+    }
+    matched_done(&matched);
 }
 
 void account_set_trace(Account *account, Slice dest, unsigned percent) {

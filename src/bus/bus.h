@@ -292,16 +292,21 @@ struct InterestTap {
 void account_add_tap(Account *account, InterestTap *tap);
 /* One that was added. */
 void account_remove_tap(Account *account, InterestTap *tap);
-/* All there is, each subject and queue once. count as in InterestTap.changed, and not 0. */
-void account_each_interest(Account *account,
-                           void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
-                           void *cookie);
-/* The subjects and queues of the same in parts, as account_each_sub_part goes, without mappings. */
+/* All there is in parts, as account_each_sub_part goes: each subject and queue once, with its count
+ * as in InterestTap.changed, which is not 0. Subjects that only a mapping wants are left out. */
 bool account_each_interest_part(Account *account, uint32_t *at,
                                 void (*each)(void *cookie, Slice subject, Slice queue,
                                              uint64_t count),
                                 void *cookie);
-/* The count of one of them. */
+/* Whether a walk in parts that stands at `at` has been where this subject is, or would be. */
+bool interest_walk_has_passed(uint32_t at, Slice subject);
+/* What both walks would give of the interest that covers literal. It may be called in `forward`,
+ * so that another server learns of an inbox before it gets the request. */
+void account_each_covering(Account *account, Slice literal,
+                           void (*each_interest)(void *cookie, Slice subject, Slice queue,
+                                                 uint64_t count),
+                           void (*each_sub)(void *cookie, Sub *sub), void *cookie);
+/* The count of one subject and queue. */
 uint64_t account_interest(Account *account, Slice subject, Slice queue);
 /* Those that other servers have at this worker to exactly this subject: the plain ones, or to the
  * queue group of that name. each must not add or remove any. */

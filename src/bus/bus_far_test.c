@@ -396,7 +396,9 @@ static void all_interest_is_listed_once(void **state) {
     (void)subscribe(fixture, &fixture->clients[1][0], "b.>", "q");
     (void)subscribe(fixture, &fixture->clients[0][1], "c.*", "");
     settle(fixture);
-    account_each_interest(account_of(fixture, 1), add_count, &list);
+    for (uint32_t at = 0;
+         !account_each_interest_part(account_of(fixture, 1), &at, add_count, &list);)
+        ;
     const char *text = buf_text(&list);
     assert_non_null(strstr(text, "a/=2 "));
     assert_non_null(strstr(text, "b.>/q=1 "));

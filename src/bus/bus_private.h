@@ -61,11 +61,8 @@ static inline void message_set_headers(Message *message, Slice headers) {
 
 /* 1 when a mapping begins at that very subject, which is then wanted. */
 uint64_t account_mapping_at(const Account *account, Slice subject);
-/* Mappings whose subject nobody has subscribed to but other servers. */
-void account_each_bare_mapping(Account *account,
-                               void (*each)(void *cookie, Slice subject, Slice queue,
-                                            uint64_t count),
-                               void *cookie);
+/* Own subscriptions, without those that imports make. */
+void ref_each_unlinked_sub(Ref ref, void (*each)(void *cookie, Sub *sub), void *cookie);
 
 /* On each change of an own subscription: when it is in place, or about to go. Its members. */
 void watches_tell_of(const Sub *sub, uint32_t before, uint32_t after);

@@ -297,6 +297,13 @@ void ref_each_sub(Ref ref, void (*each)(void *cookie, Sub *sub), void *cookie) {
                 each(cookie, receivers.own[k]);
 }
 
+void ref_each_count(Ref ref, void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
+                    void *cookie) {
+    Receivers receivers;
+    for (uint32_t i = 0; ref_next_receivers(ref, &i, &receivers);)
+        each(cookie, ref_subject(ref), receivers.queue, count_near(&receivers));
+}
+
 /* Runs over everything there is; each may be NULL, then each_count is not. */
 typedef struct Tour {
     void (*each)(void *cookie, Sub *sub);
@@ -306,13 +313,10 @@ typedef struct Tour {
 
 static void visit(void *cookie, Ref ref) {
     const Tour *tour = cookie;
-    Receivers receivers;
-    if (tour->each) {
+    if (tour->each)
         ref_each_sub(ref, tour->each, tour->cookie);
-        return;
-    }
-    for (uint32_t i = 0; ref_next_receivers(ref, &i, &receivers);)
-        tour->each_count(tour->cookie, ref_subject(ref), receivers.queue, count_near(&receivers));
+    else
+        ref_each_count(ref, tour->each_count, tour->cookie);
 }
 
 /* A node and its chain of stars; their other children are edges of their own. */
@@ -354,12 +358,6 @@ bool interest_each_count_part(Interest *interest, uint32_t *at,
     return visit_part(interest, at, &(Tour){NULL, each, cookie});
 }
 
-void interest_each_count(Interest *interest,
-                         void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
-                         void *cookie) {
-    visit_between(interest, 0, UINT32_MAX, &(Tour){NULL, each, cookie});
-}
-
 void busy_settle(Busy *busy) {
     ASSERT(busy->depth == 0);
     for (size_t i = 0; i < busy->dirty.len; i++) {
@@ -383,14 +381,27 @@ void busy_done(Busy *busy) {
 
 /* The trie. */
 
-static uint32_t edge_hash(const TrieNode *parent, Slice token) {
-    return ref_hash((hash_slice(token) ^ parent->hash) * 0x9e3779b97f4a7c15u);
+static uint32_t edge_hash(uint32_t parent_hash, Slice token) {
+    return ref_hash((hash_slice(token) ^ parent_hash) * 0x9e3779b97f4a7c15u);
+}
+
+/* The walk visits a pattern with the last edge on its way, and one without an edge last of all. */
+bool interest_walk_has_passed(uint32_t at, Slice subject) {
+    if (!subject_has_wildcard(subject))
+        return ref_hash(hash_slice(subject)) < at;
+    uint32_t hash = 0, visited_at = UINT32_MAX;
+    for (Slice token; slice_cut(&subject, '.', &token);) {
+        hash = edge_hash(hash, token);
+        if (!slice_equal(token, LIT("*")) && !slice_equal(token, LIT(">")))
+            visited_at = hash;
+    }
+    return visited_at < at;
 }
 
 static TrieNode *find_child(const Interest *interest, const TrieNode *parent, Slice token) {
     if (parent->children == 0)
         return NULL;
-    const uint32_t hash = edge_hash(parent, token);
+    const uint32_t hash = edge_hash(parent->hash, token);
     const RefTable *table = ref_table_of(&interest->edges, hash);
     uint32_t at = ref_table_home(table, hash);
     for (Ref ref; (ref = ref_table_probe(table, hash, &at)) != 0; at = ref_table_after(table, at)) {
@@ -406,7 +417,7 @@ static TrieNode *make_child(Interest *interest, TrieNode *parent, Slice token) {
     TrieNode *node = mem_zalloc(offsetof(TrieNode, token) + (is_star ? 0 : token.len));
     node->parent = parent;
     node->is_star = is_star;
-    node->hash = edge_hash(parent, token);
+    node->hash = edge_hash(parent->hash, token);
     if (is_star) {
         parent->star = node;
         return node;

@@ -122,15 +122,14 @@ void interest_each(Interest *interest, void (*each)(void *cookie, Sub *sub), voi
 /* See account_each_sub_part. */
 bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *cookie, Sub *sub),
                         void *cookie);
-/* Each subject and queue once, with interest_count_near. */
-void interest_each_count(Interest *interest,
-                         void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
-                         void *cookie);
+/* The same for each subject and queue, with interest_count_near. */
 bool interest_each_count_part(Interest *interest, uint32_t *at,
                               void (*each)(void *cookie, Slice subject, Slice queue,
                                            uint64_t count),
                               void *cookie);
 void ref_each_sub(Ref ref, void (*each)(void *cookie, Sub *sub), void *cookie);
+void ref_each_count(Ref ref, void (*each)(void *cookie, Slice subject, Slice queue, uint64_t count),
+                    void *cookie);
 
 /* Frees it now, or when depth is back at 0. */
 void busy_free(Busy *busy, void *ptr);

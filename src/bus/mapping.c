@@ -135,18 +135,6 @@ uint64_t account_mapping_at(const Account *account, Slice subject) {
            has_mapping(account->mappings, account->mapping_count, subject);
 }
 
-void account_each_bare_mapping(Account *account,
-                               void (*each)(void *cookie, Slice subject, Slice queue,
-                                            uint64_t count),
-                               void *cookie) {
-    for (size_t i = 0; i < account->mapping_count; i++) {
-        Slice from = account->mappings[i]->from;
-        if (!has_mapping(account->mappings, i, from) &&
-            interest_count_near(&account->interest, from, (Slice){0}) == 0)
-            each(cookie, from, (Slice){0}, 1);
-    }
-}
-
 /* Which subjects are wanted by mappings, and were not, or are not any more. */
 static void tell_taps(Account *account, Mapping *const *old, size_t old_count, Mapping *const *now,
                       size_t now_count, bool is_wanted) {

@@ -184,6 +184,10 @@ static void count_one(void *cookie, Sub *sub) {
     counted->each(counted->cookie, sub);
 }
 
+void ref_each_unlinked_sub(Ref ref, void (*each)(void *cookie, Sub *sub), void *cookie) {
+    ref_each_sub(ref, count_one, &(Counted){each, cookie, 0});
+}
+
 void account_each_sub(Account *account, void (*each)(void *cookie, Sub *sub), void *cookie) {
     ASSERT_HOME(account->bus);
     interest_each(&account->interest, count_one, &(Counted){each, cookie, 0});

@@ -169,6 +169,10 @@ void peer_tell_more(PeerLane *lane) {
     }
 }
 
+void peer_tell_of_inbox(PeerPort *peer, Slice reply) {
+    account_each_covering(peer->account->account, reply, tell_near, tell_of_leafnode, peer);
+}
+
 /* ---- what another server wants ---- */
 
 typedef struct Search {

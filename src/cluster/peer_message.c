@@ -126,6 +126,8 @@ static void forward(Port *port, const Forwarding *forwarding) {
     PeerPort *peer = peer_of(port);
     if (peer->lane == NULL)
         return;
+    if (__builtin_expect(peer->is_walking, 0) && forwarding->message->reply.len)
+        peer_tell_of_inbox(peer, forwarding->message->reply);
     if (__builtin_expect(forwarding->message->trace == NULL, 1)) {
         send(peer, forwarding, forwarding->message);
         return;

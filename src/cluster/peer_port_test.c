@@ -455,6 +455,30 @@ static void a_server_that_comes_back_hears_of_all_interest(void **state) {
     assert_int_equal(publish(other, "gone", ""), 0);
 }
 
+/* A congested link holds the walk up. The inboxes are of a client, of a queue group and of a
+ * leafnode. */
+static void a_new_peer_knows_the_inbox_of_a_request_before_all_other_interest(void **state) {
+    Fixture *fixture = *state;
+    Node *node = &fixture->nodes[1];
+    Client *asker = client_at(fixture, 1, 0, 0), *responder = client_at(fixture, 0, 0, 0);
+    responder->reply = "yes";
+    (void)subscribe(responder, "help", "");
+    (void)subscribe(asker, "inbox.*", "");
+    (void)subscribe(asker, "shared", "q");
+    (void)subscribe(&node->leaf, "far", "");
+    part(fixture, 0, 1);
+    settle(fixture);
+    join(fixture, 0, 1);
+    node->links[0][account_lane(LIT("$G"))].is_congested = true;
+    settle(fixture);
+    assert_int_equal(publish_in(asker, 0, "help", "inbox.1", ""), 1);
+    assert_int_equal(publish_in(asker, 0, "help", "shared", ""), 1);
+    assert_int_equal(publish_in(asker, 0, "help", "far", ""), 1);
+    settle(fixture);
+    assert_int_equal(asker->received, 2);
+    assert_int_equal(node->leaf.received, 1);
+}
+
 static uint64_t work; /* subscriptions that the ports of peers were shown */
 
 typedef struct Counting {
@@ -787,6 +811,7 @@ int main(void) {
         TEST(members_of_a_group_have_the_same_share_wherever_they_are),
         TEST(the_inbox_is_known_before_the_request),
         TEST(a_server_that_comes_back_hears_of_all_interest),
+        TEST(a_new_peer_knows_the_inbox_of_a_request_before_all_other_interest),
         TEST(much_interest_is_told_and_removed_in_steps),
         TEST(little_interest_goes_at_once_though_a_worker_is_behind),
         TEST(other_servers_get_the_share_of_members_that_leave),

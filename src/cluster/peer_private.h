@@ -56,9 +56,8 @@ struct PeerLane {
     LinkCounts *counts; /* of link */
     PeerPort **at;      /* by account index; NULL: the other server does not have it */
     size_t count;
-    unsigned interest_frames; /* that came; see PEER_SUBS_PER_TURN */
-    size_t unchecked_bytes;   /* see PEER_BYTES_PER_CHECK */
-    VEC(PeerPort *) telling;  /* those that have not heard of all interest yet */
+    size_t unchecked_bytes;  /* see PEER_BYTES_PER_CHECK */
+    VEC(PeerPort *) telling; /* those that have not heard of all interest yet */
     Task tell_task;
     bool
         relays; /* the other server has no JetStream: it is told of the API here, and sends to it */
@@ -105,5 +104,7 @@ void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_acco
 void peer_tell_all(PeerPort *peer);
 /* Sends more of the interest that waits. */
 void peer_tell_more(PeerLane *lane);
+/* Before a request, while it has not heard of all interest: tells it who wants the reply. */
+void peer_tell_of_inbox(PeerPort *peer, Slice reply);
 /* The peer's interest has changed. */
 void peer_on_interest(PeerPort *peer, const InterestFrame *frame);

@@ -228,6 +228,7 @@ static void end(LeafConn *leaf, const char *reason) {
     leaf->reason = reason;
     timer_cancel(leafnodes->home, &leaf->timer);
     bus_cancel_wait(&leaf->stream_wait);
+    leaf_stop_telling(leaf);
     leaf_remove_subs(leaf);
     leaf_account_remove(leaf->account, leaf);
     bus_port_drained(&leaf->port);
@@ -273,10 +274,12 @@ void leaf_discard(LeafConn *leaf) {
     void *sub;
     timer_cancel(leaf->leafnodes->home, &leaf->timer);
     bus_cancel_wait(&leaf->stream_wait);
+    leaf_stop_telling(leaf);
     conn_done(&leaf->conn);
     for (size_t i = 0; map_next(&leaf->subs, &i, &key, &sub);)
         mem_free(sub); /* the bus frees its own */
     map_done(&leaf->subs);
+    map_done(&leaf->barred);
     leaf_free(leaf);
 }
 

@@ -1,8 +1,21 @@
 /* Interest told to the other side of each connection: what clients, streams and other leafnodes of
  * the account want. Nothing is remembered of what was told: it follows from the bus's counts and
- * from the interest of the account's leafnode connections, which all live here. */
+ * from the interest of the account's leafnode connections, which all live here. Only the walk
+ * that tells a new connection remembers what was told ahead of it. */
+#include "io/chore.h"
 #include "jetstream/call/account_hash.h"
 #include "leafnode/leaf_private.h"
+
+/* Tells a new connection of all interest. It must tell no plain subject twice: nats-server would
+ * count two, and pass on interest that never ends. */
+typedef struct LeafWalk {
+    Chore chore; /* first */
+    LeafConn *leaf;
+    uint32_t at;
+    bool is_stepping;
+    Map told_ahead; /* plain subjects that the walk skips, in arena */
+    Arena *arena;
+} LeafWalk;
 
 static bool is_same_cluster(const LeafConn *a, const LeafConn *b) {
     return a->cluster.len > 0 && slice_equal(a->cluster, b->cluster);
@@ -39,16 +52,14 @@ static bool is_passed_on_of_peer(const Sub *sub, const LeafConn *to) {
 
 typedef struct PeerInterests {
     const LeafConn *to;
-    const Sub *except, *first;
+    const Sub *except;
     uint64_t sum;
 } PeerInterests;
 
 static void add_of_peer(void *cookie, Sub *sub) {
     PeerInterests *interests = cookie;
-    if (sub == interests->except || !is_passed_on_of_peer(sub, interests->to))
-        return;
-    interests->first = interests->first ? interests->first : sub;
-    interests->sum += sub_members(sub);
+    if (sub != interests->except && is_passed_on_of_peer(sub, interests->to))
+        interests->sum += sub_members(sub);
 }
 
 /* What the other leafnodes and servers want, as far as to hears of it. */
@@ -112,8 +123,19 @@ static bool may_tell(const LeafConn *leaf, Slice subject) {
     return is_loop_subject(subject) || leaf_rules_may_tell(&leaf->rules, subject);
 }
 
+/* False: the other side knows of this plain subject from the walk, or from a change. */
+static bool is_untold(const LeafWalk *walk, Slice subject) {
+    return !interest_walk_has_passed(walk->at, subject) && !map_get(&walk->told_ahead, subject);
+}
+
 /* Of a queue every change is told, of a plain subject whether there is anybody. */
 static void tell(LeafConn *leaf, Slice subject, Slice queue, uint64_t before, uint64_t after) {
+    LeafWalk *walk = leaf->walk;
+    if (walk && queue.len == 0 && is_untold(walk, subject)) {
+        before = 0;
+        if (after > 0 && !walk->is_stepping)
+            (void)map_put(&walk->told_ahead, arena_copy(walk->arena, subject), walk);
+    }
     if (before == after || (queue.len == 0 && (before > 0) == (after > 0)) ||
         !may_tell(leaf, subject))
         return;
@@ -183,59 +205,57 @@ void leaf_tell_change(LeafConn *from, Slice subject, Slice queue, uint32_t befor
     }
 }
 
-/* Everything at once, for a new connection. */
+/* Everything, for a new connection. */
+
+/* Says what is wanted of it now, unless the other side knows that. */
+static void tell_state(LeafConn *leaf, Slice subject, Slice queue, uint64_t near) {
+    uint64_t wanted = near + wanted_by_others(leaf->account, leaf, subject, queue);
+    tell(leaf, subject, queue, queue.len ? 0 : wanted, wanted);
+}
 
 static void tell_near(void *cookie, Slice subject, Slice queue, uint64_t count) {
     LeafConn *leaf = cookie;
-    LeafAccount *account = leaf->account;
-    uint64_t near = near_of(account, subject, queue, count);
+    uint64_t near = near_of(leaf->account, subject, queue, count);
     if (near)
-        tell(leaf, subject, queue, 0, near + wanted_by_others(account, leaf, subject, queue));
+        tell_state(leaf, subject, queue, near);
 }
 
-/* What leafnodes alone want; told with the first of them that wants it. */
-static void tell_of(LeafConn *leaf, size_t index) {
-    LeafAccount *account = leaf->account;
-    const LeafConn *from = account->leafs.at[index];
-    Slice key;
-    void *value;
-    for (size_t i = 0; map_next(&from->subs, &i, &key, &value);) {
-        const LeafSub *sub = value;
-        Slice subject = leaf_sub_subject(sub), queue = leaf_sub_queue(sub);
-        bool is_loop = is_loop_subject(subject);
-        if (!sub->sub || !is_passed_on(from, leaf, is_loop && !leaf->is_spoke))
-            continue;
-        bool is_told = near_of(account, subject, queue,
-                               account_interest(account->account, subject, queue)) > 0;
-        for (size_t k = 0; k < index && !is_told; k++)
-            is_told = is_passed_on(account->leafs.at[k], leaf, is_loop) &&
-                      wanted_by(account->leafs.at[k], subject, queue) > 0;
-        if (!is_told)
-            tell(leaf, subject, queue, 0, wanted_by_others(account, leaf, subject, queue));
-    }
+static void tell_mapping(void *cookie, Slice from, const MappingDest *dests, size_t count) {
+    const LeafConn *leaf = cookie;
+    tell_near(cookie, from, (Slice){0}, account_interest(leaf->account->account, from, (Slice){0}));
 }
 
-static bool is_told_of_leafs(const LeafConn *leaf, Slice subject, Slice queue) {
-    const LeafAccount *account = leaf->account;
-    for (size_t i = 0; i < account->leafs.len; i++)
-        if (is_passed_on(account->leafs.at[i], leaf, is_loop_subject(subject)) &&
-            wanted_by(account->leafs.at[i], subject, queue) > 0)
-            return true;
-    return false;
+static bool is_passed_on_of_server(const Sub *sub, const LeafConn *to) {
+    if (!sub_is_of_server(sub) || sub->port->ops->kind == PORT_PEER)
+        return is_passed_on_of_peer(sub, to);
+    const LeafConn *from = CONTAINER_OF(sub->port, LeafConn, port);
+    return from->is_listed &&
+           is_passed_on(from, to, is_loop_subject(sub_subject(sub)) && !to->is_spoke);
 }
 
-/* What other servers of the cluster alone want; told with the first of them. */
-static void tell_of_peer(void *cookie, Sub *sub) {
+typedef struct FirstSub {
+    const LeafConn *to;
+    const Sub *sub;
+} FirstSub;
+
+static void note_if_first(void *cookie, Sub *sub) {
+    FirstSub *first = cookie;
+    if (first->sub == NULL && is_passed_on_of_server(sub, first->to))
+        first->sub = sub;
+}
+
+/* What only leafnodes and other servers of the cluster want; told with the first of them. */
+static void tell_of_server(void *cookie, Sub *sub) {
     LeafConn *leaf = cookie;
     LeafAccount *account = leaf->account;
-    if (!is_passed_on_of_peer(sub, leaf))
+    if (!is_passed_on_of_server(sub, leaf))
         return;
     Slice subject = sub_subject(sub), queue = queue_name(sub_queue(sub));
-    PeerInterests interests = {.to = leaf};
-    account_each_server_sub(account->account, subject, queue, add_of_peer, &interests);
-    if (interests.first == sub && !is_told_of_leafs(leaf, subject, queue) &&
+    FirstSub first = {.to = leaf};
+    account_each_server_sub(account->account, subject, queue, note_if_first, &first);
+    if (first.sub == sub &&
         near_of(account, subject, queue, account_interest(account->account, subject, queue)) == 0)
-        tell(leaf, subject, queue, 0, interests.sum);
+        tell_state(leaf, subject, queue, 0);
 }
 
 /* The subjects of a stream, short and long, to one connection or all. */
@@ -276,15 +296,51 @@ static void tell_streams(LeafConn *leaf) {
             tell_stream(leaf->account, leaf, ref, true);
 }
 
+static bool walk_step(Chore *chore) {
+    LeafWalk *walk = (LeafWalk *)chore;
+    Account *account = walk->leaf->account->account;
+    bool is_done = false;
+    walk->is_stepping = true;
+    for (unsigned i = 0; i < LEAF_PARTS_PER_TURN && !is_done; i++) {
+        uint32_t next = walk->at;
+        (void)account_each_interest_part(account, &(uint32_t){next}, tell_near, walk->leaf);
+        is_done = account_each_sub_part(account, &next, tell_of_server, walk->leaf);
+        walk->at = next;
+    }
+    walk->is_stepping = false;
+    return is_done;
+}
+
+static void walk_end(Chore *chore) {
+    LeafWalk *walk = (LeafWalk *)chore;
+    walk->leaf->walk = NULL;
+    map_done(&walk->told_ahead);
+    arena_free(walk->arena);
+    mem_free(walk);
+}
+
 void leaf_tell_all(LeafConn *leaf) {
     LeafAccount *account = leaf->account;
+    LeafWalk *walk = leaf->walk = mem_alloc(sizeof *walk);
+    *walk = (LeafWalk){.chore = {.owner = leaf, .step = walk_step, .end = walk_end},
+                       .leaf = leaf,
+                       .arena = arena_new_small()};
     tell_streams(leaf);
-    account_each_interest(account->account, tell_near, leaf);
-    for (size_t i = 0; i < account->leafs.len; i++)
-        if (account->leafs.at[i] != leaf)
-            tell_of(leaf, i);
-    account_each_sub(account->account, tell_of_peer, leaf);
+    account_each_mapping(account->account, tell_mapping, leaf);
+    if (walk_step(&walk->chore))
+        walk_end(&walk->chore);
+    else
+        chore_begin(leaf->port.home, &walk->chore);
     tell(leaf, leaf_loop_subject(account), (Slice){0}, 0, 1);
+}
+
+void leaf_tell_of_inbox(LeafConn *leaf, Slice reply) {
+    account_each_covering(leaf->account->account, reply, tell_near, tell_of_server, leaf);
+}
+
+void leaf_stop_telling(LeafConn *leaf) {
+    if (leaf->walk)
+        chores_abandon(leaf->port.home, leaf);
 }
 
 /* Accounts. */

@@ -121,6 +121,8 @@ static void send(LeafConn *leaf, const Forwarding *forwarding, const Message *me
     const size_t size = headers.len + message->payload.len;
     if (leaf->phase != LEAF_OPENED)
         return;
+    if (__builtin_expect(leaf->walk != NULL, 0) && message->reply.len)
+        leaf_tell_of_inbox(leaf, message->reply);
 
     Message room;
     const Message *held = message->payload.len >= LEAF_SHARED_PAYLOAD_BYTES

@@ -39,6 +39,8 @@ enum {
     LEAF_BYTES_PER_STALL_CHECK = 64 * 1024,
     /* A step removes so many subscriptions of a closed connection. */
     LEAF_SUBS_PER_TURN = 1024,
+    /* A step tells a new connection so many parts of the interest (account_each_sub_part). */
+    LEAF_PARTS_PER_TURN = 8,
     /* A connection is stale when it has had so many PINGs without catching up with its PONGs. */
     LEAF_PINGS_MAX = 1024 * 1024,
 };
@@ -157,7 +159,9 @@ struct LeafConn {
     LeafUserLimits user_limits;
     size_t searched;
     Map subs;                /* key -> LeafSub */
+    Map barred;              /* those of them that the bus does not know */
     struct LeafLeave *leave; /* not NULL while its subscriptions are removed in steps */
+    struct LeafWalk *walk;   /* not NULL while it is told of all interest in steps */
     Slice name, cluster, domain, remote_account, user, version, proxy;
     LeafCompression compression; /* as agreed */
     Slice first_info;            /* its JSON, if that came before the handshake of TLS */
@@ -317,7 +321,12 @@ void leaf_free_when_left(LeafConn *leaf);
 LeafSub *leaf_find_sub(const LeafConn *leaf, Slice subject, Slice queue);
 
 /* leaf_interest.c: interest told to the other side. */
+/* Of a new connection. Very much goes in steps; changes meanwhile go out at once. */
 void leaf_tell_all(LeafConn *leaf);
+/* Before a request, while there are such steps: tells the other side who wants the reply. */
+void leaf_tell_of_inbox(LeafConn *leaf, Slice reply);
+/* Ends those steps, if there are any. */
+void leaf_stop_telling(LeafConn *leaf);
 /* Of JetStream on this worker. */
 void leaf_on_stream(JetStream *js, const StreamRef *ref, bool is_there);
 /* from has changed its interest. */

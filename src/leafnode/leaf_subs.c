@@ -68,6 +68,8 @@ static LeafSub *add(LeafConn *leaf, const LeafOp *op, Slice key, bool may_match)
             sub_add_group(account, &leaf->port, op->subject, op->queue, (Slice){0}, op->members);
     else if (may_match)
         sub->sub = sub_add(account, &leaf->port, op->subject, (Slice){0}, (Slice){0}, false);
+    else
+        (void)map_put(&leaf->barred, slice_from(sub->key, sub->key_len), sub);
     return sub;
 }
 
@@ -106,6 +108,9 @@ static void drop(LeafConn *leaf, Map *subs, LeafSub *sub) {
     if (sub->sub) {
         sub_remove(sub->sub);
         leaf_tell_change(leaf, leaf_sub_subject(sub), leaf_sub_queue(sub), sub->members, 0);
+    } else {
+        (void)map_remove(&leaf->barred, slice_from(sub->key, sub->key_len));
+        worker_spend(leaf->port.home, WORKER_BUDGET / LEAF_SUBS_PER_TURN); /* as the bus would */
     }
     mem_free(sub);
 }
@@ -154,8 +159,10 @@ static void leave_end(Chore *chore) {
 }
 
 void leaf_remove_subs(LeafConn *leaf) {
-    if (leaf->subs.len <= LEAF_SUBS_PER_TURN) {
-        (void)drop_some(leaf, &leaf->subs, &(size_t){0});
+    map_done(&leaf->barred);
+    if (port_may_leave_at_once(&leaf->port, leaf->subs.len)) {
+        for (size_t at = 0; !drop_some(leaf, &leaf->subs, &at);)
+            ;
         map_done(&leaf->subs);
         return;
     }

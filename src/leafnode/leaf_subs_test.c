@@ -2,6 +2,8 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -118,12 +120,102 @@ static void those_that_are_left_get_nothing_and_the_server_may_stop(void **state
     buf_done(&subject);
 }
 
+static void deliver_nothing(Port *port, Sub *sub, const Message *message) {
+}
+
+static Port client;
+static Sub *subs[SUBS]; /* of client; NULL: none */
+
+/* Odd numbers subscribe to patterns. */
+static void subscribe(unsigned i) {
+    char subject[32];
+    (void)snprintf(subject, sizeof subject, i % 2 ? "s.%u.*" : "s.%u.x", i);
+    subs[i] = sub_add(bus_account(all[0]->bus, 0), &client, slice_of_text(subject), (Slice){0},
+                      LIT("1"), false);
+}
+
+/* The watcher connects anew, and wants requests. */
+static void connect_to_much_interest(void) {
+    static const PortOps ops = {.kind = PORT_CLIENT, .deliver = deliver_nothing};
+    static const Slice wish = LIT("LS+ help\r\n");
+    client = (Port){.ops = &ops, .home = all[0]};
+    (void)close(watcher);
+    (void)close(many);
+    turn();
+    for (unsigned i = 0; i < SUBS; i++)
+        subscribe(i);
+    watcher = connect_leaf(3);
+    assert_int_equal(send(watcher, wish.ptr, wish.len, 0), wish.len);
+    buf_clear(&told);
+    turn();
+    assert_in_range(lines_told(LIT("LS+ s.")), 1, SUBS / 4);
+}
+
+/* nats-server counts a subject that it is told twice as two, and passes that count on. */
+static void expect_each_told_once_and_ahead_of_requests(void) {
+    bool is_known[SUBS] = {false};
+    for (unsigned i = 0; i < 100; i++)
+        turn();
+    for (Slice rest = buf_slice(&told), line; slice_cut(&rest, '\n', &line);) {
+        if (slice_starts_with(line, LIT("LS+ s."))) {
+            assert_false(is_known[strtoul(line.ptr + 6, NULL, 10)]);
+            is_known[strtoul(line.ptr + 6, NULL, 10)] = true;
+        } else if (slice_starts_with(line, LIT("LS- s."))) {
+            is_known[strtoul(line.ptr + 6, NULL, 10)] = false;
+        } else if (slice_starts_with(line, LIT("LMSG help s."))) {
+            assert_true(is_known[strtoul(line.ptr + 12, NULL, 10)]);
+        }
+    }
+    for (unsigned i = 0; i < SUBS; i++)
+        assert_int_equal(is_known[i], subs[i] != NULL);
+}
+
+static void a_new_leafnode_knows_an_inbox_before_it_gets_the_request(void **state) {
+    enum { REQUESTS = 1000 };
+    char reply[32];
+    connect_to_much_interest();
+    for (unsigned i = 0; i < REQUESTS; i++) {
+        (void)snprintf(reply, sizeof reply, "s.%u.x", i / 2);
+        const Message message = {.subject = LIT("help"), .reply = slice_of_text(reply)};
+        assert_int_equal(bus_publish(sub_account(subs[0]), message.subject, &message, NULL), 1);
+    }
+    expect_each_told_once_and_ahead_of_requests();
+    assert_int_equal(lines_told(LIT("LMSG help s.")), REQUESTS);
+}
+
+static void interest_may_change_while_a_new_leafnode_is_told(void **state) {
+    connect_to_much_interest();
+    for (unsigned step = 0; step < 3000; step++) {
+        unsigned i = (unsigned)rand_below(&all[0]->rand, 1000);
+        if (subs[i]) {
+            sub_remove(subs[i]);
+            subs[i] = NULL;
+        } else {
+            subscribe(i);
+        }
+        if (step % 200 == 0)
+            turn();
+    }
+    expect_each_told_once_and_ahead_of_requests();
+}
+
+static void a_new_leafnode_may_close_and_the_server_stop_while_it_is_told(void **state) {
+    connect_to_much_interest();
+    (void)close(watcher);
+    turn();
+    turn();
+    watcher = connect_leaf(4);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(other_leafnodes_hear_of_each_that_comes_and_goes),
         TEST(those_that_are_left_get_nothing_and_the_server_may_stop),
+        TEST(a_new_leafnode_knows_an_inbox_before_it_gets_the_request),
+        TEST(interest_may_change_while_a_new_leafnode_is_told),
+        TEST(a_new_leafnode_may_close_and_the_server_stop_while_it_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -205,10 +205,11 @@ void leafnodes_each(const Leafnodes *leafnodes,
     }
 }
 
-void leaf_each_sub(const LeafConn *leaf, void (*each)(void *cookie, Slice subject), void *cookie) {
+void leaf_each_barred_sub(const LeafConn *leaf, void (*each)(void *cookie, Slice subject),
+                          void *cookie) {
     Slice key;
     void *sub;
-    for (size_t i = 0; map_next(&leaf->subs, &i, &key, &sub);)
+    for (size_t i = 0; map_next(&leaf->barred, &i, &key, &sub);)
         each(cookie, leaf_sub_subject(sub));
 }
 

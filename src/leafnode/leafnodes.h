@@ -137,7 +137,9 @@ void leafnodes_set_events(Leafnodes *leafnodes, const LeafEvents *events);
 void leafnodes_each(const Leafnodes *leafnodes,
                     void (*each)(void *cookie, const LeafInfo *info, const LeafConn *leaf),
                     void *cookie);
-void leaf_each_sub(const LeafConn *leaf, void (*each)(void *cookie, Slice subject), void *cookie);
+/* The subscriptions of the other side that may get nothing, and so are not in the bus. */
+void leaf_each_barred_sub(const LeafConn *leaf, void (*each)(void *cookie, Slice subject),
+                          void *cookie);
 
 /* Stats of one worker; add them up over all. */
 typedef struct LeafStats {

@@ -4,6 +4,7 @@
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
+#include "monitor/server_subs.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
@@ -13,12 +14,17 @@ typedef struct Leafz {
     Page *page;
     const MonitorFacts *facts;
     bool with_subs;
+    ServerSubs subs;
     Buf only; /* one account; empty = all */
     Buf leafs;
     size_t count;
 } Leafz;
 
-static void write_sub(void *cookie, Slice subject) {
+static void write_sub(void *cookie, Buf *out, const Sub *sub) {
+    json_write_string(out, sub_subject(sub));
+}
+
+static void write_barred_sub(void *cookie, Slice subject) {
     Buf *out = cookie;
     if (out->ptr[out->len - 1] != '[')
         buf_append_char(out, ',');
@@ -49,7 +55,8 @@ static void write_leaf(void *cookie, const LeafInfo *info, const LeafConn *leaf)
                info->subscriptions);
     if (all->with_subs && info->subscriptions) {
         buf_append_lit(out, ",\"subscriptions_list\":[");
-        leaf_each_sub(leaf, write_sub, out);
+        buf_append(out, server_subs_of(&all->subs, info->id));
+        leaf_each_barred_sub(leaf, write_barred_sub, out);
         buf_append_char(out, ']');
     }
     json_add_text(out, "compression", info->compression);
@@ -60,8 +67,14 @@ static void write_leaf(void *cookie, const LeafInfo *info, const LeafConn *leaf)
 
 static void visit(Gather *gather, Worker *here) {
     Leafz *all = CONTAINER_OF(gather, Leafz, gather);
-    if (here->leafnodes)
-        leafnodes_each(here->leafnodes, write_leaf, all);
+    if (!here->leafnodes)
+        return;
+    if (all->with_subs && !server_subs_collect(&all->subs, here)) {
+        gather_visit_again(gather);
+        return;
+    }
+    leafnodes_each(here->leafnodes, write_leaf, all);
+    server_subs_clear(&all->subs);
 }
 
 static void finish(Gather *gather) {
@@ -87,7 +100,8 @@ void leafz_page(Page *page, void *cookie) {
     *all = (Leafz){.gather = {.visit = visit, .finish = finish},
                    .page = page,
                    .facts = cookie,
-                   .with_subs = with_subs};
+                   .with_subs = with_subs,
+                   .subs = {.write = write_sub}};
     if (page_text(page, LIT("acc"), &only))
         buf_append(&all->only, only);
     gather_start(&all->gather, page->home);

@@ -6,6 +6,7 @@
 #include "monitor/gather.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
+#include "monitor/server_subs.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
@@ -15,29 +16,17 @@ typedef struct Routez {
     Page *page;
     const MonitorFacts *facts;
     bool with_subs, in_detail;
-    Bus *bus; /* of the worker that is visited */
+    ServerSubs subs;
     Buf routes;
     size_t count;
 } Routez;
 
-/* The subscriptions that the other side of one lane has told of. */
-typedef struct RouteSubs {
-    Buf *out;
-    uint64_t id; /* of the lane */
-    bool in_detail;
-} RouteSubs;
+static void write_subject(void *cookie, Buf *out, const Sub *sub) {
+    json_write_string(out, sub_subject(sub));
+}
 
-static void write_sub(void *cookie, Sub *sub) {
-    const RouteSubs *subs = cookie;
-    Buf *out = subs->out, sid = {0};
-    if (sub->port->id != subs->id)
-        return;
-    if (out->ptr[out->len - 1] != '[')
-        buf_append_char(out, ',');
-    if (!subs->in_detail) {
-        json_write_string(out, sub_subject(sub));
-        return;
-    }
+static void write_detail(void *cookie, Buf *out, const Sub *sub) {
+    Buf sid = {0};
     Slice account = account_name(sub_account(sub)), queue = queue_name(sub_queue(sub));
     buf_printf(&sid, queue.len ? "R %.*s %.*s %.*s" : "R %.*s %.*s", SLICE_ARG(account),
                SLICE_ARG(sub_subject(sub)), SLICE_ARG(queue));
@@ -46,20 +35,15 @@ static void write_sub(void *cookie, Sub *sub) {
     json_add_text_unless_empty(out, "qgroup", queue);
     json_add_text(out, "sid", buf_slice(&sid));
     json_add_u64(out, "msgs", sub->delivered);
-    json_add_u64(out, "cid", subs->id);
+    json_add_u64(out, "cid", sub->port->id);
     buf_append_char(out, '}');
     buf_done(&sid);
 }
 
 static void write_subs(const Routez *all, Buf *out, const LinkInfo *info) {
-    RouteSubs subs = {out, info->id, all->in_detail};
     json_add_name(out, all->in_detail ? "subscriptions_list_detail" : "subscriptions_list");
     buf_append_char(out, '[');
-    for (size_t i = 0; i < bus_account_count(all->bus); i++) {
-        Account *account = bus_account(all->bus, i);
-        if (account_lane(account_name(account)) == info->lane)
-            account_each_sub(account, write_sub, &subs);
-    }
+    buf_append(out, server_subs_of(&all->subs, info->id));
     buf_append_char(out, ']');
 }
 
@@ -106,9 +90,14 @@ static void write_route(void *cookie, const LinkInfo *info) {
 
 static void visit(Gather *gather, Worker *here) {
     Routez *all = CONTAINER_OF(gather, Routez, gather);
-    all->bus = here->bus;
-    if (here->cluster)
-        cluster_each_lane(here->cluster, write_route, all);
+    if (!here->cluster)
+        return;
+    if (all->with_subs && !server_subs_collect(&all->subs, here)) {
+        gather_visit_again(gather);
+        return;
+    }
+    cluster_each_lane(here->cluster, write_route, all);
+    server_subs_clear(&all->subs);
 }
 
 static void finish(Gather *gather) {
@@ -136,6 +125,7 @@ void routez_page(Page *page, void *cookie) {
                     .page = page,
                     .facts = cookie,
                     .with_subs = with_subs,
-                    .in_detail = in_detail};
+                    .in_detail = in_detail,
+                    .subs = {.of_peers = true, .write = in_detail ? write_detail : write_subject}};
     gather_start(&all->gather, page->home);
 }

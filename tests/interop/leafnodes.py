@@ -148,6 +148,7 @@ async def messages_with_headers_and_replies_cross_once(pair):
     assert [(await second.next_msg()).subject for _ in range(2)] == ["x.2", "x.last"]
     shown = pair.hub.page("/leafz?subs=1")["leafs"][0]
     assert (shown["name"], shown["account"], shown["is_spoke"]) == ("leaf", "$G", False) and "y.*" in shown["subscriptions_list"]
+    assert len(shown["subscriptions_list"]) == shown["subscriptions"]
     assert pair.leaf.page("/leafz")["leafs"][0]["is_spoke"] and pair.hub.page("/varz")["leafnodes"] == 1
 
 
@@ -421,11 +422,15 @@ async def leafs_reach_each_other_through_the_hub(pair):
 
 @test()
 async def connz_lists_leafnodes(pair):
-    await pair.both()
+    a, b = await pair.both()
     for node in (pair.hub, pair.leaf):
         for query in ("", "?acc=$G&subs=1"):
             rows = node.page("/connz" + query)["connections"]
             assert sorted(row["kind"] for row in rows) == ["Client", "Leafnode"], rows
+    await a.subscribe("wanted.x")
+    await pair.settle([a, b])
+    rows = pair.leaf.page("/connz?acc=$G&subs=1&filter_subject=wanted.x")["connections"]
+    assert ["wanted.x" in row["subscriptions_list"] for row in rows if row["kind"] == "Leafnode"] == [True], rows
     pair.leaf.stop()
     closed = await until(lambda: pair.hub.page("/connz?state=closed")["connections"], "closed")
     assert [(row["kind"], row["name"], bool(row["reason"]), "stop" in row) for row in closed] == [("Leafnode", "leaf", True, True)], closed

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
+#include "monitor/server_subs.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
@@ -46,7 +47,9 @@ typedef struct Connz {
     uint64_t *cids; /* of the worker that is being visited; NULL between workers */
     size_t cid_count, cid_at;
     Draft draft;
-    size_t work; /* of this step */
+    size_t work;          /* of this step */
+    ServerSubs leaf_subs; /* of the worker that is being visited */
+    Map64 matching_leafs; /* ids of those that have a subscription for filter_subject */
 } Connz;
 
 static void write_sub(Buf *out, const ClientSubInfo *sub, uint64_t cid) {
@@ -61,6 +64,21 @@ static void write_sub(Buf *out, const ClientSubInfo *sub, uint64_t cid) {
     buf_append_char(out, '}');
 }
 
+static void write_listed_sub(const Connz *all, Buf *out, const ClientSubInfo *sub, uint64_t cid) {
+    if (all->subs_detail)
+        write_sub(out, sub, cid);
+    else
+        json_write_string(out, sub->subject);
+}
+
+static void begin_list_item(Connz *all) {
+    Draft *draft = &all->draft;
+    buf_append(&draft->json, draft->has_subs    ? LIT(",")
+                             : all->subs_detail ? LIT(",\"subscriptions_list_detail\":[")
+                                                : LIT(",\"subscriptions_list\":["));
+    draft->has_subs = true;
+}
+
 static void add_sub(void *cookie, const ClientSubInfo *sub) {
     Connz *all = cookie;
     Draft *draft = &all->draft;
@@ -69,14 +87,8 @@ static void add_sub(void *cookie, const ClientSubInfo *sub) {
         draft->matches = subject_overlaps(sub->subject, buf_slice(&all->filter_subject));
     if (!all->subs)
         return;
-    buf_append(&draft->json, draft->has_subs    ? LIT(",")
-                             : all->subs_detail ? LIT(",\"subscriptions_list_detail\":[")
-                                                : LIT(",\"subscriptions_list\":["));
-    draft->has_subs = true;
-    if (all->subs_detail)
-        write_sub(&draft->json, sub, draft->row.cid);
-    else
-        json_write_string(&draft->json, sub->subject);
+    begin_list_item(all);
+    write_listed_sub(all, &draft->json, sub, draft->row.cid);
 }
 
 static void write_span(Buf *out, const char *name, int64_t ns) {
@@ -250,8 +262,28 @@ static void add_closed(void *cookie, const ClientInfo *info, const ClosedClient 
     end_row(all, info);
 }
 
-static void add_leaf_sub(void *cookie, Slice subject) {
+static void collect_leaf_sub(void *cookie, Buf *out, const Sub *sub) {
+    Connz *all = cookie;
+    const Slice subject = sub_subject(sub);
+    if (all->filter_subject.len && subject_overlaps(subject, buf_slice(&all->filter_subject)))
+        (void)map64_put(&all->matching_leafs, sub->port->id, all);
+    if (all->subs)
+        write_listed_sub(all, out, &(ClientSubInfo){.subject = subject, .sid = subject},
+                         sub->port->id);
+}
+
+static void add_barred_sub(void *cookie, Slice subject) {
     add_sub(cookie, &(ClientSubInfo){.subject = subject, .sid = subject});
+}
+
+static void add_leaf_subs(Connz *all, uint64_t id, const LeafConn *conn) {
+    const Slice items = server_subs_of(&all->leaf_subs, id);
+    all->draft.matches |= map64_get(&all->matching_leafs, id) != NULL;
+    if (all->subs && items.len) {
+        begin_list_item(all);
+        buf_append(&all->draft.json, items);
+    }
+    leaf_each_barred_sub(conn, add_barred_sub, all);
 }
 
 /* A leafnode keeps no time of its last message: it is shown as active now. */
@@ -277,8 +309,18 @@ static void add_leaf(void *cookie, const LeafInfo *leaf, const LeafConn *conn) {
     if (!begin_row(all, &info, NULL))
         return;
     if (row_wants_subs(all))
-        leaf_each_sub(conn, add_leaf_sub, all);
+        add_leaf_subs(all, leaf->id, conn);
     end_row(all, &info);
+}
+
+/* False: the step is over before their rows. */
+static bool add_leafs(Connz *all, const Worker *here) {
+    if ((all->subs || all->filter_subject.len) && !server_subs_collect(&all->leaf_subs, here))
+        return false;
+    leafnodes_each(here->leafnodes, add_leaf, all);
+    server_subs_clear(&all->leaf_subs);
+    map64_done(&all->matching_leafs);
+    return true;
 }
 
 static void list_cids(Connz *all, const Clients *clients) {
@@ -303,10 +345,12 @@ static void visit(Gather *gather, Worker *here) {
             return;
         }
     }
+    if (here->leafnodes && !add_leafs(all, here)) {
+        gather_visit_again(gather);
+        return;
+    }
     mem_free(all->cids);
     all->cids = NULL;
-    if (here->leafnodes)
-        leafnodes_each(here->leafnodes, add_leaf, all);
 }
 
 #define COMPARE(name, field, sign)                                                                 \
@@ -443,6 +487,7 @@ static void connz_page(Page *page, void *cookie) {
                    .page = page,
                    .facts = cookie,
                    .limit = 1024,
+                   .leaf_subs = {.write = collect_leaf_sub, .cookie = all},
                    .now = clock_wall_ns()};
     if (!read_parameters(all)) {
         connz_free(all);
