@@ -25,8 +25,11 @@ reads    of n keys: batches, last of many subjects, a watcher's start, a snapsho
 crowd    a stream with n consumers is updated, purged, shown on monitoring pages, put in a snapshot, deleted
 leader   a stream with n consumers on three servers changes its leader, unheard and with its advisories heard
 subs     a client makes n subscriptions, is shown on monitoring pages, leaves; the same in queue groups
+wide     100 messages at once for n subscriptions of one client, then (up to 10,000) of a connection each
+leaving  clients with 500 subscriptions each, n in all, subscribe at once and close at once
+leaf     a leafnode connects to a server with n subscriptions, and shows them on monitoring pages
 flood    n messages that are sent without waiting for anything"""
-import argparse, os, re, shutil, signal, socket, subprocess, tempfile, time, urllib.request
+import argparse, os, re, resource, shutil, signal, socket, subprocess, tempfile, time, urllib.request
 
 WINDOW = 256
 
@@ -82,10 +85,10 @@ class Server:
 
 class Client:
     """Just enough of the protocol, pipelined."""
-    def __init__(self, port):
+    def __init__(self, port, buffer=1 << 20):
         self.socket = socket.create_connection(("127.0.0.1", port), 5)
         self.socket.settimeout(60)
-        self.reader = self.socket.makefile("rb", 1 << 20)
+        self.reader = self.socket.makefile("rb", buffer)
         self.reader.readline()
         self.inbox = f"_INBOX.{id(self):x}"
         self.send(b'CONNECT {"verbose":false,"headers":true,"no_responders":true,"protocol":1}\r\n' + f"SUB {self.inbox}.> 1\r\n".encode())
@@ -567,6 +570,58 @@ def subs(server, n):
         table.measure(f"{what} leave", n, lambda: (client.close(), server.until_idle()))
     table.show()
 
+def settle(client):
+    client.send(b"PING\r\n")
+    while not client.reader.readline().startswith(b"PONG"):
+        pass
+
+def wide(server, n):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    table, publishers = Table("wide", server, n), [Client(server.port), Client(server.port)]  # on two workers
+    def publish(publisher, subscribers):
+        publisher.send(b"PUB wide 1\r\nv\r\n" * 100)
+        for subscriber in subscribers:
+            subscriber.reader.read(100 * n // len(subscribers) * len(b"MSG wide 100000 1\r\nv\r\n"))
+    for what, count in (("one client", 1), ("a connection each", n))[:2 if n <= 10000 else 1]:
+        subscribers = [Client(server.port, 4096) for _ in range(count)]
+        for subscriber in subscribers:
+            subscriber.send(b"".join(b"SUB wide %d\r\n" % (100000 + i) for i in range(n // count)))
+            settle(subscriber)
+        for i, publisher in enumerate(publishers):
+            table.measure(f"{what}, publisher {i}", 100 * n, lambda: publish(publisher, subscribers))
+        for subscriber in subscribers:
+            subscriber.close()
+    table.show()
+
+def leaving(server, n):
+    table, clients = Table("leaving", server, n), [Client(server.port) for _ in range(max(n // 500, 1))]
+    lines = [b"".join(b"SUB s.%d.%d %d\r\n" % (k, i, i + 10) for i in range(500)) for k in range(len(clients))]
+    table.measure("subscribe", n, lambda: ([client.send(text) for client, text in zip(clients, lines)], [settle(client) for client in clients]))
+    table.measure("close", n, lambda: ([client.close() for client in clients], server.until_idle()))
+    table.show()
+
+def leaf(server, n):
+    with socket.socket() as s:
+        s.bind(("127.0.0.1", 0))
+        address = "127.0.0.1:%d" % s.getsockname()[1]
+    servers = []
+    def start(name, leafnodes):
+        os.mkdir(f"{server.folder}/{name}")
+        servers.append(Server(server.binary, f"{server.folder}/{name}", f"leafnodes {{ {leafnodes} }}"))
+    try:
+        start("hub", f'listen: "{address}"')
+        hub, table = Client(servers[0].port), Table("leaf", servers[0], n)
+        hub.send(b"".join(b"SUB s.%d %d\r\n" % (i, i + 10) for i in range(n)))
+        settle(hub)
+        table.measure("connect", n, lambda: (start("leaf", f'remotes: [{{ url: "nats://{address}" }}]'), servers[1].until_idle()))
+        table.server = servers[1]
+        for page in ("leafz?subs=1", "connz?subs=1"):
+            table.measure(page, n, lambda: servers[1].page(page))
+        table.show()
+    finally:
+        for one in servers:
+            one.process.kill(); one.process.wait()
+
 def flood(server, n):
     client, table = Client(server.port), Table("flood", server, n)
     for storage in ("file", "memory"):
@@ -584,7 +639,7 @@ def main():
     parser.add_argument("--only", default="")
     args = parser.parse_args()
     for run in (watch, fanout, durable, queue, shared, interest, pulls, waiting, keys, bounded, streams, purges, pages_of_subjects, lists,
-                removals, reads, crowd, leader, subs, flood):
+                removals, reads, crowd, leader, subs, wide, leaving, leaf, flood):
         if args.only and run.__name__.split("_")[0] not in args.only.split(","):
             continue
         n = args.start
