@@ -39,7 +39,7 @@ void world_new(void) {
     };
 }
 
-void world_open(void) {
+void world_open_still(void) {
     static const Slice names[WORLD_ACCOUNTS] = {LIT("$G"), LIT("$SYS"), LIT("other")};
 
     ASSERT(offload_start(1, &world.offload) == OK);
@@ -49,6 +49,10 @@ void world_open(void) {
         (void)bus_new(world.all[i], names, WORLD_ACCOUNTS);
     ASSERT(jetstream_open(&world.options, world.all, &world.store) == OK);
     world_client_connect();
+}
+
+void world_open(void) {
+    world_open_still();
     world_step(4);
 }
 

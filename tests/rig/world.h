@@ -38,6 +38,8 @@ extern World world;
 /* An empty disk; options may be changed before world_open. */
 void world_new(void);
 void world_open(void);
+/* The same without the first steps. */
+void world_open_still(void);
 /* Stops and frees all but the disk. */
 void world_close(void);
 /* world_close, and away with the disk. */

@@ -5,7 +5,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
@@ -105,6 +104,7 @@ void catalog_free(Catalog *catalog) {
     map64_done(&catalog->by_group);
     leads_done(&catalog->leads);
     catalog_hidden_done(catalog);
+    catalog_owed_deletes_done(catalog);
     members_free(catalog->members);
     for (size_t i = 0; i < catalog->given_up.len; i++)
         members_free(catalog->given_up.at[i]);
@@ -408,6 +408,8 @@ static void refused(JournalGroup *group, const Record *record, const ProposalCon
     }
     ApiCall *call = end_proposal(context);
 
+    if (record->type == RECORD_STREAM_DELETE && !context->pointer)
+        catalog_owe_delete(CONTAINER_OF(group, Catalog, group), record);
     if (record->type == RECORD_CLUSTER && why != ERR_CLOSED)
         catalog_refuse_promise(CONTAINER_OF(group, Catalog, group));
     if (call && why == ERR_CLOSED)
@@ -431,27 +433,6 @@ static void lost_entry(JournalGroup *group, const Record *record, LogPosition pl
 }
 
 /* Start. */
-
-/* Streams in memory did not survive; said in the log, so that every later replay knows. */
-static void forget_memory_streams(Catalog *catalog) {
-    Slice key;
-    void *value;
-
-    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
-        Asset *asset = value;
-        if (asset->config->storage != STORAGE_MEMORY)
-            continue;
-        Record draft = {
-            .type = RECORD_STREAM_DELETE,
-            .time_ns = clock_wall_ns(),
-            .subject = key,
-            .payload = slice_from(&asset->group, DELETE_BYTES),
-        };
-        ProposalContext context = {0};
-        journal_append(catalog->js->journal, &catalog->group, &draft, &context, true);
-        remove_asset(catalog, asset);
-    }
-}
 
 static void start_stream(Catalog *catalog, const Asset *asset) {
     Worker *first = catalog->js->home;
@@ -538,7 +519,7 @@ void catalog_start(Catalog *catalog) {
     void *value;
 
     if (!catalog->members) { /* else it is not this server's to say */
-        forget_memory_streams(catalog);
+        catalog_forget_memory_streams(catalog);
         catalog_forget_hidden(catalog);
     }
     make_hidden_streams(catalog);

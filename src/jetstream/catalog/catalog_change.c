@@ -12,6 +12,10 @@
 /* STREAM.CREATE, UPDATE and DELETE: checked against the applied state, proposed, decided in apply.
  */
 
+/* No number is given to two streams, and the store uses the highest one itself. After this one, a
+ * create or restore gets 10023. */
+#define GROUP_MAX (UINT32_MAX - 1)
+
 static Catalog *catalog_of(const ApiCall *call) {
     ASSERT_HOME(call);
     return call->js->catalog;
@@ -87,6 +91,8 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
 
     if (api_failed(error))
         return error;
+    if (!old && call->js->catalog->group_last >= GROUP_MAX)
+        return api_error(JSInsufficientResourcesErr);
     if (is_counted || more > 0)
         account = sum_taken(call->js->catalog, call->account, config->storage);
     if (is_counted && account.streams >= mine->max_streams)
@@ -135,6 +141,7 @@ void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice
         .type = type, .time_ns = clock_wall_ns(), .subject = subject, .payload = payload};
     const ProposalContext context = {.pointer = proposal};
 
+    catalog_append_owed_deletes(catalog);
     journal_append(catalog->js->journal, &catalog->group, &draft, &context,
                    type != RECORD_STREAM_PUT);
 }

@@ -121,6 +121,8 @@ struct Catalog {
     int64_t led_ns;               /* wall: when this server last became the leader */
     uint64_t quorum_look_ns;      /* leader_advisory.c */
     struct CatalogSaving *saving; /* catalog_save.c; NULL: no save in steps is under way */
+
+    VEC(struct OwedDelete *) owed_deletes; /* catalog_forget.c */
 };
 
 /* An entry in flight, and what it will take from the limits when it is accepted. */
@@ -159,6 +161,13 @@ void catalog_end_saving(Catalog *catalog, Status status);
 MUST_CHECK Status catalog_load(JournalGroup *group, Slice state);
 void catalog_give(JournalGroup *group, Buf *out);
 MUST_CHECK Status catalog_take(JournalGroup *group, Slice state);
+
+/* catalog_forget.c. At the start of a server that is alone: deletes its memory streams. */
+void catalog_forget_memory_streams(Catalog *catalog);
+/* The log has refused such an entry. It is appended again before the next change. */
+void catalog_owe_delete(Catalog *catalog, const Record *refused);
+void catalog_append_owed_deletes(Catalog *catalog);
+void catalog_owed_deletes_done(Catalog *catalog);
 
 /* catalog_change.c */
 /* Makes a proposal for catalog_append. Takes call, which may be NULL. */

@@ -6,8 +6,10 @@
 
 #include <cmocka.h>
 
-#include "jetstream/catalog/catalog.h"
+#include "io/clock.h"
+#include "jetstream/catalog/catalog_private.h"
 #include "rig/world.h"
+#include "sim/disk_sim.h"
 
 /* Streams that come and go, also several at a time. */
 
@@ -132,6 +134,39 @@ static void a_purge_of_an_account_takes_all_its_streams(void **state) {
     assert_non_null(strstr(world_ask_as(2, API "STREAM.NAMES", ""), "\"total\":0"));
 }
 
+static void a_lost_memory_stream_stays_gone_when_the_log_fails_at_the_start(void **state) {
+    assert_non_null(
+        strstr(world_ask(API "STREAM.CREATE.S", "{\"name\":\"S\",\"storage\":\"memory\"}"),
+               "\"did_create\":true"));
+    world_close();
+    world_open_still();
+    disk_sim_fail_after(1);
+    world_step(4);
+    assert_int_equal(journal_health(world.all[0]->journal), ERR_IO);
+    world.wall_ns += NS_PER_S;
+    world_step(4);
+    make("S", "s");
+    next_has("\"did_create\":true");
+    assert_string_equal(world_ask("s", "one"), "{\"stream\":\"S\",\"seq\":1}");
+    world_close();
+    world_open();
+    assert_string_equal(world_ask("s", "two"), "{\"stream\":\"S\",\"seq\":2}");
+}
+
+static void no_stream_is_made_when_the_group_numbers_are_used_up(void **state) {
+    world.all[0]->jetstream->catalog->group_last = UINT32_MAX - 2;
+    make("A", "a");
+    next_has("\"did_create\":true");
+    make("B", "b");
+    next_has("\"err_code\":10023");
+    assert_non_null(
+        strstr(world_ask(API "STREAM.RESTORE.C", "{\"config\":{\"name\":\"C\"},\"state\":{}}"),
+               "\"err_code\":10023"));
+    world_close();
+    world_open();
+    assert_string_equal(world_ask("a", "one"), "{\"stream\":\"A\",\"seq\":1}");
+}
+
 enum { MANY_STREAMS = 1000 };
 
 static void make_many(void) {
@@ -254,6 +289,8 @@ int main(void) {
         TEST(restores_are_counted_while_they_come),
         TEST(streams_of_an_account_without_jetstream_are_kept_and_not_served),
         TEST(a_purge_of_an_account_takes_all_its_streams),
+        TEST(a_lost_memory_stream_stays_gone_when_the_log_fails_at_the_start),
+        TEST(no_stream_is_made_when_the_group_numbers_are_used_up),
         TEST(a_large_catalog_is_saved_in_steps),
         TEST(a_change_waits_while_the_catalog_is_saved),
         TEST(a_start_applies_the_change_that_waited_for_the_save),

@@ -12,6 +12,7 @@ jetstream_sources += files(
   'catalog_broadcast.c',
   'catalog_change.c',
   'catalog_cluster.c',
+  'catalog_forget.c',
   'catalog_remote.c',
   'catalog_lead.c',
   'catalog_list.c',

@@ -1,0 +1,59 @@
+/* Memory streams end with a server that is alone. Its next start says so in the log, ahead of all
+ * other entries: a replay that still had them would refuse later streams with their names or
+ * subjects. */
+#include <string.h>
+
+#include "base/mem.h"
+#include "io/clock.h"
+#include "jetstream/catalog/catalog_private.h"
+
+typedef struct OwedDelete {
+    uint32_t group;
+    size_t key_len;
+    char key[];
+} OwedDelete;
+
+static void append_delete(Catalog *catalog, Slice key, uint32_t group) {
+    const Record draft = {.type = RECORD_STREAM_DELETE,
+                          .time_ns = clock_wall_ns(),
+                          .subject = key,
+                          .payload = slice_from(&group, sizeof group)};
+    journal_append(catalog->js->journal, &catalog->group, &draft, &(ProposalContext){0}, true);
+}
+
+void catalog_forget_memory_streams(Catalog *catalog) {
+    Slice key;
+    void *value;
+
+    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
+        Asset *asset = value;
+        if (asset->config->storage != STORAGE_MEMORY)
+            continue;
+        append_delete(catalog, key, asset->group);
+        catalog_erase(catalog, asset);
+        asset_free(asset);
+    }
+}
+
+void catalog_owe_delete(Catalog *catalog, const Record *refused) {
+    OwedDelete *owed = mem_alloc(sizeof *owed + refused->subject.len);
+
+    memcpy(&owed->group, refused->payload.ptr, sizeof owed->group);
+    owed->key_len = refused->subject.len;
+    memcpy(owed->key, refused->subject.ptr, owed->key_len);
+    vec_push(&catalog->owed_deletes, owed);
+}
+
+void catalog_append_owed_deletes(Catalog *catalog) {
+    for (size_t i = 0; i < catalog->owed_deletes.len; i++) {
+        const OwedDelete *owed = catalog->owed_deletes.at[i];
+        append_delete(catalog, slice_from(owed->key, owed->key_len), owed->group);
+    }
+    catalog_owed_deletes_done(catalog);
+}
+
+void catalog_owed_deletes_done(Catalog *catalog) {
+    while (catalog->owed_deletes.len)
+        mem_free(vec_pop(&catalog->owed_deletes));
+    vec_done(&catalog->owed_deletes);
+}
