@@ -58,6 +58,7 @@ struct Scrubber {
     ScrubFiles files; /* of this pass, but for the segments */
     size_t file_at;
     uint64_t segment_next;
+    uint64_t segment_end; /* the head when the pass began: clients may write faster than it reads */
     uint64_t pass_began_mono_ns, next_read_ns; /* next: when the next piece may be read */
     uint64_t looked_ns, cpu_ns, saved_ns;
     ScrubStatus status;
@@ -115,8 +116,10 @@ static void look_around(Scrubber *scrubber, uint64_t now_ns) {
 
 /* What the rest of the pass needs to end in time. */
 static uint64_t rate_in_time(const Scrubber *scrubber, uint64_t now_ns) {
-    LogPosition from = (LogPosition)scrubber->segment_next << LOG_POSITION_OFFSET_BITS;
-    uint64_t left = log_bytes_after(scrubber->store->log, from);
+    const Log *log = scrubber->store->log;
+    uint64_t later = log_bytes_after(log, log_position_of(scrubber->segment_end, 0));
+    uint64_t all = log_bytes_after(log, log_position_of(scrubber->segment_next, 0));
+    uint64_t left = all > later ? all - later : 0;
     uint64_t end_ns = scrubber->pass_began_mono_ns + scrubber->interval_ns / 4 * 3;
     if (now_ns + NS_PER_S >= end_ns)
         return scrubber->rate;
@@ -170,6 +173,7 @@ static void begin_pass(Scrubber *scrubber, bool goes_on) {
     if (!goes_on || status->began_ns == 0)
         status->began_ns = clock_wall_ns();
     status->is_running = true;
+    scrubber->segment_end = log_position_segment(log_head(scrubber->store->log));
     scrubber->pass_began_mono_ns = clock_mono_ns();
     vec_clear(&scrubber->files);
     scrubber->file_at = 0;
@@ -207,6 +211,7 @@ static void end_pass(Scrubber *scrubber) {
 static void next_file(Scrubber *scrubber) {
     ScrubStatus *status = &scrubber->status;
     uint64_t now_ns = clock_mono_ns();
+    ScrubFile segment;
     status->offset = 0;
     if (scrubber->is_anew)
         begin_pass(scrubber, false);
@@ -216,9 +221,10 @@ static void next_file(Scrubber *scrubber) {
     } else if (now_ns - scrubber->saved_ns > (uint64_t)SAVE_S * NS_PER_S &&
                scrubber->segment_next) {
         submit(scrubber, JOB_SAVE);
-    } else if (scrub_next_segment(scrubber->store->log, scrubber->segment_next,
-                                  &status->position)) {
-        scrubber->segment_next = status->position.number;
+    } else if (scrub_next_segment(scrubber->store->log, scrubber->segment_next, &segment) &&
+               segment.number < scrubber->segment_end) {
+        status->position = segment;
+        scrubber->segment_next = segment.number;
         submit(scrubber, JOB_BEGIN);
     } else {
         end_pass(scrubber);

@@ -93,17 +93,23 @@ static void fill(void) {
     mem_free(payload);
 }
 
-static ScrubStatus run_pass(void) {
+static ScrubStatus run_pass_beside(void (*work)(void)) {
     ScrubStatus status;
     journal_scrub_status(store, &status);
     uint64_t passes = status.passes;
     assert_true(journal_scrub_now(store));
     assert_false(journal_scrub_now(store));
+    if (work)
+        work();
     while (status.passes == passes) {
         worker_turn(all[0], true);
         journal_scrub_status(store, &status);
     }
     return status;
+}
+
+static ScrubStatus run_pass(void) {
+    return run_pass_beside(NULL);
 }
 
 static void flip(const char *name, uint64_t at) {
@@ -146,6 +152,16 @@ static void a_pass_reads_every_closed_segment_and_no_faster_than_it_may(void **s
     assert_true(took_ns >= (closed * SEGMENT - closed * SCRUB_PIECE_BYTES) * NS_PER_S / RATE);
     assert_int_equal(status.damages, 0);
     assert_int_equal(told, 0);
+    close_store();
+}
+
+/* Else it would never end while clients write faster than it reads. */
+static void a_pass_leaves_later_segments_to_the_next_one(void **state) {
+    (void)state;
+    open_store();
+    fill();
+    uint64_t closed = log_position_segment(log_head(journal_log(all[0]->journal))) - 1;
+    assert_int_equal(run_pass_beside(fill).segments, closed);
     close_store();
 }
 
@@ -202,6 +218,7 @@ static void damage_is_told_each_pass_and_forgotten_when_it_is_gone(void **state)
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_pass_reads_every_closed_segment_and_no_faster_than_it_may),
+        TEST(a_pass_leaves_later_segments_to_the_next_one),
         TEST(the_last_pass_is_known_after_a_restart),
         TEST(damage_is_told_each_pass_and_forgotten_when_it_is_gone),
     };
