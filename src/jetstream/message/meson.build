@@ -23,6 +23,7 @@ jetstream_tests += files(
 )
 world_tests += files(
   'stream_ahead_test.c',
+  'stream_read_test.c',
   'stream_search_test.c',
   'stream_wait_test.c',
 )

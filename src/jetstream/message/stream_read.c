@@ -16,6 +16,8 @@ enum {
     UNREADABLE_TRIES_MAX = 10,
 };
 
+#define UNASKED_NS ((uint64_t)60 * NS_PER_S)
+
 /* Of a message kept in memory, before subject, headers, payload. */
 typedef struct HeapMsg {
     uint32_t headers_len;
@@ -105,11 +107,18 @@ static Unreadable *find_unreadable(Messages *messages, uint64_t seq) {
     return NULL;
 }
 
-/* Room for one more, if need be that of the oldest. */
+/* The tries of a message that readers still ask for. */
+static unsigned tries_that_count(const Unreadable *trouble) {
+    return clock_mono_ns() < trouble->until_ns + UNASKED_NS ? trouble->tries : 0;
+}
+
+/* Room for one more, if need be that of the last one with the fewest tries. So the others reach
+ * UNREADABLE_TRIES_MAX, however many more there are. */
 static Unreadable *add_unreadable(Messages *messages, uint64_t seq) {
     unsigned at = 0;
     for (unsigned i = 1; i < messages->unreadable_count; i++)
-        if (messages->unreadable[i].until_ns < messages->unreadable[at].until_ns)
+        if (tries_that_count(&messages->unreadable[i]) <=
+            tries_that_count(&messages->unreadable[at]))
             at = i;
     if (messages->unreadable_count < UNREADABLE_MAX)
         at = messages->unreadable_count++;

@@ -1,0 +1,60 @@
+/* Messages that the disk does not give. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "io/clock.h"
+#include "jetstream/message/messages_private.h"
+#include "rig/world.h"
+#include "sim/disk_sim.h"
+
+enum { MESSAGES = 3 * UNREADABLE_MAX, TRIES = 10 };
+
+static const Stream *start_on_a_disk_that_does_not_read(void) {
+    (void)world_ask("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}");
+    for (unsigned i = 0; i < MESSAGES; i++)
+        (void)world_ask("S", "text");
+    world_close();
+    world_open();
+    disk_sim_fail_reads(1, UINT32_MAX);
+    return map64_get(&jetstream_home_of(world.all[0], 1)->jetstream->streams, 1);
+}
+
+static void get_again_and_again(unsigned first, unsigned last, unsigned rounds) {
+    for (; rounds; rounds--) {
+        for (unsigned seq = first; seq <= last; seq++) {
+            char body[32];
+            (void)snprintf(body, sizeof body, "{\"seq\":%u}", seq);
+            (void)world_ask("$JS.API.STREAM.MSG.GET.S", body);
+        }
+        world.wall_ns += NS_PER_S;
+    }
+}
+
+static void very_many_unreadable_messages_are_given_up_too(void **state) {
+    const Stream *stream = start_on_a_disk_that_does_not_read();
+    get_again_and_again(1, MESSAGES, 4 * TRIES);
+    assert_int_equal(stream->state.damaged, MESSAGES);
+}
+
+static void those_that_nobody_asks_for_any_more_make_room(void **state) {
+    const Stream *stream = start_on_a_disk_that_does_not_read();
+    get_again_and_again(1, UNREADABLE_MAX, TRIES - 1);
+    assert_int_equal(stream->state.damaged, 0);
+    world.wall_ns += 3600 * (int64_t)NS_PER_S;
+    get_again_and_again(UNREADABLE_MAX + 1, 2 * UNREADABLE_MAX, TRIES);
+    assert_int_equal(stream->state.damaged, UNREADABLE_MAX);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(very_many_unreadable_messages_are_given_up_too),
+        TEST(those_that_nobody_asks_for_any_more_make_room),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
