@@ -31,6 +31,7 @@ Status log_open_dir(const LogOptions *options, Log **out_log) {
     log->live = atomic_count_table_new();
     log->dead = atomic_count_table_new();
     log->sizes = atomic_count_table_new();
+    log->ranges = atomic_count_table_new();
     Status status = open_files(log);
     if (status != OK) {
         log_close(log);
@@ -106,6 +107,7 @@ void log_close(Log *log) {
     atomic_count_table_free(log->live);
     atomic_count_table_free(log->dead);
     atomic_count_table_free(log->sizes);
+    atomic_count_table_free(log->ranges);
     io_memory_free(log->block, log->block_cap);
     mem_free(log->bad_dir);
     mem_free(log->log_dir);
@@ -311,13 +313,11 @@ uint64_t log_records(const Log *log) {
 uint64_t log_bytes_after(const Log *log, LogPosition after) {
     LogPosition head = log_head(log);
     uint64_t bytes = 0;
-    uint64_t segment = log_position_segment(after);
-    for (segment = segment < log->base ? log->base : segment; segment < log_position_segment(head);
-         segment++) {
-        const AtomicCount *size = atomic_count_table_find(log->sizes, segment - log->base);
-        if (size != NULL)
-            bytes += atomic_count_get(size);
-    }
+    LogSegment segment;
+    for (uint64_t n = log_position_segment(after);
+         log_segment_at(log, n, &segment) && segment.number < log_position_segment(head);
+         n = segment.number + 1)
+        bytes += segment.bytes;
     bytes += log_position_offset(head);
     uint64_t skipped = log_position_segment(after) < log->base ? 0 : log_position_offset(after);
     return bytes > skipped ? bytes - skipped : 0;

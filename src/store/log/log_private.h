@@ -42,6 +42,9 @@ enum {
     LOG_RESUME_MS_MAX = 5000,
     /* Damaged blocks copied to bad/ in one start; the rest stays only in its segment. */
     LOG_BAD_BYTES_MAX = 256 * 1024 * 1024,
+    /* Segments are counted for each range of so many numbers. After long use most ranges are empty,
+       and a walk passes over them. */
+    LOG_RANGE_SEGMENTS = 256,
 };
 
 typedef struct Segment {
@@ -120,6 +123,7 @@ struct Log {
     LogCounts counts;
     AtomicCount wakes;                     /* wake mails on their way: one is enough */
     AtomicCountTable *live, *dead, *sizes; /* by segment number - base */
+    AtomicCountTable *ranges; /* by that / LOG_RANGE_SEGMENTS: how many segments exist */
     uint64_t base;
 };
 

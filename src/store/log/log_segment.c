@@ -26,12 +26,20 @@ static void set_full(Log *log, bool is_full);
 
 /* --- segments --- */
 
+static void count_in_range(Log *log, uint64_t number, int change) {
+    uint64_t index = number - log->base;
+    if (atomic_count_table_find(log->sizes, index) != NULL)
+        (void)atomic_count_add(atomic_count_table_make(log->ranges, index / LOG_RANGE_SEGMENTS),
+                               (uint64_t)change);
+}
+
 void log_add_segment(Log *log, uint64_t number, uint64_t bytes) {
     Segment segment = {number, bytes};
     vec_push(&log->segments, segment);
     AtomicCount *size = atomic_count_table_make(log->sizes, number - log->base);
     (void)atomic_count_table_make(log->live, number - log->base);
     (void)atomic_count_table_make(log->dead, number - log->base);
+    count_in_range(log, number, 1);
     uint64_t sealed_at = super_sealed_at(&log->super, number);
     if (size != NULL)
         atomic_count_set(size, bytes < sealed_at ? bytes : sealed_at);
@@ -196,6 +204,7 @@ Status log_retire_empty(Log *log, size_t keep) {
         if (status != OK)
             return status;
         atomic_count_set(atomic_count_table_find(log->sizes, segment.number - log->base), 0);
+        count_in_range(log, segment.number, -1);
         vec_push(&log->spares, spare);
     }
     return OK;
@@ -260,6 +269,7 @@ static bool recycle_one(Log *log, size_t i) {
     vec_push(&log->spares, spare);
     atomic_count_set(atomic_count_table_find(log->sizes, segment.number - log->base), 0);
     atomic_count_set(atomic_count_table_find(log->dead, segment.number - log->base), 0);
+    count_in_range(log, segment.number, -1);
     log->closed_bytes -= segment.bytes;
     return true;
 }

@@ -34,6 +34,8 @@ bool log_segment_at(const Log *log, uint64_t from, LogSegment *out_segment) {
     uint64_t end = log_position_segment(log_head(log));
     for (uint64_t number = from < log->base ? log->base : from; number <= end; number++) {
         uint64_t index = number - log->base, bytes = count_of(log->sizes, index);
+        if (bytes == 0 && count_of(log->ranges, index / LOG_RANGE_SEGMENTS) == 0)
+            number += LOG_RANGE_SEGMENTS - 1 - index % LOG_RANGE_SEGMENTS;
         if (bytes == 0)
             continue;
         uint64_t live = count_of(log->live, index), dead = count_of(log->dead, index);

@@ -162,6 +162,33 @@ static void what_the_log_thread_committed_is_there_after_a_restart(void **state)
     log_close(log);
 }
 
+/* As after long use: one segment keeps old messages, and very many later ones have gone. */
+static void segments_are_found_across_wide_gaps(void **state) {
+    (void)state;
+    static const uint64_t numbers[] = {1, 256, 257, 258, 769, 100000};
+    enum { COUNT = sizeof numbers / sizeof numbers[0] };
+    begin();
+    LogOptions opts = options();
+    Seen seen;
+    LogSegment segment;
+    Log *log = open_log(&opts, &seen);
+    for (unsigned i = 0; i < COUNT; i++) {
+        log_has_reached(log, log_position_of(numbers[i], 0));
+        submit(log, opts.segment_bytes / 4 * 3, 1);
+        log_commit_now(log);
+    }
+    for (unsigned i = 0; i < COUNT; i++) {
+        uint64_t from = i ? numbers[i - 1] + 1 : 0;
+        assert_true(log_segment_at(log, from, &segment));
+        assert_int_equal(segment.number, numbers[i]);
+        assert_int_equal(log_bytes_after(log, log_position_of(from, 0)),
+                         (COUNT - 1 - i) * opts.segment_bytes + log_position_offset(log_head(log)));
+    }
+    assert_false(log_segment_at(log, segment.number + 1, &segment));
+    forget_last();
+    log_close(log);
+}
+
 static void a_batch_that_needs_a_sync_does_not_wait_for_the_interval(void **state) {
     (void)state;
     begin();
@@ -821,6 +848,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(what_a_helper_is_asked_when_it_has_ended_is_given_back),
         TEST(what_the_log_thread_committed_is_there_after_a_restart),
+        TEST(segments_are_found_across_wide_gaps),
         TEST(a_batch_that_needs_a_sync_does_not_wait_for_the_interval),
         TEST(a_record_larger_than_a_block_is_committed),
         TEST(dead_segments_before_the_floor_are_used_again),
