@@ -4,9 +4,10 @@
  * log before the floor was taken is applied by then, since their batches were mailed home before
  * the log's head moved on. */
 #include <stdio.h>
-#include <string.h>
 
+#include "base/arena.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "base/vec.h"
 #include "io/clock.h"
@@ -80,6 +81,7 @@ typedef struct WriteJob {
     LogPosition older_floor; /* out: of the one before */
     Status status;
     IndexFileNames needed; /* by the two newest checkpoints */
+    Map needed_names;      /* the same, while the folder is listed */
     const char *index_dir;
     uint64_t index_bytes;
 } WriteJob;
@@ -433,23 +435,32 @@ static void count_file(WriteJob *write, const char *name) {
     buf_done(&path);
 }
 
-static void remove_unneeded(void *cookie, const char *name, bool is_dir) {
+static void remove_unless_needed(void *cookie, const char *name, bool is_dir) {
     WriteJob *write = cookie;
-    for (size_t i = 0; i < write->needed.len; i++) {
-        char needed[64];
-        (void)snprintf(needed, sizeof needed, "%llu.%llu.run",
-                       (unsigned long long)write->needed.at[i].group,
-                       (unsigned long long)write->needed.at[i].generation);
-        if (strcmp(name, needed) == 0) {
-            count_file(write, name);
-            return;
-        }
+    if (map_get(&write->needed_names, slice_of_text(name))) {
+        count_file(write, name);
+        return;
     }
     Buf path = {0};
     buf_printf(&path, "%s/%s", write->index_dir, name);
     if (!is_dir && disk_remove(buf_text(&path)) != OK)
         LOG_DEBUG("unneeded run not removed", "path=%s", path.ptr);
     buf_done(&path);
+}
+
+static void remove_unneeded(WriteJob *write) {
+    Arena *arena = arena_new();
+    for (size_t i = 0; i < write->needed.len; i++) {
+        char name[64];
+        (void)snprintf(name, sizeof name, "%llu.%llu.run",
+                       (unsigned long long)write->needed.at[i].group,
+                       (unsigned long long)write->needed.at[i].generation);
+        (void)map_put(&write->needed_names, arena_copy(arena, slice_of_text(name)), write);
+    }
+    if (disk_list(write->index_dir, remove_unless_needed, write) != OK)
+        LOG_DEBUG("runs not listed", "dir=%s", write->index_dir);
+    map_done(&write->needed_names);
+    arena_free(arena);
 }
 
 static void write_index_file(OffloadJob *job) {
@@ -466,8 +477,8 @@ static void write_index_file(OffloadJob *job) {
         write->status = checkpoint_finish(write->writer, write->floor, &write->older_floor);
     else
         checkpoint_abandon(write->writer);
-    if (write->status == OK && disk_list(write->index_dir, remove_unneeded, write) != OK)
-        LOG_DEBUG("runs not listed", "dir=%s", write->index_dir);
+    if (write->status == OK)
+        remove_unneeded(write);
 }
 
 static void write_free(WriteJob *write) {
