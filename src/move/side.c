@@ -124,20 +124,46 @@ json_t *side_call(Side *side, json_t *body, const char *format, ...) {
     return answer;
 }
 
+/* known: the same names as keys. True: some were there already. */
+static bool add_names(json_t *all, json_t *known, const json_t *names) {
+    bool has_known = false;
+
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        json_t *name = json_array_get(names, i);
+        if (json_object_get(known, json_string_value(name)))
+            has_known = true;
+        else if (json_object_set(known, json_string_value(name), name) == 0)
+            json_array_append(all, name);
+    }
+    return has_known;
+}
+
+/* A name that goes moves all later ones to lower offsets. So pages overlap by half, and one that
+ * has no known name may lie behind a gap. */
 json_t *side_list(Side *side, const char *member, const char *verb, const char *stream) {
     json_auto_t *all = json_array();
+    json_auto_t *known = json_object();
 
-    for (;;) {
-        json_t *body = json_pack("{sI}", "offset", (json_int_t)json_array_size(all));
-        json_auto_t *page = side_call(side, body, "%s%s%s", verb, stream[0] ? "." : "", stream);
-        json_t *items = json_object_get(page, member);
+    for (json_int_t offset = 0, gaps = 0; gaps < SIDE_ATTEMPTS;) {
+        json_auto_t *page = side_call(side, json_pack("{sI}", "offset", offset), "%s%s%s", verb,
+                                      stream[0] ? "." : "", stream);
+        const json_t *names = json_object_get(page, member);
+        json_int_t count = (json_int_t)json_array_size(names);
         if (!page)
             return NULL;
-        json_array_extend(all, items);
-        if (json_array_size(items) == 0 ||
-            (json_int_t)json_array_size(all) >= number_of(page, "total"))
+        if (!add_names(all, known, names) && offset > 0) {
+            json_array_clear(all);
+            json_object_clear(known);
+            offset = 0;
+            gaps++;
+        } else if (count == 0 || offset + count >= number_of(page, "total")) {
             return json_incref(all);
+        } else {
+            offset += (count + 1) / 2;
+        }
     }
+    side_fail(side, "%s: the list changes faster than it can be read", verb);
+    return NULL;
 }
 
 bool side_reaches(Side *side, const char *domain) {

@@ -42,7 +42,7 @@ json_t *side_call(Side *side, json_t *body, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The same of a reply that came otherwise; what: for the error's text. */
 json_t *side_read(Side *side, const char *what, natsMsg *reply);
-/* All pages of a listing: the array under member. */
+/* The names under member, of all pages of a listing. It has each that exists throughout. */
 json_t *side_list(Side *side, const char *member, const char *verb, const char *stream);
 /* Whether the API of that domain answers from here, over leafnodes. */
 bool side_reaches(Side *side, const char *domain);

@@ -277,3 +277,27 @@ def a_consumer_of_the_last_per_subject_keeps_its_backlog(context):
         store(there, "s", "2"), store(there, "s", "3")
         move(context, old, new, "S", "--mirror-above", "0")
         assert pull(here, "S") == 2
+
+
+@test(only_ours=True)
+def no_name_is_missed_when_others_go_between_two_pages(context):
+    names = [f"S{at:02}" for at in range(40)]
+    gone = [1, 9]  # so many of the first names after a page
+
+    def answer(request):
+        if not request.subject.endswith(".NAMES"):
+            return {} if request.subject == "$JS.API.INFO" else {"error": {"err_code": 10059}}
+        offset = json.loads(request.data)["offset"]
+        page = {"total": len(names), "streams": names[offset : offset + 10]}
+        del names[: gone.pop(0) if gone else 0]
+        return page
+
+    with Server(context.binary, jetstream=False) as old, Server(context.binary) as new, Wire(old.port) as mock:
+        mock.sub("$JS.API.>")
+        mock.flush()
+        with ThreadPoolExecutor() as pool:
+            said = pool.submit(move, context, old, new, "--all", "--dry-run", code=1)
+            while not said.done():
+                if request := mock.take(lambda op: getattr(op, "reply", None), timeout=0.1):
+                    mock.pub(request.reply, json.dumps(answer(request)))
+    assert [name for name in names if said.result().count(f"{name}: failed") != 1] == []
