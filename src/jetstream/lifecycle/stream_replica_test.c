@@ -150,6 +150,41 @@ static void a_message_that_the_leader_cannot_read_arrives_as_damaged(void **stat
     end(stream);
 }
 
+static void a_message_that_arrives_as_damaged_expires_as_on_the_leader(void **state) {
+    (void)state;
+    Stream *stream = begin(1);
+    for (int i = 0; i < 3; i++)
+        (void)world_request(stream, "s.x", "Nats-TTL: 1h\n", "value");
+    int64_t due_ns = msg_index_get(stream->index, 3)->time_ns + 3600ll * 1000000000;
+    assert_true(stream_mark_damaged(stream, 2));
+    Taken taken = take(stream, 0, 0);
+    fill_and_compare(stream, &taken);
+    assert_true(stream_expire(stream, due_ns - 1000000000, UINT64_MAX, false));
+    assert_int_equal(stream->state.messages, 3);
+    assert_true(stream_expire(stream, due_ns, UINT64_MAX, false));
+    assert_int_equal(stream->state.messages, 0);
+    end(stream);
+}
+
+/* The states of both fills lack the time at which it expires. */
+static void fills_resume_when_a_message_with_a_time_to_live_rots_meanwhile(void **state) {
+    (void)state;
+    Stream *stream = begin(1);
+    FillReader *readers[2];
+    Record chunk;
+    (void)world_request(stream, "s.x", "Nats-TTL: 1h\n", "value");
+    for (int i = 0; i < 2; i++)
+        readers[i] = stream_fill_open(&stream->group, 0, &(Task){0});
+    assert_true(stream_mark_damaged(stream, 1));
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(stream_fill_read(readers[i], &chunk), ERR_IO);
+        stream_fill_close(readers[i]);
+    }
+    Taken taken = take(stream, 0, 0);
+    fill_and_compare(stream, &taken);
+    end(stream);
+}
+
 static void a_replica_that_lacks_an_older_message_starts_from_nothing(void **state) {
     (void)state;
     Stream *stream = begin(1);
@@ -183,6 +218,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_fill_leaves_the_stream_of_the_snapshots_moment),
         cmocka_unit_test(a_message_that_the_leader_cannot_read_arrives_as_damaged),
+        cmocka_unit_test(a_message_that_arrives_as_damaged_expires_as_on_the_leader),
+        cmocka_unit_test(fills_resume_when_a_message_with_a_time_to_live_rots_meanwhile),
         cmocka_unit_test(a_replica_that_lacks_an_older_message_starts_from_nothing),
         cmocka_unit_test(a_good_fill_follows_any_garbled_one),
     };

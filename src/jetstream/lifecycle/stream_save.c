@@ -12,6 +12,7 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_repair.h"
 
 /* What a feature keeps beside the messages. A tag is never used again for something else; a section
  * that is not there leaves the feature as a new stream has it. */
@@ -111,6 +112,7 @@ void stream_save(JournalGroup *group, Buf *out) {
 
 void stream_give(JournalGroup *group, Buf *out) {
     Stream *stream = (Stream *)group;
+    (void)stream_repair_keep_dues(stream);
     save_head(stream, NULL, out);
     save_sections(stream, SECTION_COUNT - LOCAL_SECTIONS, out);
 }

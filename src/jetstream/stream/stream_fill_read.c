@@ -4,6 +4,7 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/stream_cursor.h"
 #include "jetstream/stream/stream_fill.h"
+#include "jetstream/stream/stream_repair.h"
 
 enum {
     /* When more are removed before they are sent, the fill resumes with a newer snapshot. */
@@ -15,6 +16,7 @@ enum {
 struct FillReader {
     StreamCursor cursor;
     uint64_t position;
+    uint64_t kept_dues; /* stream_repair_keep_dues, as of the snapshot */
     bool has_gaps;
     char newest_kept[8]; /* sequence of the last message that the follower keeps; 0: unknown */
     int64_t newest_kept_ns;
@@ -31,6 +33,7 @@ FillReader *stream_fill_open(JournalGroup *group, uint64_t position, Task *wake)
     FillReader *reader = mem_zalloc(sizeof *reader);
     stream_cursor_init(&reader->cursor, stream, wake, REMOVED_MAX);
     reader->position = position < state->last_seq ? position : state->last_seq;
+    reader->kept_dues = stream_repair_keep_dues(stream);
     reader->has_gaps = state->messages != state->last_seq + 1 - state->first_seq;
     uint64_t seq = reader->position ? msg_index_prev(stream->index, reader->position) : 0;
     const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;
@@ -79,10 +82,12 @@ void stream_fill_add(const Stream *stream, const StoredMsg *msg, MovedWriter *wr
 
 /* The follower counts it as the leader does, and asks the other replicas for it. */
 static Status add_damaged(FillReader *reader, uint64_t seq) {
-    const Stream *stream = reader->cursor.stream;
+    Stream *stream = reader->cursor.stream;
     const MsgSlot *slot = msg_index_get(stream->index, seq);
     if (!slot)
         return ERR_CORRUPT; /* a newer snapshot does without it */
+    if (slot->size & MSG_HAS_TTL && stream_repair_keep_dues(stream) != reader->kept_dues)
+        return ERR_CORRUPT; /* a newer snapshot tells when it expires */
     size_t len = slot->size & MSG_LEN_MASK;
     char *zeros = mem_zalloc(len + 1);
     const Record record = {.type = RECORD_SKIP,

@@ -37,6 +37,10 @@ typedef struct StreamRepair {
     bool is_unanswered;    /* this pass has left messages that a silent replica may have */
     bool is_writing;
 
+    /* stream_repair_keep_dues */
+    uint64_t kept_dues;
+    bool are_dues_kept; /* no message was found damaged since */
+
     /* stream_repair_verify */
     uint32_t rescue;
     uint64_t verify_seq; /* the next message to read; 0: all are read */
@@ -121,6 +125,8 @@ static bool are_all_lacking(const StreamRepair *repair) {
 }
 
 void stream_repair_start(Stream *stream, uint64_t seq) {
+    if (stream->parts->repair)
+        stream->parts->repair->are_dues_kept = false;
     bool has_survivors = stream->parts->repair && stream->parts->repair->survivors.len;
     if (!stream->state.damaged || (count_voters(stream) < 2 && !has_survivors))
         return;
@@ -139,6 +145,25 @@ void stream_repair_start(Stream *stream, uint64_t seq) {
         return;
     stream->is_repairing = stream->may_be_repaired = true;
     run_in(repair, 0);
+}
+
+uint64_t stream_repair_keep_dues(Stream *stream) {
+    Expiry *expiry = &stream->parts->expiry;
+    if (!stream->state.damaged && !stream->parts->repair)
+        return 0;
+    StreamRepair *repair = repair_of(stream);
+    for (size_t i = 0; stream->state.damaged && !repair->are_dues_kept && i < expiry->ttls.len;
+         i++) {
+        const TtlDue due = expiry->ttls.heap[i];
+        const MsgSlot *slot = msg_index_get(stream->index, due.seq);
+        if (!slot || !(slot->size & MSG_DAMAGED) || !(slot->size & MSG_HAS_TTL) ||
+            due.due_ns <= 0 || map64_get(&expiry->given, due.seq))
+            continue;
+        map64_put(&expiry->given, due.seq, (void *)(intptr_t)due.due_ns);
+        repair->kept_dues++;
+    }
+    repair->are_dues_kept = true;
+    return repair->kept_dues;
 }
 
 void stream_repair_all(Stream *stream, const char *why) {

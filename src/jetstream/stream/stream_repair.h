@@ -13,6 +13,10 @@
 
 /* seq was found damaged; 0: any may be. Does nothing on a stream with one replica. */
 void stream_repair_start(Stream *stream, uint64_t seq);
+/* A replica that is filled cannot read from a damaged message when it expires. So that time joins
+ * those that were given (stream_given_dues), which the state tells. Returns how many have joined so
+ * far. O(times to live) after new damage, else O(1). */
+uint64_t stream_repair_keep_dues(Stream *stream);
 /* The index is damaged: the replica is filled from nothing, if the others have a quorum without it.
  * why: static. */
 void stream_repair_all(Stream *stream, const char *why);
