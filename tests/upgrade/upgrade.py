@@ -9,6 +9,7 @@ A fixture is made once, by the version that wrote that format, and never again. 
 plain-stopped (all in the checkpoint), key-killed (encrypted), clock-stopped (the clock was ahead for a while), repeat-stopped (a schedule recurs),
 unflagged-killed, flagged-killed (rollups and a change of retention, before and since their entries have flags),
 logged-killed (a consumer came into the log when its stream got interest retention), restored-killed (a touch and a lease came from an archive),
+sourced-killed (more than 1,024 positions of sources, in the checkpoint and in the log behind it),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
 cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies),
 cluster-clock (as killed; all clocks were ahead, before the checkpoints and behind them).
@@ -218,6 +219,44 @@ def restore_ends(wire):
     assert "error" not in archive.restore(wire, "BACK", whole, response["config"])
 
 
+def pass_sources(wire, numbers):
+    """The first source of MANY stays while others come and go. Without the flag 0x40 of their entries it loses its position."""
+    def source(subject):
+        return {"name": "ORIGIN", "filter_subject": subject}
+
+    before = wire.api("STREAM.INFO.MANY")["state"]["last_seq"]
+    for i in numbers:
+        wire.pub(f"origin.{i}", "x")
+    ask(wire, "origin.stays")
+    reply = wire.api("STREAM.UPDATE.MANY", {"name": "MANY", "sources": [source("origin.stays")] + [source(f"origin.{i}") for i in numbers]})
+    assert "error" not in reply, reply
+    until(lambda: wire.api("STREAM.INFO.MANY")["state"]["last_seq"] == before + len(numbers) + 1, "the sources")
+
+
+def outnumber_sources(server):
+    """The stop writes a checkpoint with 1,031 positions. Behind it two sources come, and the oldest one copies again."""
+    with Wire(server.port) as wire:
+        create(wire, "ORIGIN", ["origin.>"])
+        create(wire, "MANY", None, sources=[{"name": "ORIGIN", "filter_subject": "origin.stays"}])
+        ask(wire, "origin.stays")
+        until(lambda: wire.api("STREAM.INFO.MANY")["state"]["last_seq"] == 1, "the first source")
+        for first in range(0, 1030, 103):
+            pass_sources(wire, range(first, first + 103))
+    server.stop()
+    server.start()
+    with Wire(server.port) as wire:
+        for i in (1030, 1031):
+            pass_sources(wire, [i])
+
+
+def copy_once_more(wire):
+    """A source without its position would begin with the first message of its origin."""
+    seq = wire.api("STREAM.INFO.MANY")["state"]["last_seq"] + 1
+    ask(wire, "origin.stays", "newest")
+    copied = until(lambda: wire.api("STREAM.MSG.GET.MANY", {"seq": seq}).get("message"), "the source")
+    assert base64.b64decode(copied.get("data", "")) == b"newest", "a source has lost its position"
+
+
 def settle(wire):
     """Copies have caught up."""
     until(lambda: wire.api("STREAM.INFO.MIR")["state"]["last_seq"] >= wire.api("STREAM.INFO.DUP")["state"]["last_seq"], "the mirror")
@@ -233,10 +272,12 @@ def make(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         try:
             server.start()
+            if "-sourced-" in name:
+                outnumber_sources(server)
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if "-key-" in name or "flagged-" in name or "-logged-" in name or "-restored-" in name else 5)
+                fill(wire, 1 if "-key-" in name or "flagged-" in name or "-logged-" in name or "-restored-" in name or "-sourced-" in name else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:
@@ -337,6 +378,8 @@ def check(binary, name):
                     yield f"{when}: {line}"
                 if end == "more":
                     go_on(wire)
+                    if "-sourced-" in name:
+                        copy_once_more(wire)
                     settle(wire)
                     want = json.loads(json.dumps(look(wire)))
             server.stop() if end == "stop" else server.kill()
