@@ -15,7 +15,8 @@ typedef struct Total {
     CounterKind kind;
     uint32_t total_len, sources_len;
     uint16_t subject_len;
-    char text[]; /* subject, total, sources */
+    bool may_lack_base; /* recovery: the disk lost an entry since it became COUNTER_UNKNOWN */
+    char text[];        /* subject, total, sources */
 } Total;
 
 Counters *counters_of(Stream *stream) {
@@ -55,6 +56,7 @@ static void put_total(Counters *counters, Slice subject, uint64_t seq, CounterKi
     char *text = total->text + subject.len;
     total->seq = seq;
     total->kind = kind;
+    total->may_lack_base = false;
     total->total_len = (uint32_t)value.total.len;
     total->sources_len = (uint32_t)value.sources.len;
     if (value.total.len)
@@ -125,12 +127,20 @@ void counters_on_lost(Stream *stream, Slice subject) {
         lose_total(total);
 }
 
+void counters_on_lost_base(Stream *stream) {
+    Counters *counters = stream->is_replicated ? NULL : stream->parts->counters;
+    Slice key;
+    void *at;
+    for (size_t i = 0; counters && map_next(&counters->totals, &i, &key, &at);) {
+        Total *total = at;
+        total->may_lack_base = total->kind == COUNTER_UNKNOWN;
+    }
+}
+
 bool counters_is_behind(Stream *stream, Slice subject) {
     const Counters *counters = counters_of(stream);
     const Total *total = live_entry(stream, subject) ? find_total(counters, subject) : NULL;
-    if (total && total->kind == COUNTER_UNKNOWN) /* a lost entry may have been its base */
-        return stream->lost_index && !stream->is_replicated;
-    return total ? total->kind == COUNTER_LOST : counters->has_lost;
+    return total ? total->kind == COUNTER_LOST || total->may_lack_base : counters->has_lost;
 }
 
 void counters_on_removed(Stream *stream, uint32_t id, Slice subject, uint64_t seq) {

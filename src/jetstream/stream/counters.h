@@ -69,6 +69,9 @@ void counters_on_removed_all(Stream *stream);
 /* Recovery: a message is damaged; subject is empty when it is not known. What the next increment of
  * the subject says is believed, instead of that all later ones are refused as well. */
 void counters_on_lost(Stream *stream, Slice subject);
+/* Recovery: the damaged entry may have been a RECORD_COUNTER_BASE. The next increment of each
+ * subject that waits for one is believed. */
+void counters_on_lost_base(Stream *stream);
 
 /* RECORD_COUNTER_BASE. */
 void counters_apply_base(Stream *stream, const Record *record);

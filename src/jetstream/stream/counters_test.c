@@ -477,6 +477,28 @@ static void increments_behind_a_lost_base_stay(void **state) {
     stream_free(copy);
 }
 
+/* The increment built on a total that a delete took away, so the stream wrote it again. */
+static void an_earlier_lost_entry_excuses_no_increment_without_a_base(void **state) {
+    (void)state;
+    Stream *stream = world_stream(COUNTED);
+    Account *account = stream->account;
+    stream_propose_delete(stream, 9, false, world_call());
+    world_flush(stream);
+    for (unsigned i = 0; i < 2; i++)
+        (void)world_request(stream, "s.a", "Nats-Incr: 5\n", "");
+    stream_propose_delete(stream, 2, false, world_call());
+    assert_string_equal(world_request(stream, "s.a", "Nats-Incr: 1\n", ""), VAL(3, "6"));
+    stream_free(stream);
+
+    Stream *copy = new_copy(account);
+    assert_int_equal(script.entries[0].record.type, RECORD_DELETE);
+    stream_group_ops.lost(&copy->group, &script.entries[0].record, script.entries[0].place);
+    apply_again(copy, 1);
+    assert_int_equal(copy->state.last_seq, 3);
+    expect_payload(copy, 3, "{\"val\":\"6\"}");
+    stream_free(copy);
+}
+
 /* A follower checks increments again once a fill has replaced its totals. */
 static void a_fill_ends_the_doubt_about_lost_increments(void **state) {
     (void)state;
@@ -542,6 +564,8 @@ int main(void) {
                                         script_teardown),
         cmocka_unit_test_setup_teardown(increments_behind_a_lost_base_stay, script_setup,
                                         script_teardown),
+        cmocka_unit_test_setup_teardown(an_earlier_lost_entry_excuses_no_increment_without_a_base,
+                                        script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(a_fill_ends_the_doubt_about_lost_increments, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(what_was_counted_is_not_in_flight_any_more, script_setup,

@@ -132,6 +132,8 @@ void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
     default:
         break;
     }
+    if (record->type == 0 || record->type == RECORD_COUNTER_BASE)
+        counters_on_lost_base(stream);
     stream->lost_index = record->index;
     consumer_set_on_lost(stream->consumers);
     tell(stream, record, first);
