@@ -1,7 +1,10 @@
 /* Between a consumer's deeds and the journal: collects deltas, proposes them, applies entries. */
 #include "base/log.h"
+#include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/message/stream_wait.h"
+
+enum { RETELL_MS = 1000 };
 
 static void on_end_of_turn(Task *task) {
     consumer_log_flush(CONTAINER_OF(task, Delta, soon)->consumer);
@@ -122,8 +125,10 @@ static void refuse_ops(Consumer *consumer, Slice payload) {
         else
             consumer_ack_refused(consumer, op.kind, op.sseq);
         consumer->is_untold |= op.kind == DELTA_DELIVERED || op.kind == DELTA_REDELIVERED ||
-                               op.kind == DELTA_MAX_DELIVERED;
+                               op.kind == DELTA_MAX_DELIVERED || op.kind == DELTA_POSITION;
     }
+    if (consumer->is_untold && !consumer_tracks_acks(consumer)) /* no redelivery will tell it */
+        consumer_arm(consumer, consumer->home->now_ns + (uint64_t)RETELL_MS * NS_PER_MS);
 }
 
 void consumer_log_flush(Consumer *consumer) {
@@ -308,6 +313,8 @@ static void replay_lost_deliveries(Consumer *consumer, const DeltaOp *next, int6
     if (sseq < consumer->floor.sseq)
         sseq = consumer->floor.sseq;
     consumer->may_lack_deliveries = false;
+    if (next->dseq == 1) /* none came before it: the lost entry may have been a reset */
+        return;
     while ((sseq = stream_next(consumer_stream(consumer), &filters, sseq + 1)) &&
            sseq < next->sseq) {
         if (is_passed_over(consumer, sseq) || sseq <= pending_last_sseq(pending))

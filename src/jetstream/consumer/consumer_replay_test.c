@@ -39,6 +39,20 @@ static void deliveries_whose_entry_was_refused_are_told_again(void **state) {
     rig_free(rig);
 }
 
+static ConsumerSet *replay_without(size_t damaged) {
+    ConsumerSet *other = rig_other_set(rig, 0);
+    for (size_t i = 0; i < script.entry_count; i++) {
+        const ScriptEntry *entry = &script.entries[i];
+        JournalGroup *group = &other->stream->group;
+        if (i == damaged)
+            stream_group_ops.lost(group, &entry->record, entry->place);
+        else
+            stream_group_ops.apply(group, &entry->record, entry->place, entry->bytes, NULL);
+    }
+    consumer_set_start(other);
+    return other;
+}
+
 static void deliveries_whose_entry_is_damaged_are_pending_after_a_restart(void **state) {
     (void)state;
     (void)rig_new(STORAGE_FILE, RETENTION_WORKQUEUE);
@@ -52,16 +66,7 @@ static void deliveries_whose_entry_is_damaged_are_pending_after_a_restart(void *
     rig_pull(rig, "C", "in", "1");
     info("C", "delivered 4/5 floor 1/1 ack 3 redelivered 0 waiting 0 pending 1");
 
-    ConsumerSet *other = rig_other_set(rig, 0);
-    for (size_t i = 0; i < script.entry_count; i++) {
-        const ScriptEntry *entry = &script.entries[i];
-        JournalGroup *group = &other->stream->group;
-        if (i == damaged)
-            stream_group_ops.lost(group, &entry->record, entry->place);
-        else
-            stream_group_ops.apply(group, &entry->record, entry->place, entry->bytes, NULL);
-    }
-    consumer_set_start(other);
+    ConsumerSet *other = replay_without(damaged);
     Consumer *consumer = consumer_set_find(other, LIT("C"));
     assert_int_equal(consumer->delivered.sseq, 5);
     assert_int_equal(consumer_pending_count(consumer), 3);
@@ -89,6 +94,80 @@ static void a_consumer_whose_state_was_refused_enters_the_log_with_the_config(vo
     assert_int_equal(other->stream->state.messages, 1);
     assert_non_null(consumer_set_find(other, LIT("C")));
     rig_other_free(other);
+    rig_free(rig);
+}
+
+static void a_damaged_reset_brings_back_nothing_that_it_has_passed(void **state) {
+    (void)state;
+    (void)rig_new(STORAGE_FILE, RETENTION_LIMITS);
+    rig_sub(rig, "in");
+    store("aaaaa");
+    create("C", "{" EXPLICIT "}");
+    size_t damaged = script.entry_count;
+    (void)rig_reset(rig, "C", 5);
+    rig_pull(rig, "C", "in", "1");
+
+    ConsumerSet *other = replay_without(damaged);
+    assert_int_equal(consumer_pending_count(consumer_set_find(other, LIT("C"))), 1);
+    rig_other_free(other);
+    rig_free(rig);
+}
+
+/* The log refuses the change at first. A publish follows the second try before that is applied. */
+static void check_publish_behind_a_repeated_config(const char *name, const char *consumer) {
+    (void)rig_new(STORAGE_FILE, RETENTION_LIMITS);
+    create(name, consumer);
+    StreamConfig *config = stream_config_copy(rig->stream->config);
+    config->retention = RETENTION_INTEREST;
+    stream_propose_config(rig->stream, config, NULL);
+    size_t refused = script.entry_count;
+    rig_refuse(rig, ERR_IO);
+    rig->holds_commits = true;
+    rig_advance_ms(rig, 1000);
+    world_publish(rig->stream, "s.a", NULL, LIT("x"), "r");
+    rig->holds_commits = false;
+    rig_run(rig);
+    assert_int_equal(rig->stream->state.messages, 1);
+
+    ConsumerSet *other = rig_other_set(rig, 0);
+    rig_replay(rig, other, refused);
+    assert_int_equal(other->stream->state.messages, 1);
+    rig_other_free(other);
+    rig_free(rig);
+}
+
+static void a_repeated_config_follows_the_consumers_that_it_needs(void **state) {
+    (void)state;
+    check_publish_behind_a_repeated_config("C", "{" EXPLICIT
+                                                ",\"durable_name\":\"C\",\"mem_storage\":true}");
+}
+
+static void a_repeated_config_follows_the_durable_consumer_of_a_source(void **state) {
+    (void)state;
+    check_publish_behind_a_repeated_config(
+        "JS_SRC_a-abcdefgh", "{\"deliver_subject\":\"d\",\"ack_policy\":\"none\",\"direct\":true,"
+                             "\"sourcing\":true,\"inactive_threshold\":10000000000}");
+}
+
+static void a_position_whose_entry_was_refused_is_told_again(void **state) {
+    (void)state;
+    (void)rig_new(STORAGE_FILE, RETENTION_INTEREST);
+    rig_sub(rig, "in");
+    create("C", "{\"ack_policy\":\"none\",\"durable_name\":\"C\"}");
+    store("ab");
+    rig->holds_commits = true;
+    rig_pull(rig, "C", "in", "2");
+    script.health = ERR_IO;
+    rig_refuse(rig, ERR_IO);
+    rig->holds_commits = false;
+    rig_advance_ms(rig, 2500);
+    assert_int_equal(rig->stream->state.messages, 2);
+    script.health = OK;
+    rig_advance_ms(rig, 1000);
+    assert_int_equal(rig->stream->state.messages, 0);
+    size_t entries = script.entry_count;
+    rig_advance_ms(rig, 3000);
+    assert_int_equal(script.entry_count, entries);
     rig_free(rig);
 }
 
@@ -322,6 +401,10 @@ int main(void) {
         cmocka_unit_test(who_serves_changes_nothing_before_the_others_are_told),
         cmocka_unit_test(deliveries_whose_entry_is_damaged_are_pending_after_a_restart),
         cmocka_unit_test(a_consumer_whose_state_was_refused_enters_the_log_with_the_config),
+        cmocka_unit_test(a_damaged_reset_brings_back_nothing_that_it_has_passed),
+        cmocka_unit_test(a_repeated_config_follows_the_consumers_that_it_needs),
+        cmocka_unit_test(a_repeated_config_follows_the_durable_consumer_of_a_source),
+        cmocka_unit_test(a_position_whose_entry_was_refused_is_told_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,8 +6,8 @@
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
 
-/* The log may refuse the deletion of an inactive consumer. */
-enum { DELETE_AGAIN_MS = 1000 };
+/* The log may refuse a position, or the deletion of an inactive consumer. */
+enum { PROPOSE_AGAIN_MS = 1000 };
 
 void consumer_arm(Consumer *consumer, uint64_t due_ns) {
     if (due_ns == 0 || consumer->is_gone || !consumer->is_started)
@@ -70,6 +70,18 @@ static uint64_t tick_acks(Consumer *consumer, uint64_t now_ns) {
     return pending_due(&acks->pending);
 }
 
+/* An ack-none consumer lets its messages go only by the entry of its position. A position behind a
+ * reset would undo that. */
+static uint64_t tick_position(Consumer *consumer, uint64_t now_ns) {
+    if (!consumer->is_untold || consumer_tracks_acks(consumer))
+        return 0;
+    if (consumer_is_resetting(consumer))
+        return now_ns + (uint64_t)PROPOSE_AGAIN_MS * NS_PER_MS;
+    consumer_log_op(consumer, DELTA_POSITION, consumer->delivered.dseq, consumer->delivered.sseq,
+                    0);
+    return 0;
+}
+
 void consumer_note_work(Consumer *consumer, uint64_t until_ns) {
     if (consumer->pull && consumer->inactive_ns && consumer->inactive_ns < until_ns)
         consumer->inactive_ns = until_ns;
@@ -95,7 +107,7 @@ static bool tick_inactive(Consumer *consumer, uint64_t now_ns, uint64_t *next_ns
     }
     if (!consumer->is_deleting)
         consumer_propose_delete(consumer, NULL);
-    sooner(next_ns, now_ns + (uint64_t)DELETE_AGAIN_MS * NS_PER_MS);
+    sooner(next_ns, now_ns + (uint64_t)PROPOSE_AGAIN_MS * NS_PER_MS);
     return consumer->is_gone;
 }
 
@@ -108,6 +120,7 @@ void consumer_on_timer(Timer *timer) {
     if (!tick_inactive(consumer, now_ns, &next_ns)) {
         tick_pause(consumer);
         sooner(&next_ns, acks_due_ns);
+        sooner(&next_ns, tick_position(consumer, now_ns));
         sooner(&next_ns, consumer->push ? push_tick(consumer, now_ns) : 0);
         sooner(&next_ns, priority_tick(consumer, now_ns));
     }

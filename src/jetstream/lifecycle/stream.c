@@ -255,14 +255,6 @@ void stream_free(Stream *stream) {
     mem_free(stream);
 }
 
-void stream_log_consumers_for(Stream *stream, const StreamConfig *config) {
-    if (!stream->is_started || config->retention == RETENTION_LIMITS)
-        return;
-    if (!stream->group.is_memory)
-        consumer_set_log_all(stream->serving);
-    consumer_set_make_sourcing_durable(stream->serving);
-}
-
 void stream_propose_config(Stream *stream, StreamConfig *config, ApiCall *call) {
     ASSERT_HOME(&stream->group);
     Buf json = {0};

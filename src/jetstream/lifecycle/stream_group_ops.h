@@ -7,8 +7,6 @@ extern const GroupOps stream_group_ops;
 
 /* A config is in place of the old one, which the caller frees. */
 MUST_CHECK StreamConfig *stream_take_config(Stream *stream, StreamConfig *config);
-/* Puts all consumers into the log, if they decide under that config which messages stay. */
-void stream_log_consumers_for(Stream *stream, const StreamConfig *config);
 
 /* stream_save.c */
 void stream_save(JournalGroup *group, Buf *out);

@@ -11,6 +11,14 @@ static void arm(Stream *stream) {
     timer_set(stream->group.home, &parts->config_retry.timer, clock_mono_ns() + RETRY_NS);
 }
 
+void stream_log_consumers_for(Stream *stream, const StreamConfig *config) {
+    if (!stream->is_started || config->retention == RETENTION_LIMITS)
+        return;
+    if (!stream->group.is_memory)
+        consumer_set_log_all(stream->serving);
+    consumer_set_make_sourcing_durable(stream->serving);
+}
+
 void stream_append_config(Stream *stream, Slice json, ApiCall *call) {
     Record draft = {.type = RECORD_STREAM_CONFIG,
                     .flags = stream_may_flag_rules(stream) ? RECORD_DROPS_CONSUMED : 0,
@@ -21,6 +29,16 @@ void stream_append_config(Stream *stream, Slice json, ApiCall *call) {
     journal_append(stream->js->journal, &stream->group, &draft, &context, true);
 }
 
+/* The log has refused the entries of the consumers too. A replay needs them before the config. */
+static void propose_again(Stream *stream, Slice json) {
+    StreamConfig *config;
+    if (stream_may_flag_rules(stream) && stream_config_parse_stored(json, &config) == OK) {
+        stream_log_consumers_for(stream, config);
+        stream_config_free(config);
+    }
+    stream_append_config(stream, json, NULL);
+}
+
 /* A newer one on its way takes its place. */
 static void on_timer(Timer *timer) {
     StreamParts *parts = CONTAINER_OF(timer, StreamParts, config_retry.timer);
@@ -28,7 +46,7 @@ static void on_timer(Timer *timer) {
     if (!parts->config_retry.json.len)
         return;
     if (parts->config_retry.in_flight == 0 && journal_health(stream->js->journal) == OK)
-        stream_append_config(stream, buf_slice(&parts->config_retry.json), NULL);
+        propose_again(stream, buf_slice(&parts->config_retry.json));
     else
         arm(stream);
 }

@@ -40,6 +40,8 @@ bool stream_apply_purge(Stream *stream, const Record *record, ApiCall *call, boo
 void stream_append_config(Stream *stream, Slice json, ApiCall *call);
 void stream_retry_config(Stream *stream, Slice json);
 void stream_config_completed(Stream *stream);
+/* Puts all consumers into the log, if they decide under that config which messages stay. */
+void stream_log_consumers_for(Stream *stream, const StreamConfig *config);
 /* One is in flight, or will be proposed again. */
 bool stream_awaits_config(const Stream *stream);
 /* stream_lost.c, GroupOps.lost. */
