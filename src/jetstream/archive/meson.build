@@ -6,3 +6,4 @@ jetstream_sources += files(
   'snapshot.c',
   'snapshot_read.c',
 )
+world_tests += files('snapshot_test.c')

@@ -84,6 +84,7 @@ static void advise(const Snapshot *snapshot, bool is_complete, Slice error) {
 
 static void free_snapshot(Snapshot *snapshot) {
     timer_cancel(snapshot->port.home, &snapshot->timer);
+    timer_cancel(snapshot->port.home, &snapshot->read_again);
     task_cancel(&snapshot->task);
     interest_watch_remove(snapshot->stream->account, &snapshot->watch);
     sub_remove(snapshot->ack_sub);
@@ -267,6 +268,10 @@ static void on_timer(Timer *timer) {
         start(snapshot);
 }
 
+static void on_read_again(Timer *timer) {
+    run(&CONTAINER_OF(timer, Snapshot, read_again)->task);
+}
+
 static void on_interest(InterestWatch *watch) {
     Snapshot *snapshot = CONTAINER_OF(watch, Snapshot, watch);
 
@@ -299,6 +304,7 @@ static Snapshot *new_snapshot(Stream *stream, const SnapshotRequest *request) {
         clamp(request->window_size, WINDOW_BYTES, WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
     snapshot->start_ns = clock_wall_ns();
     timer_init(&snapshot->timer, on_timer);
+    timer_init(&snapshot->read_again, on_read_again);
     task_init(&snapshot->task, run);
     stream_cursor_init(&snapshot->cursor, stream, &snapshot->task, SIZE_MAX);
     buf_append(&snapshot->deliver, request->deliver_subject);

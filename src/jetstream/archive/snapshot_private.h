@@ -16,6 +16,8 @@ struct Snapshot {
     Sub *ack_sub;
     InterestWatch watch;
     Timer timer;
+    Timer read_again;
+    unsigned failed_reads; /* of the next message */
     Task task;
     Buf deliver, ack_prefix; /* "$JS.SNAPSHOT.ACK.<stream>.<nuid>." */
     size_t chunk_bytes, window_bytes;

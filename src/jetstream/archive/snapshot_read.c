@@ -7,6 +7,9 @@
 #include "proto/archive.h"
 #include "proto/json_members.h"
 
+/* Clients give a snapshot up when nothing comes for some seconds. */
+enum { READS_AGAIN_MAX = 3, READ_AGAIN_MS = 1000 };
+
 /* ---- messages ---- */
 
 static void write_message(Snapshot *snapshot, const StoredMsg *msg) {
@@ -20,7 +23,20 @@ static void write_message(Snapshot *snapshot, const StoredMsg *msg) {
     buf_append(&snapshot->plain, msg->payload);
 }
 
+/* A disk may fail for a moment. A snapshot that lacks a message has failed already, and does not
+ * wait for others. */
+static bool reads_again(Snapshot *snapshot) {
+    if (snapshot->damaged || snapshot->failed_reads == READS_AGAIN_MAX)
+        return false;
+    snapshot->failed_reads++;
+    timer_set(snapshot->port.home, &snapshot->read_again,
+              clock_mono_ns() + (uint64_t)READ_AGAIN_MS * NS_PER_MS);
+    return true;
+}
+
 Status snapshot_read_next(Snapshot *snapshot) {
+    if (timer_is_set(&snapshot->read_again))
+        return ERR_AGAIN;
     if (consumer_archiving_step(&snapshot->consumers))
         return OK;
     uint64_t seq = stream_cursor_next(&snapshot->cursor);
@@ -28,8 +44,9 @@ Status snapshot_read_next(Snapshot *snapshot) {
     if (!seq)
         return ERR_NOT_FOUND;
     Status status = stream_cursor_read(&snapshot->cursor, seq, &msg);
-    if (status == ERR_AGAIN)
-        return status;
+    if (status == ERR_AGAIN || (status == ERR_IO && reads_again(snapshot)))
+        return ERR_AGAIN;
+    snapshot->failed_reads = 0;
     if (status == OK) {
         write_message(snapshot, &msg);
         stored_msg_done(&msg);

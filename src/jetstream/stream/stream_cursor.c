@@ -100,8 +100,8 @@ void stream_cursor_done(StreamCursor *cursor) {
 
 static void on_fetched(void *cookie, Status status) {
     RemovedFetch *fetch = cookie;
-    (void)status; /* the next look says */
     if (fetch->cursor) {
+        fetch->cursor->fetch_status = status;
         fetch->cursor->fetch = NULL;
         worker_run_next_turn(fetch->cursor->stream->group.home, fetch->cursor->wake);
     }
@@ -133,6 +133,10 @@ static Status read_removed(StreamCursor *cursor, const RemovedMsg *removed, Stor
         heap_msg_get(shared_ref((Shared *)(uintptr_t)(removed->place & ~MSG_IN_HEAP)), out_msg);
         return OK;
     }
+    Status fetched = cursor->fetch_status;
+    cursor->fetch_status = OK;
+    if (fetched != OK && fetched != ERR_AGAIN)
+        return fetched == ERR_CORRUPT ? ERR_CORRUPT : ERR_IO;
     if (removed->use.blob)
         return read_removed_ref(cursor, removed, out_msg);
     Record record;

@@ -25,6 +25,7 @@ typedef struct StreamCursor {
     bool is_overrun; /* more were removed: the cursor misses messages */
     Wait wait;
     struct RemovedFetch *fetch;
+    Status fetch_status; /* of the last one: the next read returns a failure */
 } StreamCursor;
 
 /* wake runs after a read returned ERR_AGAIN. */

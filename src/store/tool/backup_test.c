@@ -232,6 +232,21 @@ static void index_runs_are_taken_along_and_brought_back(void **state) {
     assert_true(access(none, F_OK) != 0);
 }
 
+/* A store that crashed before its checkpoint was durable may give the name to another file. */
+static void an_index_file_that_is_cut_does_not_replace_its_copy(void **state) {
+    (void)state;
+    static const char *const stored[] = {"a whole run", "a whole", "", "another"};
+    CLEANUP(path_free) char *idx = path_join(rig.store, "idx");
+    CLEANUP(path_free) char *run = path_join(idx, "1.3.run");
+    put(1000, LIT("a"));
+    assert_int_equal(disk_make_dirs(idx), OK);
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(disk_write_file(run, slice_of_text(stored[i]), 0600), OK);
+        (void)back_up();
+        check_file(rig.target, "idx/1.3.run", slice_of_text(stored[i < 3 ? 0 : i]));
+    }
+}
+
 static void wrong_paths_are_refused(void **state) {
     (void)state;
     BackupReport report;
@@ -388,6 +403,7 @@ int main(void) {
         TEST(before_the_first_entry_there_is_nothing_to_restore),
         TEST(a_checkpoint_that_knows_more_is_not_taken),
         TEST(index_runs_are_taken_along_and_brought_back),
+        TEST(an_index_file_that_is_cut_does_not_replace_its_copy),
         TEST(wrong_paths_are_refused),
         TEST(damage_is_counted_and_named),
         TEST(rot_at_the_end_of_the_log_does_not_replace_a_good_copy),

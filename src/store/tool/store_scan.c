@@ -271,6 +271,24 @@ static uint64_t size_of(const char *path) {
     return size;
 }
 
+static bool read_first(const char *path, char *out_bytes, size_t len) {
+    DiskFile *file;
+    if (disk_open(path, DISK_READ, &file) != OK)
+        return false;
+    Status status = disk_read(file, out_bytes, len, 0);
+    disk_close(file);
+    return status == OK;
+}
+
+/* The file is the beginning of its longer copy. The first page of an index file has checksums of
+ * the rest, so it tells a cut file from another one that got the name after a crash. */
+static bool is_cut(const char *path, uint64_t size, const char *copy_path, uint64_t copy_size) {
+    char first[BLOCK_ALIGN], copied[BLOCK_ALIGN];
+    size_t len = size < sizeof first ? (size_t)size : sizeof first;
+    return copy_size != UINT64_MAX && size < copy_size && read_first(path, first, len) &&
+           read_first(copy_path, copied, len) && memcmp(first, copied, len) == 0;
+}
+
 static Status copy_bytes(DiskFile *from, DiskFile *to, uint64_t size) {
     enum { PIECE = 1024 * 1024 };
     char *piece = mem_alloc(PIECE);
@@ -317,8 +335,8 @@ static void on_folder_file(void *cookie, const char *name, bool is_dir) {
         return;
     CLEANUP(path_free) char *from = path_join(copy->from, name);
     CLEANUP(path_free) char *to = path_join(copy->to, name);
-    uint64_t size = size_of(from);
-    if (size == UINT64_MAX || size == size_of(to))
+    uint64_t size = size_of(from), copy_size = size_of(to);
+    if (size == UINT64_MAX || size == copy_size || is_cut(from, size, to, copy_size))
         return;
     CLEANUP(path_free) char *temporary = path_join(copy->to, "copy.tmp");
     Status status = copy_file(from, to, temporary, &copy->bytes);
