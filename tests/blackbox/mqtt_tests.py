@@ -465,6 +465,24 @@ def a_reload_changes_mqtt_settings_and_rights(context):
 
 
 @test()
+def a_sweep_of_retained_mqtt_messages_is_repeated_after_a_failure(context):
+    def text(rights, more=""):
+        users = f"[{{user: all, password: p}}, {{user: ann, password: p, permissions: {{publish: {rights}}}}}]"
+        return mqtt_block() + f"no_auth_user: all\nauthorization {{ timeout: {HANG_S}, users: {users} }}\n{more}"
+
+    with Server(context.binary, conf="# changes\n" + text("[a]"), monitor=True) as server, Wire(server.port) as wire:
+        ann = device(server, user="ann", password="p")
+        ann.publish("a", "kept", 1, retain=True)
+        until(lambda: state(server, "rmsgs")["messages"] == 1)
+        wire.sub("listing")
+        wire.flush()
+        reload(server, text("[b]", "mappings { '$JS.API.STREAM.INFO.$MQTT_rmsgs': listing }"))
+        for listing in ('{"error":{"err_code":10008,"description":"unavailable"}}', '{"total":1,"state":{"subjects":{"$MQTT.rmsgs.a":1}}}'):
+            wire.pub(wire.take(lambda op: isinstance(op, Msg) and op.subject == "listing").reply, listing)
+        until(lambda: "error" in wire.api("STREAM.MSG.GET.$MQTT_rmsgs", {"seq": 1}))
+
+
+@test()
 def retained_mqtt_messages_come_and_go_by_a_source(context):
     with broker(context) as server, Wire(server.port) as wire:
         one = device(server)

@@ -18,6 +18,8 @@ enum {
     TOMBSTONES_MAX = 1024,
     /* The consumer that reports them outlives this server by so long. */
     WATCH_LINGER_S = 300,
+    /* A scan that failed is repeated after 1 s, then after twice as long each time, up to this. */
+    RETRY_S_MAX = 512,
 };
 
 struct Sweeper {
@@ -27,6 +29,9 @@ struct Sweeper {
     Port watch; /* gets the headers of new retained messages */
     VEC(uint64_t) tombstones;
     bool are_sessions_due, are_rights_due;
+    bool have_sessions_failed, have_rights_failed;
+    Timer retry;
+    unsigned retry_s; /* the last wait; 0: the last scans have worked */
 };
 
 /* To the broker of the same account on another worker. id and seq: of an abandoned session. */
@@ -55,12 +60,27 @@ static Broker *addressee(Worker *here, const SweepMail *sweep) {
     return broker_of(&sweep->all[here->index], bus_account(here->bus, sweep->account));
 }
 
-static bool has_failed(const Sweeper *sweeper, const Answer *answer) {
-    if (answer->error.len)
+static void on_retry(Timer *timer) {
+    Sweeper *sweeper = CONTAINER_OF(timer, Sweeper, retry);
+    sweeper->are_sessions_due |= sweeper->have_sessions_failed;
+    if (sweeper->have_rights_failed) /* a reload may have changed how users log in */
+        sweeper_check_rights(sweeper);
+    sweeper->have_sessions_failed = sweeper->have_rights_failed = false;
+    job_wake(&sweeper->job);
+}
+
+/* An error has ended the scan. */
+static void retry_later(Sweeper *sweeper, bool *has_failed, Slice error) {
+    Worker *home = job_home(&sweeper->job);
+    if (!*has_failed)
         LOG_WARNING("MQTT could not sweep", "%s of account \"%.*s\": %.*s", sweeper->scan.stream,
-                    SLICE_ARG(account_name(sweeper->broker->requests.account)),
-                    SLICE_ARG(answer->error));
-    return answer->error.len > 0;
+                    SLICE_ARG(account_name(sweeper->broker->requests.account)), SLICE_ARG(error));
+    *has_failed = true;
+    if (timer_is_set(&sweeper->retry))
+        return;
+    if (sweeper->retry_s < RETRY_S_MAX)
+        sweeper->retry_s = sweeper->retry_s ? 2 * sweeper->retry_s : 1;
+    timer_set(home, &sweeper->retry, home->now_ns + (uint64_t)sweeper->retry_s * NS_PER_S);
 }
 
 static void abandoned_arrives(Worker *here, Mail *mail) {
@@ -70,15 +90,18 @@ static void abandoned_arrives(Worker *here, Mail *mail) {
 }
 
 static void on_session(void *cookie, const Answer *answer) {
-    const Broker *broker = ((Sweeper *)cookie)->broker;
+    Sweeper *sweeper = cookie;
+    const Broker *broker = sweeper->broker;
     Worker *home = broker->brokers->home;
     const bool is_alone = broker->brokers->facts->is_alone; /* then it may have no lasting name */
     SessionRecord record = {0};
     Slice id, origin;
 
-    if (!has_failed(cookie, answer) &&
-        session_record_parse(&record, answer->payload, home->turn, &id, &origin) == OK &&
-        record.is_clean && id.len > 0 && (is_alone || slice_equal(origin, broker_origin(broker))))
+    if (answer->error.len)
+        retry_later(sweeper, &sweeper->have_sessions_failed, answer->error);
+    else if (session_record_parse(&record, answer->payload, home->turn, &id, &origin) == OK &&
+             record.is_clean && id.len > 0 &&
+             (is_alone || slice_equal(origin, broker_origin(broker))))
         post(broker, session_home(home, id), abandoned_arrives, id, answer->seq);
     session_record_done(&record);
 }
@@ -99,7 +122,9 @@ static void on_retained(void *cookie, const Answer *answer) {
     Sweeper *sweeper = cookie;
     RetainedMessage retained;
 
-    if (has_failed(sweeper, answer) || !retained_read(&sweeper->job, answer, &retained) ||
+    if (answer->error.len)
+        retry_later(sweeper, &sweeper->have_rights_failed, answer->error);
+    if (answer->error.len || !retained_read(&sweeper->job, answer, &retained) ||
         retained.source.len == 0 || !slice_equal(retained.origin, broker_origin(sweeper->broker)))
         return;
     const AuthUser *user = auth_find(credentials_of(sweeper), retained.source);
@@ -160,6 +185,8 @@ static void sweep(Task *task) {
                        on_retained, sweeper);
         } else {
             scan_done(&sweeper->scan);
+            if (!timer_is_set(&sweeper->retry))
+                sweeper->retry_s = 0;
             return;
         }
     }
@@ -173,6 +200,7 @@ static void start_arrives(Worker *here, Mail *mail) {
     Sweeper *sweeper = broker->sweeper = mem_alloc(sizeof *sweeper);
     *sweeper = (Sweeper){.broker = broker, .are_sessions_due = true};
     job_init(&sweeper->job, &broker->requests, sweep);
+    timer_init(&sweeper->retry, on_retry);
     watch_retained(sweeper);
 }
 
@@ -206,6 +234,7 @@ void sweeper_check_rights(Sweeper *sweeper) {
 void sweeper_free(Sweeper *sweeper) {
     if (!sweeper)
         return;
+    timer_cancel(job_home(&sweeper->job), &sweeper->retry);
     task_cancel(&sweeper->job.task);
     scan_done(&sweeper->scan);
     vec_done(&sweeper->tombstones);

@@ -3,7 +3,7 @@
  *   client. Their consumers would keep messages for ever.
  * - After a reload: the retained messages of users who may no longer publish them.
  * - Always: tombstones of retained messages that $MQTT_rmsgs has copied from a source.
- * An account has one, at the broker on its home worker. */
+ * It repeats a scan that has failed. An account has one, at the broker on its home worker. */
 #pragma once
 
 #include "front/mqtt/broker.h"
