@@ -244,6 +244,22 @@ static void whole_copy_is_away(void) {
     expect_pending(count + 1);
 }
 
+/* C answers, but has yet to apply the message. */
+static void whole_copy_is_late(void) {
+    begin(3);
+    world.servers[c].is_disk_stalled = true;
+    publish(a, book, 2);
+    world_run(RETRY_MS);
+    rot_on(b, 7);
+    rot_on(a, 7);
+    must(put_consumer("D", EXPLICIT), "a consumer");
+    pull("8");
+    world_run(ELECTIONS_MS);
+    world.servers[c].is_disk_stalled = false;
+    world_run(ELECTIONS_MS);
+    expect_pending(8);
+}
+
 /* The consumer goes on once every replica has said that it lacks the message. */
 static void no_copy_is_whole(void) {
     begin(3);
@@ -472,6 +488,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(delivery_precedes_new_filters),
     SCENARIO(last_of_a_subject_is_rotten),
     SCENARIO(whole_copy_is_away),
+    SCENARIO(whole_copy_is_late),
     SCENARIO(no_copy_is_whole),
     SCENARIO(schedule_waits_for_a_repair),
     SCENARIO(follower_sees_schedules_fire),

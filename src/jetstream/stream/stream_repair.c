@@ -52,7 +52,7 @@ typedef struct StreamRepair {
     Buf request;
     Slice unread; /* of request */
     MovedWriter reply;
-    bool is_reply_unsure; /* the disk has refused a read, and may give the message later */
+    bool is_reply_unsure; /* a message may come later: it is not applied yet, or a read failed */
     Wait fetch;
 } StreamRepair;
 
@@ -351,7 +351,7 @@ static void answer(StreamRepair *repair) {
             stream_fetch(stream, seq, &repair->fetch);
             return;
         }
-        repair->is_reply_unsure |= status == ERR_IO;
+        repair->is_reply_unsure |= status == ERR_IO || seq > stream->state.last_seq;
     }
     const Record reply = moved_writer_record(&repair->reply);
     if ((repair->reply.count || !repair->is_reply_unsure) && stream->group.replica)
