@@ -14,6 +14,7 @@ typedef struct Permit {
 struct Responses {
     Map by_subject;
     List by_age;
+    size_t subject_bytes;
     uint64_t max, expire_ns;
 };
 
@@ -36,6 +37,7 @@ static Slice subject_of(const Permit *permit) {
 static void drop(Responses *responses, Permit *permit) {
     map_remove(&responses->by_subject, subject_of(permit));
     list_remove(&permit->link);
+    responses->subject_bytes -= permit->len;
     mem_free(permit);
 }
 
@@ -63,13 +65,16 @@ void responses_permit(Responses *responses, Slice reply, uint64_t now_ns) {
     }
     while (!list_is_empty(&responses->by_age)) {
         Permit *oldest = CONTAINER_OF(responses->by_age.next, Permit, link);
-        if (responses->by_subject.len < RESPONSES_MAX && !is_expired(responses, oldest, now_ns))
+        bool has_room = responses->by_subject.len < RESPONSES_MAX &&
+                        responses->subject_bytes + reply.len <= RESPONSES_SUBJECT_BYTES_MAX;
+        if (has_room && !is_expired(responses, oldest, now_ns))
             break;
         drop(responses, oldest);
     }
     permit = mem_zalloc(sizeof *permit + reply.len);
     memcpy(permit->subject, reply.ptr, reply.len);
     permit->len = reply.len;
+    responses->subject_bytes += reply.len;
     permit->since_ns = now_ns;
     list_push_back(&responses->by_age, &permit->link);
     map_put(&responses->by_subject, subject_of(permit), permit);
@@ -80,10 +85,9 @@ bool responses_use(Responses *responses, Slice subject, uint64_t now_ns) {
     if (!permit)
         return false;
     permit->used++;
-    if (is_expired(responses, permit, now_ns) ||
-        (responses->max && permit->used > responses->max)) {
+    bool is_permitted = !is_expired(responses, permit, now_ns) &&
+                        (responses->max == 0 || permit->used <= responses->max);
+    if (!is_permitted || permit->used == responses->max)
         drop(responses, permit);
-        return false;
-    }
-    return true;
+    return is_permitted;
 }

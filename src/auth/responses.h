@@ -1,5 +1,5 @@
 /* Responses: reply subjects a connection may answer once or a few times (allow_responses). Bounded:
- * when there are RESPONSES_MAX, the oldest permit goes. */
+ * with RESPONSES_MAX permits, or RESPONSES_SUBJECT_BYTES_MAX of subjects, the oldest one goes. */
 #pragma once
 
 #include <stdbool.h>
@@ -7,7 +7,8 @@
 
 #include "base/slice.h"
 
-enum { RESPONSES_MAX = 16384 };
+/* What a client library buffers for a subscription by default: a service can answer all of it. */
+enum { RESPONSES_MAX = 512 * 1024, RESPONSES_SUBJECT_BYTES_MAX = 64 * 1024 * 1024 };
 
 typedef struct Responses Responses;
 

@@ -48,11 +48,59 @@ static void the_oldest_go_when_there_are_too_many(void **state) {
     responses_free(responses);
 }
 
+static Slice numbered(int number, char text[static 16]) {
+    snprintf(text, 16, "%d", number);
+    return slice_of_text(text);
+}
+
+static void answered_requests_do_not_evict_a_slow_one(void **state) {
+    (void)state;
+    Responses *responses = responses_new(1, 0);
+    char text[16];
+    responses_permit(responses, LIT("slow"), 0);
+    for (int i = 0; i < RESPONSES_MAX; i++) {
+        responses_permit(responses, numbered(i, text), 0);
+        assert_true(responses_use(responses, numbered(i, text), 0));
+    }
+    assert_true(responses_use(responses, LIT("slow"), 0));
+    responses_free(responses);
+}
+
+static void a_service_answers_a_backlog_that_its_client_library_holds(void **state) {
+    (void)state;
+    enum { BACKLOG = 500000 };
+    Responses *responses = responses_new(1, 0);
+    char text[16];
+    for (int i = 0; i < BACKLOG; i++)
+        responses_permit(responses, numbered(i, text), 0);
+    for (int i = 0; i < BACKLOG; i++)
+        assert_true(responses_use(responses, numbered(i, text), 0));
+    responses_free(responses);
+}
+
+static void the_oldest_go_when_their_subjects_are_too_long(void **state) {
+    (void)state;
+    enum { SUBJECT_BYTES = 4096, COUNT = 64 * 1024 * 1024 / SUBJECT_BYTES };
+    Responses *responses = responses_new(1, 0);
+    char text[SUBJECT_BYTES] = {0};
+    responses_permit(responses, LIT("first"), 0);
+    for (int i = 0; i <= COUNT; i++) {
+        (void)numbered(i, text);
+        responses_permit(responses, slice_from(text, sizeof text), 0);
+    }
+    assert_false(responses_use(responses, LIT("first"), 0));
+    assert_true(responses_use(responses, slice_from(text, sizeof text), 0));
+    responses_free(responses);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(permits_so_many_answers),
         cmocka_unit_test(permits_expire),
         cmocka_unit_test(the_oldest_go_when_there_are_too_many),
+        cmocka_unit_test(answered_requests_do_not_evict_a_slow_one),
+        cmocka_unit_test(a_service_answers_a_backlog_that_its_client_library_holds),
+        cmocka_unit_test(the_oldest_go_when_their_subjects_are_too_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
