@@ -1,6 +1,7 @@
 /* Routes: addresses where other servers of the cluster may be, from the configuration or from
  * members. Each is dialled until there is a link to the server behind it, and again when that is
- * gone. On the main worker. */
+ * gone. A name that may stand for further servers is looked up again and again. On the main worker.
+ */
 #include <errno.h>
 #include <string.h>
 
@@ -10,6 +11,7 @@ enum {
     REPORT_EVERY = 3600, /* attempts that fail for the same reason */
     REFUSED_RETRY_S_MAX = 8,
 };
+#define LOOK_UP_AGAIN_NS ((uint64_t)10 * NS_PER_S)
 
 struct Route {
     Cluster *main;
@@ -18,11 +20,14 @@ struct Route {
     ClusterUrl url;
     bool is_configured;
     bool is_self;
-    bool is_under_way; /* looked up, dialled or being greeted */
-    bool is_gone;      /* freed when nothing is under way */
-    char *leads_to;    /* owned: id of the server that was there; NULL: not known */
-    char *failure;     /* owned: the last one that was logged */
-    unsigned attempts; /* since it worked */
+    bool has_several;    /* its name once had several addresses */
+    bool is_under_way;   /* looked up, dialled or being greeted */
+    bool is_gone;        /* freed when nothing is under way */
+    char *leads_to;      /* owned: id of the server that was there; NULL: not known */
+    char *failure;       /* owned: the last one that was logged */
+    unsigned attempts;   /* since it worked */
+    DialAddress dialled; /* last */
+    DialAddress reached; /* where leads_to was */
     Timer timer;
 };
 
@@ -51,7 +56,7 @@ static Route *find_route(const Cluster *main, uint64_t id) {
 
 static void dial_in(Route *route, uint64_t delay_ns) {
     Cluster *main = route->main;
-    if (main->main->is_started && !route->is_under_way && !route->is_self && !route->is_gone)
+    if (main->main->is_started && !route->is_under_way && !route->is_gone)
         timer_set(main->home, &route->timer, main->home->now_ns + delay_ns);
 }
 
@@ -227,6 +232,7 @@ void route_on_greeted(Cluster *main, uint64_t id, Slice server_id, const char *r
     if (server_id.len) {
         mem_free(route->leads_to);
         route->leads_to = slice_to_text(server_id);
+        route->reached = route->dialled;
     }
     bool is_double = reason && slice_find_slice(slice_of_text(reason), LIT("Duplicate Route")) <
                                    slice_of_text(reason).len;
@@ -258,11 +264,12 @@ static void run_lookup(OffloadJob *job) {
 }
 
 /* A name may stand for several servers: the others are dialled too. */
-static void learn_others(const Lookup *lookup, size_t chosen) {
+static void learn_others(const Lookup *lookup, const DialAddress *except) {
     for (size_t i = 0; i < lookup->count; i++) {
         char ip[IP_TEXT_BYTES];
         Buf address = {0};
-        if (i == chosen)
+        if (lookup->addresses[i].len == except->len &&
+            memcmp(lookup->addresses[i].bytes, except->bytes, except->len) == 0)
             continue;
         dial_address_text(&lookup->addresses[i], ip);
         buf_printf(&address, strchr(ip, ':') ? "[%s]:%u" : "%s:%u", ip, lookup->port);
@@ -272,21 +279,44 @@ static void learn_others(const Lookup *lookup, size_t chosen) {
 }
 
 static void dial(Route *route, const Lookup *lookup) {
-    size_t chosen = route->attempts % lookup->count;
-    const DialPurpose purpose = {
-        .route = route->id, .url = route->url, .address = lookup->addresses[chosen]};
+    route->dialled = lookup->addresses[route->attempts % lookup->count];
+    const DialPurpose purpose = {.route = route->id, .url = route->url, .address = route->dialled};
     char reason[128];
-    learn_others(lookup, chosen);
+    learn_others(lookup, &route->dialled);
     if (greeting_dial(route->main, &purpose) != OK)
         attempt_ended(route, cluster_os_error(errno, reason));
+}
+
+/* It leads to this server or to a member: there is nothing to dial. */
+static bool has_arrived(const Route *route) {
+    return route->is_self ||
+           (route->leads_to && member_by_id(route->main->main, slice_of_text(route->leads_to)));
+}
+
+/* Servers behind such a name may know of each other only by it, after a partition too. Other names
+ * are left alone: a silent DNS server would hold an offload thread for each. */
+static bool may_name_more(const Route *route) {
+    return route->is_configured &&
+           (route->has_several || (route->is_self && !tls_host_is_address(route->url.host)));
+}
+
+static void learn_more(Route *route, const Lookup *lookup) {
+    learn_others(lookup, &route->reached);
+    route->is_under_way = false;
+    route->attempts = 0;
+    dial_in(route, LOOK_UP_AGAIN_NS);
 }
 
 static void lookup_done(Worker *here, OffloadJob *job) {
     Lookup *lookup = CONTAINER_OF(job, Lookup, job);
     Route *route = find_route(lookup->main, lookup->route);
     (void)here;
+    if (route && lookup->count > 1)
+        route->has_several = true;
     if (route && (route->is_gone || !lookup->main->main->is_started))
         attempt_ended(route, NULL);
+    else if (route && has_arrived(route))
+        learn_more(route, lookup);
     else if (route && lookup->status == OK)
         dial(route, lookup);
     else if (route)
@@ -298,8 +328,8 @@ static void lookup_done(Worker *here, OffloadJob *job) {
 static void on_timer(Timer *timer) {
     Route *route = CONTAINER_OF(timer, Route, timer);
     Cluster *main = route->main;
-    if (route->leads_to && member_by_id(main->main, slice_of_text(route->leads_to)))
-        return; /* again when that is gone */
+    if (has_arrived(route) && !may_name_more(route))
+        return; /* again when that member is gone */
     Lookup *lookup = mem_zalloc(sizeof *lookup);
     lookup->job = (OffloadJob){.run = run_lookup, .done = lookup_done, .home = main->home};
     lookup->main = main;
