@@ -33,6 +33,7 @@ struct OcspCache {
     uint64_t save_interval_ns;
     Timer timer;
     Buf saved_dir, saved_text; /* the job's while it is saving */
+    bool has_save_failed;      /* likewise */
 };
 
 static void entry_free(Entry *entry) {
@@ -142,6 +143,7 @@ static void save(OffloadJob *job) {
     buf_append_lit(path, "/cache.json");
     if (status == OK)
         status = disk_write_file(buf_text(path), buf_slice(&cache->saved_text), 0600);
+    cache->has_save_failed = status != OK;
     if (status != OK)
         LOG_ERR("Unable to save OCSP peer cache:", "%s: %s", buf_text(path), status_text(status));
     buf_done(path);
@@ -149,7 +151,9 @@ static void save(OffloadJob *job) {
 }
 
 static void on_saved(Worker *here, OffloadJob *job) {
-    CONTAINER_OF(job, OcspCache, save)->is_saving = false;
+    OcspCache *cache = CONTAINER_OF(job, OcspCache, save);
+    cache->is_saving = false;
+    cache->is_changed |= cache->has_save_failed;
 }
 
 static void on_timer(Timer *timer) {
