@@ -20,6 +20,7 @@ typedef struct Entry {
     size_t refused, refused_before; /* of its imports: the log tells when they become more */
     unsigned age;                   /* calls of account_book_age since its token came */
     uint64_t put_number;            /* of the last account_book_put; 0: its file was evicted */
+    bool is_stale;
 } Entry;
 
 struct AccountBook {
@@ -124,6 +125,7 @@ bool account_book_put(AccountBook *book, AccountJwt *token) {
         (void)map_put(&book->by_key, slice_from(entry->key, NKEY_TEXT_LEN), entry);
     }
     entry->age = 0;
+    entry->is_stale = false;
     entry->put_number = ++book->puts;
     if (entry->token && slice_equal(entry->token->text, token->text)) {
         account_jwt_unref(token);
@@ -145,6 +147,17 @@ bool account_book_remove(AccountBook *book, Slice key) {
     account_jwt_unref(entry->token);
     entry->token = NULL;
     return true;
+}
+
+void account_book_mark_stale(AccountBook *book, Slice key) {
+    Entry *entry = map_get(&book->by_key, key);
+    if (entry)
+        entry->is_stale = true;
+}
+
+bool account_book_is_stale(const AccountBook *book, Slice key) {
+    const Entry *entry = map_get(&book->by_key, key);
+    return entry && entry->is_stale;
 }
 
 const AccountJwt *account_book_find(const AccountBook *book, Slice key) {

@@ -26,6 +26,10 @@ bool account_book_put(AccountBook *book, AccountJwt *token);
 /* The account has no JWT any more: nobody comes in. Its index stays. False: there was none. */
 bool account_book_remove(AccountBook *book, Slice key);
 
+/* Its JWT is a kept copy that the resolver could not confirm. That lasts until the next put. */
+void account_book_mark_stale(AccountBook *book, Slice key);
+bool account_book_is_stale(const AccountBook *book, Slice key);
+
 /* NULL when it is not known. Borrowed until it is put or removed. */
 const AccountJwt *account_book_find(const AccountBook *book, Slice key);
 void account_book_each(const AccountBook *book, void (*each)(void *cookie, const AccountJwt *token),

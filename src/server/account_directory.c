@@ -49,6 +49,7 @@ typedef struct ResolverRequest {
     Buf text, error;
     struct ResolverRequest *importer; /* that waits for this one, or NULL */
     size_t exporters;                 /* requests that this one waits for */
+    struct ResolverRequest *next;     /* waits for the same account's file */
 } ResolverRequest;
 
 struct AccountDirectory {
@@ -58,6 +59,7 @@ struct AccountDirectory {
     size_t applied; /* the first of those: they only wait until the change has spread */
     size_t under_way, fetches;
     List unfetched; /* oldest first */
+    Map file_users; /* key -> the last request that uses that account's file, or waits for it */
     uint64_t pinned_refusals;
     bool is_changed;
     Timer settling;
@@ -66,7 +68,7 @@ struct AccountDirectory {
     Timer search;    /* for exporters that are not known */
     Timer bootstrap; /* the same for the system account */
     Map sought;      /* key of an exporter, or a wanted one -> its Request */
-    Map wanted;      /* keys that other servers have named; each value owns its key */
+    Map wanted;      /* keys that others have named, or stale ones; each value owns its key */
     Timer wanting;   /* for those */
     uint64_t want_again_ns;
 };
@@ -115,6 +117,7 @@ void account_directory_free(AccountDirectory *directory) {
         free_request(directory->finished.at[i]);
     vec_done(&directory->finished);
     map_done(&directory->sought);
+    map_done(&directory->file_users);
     account_book_free(directory->book);
     mem_free(directory);
 }
@@ -251,7 +254,7 @@ static void on_answer(void *cookie, Slice text) {
 static bool ask_others(ResolverRequest *request) {
     const AccountDirectoryFacts *facts = request->directory->facts;
     Buf subject = {0};
-    if (request->status == OK || request->url || !facts->ask)
+    if (request->status == OK || !facts->ask)
         return false;
     buf_printf(&subject, "$SYS.REQ.ACCOUNT.%s.CLAIMS.LOOKUP", request->key);
     account_ask_send(facts->ask, buf_slice(&subject), (Slice){0}, false,
@@ -276,6 +279,67 @@ static void fetch_next(AccountDirectory *directory) {
     }
 }
 
+static void refuse_request(ResolverRequest *request, const char *why) {
+    buf_printf(&request->error, "%s", why);
+    finish(request);
+}
+
+/* Gives the file of an account to the first of the requests that wait for it; NULL: none does. */
+static void pass_file(AccountDirectory *directory, Slice key, ResolverRequest *request) {
+    const AccountDirectoryFacts *facts = directory->facts;
+    for (; request && facts->is_stopping(facts->cookie); request = request->next) {
+        directory->under_way--;
+        refuse_request(request, "the server is shutting down");
+    }
+    if (request)
+        offload_submit(facts->offload, &request->job);
+    else
+        (void)map_remove(&directory->file_users, key);
+}
+
+/* Requests for one account take turns, so that the file and the book end with the last one. */
+static void wait_for_file(ResolverRequest *request) {
+    AccountDirectory *directory = request->directory;
+    ResolverRequest *last = map_remove(&directory->file_users, key_of(request));
+    request->next = NULL;
+    (void)map_put(&directory->file_users, key_of(request), request);
+    if (last)
+        last->next = request;
+    else
+        pass_file(directory, key_of(request), request);
+}
+
+static bool is_confirmed(const AccountDirectory *directory, Slice key) {
+    return account_book_find(directory->book, key) && !account_book_is_stale(directory->book, key);
+}
+
+/* False when the book has that JWT, or a push has overtaken the search for it. */
+static bool is_news(const ResolverRequest *request) {
+    const AccountDirectory *directory = request->directory;
+    const Slice key = key_of(request);
+    return !is_confirmed(directory, key) ||
+           (map_get(&directory->sought, key) != request &&
+            !slice_equal(account_book_find(directory->book, key)->text, buf_slice(&request->text)));
+}
+
+/* The web server's JWT is kept as an update is. */
+static void on_fetched(ResolverRequest *request) {
+    AccountDirectory *directory = request->directory;
+    const Slice key = key_of(request);
+    mem_free(request->url);
+    request->url = NULL;
+    if (request->status == ERR_NOT_FOUND && account_book_is_stale(directory->book, key) &&
+        !slice_equal(key, (*directory->facts->options)->system_account) &&
+        account_book_remove(directory->book, key)) {
+        LOG_WARNING("Account is left out:", "%.*s: the web server lacks it", SLICE_ARG(key));
+        mem_free(map_remove(&directory->wanted, key));
+        directory->is_changed = true;
+    }
+    if (request->status == OK && request->text.len > 0 && is_news(request))
+        on_answer(request, buf_slice(&request->text));
+    on_answer(request, (Slice){0});
+}
+
 static void request_done(Worker *here, OffloadJob *job) {
     ResolverRequest *request = CONTAINER_OF(job, ResolverRequest, job);
     AccountDirectory *directory = request->directory;
@@ -284,7 +348,10 @@ static void request_done(Worker *here, OffloadJob *job) {
     if (request->url) {
         directory->fetches--;
         fetch_next(directory);
+        on_fetched(request);
+        return;
     }
+    pass_file(directory, key_of(request), request->next);
     if (request->kind == REQUEST_FIND) {
         if (ask_others(request))
             return;
@@ -308,15 +375,13 @@ static void run_request(OffloadJob *job) {
     if (request->kind == REQUEST_UPDATE) {
         request->status =
             request->dir ? account_folder_write(request->dir, key, request->token->text) : OK;
+        account_keep(request->keep_dir, key, request->token->text);
     } else if (request->kind == REQUEST_REMOVE) {
         request->status =
             request->dir ? account_folder_delete(request->dir, key, request->is_hard) : OK;
     } else if (request->url) {
         request->status = http_get(request->url, request->tls, JWT_BYTES_MAX, request->timeout_s,
                                    &request->text, &request->error);
-        if (request->status == OK && request->keep_dir &&
-            account_folder_write(request->keep_dir, key, buf_slice(&request->text)) != OK)
-            LOG_WARNING("Account can not be kept in", "%s", request->keep_dir);
     } else {
         request->status =
             request->dir ? account_folder_read(request->dir, key, &request->text) : ERR_NOT_FOUND;
@@ -339,11 +404,11 @@ static ResolverRequest *new_request(AccountDirectory *directory, ResolverRequest
     request->is_hard = resolver->hard_delete || resolver->kind == RESOLVER_CACHE;
     request->timeout_s = resolver->timeout_ns > 0 ? (int)(resolver->timeout_ns / NS_PER_S) + 1
                                                   : ACCOUNT_FETCH_TIMEOUT_S;
+    request->keep_dir = accounts_have_url(operators) ? directory->facts->keep_dir : NULL;
     if (kind == REQUEST_FIND && accounts_have_url(operators)) {
         Buf url = {0};
         account_url_write(operators, key, &url);
         request->url = slice_to_text(buf_slice(&url));
-        request->keep_dir = directory->facts->keep_dir;
         request->tls = tls_context_ref(operators->tls.context);
         buf_done(&url);
     }
@@ -360,13 +425,8 @@ static void send_request(ResolverRequest *request) {
         list_push_back(&directory->unfetched, &request->link);
         fetch_next(directory);
     } else {
-        offload_submit(directory->facts->offload, &request->job);
+        wait_for_file(request);
     }
-}
-
-static void refuse_request(ResolverRequest *request, const char *why) {
-    buf_printf(&request->error, "%s", why);
-    finish(request);
 }
 
 void account_directory_find(AccountDirectory *directory, Slice key, AccountDone *done,
@@ -419,8 +479,6 @@ void account_directory_remove(AccountDirectory *directory, Slice key, AccountDon
     ResolverRequest *request = new_request(directory, REQUEST_REMOVE, key, done, cookie);
     if (slice_equal(key, (*directory->facts->options)->system_account))
         refuse_request(request, "not allowed to delete system account");
-    else if (!account_book_find(directory->book, key))
-        finish(request);
     else
         send_request(request);
 }
@@ -434,7 +492,7 @@ static void on_exporter(void *cookie, Slice account, Slice error) {
 
 /* importer: the request that waits for the account, or NULL. */
 static void seek(AccountDirectory *directory, Slice key, ResolverRequest *importer) {
-    if (account_book_find(directory->book, key) || map_get(&directory->sought, key) ||
+    if (is_confirmed(directory, key) || map_get(&directory->sought, key) ||
         !nkey_is_public(key, NKEY_ACCOUNT))
         return;
     ResolverRequest *request = new_request(directory, REQUEST_FIND, key, on_exporter, NULL);
@@ -451,7 +509,8 @@ static void seek_exporters(AccountDirectory *directory, const AccountJwt *token,
     if ((*directory->facts->options)->operators.resolver.kind == RESOLVER_MEMORY)
         return;
     for (size_t i = 0; i < imports->count && directory->sought.len < REQUESTS_MAX / 2; i++)
-        seek(directory, imports->at[i].account, importer);
+        if (!account_book_find(directory->book, imports->at[i].account))
+            seek(directory, imports->at[i].account, importer);
 }
 
 static void on_bootstrap(Timer *timer) {
@@ -499,7 +558,7 @@ static void watch_imports(AccountDirectory *directory) {
         timer_set(main, &directory->search, 0);
 }
 
-/* ---- accounts of other servers ---- */
+/* ---- accounts of other servers, and stale ones ---- */
 
 static void on_wanting(Timer *timer) {
     AccountDirectory *directory = CONTAINER_OF(timer, AccountDirectory, wanting);
@@ -509,7 +568,7 @@ static void on_wanting(Timer *timer) {
     if (facts->is_stopping(facts->cookie))
         return;
     for (size_t at = 0; map_next(&directory->wanted, &at, &key, &wanted);) {
-        if (account_book_find(directory->book, key)) {
+        if (is_confirmed(directory, key)) {
             mem_free(map_remove(&directory->wanted, key));
             directory->want_again_ns = WANT_AGAIN_NS_MIN;
         } else if (directory->sought.len < REQUESTS_MAX / 2) {
@@ -534,8 +593,15 @@ void account_directory_want(AccountDirectory *directory, Slice key) {
     timer_set(directory->facts->main, &directory->wanting, 0);
 }
 
+static void want_if_stale(void *cookie, const AccountJwt *token) {
+    AccountDirectory *directory = cookie;
+    if (account_book_is_stale(directory->book, token->claims.jwt.subject))
+        account_directory_want(directory, token->claims.jwt.subject);
+}
+
 void account_directory_start(AccountDirectory *directory) {
     const AccountDirectoryFacts *facts = directory->facts;
+    account_book_each(directory->book, want_if_stale, directory);
     watch_imports(directory);
     timer_set(facts->main, &directory->bootstrap, facts->main->now_ns + BOOTSTRAP_NS);
     if (facts->ask)

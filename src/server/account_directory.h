@@ -40,7 +40,7 @@ MUST_CHECK Status account_directory_fill(AccountDirectory *directory, Options *n
                                          Buf *out_error);
 
 /* The workers run: from now on, what other servers have and this one lacks is taken over at each
- * interval of the resolver. */
+ * interval of the resolver. Accounts that the start could not fetch are asked for again. */
 void account_directory_start(AccountDirectory *directory);
 
 /* All workers have the accounts, and know what each other's subscribers want of the imports. */

@@ -1,5 +1,6 @@
 #include "server/account_folder.h"
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/vec.h"
 #include "io/disk.h"
@@ -38,6 +39,9 @@ Status account_folder_each(const char *dir, void (*each)(void *cookie, Slice key
         Buf text = {0};
         if (account_folder_read(dir, key, &text) == OK)
             each(cookie, key, buf_slice(&text));
+        else if (nkey_is_public(key, NKEY_ACCOUNT))
+            LOG_WARNING("Account is left out:", "%.*s: its file in %s can not be read",
+                        SLICE_ARG(key), dir);
         buf_done(&text);
         mem_free(names.at[i]);
     }
@@ -82,5 +86,5 @@ Status account_folder_delete(const char *dir, Slice key, bool is_hard) {
         status = disk_sync_dir(dir);
     buf_done(&path);
     buf_done(&kept);
-    return status;
+    return status == ERR_NOT_FOUND ? OK : status;
 }

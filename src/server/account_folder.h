@@ -8,7 +8,8 @@
 
 /* Makes it where it is missing. */
 MUST_CHECK Status account_folder_open(const char *dir);
-/* Of all files that are called so; text is borrowed for the call. ERR_IO. */
+/* Of all files that are called so; text is borrowed for the call. A file that cannot be read is
+ * logged. ERR_IO. */
 MUST_CHECK Status account_folder_each(const char *dir,
                                       void (*each)(void *cookie, Slice key, Slice text),
                                       void *cookie);
@@ -16,4 +17,5 @@ MUST_CHECK Status account_folder_each(const char *dir,
 MUST_CHECK Status account_folder_read(const char *dir, Slice key, Buf *out_text);
 /* Durable when it returns. ERR_IO: the one before is still there. */
 MUST_CHECK Status account_folder_write(const char *dir, Slice key, Slice text);
+/* OK also when there is no such file. */
 MUST_CHECK Status account_folder_delete(const char *dir, Slice key, bool is_hard);

@@ -8,6 +8,7 @@
 typedef struct Loading {
     AccountBook *book;
     const OperatorOptions *operators;
+    const char *keep_dir;
     bool is_offline; /* the web server did not answer */
 } Loading;
 
@@ -24,7 +25,7 @@ static void take_file(void *cookie, Slice key, Slice text) {
 }
 
 static Status read_folder(AccountBook *book, const OperatorOptions *operators, Buf *error) {
-    Loading loading = {book, operators, false};
+    Loading loading = {book, operators, NULL, false};
     char *dir = slice_to_text(operators->resolver.dir);
     Status status = account_folder_open(dir);
     if (status == OK)
@@ -124,23 +125,34 @@ static Status fetch(const OperatorOptions *operators, Slice key, Buf *out_text, 
     return status;
 }
 
-/* What is kept may be old: it is asked for again, unless the web server does not answer. */
+void account_keep(const char *keep_dir, Slice key, Slice text) {
+    if (keep_dir && account_folder_write(keep_dir, key, text) != OK)
+        LOG_WARNING("Account can not be kept in", "%s", keep_dir);
+}
+
+/* What is kept may be old: it is asked for again, unless the web server does not answer. An account
+ * that the web server lacks is taken too, or its streams would not be there when it returns. */
 static void take_kept(void *cookie, Slice key, Slice text) {
     Loading *loading = cookie;
     Buf fresh = {0}, why = {0};
     if (account_book_find(loading->book, key))
         return;
-    if (!loading->is_offline && fetch(loading->operators, key, &fresh, &why) != OK) {
+    Status status = loading->is_offline ? ERR_IO : fetch(loading->operators, key, &fresh, &why);
+    if (status == ERR_IO && !loading->is_offline) {
         loading->is_offline = true;
         LOG_WARNING("Accounts are taken as they were:", "%s", buf_text(&why));
     }
-    take_file(loading, key, loading->is_offline ? text : buf_slice(&fresh));
+    take_file(loading, key, status == OK ? buf_slice(&fresh) : text);
+    if (status != OK)
+        account_book_mark_stale(loading->book, key);
+    else if (account_book_find(loading->book, key) && !slice_equal(text, buf_slice(&fresh)))
+        account_keep(loading->keep_dir, key, buf_slice(&fresh));
     buf_done(&fresh);
     buf_done(&why);
 }
 
 static void read_kept(AccountBook *book, const OperatorOptions *operators, const char *dir) {
-    Loading loading = {book, operators, false};
+    Loading loading = {book, operators, dir, false};
     if (dir && accounts_have_url(operators) &&
         (account_folder_open(dir) != OK || account_folder_each(dir, take_kept, &loading) != OK))
         LOG_WARNING("Accounts can not be kept in", "%s", dir);

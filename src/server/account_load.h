@@ -11,6 +11,9 @@ enum { ACCOUNT_FETCH_TIMEOUT_S = 2 };
 MUST_CHECK Status account_load(AccountBook *book, const Options *now, const char *keep_dir,
                                bool is_start, Buf *out_error);
 
+/* Blocks. Keeps the JWT of a URL resolver's account; a failure is logged. keep_dir may be NULL. */
+void account_keep(const char *keep_dir, Slice key, Slice text);
+
 /* Whether accounts come from a web server; appends the URL of one. */
 bool accounts_have_url(const OperatorOptions *operators);
 void account_url_write(const OperatorOptions *operators, Slice key, Buf *out);

@@ -1,0 +1,155 @@
+"""The account resolver keeps the last word on an account, whatever fails or overlaps meanwhile."""
+
+import os
+import time
+
+from identity import Key
+from identity_tests import Operated, Web, comes_in
+from run import test
+from server import Server, until
+
+REVOKED = {"revocations": {"*": 2**40}}
+
+
+def lets_in(world, account):
+    return comes_in(world.server, world.user, account.user(world.user))
+
+
+def with_web(context):
+    """The system account is in the file, so the server starts without the web server."""
+    world = Operated(context)
+    web = Web(world)
+    preload = f"resolver_preload: {{ {world.system.public}: {web.pages[world.system.public]} }}\n"
+    world.server.close()
+    world.server = Server(context.binary, conf=web.conf + preload)
+    return world, web
+
+
+def restart(server):
+    server.kill()
+    server.start()
+
+
+@test()
+def a_pushed_revocation_outlasts_a_start_without_the_web_server(context):
+    world, web = with_web(context)
+    with world.server as server:
+        assert lets_in(world, world.app)
+        subject = f"$SYS.REQ.ACCOUNT.{world.app.public}.CLAIMS.UPDATE"
+        assert b"jwt updated" in world.ask(subject, world.token(**REVOKED)).data
+        web.close()
+        restart(server)
+        assert not lets_in(world, world.app)
+
+
+@test()
+def a_revocation_that_a_start_fetched_outlasts_a_start_without_the_web_server(context):
+    world, web = with_web(context)
+    with world.server as server:
+        assert lets_in(world, world.app)
+        web.pages[world.app.public] = world.token(**REVOKED)
+        restart(server)
+        web.close()
+        restart(server)
+        assert not lets_in(world, world.app)
+
+
+@test()
+def an_account_that_the_web_server_has_dropped_stays_out_until_it_is_back(context):
+    world, web = with_web(context)
+    with world.server as server:
+        with world.enter() as wire:
+            assert "error" not in wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
+            assert b'"seq":1' in wire.request("s", b"x").data
+        token = web.pages.pop(world.app.public)
+        restart(server)
+        until(lambda: not lets_in(world, world.app), "the removal")
+        web.pages[world.app.public] = token
+        with world.enter() as wire:
+            assert wire.api("STREAM.INFO.S")["state"]["messages"] == 1
+    web.close()
+
+
+@test()
+def accounts_that_a_start_could_not_fetch_are_fetched_later(context):
+    world, web = with_web(context)
+    dropped = Key("A")
+    web.pages[dropped.public] = world.operator.account(dropped, "dropped")
+    with world.server as server:
+        assert lets_in(world, world.app) and lets_in(world, dropped)
+        web.server.verify_request = lambda *_: False  # it hangs up
+        restart(server)
+        assert lets_in(world, world.app) and lets_in(world, dropped)
+        web.pages[world.app.public] = world.token(**REVOKED)
+        del web.pages[dropped.public]
+        del web.server.verify_request
+        until(lambda: not lets_in(world, world.app), "the revocation")
+        until(lambda: not lets_in(world, dropped), "the removal")
+    web.close()
+
+
+def delete_token(world, account):
+    return world.operator.token(world.operator, "generic", "", {"accounts": [account.public]})
+
+
+def send_together(world, requests):
+    """Their answers, in no order."""
+    with world.enter(world.system) as wire:
+        wire.sub("answers")
+        for verb, token in requests:
+            wire.pub(f"$SYS.REQ.CLAIMS.{verb}", token, reply="answers")
+        return [wire.take(lambda op: not isinstance(op, str)).data for _ in requests]
+
+
+@test()
+def changes_of_one_account_take_effect_in_their_order(context):
+    resolver = "{ type: full, dir: $HW_ACCOUNTS, allow_delete: true }"
+    world = Operated(context, resolver=resolver, jetstream=False)
+    folder = world.server.env["HW_ACCOUNTS"] = f"{world.server.dir}/accounts"
+    account, now = Key("A"), int(time.time())
+    tokens = [world.operator.account(account, "x" * (40 - n), {"iat": now + n}) for n in range(20)]
+    with world.server:
+        answers = send_together(world, [("UPDATE", token) for token in tokens])
+        assert all(b"jwt updated" in answer for answer in answers), answers
+        assert world.ask(f"$SYS.REQ.ACCOUNT.{account.public}.CLAIMS.LOOKUP").data.decode() == tokens[-1]
+        with open(f"{folder}/{account.public}.jwt") as file:
+            assert file.read() == tokens[-1]
+
+
+@test()
+def a_delete_right_after_the_first_update_deletes(context):
+    resolver = "{ type: full, dir: $HW_ACCOUNTS, allow_delete: true }"
+    world = Operated(context, resolver=resolver, jetstream=False)
+    world.server.env["HW_ACCOUNTS"] = f"{world.server.dir}/accounts"
+    accounts = [Key("A") for _ in range(5)]
+    requests = []
+    for account in accounts:
+        requests += [("UPDATE", world.operator.account(account, "x")), ("DELETE", delete_token(world, account))]
+    with world.server:
+        answers = send_together(world, requests)
+        assert not [answer for answer in answers if b'"error"' in answer], answers
+        assert not any(lets_in(world, account) for account in accounts)
+
+
+@test()
+def a_cache_deletes_an_account_whose_file_it_has_evicted(context):
+    resolver = '{ type: cache, ttl: "50ms", dir: $HW_ACCOUNTS }'
+    world = Operated(context, resolver=resolver, more='leafnodes { listen: "127.0.0.1:-1" }\n', jetstream=False)
+    folder = world.server.env["HW_ACCOUNTS"] = f"{world.server.dir}/accounts"
+    account = Key("A")
+    with world.server:
+        assert b"updated" in world.ask("$SYS.REQ.CLAIMS.UPDATE", world.operator.account(account, "x")).data
+        until(lambda: not os.path.exists(f"{folder}/{account.public}.jwt"), "the eviction")
+        answer = world.ask("$SYS.REQ.CLAIMS.DELETE", delete_token(world, account)).data
+        assert b"deleted 1 accounts" in answer, answer
+        assert not lets_in(world, account)
+
+
+@test()
+def the_log_names_an_account_whose_file_can_not_be_read(context):
+    world = Operated(context, resolver="{ type: full, dir: $HW_ACCOUNTS }", jetstream=False)
+    folder = world.server.env["HW_ACCOUNTS"] = world.server.dir
+    account = Key("A")
+    os.symlink("nowhere", f"{folder}/{account.public}.jwt")
+    with world.server as server:
+        assert f"Account is left out: {account.public}" in server.log_text(), server.log_text()
