@@ -79,6 +79,7 @@ typedef struct WriteJob {
     LogPosition from;
     LogPosition floor;       /* of this checkpoint */
     LogPosition older_floor; /* out: of the one before */
+    Status saved;            /* not OK: a state is missing, and the job only syncs the log */
     Status status;
     IndexFileNames needed; /* by the two newest checkpoints */
     Map needed_names;      /* the same, while the folder is listed */
@@ -253,7 +254,7 @@ static void begin(Checkpointer *checkpointer) {
 }
 
 static void on_saved(Worker *here, Mail *mail);
-static void write_out(Checkpointer *checkpointer, States states);
+static void write_out(Checkpointer *checkpointer, States states, Status saved);
 
 /* What the journal itself knows of a group whose state is saved. */
 static void save_replica(Saving *saving, const JournalGroup *group, State *state) {
@@ -403,21 +404,14 @@ static void on_saved(Worker *here, Mail *mail) {
         vec_push(&states, ((State){.group = CHECKPOINT_REPLICAS, .bytes = saving->replicas}));
     else
         buf_done(&saving->replicas);
-    bool has_failed = saving->has_failed, is_full = saving->is_full;
+    Status saved = OK;
+    if (saving->has_failed) {
+        saved = saving->is_full ? ERR_FULL : ERR_IO;
+        states_done(&states);
+    }
     mem_free(saving);
     checkpointer->saving = NULL;
-    if (!has_failed) {
-        write_out(checkpointer, states);
-        return;
-    }
-    states_done(&states);
-    LOG_WARNING("checkpoint not made: a stream's index could not be written", "dir=%s",
-                checkpointer->store->dir);
-    if (is_full)
-        log_lend_space(checkpointer->store->log);
-    checkpoint_abandon(checkpointer->writer);
-    checkpointer->writer = NULL;
-    rest(checkpointer, PHASE_IDLE);
+    write_out(checkpointer, states, saved);
 }
 
 /* --- writing --- */
@@ -471,8 +465,11 @@ static void write_index_file(OffloadJob *job) {
         buf_done(&state->bytes);
     }
     /* What the states say must be in the log: with sync_interval it may still be on its way, and
-     * what was moved would be lost with it. */
+     * what was moved would be lost with it. A checkpoint that fails needs the sync too, as it
+     * counts towards giving up the places that records were moved from. */
     write->status = log_sync_from(write->checkpointer->store->log, write->from);
+    if (write->saved != OK)
+        write->status = write->saved;
     if (write->status == OK)
         write->status = checkpoint_finish(write->writer, write->floor, &write->older_floor);
     else
@@ -509,19 +506,22 @@ static void write_done(Worker *here, OffloadJob *job) {
                              atomic_count_get(&checkpointer->store->checkpoint_begun));
         if (write->older_floor != 0)
             raise_floor(checkpointer, write->older_floor);
+    } else if (write->saved != OK) {
+        LOG_WARNING("checkpoint not made: a stream's index could not be written", "dir=%s",
+                    checkpointer->store->dir);
     } else {
         LOG_WARNING("checkpoint not written", "dir=%s why=%s", checkpointer->store->dir,
                     status_text(write->status));
-        if (write->status == ERR_FULL)
-            log_lend_space(checkpointer->store->log);
     }
+    if (write->status == ERR_FULL)
+        log_lend_space(checkpointer->store->log);
     checkpointer->write = NULL;
     write_free(write);
     rest(checkpointer, PHASE_IDLE);
 }
 
 /* Takes states. */
-static void write_out(Checkpointer *checkpointer, States states) {
+static void write_out(Checkpointer *checkpointer, States states, Status saved) {
     JournalStore *store = checkpointer->store;
     checkpointer->phase = PHASE_WRITING;
     log_save_end(store->log);
@@ -531,6 +531,7 @@ static void write_out(Checkpointer *checkpointer, States states) {
     write->job.home = store->all[0];
     write->checkpointer = checkpointer;
     write->states = states;
+    write->saved = saved;
     write->index_dir = store->index_dir;
     write->from = checkpointer->begun_last;
     write->floor = checkpointer->floor;
