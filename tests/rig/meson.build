@@ -45,7 +45,7 @@ world_lib = static_library(
 )
 own_wraps = {
   'crowd_test': ['-Wl,--wrap=consumer_new_copy,--wrap=consumer_shown_replicas',
-    '-Wl,--wrap=consumer_archive_write'],
+    '-Wl,--wrap=consumer_archive_write,--wrap=group_view_take,--wrap=journal_transfer'],
   'failed_checkpoints_test': ['-Wl,--wrap=stream_build_begin,--wrap=checkpoint_finish'],
   'jsz_test': ['-Wl,--wrap=consumer_info_write,--wrap=consumer_stats,--wrap=stream_state_write'],
   'turns_test': ['-Wl,--wrap=mem_free,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',

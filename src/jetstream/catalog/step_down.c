@@ -110,6 +110,9 @@ static void on_timer(Timer *timer) {
         return;
     }
     map64_remove(&down->js->step_downs, down->group);
+    Stream *stream = map64_get(&down->js->streams, down->group);
+    if (stream) /* also with another replica than the one that began */
+        stream_end_withdrawal(stream);
     if (group && down->has_paused && journal_is_paused(group))
         journal_resume(down->js->journal, group);
     if (group && !down->has_paused)

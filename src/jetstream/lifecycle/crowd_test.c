@@ -8,7 +8,10 @@
 
 #include <cmocka.h>
 
+#include "io/clock.h"
+#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/leader_advisory.h"
+#include "jetstream/catalog/step_down.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "proto/archive.h"
@@ -36,6 +39,19 @@ WRAP(size_t, consumer_shown_replicas, const Consumer *consumer) {
 WRAP(void, consumer_archive_write, Buf *out, const Consumer *consumer) {
     visits++;
     __real_consumer_archive_write(out, consumer);
+}
+
+static bool has_heir; /* which never takes the lead */
+
+WRAP(bool, group_view_take, const JetStream *js, const JournalGroup *group, GroupView *out_view) {
+    if (!has_heir)
+        return __real_group_view_take(js, group, out_view);
+    *out_view = (GroupView){.count = 1, .peers = {{.replica = replica_of(2, 1)}}};
+    return true;
+}
+
+WRAP(Status, journal_transfer, Journal *journal, JournalGroup *group, uint64_t to) {
+    return OK;
 }
 
 static Stream *stream;
@@ -141,6 +157,26 @@ static void an_entry_between_the_steps_is_in_the_copy(void **state) {
     assert_true(stream->is_started);
     assert_int_equal(consumer_set_count(stream->serving), CONSUMERS - 1);
     assert_null(consumer_set_find(stream->serving, LIT("c0000")));
+}
+
+/* A publish that it took would wait behind the pause, and get no answer when the lead goes. */
+static void a_step_down_between_the_steps_keeps_publishes_away(void **state) {
+    create_crowd(true);
+    lead(false);
+    lead(true);
+    has_heir = true;
+    assert_int_equal(step_down(stream->js, &stream->group, 0), OK);
+    has_heir = false;
+    world.wall_ns += NS_PER_S / 10;
+    world_step(STEPS);
+    assert_true(stream->is_started && journal_is_paused(&stream->group));
+    world_tell("s", "", "y");
+    world_step(4);
+    assert_int_equal(stream->group.held, 0);
+
+    world.wall_ns += 3 * (int64_t)NS_PER_S;
+    world_step(4);
+    assert_string_equal(succeed("s", "z"), "{\"stream\":\"S\",\"seq\":2}");
 }
 
 static void the_advisories_of_a_new_leader_go_in_steps(void **state) {
@@ -288,6 +324,7 @@ int main(void) {
         TEST(a_new_leader_copies_its_consumers_in_steps),
         TEST(the_lead_and_the_stream_may_go_between_the_steps),
         TEST(an_entry_between_the_steps_is_in_the_copy),
+        TEST(a_step_down_between_the_steps_keeps_publishes_away),
         TEST(the_advisories_of_a_new_leader_go_in_steps),
         TEST(a_snapshot_has_its_consumers_as_they_were_when_it_began),
         TEST(a_snapshot_outlasts_the_lead),

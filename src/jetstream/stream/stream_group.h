@@ -15,8 +15,9 @@ void stream_parts_configure(Stream *stream);
 void stream_subscribe(Stream *stream);
 void stream_unsubscribe(Stream *stream);
 /* Until it unsubscribes, the other servers send it no more publishes. It takes those on their way.
- */
+ * It does not subscribe anew before stream_end_withdrawal, or the end of its lead. */
 void stream_withdraw(Stream *stream);
+void stream_end_withdrawal(Stream *stream);
 /* Sets timers for what is due first. Cheap when nothing changed. */
 void stream_arm(Stream *stream);
 /* An entry was applied or refused: publishers that wait go on when few are left. */

@@ -60,7 +60,7 @@ void stream_parts_new(Stream *stream) {
     make_transforms(stream);
 }
 
-void stream_subscribe(Stream *stream) {
+static void subscribe(Stream *stream) {
     Intake *intake = &stream->parts->intake;
     const StreamConfig *config = stream->config;
     SubjectTable subjects;
@@ -95,6 +95,12 @@ void stream_subscribe(Stream *stream) {
     mem_free(is_missing);
 }
 
+void stream_subscribe(Stream *stream) {
+    const Intake *intake = &stream->parts->intake;
+    if (!intake->is_withdrawn || intake->sub_count)
+        subscribe(stream);
+}
+
 void stream_parts_configure(Stream *stream) {
     StreamParts *parts = stream->parts;
     make_transforms(stream);
@@ -125,12 +131,17 @@ void stream_unsubscribe(Stream *stream) {
 void stream_withdraw(Stream *stream) {
     Intake *intake = &stream->parts->intake;
     uint64_t lead_ns = intake->lead_ns;
+    intake->is_withdrawn = true;
     if (intake->sub_count == 0)
         return;
     stream_unsubscribe(stream);
     intake->port.ops = &withdrawn_ops;
-    stream_subscribe(stream);
+    subscribe(stream);
     intake->lead_ns = lead_ns; /* it is the same lead */
+}
+
+void stream_end_withdrawal(Stream *stream) {
+    stream->parts->intake.is_withdrawn = false;
 }
 
 void stream_parts_stop(Stream *stream) {
@@ -142,6 +153,7 @@ void stream_parts_stop(Stream *stream) {
 void stream_parts_abandon(Stream *stream) {
     StreamParts *parts = stream->parts;
     stream_parts_stop(stream);
+    stream_end_withdrawal(stream);
     parts->expiry.due_ns = INT64_MAX;
     update_race_free(parts->race);
     parts->race = NULL;
