@@ -17,7 +17,7 @@ enum {
     FETCH_TRIES_MAX = 8,
 };
 
-typedef enum Progress { BATCH_MORE, BATCH_DONE, BATCH_WAITS, BATCH_SEARCHES } Progress;
+typedef enum Progress { BATCH_MORE, BATCH_DONE, BATCH_WAITS, BATCH_SEARCHES, BATCH_FAILS } Progress;
 
 static void batch_ready(Wait *wait, WaitEnd end);
 static void batch_drained(DrainWait *drain);
@@ -104,8 +104,11 @@ static Progress send_slice(DirectBatch *batch) {
         if (status == OK) {
             send_one(batch, &msg);
             stored_msg_done(&msg);
+        } else if (status == ERR_NOT_FOUND || status == ERR_CORRUPT ||
+                   stream_is_damaged(batch->stream, seq)) {
+            batch->pending -= batch->pending > 0;
         } else {
-            batch->pending -= batch->pending > 0; /* gone meanwhile, or damaged */
+            return BATCH_FAILS; /* the disk may give it later, so it is not skipped */
         }
         step_over(batch, seq);
         if (batch->sent - sent >= BATCH_MESSAGES_PER_TURN ||
@@ -167,8 +170,11 @@ static void go_on(DirectBatch *batch) {
 
     search_free(batch->search);
     batch->search = NULL;
-    if (progress == BATCH_DONE) {
-        send_end(batch);
+    if (progress == BATCH_DONE || progress == BATCH_FAILS) {
+        if (progress == BATCH_DONE)
+            send_end(batch);
+        else
+            direct_send_unread(batch->api, batch->stream, batch->reply);
         if (batch->is_on_heap)
             mem_free(batch);
         return;

@@ -79,6 +79,10 @@ void direct_send_interrupted(const Stream *stream, Slice reply, WaitEnd end) {
                         is_absent ? not_found : LIT("503"));
 }
 
+void direct_send_unread(Api *api, const Stream *stream, Slice reply) {
+    api_send_status(api, stream->account, reply, damaged);
+}
+
 /* A single message that comes from the disk. */
 typedef struct SingleWait {
     Wait wait;

@@ -32,6 +32,9 @@ void direct_message_send(Api *api, Stream *stream, const DirectPick *pick);
 /* Answers a get whose wait has ended with WAIT_GONE or WAIT_ABANDONED. */
 void direct_send_interrupted(const Stream *stream, Slice reply, WaitEnd end);
 
+/* Answers a get whose message the disk has not given. */
+void direct_send_unread(Api *api, const Stream *stream, Slice reply);
+
 /* The stored headers followed by Nats-Stream, -Subject, -Sequence, -Time-Stamp; not closed.
  * Replaces out. */
 void direct_write_headers(Buf *out, const Stream *stream, const StoredMsg *msg);

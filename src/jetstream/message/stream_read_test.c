@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -14,7 +15,7 @@
 enum { MESSAGES = 3 * UNREADABLE_MAX, TRIES = 10 };
 
 static const Stream *start_on_a_disk_that_does_not_read(void) {
-    (void)world_ask("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}");
+    (void)world_ask("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"allow_direct\":true}");
     for (unsigned i = 0; i < MESSAGES; i++)
         (void)world_ask("S", "text");
     world_close();
@@ -49,12 +50,23 @@ static void those_that_nobody_asks_for_any_more_make_room(void **state) {
     assert_int_equal(stream->state.damaged, UNREADABLE_MAX);
 }
 
+static void a_batch_skips_no_message_that_may_be_read_later(void **state) {
+    static const char *const requests[] = {"{\"seq\":1,\"batch\":1}", "{\"multi_last\":[\"S\"]}"};
+    (void)start_on_a_disk_that_does_not_read();
+    for (size_t i = 0; i < 2; i++)
+        assert_non_null(strstr(world_ask("$JS.API.DIRECT.GET.S", requests[i]), "NATS/1.0 500"));
+    disk_sim_fail_reads(0, 0);
+    world.wall_ns += NS_PER_S;
+    assert_non_null(strstr(world_ask("$JS.API.DIRECT.GET.S", requests[0]), "Nats-Sequence: 1|"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(very_many_unreadable_messages_are_given_up_too),
         TEST(those_that_nobody_asks_for_any_more_make_room),
+        TEST(a_batch_skips_no_message_that_may_be_read_later),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
