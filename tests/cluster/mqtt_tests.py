@@ -3,7 +3,7 @@
 import signal
 
 from mqtt_wire import PUBCOMP, PUBREC, PUBREL, Publish, device
-from replicas import lead_from
+from replicas import administer, lead_from, until_meta
 from rig import ask, healthy_cluster
 from run import test
 from server import until
@@ -89,3 +89,12 @@ def a_message_of_qos_2_comes_once_although_its_ack_died_with_the_leader(context)
             cluster["n3"].kill()
         connected(cluster["n1"], then=lambda sender: sender.publish("a", "second", 1))
         assert one.receive().payload == b"second"
+
+
+@test(only_ours=True)
+def mqtt_asks_for_no_replica_on_a_removed_server(context):
+    with healthy_cluster(context.binary, conf=MQTT) as cluster, cluster["n1"].wire() as wire:
+        administer(cluster["n1"], "SERVER.REMOVE", {"peer": "n3"})
+        until_meta(cluster["n1"], 2, 2)
+        connected(cluster["n1"])
+        assert [one["config"]["num_replicas"] for one in ask(wire, "STREAM.LIST")["streams"]] == [2] * 5

@@ -1,6 +1,6 @@
 """Which servers get the replicas of a new stream, and which one leads it."""
 
-from replicas import configure, create_filled, error_of, lead_from, messages_of, until_on
+from replicas import configure, create_filled, error_of, lead_from, messages_of, until_on, wipe
 from rig import SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import until
@@ -106,3 +106,16 @@ def the_system_account_reaches_the_cluster_by_its_domain(context):
     with healthy_cluster(context.binary, domain="hub") as cluster, cluster["n1"].wire(**SYSTEM) as wire:
         answer = wire.request("$JS.hub.API.SERVER.REMOVE", '{"peer": "nobody"}')
         assert b'"err_code":' in answer.data, answer
+
+
+@test(only_ours=True)
+def the_server_of_the_client_leads_also_when_it_has_replaced_another(context):
+    with healthy_cluster(context.binary) as cluster:
+        leader = cluster["n1"].get("/jsz")["meta_cluster"]["leader"]
+        for member in [one for one in cluster if one.name != leader] * 2:
+            wipe(member)
+            member.start()
+            cluster.until_healthy()
+            with member.wire() as wire:
+                assert configure(wire, "CREATE", "S", 3)["cluster"]["leader"] == member.name
+                ask(wire, "STREAM.DELETE.S")

@@ -34,7 +34,11 @@ static size_t replicas_of(const Broker *broker) {
         return 1;
     /* A device may come before all servers have joined: the routes tell how many to expect. */
     const size_t members = js->servers.len + 1, routes = brokers->settings.route_count;
-    const size_t servers = members > routes ? members : routes;
+    size_t servers = members > routes ? members : routes;
+    uint64_t number;
+    void *server;
+    for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);)
+        servers -= atomic_count_get(&((const RemoteServer *)server)->has_left);
     return servers < REPLICAS_DEFAULT_MAX ? servers : REPLICAS_DEFAULT_MAX;
 }
 

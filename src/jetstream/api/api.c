@@ -369,7 +369,8 @@ static uint32_t number_of_server(const JetStream *js, Slice name) {
     void *server;
 
     for (size_t at = 0; map64_next(&js->servers, &at, &number, &server);)
-        if (slice_equal(remote_server_name(server), name))
+        if (!atomic_count_get(&((const RemoteServer *)server)->has_left) &&
+            slice_equal(remote_server_name(server), name))
             return (uint32_t)number;
     return 0;
 }

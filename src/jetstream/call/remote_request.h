@@ -24,6 +24,7 @@ typedef struct RemoteServer {
     AtomicCount reported_ns, is_lost;
     AtomicCount unfit_until_ns; /* until then it asks for no lead */
     AtomicCount level;          /* of its release; OWN_LEVEL when it has left the cluster */
+    AtomicCount has_left;       /* it is removed or replaced, or about to be removed */
     uint16_t name_len;
     char name[];
 } RemoteServer;
