@@ -32,7 +32,7 @@ static bool may_have_any(const ServerSubs *subs, const Worker *here, const Accou
 bool server_subs_collect(ServerSubs *subs, const Worker *here) {
     for (unsigned parts = 0; subs->account_at < bus_account_count(here->bus);) {
         Account *account = bus_account(here->bus, subs->account_at);
-        if (!may_have_any(subs, here, account)) {
+        if (subs->sub_at == 0 && !may_have_any(subs, here, account)) {
             subs->account_at++;
             continue;
         }
