@@ -160,9 +160,9 @@ static void leave_end(Chore *chore) {
 
 void leaf_remove_subs(LeafConn *leaf) {
     map_done(&leaf->barred);
-    if (port_may_leave_at_once(&leaf->port, leaf->subs.len)) {
-        for (size_t at = 0; !drop_some(leaf, &leaf->subs, &at);)
-            ;
+    /* However much the turn has done: messages for queue members that are left are lost. */
+    if (leaf->subs.len <= LEAF_SUBS_PER_TURN) {
+        (void)drop_some(leaf, &leaf->subs, &(size_t){0});
         map_done(&leaf->subs);
         return;
     }

@@ -120,6 +120,22 @@ static void those_that_are_left_get_nothing_and_the_server_may_stop(void **state
     buf_done(&subject);
 }
 
+/* Until they have gone, its queue members take their share of messages, which is lost. */
+static void few_go_at_once_however_much_the_turn_has_done(void **state) {
+    enum { FEW = 100 };
+    Buf lines = {0};
+    for (unsigned i = 0; i < FEW; i++)
+        buf_printf(&lines, "LS+ s.%u q 1\r\n", i);
+    assert_int_equal(send(many, lines.ptr, lines.len, 0), lines.len);
+    buf_done(&lines);
+    turn();
+    assert_int_equal(subs_in_bus(), FEW);
+    worker_spend(all[0], WORKER_BUDGET);
+    leaf_close(all[0]->leafnodes->accounts[0]->leafs.at[0], "Kicked", NULL);
+    assert_int_equal(subs_in_bus(), 0);
+    (void)close(many);
+}
+
 static void deliver_nothing(Port *port, Sub *sub, const Message *message) {
 }
 
@@ -213,6 +229,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(other_leafnodes_hear_of_each_that_comes_and_goes),
         TEST(those_that_are_left_get_nothing_and_the_server_may_stop),
+        TEST(few_go_at_once_however_much_the_turn_has_done),
         TEST(a_new_leafnode_knows_an_inbox_before_it_gets_the_request),
         TEST(interest_may_change_while_a_new_leafnode_is_told),
         TEST(a_new_leafnode_may_close_and_the_server_stop_while_it_is_told),
