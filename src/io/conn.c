@@ -96,6 +96,16 @@ char *conn_reserve(Conn *conn, size_t n) {
     return reserve_slow(conn, n);
 }
 
+/* It waits for no crowd: it would hold its publishers up, and reach pending_max though its peer is
+ * not slow. */
+__attribute__((noinline)) static void set_congested(Conn *conn) {
+    conn->is_congested = true;
+    if (conn->blocked_since_ns != 0)
+        return;
+    list_remove(&conn->flush_link);
+    conn_flush_later(conn);
+}
+
 /* n bytes were added to the last piece. A blocked connection is in another list, so it is not
  * listed here. */
 static inline void added(Conn *conn, size_t n) {
@@ -105,8 +115,9 @@ static inline void added(Conn *conn, size_t n) {
     loop->out.appended += n;
     if (!link_is_listed(&conn->flush_link))
         list_push_back(loop->crowd.depth ? &loop->crowd.conns : &loop->flush, &conn->flush_link);
-    if (conn->congested_bytes != 0 && conn->pending_bytes > conn->congested_bytes)
-        conn->is_congested = true;
+    if (conn->congested_bytes != 0 && conn->pending_bytes > conn->congested_bytes &&
+        !conn->is_congested)
+        set_congested(conn);
     /* While the socket takes data only the end of the turn can tell what is really pending. */
     if (conn->blocked_since_ns != 0 && conn->pending_max != 0 &&
         conn->pending_bytes > conn->pending_max)
@@ -238,11 +249,19 @@ static bool has_output(const Conn *conn) {
     return conn->codec ? conn_has_coded_output(conn) : conn->pending_bytes != 0;
 }
 
+/* The peer has closed, and some of what it sent before still waits for its turn. */
+static bool has_last_input(const Conn *conn, int why) {
+    return (why == EPIPE || why == ECONNRESET) && conn_takes_input(conn) &&
+           (conn->has_yielded || conn->is_readable);
+}
+
 /* Of bytes that were to go n went, or none because of why (errno). False: that is all for now, and
  * conn is in the list where it belongs. */
 static bool note_written(Conn *conn, ssize_t n, int why, size_t bytes, size_t *written) {
     if (n < 0 && why == EINTR)
         return true;
+    if (n < 0 && has_last_input(conn, why))
+        n = (ssize_t)bytes; /* they are dropped, and the end of the input closes conn */
     if (n < 0 && why != EAGAIN) {
         conn->error = why;
         conn_close(conn, conn->state == CONN_FLUSHING ? conn->end : CONN_END_WRITE_ERROR);

@@ -37,11 +37,12 @@ static bool remove_queue_members(ClientLeave *leave) {
     return false;
 }
 
-/* Every worker learns of each removal, and would take all that has piled up in one turn. */
+/* Every worker learns of each removal, and would take all that has piled up in one turn. A few
+ * never wait: a flood of messages can keep a worker behind for as long as it lasts. */
 static bool step(Chore *chore) {
     ClientLeave *leave = (ClientLeave *)chore;
     Port *port = &leave->client->port;
-    if (bus_has_worker_behind(port->home->bus))
+    if (leave->subs.len > CLIENT_SUBS_PER_TURN && bus_has_worker_behind(port->home->bus))
         return false;
     if (port->is_leaving) {
         if (remove_queue_members(leave))
@@ -81,7 +82,7 @@ void client_leave(Client *client) {
     client->clients->stats.subscriptions -= client->subs.len;
     client->subs = (SubTable){0};
     client->port.ops = &left_port_ops;
-    if (client->had_queue && (worker_is_spent(client->port.home) || !remove_queue_members(leave)))
+    if (client->had_queue && !remove_queue_members(leave))
         port_begin_leaving(&client->port);
     chore_begin(client->clients->home, &leave->chore);
 }

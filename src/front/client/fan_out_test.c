@@ -126,6 +126,19 @@ static void another_worker_gets_them_no_faster_than_it_delivers(void **state) {
     publish_and_close_on(1);
 }
 
+/* The first PONG draws a reset, and the server cannot write the second. */
+static void a_publisher_that_closes_without_reading_loses_nothing(void **state) {
+    Peer *subscriber = subscriber_on(0), *publisher = peer_on(0);
+    buf_clear(&lines);
+    for (unsigned i = 0; i < MESSAGES; i++)
+        buf_printf(&lines, "PING\r\nPUB wide 3\r\n%03u\r\n", i);
+    send_at_once(publisher, buf_slice(&lines));
+    close_peers(1);
+    deliver_all(subscriber);
+    expect_in_order(subscriber);
+    RIG_UNTIL(&rig, rig_stats(&rig).open == spare_count + 1);
+}
+
 static void the_messages_of_many_publishers_take_several_turns(void **state) {
     Peer *subscriber = subscriber_on(0);
     for (unsigned i = 0; i < MESSAGES; i++)
@@ -190,6 +203,24 @@ static void a_crowd_with_much_pending_is_written_to_sooner(void **state) {
     assert_in_range(peers_with_input(CROWD), WRITES_PER_TURN + 1, CROWD);
 }
 
+/* Else its publishers would stall, and it would reach max_pending without being slow. */
+static void a_congested_connection_does_not_wait_for_its_crowd(void **state) {
+    enum { SIZE = 20000 };
+    rig_close(&rig);
+    rig_prepare(&rig);
+    rig.options.max_pending = SIZE + SIZE / 2;
+    rig_open(&rig);
+    Peer *publisher = open_crowd(), *last = peers[CROWD - 1];
+    peer_send(last, "SUB own 2\r\n");
+    peer_expect_before_pong(last, "");
+    buf_printf(&lines, "PUB wide 1\r\na\r\nPUB own %d\r\n%*s\r\n", SIZE, SIZE, "");
+    send_at_once(publisher, buf_slice(&lines));
+    while (rig_stats(&rig).out_msgs <= CROWD)
+        turn(0);
+    peer_pump(last);
+    assert_true(slice_starts_with(buf_slice(&last->got), LIT("MSG wide 1 1\r\na\r\nMSG own 2 ")));
+}
+
 static void the_last_of_a_burst_reaches_all_of_a_crowd(void **state) {
     enum { BURST = 700 };
     publish_at_once(open_crowd(), BURST);
@@ -221,7 +252,7 @@ static void many_clients_subscribe_and_close_in_several_turns(void **state) {
     for (unsigned i = 0; i < CLIENTS; i++) {
         buf_clear(&lines);
         for (unsigned k = 0; k < EACH; k++)
-            buf_printf(&lines, i % 2 ? "SUB s.%u %u\r\n" : "SUB s.%u q %u\r\n", k, k);
+            buf_printf(&lines, k % 50 ? "SUB s.%u %u\r\n" : "SUB s.%u q %u\r\n", k, k);
         send_at_once(peers[i], buf_slice(&lines));
     }
     change_in_steps_to(few + (uint64_t)CLIENTS * EACH);
@@ -229,20 +260,53 @@ static void many_clients_subscribe_and_close_in_several_turns(void **state) {
     change_in_steps_to(few);
 }
 
-/* Until their queue members have gone, other servers send messages to them. */
-static void clients_with_few_subscriptions_do_not_take_a_turn_each_to_leave(void **state) {
-    enum { CLIENTS = 100, EACH = 40, TURNS = 20 };
-    const uint64_t few = subs_on_worker();
-    for (unsigned k = 0; k < EACH; k++)
-        buf_printf(&lines, "SUB s.%u q %u\r\n", k, k);
-    for (unsigned i = 0; i < CLIENTS; i++) {
-        peer_send(peer_on(0), buf_text(&lines));
-        peer_expect_before_pong(peers[i], "");
+enum { POOL = 100, SUBS_IN_POOL = 40 };
+
+/* Returns when the server has seen all of them close. */
+static void close_pool(void) {
+    const uint64_t end = rig_deadline(), staying = rig_stats(&rig).open - POOL;
+    close_peers(peer_count - POOL);
+    while (rig_stats(&rig).open > staying) {
+        turn(0);
+        rig_check_deadline(end, "all have closed", __FILE__, __LINE__);
     }
-    close_peers(0);
-    RIG_UNTIL(&rig, rig_stats(&rig).open == spare_count);
+}
+
+static void open_pool(const char *queue) {
+    buf_clear(&lines);
+    for (unsigned k = 0; k < SUBS_IN_POOL; k++)
+        buf_printf(&lines, "SUB s.%u %s %u\r\n", k, queue, k);
+    for (unsigned i = 0; i < POOL; i++) {
+        Peer *peer = peer_on(0);
+        peer_send(peer, buf_text(&lines));
+        peer_expect_before_pong(peer, "");
+    }
+}
+
+/* Until they have gone, other servers send messages to them, and those are lost. */
+static void queue_members_of_clients_that_close_together_go_at_once(void **state) {
+    const uint64_t few = subs_on_worker();
+    open_pool("q");
+    close_pool();
+    assert_int_equal(subs_on_worker(), few);
+}
+
+/* A flood of messages can keep it behind for as long as it lasts. */
+static void
+clients_with_few_subscriptions_leave_in_few_turns_though_a_worker_is_behind(void **state) {
+    enum { TURNS = 20 };
+    Peer *subscriber = peer_on(1);
+    peer_send(subscriber, "SUB flood 1\r\n");
+    peer_expect_before_pong(subscriber, "");
+    const uint64_t few = subs_on_worker();
+    open_pool("");
+    Bus *bus = rig.all[0]->bus;
+    const Message message = {.subject = LIT("flood")};
+    while (!bus_has_worker_behind(bus))
+        assert_int_equal(bus_publish(bus_account(bus, 0), message.subject, &message, NULL), 1);
+    close_pool();
     for (unsigned i = 0; i < TURNS; i++)
-        rig_step(&rig);
+        turn(0);
     assert_int_equal(subs_on_worker(), few);
 }
 
@@ -269,13 +333,16 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(the_messages_of_one_read_take_several_turns),
         TEST(another_worker_gets_them_no_faster_than_it_delivers),
+        TEST(a_publisher_that_closes_without_reading_loses_nothing),
         TEST(the_messages_of_many_publishers_take_several_turns),
         TEST(others_are_served_while_a_publisher_waits_for_a_worker),
         TEST(a_crowd_is_written_to_in_several_turns_and_others_go_first),
         TEST(a_crowd_with_much_pending_is_written_to_sooner),
+        TEST(a_congested_connection_does_not_wait_for_its_crowd),
         TEST(the_last_of_a_burst_reaches_all_of_a_crowd),
         TEST(many_clients_subscribe_and_close_in_several_turns),
-        TEST(clients_with_few_subscriptions_do_not_take_a_turn_each_to_leave),
+        TEST(queue_members_of_clients_that_close_together_go_at_once),
+        TEST(clients_with_few_subscriptions_leave_in_few_turns_though_a_worker_is_behind),
         TEST(a_client_subscribes_no_faster_than_other_workers_learn_of_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
