@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "io/clock.h"
+#include "io/conn_codec.h"
 #include "io/conn_private.h"
 
 enum {
@@ -249,10 +250,19 @@ static bool has_output(const Conn *conn) {
     return conn->codec ? conn_has_coded_output(conn) : conn->pending_bytes != 0;
 }
 
+/* A pause holds input up. It outlasts the peer only for an owner that hears of the hang-up. */
+static bool has_paused_input(const Conn *conn) {
+    int in_socket = 0;
+    return conn->state == CONN_OPEN && conn->is_reading_paused && conn->ops->on_hung_up &&
+           (conn->kept.len > 0 || (conn->codec && conn->codec->is_behind) ||
+            (ioctl(conn->watch.fd, FIONREAD, &in_socket) == 0 && in_socket > 0));
+}
+
 /* The peer has closed, and some of what it sent before still waits for its turn. */
 static bool has_last_input(const Conn *conn, int why) {
-    return (why == EPIPE || why == ECONNRESET) && conn_takes_input(conn) &&
-           (conn->has_yielded || conn->is_readable);
+    if (why != EPIPE && why != ECONNRESET)
+        return false;
+    return conn_takes_input(conn) ? conn->has_yielded || conn->is_readable : has_paused_input(conn);
 }
 
 /* Of bytes that were to go n went, or none because of why (errno). False: that is all for now, and
@@ -438,7 +448,7 @@ static void on_event(Watch *watch, uint32_t events) {
     }
     if (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR))
         conn->is_hung_up = true;
-    if ((events & (EPOLLHUP | EPOLLERR)) && !conn_takes_input(conn)) {
+    if ((events & (EPOLLHUP | EPOLLERR)) && !conn_takes_input(conn) && !has_paused_input(conn)) {
         /* Gone in both directions, and nobody wants what it sent before. */
         conn_close(conn, conn->state == CONN_FLUSHING ? conn->end : CONN_END_PEER);
         return;

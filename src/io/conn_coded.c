@@ -254,6 +254,12 @@ static bool tell_of_handshake(Conn *conn, const char *why) {
     return conn->state == CONN_OPEN;
 }
 
+void conn_end_with_codec(Conn *conn) {
+    if (conn->state == CONN_OPEN && conn->codec && conn->codec->has_seen_end &&
+        !(conn->is_reading_paused && conn->kept.len))
+        conn_end_after_flush(conn, conn->end);
+}
+
 Status conn_act_on_coded(Conn *conn, Slice coded) {
     size_t before = conn->kept.len;
     bool was_opening = conn_is_opening(conn);
@@ -280,6 +286,8 @@ Status conn_act_on_coded(Conn *conn, Slice coded) {
         return OK;
     if (was_opening && !has_opened && !tell_of_handshake(conn, failure_of(conn->codec)))
         return OK;
-    conn_end_after_flush(conn, status == ERR_CLOSED ? CONN_END_PEER : CONN_END_READ_ERROR);
+    conn->codec->has_seen_end = true; /* the owner may have pushed another codec meanwhile */
+    conn->end = status == ERR_CLOSED ? CONN_END_PEER : CONN_END_READ_ERROR;
+    conn_end_with_codec(conn);
     return OK;
 }

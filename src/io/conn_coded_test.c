@@ -74,12 +74,16 @@ static Worker **all;
 static Conn conn;
 static int peer;
 static Buf got; /* by the owner */
-static bool is_closed, yields;
+static bool is_closed, yields, pauses;
 static ConnEnd how;
 
 static size_t on_data(Conn *of, char *data, size_t len) {
     if (yields && len > 1 && conn_yield(of))
         len = 1;
+    if (pauses) {
+        conn_pause_reading(of);
+        len = 1;
+    }
     buf_append_bytes(&got, data, len);
     if (len && data[len - 1] == '.')
         conn_close_after_flush(of);
@@ -96,7 +100,7 @@ static int set_up(void **state) {
     static const ConnOps ops = {on_data, NULL, on_closed};
     (void)state;
     codecs = 0;
-    is_closed = yields = false;
+    is_closed = yields = pauses = false;
     if (workers_new(1, &all) != OK)
         return -1;
     peer = rig_conn_open(&conn, all[0], &ops);
@@ -238,6 +242,19 @@ static void codecs_stand_on_each_other(void **state) {
     assert_peer_reads("\x1c\x42\x59\x45\x1e<bye>");
 }
 
+static void the_end_of_a_codec_waits_for_input_that_a_pause_holds_up(void **state) {
+    conn_set_codec(&conn, codec_new((Slice){0}));
+    pauses = true;
+    say("abc!");
+    for (int i = 0; i < 2; i++) {
+        conn_resume_reading(&conn);
+        turns();
+    }
+    assert_string_equal(buf_text(&got), "ABC");
+    assert_true(is_closed);
+    assert_int_equal(how, CONN_END_PEER);
+}
+
 static void a_detached_socket_lives_on(void **state) {
     (void)state;
     ConnCodec *codec = codec_new((Slice){0});
@@ -261,6 +278,7 @@ int main(void) {
         TEST(a_codec_may_end_it_after_the_replies),
         TEST(a_codec_that_is_behind_is_asked_again),
         TEST(the_owner_may_yield_until_the_codec_has_seen_the_end),
+        TEST(the_end_of_a_codec_waits_for_input_that_a_pause_holds_up),
         TEST(codecs_stand_on_each_other),
         TEST(a_detached_socket_lives_on),
     };

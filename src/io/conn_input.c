@@ -261,6 +261,7 @@ void conn_read(Conn *conn) {
             conn_offer_kept(conn);
         if (conn->is_reading_paused && conn->kept.len)
             conn->is_kept_due = true;
+        conn_end_with_codec(conn);
         if (conn_takes_input(conn) && (conn->is_readable || is_behind(conn)))
             conn_read_later(conn);
         return;

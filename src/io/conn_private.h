@@ -30,6 +30,8 @@ void conn_drop_codec(Conn *conn);
 ConnCodec *conn_take_codec(Conn *conn);
 /* n bytes of the lent buffer: acts on what they carry. */
 Status conn_act_on_coded(Conn *conn, Slice coded);
+/* When its codec has seen the end, and no pause holds input up: closes after the flush. */
+void conn_end_with_codec(Conn *conn);
 /* Offers what is kept to the owner (conn_input.c). */
 void conn_offer_kept(Conn *conn);
 /* Lists it for a flush at the end of the turn (conn.c). */

@@ -236,6 +236,52 @@ static void nothing_is_offered_while_reading_is_paused(void **state) {
     buf_done(&frames);
 }
 
+static void on_hung_up(Conn *conn) {
+    (void)conn;
+}
+
+/* late: a frame that waits in the socket; empty = none. */
+static void pause_and_leave(Slice kept, Slice late) {
+    static const ConnOps ops = {on_data, on_drained, on_closed, on_hung_up};
+    Buf frames = {0};
+    owner.conn.ops = &ops;
+    add_frame(&frames, LIT("pause"));
+    if (kept.len)
+        add_frame(&frames, kept);
+    feed(&owner, buf_slice(&frames), frames.len);
+    if (late.len)
+        send_frame(&owner, late);
+    (void)close(owner.peer);
+    owner.peer = -1;
+    turn();
+    conn_append(&owner.conn, LIT("nobody reads this"));
+    turn();
+    buf_done(&frames);
+}
+
+static void resume_until_the_end(const char *payloads) {
+    conn_resume_reading(&owner.conn);
+    for (int i = 0; i < 5; i++)
+        turn();
+    assert_string_equal(buf_text(&owner.payloads), payloads);
+    assert_int_equal(owner.closed, 1);
+}
+
+static void kept_input_outlasts_a_peer_that_leaves_during_a_pause(void **state) {
+    pause_and_leave(LIT("kept"), LIT(""));
+    resume_until_the_end("pausekept");
+}
+
+static void input_in_the_socket_outlasts_a_peer_that_leaves_during_a_pause(void **state) {
+    pause_and_leave(LIT(""), LIT("late"));
+    resume_until_the_end("pauselate");
+}
+
+static void a_peer_that_leaves_no_input_does_not_wait_for_the_end_of_a_pause(void **state) {
+    pause_and_leave(LIT(""), LIT(""));
+    assert_int_equal(owner.closed, 1);
+}
+
 static void pause_arrive(Worker *here, Mail *mail) {
     (void)here;
     (void)mail;
@@ -536,6 +582,12 @@ int main(void) {
                                         tear_down),
         cmocka_unit_test_setup_teardown(nothing_is_offered_while_reading_is_paused, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(kept_input_outlasts_a_peer_that_leaves_during_a_pause,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            input_in_the_socket_outlasts_a_peer_that_leaves_during_a_pause, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_peer_that_leaves_no_input_does_not_wait_for_the_end_of_a_pause, set_up, tear_down),
         cmocka_unit_test_setup_teardown(mail_may_pause_between_read_and_offer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_little_left_over_does_not_hold_the_memory_of_much, set_up,
                                         tear_down),
