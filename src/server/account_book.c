@@ -47,6 +47,29 @@ void account_book_free(AccountBook *book) {
     mem_free(book);
 }
 
+AccountBook *account_book_copy(const AccountBook *book) {
+    AccountBook *copy = mem_alloc(sizeof *copy);
+    Slice key;
+    void *value;
+    *copy = *book;
+    copy->by_key = (Map){0};
+    for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
+        Entry *entry = mem_alloc(sizeof *entry);
+        *entry = *(const Entry *)value;
+        if (entry->token)
+            (void)account_jwt_ref(entry->token);
+        (void)map_put(&copy->by_key, slice_from(entry->key, NKEY_TEXT_LEN), entry);
+    }
+    return copy;
+}
+
+void account_book_restore(AccountBook *book, AccountBook *copy) {
+    const AccountBook given_up = *book;
+    *book = *copy;
+    *copy = given_up;
+    account_book_free(copy);
+}
+
 /* ---- what may come in ---- */
 
 static bool is_listed(const TextList *list, Slice text) {

@@ -10,6 +10,10 @@ typedef struct AccountBook AccountBook;
 AccountBook *account_book_new(void);
 /* NULL-safe. */
 void account_book_free(AccountBook *book);
+/* Another book with the same JWTs and indexes. */
+AccountBook *account_book_copy(const AccountBook *book);
+/* book becomes what copy is, and copy is freed. */
+void account_book_restore(AccountBook *book, AccountBook *copy);
 
 /* A JWT that may become an account's: of a trusted operator, with nothing in it that this server
  * cannot do. subject: whose it has to be; empty = anybody's. ERR_SYNTAX, ERR_DENIED: out_error says

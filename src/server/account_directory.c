@@ -55,6 +55,7 @@ typedef struct ResolverRequest {
 struct AccountDirectory {
     const AccountDirectoryFacts *facts;
     AccountBook *book;
+    AccountBook *before_reload;      /* a copy, while a reload may fail */
     VEC(ResolverRequest *) finished; /* wait for the settling */
     size_t applied; /* the first of those: they only wait until the change has spread */
     size_t under_way, fetches;
@@ -144,6 +145,8 @@ Status account_directory_fill(AccountDirectory *directory, Options *now, bool is
     }
     if (!operator_is_set(&now->operators))
         return OK;
+    if (!is_start)
+        directory->before_reload = account_book_copy(directory->book);
     Status status =
         account_load(directory->book, now, directory->facts->keep_dir, is_start, out_error);
     if (status == OK)
@@ -151,6 +154,14 @@ Status account_directory_fill(AccountDirectory *directory, Options *now, bool is
     if (status == OK && !is_start)
         watch_imports(directory);
     return status;
+}
+
+void account_directory_end_reload(AccountDirectory *directory, bool is_applied) {
+    if (directory->before_reload && !is_applied)
+        account_book_restore(directory->book, directory->before_reload);
+    else
+        account_book_free(directory->before_reload);
+    directory->before_reload = NULL;
 }
 
 /* ---- requests ---- */

@@ -39,6 +39,9 @@ void account_directory_free(AccountDirectory *directory);
 MUST_CHECK Status account_directory_fill(AccountDirectory *directory, Options *now, bool is_start,
                                          Buf *out_error);
 
+/* A reload has ended. Unless it is applied, the accounts are again what they were before it. */
+void account_directory_end_reload(AccountDirectory *directory, bool is_applied);
+
 /* The workers run: from now on, what other servers have and this one lacks is taken over at each
  * interval of the resolver. Accounts that the start could not fetch are asked for again. */
 void account_directory_start(AccountDirectory *directory);

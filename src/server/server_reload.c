@@ -214,6 +214,7 @@ Status server_reload(Server *server, Buf *out_error) {
                                                    &now->cluster.permissions);
     if (status == OK)
         status = apply(server, now, &error);
+    account_directory_end_reload(server->directory, status == OK);
     if (status == OK && is_key_new && server->store != NULL)
         journal_store_set_key(server->store, server->options->jetstream.key);
     if (status == OK)

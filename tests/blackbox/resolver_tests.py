@@ -1,6 +1,9 @@
 """The account resolver keeps the last word on an account, whatever fails or overlaps meanwhile."""
 
+import json
 import os
+import re
+import signal
 import time
 
 from identity import Key
@@ -153,3 +156,48 @@ def the_log_names_an_account_whose_file_can_not_be_read(context):
     os.symlink("nowhere", f"{folder}/{account.public}.jwt")
     with world.server as server:
         assert f"Account is left out: {account.public}" in server.log_text(), server.log_text()
+
+
+def reload(server, conf, said):
+    count = server.log_text().count(said)
+    with open(f"{server.dir}/server.conf", "w") as file:
+        file.write(conf)
+    server.signal(signal.SIGHUP)
+    until(lambda: server.log_text().count(said) > count, server.log_text)
+
+
+def conf_with(world, tokens):
+    """The configuration, with further accounts at the end of resolver_preload."""
+    with open(f"{world.server.dir}/server.conf") as file:
+        head, preload = file.read().split("resolver_preload: {")
+    rows = "".join(f", {account.public}: {token}" for account, token in tokens.items())
+    return head + "resolver_preload: {" + preload.replace(" }", rows + " }", 1)
+
+
+def fail_to_reload(server, conf):
+    reload(server, conf + f'\nlog_file: "{server.dir}/server.conf/log"\n', "Failed to reload")
+
+
+@test()
+def a_reload_that_fails_changes_no_account(context):
+    world, late = Operated(context, jetstream=False), Key("A")
+    with world.server as server:
+        conf = conf_with(world, {late: world.operator.account(late)})
+        fail_to_reload(server, re.sub(f", {world.app.public}: [^,]*", "", conf))
+        subject = f"$SYS.REQ.ACCOUNT.{world.system.public}.CLAIMS.UPDATE"
+        assert b"jwt updated" in world.ask(subject, world.operator.account(world.system, "new")).data
+        assert (lets_in(world, world.app), lets_in(world, late)) == (True, False)
+
+
+@test()
+def accounts_stay_apart_after_a_reload_that_failed(context):
+    world = Operated(context, jetstream=False)
+    accounts = [Key("A") for _ in range(20)]
+    tokens = {account: world.operator.account(account) for account in accounts}
+    with world.server as server:
+        whole = conf_with(world, tokens)
+        fail_to_reload(server, conf_with(world, {account: tokens[account] for account in accounts[:5]}))
+        reload(server, whole, "Reloaded server configuration")
+        for account in accounts:
+            with world.enter(account) as wire:
+                assert json.loads(wire.request("$SYS.REQ.USER.INFO").data)["data"]["account"] == account.public
