@@ -9,7 +9,8 @@
 #include "server/http_get.h"
 
 enum {
-    REQUESTS_MAX = 1024, /* under way; one more is refused */
+    REQUESTS_MAX = 1024,             /* under way; one more is refused */
+    SEARCHES_MAX = REQUESTS_MAX / 2, /* of those, for exporters and wanted accounts; others wait */
     /* Anybody can have an account looked for, and the store needs the offload threads too. Further
      * requests to the web server wait their turn. */
     FETCHES_MAX = 2,
@@ -30,7 +31,7 @@ typedef enum ResolverRequestKind {
  * for settle. */
 typedef struct ResolverRequest {
     OffloadJob job; /* first */
-    Link link;      /* while it waits to be fetched */
+    Link link;      /* while it waits to be sought or fetched */
     ResolverRequestKind kind;
     bool is_lookup; /* it began as REQUEST_FIND */
     AccountDirectory *directory;
@@ -58,8 +59,8 @@ struct AccountDirectory {
     AccountBook *before_reload;      /* a copy, while a reload may fail */
     VEC(ResolverRequest *) finished; /* wait for the settling */
     size_t applied; /* the first of those: they only wait until the change has spread */
-    size_t under_way, fetches;
-    List unfetched; /* oldest first */
+    size_t under_way, fetches, searches;
+    List unfetched, unsought; /* oldest first */
     Map file_users; /* key -> the last request that uses that account's file, or waits for it */
     uint64_t pinned_refusals;
     bool is_changed;
@@ -80,6 +81,7 @@ static void on_search(Timer *timer);
 static void on_bootstrap(Timer *timer);
 static void on_wanting(Timer *timer);
 static void watch_imports(AccountDirectory *directory);
+static void send_request(ResolverRequest *request);
 static void seek_exporters(AccountDirectory *directory, const AccountJwt *token,
                            ResolverRequest *importer);
 
@@ -88,6 +90,7 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     directory->facts = facts;
     directory->book = account_book_new();
     list_init(&directory->unfetched);
+    list_init(&directory->unsought);
     timer_init(&directory->settling, settle);
     timer_init(&directory->expiry, on_expiry);
     timer_init(&directory->search, on_search);
@@ -117,6 +120,8 @@ void account_directory_free(AccountDirectory *directory) {
     for (size_t i = 0; i < directory->finished.len; i++)
         free_request(directory->finished.at[i]);
     vec_done(&directory->finished);
+    for (Link *link; (link = list_pop_front(&directory->unsought));)
+        free_request(CONTAINER_OF(link, ResolverRequest, link));
     map_done(&directory->sought);
     map_done(&directory->file_users);
     account_book_free(directory->book);
@@ -170,13 +175,23 @@ static Slice key_of(const ResolverRequest *request) {
     return slice_of_text(request->key);
 }
 
+/* The search that has waited longest takes the place of the one that ends. */
+static void end_search(AccountDirectory *directory, Slice key) {
+    (void)map_remove(&directory->sought, key);
+    if (list_is_empty(&directory->unsought) ||
+        directory->facts->is_stopping(directory->facts->cookie))
+        directory->searches--;
+    else
+        send_request(CONTAINER_OF(list_pop_front(&directory->unsought), ResolverRequest, link));
+}
+
 /* A client that waits for its account finds the imports in effect: it waits for the exporters too.
  */
 static void finish(ResolverRequest *request) {
     AccountDirectory *directory = request->directory;
     const AccountJwt *token = account_book_find(directory->book, key_of(request));
     if (map_get(&directory->sought, key_of(request)) == request)
-        (void)map_remove(&directory->sought, key_of(request));
+        end_search(directory, key_of(request));
     if (token && !directory->facts->is_stopping(directory->facts->cookie))
         seek_exporters(directory, token, request->is_lookup ? request : NULL);
     for (; request && request->exporters == 0; request = request->importer) {
@@ -240,8 +255,6 @@ static void take_found(ResolverRequest *request) {
                           &token) == OK)
         directory->is_changed |= account_book_put(directory->book, token);
 }
-
-static void send_request(ResolverRequest *request);
 
 /* What another server has is kept here too, as an update. */
 static void on_answer(void *cookie, Slice text) {
@@ -501,16 +514,22 @@ static void on_exporter(void *cookie, Slice account, Slice error) {
     (void)cookie, (void)account, (void)error;
 }
 
-/* importer: the request that waits for the account, or NULL. */
+/* importer: the request that waits for the account, or NULL. It does not wait behind other
+ * searches. */
 static void seek(AccountDirectory *directory, Slice key, ResolverRequest *importer) {
     if (is_confirmed(directory, key) || map_get(&directory->sought, key) ||
         !nkey_is_public(key, NKEY_ACCOUNT))
         return;
     ResolverRequest *request = new_request(directory, REQUEST_FIND, key, on_exporter, NULL);
+    (void)map_put(&directory->sought, key_of(request), request);
+    if (directory->searches == SEARCHES_MAX) {
+        list_push_back(&directory->unsought, &request->link);
+        return;
+    }
+    directory->searches++;
     request->importer = importer;
     if (importer)
         importer->exporters++;
-    (void)map_put(&directory->sought, key_of(request), request);
     send_request(request);
 }
 
@@ -519,7 +538,7 @@ static void seek_exporters(AccountDirectory *directory, const AccountJwt *token,
     const ImportList *imports = &token->claims.imports;
     if ((*directory->facts->options)->operators.resolver.kind == RESOLVER_MEMORY)
         return;
-    for (size_t i = 0; i < imports->count && directory->sought.len < REQUESTS_MAX / 2; i++)
+    for (size_t i = 0; i < imports->count; i++)
         if (!account_book_find(directory->book, imports->at[i].account))
             seek(directory, imports->at[i].account, importer);
 }
@@ -582,7 +601,7 @@ static void on_wanting(Timer *timer) {
         if (is_confirmed(directory, key)) {
             mem_free(map_remove(&directory->wanted, key));
             directory->want_again_ns = WANT_AGAIN_NS_MIN;
-        } else if (directory->sought.len < REQUESTS_MAX / 2) {
+        } else {
             seek(directory, key, NULL);
         }
     }

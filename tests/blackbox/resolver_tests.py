@@ -158,6 +158,18 @@ def the_log_names_an_account_whose_file_can_not_be_read(context):
         assert f"Account is left out: {account.public}" in server.log_text(), server.log_text()
 
 
+@test()
+def exporters_that_stay_missing_do_not_starve_the_search_for_others(context):
+    world, web = with_web(context)
+    exporters = [Key("A").public for _ in range(520)]
+    imports = [{"subject": f"s.{n}", "account": key, "type": "stream"} for n, key in enumerate(exporters)]
+    web.pages[world.app.public] = world.token(imports=imports)
+    with world.server:
+        lets_in(world, world.app)
+        until(lambda: set(exporters) <= set(web.asked), "a search for each exporter")
+    web.close()
+
+
 def reload(server, conf, said):
     count = server.log_text().count(said)
     with open(f"{server.dir}/server.conf", "w") as file:
