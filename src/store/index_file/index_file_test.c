@@ -12,6 +12,7 @@
 #include "base/rand.h"
 #include "base/vec.h"
 #include "io/disk.h"
+#include "store/index_file/index_file_format.h"
 
 /* What an index file should hold, as arrays that are searched from end to end. */
 typedef struct Known {
@@ -378,6 +379,47 @@ static void a_merged_index_file_is_as_one_written_at_once(void **state) {
     }
 }
 
+/* The buckets that a search for an absent subject reads, on average. */
+static size_t buckets_of_a_miss(const IndexFile *file) {
+    Slice hash = index_file_section(file, INDEX_FILE_HASH);
+    const IndexFileBucket *buckets = (const void *)hash.ptr;
+    size_t count = hash.len / sizeof *buckets, read = 0;
+    for (size_t first = 0; first < count; first++) {
+        size_t n = 1;
+        while (n < count && buckets[(first + n - 1) % count].passed)
+            n++;
+        read += n;
+    }
+    return read / count;
+}
+
+/* Each merge replaces the oldest fifth of the subjects. */
+static void searches_stay_short_while_subjects_come_and_go(void **state) {
+    (void)state;
+    enum { PAGES = 5, MERGES = 100 };
+    uint64_t has[PAGES][INDEX_FILE_PAGE_WORDS];
+    IndexFile *file = NULL;
+    memset(has, 0xff, sizeof has);
+    for (uint64_t page = 1; page <= MERGES; page++) {
+        Knowns added = {0};
+        for (uint64_t i = 0; i < INDEX_FILE_PAGE_SLOTS; i++) {
+            Known known = {.seq = page * INDEX_FILE_PAGE_SLOTS + i};
+            snprintf(known.subject, sizeof known.subject, "k.%llu", (unsigned long long)known.seq);
+            vec_push(&added, known);
+        }
+        if (page > PAGES)
+            memset(has[0], 0, sizeof has[0]);
+        write_index_file(file, (const void *)has, NULL, 0, &added);
+        index_file_free(file);
+        assert_int_equal(index_file_open(path, cipher, &file), OK);
+        assert_in_range(buckets_of_a_miss(file), 1, 8);
+        for (size_t i = 0; i < added.len; i++)
+            assert_true(index_file_find(file, slice_of_text(added.at[i].subject), &(uint32_t){0}));
+        vec_done(&added);
+    }
+    index_file_free(file);
+}
+
 static void an_index_file_without_messages_is_one(void **state) {
     (void)state;
     Knowns none = {0};
@@ -499,6 +541,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_index_file_gives_back_what_was_written),
         TEST(a_merged_index_file_is_as_one_written_at_once),
+        TEST(searches_stay_short_while_subjects_come_and_go),
         TEST(an_index_file_without_messages_is_one),
         TEST(damage_is_found_and_the_places_survive),
         TEST(damage_during_a_merge_gets_no_good_checksum),

@@ -206,13 +206,24 @@ void index_file_merge_free_hash(IndexFileMerge *merge) {
     merge->buckets = NULL;
 }
 
+/* A search for an absent subject goes on up to a bucket that nobody has passed. Subjects that come
+ * and go leave ever fewer of those. */
+static bool is_hash_worn(const IndexFile *file) {
+    Slice hash = index_file_section(file, INDEX_FILE_HASH);
+    const IndexFileBucket *buckets = (const void *)hash.ptr;
+    size_t count = hash.len / sizeof *buckets, passed = 0;
+    for (size_t b = 0; b < count; b++)
+        passed += buckets[b].passed != 0;
+    return passed > count / 2;
+}
+
 static void begin_hash(IndexFileMerge *merge) {
     const IndexFileInput *in = merge->in;
     uint64_t max = merge->base_subjects - merge->dead_count + in->text_count;
     uint64_t has =
         in->base ? index_file_section(in->base, INDEX_FILE_HASH).len / sizeof(IndexFileBucket) : 0;
-    merge->is_hash_kept =
-        has && has * BUCKET_KEPT_FULL >= max && merge->dead_count <= merge->base_subjects / 4;
+    merge->is_hash_kept = has && has * BUCKET_KEPT_FULL >= max &&
+                          merge->dead_count <= merge->base_subjects / 4 && !is_hash_worn(in->base);
     if (merge->is_hash_kept) {
         merge->out->head.bucket_count = has;
         return;
@@ -222,8 +233,7 @@ static void begin_hash(IndexFileMerge *merge) {
     merge->buckets = (void *)io_memory_new(bucket_bytes(merge));
 }
 
-/* A dead one leaves its slot; that others went past it stays counted, which costs a look at most.
- */
+/* A dead one leaves its slot. The buckets that it has passed still count it. */
 static void renumber(IndexFileMerge *merge) {
     const IndexFileBucket *from =
         (const void *)index_file_section(merge->in->base, INDEX_FILE_HASH).ptr;
