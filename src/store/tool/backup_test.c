@@ -232,6 +232,31 @@ static void index_runs_are_taken_along_and_brought_back(void **state) {
     assert_true(access(none, F_OK) != 0);
 }
 
+static void an_index_file_that_is_being_written_is_left_out(void **state) {
+    (void)state;
+    CLEANUP(path_free) char *unfinished = path_join(rig.store, "idx/1.4.run~");
+    CLEANUP(path_free) char *idx = path_join(rig.store, "idx");
+    CLEANUP(path_free) char *copy = path_join(rig.target, "idx/1.4.run~");
+    put(1000, LIT("a"));
+    assert_int_equal(disk_make_dirs(idx), OK);
+    assert_int_equal(disk_write_file(unfinished, LIT("half a run"), 0600), OK);
+    (void)back_up();
+    assert_true(access(copy, F_OK) != 0);
+}
+
+/* Nobody can open a link to itself, not even root. */
+static void an_index_file_that_does_not_open_fails_the_backup(void **state) {
+    (void)state;
+    BackupReport report;
+    CLEANUP(path_free) char *idx = path_join(rig.store, "idx");
+    CLEANUP(path_free) char *run = path_join(idx, "1.3.run");
+    put(1000, LIT("a"));
+    assert_int_equal(disk_make_dirs(idx), OK);
+    assert_int_equal(symlink(run, run), 0);
+    assert_int_equal(backup_run(rig.store, rig.target, &report), ERR_IO);
+    assert_string_equal(report.why, "index file not copied");
+}
+
 /* A store that crashed before its checkpoint was durable may give the name to another file. */
 static void an_index_file_that_is_cut_does_not_replace_its_copy(void **state) {
     (void)state;
@@ -404,6 +429,8 @@ int main(void) {
         TEST(a_checkpoint_that_knows_more_is_not_taken),
         TEST(index_runs_are_taken_along_and_brought_back),
         TEST(an_index_file_that_is_cut_does_not_replace_its_copy),
+        TEST(an_index_file_that_is_being_written_is_left_out),
+        TEST(an_index_file_that_does_not_open_fails_the_backup),
         TEST(wrong_paths_are_refused),
         TEST(damage_is_counted_and_named),
         TEST(rot_at_the_end_of_the_log_does_not_replace_a_good_copy),

@@ -285,8 +285,8 @@ static bool read_first(const char *path, char *out_bytes, size_t len) {
 static bool is_cut(const char *path, uint64_t size, const char *copy_path, uint64_t copy_size) {
     char first[BLOCK_ALIGN], copied[BLOCK_ALIGN];
     size_t len = size < sizeof first ? (size_t)size : sizeof first;
-    return copy_size != UINT64_MAX && size < copy_size && read_first(path, first, len) &&
-           read_first(copy_path, copied, len) && memcmp(first, copied, len) == 0;
+    return size < copy_size && read_first(path, first, len) && read_first(copy_path, copied, len) &&
+           memcmp(first, copied, len) == 0;
 }
 
 static Status copy_bytes(DiskFile *from, DiskFile *to, uint64_t size) {
@@ -329,14 +329,19 @@ static Status copy_file(const char *from_path, const char *to_path, const char *
     return status;
 }
 
+static bool is_unfinished(const char *name) {
+    return strstr(name, ".tmp") || slice_ends_with(slice_of_text(name), LIT("~"));
+}
+
 static void on_folder_file(void *cookie, const char *name, bool is_dir) {
     FolderCopy *copy = cookie;
-    if (is_dir || copy->status != OK || strstr(name, ".tmp"))
+    if (is_dir || copy->status != OK || is_unfinished(name))
         return;
     CLEANUP(path_free) char *from = path_join(copy->from, name);
     CLEANUP(path_free) char *to = path_join(copy->to, name);
     uint64_t size = size_of(from), copy_size = size_of(to);
-    if (size == UINT64_MAX || size == copy_size || is_cut(from, size, to, copy_size))
+    if (copy_size != UINT64_MAX &&
+        (size == UINT64_MAX || size == copy_size || is_cut(from, size, to, copy_size)))
         return;
     CLEANUP(path_free) char *temporary = path_join(copy->to, "copy.tmp");
     Status status = copy_file(from, to, temporary, &copy->bytes);
