@@ -20,7 +20,7 @@ enum {
     KEYS_LIMIT_DEFAULT = 1000,
     KEYS_LIMIT_MAX = 10000,
 
-    /* What is looked at in one turn; the rest goes in the next one. */
+    /* What is looked at, and read, in one turn; the rest goes in the next one. */
     KEYS_PER_TURN = 4000,
     VALUES_PER_TURN = 256,
 
@@ -71,7 +71,7 @@ typedef struct KeysWalk {
     bool has_more, is_point, is_exact;
 } KeysWalk;
 
-typedef enum Step { STEP_NEXT, STEP_PAST_FOLDER, STEP_END, STEP_WAITS } Step;
+typedef enum Step { STEP_NEXT, STEP_PAST_FOLDER, STEP_END, STEP_WAITS, STEP_FAILS } Step;
 
 static void walk_free(KeysWalk *walk) {
     buf_done(&walk->after);
@@ -137,7 +137,7 @@ static void write_value(Buf *out, const StoredMsg *msg) {
     buf_append_char(out, '"');
 }
 
-/* msg: NULL without values, or when it cannot be read. */
+/* msg: NULL without values, or when it is damaged. */
 static void write_key(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot *slot,
                       const StoredMsg *msg) {
     Buf *out = &walk->list;
@@ -174,6 +174,8 @@ static Step list_one(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot 
             stream_fetch(walk->stream, seq, &walk->wait);
             return STEP_WAITS;
         }
+        if (status != OK && status != ERR_CORRUPT && !stream_is_damaged(walk->stream, seq))
+            return STEP_FAILS; /* the disk may give it later */
         walk->tries = 0;
     }
     write_key(walk, subject, seq, slot, status == OK ? &msg : NULL);
@@ -268,10 +270,11 @@ static void walk_on(KeysWalk *walk) {
 
     const SubjectOrder *order = walk->stream->subjects.order;
     OrderCursor cursor = start(walk, order);
-    unsigned left = walk->body.values ? VALUES_PER_TURN : KEYS_PER_TURN;
+    unsigned left = KEYS_PER_TURN;
+    const uint64_t count_max = walk->body.values ? walk->count + VALUES_PER_TURN : UINT64_MAX;
     SubjectId id, last = 0;
     Step step = STEP_NEXT;
-    while (left-- && step == STEP_NEXT) {
+    while (left-- && walk->count < count_max && step == STEP_NEXT) {
         id = subject_order_next(order, &cursor);
         step = id ? take_one(walk, id) : STEP_END;
         last = step == STEP_NEXT ? id : last;
@@ -285,6 +288,9 @@ static void walk_on(KeysWalk *walk) {
         remember(walk, last);
     if (step == STEP_END) {
         finish(walk);
+    } else if (step == STEP_FAILS) {
+        api_reply_error(walk->call, api_error(JSClusterNotAvailErr));
+        walk_free(walk);
     } else if (step == STEP_NEXT) {
         stream_wait_for_turn(walk->stream, &walk->wait);
     }

@@ -60,6 +60,44 @@ static void a_batch_skips_no_message_that_may_be_read_later(void **state) {
     assert_non_null(strstr(world_ask("$JS.API.DIRECT.GET.S", requests[0]), "Nats-Sequence: 1|"));
 }
 
+static void a_page_of_keys_calls_no_value_damaged_that_may_be_read_later(void **state) {
+    static const char subject[] = "$JS.API.HW.KEYS.S", body[] = "{\"values\":true}";
+    (void)start_on_a_disk_that_does_not_read();
+    assert_non_null(strstr(world_ask(subject, body), "\"err_code\":10008"));
+    disk_sim_fail_reads(0, 0);
+    world.wall_ns += NS_PER_S;
+    assert_non_null(strstr(world_ask(subject, body), "\"value\":\"dGV4dA==\""));
+}
+
+static void a_page_of_keys_goes_past_a_value_that_was_given_up(void **state) {
+    (void)start_on_a_disk_that_does_not_read();
+    get_again_and_again(MESSAGES, MESSAGES, TRIES);
+    assert_non_null(
+        strstr(world_ask("$JS.API.HW.KEYS.S", "{\"values\":true}"), "\"damaged\":true"));
+}
+
+static void put_keys(unsigned from, unsigned count) {
+    for (unsigned key = from; key < from + count; key++) {
+        char subject[32];
+        (void)snprintf(subject, sizeof subject, "k.%06u", key);
+        world_tell(subject, "", "");
+    }
+    world_step(1);
+}
+
+static void a_search_with_values_ends_while_keys_keep_coming(void **state) {
+    enum { PER_STEP = 1000, STEPS = 20 };
+    (void)world_ask("$JS.API.STREAM.CREATE.K", "{\"name\":\"K\",\"subjects\":[\"k.*\"]}");
+    put_keys(0, PER_STEP);
+    (void)world_ask("$JS.API.HW.KEYS.K", "{\"limit\":1}");
+    world_tell("$JS.API.HW.KEYS.K", "_INBOX.keys", "{\"contains\":\"x\",\"values\":true}");
+    for (unsigned step = 1; world.got_count == world.got_seen; step++) {
+        assert_true(step < STEPS);
+        put_keys(step * PER_STEP, PER_STEP);
+    }
+    assert_non_null(strstr(world_next(), "\"keys\":[]"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -67,6 +105,9 @@ int main(void) {
         TEST(very_many_unreadable_messages_are_given_up_too),
         TEST(those_that_nobody_asks_for_any_more_make_room),
         TEST(a_batch_skips_no_message_that_may_be_read_later),
+        TEST(a_page_of_keys_calls_no_value_damaged_that_may_be_read_later),
+        TEST(a_page_of_keys_goes_past_a_value_that_was_given_up),
+        TEST(a_search_with_values_ends_while_keys_keep_coming),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
