@@ -10,3 +10,6 @@ jetstream_sources += files(
   'takeover_dir.c',
   'takeover_driver.c',
 )
+jetstream_tests += files(
+  'takeover_test.c',
+)

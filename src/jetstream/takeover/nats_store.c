@@ -32,16 +32,26 @@ static const char *join(Arena *arena, const char *dir, Slice name) {
     return copy;
 }
 
+static Status read_size(const char *path, uint64_t *out_bytes) {
+    DiskFile *file;
+    Status status = disk_open(path, DISK_READ, &file);
+    if (status != OK)
+        return status;
+    status = disk_size(file, out_bytes);
+    disk_close(file);
+    return status;
+}
+
 /* Of files that go while they are counted: 0. */
 static uint64_t size_of(const char *path) {
-    DiskFile *file;
     uint64_t bytes = 0;
-    if (disk_open(path, DISK_READ, &file) != OK)
-        return 0;
-    if (disk_size(file, &bytes) != OK)
-        bytes = 0;
-    disk_close(file);
-    return bytes;
+    return read_size(path, &bytes) == OK ? bytes : 0;
+}
+
+static bool is_missing_or_empty(const char *path) {
+    uint64_t bytes = 0;
+    Status status = read_size(path, &bytes);
+    return status == ERR_NOT_FOUND || (status == OK && bytes == 0);
 }
 
 static uint64_t block_bytes(Arena *arena, const char *stream) {
@@ -56,24 +66,29 @@ static uint64_t block_bytes(Arena *arena, const char *stream) {
     return bytes;
 }
 
-static Status scan_account(NatsStore *store, Slice account) {
+/* Such a folder may be closed to the server's user. */
+static bool is_of_file_system(Slice name) {
+    return name.ptr[0] == '.' || slice_equal(name, LIT("lost+found"));
+}
+
+static void scan_account(NatsStore *store, Slice account) {
     Listing listing = {.arena = store->arena};
     const char *dir = join(store->arena, join(store->arena, store->dir, account), LIT("streams"));
     Status status = disk_list(dir, note, &listing);
-    if (status == ERR_NOT_FOUND) /* something else lies there */
-        status = OK;
+    if (status != OK && status != ERR_NOT_FOUND && !is_of_file_system(account))
+        vec_push(&store->streams, ((NatsStreamDir){account, LIT("*"), dir, 0, status}));
     for (size_t i = 0; status == OK && i < listing.folders.len; i++) {
         Slice name = listing.folders.at[i];
-        NatsStreamDir stream = {account, name, join(store->arena, dir, name), 0};
+        NatsStreamDir stream = {account, name, join(store->arena, dir, name), 0, OK};
         stream.bytes = block_bytes(store->arena, stream.path);
         if (name.ptr[0] == '.' ||
-            (stream.bytes == 0 && size_of(join(store->arena, stream.path, LIT("meta.inf"))) == 0))
+            (stream.bytes == 0 &&
+             is_missing_or_empty(join(store->arena, stream.path, LIT("meta.inf")))))
             continue; /* it was being deleted, or made, when nats-server ended */
         store->bytes += stream.bytes;
         vec_push(&store->streams, stream);
     }
     listing_done(&listing);
-    return status;
 }
 
 static int by_name(const void *a, const void *b) {
@@ -88,7 +103,7 @@ Status nats_store_scan(const char *dir, NatsStore *out_store) {
     Listing listing = {.arena = store.arena};
     Status status = disk_list(dir, note, &listing);
     for (size_t i = 0; status == OK && i < listing.folders.len; i++)
-        status = scan_account(&store, listing.folders.at[i]);
+        scan_account(&store, listing.folders.at[i]);
     listing_done(&listing);
     if (status == OK && store.streams.len == 0)
         status = ERR_NOT_FOUND;

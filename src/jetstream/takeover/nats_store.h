@@ -8,12 +8,14 @@
 #pragma once
 
 #include "base/arena.h"
+#include "base/status.h"
 #include "base/vec.h"
 
 typedef struct NatsStreamDir {
     Slice account, name; /* as the folders are called */
     const char *path;
     uint64_t bytes; /* of its blocks */
+    Status status;  /* not OK: why the account's streams cannot be listed; "*" stands for them */
 } NatsStreamDir;
 
 typedef struct NatsStore {
@@ -23,6 +25,6 @@ typedef struct NatsStore {
     uint64_t bytes;
 } NatsStore;
 
-/* ERR_NOT_FOUND: no directory of that name, or no stream in it. ERR_IO. */
+/* ERR_NOT_FOUND: no directory of that name, or no stream in it. ERR_IO: it cannot be listed. */
 MUST_CHECK Status nats_store_scan(const char *dir, NatsStore *out_store);
 void nats_store_done(NatsStore *store);

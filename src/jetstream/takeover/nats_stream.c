@@ -191,20 +191,29 @@ static const FilestoreBlock *find_live(const NatsStream *stream, uint32_t number
     return NULL;
 }
 
-/* Damage is told when the messages are read. */
+/* Damaged records are told when the messages are read. A block that does not load is told here, and
+ * left out: what it removes is not known, even if a second read succeeds. */
 static void find_live_seqs(NatsStream *stream) {
     NatsLive *live = &stream->live_seqs;
     FilestoreRecord record;
     uint64_t bytes, sum;
+    size_t kept = 0;
     live->rolls_up = stream->config->allow_rollup_hdrs;
     live->has_batches = stream->config->allow_atomic;
     for (size_t i = 0; i < stream->blocks.len; i++) {
-        Status status = nats_block_load(&stream->block, stream->msgs, stream->blocks.at[i],
-                                        stream->dir, stream->options, &bytes, &sum);
+        uint32_t number = stream->blocks.at[i];
+        Status status = nats_block_load(&stream->block, stream->msgs, number, stream->dir,
+                                        stream->options, &bytes, &sum);
+        if (status != OK) {
+            note_problem(stream, "msgs/%u.blk: %s", number, why(status));
+            continue;
+        }
+        stream->blocks.at[kept++] = number;
         while (status == OK || status == ERR_RANGE)
             if ((status = nats_block_next(&stream->block, &record)) == OK)
                 nats_live_note(live, &record);
     }
+    stream->blocks.len = kept;
     nats_live_close(live);
 }
 
@@ -269,13 +278,15 @@ Status nats_stream_open(const NatsStreamDir *dir, const CipherOptions *options, 
     stream->options = options;
     stream->report = report;
     stream->arena = arena_new_small();
-    Status status = open_key(stream, "meta.key", dir->name, &stream->key);
+    Status status = dir->status;
+    if (status == OK)
+        status = open_key(stream, "meta.key", dir->name, &stream->key);
     if (status == OK)
         status = read_meta(stream, (Slice){0}, dir->name, &stream->key, &stream->meta);
     if (status == OK && stream_config_parse_stored(buf_slice(&stream->meta), &stream->config) != OK)
         status = ERR_SYNTAX;
     if (status != OK) {
-        note_problem(stream, "meta.inf: %s", why(status));
+        note_problem(stream, "%s: %s", dir->status == OK ? "meta.inf" : "streams", why(status));
     } else if ((status = list_files(stream)) != OK) {
         note_problem(stream, "msgs: %s", why(status));
     }

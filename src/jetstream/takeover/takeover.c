@@ -26,12 +26,19 @@ void takeover_done(Takeover *takeover) {
     nats_store_done(&takeover->store);
 }
 
+bool takeover_open_stream(const Takeover *takeover, TakeoverStream *stream) {
+    Status status = nats_stream_open(stream->dir, &takeover->options->journal.log.cipher,
+                                     &stream->report, &stream->reader);
+    if (status != OK)
+        buf_append_lit(&stream->refusal, "it cannot be read");
+    return status == OK;
+}
+
 void takeover_look(Takeover *takeover) {
     for (size_t i = 0; i < takeover->streams.len; i++) {
         TakeoverStream *stream = &takeover->streams.at[i];
         ArchiveItem item = {.kind = ARCHIVE_CONFIG};
-        if (nats_stream_open(stream->dir, &takeover->options->journal.log.cipher, &stream->report,
-                             &stream->reader) != OK)
+        if (!takeover_open_stream(takeover, stream))
             continue;
         while (item.kind != ARCHIVE_END)
             nats_stream_next(stream->reader, &item);

@@ -34,6 +34,9 @@ typedef struct Takeover {
 MUST_CHECK Status takeover_begin(Takeover *takeover, const char *dir);
 void takeover_done(Takeover *takeover);
 
+/* Gives the stream its reader. False: its config cannot be read, and the stream is refused. */
+MUST_CHECK bool takeover_open_stream(const Takeover *takeover, TakeoverStream *stream);
+
 /* Reads everything and makes nothing. */
 void takeover_look(Takeover *takeover);
 /* Makes all streams that can be had, in the store that options name. An error of jetstream_open,

@@ -198,10 +198,9 @@ static void run(Task *task) {
         size_t at = driver->next++;
         TakeoverStream *stream = &takeover->streams.at[at];
         driver->running++;
-        Status status = nats_stream_open(stream->dir, &takeover->options->journal.log.cipher,
-                                         &stream->report, &stream->reader);
-        stream->is_there = status == OK && is_there(driver, stream);
-        if (status == OK && !stream->is_there)
+        bool is_open = takeover_open_stream(takeover, stream);
+        stream->is_there = is_open && is_there(driver, stream);
+        if (is_open && !stream->is_there)
             ask(driver, stream, at);
         else
             end_stream(driver, stream);
