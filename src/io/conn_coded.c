@@ -234,6 +234,8 @@ static Status decode(ConnCodec *codec, Slice coded, Buf *plain) {
     Buf middle = {0};
     Status below = decode(codec->under, coded, &middle);
     Status status = decode_one(codec, buf_slice(&middle), plain);
+    if (below == ERR_CLOSED && codec->is_behind)
+        below = OK; /* it says so again when this one has caught up */
     codec->is_behind = codec->is_behind || codec->under->is_behind;
     buf_done(&middle);
     return status == OK ? below : status;

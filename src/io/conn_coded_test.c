@@ -26,6 +26,8 @@ static int codecs;
 
 static Status decode(ConnCodec *codec, Slice coded, Buf *plain) {
     TestCodec *test = CONTAINER_OF(codec, TestCodec, codec);
+    if (codec->is_ended)
+        return ERR_CLOSED;
     if (coded.len && coded.ptr[0] == '*')
         test->stars_left = STARS;
     if (test->stars_left) {
@@ -255,6 +257,15 @@ static void the_end_of_a_codec_waits_for_input_that_a_pause_holds_up(void **stat
     assert_int_equal(how, CONN_END_PEER);
 }
 
+static void the_end_of_a_codec_waits_for_one_above_it_that_is_behind(void **state) {
+    conn_set_codec(&conn, conn_codec_stack(codec_new((Slice){0}), codec_new((Slice){0})));
+    say((char[]){'*' ^ FLIP, '!', '\0'});
+    turns();
+    assert_string_equal(buf_text(&got), "*****");
+    assert_true(is_closed);
+    assert_int_equal(how, CONN_END_PEER);
+}
+
 static void a_detached_socket_lives_on(void **state) {
     (void)state;
     ConnCodec *codec = codec_new((Slice){0});
@@ -279,6 +290,7 @@ int main(void) {
         TEST(a_codec_that_is_behind_is_asked_again),
         TEST(the_owner_may_yield_until_the_codec_has_seen_the_end),
         TEST(the_end_of_a_codec_waits_for_input_that_a_pause_holds_up),
+        TEST(the_end_of_a_codec_waits_for_one_above_it_that_is_behind),
         TEST(codecs_stand_on_each_other),
         TEST(a_detached_socket_lives_on),
     };
