@@ -58,6 +58,7 @@ void world_open(void) {
 
 void world_close(void) {
     world_step(4);
+    workers_drain(world.all); /* as the server does */
     offload_stop(world.offload);
     jetstream_close(world.all, world.store);
     for (unsigned i = 0; i < WORLD_WORKERS; i++)
