@@ -190,6 +190,32 @@ static void deleted_stream_is_cut_off(void) {
     cluster_finish();
 }
 
+/* The stream's server hears no meta leader after its start, and so holds the stream back. */
+static void only_replica_is_asked_during_its_start(void) {
+    begin(3);
+    for (a = 0; !leads_catalog(a);)
+        a++;
+    do
+        b = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    while (b == a);
+    c = 3 - a - b;
+    watch_until_settled(SETTLE_MS);
+    link_sim_cut(a, b, true);
+    link_sim_cut(b, a, true);
+    restart(b, END_STOP);
+    world_run(FAILOVER_MS);
+    machine_enter(c);
+    char subject[16];
+    (void)snprintf(subject, sizeof subject, "s%u.0", book->number);
+    const Worker *first = world.servers[c].all[0];
+    if (!catalog_expects_leader(first->jetstream->catalog, account_name(bus_account(first->bus, 0)),
+                                slice_of_text(subject)))
+        seed_fail("a publish through another server does not wait for the stream");
+    must(client_info(c, book), "an info");
+    must(client_publish(c, book), "a publish after an info");
+    cluster_finish();
+}
+
 /* Only the terms of later entries show that it was a member. */
 static void catalog_loses_its_members(void) {
     world.checkpoint_bytes = UINT64_C(1) << 30;
@@ -410,6 +436,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(member_loses_all_but_its_log),
     SCENARIO(member_loses_most_files),
     SCENARIO(deleted_stream_is_cut_off),
+    SCENARIO(only_replica_is_asked_during_its_start),
     SCENARIO(catalog_loses_its_members),
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),

@@ -65,6 +65,26 @@ static void answer_orphaned(ApiCall *call) {
         api_reply_error(call, api_error(JSStreamNotFoundErr));
 }
 
+static void on_start_over(Wait *wait, WaitEnd end) {
+    ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
+
+    if (end == WAIT_READY)
+        api_run(call);
+    else
+        api_drop(call);
+}
+
+/* Clients take a stream's info for the sign that they can publish. After a start that takes a while
+ * (reconciler.c). True: call was taken. */
+static bool waits_for_start(const Stream *stream, ApiCall *call) {
+    if (!stream->is_unserved || !call->js->is_starting ||
+        !slice_equal(call->endpoint->verb, LIT("STREAM.INFO")))
+        return false;
+    call->wait.done = on_start_over;
+    wait_add(&call->js->catalog_waits, &call->wait);
+    return true;
+}
+
 void api_run(ApiCall *call) {
     if (call->stage == API_ORPHANED) {
         answer_orphaned(call);
@@ -79,6 +99,8 @@ void api_run(ApiCall *call) {
 
     if (has_left || (stream && !stream->is_started)) /* another server leads it, or none yet */
         api_retry(call);
+    else if (stream && waits_for_start(stream, call))
+        return;
     else if (stream && call->endpoint->flags & API_SETTLED)
         stream_run_settled(stream, call);
     else

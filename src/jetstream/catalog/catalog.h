@@ -25,7 +25,7 @@ uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream);
 const StreamConfig *catalog_config_of(const Catalog *catalog, Slice account, Slice stream);
 
 /* Whether that literal subject belongs to a stream that may soon have a leader: one with several
- * replicas, or any while this server starts. */
+ * replicas or on another server that is online, or any while this server starts. */
 bool catalog_expects_leader(const Catalog *catalog, Slice account, Slice subject);
 
 /* 0: there is no such stream. */

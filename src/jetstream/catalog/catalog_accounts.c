@@ -34,11 +34,16 @@ bool catalog_overlaps(const Catalog *catalog, Slice account, const StreamConfig 
                                   &account_assets->subjects, has_another, &search);
 }
 
-static bool has_replicated(void *cookie, FilterNode *node) {
-    (void)cookie;
-    for (size_t i = 0; i < node->slots.len; i++)
-        if (assignment_is_replicated(&((const Asset *)node->slots.at[i].owner)->assignment))
+/* Another server that is online, and has not subscribed for its stream, has just started. */
+static bool has_coming_leader(void *cookie, FilterNode *node) {
+    const Catalog *catalog = cookie;
+    for (size_t i = 0; i < node->slots.len; i++) {
+        const Asset *asset = node->slots.at[i].owner;
+        const RemoteServer *remote = catalog_remote_of(catalog, asset);
+        if (assignment_is_replicated(&asset->assignment) ||
+            (remote && catalog_is_online(catalog, remote->number)))
             return true;
+    }
     return false;
 }
 
@@ -52,7 +57,7 @@ bool catalog_expects_leader(const Catalog *catalog, Slice account, Slice subject
     bool is_starting = reconciler_holds_streams(catalog);
 
     return assets && filter_index_visit(&assets->subjects, subject,
-                                        is_starting ? has_any : has_replicated, NULL);
+                                        is_starting ? has_any : has_coming_leader, (void *)catalog);
 }
 
 static bool collect(void *cookie, FilterNode *node) {
