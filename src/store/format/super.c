@@ -81,8 +81,8 @@ static SourceState judge(const SuperPage *page, uint64_t len, Super *out_super) 
     return COPY_GOOD;
 }
 
-static Status read_copy(const char *dir, const char *name, Super *out_super,
-                        SourceState *out_state) {
+static Status read_copy(const char *dir, const char *name, Super *out_super, SourceState *out_state,
+                        char *out_magic) {
     CLEANUP(path_free) char *path = path_join(dir, name);
     DiskFile *file;
     Status status = disk_open(path, DISK_READ, &file);
@@ -104,6 +104,7 @@ static Status read_copy(const char *dir, const char *name, Super *out_super,
     if (status == OK && len > 0)
         status = disk_read(file, &page, len, 0);
     disk_close(file);
+    memcpy(out_magic, page.magic, sizeof MAGIC);
     if (status == OK)
         *out_state = judge(&page, size, out_super);
     return status;
@@ -123,8 +124,9 @@ Status super_read(const char *dir, Super *out_super, bool *out_is_one_damaged) {
     static const char *const names[] = {"SUPER.a", "SUPER.b"};
     Super copies[2];
     SourceState states[2];
+    char magics[2][sizeof MAGIC] = {{0}};
     for (int i = 0; i < 2; i++) {
-        Status status = read_copy(dir, names[i], &copies[i], &states[i]);
+        Status status = read_copy(dir, names[i], &copies[i], &states[i], magics[i]);
         if (status != OK)
             return status;
     }
@@ -137,8 +139,10 @@ Status super_read(const char *dir, Super *out_super, bool *out_is_one_damaged) {
     }
     if (states[0] == COPY_NEWER || states[1] == COPY_NEWER)
         return ERR_VERSION;
-    if (states[0] == COPY_WITHOUT_MAGIC || states[1] == COPY_WITHOUT_MAGIC)
-        return has_been_store(dir) ? ERR_CORRUPT : ERR_VERSION;
+    if (states[0] == COPY_WITHOUT_MAGIC || states[1] == COPY_WITHOUT_MAGIC) {
+        bool do_both_agree = memcmp(magics[0], magics[1], sizeof MAGIC) == 0; /* rot would not */
+        return !do_both_agree && has_been_store(dir) ? ERR_CORRUPT : ERR_VERSION;
+    }
     if (states[0] == COPY_DAMAGED || states[1] == COPY_DAMAGED)
         return ERR_CORRUPT;
     return ERR_NOT_FOUND;
