@@ -31,7 +31,7 @@ typedef enum ResolverRequestKind {
  * for settle. */
 typedef struct ResolverRequest {
     OffloadJob job; /* first */
-    Link link;      /* while it waits to be sought or fetched */
+    Link link;      /* while it waits to be sought or fetched, or its job runs */
     ResolverRequestKind kind;
     bool is_lookup; /* it began as REQUEST_FIND */
     AccountDirectory *directory;
@@ -61,6 +61,7 @@ struct AccountDirectory {
     size_t applied; /* the first of those: they only wait until the change has spread */
     size_t under_way, fetches, searches;
     List unfetched, unsought; /* oldest first */
+    List submitted;           /* to offload; a server that stops does not take their results */
     Map file_users; /* key -> the last request that uses that account's file, or waits for it */
     uint64_t pinned_refusals;
     bool is_changed;
@@ -91,6 +92,7 @@ AccountDirectory *account_directory_new(const AccountDirectoryFacts *facts) {
     directory->book = account_book_new();
     list_init(&directory->unfetched);
     list_init(&directory->unsought);
+    list_init(&directory->submitted);
     timer_init(&directory->settling, settle);
     timer_init(&directory->expiry, on_expiry);
     timer_init(&directory->search, on_search);
@@ -109,6 +111,17 @@ static void free_request(ResolverRequest *request) {
     mem_free(request);
 }
 
+/* With those that wait for their files. */
+static void free_requests(List *requests) {
+    for (Link *link; (link = list_pop_front(requests));) {
+        for (ResolverRequest *request = CONTAINER_OF(link, ResolverRequest, link); request;) {
+            ResolverRequest *next = request->next;
+            free_request(request);
+            request = next;
+        }
+    }
+}
+
 void account_directory_free(AccountDirectory *directory) {
     Slice key;
     void *wanted;
@@ -120,8 +133,9 @@ void account_directory_free(AccountDirectory *directory) {
     for (size_t i = 0; i < directory->finished.len; i++)
         free_request(directory->finished.at[i]);
     vec_done(&directory->finished);
-    for (Link *link; (link = list_pop_front(&directory->unsought));)
-        free_request(CONTAINER_OF(link, ResolverRequest, link));
+    free_requests(&directory->unsought);
+    free_requests(&directory->unfetched);
+    free_requests(&directory->submitted);
     map_done(&directory->sought);
     map_done(&directory->file_users);
     account_book_free(directory->book);
@@ -287,6 +301,11 @@ static bool ask_others(ResolverRequest *request) {
     return true;
 }
 
+static void submit(ResolverRequest *request) {
+    list_push_back(&request->directory->submitted, &request->link);
+    offload_submit(request->directory->facts->offload, &request->job);
+}
+
 /* A server that stops asks for no more. */
 static void fetch_next(AccountDirectory *directory) {
     const AccountDirectoryFacts *facts = directory->facts;
@@ -298,7 +317,7 @@ static void fetch_next(AccountDirectory *directory) {
             finish(request);
         } else {
             directory->fetches++;
-            offload_submit(facts->offload, &request->job);
+            submit(request);
         }
     }
 }
@@ -316,7 +335,7 @@ static void pass_file(AccountDirectory *directory, Slice key, ResolverRequest *r
         refuse_request(request, "the server is shutting down");
     }
     if (request)
-        offload_submit(facts->offload, &request->job);
+        submit(request);
     else
         (void)map_remove(&directory->file_users, key);
 }
@@ -368,6 +387,7 @@ static void request_done(Worker *here, OffloadJob *job) {
     ResolverRequest *request = CONTAINER_OF(job, ResolverRequest, job);
     AccountDirectory *directory = request->directory;
     (void)here;
+    list_remove(&request->link);
     directory->under_way--;
     if (request->url) {
         directory->fetches--;
