@@ -17,6 +17,8 @@ server_sources = files(
   'account_directory.c',
   'account_folder.c',
   'account_load.c',
+  'account_request.c',
+  'account_search.c',
   'account_sync.c',
   'accountz.c',
   'accountz_exports.c',

@@ -1,0 +1,307 @@
+/* A look-up, update or removal of an account, on its way to the web server, the resolver's folder
+ * and the other servers. */
+#include "base/log.h"
+#include "base/mem.h"
+#include "server/account_directory_private.h"
+#include "server/account_folder.h"
+#include "server/account_load.h"
+#include "server/http_get.h"
+
+/* Anybody can have an account looked for, and the store needs the offload threads too. Further
+ * requests to the web server wait their turn. */
+enum { FETCHES_MAX = 2 };
+
+ResolverRequest *account_request_new(AccountDirectory *directory, ResolverRequestKind kind,
+                                     Slice key, AccountDone *done, void *cookie) {
+    const OperatorOptions *operators = &(*directory->facts->options)->operators;
+    const ResolverOptions *resolver = &operators->resolver;
+    ResolverRequest *request = mem_zalloc(sizeof *request);
+    request->kind = kind;
+    request->is_lookup = kind == REQUEST_FIND;
+    request->directory = directory;
+    request->done = done;
+    request->cookie = cookie;
+    memcpy(request->key, key.ptr, key.len < NKEY_TEXT_LEN ? key.len : NKEY_TEXT_LEN);
+    request->resolver = resolver->kind;
+    request->dir = resolver->dir.len ? slice_to_text(resolver->dir) : NULL;
+    request->is_hard = resolver->hard_delete || resolver->kind == RESOLVER_CACHE;
+    request->timeout_s = resolver->timeout_ns > 0 ? (int)(resolver->timeout_ns / NS_PER_S) + 1
+                                                  : ACCOUNT_FETCH_TIMEOUT_S;
+    request->keep_dir = accounts_have_url(operators) ? directory->facts->keep_dir : NULL;
+    if (kind == REQUEST_FIND && accounts_have_url(operators)) {
+        Buf url = {0};
+        account_url_write(operators, key, &url);
+        request->url = slice_to_text(buf_slice(&url));
+        request->tls = tls_context_ref(operators->tls.context);
+        buf_done(&url);
+    }
+    return request;
+}
+
+void account_request_free(ResolverRequest *request) {
+    account_jwt_unref(request->token);
+    mem_free(request->dir);
+    mem_free(request->url);
+    tls_context_unref(request->tls);
+    buf_done(&request->text);
+    buf_done(&request->error);
+    mem_free(request);
+}
+
+void account_requests_free(List *requests) {
+    for (Link *link; (link = list_pop_front(requests));) {
+        for (ResolverRequest *request = CONTAINER_OF(link, ResolverRequest, link); request;) {
+            ResolverRequest *next = request->next;
+            account_request_free(request);
+            request = next;
+        }
+    }
+}
+
+static void take_found(ResolverRequest *request) {
+    AccountDirectory *directory = request->directory;
+    const OperatorOptions *operators = &(*directory->facts->options)->operators;
+    AccountJwt *token;
+    if (request->status != OK)
+        return;
+    if (account_book_read(operators, buf_slice(&request->text), account_request_key(request),
+                          &request->error, &token) == OK)
+        directory->is_changed |= account_book_put(directory->book, token);
+}
+
+/* What another server has is kept here too, as an update. */
+static void on_answer(void *cookie, Slice text) {
+    ResolverRequest *request = cookie;
+    const OperatorOptions *operators = &(*request->directory->facts->options)->operators;
+    if (text.len > 0) {
+        buf_clear(&request->error);
+        account_jwt_unref(request->token);
+        request->token = NULL;
+        (void)(account_book_read(operators, text, account_request_key(request), &request->error,
+                                 &request->token) == OK);
+    } else if (request->token) {
+        request->kind = REQUEST_UPDATE;
+        account_request_send(request);
+    } else {
+        account_directory_finish(request);
+    }
+}
+
+/* False: it is known, or nobody can be asked. */
+static bool ask_others(ResolverRequest *request) {
+    const AccountDirectoryFacts *facts = request->directory->facts;
+    Buf subject = {0};
+    if (request->status == OK || !facts->ask)
+        return false;
+    buf_printf(&subject, "$SYS.REQ.ACCOUNT.%s.CLAIMS.LOOKUP", request->key);
+    account_ask_send(facts->ask, buf_slice(&subject), (Slice){0}, false,
+                     (uint64_t)request->timeout_s * NS_PER_S, on_answer, request);
+    buf_done(&subject);
+    return true;
+}
+
+static void submit(ResolverRequest *request) {
+    list_push_back(&request->directory->submitted, &request->link);
+    offload_submit(request->directory->facts->offload, &request->job);
+}
+
+/* A server that stops asks for no more. */
+static void fetch_next(AccountDirectory *directory) {
+    const AccountDirectoryFacts *facts = directory->facts;
+    while (directory->fetches < FETCHES_MAX && !list_is_empty(&directory->unfetched)) {
+        ResolverRequest *request =
+            CONTAINER_OF(list_pop_front(&directory->unfetched), ResolverRequest, link);
+        if (facts->is_stopping(facts->cookie)) {
+            directory->under_way--;
+            account_directory_finish(request);
+        } else {
+            directory->fetches++;
+            submit(request);
+        }
+    }
+}
+
+static void refuse_request(ResolverRequest *request, const char *why) {
+    buf_printf(&request->error, "%s", why);
+    account_directory_finish(request);
+}
+
+/* Gives the file of an account to the first of the requests that wait for it; NULL: none does. */
+static void pass_file(AccountDirectory *directory, Slice key, ResolverRequest *request) {
+    const AccountDirectoryFacts *facts = directory->facts;
+    for (; request && facts->is_stopping(facts->cookie); request = request->next) {
+        directory->under_way--;
+        refuse_request(request, "the server is shutting down");
+    }
+    if (request)
+        submit(request);
+    else
+        (void)map_remove(&directory->file_users, key);
+}
+
+/* Requests for one account take turns, so that the file and the book end with the last one. */
+static void wait_for_file(ResolverRequest *request) {
+    AccountDirectory *directory = request->directory;
+    ResolverRequest *last = map_remove(&directory->file_users, account_request_key(request));
+    request->next = NULL;
+    (void)map_put(&directory->file_users, account_request_key(request), request);
+    if (last)
+        last->next = request;
+    else
+        pass_file(directory, account_request_key(request), request);
+}
+
+/* False when the book has that JWT, or a push has overtaken the search for it. */
+static bool is_news(const ResolverRequest *request) {
+    const AccountDirectory *directory = request->directory;
+    const Slice key = account_request_key(request);
+    return !account_directory_has_confirmed(directory, key) ||
+           (map_get(&directory->sought, key) != request &&
+            !slice_equal(account_book_find(directory->book, key)->text, buf_slice(&request->text)));
+}
+
+/* The web server's JWT is kept as an update is. */
+static void on_fetched(ResolverRequest *request) {
+    AccountDirectory *directory = request->directory;
+    const Slice key = account_request_key(request);
+    mem_free(request->url);
+    request->url = NULL;
+    if (request->status == ERR_NOT_FOUND && account_book_is_stale(directory->book, key) &&
+        !slice_equal(key, (*directory->facts->options)->system_account) &&
+        account_book_remove(directory->book, key)) {
+        LOG_WARNING("Account is left out:", "%.*s: the web server lacks it", SLICE_ARG(key));
+        mem_free(map_remove(&directory->wanted, key));
+        directory->is_changed = true;
+    }
+    if (request->status == OK && request->text.len > 0 && is_news(request))
+        on_answer(request, buf_slice(&request->text));
+    on_answer(request, (Slice){0});
+}
+
+static void request_done(Worker *here, OffloadJob *job) {
+    ResolverRequest *request = CONTAINER_OF(job, ResolverRequest, job);
+    AccountDirectory *directory = request->directory;
+    (void)here;
+    list_remove(&request->link);
+    directory->under_way--;
+    if (request->url) {
+        directory->fetches--;
+        fetch_next(directory);
+        on_fetched(request);
+        return;
+    }
+    pass_file(directory, account_request_key(request), request->next);
+    if (request->kind == REQUEST_FIND) {
+        if (ask_others(request))
+            return;
+        take_found(request);
+    } else if (request->status != OK) {
+        buf_printf(&request->error, "could not write to the resolver's dir: %s",
+                   status_text(request->status));
+    } else if (request->kind == REQUEST_UPDATE) {
+        directory->is_changed |= account_book_put(directory->book, request->token);
+        request->token = NULL;
+        account_sync_on_stored(&directory->sync);
+    } else {
+        directory->is_changed |= account_book_remove(directory->book, account_request_key(request));
+    }
+    account_directory_finish(request);
+}
+
+static void run_request(OffloadJob *job) {
+    ResolverRequest *request = CONTAINER_OF(job, ResolverRequest, job);
+    Slice key = account_request_key(request);
+    if (request->kind == REQUEST_UPDATE) {
+        request->status =
+            request->dir ? account_folder_write(request->dir, key, request->token->text) : OK;
+        account_keep(request->keep_dir, key, request->token->text);
+    } else if (request->kind == REQUEST_REMOVE) {
+        request->status =
+            request->dir ? account_folder_delete(request->dir, key, request->is_hard) : OK;
+    } else if (request->url) {
+        request->status = http_get(request->url, request->tls, JWT_BYTES_MAX, request->timeout_s,
+                                   &request->text, &request->error);
+    } else {
+        request->status =
+            request->dir ? account_folder_read(request->dir, key, &request->text) : ERR_NOT_FOUND;
+    }
+}
+
+void account_request_send(ResolverRequest *request) {
+    AccountDirectory *directory = request->directory;
+    request->job.run = run_request;
+    request->job.done = request_done;
+    request->job.home = directory->facts->main;
+    directory->under_way++;
+    if (request->url) {
+        list_push_back(&directory->unfetched, &request->link);
+        fetch_next(directory);
+    } else {
+        wait_for_file(request);
+    }
+}
+
+/* ---- what others ask for ---- */
+
+void account_directory_find(AccountDirectory *directory, Slice key, AccountDone *done,
+                            void *cookie) {
+    ResolverRequest *request = account_request_new(directory, REQUEST_FIND, key, done, cookie);
+    if (account_book_is_pinned_out(&(*directory->facts->options)->operators, key)) {
+        directory->pinned_refusals++;
+        refuse_request(request, "not listed as operator pinned account");
+    } else if (!request->dir && !request->url) {
+        account_directory_finish(request);
+    } else if (directory->under_way >= REQUESTS_MAX) {
+        refuse_request(request, "too many accounts are looked for");
+    } else {
+        account_request_send(request);
+    }
+}
+
+uint64_t account_directory_pinned_refusals(const AccountDirectory *directory) {
+    return directory->pinned_refusals;
+}
+
+static void count_one(void *cookie, const AccountJwt *token) {
+    (void)token;
+    ++*(size_t *)cookie;
+}
+
+static size_t count_accounts(const AccountBook *book) {
+    size_t count = 0;
+    account_book_each(book, count_one, &count);
+    return count;
+}
+
+void account_directory_update(AccountDirectory *directory, Slice token, Slice subject,
+                              AccountDone *done, void *cookie) {
+    const OperatorOptions *operators = &(*directory->facts->options)->operators;
+    AccountJwt *read = NULL;
+    Buf why = {0};
+    Status status = account_book_read(operators, token, subject, &why, &read);
+    Slice key = read ? read->claims.jwt.subject : subject;
+    ResolverRequest *request = account_request_new(directory, REQUEST_UPDATE, key, done, cookie);
+    int64_t limit = operators->resolver.limit;
+    if (status != OK) {
+        refuse_request(request, buf_text(&why));
+    } else if (!account_book_has_room(directory->book, key) ||
+               (limit > 0 && operators->resolver.kind == RESOLVER_FULL &&
+                !account_book_find(directory->book, key) &&
+                count_accounts(directory->book) >= (size_t)limit)) {
+        account_jwt_unref(read);
+        refuse_request(request, "the resolver's limit of accounts is reached");
+    } else {
+        request->token = read;
+        account_request_send(request);
+    }
+    buf_done(&why);
+}
+
+void account_directory_remove(AccountDirectory *directory, Slice key, AccountDone *done,
+                              void *cookie) {
+    ResolverRequest *request = account_request_new(directory, REQUEST_REMOVE, key, done, cookie);
+    if (slice_equal(key, (*directory->facts->options)->system_account))
+        refuse_request(request, "not allowed to delete system account");
+    else
+        account_request_send(request);
+}
