@@ -213,20 +213,24 @@ void catalog_hidden_done(Catalog *catalog);
 /* The server has peers: it begins to report to them, and founds or joins a meta group. */
 void catalog_join_cluster(Catalog *catalog);
 void catalog_leave_cluster(Catalog *catalog);
-/* The server is about to found or join a meta group. It must decide nothing alone now, or it could
- * not join. */
-bool catalog_is_founding(const Catalog *catalog);
+/* Sends new members to all workers, ahead of any later broadcast. */
+void catalog_tell_servers(Catalog *catalog);
+
+/* catalog_neighbours.c */
 /* Whether a server of that name sends reports, and has another store than that one. */
 bool catalog_hears_other_store(const Catalog *catalog, Slice name, uint64_t store);
 /* For a member: whether a server is about to join, or has not reported since this one started. */
 bool catalog_expects_servers(const Catalog *catalog);
-/* Sends new members to all workers, ahead of any later broadcast. */
-void catalog_tell_servers(Catalog *catalog);
+/* RECORD_MEMBER is applied. */
+void catalog_apply_member(Catalog *catalog, const Record *record);
+
+/* catalog_promise.c */
+/* The server is about to found or join a meta group. It must decide nothing alone now, or it could
+ * not join. */
+bool catalog_is_founding(const Catalog *catalog);
 /* Part of the saved state. */
 void catalog_save_promise(const Catalog *catalog, Buf *out);
 MUST_CHECK Status catalog_load_promise(Catalog *catalog, Slice from);
-/* RECORD_MEMBER is applied. */
-void catalog_apply_member(Catalog *catalog, const Record *record);
 /* The log refused RECORD_CLUSTER: the server tries again. */
 void catalog_refuse_promise(Catalog *catalog);
 /* RECORD_CLUSTER is durable. */

@@ -16,6 +16,8 @@ jetstream_sources += files(
   'catalog_remote.c',
   'catalog_lead.c',
   'catalog_list.c',
+  'catalog_neighbours.c',
+  'catalog_promise.c',
   'catalog_restore.c',
   'catalog_save.c',
   'catalog_settle.c',

@@ -1,0 +1,49 @@
+/* A catalog among those of other servers. Private to catalog_cluster.c, catalog_neighbours.c and
+ * catalog_promise.c. */
+#pragma once
+
+#include "io/clock.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/founding.h"
+#include "jetstream/catalog/meta_members.h"
+
+/* Without a report for so long, a server is not there. */
+#define NEIGHBOUR_SILENCE_NS ((uint64_t)5 * NS_PER_S)
+
+enum { NEIGHBOURS_MAX = META_SEATS_MAX };
+
+typedef struct Neighbour {
+    FoundingServer facts; /* its name is owned */
+    uint64_t heard_ns;
+    bool has_begun;                          /* it has a replica of its cluster's meta group */
+    bool is_refused, is_awaited, is_foreign; /* the log has said so */
+} Neighbour;
+
+struct CatalogCluster {
+    Catalog *catalog;
+    Timer timer;
+    Neighbour all[NEIGHBOURS_MAX];
+    size_t count;
+    uint64_t alone_since_ns, newest_ns; /* when the last of them came */
+    uint64_t store;
+    FoundingStep last_said;
+    bool is_promising, is_beginning;
+    bool is_repeating; /* the server ended, or lost it, between its promise and the replica */
+};
+
+/* catalog_neighbours.c */
+FoundingServer neighbours_own_facts(const CatalogCluster *cluster);
+/* Sends CATALOG_REPORT to all servers. */
+void neighbours_tell_report(const CatalogCluster *cluster);
+void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body);
+
+/* catalog_promise.c */
+/* Sends CATALOG_INVITE, with the members that this server knows. */
+void promise_invite(const CatalogCluster *cluster, Slice name);
+void promise_on_invite(CatalogCluster *cluster, Slice body);
+/* For a server without a promise: it founds a cluster if it is its turn. */
+void promise_consider_founding(CatalogCluster *cluster);
+/* A promise leads to a replica of the meta group, or is given up. */
+void promise_judge(CatalogCluster *cluster);
+/* For a member: stops its replica if the other founders have begun without it. */
+void promise_check_founders(const CatalogCluster *cluster);
