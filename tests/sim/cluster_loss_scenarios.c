@@ -213,6 +213,10 @@ static void only_replica_is_asked_during_its_start(void) {
         seed_fail("a publish through another server does not wait for the stream");
     must(client_info(c, book), "an info");
     must(client_publish(c, book), "a publish after an info");
+    restart(b, END_STOP);
+    world_run(FAILOVER_MS);
+    must(client_add_consumer(c, book), "a consumer");
+    must(client_publish(c, book), "a publish after a consumer's creation");
     cluster_finish();
 }
 

@@ -65,7 +65,7 @@ static void answer_orphaned(ApiCall *call) {
         api_reply_error(call, api_error(JSStreamNotFoundErr));
 }
 
-static void on_start_over(Wait *wait, WaitEnd end) {
+void api_run_after_wait(Wait *wait, WaitEnd end) {
     ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
 
     if (end == WAIT_READY)
@@ -74,13 +74,12 @@ static void on_start_over(Wait *wait, WaitEnd end) {
         api_drop(call);
 }
 
-/* Clients take a stream's info for the sign that they can publish. After a start that takes a while
- * (reconciler.c). True: call was taken. */
+/* After a start a stream may have been deleted, and takes no messages yet (reconciler.c). Clients
+ * would take any answer for the sign that they can publish. True: call was taken. */
 static bool waits_for_start(const Stream *stream, ApiCall *call) {
-    if (!stream->is_unserved || !call->js->is_starting ||
-        !slice_equal(call->endpoint->verb, LIT("STREAM.INFO")))
+    if (!stream->is_unserved || !call->js->is_starting)
         return false;
-    call->wait.done = on_start_over;
+    call->wait.done = api_run_after_wait;
     wait_add(&call->js->catalog_waits, &call->wait);
     return true;
 }

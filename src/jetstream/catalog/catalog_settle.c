@@ -7,14 +7,6 @@
  * all entries of the account in flight, and any other call for those of the stream that it
  * names. */
 
-static void on_settled(Wait *wait, WaitEnd end) {
-    ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
-    if (end == WAIT_READY)
-        api_run(call);
-    else
-        api_drop(call);
-}
-
 /* asset: the one that call names, or NULL. A move names it in another way than an update. */
 static bool is_about(const Proposal *proposal, const ApiCall *call, const Asset *asset) {
     if (asset && proposal->call && call_names(proposal->call, asset))
@@ -26,7 +18,7 @@ static bool is_about(const Proposal *proposal, const ApiCall *call, const Asset 
 }
 
 void catalog_defer_until(Catalog *catalog, ApiCall *call, uint64_t index) {
-    call->wait.done = on_settled;
+    call->wait.done = api_run_after_wait;
     wait_add_until(&catalog->deferred, &call->wait, index);
 }
 

@@ -292,6 +292,8 @@ Acks *consumer_need_acks(Consumer *consumer);
 void consumer_retire(Consumer *consumer, void *memory);
 
 /* consumer_timer.c */
+/* The log may refuse a position, or the deletion of an inactive consumer. */
+#define PROPOSE_AGAIN_NS ((uint64_t)1 * NS_PER_S)
 /* The timer fires at due_ns (mono) or before. 0 is harmless. */
 void consumer_arm(Consumer *consumer, uint64_t due_ns);
 void consumer_on_timer(Timer *timer);

@@ -4,8 +4,6 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/message/stream_wait.h"
 
-enum { RETELL_MS = 1000 };
-
 static void on_end_of_turn(Task *task) {
     consumer_log_flush(CONTAINER_OF(task, Delta, soon)->consumer);
 }
@@ -128,7 +126,7 @@ static void refuse_ops(Consumer *consumer, Slice payload) {
                                op.kind == DELTA_MAX_DELIVERED || op.kind == DELTA_POSITION;
     }
     if (consumer->is_untold && !consumer_tracks_acks(consumer)) /* no redelivery will tell it */
-        consumer_arm(consumer, consumer->home->now_ns + (uint64_t)RETELL_MS * NS_PER_MS);
+        consumer_arm(consumer, consumer->home->now_ns + PROPOSE_AGAIN_NS);
 }
 
 void consumer_log_flush(Consumer *consumer) {

@@ -6,9 +6,6 @@
 #include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
 
-/* The log may refuse a position, or the deletion of an inactive consumer. */
-enum { PROPOSE_AGAIN_MS = 1000 };
-
 void consumer_arm(Consumer *consumer, uint64_t due_ns) {
     if (due_ns == 0 || consumer->is_gone || !consumer->is_started)
         return;
@@ -76,7 +73,7 @@ static uint64_t tick_position(Consumer *consumer, uint64_t now_ns) {
     if (!consumer->is_untold || consumer_tracks_acks(consumer))
         return 0;
     if (consumer_is_resetting(consumer))
-        return now_ns + (uint64_t)PROPOSE_AGAIN_MS * NS_PER_MS;
+        return now_ns + PROPOSE_AGAIN_NS;
     consumer_log_op(consumer, DELTA_POSITION, consumer->delivered.dseq, consumer->delivered.sseq,
                     0);
     return 0;
@@ -107,7 +104,7 @@ static bool tick_inactive(Consumer *consumer, uint64_t now_ns, uint64_t *next_ns
     }
     if (!consumer->is_deleting)
         consumer_propose_delete(consumer, NULL);
-    sooner(next_ns, now_ns + (uint64_t)PROPOSE_AGAIN_MS * NS_PER_MS);
+    sooner(next_ns, now_ns + PROPOSE_AGAIN_NS);
     return consumer->is_gone;
 }
 
