@@ -239,6 +239,9 @@ MUST_CHECK Status consensus_unreachable(Consensus *consensus, uint64_t replica);
  * ticks. */
 MUST_CHECK Status consensus_gone(Consensus *consensus, uint64_t replica);
 
+/* Leader: the servers of a majority are gone. It becomes a follower without a leader. */
+MUST_CHECK Status consensus_resign(Consensus *consensus);
+
 typedef struct ConsensusView {
     ConsensusRole role;
     bool takes;    /* the host may write and propose records */

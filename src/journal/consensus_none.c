@@ -77,6 +77,11 @@ Status consensus_gone(Consensus *consensus, uint64_t replica) {
     return ERR_UNSUPPORTED;
 }
 
+Status consensus_resign(Consensus *consensus) {
+    (void)consensus;
+    return ERR_UNSUPPORTED;
+}
+
 void consensus_view(const Consensus *consensus, ConsensusView *out_view) {
     (void)consensus;
     memset(out_view, 0, sizeof *out_view);

@@ -1,13 +1,14 @@
 #include "journal/replica_quiet.h"
 
+#include "io/clock.h"
 #include "journal/replica_private.h"
 
 enum {
     /* A group with more members is never quiet. */
     MEMBERS_MAX = 16,
-    /* After so many ticks without a heartbeat a follower gives up a leader whose server is away, */
+    /* After so many ticks without a message a replica gives up a peer whose server is away. */
     GONE_TICKS = 2,
-    /* and after so many it wakes one whose server is there. */
+    /* After so many a follower wakes a leader whose server is there. */
     CALL_TICKS = 4,
     /* A follower of the catalog is not at rest after so many. */
     RESTLESS_TICKS = 3,
@@ -226,9 +227,33 @@ static bool may_send_heartbeat(Replica *replica, uint64_t to) {
            !(is_away || (replica->quiet.withheld & bit_of(to)));
 }
 
+static bool is_gone(const Replica *replica, uint64_t member) {
+    const ReplicaHeard *heard = replica_heard_of(replica, member);
+    uint64_t patience_ns = (uint64_t)GONE_TICKS * REPLICA_TICK_MS * NS_PER_MS;
+    return replica_is_away(replica, member) &&
+           (!heard || replica->journal->home->now_ns - heard->at_ns >= patience_ns);
+}
+
+/* Until the engine noticed it, clients would wait in vain for the answers to their writes. The
+ * catalog is left to the engine: its members count as away until it has named their servers. */
+static bool has_lost_majority(const Replica *replica) {
+    ConsensusProgress members[MEMBERS_MAX];
+    size_t count = consensus_progress(replica->engine, members, MEMBERS_MAX);
+    size_t voters = 0, gone = 0;
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++) {
+        voters += !members[i].is_learner;
+        gone += !members[i].is_learner && is_gone(replica, members[i].replica);
+    }
+    return replica->group->id != 0 && count <= MEMBERS_MAX && 2 * gone >= voters;
+}
+
 static bool tick_leader(Replica *replica) {
     ReplicaQuiet *quiet = &replica->quiet;
     bool have_agreed;
+    if (has_lost_majority(replica)) {
+        (void)replica_called(replica, consensus_resign(replica->engine));
+        return false;
+    }
     quiet->withheld = ++quiet->awaited_ticks < REPEAT_TICKS ? quiet->awaited : 0;
     if (!is_settled(replica) || !has_quorum(replica, &have_agreed)) {
         replica_wake(replica);

@@ -521,6 +521,11 @@ Status consensus_gone(Consensus *self, uint64_t replica) {
     return OK;
 }
 
+Status consensus_resign(Consensus *self) {
+    (void)self;
+    return OK;
+}
+
 void consensus_view(const Consensus *self, ConsensusView *out_view) {
     *out_view = (ConsensusView){.role = self->role,
                                 .takes = self->role == CONSENSUS_LEADER,

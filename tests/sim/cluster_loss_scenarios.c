@@ -220,6 +220,22 @@ static void only_replica_is_asked_during_its_start(void) {
     cluster_finish();
 }
 
+/* Clients of a leader without a majority would wait for answers that never come. */
+static void leader_loses_both_followers(void) {
+    begin(3);
+    if (pick(2)) /* else the group is quiet */
+        publish(a, book, 1);
+    server_end(b, END_KILL);
+    server_end(c, END_KILL);
+    world_run(FAILOVER_MS / 3);
+    if (watch_leader_of(book) != NOBODY)
+        seed_fail("the leader takes publishes that it cannot commit");
+    server_start(b);
+    publish_within(a, book, ELECTIONS_MS);
+    server_start(c);
+    cluster_finish();
+}
+
 /* Only the terms of later entries show that it was a member. */
 static void catalog_loses_its_members(void) {
     world.checkpoint_bytes = UINT64_C(1) << 30;
@@ -441,6 +457,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(member_loses_most_files),
     SCENARIO(deleted_stream_is_cut_off),
     SCENARIO(only_replica_is_asked_during_its_start),
+    SCENARIO(leader_loses_both_followers),
     SCENARIO(catalog_loses_its_members),
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),

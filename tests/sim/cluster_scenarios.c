@@ -112,6 +112,8 @@ static void deposed_leader_steps_down(void) {
     begin(3);
     fault_isolate(a);
     (void)client_step_down(a, book);
+    world_run(RETRY_MS);
+    world.servers[a].is_paused = true; /* else it would notice that it is alone */
     while (watch_leader_of(book) == a)
         world_step(RETRY_MS);
     world_run(RETRY_MS);

@@ -135,6 +135,11 @@ Status consensus_gone(Consensus *self, uint64_t replica) {
     return OK;
 }
 
+Status consensus_resign(Consensus *self) {
+    (void)self;
+    return OK;
+}
+
 size_t consensus_progress(const Consensus *self, ConsensusProgress *out_list, size_t max) {
     (void)self, (void)out_list, (void)max;
     return 0;

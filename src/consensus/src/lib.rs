@@ -168,6 +168,11 @@ pub extern "C" fn consensus_gone(consensus: &mut Consensus, replica: u64) -> u32
 }
 
 #[no_mangle]
+pub extern "C" fn consensus_resign(consensus: &mut Consensus) -> u32 {
+    consensus.run(Engine::resign)
+}
+
+#[no_mangle]
 pub extern "C" fn consensus_view(consensus: &Consensus, out_view: &mut View) {
     let view = consensus.engine.as_ref().map(|engine| contain(|| Ok(engine.view())));
     *out_view = view.and_then(Result::ok).unwrap_or_default();

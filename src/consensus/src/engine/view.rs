@@ -27,6 +27,15 @@ impl Engine {
         self.raw.raft.election_elapsed = self.time_out.saturating_sub(1 + TURN_TICKS * turn);
     }
 
+    /// The crate does the same when it has heard no majority for an election time-out.
+    pub fn resign(&mut self) {
+        if self.leads() {
+            let term = self.raw.raft.term;
+            self.raw.raft.become_follower(term, 0);
+            self.settle();
+        }
+    }
+
     pub fn view(&self) -> View {
         let raft = &self.raw.raft;
         let (last, commit) = (self.last(), raft.raft_log.committed);
