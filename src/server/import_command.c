@@ -11,6 +11,7 @@
 #include "server/check_command.h"
 #include "server/config/version.h"
 #include "server/store_command.h"
+#include "store/tool/store_path.h"
 
 typedef struct Import {
     const char *from, *to, *key_file;
@@ -202,6 +203,15 @@ static char *store_of(const char *dir, bool is_target) {
     return store;
 }
 
+/* A store that is there already gets the streams, wherever a server would find it. */
+static char *target_of(const char *dir) {
+    char *served = store_path_served(dir);
+    if (store_path_has(served))
+        return served;
+    mem_free(served);
+    return store_of(dir, true);
+}
+
 static int take_over(Takeover *takeover, const Import *import, const char *to) {
     uint64_t needed = 0;
     Buf scratch = {0};
@@ -221,7 +231,7 @@ static int run(const Import *import, Slice key) {
     Takeover takeover;
     Buf scratch = {0};
     char *from = store_of(import->from, false),
-         *to = import->to ? store_of(import->to, true) : store_of(import->from, false);
+         *to = import->to ? target_of(import->to) : store_of(import->from, false);
     const JetStreamOptions options = {
         .is_enabled = true,
         .journal = {.log = {.cipher = {.kind = CIPHER_CHACHA, .key = key}, .is_read_ahead = true},

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "io/process.h"
 #include "store/tool/store_path.h"
 
@@ -23,11 +24,10 @@ void store_dir_choose(const Options *options, bool is_nats_server, Buf *out_path
     *out_is_temporary = false;
     if (options->jetstream.store_dir.len > 0) {
         append_folder(out_path, options->jetstream.store_dir);
-        size_t len = out_path->len;
-        bool is_in_itself = store_path_has(buf_text(out_path));
-        buf_append_lit(out_path, "/jetstream");
-        if (is_in_itself && !store_path_has(buf_text(out_path)))
-            out_path->len = len;
+        char *served = store_path_served(buf_text(out_path));
+        buf_clear(out_path);
+        buf_append(out_path, slice_of_text(served));
+        mem_free(served);
     } else if (is_nats_server) {
         *out_is_temporary = true;
         append_folder(out_path, temporary.len > 0 ? temporary : LIT("/tmp"));

@@ -447,6 +447,22 @@ def a_directory_and_its_folder_jetstream_name_the_same_store(context):
 
 
 @test()
+def a_restored_store_is_found_by_its_folder_jetstream_and_by_an_import(context):
+    with tempfile.TemporaryDirectory() as folder:
+        for binary, name in ((context.binary, "OURS"), (genuine(), "THEIRS")):
+            with Server(binary, args=["-js", "-sd", f"{folder}/{name}"], jetstream=False) as server, Wire(server.port) as wire:
+                wire.api(f"STREAM.CREATE.{name}", {"name": name})
+        command(context, "backup", f"{folder}/OURS", f"{folder}/backup")
+        command(context, "restore", f"{folder}/backup", f"{folder}/new")
+        command(context, "import", f"{folder}/THEIRS", "-sd", f"{folder}/new")
+        for i, named in enumerate((f"{folder}/new", f"{folder}/new/jetstream", f"{folder}/new/jetstream/")):
+            assert command(context, "check-store", named)["whole"]
+            command(context, "backup", named, f"{folder}/backup{i}")
+            with serve(context, named) as server, Wire(server.port) as wire:
+                assert wire.api("STREAM.NAMES")["streams"] == ["OURS", "THEIRS"], named
+
+
+@test()
 def a_restore_to_before_the_first_entry_tells_the_first_possible_time(context):
     with tempfile.TemporaryDirectory() as folder:
         with serve(context, f"{folder}/a") as server, Wire(server.port) as wire:

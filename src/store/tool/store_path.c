@@ -19,10 +19,31 @@ bool store_path_has(const char *dir) {
     return has_file(dir, "SUPER.a") || has_file(dir, "SUPER.b") || has_file(dir, "log/1.log");
 }
 
+/* The directory above, if dir is a folder jetstream that does not exist; else NULL. */
+static char *above_absent_folder(const char *dir) {
+    const Slice folder = LIT("/jetstream");
+    Slice name = slice_of_text(dir);
+    uint64_t available, total;
+    while (slice_ends_with(name, LIT("/")))
+        name.len--;
+    if (!slice_ends_with(name, folder) || disk_free_bytes(dir, &available, &total) == OK)
+        return NULL;
+    return slice_to_text(slice_first(name, name.len - folder.len));
+}
+
 char *store_path_find(const char *dir) {
-    char *inner = path_join(dir, "jetstream");
-    if (!store_path_has(dir) && store_path_has(inner))
-        return inner;
-    path_free(inner);
+    char *other = above_absent_folder(dir);
+    if (other == NULL)
+        other = path_join(dir, "jetstream");
+    if (!store_path_has(dir) && store_path_has(other))
+        return other;
+    path_free(other);
     return mem_copy(dir, strlen(dir));
+}
+
+char *store_path_served(const char *dir) {
+    char *inner = path_join(dir, "jetstream"), *found = store_path_find(dir);
+    const bool is_inner = store_path_has(inner) || !store_path_has(found);
+    path_free(is_inner ? found : inner);
+    return is_inner ? inner : found;
 }

@@ -6,5 +6,9 @@
 
 /* A store of ours lies in dir itself. */
 bool store_path_has(const char *dir);
-/* dir, or its folder jetstream when the store lies there alone. Owned: mem_free. */
+/* The store that dir names, or dir if there is none. A restore writes into the directory itself, so
+ * a folder jetstream that does not exist names the store above it. Owned: mem_free. */
 char *store_path_find(const char *dir);
+/* The store of a server with that store_dir: the folder jetstream, unless that has none and
+ * store_path_find finds one. Owned: mem_free. */
+char *store_path_served(const char *dir);
