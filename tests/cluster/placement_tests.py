@@ -41,6 +41,15 @@ def a_stream_is_scaled_up_while_a_server_is_offline(context):
 
 
 @test(only_ours=True)
+def a_server_without_a_memory_store_gets_no_memory_stream(context):
+    with healthy_cluster(context.binary, room="max_mem: 0, max_file: 1GB") as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "FILE", 3)
+        for replicas in (1, 3):
+            answer = wire.api("STREAM.CREATE.M", {"name": "M", "storage": "memory", "num_replicas": replicas})
+            assert "insufficient storage" in answer.get("error", {}).get("description", ""), answer
+
+
+@test(only_ours=True)
 def max_ha_assets_limits_the_streams_with_several_replicas(context):
     with healthy_cluster(context.binary, room="limits { max_ha_assets: 1 }") as cluster, cluster["n1"].wire() as wire:
         configure(wire, "CREATE", "A", 3)

@@ -307,3 +307,12 @@ def an_account_without_any_storage_of_a_kind(trial):
             answer = wire.api(f"STREAM.CREATE.{storage}", {"name": storage, "subjects": [storage], "storage": storage})
             trial.note(user, storage, answer.get("error"))
             wire.api(f"STREAM.DELETE.{storage}")
+
+
+@scenario(jetstream="max_memory_store: 0, max_file_store: 10MB\n")
+def a_server_without_any_memory_store(trial):
+    wire = trial.wire()
+    for storage in ("file", "memory"):
+        answer = wire.api(f"STREAM.CREATE.{storage}", {"name": storage, "storage": storage})
+        trial.note(storage, answer.get("error"))
+        wire.api(f"STREAM.DELETE.{storage}")

@@ -83,8 +83,10 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
     int64_t more = reserved_by_replicas(config) - (old ? reserved_by_replicas(old) : 0);
     const Reserves *reserves = &call->js->catalog->reserves;
     int64_t max = is_memory ? mine->max_memory : mine->max_file;
+    int64_t server_max = is_memory ? options->max_memory : options->max_file;
     /* A new stream without max_bytes needs a byte that nobody has reserved. */
-    more += !old && more == 0 && (max == 0 || (is_memory ? reserves->memory : reserves->file) > 0);
+    more += !old && more == 0 &&
+            (max == 0 || server_max == 0 || (is_memory ? reserves->memory : reserves->file) > 0);
     bool is_counted = !old && mine->max_streams > 0;
     Taken account = {0};
     ApiError error = tiers_check(call, config, old);
@@ -103,9 +105,8 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
         return API_OK;
     Taken all = sum_taken(call->js->catalog, NULL, config->storage);
     if (is_over(account.reserved, more, max) ||
-        (call->js->catalog->members
-             ? old && !servers_have_room(call, config, old)
-             : is_over(all.reserved, more, is_memory ? options->max_memory : options->max_file)))
+        (call->js->catalog->members ? old && !servers_have_room(call, config, old)
+                                    : is_over(all.reserved, more, server_max)))
         return api_error(is_memory ? JSMemoryResourcesExceededErr : JSStorageResourcesExceededErr);
     return API_OK;
 }

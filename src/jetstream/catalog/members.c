@@ -227,13 +227,15 @@ size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Are
             continue;
         bool is_heard =
             member->state == MEMBER_ACTIVE && remote_server_is_online(member->server, now_ns);
+        uint64_t max_bytes = is_memory ? member->max_memory : member->max_file;
         (*out)[count] = (PlacementServer){
             .name = remote_server_name(member->server),
             .cluster = member->cluster ? slice_of_text(member->cluster) : (Slice){0},
             .tags = member->tag_slices,
             .tag_count = member->tag_count,
             .is_online = is_heard,
-            .free_bytes = is_memory ? member->max_memory : member->max_file,
+            .free_bytes = max_bytes,
+            .lacks_storage = member->cluster && max_bytes == 0, /* once it has reported */
             .has_reported = member->state == MEMBER_ACTIVE && member->status.level != 0,
         };
         (*out_numbers)[count++] = member->server->number;

@@ -63,7 +63,7 @@ static bool suits(const PlacementServer *servers, size_t at, const PlacementAsk 
         if (!ask->takes_offline || !server->has_reported)
             return false;
     }
-    if (!is_kept && server->free_bytes < ask->bytes) {
+    if (!is_kept && (server->lacks_storage || server->free_bytes < ask->bytes)) {
         reasons->lacks_room = true;
         return false;
     }

@@ -21,6 +21,7 @@ typedef struct PlacementServer {
     bool has_reported;   /* its tags and its room are known, also if it is offline now */
     uint32_t ha_assets;  /* its replicas of streams that have several */
     bool lacks_account;  /* of the stream. It may come soon, so the server is a last resort */
+    bool lacks_storage;  /* its limit for the storage that is asked for is 0 */
 } PlacementServer;
 
 typedef struct PlacementAsk {
