@@ -38,6 +38,15 @@ def a_secret_from_the_environment_is_text_and_not_empty(context):
 
 
 @test()
+def a_secret_under_a_wrong_name_is_not_traced(context):
+    with Server(context.binary, conf="authorization { user: u, password: sesame }\n", args=["-V"], jetstream=False) as server:
+        for name in ("password", "Passwd", "token"):
+            assert not enters(server, user="u", **{name: "sesame"})
+        server.stop()
+        assert "[REDACTED]" in server.log_text() and "sesame" not in server.log_text()
+
+
+@test()
 def a_hash_opens_for_its_password_only(context):
     users = "".join('{user: "%s", password: "%s"},' % (kind, SECRET % kind) for kind in ("$2a$", "$2b$", "$2x$", "$2y$"))
     with Server(context.binary, conf=f"authorization {{ users: [ {users} ] }}\n", jetstream=False) as server:

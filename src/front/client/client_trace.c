@@ -50,9 +50,11 @@ void client_log(const Client *client, LogLevel level, const char *format, ...) {
     emit(level, &line);
 }
 
-/* As the reader of a CONNECT knows them: in any case and with escapes. */
+/* As the reader of a CONNECT knows them: in any case and with escapes. A client that is written
+ * by hand may send its secret under a name that the server ignores. */
 static bool is_secret(Slice raw_key, Arena *arena) {
-    static const char *const secrets[] = {"pass", "auth_token", "jwt", "sig", "proxy_sig"};
+    static const char *const secrets[] = {"pass",      "auth_token", "jwt",    "sig",
+                                          "proxy_sig", "password",   "passwd", "token"};
     Slice key = json_unescape(raw_key, arena);
     for (size_t i = 0; i < sizeof secrets / sizeof secrets[0]; i++)
         if (slice_equal_ignoring_case(key, slice_of_text(secrets[i])))
