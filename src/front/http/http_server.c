@@ -1,10 +1,9 @@
 #include "front/http/http_server.h"
 
-#include <llhttp/llhttp.h>
-#include <time.h>
-
 #include "base/mem.h"
 #include "base/vec.h"
+#include "front/http/http_head.h"
+#include "front/http/http_reader.h"
 #include "io/clock.h"
 #include "io/conn.h"
 #include "io/listener.h"
@@ -12,8 +11,6 @@
 #include "tls/tls_codec.h"
 
 enum {
-    HTTP_URL_BYTES = 8192,            /* longer: 414 and close */
-    HTTP_HEADER_BYTES = 1024,         /* of a name or value; the rest is dropped */
     HTTP_CONNECTIONS = 1024,          /* one more: the one that is idle longest is closed */
     HTTP_CONGESTED_BYTES = 256 << 10, /* unsent: the next request waits */
     HTTP_PIECE_BYTES = 128 << 10,     /* of a page, made ready in one turn */
@@ -25,16 +22,6 @@ enum {
 #define HTTP_REQUEST_NS (5 * (uint64_t)NS_PER_S)
 #define HTTP_IDLE_NS    (60 * (uint64_t)NS_PER_S) /* between two requests */
 #define HTTP_WRITE_NS   (30 * (uint64_t)NS_PER_S) /* the client takes nothing */
-
-static const char *const HEADER_NAMES[HTTP_HEADER_COUNT] = {
-    [HTTP_HEADER_HOST] = "Host",
-    [HTTP_HEADER_ORIGIN] = "Origin",
-    [HTTP_HEADER_ACCEPT] = "Accept",
-    [HTTP_HEADER_ACCEPT_ENCODING] = "Accept-Encoding",
-    [HTTP_HEADER_UPGRADE] = "Upgrade",
-    [HTTP_HEADER_WEBSOCKET_KEY] = "Sec-WebSocket-Key",
-    [HTTP_HEADER_WEBSOCKET_VERSION] = "Sec-WebSocket-Version",
-};
 
 struct HttpServer {
     Worker *home;
@@ -52,30 +39,20 @@ typedef struct HttpConn {
     Conn conn; /* first */
     HttpServer *server;
     Link link;
-    llhttp_t parser;
-    Timer deadline; /* of the request that comes */
-    Buf url, header_name, headers[HTTP_HEADER_COUNT];
-    Buf *header;          /* takes the value that is being read; NULL: nobody wants it */
+    HttpReader reader;
+    Timer deadline;       /* of the request that comes */
     Page *page;           /* being made */
     VEC(Shared *) pieces; /* of its body, as it is sent */
     JsonIndent indent;    /* how far these reach */
     Task piece_task;
-    bool is_head, keep_alive, is_closed, is_url_too_long;
+    bool is_head, keep_alive, is_closed;
     bool has_begun; /* a request is awaited by its deadline */
 } HttpConn;
 
 static void on_accept(Listener *listener, int fd);
 static void on_piece_task(Task *task);
 static void forget_page(HttpConn *http);
-static int on_url(llhttp_t *parser, const char *at, size_t len);
-static int on_header_field(llhttp_t *parser, const char *at, size_t len);
-static int on_header_field_complete(llhttp_t *parser);
-static int on_header_value(llhttp_t *parser, const char *at, size_t len);
-static int on_message_begin(llhttp_t *parser);
-static int on_headers_complete(llhttp_t *parser);
-static int on_message_complete(llhttp_t *parser);
 static const ConnOps conn_ops;
-static llhttp_settings_t settings;
 
 Status http_server_open(Worker *main, const char *host, int port, Slice base_path,
                         HttpConsole console, Pages *pages, HttpServer **out_server) {
@@ -83,14 +60,6 @@ Status http_server_open(Worker *main, const char *host, int port, Slice base_pat
     *server =
         (HttpServer){.home = main, .pages = pages, .base_path = base_path, .console = console};
     list_init(&server->conns);
-    llhttp_settings_init(&settings);
-    settings.on_message_begin = on_message_begin;
-    settings.on_url = on_url;
-    settings.on_header_field = on_header_field;
-    settings.on_header_field_complete = on_header_field_complete;
-    settings.on_header_value = on_header_value;
-    settings.on_headers_complete = on_headers_complete;
-    settings.on_message_complete = on_message_complete;
     Status status = listener_open(main, host, port, on_accept, server, &server->listener);
     if (status != OK) {
         mem_free(server);
@@ -160,8 +129,7 @@ static void on_accept(Listener *listener, int fd) {
     HttpServer *server = listener_cookie(listener);
     HttpConn *http = mem_zalloc(sizeof *http);
     http->server = server;
-    llhttp_init(&http->parser, HTTP_REQUEST, &settings);
-    http->parser.data = http;
+    http_reader_init(&http->reader);
     task_init(&http->piece_task, on_piece_task);
     timer_init(&http->deadline, on_deadline);
     if (conn_open(&http->conn, server->home, fd, &conn_ops) != OK) {
@@ -181,10 +149,7 @@ static void on_accept(Listener *listener, int fd) {
 }
 
 static void http_free(HttpConn *http) {
-    buf_done(&http->url);
-    buf_done(&http->header_name);
-    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
-        buf_done(&http->headers[i]);
+    http_reader_done(&http->reader);
     mem_free(http);
 }
 
@@ -202,43 +167,10 @@ static void on_closed(Conn *conn, ConnEnd end) {
         http_free(http);
 }
 
-static const char *reason_of(unsigned status) {
-    switch (status) {
-    case 200:
-        return "OK";
-    case 307:
-        return "Temporary Redirect";
-    case 400:
-        return "Bad Request";
-    case 403:
-        return "Forbidden";
-    case 404:
-        return "Not Found";
-    case 405:
-        return "Method Not Allowed";
-    case 414:
-        return "URI Too Long";
-    case 500:
-        return "Internal Server Error";
-    case 503:
-        return "Service Unavailable";
-    default:
-        return "Unknown";
-    }
-}
-
 static void send_head(HttpConn *http, unsigned status, const char *type, Slice headers,
                       size_t body_len) {
     Buf head = {0};
-    char date[64];
-    time_t now = (time_t)(clock_wall_ns() / NS_PER_S);
-    struct tm tm;
-    (void)gmtime_r(&now, &tm);
-    (void)strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &tm);
-    buf_printf(&head, "HTTP/1.1 %u %s\r\n", status, reason_of(status));
-    buf_append(&head, headers);
-    buf_printf(&head, "Content-Type: %s\r\nDate: %s\r\nContent-Length: %zu\r\n%s\r\n", type, date,
-               body_len, http->keep_alive ? "" : "Connection: close\r\n");
+    http_head_write(&head, status, type, headers, body_len, http->keep_alive);
     conn_append(&http->conn, buf_slice(&head));
     buf_done(&head);
 }
@@ -336,7 +268,7 @@ static void page_done(Page *page) {
 static void refuse(HttpConn *http, unsigned status) {
     http->keep_alive = false;
     send_response(http, status, "text/plain; charset=utf-8", LIT(""),
-                  slice_of_text(reason_of(status)));
+                  slice_of_text(http_reason(status)));
 }
 
 static void serve_page(HttpConn *http, Slice path, Slice query) {
@@ -370,13 +302,13 @@ static HttpRequest request_of(const HttpConn *http, Slice path) {
         request.path = slice_from_at(path, request.base_path.len);
     }
     for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
-        request.headers[i] = buf_slice(&http->headers[i]);
+        request.headers[i] = buf_slice(&http->reader.headers[i]);
     return request;
 }
 
 static void serve(HttpConn *http, bool has_more_input) {
     HttpServer *server = http->server;
-    UrlTarget target = url_target_parse(buf_slice(&http->url), server->home->turn);
+    UrlTarget target = url_target_parse(buf_slice(&http->reader.url), server->home->turn);
     HttpRequest request = request_of(http, target.path);
     ConsoleOptions console = server->console.options(server->console.cookie);
     HttpResponse response = {0};
@@ -397,67 +329,6 @@ static void serve(HttpConn *http, bool has_more_input) {
     buf_done(&response.body);
 }
 
-static int on_message_begin(llhttp_t *parser) {
-    HttpConn *http = parser->data;
-    buf_clear(&http->url);
-    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
-        buf_clear(&http->headers[i]);
-    http->is_url_too_long = false;
-    return 0;
-}
-
-static int on_url(llhttp_t *parser, const char *at, size_t len) {
-    HttpConn *http = parser->data;
-    if (http->url.len + len > HTTP_URL_BYTES)
-        http->is_url_too_long = true;
-    else
-        buf_append_bytes(&http->url, at, len);
-    return 0;
-}
-
-static void append_bounded(Buf *buf, Slice bytes) {
-    buf_append(buf, slice_first(bytes, HTTP_HEADER_BYTES - buf->len));
-}
-
-static int on_header_field(llhttp_t *parser, const char *at, size_t len) {
-    HttpConn *http = parser->data;
-    append_bounded(&http->header_name, slice_from(at, len));
-    return 0;
-}
-
-static int on_header_field_complete(llhttp_t *parser) {
-    HttpConn *http = parser->data;
-    http->header = NULL;
-    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
-        if (slice_equal_ignoring_case(buf_slice(&http->header_name),
-                                      slice_of_text(HEADER_NAMES[i])))
-            http->header = &http->headers[i];
-    if (http->header && http->header->len)
-        append_bounded(http->header, LIT(","));
-    buf_clear(&http->header_name);
-    return 0;
-}
-
-static int on_header_value(llhttp_t *parser, const char *at, size_t len) {
-    HttpConn *http = parser->data;
-    if (http->header)
-        append_bounded(http->header, slice_from(at, len));
-    return 0;
-}
-
-/* Another protocol that the client would rather speak, HTTP/2 mostly, is not taken up: the
- * connection goes on as it is. */
-static int on_headers_complete(llhttp_t *parser) {
-    parser->upgrade = 0;
-    return 0;
-}
-
-/* One request at a time: the parser stops here and goes on when the response was made. */
-static int on_message_complete(llhttp_t *parser) {
-    (void)parser;
-    return HPE_PAUSED;
-}
-
 static void begin_request(HttpConn *http) {
     http->has_begun = true;
     await_request(http, HTTP_REQUEST_NS);
@@ -469,26 +340,21 @@ static void begin_request(HttpConn *http) {
 static size_t take_request(HttpConn *http, const char *data, size_t len) {
     if (!http->has_begun)
         begin_request(http);
-    llhttp_errno_t result = llhttp_execute(&http->parser, data, len);
-    if (result == HPE_OK)
-        return len;
+    size_t used;
+    Status status = http_reader_take(&http->reader, slice_from(data, len), &used);
+    if (status == ERR_AGAIN)
+        return used;
+    const llhttp_t *parser = &http->reader.parser;
     http->has_begun = false;
-    if (result != HPE_PAUSED) {
-        http->is_head = false;
-        refuse(http, 400);
-        return len;
-    }
-    size_t used = (size_t)(llhttp_get_error_pos(&http->parser) - data);
-    llhttp_resume(&http->parser);
-    http->keep_alive = llhttp_should_keep_alive(&http->parser) != 0;
-    http->is_head = http->parser.method == HTTP_HEAD;
-    if (http->is_url_too_long)
-        refuse(http, 414);
-    else if (http->parser.method != HTTP_GET && http->parser.method != HTTP_HEAD)
+    http->keep_alive = llhttp_should_keep_alive(parser) != 0;
+    http->is_head = status != ERR_SYNTAX && parser->method == HTTP_HEAD;
+    if (status != OK)
+        refuse(http, status == ERR_RANGE ? 414 : 400);
+    else if (parser->method != HTTP_GET && parser->method != HTTP_HEAD)
         refuse(http, 405);
     else
         serve(http, used < len);
-    return used < len ? used : len;
+    return used;
 }
 
 /* One request after the other. Reading pauses while a page is made, and while the client is behind

@@ -11,6 +11,6 @@ llhttp_dep = declare_dependency(
   include_directories: include_directories('/usr/share/include', is_system: true),
 )
 
-http_sources = [files('console.c', 'http_server.c'), console_files]
+http_sources = [files('console.c', 'http_head.c', 'http_reader.c', 'http_server.c'), console_files]
 http_lib = static_library('http', http_sources, include_directories: inc, dependencies: [monitor_dep, tls_dep, llhttp_dep])
 http_dep = declare_dependency(link_with: http_lib, include_directories: inc, dependencies: [monitor_dep, tls_dep, llhttp_dep])
