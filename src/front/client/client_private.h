@@ -195,6 +195,9 @@ void client_send_ok(Client *client);
 /* What may come before a handshake, and is not secret then. */
 void client_send_first(Client *client, Slice line);
 
+/* client_input.c */
+size_t client_on_data(Conn *conn, char *data, size_t len);
+
 /* client_tls.c */
 /* Waits for the handshake, whose first bytes are early. True: there is no TLS, the client may
  * speak. */
@@ -257,6 +260,8 @@ void client_limit_stay(Client *client);
 
 /* client_publish.c */
 void client_publish(Client *client, const NatsOp *op);
+
+/* client_stall.c */
 void client_go_on(Client *client); /* a stall ends */
 void client_on_stream_drained(DrainWait *wait);
 void client_resume_stalled(Clients *clients);
