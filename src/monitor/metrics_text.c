@@ -1,5 +1,7 @@
 #include "monitor/metrics_text.h"
 
+#include "base/utf8.h"
+
 void metric_family(Buf *out, const char *name, MetricType type, const char *help) {
     static const char *const types[] = {"gauge", "counter", "histogram", "untyped"};
     buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, types[type]);
@@ -9,14 +11,19 @@ void metric_label(Buf *labels, const char *name, Slice value) {
     if (value.len == 0)
         return;
     buf_printf(labels, "%s%s=\"", labels->len ? "," : "", name);
-    for (size_t i = 0; i < value.len; i++) {
-        char c = value.ptr[i];
-        if (c == '\n')
+    while (value.len) {
+        uint32_t rune = 0;
+        const size_t len = utf8_cut_rune(value, &rune);
+        const char c = value.ptr[0];
+        if (len == 0 || c == '\0')
+            buf_printf(labels, "\\\\x%02x", (unsigned char)c);
+        else if (c == '\n')
             buf_append_lit(labels, "\\n");
         else if (c == '"' || c == '\\')
             buf_printf(labels, "\\%c", c);
         else
-            buf_append_char(labels, c);
+            buf_append(labels, slice_first(value, len));
+        value = slice_from_at(value, len ? len : 1);
     }
     buf_append_char(labels, '"');
 }
@@ -45,7 +52,7 @@ void metric_i64(Buf *out, const char *name, Slice labels, int64_t value) {
 
 void metric_double(Buf *out, const char *name, Slice labels, double value) {
     begin(out, name, labels);
-    buf_printf(out, "%.9g\n", value);
+    buf_printf(out, "%.15g\n", value);
 }
 
 void metrics_rename(Buf *out, Slice text, const Slice *prefixes, size_t count, Slice prefix) {

@@ -18,7 +18,8 @@ typedef enum MetricType {
 void metric_family(Buf *out, const char *name, MetricType type, const char *help);
 
 /* name="value", escaped, with a comma when labels has some already. Nothing when value is empty:
- * that is the same to whoever reads it. */
+ * that is the same to whoever reads it. NUL and bytes that are not UTF-8 become text such as
+ * "\xff": Prometheus drops a whole page for one bad label, and names must stay distinct. */
 void metric_label(Buf *labels, const char *name, Slice value);
 
 /* One line; labels may be empty. */

@@ -37,6 +37,20 @@ static void labels_are_escaped_and_empty_ones_left_out(void **state) {
     buf_done(&labels);
 }
 
+static void bytes_that_are_no_text_are_spelled_out(void **state) {
+    Buf labels = {0};
+    metric_label(&labels, "a", LIT("x\0y\xff\xc3"));
+    assert_string_equal(buf_text(&labels), "a=\"x\\\\x00y\\\\xff\\\\xc3\"");
+    buf_done(&labels);
+}
+
+static void a_timestamp_keeps_its_milliseconds(void **state) {
+    Buf out = {0};
+    metric_double(&out, "t", (Slice){0}, 1798298937.125);
+    assert_string_equal(buf_text(&out), "t 1798298937.125\n");
+    buf_done(&out);
+}
+
 static void names_of_some_families_get_another_prefix(void **state) {
     (void)state;
     static const Slice prefixes[] = {LIT("gnatsd_"), LIT("jetstream_")};
@@ -55,6 +69,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_family_stands_before_its_samples),
         cmocka_unit_test(labels_are_escaped_and_empty_ones_left_out),
+        cmocka_unit_test(bytes_that_are_no_text_are_spelled_out),
+        cmocka_unit_test(a_timestamp_keeps_its_milliseconds),
         cmocka_unit_test(names_of_some_families_get_another_prefix),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

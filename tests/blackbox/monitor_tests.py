@@ -113,6 +113,19 @@ def metrics_that_prometheus_reads(context, conf):
         assert found["jetstream_server_jetstream_disabled"] == 1 and not any(name.startswith("holdwater") and "_worker_" not in name for name in found)
 
 
+@test()
+def no_name_or_description_breaks_the_metrics(context):
+    with Server(context.binary, monitor=True) as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", {"name": "S"})
+        wire.api("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C", "description": "a\0b"}})
+        body = b'{"stream_name":"S","config":{"inactive_threshold":3600000000000}}'
+        for name in (b"\xe4", b"\xf6"):  # Latin-1
+            wire.send(b"PUB $JS.API.CONSUMER.CREATE.S.%s %s %d\r\n%s\r\n" % (name, wire.new_inbox().encode(), len(body), body))
+            assert b'"error"' not in wire.take(lambda op: hasattr(op, "data")).data
+        found = [dict(labels) for name, labels in metrics(server) if name == "jetstream_consumer_num_pending"]
+        assert {one["consumer_name"]: one.get("consumer_desc") for one in found} == {"C": r"a\\x00b", r"\\xe4": None, r"\\xf6": None}, found
+
+
 @test(workers=(1, 3))
 def streams_have_a_page(context, conf):
     conf += "accounts { A { jetstream: enabled, users: [{user: a, password: a}] }, B { jetstream: enabled, users: [{user: b, password: b}] } }\n"
