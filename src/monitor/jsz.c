@@ -379,10 +379,8 @@ static void finish(Gather *gather) {
 
 static bool read_parameters(Page *page, Jsz *all) {
     Slice only = {0};
-    if (page_text(page, LIT("acc"), &only)) {
+    if (page_text(page, LIT("acc"), &only))
         buf_append(&all->only, only);
-        all->accounts = only.len > 0;
-    }
     return page_bool(page, LIT("accounts"), &all->accounts) &&
            page_bool(page, LIT("streams"), &all->streams) &&
            page_bool(page, LIT("consumers"), &all->consumers) &&
@@ -428,8 +426,7 @@ void jsz_page(Page *page, void *cookie) {
         return;
     }
     Jsz *all = mem_zalloc(sizeof *all);
-    *all = (Jsz){
-        .gather = {.visit = visit, .finish = finish}, .page = page, .facts = facts, .limit = 1024};
+    *all = (Jsz){.gather = {.visit = visit, .finish = finish}, .page = page, .facts = facts};
     all->account_count = bus_account_count(page->home->all[0]->bus);
     all->by_account = mem_zalloc(all->account_count * sizeof *all->by_account);
     if (!read_parameters(page, all)) {
@@ -437,7 +434,8 @@ void jsz_page(Page *page, void *cookie) {
         return;
     }
     all->streams |= all->consumers;
-    all->accounts |= all->streams;
+    all->accounts |= all->streams || all->only.len > 0;
     all->offset = all->offset < 0 ? 0 : all->offset;
+    all->limit = all->limit <= 0 ? 1024 : all->limit;
     gather_start(&all->gather, page->home);
 }

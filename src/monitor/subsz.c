@@ -29,6 +29,7 @@ typedef struct Subsz {
     uint32_t sub_at;
     Slice account_name; /* of account_at, in arena */
     size_t looks;       /* at subscriptions, in this step */
+    uint64_t walked;    /* subscriptions, in all steps */
     Arena *arena;       /* of the items */
     VEC(Item *) items;
 } Subsz;
@@ -37,7 +38,8 @@ static void add_sub(void *cookie, Sub *sub) {
     Subsz *all = cookie;
     Slice test = buf_slice(&all->test);
     all->looks++;
-    if (test.len && !subject_matches(sub_subject(sub), test))
+    all->walked++;
+    if (!all->is_listing || (test.len && !subject_matches(sub_subject(sub), test)))
         return;
     Item *item = arena_alloc(all->arena, sizeof *item);
     *item = (Item){.account = all->account_name,
@@ -105,7 +107,7 @@ static bool add_some_subs(Subsz *all, Bus *bus) {
 
 static void visit(Gather *gather, Worker *here) {
     Subsz *all = CONTAINER_OF(gather, Subsz, gather);
-    if (all->is_listing && !add_some_subs(all, here->bus))
+    if ((all->is_listing || all->account.len) && !add_some_subs(all, here->bus))
         gather_visit_again(gather);
     else
         add_stats(all, here);
@@ -146,6 +148,7 @@ static void finish(Gather *gather) {
     Subsz *all = CONTAINER_OF(gather, Subsz, gather);
     Buf *out = &all->page->body;
     const BusStats *sum = &all->sum;
+    const uint64_t subscriptions = all->account.len ? all->walked : sum->subscriptions;
     size_t total = all->items.len;
     size_t from = (uint64_t)all->offset < total ? (size_t)all->offset : total;
     size_t to = (uint64_t)all->limit < total - from ? from + (size_t)all->limit : total;
@@ -155,7 +158,7 @@ static void finish(Gather *gather) {
     buf_printf(out,
                ",\"num_subscriptions\":%llu,\"num_cache\":%llu,\"num_inserts\":%llu,\"num_"
                "removes\":%llu,\"num_matches\":%llu",
-               (unsigned long long)sum->subscriptions, (unsigned long long)sum->cache_entries,
+               (unsigned long long)subscriptions, (unsigned long long)sum->cache_entries,
                (unsigned long long)sum->inserts, (unsigned long long)sum->removes,
                (unsigned long long)sum->matches);
     buf_append_lit(out, ",\"cache_hit_rate\":");

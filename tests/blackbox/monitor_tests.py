@@ -127,6 +127,20 @@ def no_name_or_description_breaks_the_metrics(context):
 
 
 @test(workers=(1, 3))
+def pages_of_one_account_are_about_it(context, conf):
+    conf += "accounts { A { jetstream: enabled, users: [{user: a, password: a}] }, B { jetstream: enabled, users: [{user: b, password: b}] } }\n"
+    with Server(context.binary, conf=conf, monitor=True) as server:
+        with Wire(server.port, {"user": "a", "pass": "a"}) as a, Wire(server.port, {"user": "b", "pass": "b"}) as b:
+            before = server.get("/subsz?acc=A")["num_subscriptions"]
+            a.sub("x"), a.sub("y"), b.sub("x"), a.flush(), b.flush()
+            for query in ("", "&subs=1&test=x"):
+                assert server.get("/subsz?acc=A" + query)["num_subscriptions"] == before + 2
+            assert server.get("/subsz?acc=NONE")["num_subscriptions"] == 0
+        for query, names in (("acc=B&accounts=0", "B"), ("accounts=1&limit=0", "AB"), ("accounts=1&limit=-1", "AB"), ("accounts=1&limit=1&offset=1", "B")):
+            assert [one["name"] for one in server.get("/jsz?" + query).get("account_details", [])] == list(names), query
+
+
+@test(workers=(1, 3))
 def streams_have_a_page(context, conf):
     conf += "accounts { A { jetstream: enabled, users: [{user: a, password: a}] }, B { jetstream: enabled, users: [{user: b, password: b}] } }\n"
     with Server(context.binary, conf=conf, monitor=True) as server:
