@@ -81,6 +81,16 @@ def odd_requests_get_there(context):
 
 
 @test()
+def a_load_balancer_may_probe_with_options(context):
+    """HAProxy's `option httpchk` does."""
+    with Server(context.binary, monitor=True, jetstream=False) as server:
+        for path, code in (("/", 200), ("/healthz", 200), ("/healthz?stream=S", 400)):
+            with open_socket(server) as sock:
+                sock.sendall(f"OPTIONS {path} HTTP/1.0\r\n\r\n".encode())
+                assert answers(sock, 1)[0][0].startswith(f"HTTP/1.1 {code} "), path
+
+
+@test()
 def a_server_without_jetstream_is_well(context):
     with Server(context.binary, monitor=True, jetstream=False) as server:
         for query in ("", "?js-enabled-only=true", "?js-enabled=true", "?js-server-only=true", "?js-meta-only=1", "?account=A&stream=S"):

@@ -336,6 +336,11 @@ static void begin_request(HttpConn *http) {
     list_push_back(&http->server->conns, &http->link);
 }
 
+/* HAProxy's health checks ask with OPTIONS unless they are told otherwise. */
+static bool is_served(unsigned method) {
+    return method == HTTP_GET || method == HTTP_HEAD || method == HTTP_OPTIONS;
+}
+
 /* Up to the end of a request, which is answered. Returns how many bytes were used. */
 static size_t take_request(HttpConn *http, const char *data, size_t len) {
     if (!http->has_begun)
@@ -350,7 +355,7 @@ static size_t take_request(HttpConn *http, const char *data, size_t len) {
     http->is_head = status != ERR_SYNTAX && parser->method == HTTP_HEAD;
     if (status != OK)
         refuse(http, status == ERR_RANGE ? 414 : 400);
-    else if (parser->method != HTTP_GET && parser->method != HTTP_HEAD)
+    else if (!is_served(parser->method))
         refuse(http, 405);
     else
         serve(http, used < len);

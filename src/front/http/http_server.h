@@ -1,5 +1,5 @@
-/* HttpServer: serves monitoring pages and the console over HTTP/1.x on the main worker. GET and
- * HEAD; keep-alive and pipelining as HTTP has them. */
+/* HttpServer: serves monitoring pages and the console over HTTP/1.x on the main worker. GET,
+ * HEAD, and OPTIONS as GET; keep-alive and pipelining as HTTP has them. */
 #pragma once
 
 #include <stdint.h>
