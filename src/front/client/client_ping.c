@@ -84,6 +84,10 @@ void client_on_timer(Timer *timer) {
         client_close(client, CLOSE_AUTH_TIMEOUT, "Authentication Timeout");
         return;
     }
+    if (client->conn.is_reading_paused) { /* its PONG would not be read */
+        timer_set(clients->home, timer, now_ns + interval_of(client));
+        return;
+    }
     /* A PONG is no sign of life of its own: or each second PING would be left out. */
     uint64_t pong_ns = client->rtt_start_ns + client->rtt_ns;
     bool is_caught_up = now_ns - client->conn.last_input_ns >= interval_of(client) ||

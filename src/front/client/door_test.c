@@ -424,6 +424,51 @@ static void who_answers_pings_gets_as_many_as_others(void **state) {
     rig_close(&rig);
 }
 
+static bool is_stream_behind;
+
+static void store_nothing(Port *port, Sub *sub, const Message *message) {
+}
+
+static bool stream_is_congested(Port *port) {
+    return is_stream_behind;
+}
+
+static void who_waits_for_a_stream_is_not_stale(void **state) {
+    static const PortOps ops = {
+        .kind = PORT_STREAM, .deliver = store_nothing, .is_congested = stream_is_congested};
+    DoorRig rig;
+    Buf lines = {0};
+    rig_prepare(&rig);
+    rig.options.ping_interval_ns = 10 * NS_PER_MS;
+    rig.options.ping_max = 5;
+    rig_open(&rig);
+    Port stream = {.ops = &ops, .home = rig.all[0]};
+    Sub *sub = sub_add(bus_account(rig.all[0]->bus, 0), &stream, LIT("s"), LIT(""), LIT(""), false);
+    is_stream_behind = true;
+    buf_append_lit(&lines, CONNECT_PLAIN);
+    for (unsigned i = 0; i < 100; i++)
+        buf_append_lit(&lines, "PUB s 0\r\n\r\n");
+    Peer *publisher = peer_open(&rig, NULL);
+    peer_send(publisher, buf_text(&lines));
+    RIG_UNTIL(&rig, rig_stats(&rig).stalled_clients > 0);
+
+    for (unsigned i = 1; i <= 2; i++) { /* twice the ping limit passes */
+        Peer *silent = peer_open(&rig, NULL);
+        RIG_UNTIL(&rig, (peer_pump(silent), silent->is_ended));
+        assert_int_equal(rig_stats(&rig).stale_connections, i);
+        peer_close(silent);
+    }
+    is_stream_behind = false;
+    bus_port_drained(&stream);
+    RIG_UNTIL(&rig, (peer_pump(publisher), publisher->is_ended));
+    assert_int_equal(rig_stats(&rig).in_msgs, 100);
+    assert_true(slice_ends_with(buf_slice(&publisher->got), LIT("-ERR 'Stale Connection'\r\n")));
+    sub_remove(sub);
+    buf_done(&lines);
+    peer_close(publisher);
+    rig_close(&rig);
+}
+
 static void a_slow_consumer_is_closed_and_others_live_on(void **state) {
     (void)state;
     DoorRig rig;
@@ -639,6 +684,7 @@ int main(void) {
         cmocka_unit_test(clients_are_spread_over_workers),
         cmocka_unit_test(silent_clients_are_pinged_and_then_closed),
         cmocka_unit_test(who_answers_pings_gets_as_many_as_others),
+        cmocka_unit_test(who_waits_for_a_stream_is_not_stale),
         cmocka_unit_test(a_slow_consumer_is_closed_and_others_live_on),
         cmocka_unit_test(a_fast_producer_waits_for_a_slow_consumer_but_not_for_ever),
     };
