@@ -6,6 +6,7 @@
 #include "auth/callout_call.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "proto/json.h"
 
 static void on_drained(Conn *conn);
 static void on_closed(Conn *conn, ConnEnd end);
@@ -266,6 +267,15 @@ void client_send_error(Client *client, const char *format, ...) {
     buf_append_lit(&line, "'\r\n");
     client_send_first(client, buf_slice(&line));
     buf_done(&line);
+}
+
+const char *client_quote(const Client *client, Slice text) {
+    Buf quoted = {0};
+    json_go_quote(&quoted, text);
+    buf_append_char(&quoted, '\0');
+    const char *kept = arena_copy(client->clients->home->turn, buf_slice(&quoted)).ptr;
+    buf_done(&quoted);
+    return kept;
 }
 
 void client_send_first(Client *client, Slice line) {

@@ -191,6 +191,8 @@ void client_discard(Client *client);
 void client_free(Client *client);
 void client_send_error(Client *client, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* What a client wrote, in quotes and escaped as nats-server does it, for errors. Lasts the turn. */
+const char *client_quote(const Client *client, Slice text);
 void client_send_ok(Client *client);
 /* What may come before a handshake, and is not secret then. */
 void client_send_first(Client *client, Slice line);

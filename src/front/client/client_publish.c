@@ -156,8 +156,8 @@ bool client_may_publish(Port *port, Slice subject, bool is_told) {
         return true;
     if (is_told) {
         CLIENT_LOG(client, LOG_ERROR, "Publish Violation - Subject \"%.*s\"", SLICE_ARG(subject));
-        client_send_error(client, "Permissions Violation for Publish to \"%.*s\"",
-                          SLICE_ARG(subject));
+        client_send_error(client, "Permissions Violation for Publish to %s",
+                          client_quote(client, subject));
     }
     return false;
 }
@@ -168,8 +168,8 @@ static void refuse(Client *client, const NatsOp *op, Slice to, const TraceReques
     Buf text = {0};
     CLIENT_LOG(client, LOG_ERROR, "Publish Violation - %s \"%.*s\"", *with ? "Reply" : "Subject",
                SLICE_ARG(subject));
-    buf_printf(&text, "Permissions Violation for Publish%s \"%.*s\"", *with ? with : " to",
-               SLICE_ARG(subject));
+    buf_printf(&text, "Permissions Violation for Publish%s %s", *with ? with : " to",
+               client_quote(client, subject));
     client_send_error(client, "%.*s", SLICE_ARG(buf_slice(&text)));
     if (trace_request->dest.len)
         trace_release(client_trace_message(client, op, to, trace_request, buf_slice(&text)));

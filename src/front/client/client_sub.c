@@ -32,15 +32,14 @@ static void refuse(Client *client, const NatsOp *op) {
         CLIENT_LOG(client, LOG_ERROR,
                    "Subscription Violation - Subject \"%.*s\", Queue: \"%.*s\", SID %.*s",
                    SLICE_ARG(op->subject), SLICE_ARG(op->queue), SLICE_ARG(op->sid));
-        client_send_error(client,
-                          "Permissions Violation for Subscription to \"%.*s\" using queue \"%.*s\"",
-                          SLICE_ARG(op->subject), SLICE_ARG(op->queue));
+        client_send_error(client, "Permissions Violation for Subscription to %s using queue %s",
+                          client_quote(client, op->subject), client_quote(client, op->queue));
         return;
     }
     CLIENT_LOG(client, LOG_ERROR, "Subscription Violation - Subject \"%.*s\", SID %.*s",
                SLICE_ARG(op->subject), SLICE_ARG(op->sid));
-    client_send_error(client, "Permissions Violation for Subscription to \"%.*s\"",
-                      SLICE_ARG(op->subject));
+    client_send_error(client, "Permissions Violation for Subscription to %s",
+                      client_quote(client, op->subject));
 }
 
 static bool has_too_many_tokens(const Client *client, Slice subject) {
@@ -69,9 +68,8 @@ Sub *client_add_sub(Client *client, Slice subject, Slice queue, Slice sid) {
 
 void client_subscribe(Client *client, const NatsOp *op) {
     if (has_too_many_tokens(client, op->subject)) {
-        client_send_error(client,
-                          "Permissions Violation for Subscription to \"%.*s\", too many tokens",
-                          SLICE_ARG(op->subject));
+        client_send_error(client, "Permissions Violation for Subscription to %s, too many tokens",
+                          client_quote(client, op->subject));
         return;
     }
     if (!may_subscribe(client, op->subject, op->queue)) {
@@ -132,14 +130,12 @@ void client_unsubscribe(Client *client, const NatsOp *op) {
 static void drop_denied(Client *client, Sub *sub) {
     Slice subject = sub_subject(sub), queue = sub_queue(sub), sid = sub_sid(sub);
     if (queue.len)
-        client_send_error(client,
-                          "Permissions Violation for Subscription to \"%.*s\" using queue "
-                          "\"%.*s\" (sid \"%.*s\")",
-                          SLICE_ARG(subject), SLICE_ARG(queue), SLICE_ARG(sid));
+        client_send_error(
+            client, "Permissions Violation for Subscription to %s using queue %s (sid %s)",
+            client_quote(client, subject), client_quote(client, queue), client_quote(client, sid));
     else
-        client_send_error(client,
-                          "Permissions Violation for Subscription to \"%.*s\" (sid \"%.*s\")",
-                          SLICE_ARG(subject), SLICE_ARG(sid));
+        client_send_error(client, "Permissions Violation for Subscription to %s (sid %s)",
+                          client_quote(client, subject), client_quote(client, sid));
     CLIENT_LOG(client, LOG_INFO_LEVEL, "Removed sub \"%.*s\" (sid \"%.*s\"): no longer permitted",
                SLICE_ARG(subject), SLICE_ARG(sid));
     client_remove_sub(client, sub);

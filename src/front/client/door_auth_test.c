@@ -228,6 +228,9 @@ static void permissions_are_kept(void **state) {
          "-ERR 'Permissions Violation for Subscription to \"q.x\" using queue \"w\"'\r\n"},
         {"SUB q.x 5\r\n", "-ERR 'Permissions Violation for Subscription to \"q.x\"'\r\n"},
         {"SUB a..b 6\r\n", "-ERR 'Permissions Violation for Subscription to \"a..b\"'\r\n"},
+        {"PUB y\"\xff 0\r\n\r\n", "-ERR 'Permissions Violation for Publish to \"y\\\"\\xff\"'\r\n"},
+        {"SUB y\x01 w\\ 7\r\n",
+         "-ERR 'Permissions Violation for Subscription to \"y\\x01\" using queue \"w\\\\\"'\r\n"},
     };
     DoorRig rig;
     with_users(&rig);
