@@ -331,6 +331,7 @@ void client_bind(Client *client, const AuthUser *user) {
     client->is_token = user->name.len == 0 && user->password.len > 0;
     client->account = bus_account(clients->home->bus, user->account);
     clients->by_account[user->account].open++;
+    list_push_back(clients->members[user->account], &client->account_link);
     clients_post_account(clients, client, ACCOUNT_JOIN);
     if (user->permissions && permissions_responses(user->permissions, &max, &expire_ns))
         client->responses = responses_new(max, expire_ns);
@@ -344,6 +345,7 @@ void client_unbind(Client *client) {
     responses_free(client->responses);
     client->responses = NULL;
     clients->by_account[account_index(client->account)].open--;
+    list_remove(&client->account_link);
     clients_post_account(clients, client, ACCOUNT_LEAVE);
     auth_release(client->user);
     client->user = NULL;

@@ -76,6 +76,7 @@ struct Client {
     uint32_t unchecked_bytes;
     Timer timer; /* authentication, then PINGs */
     Link stall_link;
+    Link account_link; /* in Clients.members while it has an account */
     uint16_t ip_len, name_len, lang_len, version_len, claim_len, peer_port;
     uint8_t reason; /* CloseReason; CLOSE_NONE = open */
     uint8_t protocol;
@@ -135,6 +136,7 @@ struct Clients {
     Map64 presences; /* by cid, of client_presence.c */
     ClientsStats stats;
     ClientsStats *by_account; /* of closed clients, and total */
+    List **members;           /* by account: its clients here */
     size_t account_count;
     List stalled; /* first to go on first */
     List waiting_for_streams;

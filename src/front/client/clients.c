@@ -33,6 +33,11 @@ void clients_add_accounts(Clients *clients) {
            now = clients->home->bus ? bus_account_count(clients->home->bus) : 0;
     clients->by_account = mem_realloc(clients->by_account, (now + 1) * sizeof *clients->by_account);
     memset(&clients->by_account[before], 0, (now + 1 - before) * sizeof *clients->by_account);
+    clients->members = mem_realloc(clients->members, (now + 1) * sizeof(List *));
+    for (size_t i = before; i < now; i++) {
+        clients->members[i] = mem_alloc(sizeof(List));
+        list_init(clients->members[i]);
+    }
     clients->account_count = now;
 }
 
@@ -85,6 +90,9 @@ void clients_free(Clients *clients) {
     credentials_free(clients->credentials);
     owned_options_free(clients->owned);
     mem_free(clients->by_account);
+    for (size_t i = 0; i < clients->account_count; i++)
+        mem_free(clients->members[i]);
+    mem_free(clients->members);
     mem_free(clients);
 }
 

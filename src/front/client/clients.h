@@ -151,7 +151,7 @@ typedef struct ClientsStats {
 void clients_stats(const Clients *clients, ClientsStats *out);
 void clients_stats_add(ClientsStats *sum, const ClientsStats *more);
 
-/* The same for one account. O(clients). */
+/* The same for one account. O(its clients). */
 void clients_account_stats(const Clients *clients, size_t account_index, ClientsStats *out);
 
 /* What a client waited for is known, or known to be unknown: it is looked at once more. On clients'

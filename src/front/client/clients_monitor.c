@@ -111,17 +111,12 @@ void clients_stats_add(ClientsStats *sum, const ClientsStats *more) {
 }
 
 void clients_account_stats(const Clients *clients, size_t account, ClientsStats *out) {
-    uint64_t cid;
-    void *at;
-
     *out = (ClientsStats){0};
     if (account >= clients->account_count)
         return;
     *out = clients->by_account[account];
-    for (size_t i = 0; map64_next(&clients->by_cid, &i, &cid, &at);) {
-        const Client *client = at;
-        if (!client->account || account_index(client->account) != account)
-            continue;
+    LIST_FOR_EACH(link, clients->members[account]) {
+        const Client *client = CONTAINER_OF(link, Client, account_link);
         out->subscriptions += client->subs.len;
         out->in_msgs += client->in_msgs;
         out->in_bytes += client->in_bytes;

@@ -173,13 +173,33 @@ static void a_client_may_go_between_steps(void **state) {
     peer = peer_open(&rig, NULL);
 }
 
+static size_t accounts_compared;
+
+WRAP(size_t, account_index, const Account *account) {
+    accounts_compared++;
+    return __real_account_index(account);
+}
+
+static void the_stats_of_an_account_cost_nothing_for_clients_of_others(void **state) {
+    ClientsStats stats;
+    accounts_compared = 0;
+    for (size_t account = 1; account < RIG_ACCOUNTS; account++)
+        clients_account_stats(rig.all[0]->clients, account, &stats);
+    assert_int_equal(accounts_compared, 0);
+    clients_account_stats(rig.all[0]->clients, 0, &stats);
+    assert_int_equal(stats.subscriptions, SUBS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(subsz_goes_in_steps),           TEST(a_page_of_subsz_is_in_order),
-        TEST(connz_goes_in_steps),           TEST(tables_may_grow_and_shrink_between_steps),
+        TEST(subsz_goes_in_steps),
+        TEST(a_page_of_subsz_is_in_order),
+        TEST(connz_goes_in_steps),
+        TEST(tables_may_grow_and_shrink_between_steps),
         TEST(a_client_may_go_between_steps),
+        TEST(the_stats_of_an_account_cost_nothing_for_clients_of_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
