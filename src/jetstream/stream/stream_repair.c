@@ -7,6 +7,7 @@
 #include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/stream_repair_private.h"
+#include "journal/fill.h"
 #include "journal/replica.h"
 
 enum {
