@@ -74,6 +74,9 @@ Status account_directory_fill(AccountDirectory *directory, Options *now, bool is
 }
 
 void account_directory_end_reload(AccountDirectory *directory, bool is_applied) {
+    if (directory->before_reload && is_applied)
+        account_store_preload(directory->book, directory->before_reload,
+                              &(*directory->facts->options)->operators);
     if (directory->before_reload && !is_applied)
         account_book_restore(directory->book, directory->before_reload);
     else

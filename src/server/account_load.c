@@ -46,7 +46,8 @@ static bool is_signed(Slice token) {
 
 /* What a folder has may be newer than what the configuration began with. A damaged token refuses
  * the configuration; an account that may not come in only stays out. */
-static Status take_preload(AccountBook *book, const OperatorOptions *operators, Buf *error) {
+static Status take_preload(AccountBook *book, const OperatorOptions *operators, bool is_start,
+                           Buf *error) {
     const TextPairs *pairs = &operators->preload;
     bool has_folder = operators->resolver.dir.len > 0;
     char *dir = slice_to_text(operators->resolver.dir);
@@ -69,7 +70,7 @@ static Status take_preload(AccountBook *book, const OperatorOptions *operators, 
             account_jwt_unref(token);
             continue;
         }
-        if (has_folder && account_folder_write(dir, pairs->at[i], token->text) != OK) {
+        if (has_folder && is_start && account_folder_write(dir, pairs->at[i], token->text) != OK) {
             buf_printf(error, "could not write to the resolver's dir %s", dir);
             status = ERR_IO;
         }
@@ -77,6 +78,18 @@ static Status take_preload(AccountBook *book, const OperatorOptions *operators, 
     }
     mem_free(dir);
     return status;
+}
+
+void account_store_preload(const AccountBook *book, const AccountBook *before,
+                           const OperatorOptions *operators) {
+    char *dir = slice_to_text(operators->resolver.dir);
+    for (size_t i = 0; dir[0] && i < operators->preload.count; i += 2) {
+        const Slice key = operators->preload.at[i];
+        const AccountJwt *token = account_book_find(book, key);
+        if (token && token != account_book_find(before, key))
+            account_keep(dir, key, token->text);
+    }
+    mem_free(dir);
 }
 
 typedef struct Unlisted {
@@ -186,7 +199,7 @@ Status account_load(AccountBook *book, const Options *now, const char *keep_dir,
     if (is_start && operators->resolver.dir.len)
         status = read_folder(book, operators, out_error);
     if (status == OK)
-        status = take_preload(book, operators, out_error);
+        status = take_preload(book, operators, is_start, out_error);
     if (status == OK && is_start)
         status = fetch_system_account(book, now, out_error);
     if (status == OK && is_start)

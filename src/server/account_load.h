@@ -11,6 +11,11 @@ enum { ACCOUNT_FETCH_TIMEOUT_S = 2 };
 MUST_CHECK Status account_load(AccountBook *book, const Options *now, const char *keep_dir,
                                bool is_start, Buf *out_error);
 
+/* Blocks. A reload is applied: writes the preloaded JWTs that it has brought to the resolver's
+ * folder. A failure is logged; the next start takes them from the configuration again. */
+void account_store_preload(const AccountBook *book, const AccountBook *before,
+                           const OperatorOptions *operators);
+
 /* Blocks. Keeps the JWT of a URL resolver's account; a failure is logged. keep_dir may be NULL. */
 void account_keep(const char *keep_dir, Slice key, Slice text);
 

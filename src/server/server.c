@@ -362,7 +362,12 @@ static Status open_monitoring(Server *server) {
     server->varz.http_port = http_server_port(server->http);
     LOG_INFO(is_secure ? "Starting https monitor on" : "Starting http monitor on", "%s:%u",
              http_server_host(server->http), server->varz.http_port);
-    return server_renew_certificates(server, options);
+    Buf error = {0};
+    status = server_renew_certificates(server, options, &error);
+    if (status != OK)
+        FATAL("Can't start monitoring:", "%s", buf_text(&error));
+    buf_done(&error);
+    return status;
 }
 
 static void on_accept(Listener *listener, int fd) {

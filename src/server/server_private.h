@@ -145,8 +145,9 @@ MUST_CHECK Status server_take_over(Server *server);
 /* Waits for the thread. */
 void server_end_store(Server *server);
 
-/* server_tls.c: the doors of the main worker take the certificates of options. */
-MUST_CHECK Status server_renew_certificates(Server *server, const Options *options);
+/* server_tls.c: the doors of the main worker take the certificates of options. Monitoring
+ * reads the files again; when that fails, no door has changed. */
+MUST_CHECK Status server_renew_certificates(Server *server, const Options *options, Buf *out_error);
 /* Before a connection uses the TLS contexts of options. */
 MUST_CHECK Status server_check_peers(Server *server, const Options *options);
 

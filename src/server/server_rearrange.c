@@ -16,7 +16,7 @@ static void add_accounts(Server *server, const Options *now) {
     services_add_accounts(server->services);
 }
 
-/* So that the next reload, or this one when it is given up, gives every account its index. */
+/* The options in use name every account of the buses, also before now takes their place. */
 static void note_accounts(Options *old, const Options *now) {
     for (size_t i = old->accounts.len; i < now->accounts.len; i++) {
         AccountOptions account =

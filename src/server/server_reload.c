@@ -113,35 +113,43 @@ void server_tell_clients(Server *server) {
     buf_done(&error);
 }
 
-/* OK: options are in use and the server's. */
-static Status apply(Server *server, Options *now, Buf *error) {
-    Arena *arena = arena_new();
-    ClientOptions client_options;
-    AuthOptions auth;
-
-    wiring_client_options(now, &server->facts, arena, &client_options);
-    wiring_auth_options(now, &auth);
-    bool is_rearranged = !options_keep_jetstream(server->options, now);
-    Status status = log_sink_apply(now, error);
+/* Does the steps that can fail. When one does, the server is as it was. */
+static Status prepare(Server *server, const Options *now, const AuthOptions *auth, Buf *error) {
+    Credentials *trial;
+    Status status = credentials_new(auth, error, &trial);
+    if (status != OK)
+        return status;
+    credentials_free(trial);
+    status = log_sink_apply(now, error);
     if (status == OK)
         status = server_check_peers(server, now);
-    if (status == OK && is_rearranged)
-        status = server_rearrange(server, now);
     if (status == OK)
-        status = clients_reload(server->main->clients, &client_options, &auth, error);
-    if (status == OK)
-        status = server_configure_leafnodes(server, now, error);
-    if (status == OK)
-        status = server_renew_certificates(server, now);
+        status = server_renew_certificates(server, now, error);
     if (status != OK) {
         Buf ignored = {0};
         (void)(log_sink_apply(server->options, &ignored) == OK); /* that was possible before */
         buf_done(&ignored);
-        arena_free(arena);
-        if (is_rearranged && !server->is_stopping)
-            (void)(server_rearrange(server, server->options) == OK);
-        return status;
     }
+    return status;
+}
+
+/* OK: options are in use and the server's. */
+static Status apply(Server *server, Options *now, Buf *error) {
+    ClientOptions client_options;
+    AuthOptions auth;
+
+    wiring_auth_options(now, &auth);
+    Status status = prepare(server, now, &auth, error);
+    if (status == OK && !options_keep_jetstream(server->options, now))
+        status = server_rearrange(server, now); /* fails only when the server ends */
+    if (status != OK)
+        return status;
+    Arena *arena = arena_new();
+    wiring_client_options(now, &server->facts, arena, &client_options);
+    status = clients_reload(server->main->clients, &client_options, &auth, error);
+    if (status == OK)
+        status = server_configure_leafnodes(server, now, error);
+    ASSERT(status == OK); /* both fail only where credentials_new does */
     options_free(server->options);
     arena_free(server->reload);
     server->options = now;

@@ -3,22 +3,18 @@
 #include "base/log.h"
 #include "server/server_private.h"
 
-Status server_renew_certificates(Server *server, const Options *options) {
-    TlsContext *open = NULL;
-    Buf why = {0};
-    Status status = OK;
-    if (server->websocket)
-        websocket_door_set_tls(server->websocket, options->websocket.tls.context);
+Status server_renew_certificates(Server *server, const Options *options, Buf *out_error) {
     if (server->http && options->https_port != 0) { /* whoever may connect may look */
-        status = tls_context_without_verify(&options->tls, &why, &open);
-        if (status == OK)
-            http_server_set_tls(server->http, open);
-        else
-            LOG_ERR("Monitoring keeps its certificate:", "%s", buf_text(&why));
+        TlsContext *open;
+        Status status = tls_context_without_verify(&options->tls, out_error, &open);
+        if (status != OK)
+            return status;
+        http_server_set_tls(server->http, open);
         tls_context_unref(open);
     }
-    buf_done(&why);
-    return status;
+    if (server->websocket)
+        websocket_door_set_tls(server->websocket, options->websocket.tls.context);
+    return OK;
 }
 
 static void advise(void *cookie, Slice subject, const char *type, Slice members) {
