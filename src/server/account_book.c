@@ -20,6 +20,8 @@ typedef struct Entry {
     size_t refused, refused_before; /* of its imports: the log tells when they become more */
     unsigned age;                   /* calls of account_book_age since its token came */
     uint64_t put_number;            /* of the last account_book_put; 0: its file was evicted */
+    uint64_t version;
+    int64_t removed_s; /* when the JWT that was removed last was issued */
     bool is_stale;
 } Entry;
 
@@ -147,6 +149,7 @@ bool account_book_put(AccountBook *book, AccountJwt *token) {
         memcpy(entry->key, key.ptr, NKEY_TEXT_LEN);
         (void)map_put(&book->by_key, slice_from(entry->key, NKEY_TEXT_LEN), entry);
     }
+    entry->version++;
     entry->age = 0;
     entry->is_stale = false;
     entry->put_number = ++book->puts;
@@ -167,9 +170,21 @@ bool account_book_remove(AccountBook *book, Slice key) {
     Entry *entry = map_get(&book->by_key, key);
     if (!entry || !entry->token)
         return false;
+    entry->version++;
+    entry->removed_s = entry->token->claims.jwt.issued_s;
     account_jwt_unref(entry->token);
     entry->token = NULL;
     return true;
+}
+
+uint64_t account_book_version(const AccountBook *book, Slice key) {
+    const Entry *entry = map_get(&book->by_key, key);
+    return entry ? entry->version : 0;
+}
+
+int64_t account_book_removed_s(const AccountBook *book, Slice key) {
+    const Entry *entry = map_get(&book->by_key, key);
+    return entry ? entry->removed_s : 0;
 }
 
 void account_book_mark_stale(AccountBook *book, Slice key) {

@@ -29,6 +29,10 @@ bool account_book_has_room(const AccountBook *book, Slice key);
 bool account_book_put(AccountBook *book, AccountJwt *token);
 /* The account has no JWT any more: nobody comes in. Its index stays. False: there was none. */
 bool account_book_remove(AccountBook *book, Slice key);
+/* Grows with each put and removal of the account. */
+uint64_t account_book_version(const AccountBook *book, Slice key);
+/* When the account's JWT that was removed last had been issued; 0: none was removed. */
+int64_t account_book_removed_s(const AccountBook *book, Slice key);
 
 /* Its JWT is a kept copy that the resolver could not confirm. That lasts until the next put. */
 void account_book_mark_stale(AccountBook *book, Slice key);

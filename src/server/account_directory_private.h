@@ -22,7 +22,10 @@ typedef struct ResolverRequest {
     OffloadJob job; /* first */
     Link link;      /* while it waits to be sought or fetched, or its job runs */
     ResolverRequestKind kind;
-    bool is_lookup; /* it began as REQUEST_FIND */
+    bool is_lookup;    /* it began as REQUEST_FIND */
+    bool is_pushed;    /* else an update has its JWT from the web server or another server */
+    uint64_t version;  /* of the account in the book, when it began */
+    int64_t removed_s; /* of the account in the book, when it got its file */
     AccountDirectory *directory;
     AccountDone *done;
     void *cookie;
@@ -36,6 +39,7 @@ typedef struct ResolverRequest {
     int timeout_s;
     bool is_hard;
     Status status;
+    bool is_deleted; /* an update was refused for that reason */
     Buf text, error;
     struct ResolverRequest *importer; /* that waits for this one, or NULL */
     size_t exporters;                 /* requests that this one waits for */

@@ -6,7 +6,8 @@
 #include "io/disk.h"
 #include "proto/jwt.h"
 
-#define ENDING LIT(".jwt")
+#define ENDING  LIT(".jwt")
+#define DELETED ".deleted"
 
 enum { FILE_MODE = 0600 };
 
@@ -63,6 +64,23 @@ Status account_folder_read(const char *dir, Slice key, Buf *out_text) {
     return status == OK ? OK : ERR_NOT_FOUND;
 }
 
+int64_t account_folder_deleted_s(const char *dir, Slice key) {
+    Arena *arena = arena_new_small();
+    Buf path = {0};
+    char *text = NULL;
+    size_t len = 0;
+    Jwt jwt;
+    bool is_there = make_path(dir, key, &path);
+    buf_append_lit(&path, DELETED);
+    is_there = is_there && disk_read_file(buf_text(&path), JWT_BYTES_MAX, &text, &len) == OK &&
+               jwt_read(slice_trim(slice_from(text, len)), arena, NULL, &jwt) == OK;
+    int64_t issued_s = is_there ? jwt.issued_s : 0;
+    mem_free(text);
+    buf_done(&path);
+    arena_free(arena);
+    return issued_s;
+}
+
 Status account_folder_write(const char *dir, Slice key, Slice text) {
     Buf path = {0};
     Status status =
@@ -79,7 +97,7 @@ Status account_folder_delete(const char *dir, Slice key, bool is_hard) {
     if (status == OK && is_hard) {
         status = disk_remove(buf_text(&path));
     } else if (status == OK) {
-        buf_printf(&kept, "%s.deleted", buf_text(&path));
+        buf_printf(&kept, "%s" DELETED, buf_text(&path));
         status = disk_rename(buf_text(&path), buf_text(&kept));
     }
     if (status == OK)

@@ -22,6 +22,7 @@ ResolverRequest *account_request_new(AccountDirectory *directory, ResolverReques
     request->done = done;
     request->cookie = cookie;
     memcpy(request->key, key.ptr, key.len < NKEY_TEXT_LEN ? key.len : NKEY_TEXT_LEN);
+    request->version = account_book_version(directory->book, key);
     request->resolver = resolver->kind;
     request->dir = resolver->dir.len ? slice_to_text(resolver->dir) : NULL;
     request->is_hard = resolver->hard_delete || resolver->kind == RESOLVER_CACHE;
@@ -126,17 +127,30 @@ static void refuse_request(ResolverRequest *request, const char *why) {
     account_directory_finish(request);
 }
 
-/* Gives the file of an account to the first of the requests that wait for it; NULL: none does. */
+/* The account has changed while its JWT was on its way here, and that JWT is no later one. */
+static bool is_overtaken(const ResolverRequest *request) {
+    const AccountBook *book = request->directory->book;
+    const Slice key = account_request_key(request);
+    const AccountJwt *known = account_book_find(book, key);
+    return request->kind == REQUEST_UPDATE && !request->is_pushed &&
+           account_book_version(book, key) != request->version &&
+           (!known || known->claims.jwt.issued_s >= request->token->claims.jwt.issued_s);
+}
+
+/* Gives the file of an account to the first of the requests that wait for it; NULL: none does. The
+ * book has what all earlier ones have changed. */
 static void pass_file(AccountDirectory *directory, Slice key, ResolverRequest *request) {
-    const AccountDirectoryFacts *facts = directory->facts;
-    for (; request && facts->is_stopping(facts->cookie); request = request->next) {
+    const bool is_stopping = directory->facts->is_stopping(directory->facts->cookie);
+    for (; request && (is_stopping || is_overtaken(request)); request = request->next) {
         directory->under_way--;
-        refuse_request(request, "the server is shutting down");
+        refuse_request(request, is_stopping ? "the server is shutting down" : "");
     }
-    if (request)
+    if (request) {
+        request->removed_s = account_book_removed_s(directory->book, key);
         submit(request);
-    else
+    } else {
         (void)map_remove(&directory->file_users, key);
+    }
 }
 
 /* Requests for one account take turns, so that the file and the book end with the last one. */
@@ -151,13 +165,11 @@ static void wait_for_file(ResolverRequest *request) {
         pass_file(directory, account_request_key(request), request);
 }
 
-/* False when the book has that JWT, or a push has overtaken the search for it. */
 static bool is_news(const ResolverRequest *request) {
     const AccountDirectory *directory = request->directory;
     const Slice key = account_request_key(request);
     return !account_directory_has_confirmed(directory, key) ||
-           (map_get(&directory->sought, key) != request &&
-            !slice_equal(account_book_find(directory->book, key)->text, buf_slice(&request->text)));
+           !slice_equal(account_book_find(directory->book, key)->text, buf_slice(&request->text));
 }
 
 /* The web server's JWT is kept as an update is. */
@@ -190,11 +202,11 @@ static void request_done(Worker *here, OffloadJob *job) {
         on_fetched(request);
         return;
     }
-    pass_file(directory, account_request_key(request), request->next);
     if (request->kind == REQUEST_FIND) {
-        if (ask_others(request))
-            return;
         take_found(request);
+    } else if (request->is_deleted) {
+        buf_append_lit(&request->error,
+                       "it was deleted here: delete it at the other server too, or push it again");
     } else if (request->status != OK) {
         buf_printf(&request->error, "could not write to the resolver's dir: %s",
                    status_text(request->status));
@@ -205,13 +217,27 @@ static void request_done(Worker *here, OffloadJob *job) {
     } else {
         directory->is_changed |= account_book_remove(directory->book, account_request_key(request));
     }
-    account_directory_finish(request);
+    pass_file(directory, account_request_key(request), request->next);
+    if (request->kind != REQUEST_FIND || !ask_others(request))
+        account_directory_finish(request);
+}
+
+/* The JWT comes from a server that has missed its deletion. Blocks. */
+static bool was_deleted(const ResolverRequest *request) {
+    if (request->is_pushed || request->resolver != RESOLVER_FULL)
+        return false;
+    int64_t deleted_s = account_folder_deleted_s(request->dir, account_request_key(request));
+    if (deleted_s < request->removed_s)
+        deleted_s = request->removed_s;
+    return deleted_s != 0 && deleted_s >= request->token->claims.jwt.issued_s;
 }
 
 static void run_request(OffloadJob *job) {
     ResolverRequest *request = CONTAINER_OF(job, ResolverRequest, job);
     Slice key = account_request_key(request);
-    if (request->kind == REQUEST_UPDATE) {
+    if (request->kind == REQUEST_UPDATE && was_deleted(request)) {
+        request->is_deleted = true;
+    } else if (request->kind == REQUEST_UPDATE) {
         request->status =
             request->dir ? account_folder_write(request->dir, key, request->token->text) : OK;
         account_keep(request->keep_dir, key, request->token->text);
@@ -273,8 +299,8 @@ static size_t count_accounts(const AccountBook *book) {
     return count;
 }
 
-void account_directory_update(AccountDirectory *directory, Slice token, Slice subject,
-                              AccountDone *done, void *cookie) {
+static void update(AccountDirectory *directory, Slice token, Slice subject, bool is_pushed,
+                   AccountDone *done, void *cookie) {
     const OperatorOptions *operators = &(*directory->facts->options)->operators;
     AccountJwt *read = NULL;
     Buf why = {0};
@@ -292,9 +318,20 @@ void account_directory_update(AccountDirectory *directory, Slice token, Slice su
         refuse_request(request, "the resolver's limit of accounts is reached");
     } else {
         request->token = read;
+        request->is_pushed = is_pushed;
         account_request_send(request);
     }
     buf_done(&why);
+}
+
+void account_directory_update(AccountDirectory *directory, Slice token, Slice subject,
+                              AccountDone *done, void *cookie) {
+    update(directory, token, subject, true, done, cookie);
+}
+
+void account_directory_take_over(AccountDirectory *directory, Slice token, Slice subject,
+                                 AccountDone *done, void *cookie) {
+    update(directory, token, subject, false, done, cookie);
 }
 
 void account_directory_remove(AccountDirectory *directory, Slice key, AccountDone *done,

@@ -17,6 +17,18 @@ static void on_synced(void *cookie, Slice account, Slice error) {
                     SLICE_ARG(error));
 }
 
+/* Nothing tells which of two JWTs of one second is the later, and a guess could undo a push. */
+static void take_if_later(AccountSync *sync, Slice key, Slice text, const Jwt *jwt) {
+    const AccountJwt *known = account_book_find(sync->book, key);
+    if (!known || known->claims.jwt.issued_s < jwt->issued_s)
+        account_directory_take_over(sync->directory, text, key, on_synced, NULL);
+    else if (known->claims.jwt.issued_s == jwt->issued_s &&
+             !slice_equal(known->text, slice_trim(text)))
+        LOG_WARNING("Another server has another JWT of account",
+                    "%.*s: the two were issued in the same second, so push the right one again",
+                    SLICE_ARG(key));
+}
+
 /* Lines "account|token": of each the one that was issued last stays. */
 static void on_pack(void *cookie, Slice text) {
     AccountSync *sync = cookie;
@@ -24,13 +36,8 @@ static void on_pack(void *cookie, Slice text) {
     while (slice_cut(&text, '\n', &line)) {
         Arena *arena = arena_new_small();
         Jwt jwt;
-        if (!slice_cut(&line, '|', &key) || jwt_read(line, arena, NULL, &jwt) != OK) {
-            arena_free(arena);
-            continue;
-        }
-        const AccountJwt *known = account_book_find(sync->book, key);
-        if (!known || known->claims.jwt.issued_s < jwt.issued_s)
-            account_directory_update(sync->directory, line, key, on_synced, NULL);
+        if (slice_cut(&line, '|', &key) && jwt_read(line, arena, NULL, &jwt) == OK)
+            take_if_later(sync, key, line, &jwt);
         arena_free(arena);
     }
 }
@@ -40,11 +47,9 @@ static void on_fresh(void *cookie, Slice text) {
     AccountSync *sync = cookie;
     Arena *arena = arena_new_small();
     Jwt jwt;
-    if (text.len > 0 && jwt_read(text, arena, NULL, &jwt) == OK) {
-        const AccountJwt *known = account_book_find(sync->book, jwt.subject);
-        if (known && known->claims.jwt.issued_s < jwt.issued_s)
-            account_directory_update(sync->directory, text, jwt.subject, on_synced, NULL);
-    }
+    if (text.len > 0 && jwt_read(text, arena, NULL, &jwt) == OK &&
+        account_book_find(sync->book, jwt.subject))
+        take_if_later(sync, jwt.subject, text, &jwt);
     arena_free(arena);
 }
 

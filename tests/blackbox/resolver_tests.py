@@ -4,12 +4,14 @@ import json
 import os
 import re
 import signal
+import threading
 import time
 
 from identity import Key
 from identity_tests import Operated, Web, comes_in
 from run import test
-from server import Server, until
+from server import HANG_S, Server, until
+from wire import Msg
 
 REVOKED = {"revocations": {"*": 2**40}}
 
@@ -213,3 +215,115 @@ def accounts_stay_apart_after_a_reload_that_failed(context):
         for account in accounts:
             with world.enter(account) as wire:
                 assert json.loads(wire.request("$SYS.REQ.USER.INFO").data)["data"]["account"] == account.public
+
+
+def with_folder(context, options=""):
+    """With a door for leafnodes, the server asks other servers for accounts."""
+    resolver = f'{{ type: full, dir: $HW_ACCOUNTS, allow_delete: true, interval: "50ms", {options} }}'
+    world = Operated(context, resolver=resolver, more='leafnodes { listen: "127.0.0.1:-1" }\n', jetstream=False)
+    world.server.env["HW_ACCOUNTS"] = f"{world.server.dir}/accounts"
+    return world
+
+
+@test()
+def only_a_reload_that_is_applied_writes_its_preloaded_accounts(context):
+    world, late = with_folder(context), Key("A")
+    with world.server as server:
+        conf = conf_with(world, {late: world.operator.account(late)})
+        fail_to_reload(server, conf)
+        assert not os.path.exists(f"{server.dir}/accounts/{late.public}.jwt")
+        reload(server, conf, "Reloaded server configuration")
+        assert os.path.exists(f"{server.dir}/accounts/{late.public}.jwt")
+
+
+def answer_as_peer(world, tokens):
+    """Plays another server that has tokens, pairs of account and JWT, until the server has taken its pack."""
+    marker = Key("A")
+    with world.enter(world.system) as wire:
+        wire.sub("$SYS.REQ.CLAIMS.PACK")
+        reply = wire.take(lambda op: isinstance(op, Msg)).reply
+        pack = [*tokens, (marker, world.operator.account(marker))]
+        wire.pub(reply, "\n".join(f"{account.public}|{token}" for account, token in pack))
+        until(lambda: jwt_of(world, marker), "the pack")
+
+
+def jwt_of(world, account):
+    return world.ask(f"$SYS.REQ.ACCOUNT.{account.public}.CLAIMS.LOOKUP").data.decode()
+
+
+def issued(world, account, ago_s, name="acc"):
+    return world.operator.account(account, name, {"iat": 1_700_000_000 - ago_s})
+
+
+@test()
+def a_peer_that_missed_a_delete_does_not_bring_the_account_back(context):
+    for options in ("hard_delete: false", "hard_delete: true"):
+        world, account = with_folder(context, options), Key("A")
+        token, later = issued(world, account, 9), issued(world, account, 8)
+        with world.server as server:
+            for _ in range(2):  # a push brings it back
+                assert b"jwt updated" in world.ask("$SYS.REQ.CLAIMS.UPDATE", token).data
+                assert jwt_of(world, account) == token
+                assert b"deleted 1" in world.ask("$SYS.REQ.CLAIMS.DELETE", delete_token(world, account)).data
+            if "false" in options:
+                restart(server)
+            answer_as_peer(world, [(account, token)])
+            until(lambda: jwt_of(world, account) or "was deleted here" in server.log_text(), "the verdict")
+            assert not jwt_of(world, account)
+            answer_as_peer(world, [(account, later)])
+            until(lambda: jwt_of(world, account) == later, "the later JWT")
+
+
+@test()
+def of_the_jwts_of_several_peers_the_latest_stays(context):
+    world, account = with_folder(context), Key("A")
+    tokens = [issued(world, account, ago_s) for ago_s in (5, 1, 9, 3)]
+    with world.server:
+        answer_as_peer(world, [(account, token) for token in tokens])
+        answer_as_peer(world, [])
+        until(lambda: jwt_of(world, account) == tokens[1], "the latest JWT")
+
+
+@test()
+def the_log_names_an_account_with_two_jwts_of_one_second(context):
+    world, account = with_folder(context), Key("A")
+    ours = issued(world, account, 1, "ours")
+    with world.server as server:
+        assert b"jwt updated" in world.ask("$SYS.REQ.CLAIMS.UPDATE", ours).data
+        answer_as_peer(world, [(account, issued(world, account, 1, "theirs"))])
+        assert f"{account.public}: the two were issued in the same second" in server.log_text()
+        assert jwt_of(world, account) == ours
+
+
+class SlowPages(dict):
+    """Pages of a web server that holds back its answer for one account."""
+
+    def __init__(self, pages, slow):
+        super().__init__(pages)
+        self.slow, self.is_asked, self.may_answer = slow, threading.Event(), threading.Event()
+
+    def get(self, key, default=None):
+        if key == self.slow:
+            self.is_asked.set()
+            self.may_answer.wait(HANG_S)
+        return super().get(key, default)
+
+
+@test()
+def a_fetch_does_not_undo_a_push_that_overtook_it(context):
+    world, web = with_web(context)
+    world.server.conf += f"authorization {{ timeout: {HANG_S} }}\n"
+    account = Key("A")
+    web.pages[account.public] = world.operator.account(account, top={"exp": 1})
+    with world.server:
+        assert not lets_in(world, account)
+        web.pages = SlowPages({account.public: issued(world, account, 9)}, account.public)
+        login = threading.Thread(target=lets_in, args=(world, account))
+        login.start()
+        assert web.pages.is_asked.wait(HANG_S)
+        revoked = world.operator.account(account, **REVOKED)
+        assert b"jwt updated" in world.ask(f"$SYS.REQ.ACCOUNT.{account.public}.CLAIMS.UPDATE", revoked).data
+        web.pages.may_answer.set()
+        login.join()
+        assert not lets_in(world, account)
+    web.close()
