@@ -7,6 +7,7 @@
 #include "base/sort.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
+#include "server/system_backlog.h"
 #include "server/system_publish.h"
 
 typedef enum Request {
@@ -24,6 +25,7 @@ struct ClaimsService {
     AccountDirectory *directory;
     Options *const *options;
     Account *account; /* the system's, on worker 0 */
+    SystemBacklog backlog;
 };
 
 typedef struct ClaimsCall {
@@ -38,6 +40,7 @@ typedef struct ClaimsCall {
     Arena *arena;
     size_t left, deleted; /* of a DELETE */
     Buf error;
+    size_t weight; /* in the backlog */
 } ClaimsCall;
 
 static void on_request(Port *port, Sub *sub, const Message *message);
@@ -57,6 +60,7 @@ static void answer_arrives(Worker *here, Mail *mail) {
     ClaimsCall *call = CONTAINER_OF(mail, ClaimsCall, mail);
     size_t begin = 0;
     (void)here;
+    system_backlog_leave(&call->service->backlog, call->weight);
     for (size_t i = 0; i < call->ends.len && call->reply.len; i++) {
         Message message = {.subject = buf_slice(&call->reply),
                            .payload =
@@ -307,7 +311,11 @@ static void on_request(Port *port, Sub *sub, const Message *message) {
     bool is_update = sub->cookie == REQUEST_UPDATE;
     if (message->payload.len > JWT_BYTES_MAX || (message->reply.len == 0 && !is_update))
         return;
+    size_t weight = system_backlog_enter(&service->backlog, service->account, message);
+    if (weight == 0)
+        return;
     ClaimsCall *call = mem_zalloc(sizeof *call);
+    call->weight = weight;
     call->mail.arrive = request_arrives;
     call->service = service;
     call->request = (Request)sub->cookie;

@@ -54,6 +54,7 @@ server_sources = files(
   'staples.c',
   'store_command.c',
   'store_dir.c',
+  'system_backlog.c',
   'system_publish.c',
   'varz.c',
   'varz_metrics.c',

@@ -6,11 +6,13 @@
 
 #include "base/mem.h"
 #include "base/nuid.h"
+#include "base/vec.h"
 #include "front/client/kick.h"
 #include "io/clock.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/system_backlog.h"
 #include "server/system_publish.h"
 
 typedef enum AnswerKind {
@@ -65,8 +67,8 @@ struct Services {
     Pages *pages; /* of the server */
     Pages *own;   /* those that only services have */
     const VarzFacts *facts;
-    Account *account;     /* the system's, on worker 0 */
-    size_t account_count; /* whose users may ask */
+    Account *account;            /* the system's, on worker 0 */
+    VEC(SystemBacklog) backlogs; /* of each account whose users may ask; on worker 0 */
     uint64_t sequence;
 };
 
@@ -77,6 +79,7 @@ typedef struct ServiceCall {
     const Endpoint *endpoint;
     Account *asker;                          /* on worker 0 */
     Buf account, reply, body, query, answer; /* account: empty = all */
+    size_t weight;                           /* in the backlog */
 } ServiceCall;
 
 static void on_request(Port *port, Sub *sub, const Message *message);
@@ -303,29 +306,31 @@ static void write_account(Buf *out, Slice page, Slice name) {
 }
 
 /* Servers where the account has no connections do not answer. */
-static bool write_count(ServiceCall *call, Slice page) {
+static void write_count(ServiceCall *call, Slice page) {
     Slice key, value, row = {0};
     for (size_t at = 0; json_next_member(page, &at, &key, &value);) {
         size_t first = 0;
         if (slice_equal(key, LIT("account_statz")) && !json_next_element(value, &first, &row))
-            return false;
+            return;
     }
     if (call->account.len == 0 || row.len < 2)
-        return false;
+        return;
     services_begin_event(call->services, "account_connections", clock_wall_ns(), &call->answer);
     buf_append_char(&call->answer, ',');
     buf_append(&call->answer, slice_from_at(row, 1));
-    return true;
 }
 
 static void answer_arrives(Worker *here, Mail *mail) {
     ServiceCall *call = CONTAINER_OF(mail, ServiceCall, mail);
     Message message = {.subject = buf_slice(&call->reply), .payload = buf_slice(&call->answer)};
     (void)here;
-    (void)system_publish(call->asker, &message);
+    system_backlog_leave(&call->services->backlogs.at[account_index(call->asker)], call->weight);
+    if (call->answer.len)
+        (void)system_publish(call->asker, &message);
     call_free(call);
 }
 
+/* Every call goes back, also one without an answer. */
 static void send_answer(ServiceCall *call) {
     Worker *main = call->services->main;
     call->mail.arrive = answer_arrives;
@@ -338,14 +343,12 @@ static void on_page(Page *page) {
     Buf *out = &call->answer;
 
     if (page->is_for_leader) {
-        call_free(call);
+        send_answer(call);
         return;
     }
     if (call->endpoint->answer == ANSWER_COUNT) {
-        if (write_count(call, body))
-            send_answer(call);
-        else
-            call_free(call);
+        write_count(call, body);
+        send_answer(call);
         return;
     }
     begin_answer(call->services, out);
@@ -394,7 +397,7 @@ static void request_arrives(Worker *main, Mail *mail) {
         write_error(&call->answer, 400, buf_slice(&why));
         send_answer(call);
     } else if (!is_asked(services->facts, &body)) {
-        call_free(call);
+        send_answer(call);
     } else {
         put_text(&call->query, "acc", buf_slice(&call->account));
         write_query(&call->query, &body);
@@ -423,11 +426,17 @@ static void on_request(Port *port, Sub *sub, const Message *message) {
     /* A consumer's message shows another subject than the one that it was permitted to go to. */
     if (message->reply.len == 0 || slice_starts_with(message->reply, LIT("$JS.ACK.")))
         return;
+    Account *asker = sub_account(sub);
+    size_t weight =
+        system_backlog_enter(&services->backlogs.at[account_index(asker)], asker, message);
+    if (weight == 0)
+        return;
     ServiceCall *call = mem_zalloc(sizeof *call);
     call->mail.arrive = request_arrives;
     call->services = services;
     call->endpoint = &endpoints[sub->cookie];
-    call->asker = sub_account(sub);
+    call->asker = asker;
+    call->weight = weight;
     buf_append(&call->account, call->asker == services->account ? account_of(message->subject)
                                                                 : account_name(call->asker));
     buf_append(&call->reply, message->reply);
@@ -499,10 +508,12 @@ Services *services_new(Worker *main, Pages *pages, const VarzFacts *facts) {
 
 void services_add_accounts(Services *services) {
     Bus *bus = services->main->all[0]->bus;
-    for (; services->account && services->account_count < bus_account_count(bus);
-         services->account_count++)
-        if (bus_account(bus, services->account_count) != services->account)
-            serve_users(services, bus_account(bus, services->account_count));
+    while (services->account && services->backlogs.len < bus_account_count(bus)) {
+        Account *account = bus_account(bus, services->backlogs.len);
+        vec_push(&services->backlogs, (SystemBacklog){0});
+        if (account != services->account)
+            serve_users(services, account);
+    }
 }
 
 void services_add_action(Services *services, Slice path, PageHandler *handler, void *cookie) {
@@ -513,5 +524,6 @@ void services_free(Services *services) {
     if (services == NULL)
         return;
     pages_free(services->own);
+    vec_done(&services->backlogs);
     mem_free(services);
 }
