@@ -19,6 +19,6 @@ test(
 )
 test(
   'backup_race_test',
-  executable('backup_race_test', 'tool/backup_race_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=disk_read', dependencies: [store_dep, cmocka]),
+  executable('backup_race_test', 'tool/backup_race_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=disk_read,--wrap=disk_open', dependencies: [store_dep, cmocka]),
   suite: 'unit',
 )

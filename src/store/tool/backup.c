@@ -29,12 +29,21 @@ static Status fail(Backup *backup, Status status, const char *why) {
     return status;
 }
 
-static bool exists(const char *path) {
+/* Only ERR_NOT_FOUND says that the file is not there. */
+static Status look_for(const char *path) {
     DiskFile *file;
-    if (disk_open(path, DISK_READ, &file) != OK)
-        return false;
-    disk_close(file);
-    return true;
+    Status status = disk_open(path, DISK_READ, &file);
+    if (status == OK)
+        disk_close(file);
+    return status;
+}
+
+/* ERR_NOT_FOUND also when the segment was recycled during the read: the bytes may then be those of
+ * its next life. */
+static Status read_segment(StoreScan *scan, uint64_t number) {
+    CLEANUP(path_free) char *path = store_scan_path(scan, number);
+    Status status = store_scan_read(scan, number);
+    return status == OK ? look_for(path) : status;
 }
 
 /* Replaces; by a temporary file. */
@@ -60,10 +69,9 @@ static Status copy_checkpoints(Backup *backup) {
         uint64_t generation = backup->scan.checkpoints.at[i];
         (void)snprintf(name, sizeof name, "checkpoint.%llu", (unsigned long long)generation);
         CLEANUP(path_free) char *to = path_join(backup->target, name);
-        Status status =
-            exists(to) && checkpoint_read(backup->target, generation, NULL, NULL, NULL, NULL) == OK
-                ? OK
-                : copy_small(backup, name);
+        bool is_there = look_for(to) == OK &&
+                        checkpoint_read(backup->target, generation, NULL, NULL, NULL, NULL) == OK;
+        Status status = is_there ? OK : copy_small(backup, name);
         if (status == ERR_NOT_FOUND)
             continue; /* a newer one came */
         if (status != OK)
@@ -158,15 +166,11 @@ static Status write_segment(Backup *backup, const char *path, uint64_t end) {
 static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
     CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
-    Status status = store_scan_read(&backup->scan, number);
+    Status status = read_segment(&backup->scan, number);
     if (status == ERR_NOT_FOUND)
         return OK; /* given up meanwhile: nothing needs it, or it is done again */
     if (status != OK)
         return fail(backup, status, "log not read");
-    /* Recycled while it was read: what was read may be of the next life. */
-    CLEANUP(path_free) char *source = store_scan_path(&backup->scan, number);
-    if (!exists(source))
-        return OK;
     backup_recall_pages(&backup->scan, path);
     uint64_t end = end_of_blocks(backup, is_last);
     if (end == 0)
@@ -258,14 +262,17 @@ static Status write_mark(Backup *backup) {
 }
 
 /* The newest block of the target's last segment that a later one calls durable: no crash takes it
- * from the store. False: there is none. */
-static bool find_durable_block(const char *target, BlockHead *out_head) {
+ * from the store. ERR_NOT_FOUND: there is none. */
+static Status find_durable_block(const char *target, BlockHead *out_head) {
     StoreScan scan;
     ScanBlock block;
     VEC(BlockHead) heads = {0};
-    if (store_scan_open(target, &scan) != OK)
-        return false;
-    if (scan.segments.len && store_scan_read(&scan, scan.segments.at[scan.segments.len - 1]) == OK)
+    Status status = store_scan_open(target, &scan);
+    if (status != OK)
+        return status;
+    status = scan.segments.len ? store_scan_read(&scan, scan.segments.at[scan.segments.len - 1])
+                               : ERR_NOT_FOUND;
+    if (status == OK)
         for (uint64_t at = 0;
              store_scan_next(&scan, at, heads.len ? &heads.at[heads.len - 1] : NULL, &block);
              at = scan_block_end(&block))
@@ -277,29 +284,39 @@ static bool find_durable_block(const char *target, BlockHead *out_head) {
         *out_head = heads.at[count - 1];
     vec_done(&heads);
     store_scan_done(&scan);
-    return count > 0;
+    return status == OK && count == 0 ? ERR_NOT_FOUND : status;
+}
+
+/* The segment that was read last has another block of that number, or ends before it. */
+static bool contradicts(const StoreScan *scan, const BlockHead *known) {
+    BlockHead previous;
+    ScanBlock block;
+    for (uint64_t at = 0; store_scan_next(scan, at, at ? &previous : NULL, &block);
+         at = scan_block_end(&block)) {
+        if (block.head.number >= known->number)
+            return block.head.number == known->number &&
+                   (block.head.epoch != known->epoch || block.head.body_len != known->body_len);
+        previous = block.head;
+    }
+    return true;
 }
 
 /* A restore to an earlier time keeps the store's id, and the store then writes another history. */
-static bool has_left_history(Backup *backup) {
+static Status check_history(Backup *backup) {
     StoreScan *scan = &backup->scan;
-    BlockHead known, previous;
-    ScanBlock block;
-    if (!find_durable_block(backup->target, &known))
-        return false;
-    if (scan->segments.len == 0 || scan->segments.at[scan->segments.len - 1] < known.segment)
-        return true;
-    if (store_scan_read(scan, known.segment) != OK)
-        return false;
-    for (uint64_t at = 0; store_scan_next(scan, at, at ? &previous : NULL, &block);
-         at = scan_block_end(&block)) {
-        if (block.head.number >= known.number)
-            return block.head.number == known.number &&
-                   (block.head.epoch != known.epoch || block.head.body_len != known.body_len);
-        previous = block.head;
+    BlockHead known;
+    Status status = find_durable_block(backup->target, &known);
+    if (status != OK)
+        return status == ERR_NOT_FOUND ? OK : fail(backup, status, "target not read");
+    if (scan->segments.len && scan->segments.at[scan->segments.len - 1] >= known.segment) {
+        status = read_segment(scan, known.segment);
+        if (status != OK)
+            return status == ERR_NOT_FOUND ? OK : fail(backup, status, "log not read");
+        if (!contradicts(scan, &known))
+            return OK;
     }
-    CLEANUP(path_free) char *source = store_scan_path(scan, known.segment);
-    return exists(source); /* else it was recycled while it was read */
+    return fail(backup, ERR_EXISTS,
+                "the target has entries that the store has lost: back up to a new directory");
 }
 
 /* A backup of this store, or nothing. */
@@ -309,14 +326,17 @@ static Status check_target(Backup *backup) {
     Super super;
     bool is_half;
     Status status = super_read(backup->target, &super, &is_half);
+    if (status == ERR_NOT_FOUND)
+        return OK;
+    if (status == ERR_VERSION)
+        return fail(backup, status, "the target is of a later version, or of another program");
+    if (status != OK && status != ERR_CORRUPT)
+        return fail(backup, status, "target not read");
     if (status == OK && memcmp(super.store_id, backup->scan.super.store_id, STORE_ID_BYTES) != 0)
         return fail(backup, ERR_EXISTS, "the target is a backup of another store");
-    if (status == OK && !exists(mark) && !exists(begun))
+    if (look_for(mark) != OK && look_for(begun) != OK)
         return fail(backup, ERR_EXISTS, "the target is a store");
-    if (status == OK && has_left_history(backup))
-        return fail(backup, ERR_EXISTS,
-                    "the target has entries that the store has lost: back up to a new directory");
-    return OK;
+    return status == OK ? check_history(backup) : OK;
 }
 
 static Status run(Backup *backup) {

@@ -20,6 +20,9 @@ static Log *served;
 static size_t overtaken_at; /* in the next read of a segment; 0: nowhere */
 static uint64_t failing_at; /* the page of the store's segments that no read gives; 0: none */
 
+static unsigned opens;        /* of files, so far */
+static unsigned failing_open; /* the one that fails; 0: none */
+
 static void on_done(Worker *home, WriteBatch *batch) {
     assert_int_equal(batch->status, OK);
 }
@@ -49,6 +52,10 @@ WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
     for (int i = 0; i < OVERTAKING; i++)
         write_block();
     return __real_disk_read(file, (char *)to + first, len - first, offset + first);
+}
+
+WRAP(Status, disk_open, const char *path, int flags, DiskFile **out_file) {
+    return ++opens == failing_open ? ERR_IO : __real_disk_open(path, flags, out_file);
 }
 
 static void count_whole(void *cookie, const Record *record, LogPosition at,
@@ -133,11 +140,67 @@ static void a_backup_keeps_a_block_that_the_disk_no_longer_gives(void **state) {
     }
 }
 
+static void write_store(const char *dir, int blocks) {
+    served = open_log(dir, &(unsigned){0});
+    for (int i = 0; i < blocks; i++)
+        write_block();
+    log_close(served);
+}
+
+static unsigned count_records(const char *dir) {
+    unsigned records;
+    log_close(open_log(dir, &records));
+    return records;
+}
+
+/* False: the backup has opened fewer than nth files. */
+static bool back_up_with_failing_open(unsigned nth, const char *target, Status *out_status) {
+    BackupReport report;
+    opens = 0;
+    failing_open = nth;
+    *out_status = backup_run("./store", target, &report);
+    failing_open = 0;
+    return opens >= nth;
+}
+
+static void a_file_that_does_not_open_is_not_taken_for_recycled(void **state) {
+    enum { BLOCKS = 20 }; /* two segments */
+    char dir[] = "/tmp/backup_race_XXXXXX";
+    Status status;
+    assert_int_equal(chdir(mkdtemp(dir)), 0);
+    write_store("./store", BLOCKS);
+    for (unsigned nth = 1; back_up_with_failing_open(nth, "./backup", &status); nth++) {
+        if (status == OK)
+            assert_int_equal(count_records("./backup"), BLOCKS);
+        (void)nftw("./backup", remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    }
+    assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
+static void a_file_that_does_not_open_leaves_a_target_of_other_entries_refused(void **state) {
+    static const char *const targets[] = {"./other", "./later"};
+    char dir[] = "/tmp/backup_race_XXXXXX";
+    BackupReport report;
+    Status status;
+    assert_int_equal(chdir(mkdtemp(dir)), 0);
+    write_store("./other", 2);
+    write_store("./first", 2);
+    assert_int_equal(system("cp -r first store"), 0);
+    write_store("./first", 5);
+    assert_int_equal(backup_run("./first", "./later", &report), OK);
+    for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++)
+        for (unsigned nth = 1; back_up_with_failing_open(nth, targets[i], &status); nth++)
+            assert_int_not_equal(status, OK);
+    assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_writer_that_overtakes_the_reader_leaves_no_hole),
         cmocka_unit_test(a_block_that_the_disk_does_not_give_is_counted),
         cmocka_unit_test(a_backup_keeps_a_block_that_the_disk_no_longer_gives),
+        cmocka_unit_test(a_file_that_does_not_open_is_not_taken_for_recycled),
+        cmocka_unit_test(a_file_that_does_not_open_leaves_a_target_of_other_entries_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
