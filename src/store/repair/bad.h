@@ -7,7 +7,5 @@
 #include "store/format/record.h"
 
 /* bad/log-<segment>-<offset>.block. One that is there already, of an earlier start mostly, stays.
- * Failing is only logged. Blocking. */
+ * A failure is logged and leaves no file, so the next call tries again. Blocking. */
 void bad_keep_block(const char *bad_dir, LogPosition at, const char *bytes, size_t len);
-/* bad/<name>. The same. */
-void bad_keep(const char *bad_dir, const char *name, const char *bytes, size_t len);

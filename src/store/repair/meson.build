@@ -6,5 +6,6 @@ store_sources += files(
   'salvage.c',
 )
 store_tests += files(
+  'bad_test.c',
   'salvage_test.c',
 )
