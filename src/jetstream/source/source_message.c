@@ -174,6 +174,10 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
         stall(source, delivered->sseq, "too large");
         return;
     }
+    if (stream_is_subject_full(stream, draft.subject)) {
+        stall(source, delivered->sseq, "its subject is full");
+        return;
+    }
     if (stream->config->allow_msg_counter && !count(source, &draft, delivered->sseq))
         return;
     buf_clear(&sources->payload);

@@ -8,6 +8,9 @@
 
 enum { CHUNK_PREFIX_TOKENS = 3 };
 
+/* SubjectEntry.count has 32 bits; the rest of them is for what is in flight. */
+static const uint64_t SUBJECT_MESSAGES_MAX = 4000ull * 1000 * 1000;
+
 /* ---- what needs nothing but the config ---- */
 
 /* First in nats-server's order too. */
@@ -371,6 +374,13 @@ void stream_decide(const PubCase *pub, PubVerdict *out_verdict) {
     out_verdict->error = code ? alone_error(pub->texts, code) : decide(pub, out_verdict);
 }
 
+bool stream_is_subject_full(Stream *stream, Slice subject) {
+    if (stream->state.messages < SUBJECT_MESSAGES_MAX)
+        return false;
+    SubjectId id = subject_index_find(&stream->subjects, subject);
+    return id && subject_index_entry(&stream->subjects, id)->count >= SUBJECT_MESSAGES_MAX;
+}
+
 /* What depends on more than this stream's entries can only be refused at the door. */
 static ApiError check_server(Stream *stream, const Record *entry) {
     Status health = stream_is_file(stream) ? journal_health(stream->js->journal) : OK;
@@ -384,6 +394,9 @@ static ApiError check_server(Stream *stream, const Record *entry) {
     if (stream->state.last_seq > UINT64_MAX - UINT32_MAX) /* the rest is for what is in flight */
         return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
                               LIT("no sequences left"));
+    if (entry && stream_is_subject_full(stream, entry->subject))
+        return api_error_with(stream->group.home->turn, JSStreamStoreFailedF,
+                              LIT("maximum messages per subject exceeded"));
     return usage_check(stream, entry);
 }
 

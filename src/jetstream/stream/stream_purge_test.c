@@ -58,6 +58,19 @@ static void sequences_do_not_wrap(void **state) {
     stream_free(stream);
 }
 
+static void the_count_of_a_subject_does_not_wrap(void **state) {
+    (void)state;
+    Stream *stream = world_stream("{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    world_request(stream, "s.a", NULL, "x");
+    SubjectId id = subject_index_find(&stream->subjects, LIT("s.a"));
+    stream->state.messages = subject_index_entry(&stream->subjects, id)->count = UINT32_MAX - 1;
+    assert_non_null(strstr(world_request(stream, "s.a", NULL, "x"), "per subject exceeded"));
+    assert_non_null(strstr(world_request(stream, "s.b", NULL, "x"), "\"seq\":2"));
+    subject_index_entry(&stream->subjects, id)->count = 1;
+    stream->state.messages = 2;
+    stream_free(stream);
+}
+
 static uint64_t removed_before, steps;
 
 static void count_step(Stream *stream) {
@@ -148,9 +161,8 @@ static void what_very_many_messages_took_is_given_back(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(purge_takes_by_filter_sequence_and_keep),
-        TEST(sequences_do_not_wrap),
-        TEST(long_purges_go_in_steps),
+        TEST(purge_takes_by_filter_sequence_and_keep),    TEST(sequences_do_not_wrap),
+        TEST(the_count_of_a_subject_does_not_wrap),       TEST(long_purges_go_in_steps),
         TEST(what_very_many_messages_took_is_given_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

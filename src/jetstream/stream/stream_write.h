@@ -85,6 +85,8 @@ const char *stream_check_discard_new(Stream *stream, const Record *message, cons
 /* What depends on more than the stream: health of the log, the server's limits. entry: what it
  * would propose, against the account's limit; NULL: the server alone. */
 ApiError stream_check_server(Stream *stream, const Record *entry);
+/* It holds as many messages as the index can count, but for what may be in flight. */
+bool stream_is_subject_full(Stream *stream, Slice subject);
 /* A message came in with that id before. */
 bool stream_knows_msg_id(const Stream *stream, const PubHeaders *ask, int64_t time_ns);
 
