@@ -120,6 +120,20 @@ def a_restore_keeps_what_a_touch_gave(context):
 
 
 @test()
+def a_restore_takes_every_subject_that_a_publish_can_have(context):
+    subjects = {"s.*": 1, "s.>": 1, "s.>.a": 1, "s.a\fb": 1, "s.a": 1}
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", CONFIG)
+        for subject in subjects:
+            wire.request(subject, "x")
+        back_up_and_delete(wire)(wire)
+        assert wire.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"] == subjects
+        for subject in ("t a", "t\ta", "t\ra", "t\na"):
+            answer = archive.restore(wire, "T", archive.v2({}, [(1, subject, b"x")]), {"name": "T"})
+            assert "bad subject" in answer["error"]["description"], answer
+
+
+@test()
 def a_restore_refuses_two_consumers_of_one_name(context):
     consumer = b'{"config":{"durable_name":"D","ack_policy":"explicit"},"state":{}}'
     whole = archive.v2({}, [(0, "consumers/D", consumer)] * 2)

@@ -10,7 +10,6 @@
 #include "jetstream/stream/stream_propose.h"
 #include "jetstream/stream/stream_write.h"
 #include "proto/headers.h"
-#include "proto/subject.h"
 #include "proto/timefmt.h"
 
 typedef struct State {
@@ -151,9 +150,27 @@ static void note_source(Restore *restore, Slice headers) {
         sources_note_header(restore->stream, source);
 }
 
+/* A publish may have wildcards in its subject, but nothing that ends a field of the protocol. */
+static bool may_be_published(Slice subject) {
+    for (size_t i = 0; i < subject.len; i++) {
+        char c = subject.ptr[i];
+        if (c == ' ' || c == '\t' || c == '\r' || c == '\n')
+            return false;
+    }
+    return subject.len > 0 && subject.len <= UINT16_MAX;
+}
+
+/* An update may have lowered max_msg_size below stored messages. nats-server then refuses their
+ * restore, but starts with them: so does a takeover. */
+static bool is_too_large(const Restore *restore, const ArchiveItem *item) {
+    int64_t max = restore->local ? -1 : restore->stream->config->max_msg_size;
+    uint64_t size = item->headers.len + item->payload.len;
+    return item->subject.len + size > STREAM_MESSAGE_BYTES_MAX ||
+           item->headers.len > LIMIT_STORED_HEADER_BYTES || (max >= 0 && size > (uint64_t)max);
+}
+
 static void take_message(Restore *restore, const ArchiveItem *item) {
     const StreamConfig *config = restore->stream->config;
-    uint64_t size = item->headers.len + item->payload.len;
     if (item->seq <= restore->seq_last) /* a block still has what the stream had removed */
         return;
     if (item->seq < config->first_seq || item->seq == UINT64_MAX) {
@@ -162,13 +179,11 @@ static void take_message(Restore *restore, const ArchiveItem *item) {
                                   : LIT("message sequence is below first_seq of the config"));
         return;
     }
-    if (item->subject.len > UINT16_MAX || !subject_is_literal(item->subject)) {
+    if (!may_be_published(item->subject)) {
         restore_fail(restore, LIT("message with a bad subject"));
         return;
     }
-    if (item->subject.len + size > STREAM_MESSAGE_BYTES_MAX ||
-        item->headers.len > LIMIT_STORED_HEADER_BYTES ||
-        (config->max_msg_size >= 0 && size > (uint64_t)config->max_msg_size)) {
+    if (is_too_large(restore, item)) {
         restore_fail(restore, LIT("message size exceeds maximum allowed"));
         return;
     }
