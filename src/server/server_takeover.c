@@ -75,6 +75,23 @@ static Status take_over(Server *server, Takeover *takeover) {
     return status;
 }
 
+/* Of a folder that cannot be listed, nobody knows whose it is. */
+static void warn_of_streams_beside(const NatsStore *store) {
+    bool has_streams = false;
+    for (size_t i = 0; i < store->streams.len; i++) {
+        const NatsStreamDir *stream = &store->streams.at[i];
+        if (stream->status == OK)
+            has_streams = true;
+        else
+            LOG_WARNING("folder not searched for streams of nats-server", "path=%s why=%s",
+                        stream->path, status_text(stream->status));
+    }
+    if (has_streams)
+        LOG_WARNING("Streams of nats-server are not taken over:",
+                    "\"%s\" has a store of Holdwater beside them; `holdwater import` takes them",
+                    store->dir);
+}
+
 Status server_take_over(Server *server) {
     Takeover takeover;
     bool is_there, was_taken;
@@ -85,9 +102,7 @@ Status server_take_over(Server *server) {
         return status == ERR_BUSY ? OK : status;
     status = takeover_begin(&takeover, server->store_dir);
     if (status == OK && is_there)
-        LOG_WARNING("Streams of nats-server are not taken over:",
-                    "\"%s\" has a store of Holdwater beside them; `holdwater import` takes them",
-                    server->store_dir);
+        warn_of_streams_beside(&takeover.store);
     else if (status == OK)
         status = take_over(server, &takeover);
     else /* none, or no directory: opening the store says what is wrong with it */

@@ -60,6 +60,16 @@ def messages_below_first_seq_are_taken_over(context):
 
 
 @test()
+def messages_with_wildcards_or_over_a_lowered_size_limit_are_taken_over(context):
+    def prepare(wire):
+        config = stream(wire, "S", subjects=["s.>"])["config"]
+        wire.request("s.*", "x"), wire.request("s.a", "x" * 1000)
+        created(wire.api("STREAM.UPDATE.S", config | {"max_msg_size": 100}))
+
+    assert after_takeover(context, prepare, span, False) == (2, 1, 2)
+
+
+@test()
 def a_message_that_reached_max_deliver_stays_after_a_takeover(context):
     assert after_takeover(context, give_up, is_given_up_kept, False)
 
@@ -450,6 +460,37 @@ def each_kind_of_damage_is_named(context):
             assert not glob.glob(f"{one.dir}/target/**/SUPER*", recursive=True)
             shutil.copy2(f"{one.dir}/kept", path)
         assert command(context, "import", f"{one.dir}/store", "--dry-run")["problems"] == []
+
+
+@test()
+def a_link_to_nowhere_and_unreadable_positions_of_sources_are_named(context):
+    def link(path):
+        os.symlink(f"{one.dir}/unmounted", path)
+
+    one, _ = filled(worked, copied)
+    with contextlib.closing(one):
+        for name, spoil, words in (
+                ("A", link, "stream=*: a link leads nowhere"),
+                ("A/streams", link, "stream=*: a link leads nowhere"),
+                *((f"A/streams/WORK{part}", link, "stream=WORK: a link leads nowhere") for part in ("", "/msgs", "/obs", "/obs/W", "/obs/W/o.dat")),
+                ("A/streams/SOURCED/sources.db", os.mkdir, "stream=SOURCED: sources.db: ")):
+            path = f"{one.dir}/store/jetstream/{name}"
+            os.rename(path, f"{one.dir}/kept")
+            spoil(path)
+            assert words in refused(context, one), name
+            os.remove(path) if os.path.islink(path) else os.rmdir(path)
+            os.rename(f"{one.dir}/kept", path)
+            os.truncate(f"{one.dir}/log", 0)
+
+
+@test()
+def a_folder_that_cannot_be_listed_is_not_said_to_hold_streams(context):
+    with Server(context.binary) as server:
+        server.stop()
+        os.mkdir(f"{server.dir}/store/jetstream/other")
+        os.symlink("streams", f"{server.dir}/store/jetstream/other/streams")
+        log = server.start().log_text()
+        assert "are not taken over" not in log and "/jetstream/other/streams" in log, log
 
 
 @test()

@@ -3,8 +3,11 @@
 #include "base/buf.h"
 #include "base/sort.h"
 #include "io/disk.h"
+#include "io/symlink.h"
 
-/* What lies in a folder. */
+enum { STREAM_DEPTH = 3 }; /* obs/<consumer>/o.dat */
+
+/* What lies in a folder. A link that leads nowhere counts as a file. */
 typedef struct Listing {
     Arena *arena;
     VEC(Slice) folders, files;
@@ -71,23 +74,47 @@ static bool is_of_file_system(Slice name) {
     return name.ptr[0] == '.' || slice_equal(name, LIT("lost+found"));
 }
 
+/* At path, or up to depth levels below it. Who reads there takes it for a file that was never
+ * written. */
+static const char *find_dangling(Arena *arena, const char *path, unsigned depth) {
+    Listing listing = {.arena = arena};
+    const char *found = symlink_is_dangling(path) ? path : NULL;
+    if (!found && depth && disk_list(path, note, &listing) == OK) {
+        for (size_t i = 0; !found && i < listing.files.len; i++)
+            found = find_dangling(arena, join(arena, path, listing.files.at[i]), 0);
+        for (size_t i = 0; !found && i < listing.folders.len; i++)
+            found = find_dangling(arena, join(arena, path, listing.folders.at[i]), depth - 1);
+    }
+    listing_done(&listing);
+    return found;
+}
+
+static void scan_stream(NatsStore *store, Slice account, const char *dir, Slice name) {
+    if (name.ptr[0] == '.') /* it was being deleted when nats-server ended */
+        return;
+    NatsStreamDir stream = {account, name, join(store->arena, dir, name)};
+    stream.bytes = block_bytes(store->arena, stream.path);
+    stream.dangling = find_dangling(store->arena, stream.path, STREAM_DEPTH);
+    if (!stream.dangling && stream.bytes == 0 &&
+        is_missing_or_empty(join(store->arena, stream.path, LIT("meta.inf"))))
+        return; /* it was being made */
+    store->bytes += stream.bytes;
+    vec_push(&store->streams, stream);
+}
+
 static void scan_account(NatsStore *store, Slice account) {
     Listing listing = {.arena = store->arena};
-    const char *dir = join(store->arena, join(store->arena, store->dir, account), LIT("streams"));
+    const char *top = join(store->arena, store->dir, account);
+    const char *dir = join(store->arena, top, LIT("streams"));
+    const char *dangling = symlink_is_dangling(top) ? top : symlink_is_dangling(dir) ? dir : NULL;
     Status status = disk_list(dir, note, &listing);
-    if (status != OK && status != ERR_NOT_FOUND && !is_of_file_system(account))
-        vec_push(&store->streams, ((NatsStreamDir){account, LIT("*"), dir, 0, status}));
-    for (size_t i = 0; status == OK && i < listing.folders.len; i++) {
-        Slice name = listing.folders.at[i];
-        NatsStreamDir stream = {account, name, join(store->arena, dir, name), 0, OK};
-        stream.bytes = block_bytes(store->arena, stream.path);
-        if (name.ptr[0] == '.' ||
-            (stream.bytes == 0 &&
-             is_missing_or_empty(join(store->arena, stream.path, LIT("meta.inf")))))
-            continue; /* it was being deleted, or made, when nats-server ended */
-        store->bytes += stream.bytes;
-        vec_push(&store->streams, stream);
-    }
+    if (status != OK && (status != ERR_NOT_FOUND || dangling) && !is_of_file_system(account))
+        vec_push(&store->streams, ((NatsStreamDir){account, LIT("*"), dir, 0, status, dangling}));
+    for (size_t i = 0; status == OK && i < listing.folders.len; i++)
+        scan_stream(store, account, dir, listing.folders.at[i]);
+    for (size_t i = 0; status == OK && i < listing.files.len; i++)
+        if (symlink_is_dangling(join(store->arena, dir, listing.files.at[i])))
+            scan_stream(store, account, dir, listing.files.at[i]);
     listing_done(&listing);
 }
 
@@ -104,6 +131,9 @@ Status nats_store_scan(const char *dir, NatsStore *out_store) {
     Status status = disk_list(dir, note, &listing);
     for (size_t i = 0; status == OK && i < listing.folders.len; i++)
         scan_account(&store, listing.folders.at[i]);
+    for (size_t i = 0; status == OK && i < listing.files.len; i++)
+        if (symlink_is_dangling(join(store.arena, dir, listing.files.at[i])))
+            scan_account(&store, listing.files.at[i]);
     listing_done(&listing);
     if (status == OK && store.streams.len == 0)
         status = ERR_NOT_FOUND;

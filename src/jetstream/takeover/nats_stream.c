@@ -278,6 +278,8 @@ Status nats_stream_open(const NatsStreamDir *dir, const CipherOptions *options, 
     stream->options = options;
     stream->report = report;
     stream->arena = arena_new_small();
+    if (dir->dangling)
+        note_problem(stream, "a link leads nowhere: %s", dir->dangling);
     Status status = dir->status;
     if (status == OK)
         status = open_key(stream, "meta.key", dir->name, &stream->key);
@@ -520,12 +522,19 @@ static bool give_message(NatsStream *stream, ArchiveItem *item) {
 
 /* Of messages that are there, their headers tell; the file knows of the others. It has no checksum,
  * and counts when nothing came after it. */
+static bool read_sources(NatsStream *stream) {
+    if (!stream->is_indexed)
+        return false;
+    Status status = read_file(stream, "sources.db", STATE_BYTES_MAX, &stream->sources);
+    if (status != OK && status != ERR_NOT_FOUND)
+        note_problem(stream, "sources.db: %s", why(status));
+    return status == OK &&
+           filestore_sources_seq(buf_slice(&stream->sources)) == stream->index.last_seq + 1;
+}
+
 static bool give_source(NatsStream *stream, ArchiveItem *item) {
     FilestoreSource source;
-    if (stream->next == 0 &&
-        (!stream->is_indexed ||
-         read_file(stream, "sources.db", STATE_BYTES_MAX, &stream->sources) ||
-         filestore_sources_seq(buf_slice(&stream->sources)) != stream->index.last_seq + 1))
+    if (stream->next == 0 && !read_sources(stream))
         return false;
     if (!filestore_next_source(buf_slice(&stream->sources), &stream->next, &source))
         return false;

@@ -1,0 +1,8 @@
+#include "io/symlink.h"
+
+#include <sys/stat.h>
+
+bool symlink_is_dangling(const char *path) {
+    struct stat info;
+    return lstat(path, &info) == 0 && S_ISLNK(info.st_mode) && stat(path, &info) != 0;
+}
