@@ -5,7 +5,11 @@
 #include "proto/json.h"
 #include "proto/timefmt.h"
 
-enum { PATH_MAX_LEN = 8 }; /* schemas nest less deeply than this */
+enum {
+    PATH_MAX_LEN = 8, /* schemas nest less deeply than this */
+    /* A text that adds to its maps more often is refused: each time copies and sorts a map. */
+    MAP_REPEATS_MAX = 8,
+};
 
 /* A step of the path to what is being read: a field or key, or (name.ptr NULL) an element. */
 typedef struct Step {
@@ -22,6 +26,7 @@ typedef struct Decoder {
     bool has_error;
     Step path[PATH_MAX_LEN];
     size_t path_len;
+    size_t map_repeats;
 } Decoder;
 
 static void read_value(Decoder *decoder, const JsonField *field, Slice value);
@@ -212,6 +217,12 @@ static void read_map(Decoder *decoder, const JsonField *field, Slice value) {
     size_t n = *count; /* a repeated key of a map adds to it, as with Go */
     Slice key, element;
 
+    if (n > 0 && ++decoder->map_repeats > MAP_REPEATS_MAX) {
+        Buf *error = complain(decoder);
+        if (error)
+            buf_printf(error, "json: field \"%s\" is repeated too often", field->name);
+        return;
+    }
     for (size_t at = 0; json_next_member(value, &at, &key, &element);)
         n++;
     JsonPair *pairs = n ? arena_zalloc(decoder->arena, n * sizeof *pairs) : NULL;

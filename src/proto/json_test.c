@@ -77,6 +77,9 @@ static void run(const Case *cases, size_t n, JsonMode mode, bool want_error) {
     }
 }
 
+#define LABELS      "\"labels\":{\"a\":\"1\"},"
+#define FOUR_LABELS LABELS LABELS LABELS LABELS
+
 static void what_was_read_is_written_in_the_order_of_the_table(void **state) {
     (void)state;
     static const Case cases[] = {
@@ -96,6 +99,8 @@ static void what_was_read_is_written_in_the_order_of_the_table(void **state) {
          "{\"name\":\"b\",\"count\":2,\"color\":\"red\"}"},
         {"{\"labels\":{\"b\":\"1\",\"a\":\"2\",\"b\":\"3\"}}",
          "{\"name\":\"\",\"color\":\"red\",\"labels\":{\"a\":\"2\",\"b\":\"3\"}}"},
+        {"{" FOUR_LABELS FOUR_LABELS "\"labels\":{\"b\":\"2\"}}",
+         "{\"name\":\"\",\"color\":\"red\",\"labels\":{\"a\":\"1\",\"b\":\"2\"}}"},
         {"{\"tags\":[\"x\",null,\"y\"],\"waits\":[1,2]}",
          "{\"name\":\"\",\"color\":\"red\",\"tags\":[\"x\",\"\",\"y\"],\"waits\":[1,2]}"},
         {"{\"name\":\"\\u00e9\\ud83d\\ude00\\ud83d<&>\\n\\/\\u2028\"}",
@@ -143,6 +148,8 @@ static void bad_json_is_refused_in_the_words_of_go(void **state) {
         {"{\"labels\":[]}",
          "json: cannot unmarshal array" FIELD "labels of type map[string]string"},
         {"{\"labels\":{\"a\":1}}", "json: cannot unmarshal number" FIELD "labels.a of type string"},
+        {"{" FOUR_LABELS FOUR_LABELS "\"labels\":{},\"labels\":{}}",
+         "json: field \"labels\" is repeated too often"},
         {"{\"inner\":1}", "json: cannot unmarshal number" FIELD "inner of type server.Inner"},
         {"{\"inner\":{\"name\":1}}",
          "json: cannot unmarshal number" FIELD "inner.name of type string"},
