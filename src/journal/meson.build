@@ -21,6 +21,7 @@ journal_sources = files(
   'replica_quiet.c',
   'replica_renew.c',
   'replica_send.c',
+  'replica_slow_disk.c',
   'replica_start.c',
   'replica_status.c',
   'replica_state.c',

@@ -349,7 +349,8 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
         replica_fill_on_message(replica, message, records) || !ready_replica(replica->group))
         return;
     replica_note_contact(replica, message);
-    if (!replica_quiet_on_receive(replica, message))
+    if (!replica_quiet_on_receive(replica, message) ||
+        (message->type == CONSENSUS_APPEND && replica_is_swamped(replica)))
         return;
     if (message->type == CONSENSUS_SNAPSHOT) {
         if (replica_is_contradicted(replica, message))

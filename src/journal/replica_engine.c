@@ -162,6 +162,8 @@ static void on_send(void *cookie, const ConsensusMessage *message) {
         return;
     if (sent.type == CONSENSUS_PREVOTE && replica_lets_others_stand(replica))
         return;
+    if (sent.type == CONSENSUS_VOTE)
+        replica_note_candidacy(replica, &sent);
     if (sent.type == CONSENSUS_HEARTBEAT_REPLY)
         sent.hint = replica->group->is_reluctant ? HINT_RELUCTANT : HINT_WILLING;
     /* A heartbeat's commit stops at what the follower has; this tells how far it is behind. */
@@ -401,6 +403,12 @@ static void make_up_ticks(Replica *replica) {
     }
 }
 
+static void resign(Replica *replica) {
+    LOG_WARNING("replica gives up the lead: its disk is slower than the others", "group=%u",
+                replica->group->id);
+    (void)replica_called(replica, consensus_resign(replica->engine));
+}
+
 static void tick(Replica *replica) {
     replica->is_tick_due = false;
     let_old_go(replica);
@@ -419,7 +427,9 @@ static void tick(Replica *replica) {
         stand(replica);
     if (can_go_on(replica))
         make_up_ticks(replica);
-    if (can_go_on(replica) && replica_quiet_on_tick(replica))
+    if (can_go_on(replica) && replica_is_outrun(replica))
+        resign(replica);
+    if (can_go_on(replica) && replica_quiet_on_tick(replica) && !replica_awaits_votes(replica))
         (void)replica_called(replica, consensus_tick(replica->engine));
 }
 

@@ -11,6 +11,7 @@
  * replica_quiet.c    the groups that need no ticks
  * replica_send.c     messages to the others, with records
  * replica_urgency.c  which of these can wait
+ * replica_slow_disk.c  a disk that is slow, or hangs
  * replica_status.c   what monitoring sees of it
  * replica_state.c    a state that replaces its entries
  * replica_fill.h     large snapshots, and healing
@@ -111,6 +112,12 @@ typedef struct ReplicaContact {
     bool met_goal;          /* the one before was applied in time */
 } ReplicaContact;
 
+typedef struct ReplicaSlowDisk {
+    uint64_t commit;       /* leader: the engine's, which it waits to have on disk itself, */
+    unsigned outrun_ticks; /* for so long */
+    uint64_t candidacy_term, backoff_ticks;
+} ReplicaSlowDisk;
+
 typedef struct Replica {
     JournalGroup *group;
     Journal *journal;
@@ -122,6 +129,7 @@ typedef struct Replica {
     bool is_stopped;        /* is_damaged too, and does not heal: journal_stop_replica */
     bool is_forced;         /* the engine opens when what journal_force_members wrote is durable */
     ReplicaQuiet quiet;
+    ReplicaSlowDisk slow_disk;
     struct {
         uint64_t term, index;
     } notice; /* the last commit that a leader announced ahead of this replica */
@@ -373,6 +381,16 @@ ReplicaHeard *replica_heard_of(const Replica *replica, uint64_t peer);
 bool replica_has_readers(const Replica *replica);
 bool replica_is_urgent(const Replica *replica, const ConsensusMessage *message);
 bool replica_notice_is_urgent(const Replica *replica, uint64_t to);
+
+/* replica_slow_disk.c */
+/* With each tick. True: it leads, and its group would do better without it. */
+bool replica_is_outrun(Replica *replica);
+/* It sends that CONSENSUS_VOTE. */
+void replica_note_candidacy(Replica *replica, const ConsensusMessage *request);
+/* With each tick. True: the engine gets none, so that its election goes on. */
+bool replica_awaits_votes(Replica *replica);
+/* So many appends wait for its disk that it drops further ones. The leader sends them again. */
+bool replica_is_swamped(const Replica *replica);
 
 /* replica_renew.c */
 #define CREATION_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.created_at */

@@ -218,13 +218,24 @@ static bool has_work(const SimServer *server, Worker *worker) {
     return false;
 }
 
+static bool is_write_due(SimServer *server, bool is_waited_for) {
+    if (!server->disk_ms)
+        return pick(server->sync_one_in) == 0;
+    if (is_waited_for && !server->disk_due_ms)
+        server->disk_due_ms = world.now_ms + server->disk_ms;
+    if (!server->disk_due_ms || world.now_ms < server->disk_due_ms)
+        return false;
+    server->disk_due_ms = 0;
+    return true;
+}
+
 /* The log's thread and the offload threads. True: they had work. */
 static bool run_disk(SimServer *server) {
     unsigned waiting = 0;
     for (unsigned i = 0; i < server->all[0]->count; i++)
         waiting |= (unsigned)(server->all[i]->journal->submitted != 0) << i;
     bool has_jobs = !offload_sim_is_empty(server->offload);
-    if (pick(server->sync_one_in) == 0) {
+    if (is_write_due(server, waiting != 0)) {
         for (unsigned i = 0; i < server->all[0]->count; i++)
             if (waiting & 1u << i)
                 prepare_input(server, server->all[i]);

@@ -11,6 +11,7 @@ typedef struct SimServer {
     bool is_up;
     bool is_paused;       /* no turns; its clocks go on */
     bool is_disk_stalled; /* no write ends */
+    uint64_t disk_ms;     /* a write takes so long; 0: a few rounds */
     Worker **all;
     LogPosition last_block_at;
     /* The rest is cluster_world.c's own. */
@@ -25,6 +26,7 @@ typedef struct SimServer {
     unsigned due;            /* workers that were given something, a bit each */
     unsigned clock_per_1000; /* its rate */
     unsigned sync_one_in;    /* rounds */
+    uint64_t disk_due_ms;    /* when a slow write ends; 0: none is under way */
     CheckpointAsk checkpoint;
     bool is_checkpointing;
 } SimServer;

@@ -61,6 +61,7 @@ if has_clusters
     'cluster_clients.c',
     'cluster_clock_scenarios.c',
     'cluster_consumer_scenarios.c',
+    'cluster_disk_scenarios.c',
     'cluster_read_scenarios.c',
     'cluster_damage.c',
     'cluster_faults.c',
