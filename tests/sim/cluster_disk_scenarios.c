@@ -65,6 +65,32 @@ static void voter_has_a_slow_disk(void) {
     cluster_finish();
 }
 
+/* B's replies come 200 ms late, as from a slow disk or from afar. So under load it always lacks the
+ * newest entries. */
+static void new_replica_replies_late(void) {
+    enum { ROUNDS = 50, PUBLISHES = 20 };
+    ConsensusMember members[3];
+    begin(3);
+    for (a = 0; !leads_catalog(a);)
+        a++;
+    do
+        book = cluster_make_book(BOOK_BUCKET, 1);
+    while (watch_leader_of(book) != a);
+    b = (a + 1) % 3;
+    for (unsigned i = 0; i < ROUNDS * PUBLISHES; i++) {
+        link_sim_cut(b, a, i % PUBLISHES != 0);
+        link_sim_cut(a, b, i % PUBLISHES != 1);
+        if (i == PUBLISHES)
+            (void)client_scale(a, book, 3);
+        (void)client_publish(a, book);
+        world_run(10);
+    }
+    if (journal_members(&server_stream(a, book->name)->group, members, 3) != 3 ||
+        members[1].is_learner || members[2].is_learner)
+        seed_fail("a replica that keeps up gets no vote");
+    cluster_finish();
+}
+
 /* ---- any lasting fault of a minority ---- */
 
 static void suffer(unsigned n) {
@@ -138,6 +164,7 @@ const ClusterScenario cluster_disk_scenarios[] = {
     SCENARIO(all_disks_hang),
     SCENARIO(disk_of_a_follower_hangs),
     SCENARIO(voter_has_a_slow_disk),
+    SCENARIO(new_replica_replies_late),
     SCENARIO(minority_suffers),
     {0},
 };

@@ -1,12 +1,17 @@
 /* A probe goes from the catalog to a stream's home, where the replica takes the next step of a
  * change, and comes back with a report for the meta leader. */
 #include "base/mem.h"
+#include "io/clock.h"
 #include "jetstream/catalog/membership_step.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/step_down.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/stream_repair.h"
 #include "journal/replica_renew.h"
+
+/* Under load a replica always lacks the newest entries. It has caught up if it gets each within
+ * this time. */
+#define CAUGHT_UP_NS ((uint64_t)1 * NS_PER_S)
 
 enum { MEMBERS_MAX = 2 * ASSIGNED_MAX };
 
@@ -20,6 +25,11 @@ typedef struct Probe {
 
 /* ---- on the stream's home ---- */
 
+static void mark_caught_up(Stream *stream) {
+    stream->assigned->caught_up = stream->group.index_applied;
+    stream->assigned->caught_up_ns = stream->js->home->now_ns;
+}
+
 static void on_confirmed(JournalRead *read) {
     StreamAssignment *assigned = CONTAINER_OF(read, StreamAssignment, read);
     assigned->confirmed_term = assigned->asked_term;
@@ -32,7 +42,7 @@ static bool is_confirmed(Stream *stream, uint64_t term) {
 
     if (assigned->asked_term != term) {
         assigned->asked_term = term;
-        assigned->caught_up = stream->group.index_applied;
+        mark_caught_up(stream);
         assigned->read.ready = on_confirmed;
         list_remove(&assigned->read.link);
         journal_confirm(stream->js->journal, &stream->group, &assigned->read);
@@ -86,7 +96,8 @@ static void lead_change(Stream *stream, Probe *probe) {
     if (count > MEMBERS_MAX || (assignment->rescue && !is_seed_verified(stream)))
         return;
     MembershipStep step = next_step(assigned, members, count);
-    assigned->caught_up = group->index_applied;
+    if (stream->js->home->now_ns - assigned->caught_up_ns >= CAUGHT_UP_NS)
+        mark_caught_up(stream);
     assigned->lacks_quorum = step.action == MEMBERSHIP_QUORUM;
     for (size_t i = 0; i < assignment->count; i++)
         if (assignment->marks[i] & MARK_LEAVING &&

@@ -22,7 +22,7 @@ typedef struct StreamAssignment {
     /* The leader's, while it changes the members (catalog/replica_probe.c). */
     JournalRead read;
     uint64_t asked_term, confirmed_term;
-    uint64_t caught_up;
+    uint64_t caught_up, caught_up_ns; /* what it had applied then */
     bool lacks_quorum;
 } StreamAssignment;
 
