@@ -125,6 +125,8 @@ void witness_check(Journal *journal) {
     journal->fills.has_forgotten = true;
     LIST_FOR_EACH(link, &journal->replicas)
     replica_forgot(CONTAINER_OF(link, Replica, link), "the store has lost the end of its log");
+    /* A start would not find out again once the log has grown by as much as it lost. */
+    (void)journal_want_checkpoint(journal);
 }
 
 /* --- messages --- */

@@ -91,6 +91,32 @@ static void new_replica_replies_late(void) {
     cluster_finish();
 }
 
+/* ---- disks that lose data ---- */
+
+/* C tells B that it has lost the end of its log. B then writes more than it lost, and restarts. */
+static void store_forgets_that_it_has_forgotten(void) {
+    world.checkpoint_bytes = UINT64_C(1) << 30;
+    begin(3);
+    Book *single;
+    do
+        single = cluster_make_book(BOOK_LOG, 1);
+    while (watch_leader_of(single) != b);
+    watch_until_settled(SETTLE_MS);
+    fault_back_up(b);
+    link_sim_cut(a, c, true);
+    publish(a, book, 3);
+    world_run(FAILOVER_MS);
+    server_end(a, END_KILL);
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    server_start(b);
+    world_run(ELECTIONS_MS);
+    publish(b, single, 30);
+    restart(b, END_KILL);
+    world_run(SETTLE_MS);
+    cluster_finish();
+}
+
 /* ---- any lasting fault of a minority ---- */
 
 static void suffer(unsigned n) {
@@ -165,6 +191,7 @@ const ClusterScenario cluster_disk_scenarios[] = {
     SCENARIO(disk_of_a_follower_hangs),
     SCENARIO(voter_has_a_slow_disk),
     SCENARIO(new_replica_replies_late),
+    SCENARIO(store_forgets_that_it_has_forgotten),
     SCENARIO(minority_suffers),
     {0},
 };
