@@ -12,6 +12,9 @@ enum {
     PART_BYTES_MAX = 64 * 1024,
     /* A piece of the outbox from here on is coded where it lies; others are gathered first. */
     PIECE_BYTES_MIN = 16 * 1024,
+    /* What the codecs hold for the socket. Only a peer that asks them for replies, such as the
+     * pongs of a WebSocket, and does not read these gets so far. It is a slow consumer. */
+    REPLY_BYTES_MAX = 1024 * 1024,
 };
 
 static ConnCodec *lowest(const Conn *conn) {
@@ -249,6 +252,13 @@ static const char *failure_of(const ConnCodec *codec) {
     return why;
 }
 
+static size_t reply_bytes(const ConnCodec *codec) {
+    size_t bytes = 0;
+    for (; codec; codec = codec->under)
+        bytes += codec->replies.len;
+    return bytes;
+}
+
 /* Returns false when the owner has closed the connection. */
 static bool tell_of_handshake(Conn *conn, const char *why) {
     if (conn->ops->on_handshake)
@@ -274,6 +284,8 @@ Status conn_act_on_coded(Conn *conn, Slice coded) {
         return OK;
     if (conn->kept.len)
         conn_offer_kept(conn);
+    if (conn->state == CONN_OPEN && reply_bytes(conn->codec) > REPLY_BYTES_MAX)
+        conn_close(conn, CONN_END_PENDING_BYTES);
     if (conn->state != CONN_OPEN)
         return OK;
     if (conn->codec->is_behind && conn_takes_input(conn))

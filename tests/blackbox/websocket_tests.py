@@ -1,5 +1,5 @@
 """WebSockets: the same protocol in frames, with and without compression, and who may come in."""
-import os, re, socket, subprocess, zlib
+import contextlib, os, re, socket, subprocess, zlib
 from run import test
 from server import HANG_S, Server, until
 from web_wire import WebWire, web_port
@@ -156,3 +156,15 @@ def without_tls_it_must_be_asked_for(context):
                 file.write(conf + "\n")
             ran = subprocess.run([context.binary, "-c", path], stdin=null, capture_output=True, text=True)
             assert ran.returncode == 1 and text in ran.stderr, ran
+
+
+@test()
+def pongs_that_nobody_reads_do_not_pile_up(context):
+    pings = (b"\x89\xfd\0\0\0\0" + b"x" * 125) * 8000
+    with Server(context.binary, conf=f'write_deadline: "{HANG_S:g}s"\n' + CONF, jetstream=False) as server, WebWire(web_port(server)) as web:
+        web.flush()
+        with contextlib.suppress(ConnectionError):
+            for _ in range(100):  # of a megabyte: more than the sockets hold
+                web.real.sendall(pings)
+            raise AssertionError("the server keeps all pongs")
+        until(lambda: "Slow Consumer" in server.log_text())
