@@ -1,15 +1,13 @@
-/* LeafConn: a leafnode connection on its home. */
+/* LeafConn: a leafnode connection on its home, from its opening to its end. */
 #include <stdarg.h>
 
 #include "leafnode/leaf_private.h"
 
-static size_t on_data(Conn *conn, char *data, size_t len);
-static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause);
 static void on_drained(Conn *conn);
 static void on_closed(Conn *conn, ConnEnd end);
 static void on_timer(Timer *timer);
 
-static const ConnOps CONN_OPS = {on_data, on_drained, on_closed, NULL, leaf_on_handshake};
+static const ConnOps CONN_OPS = {leaf_on_data, on_drained, on_closed, NULL, leaf_on_handshake};
 
 static LeafConn *leaf_of(Conn *conn) {
     return CONTAINER_OF(conn, LeafConn, conn);
@@ -41,7 +39,7 @@ void leaf_log(const LeafConn *leaf, LogLevel level, const char *format, ...) {
     buf_done(&text);
 }
 
-static LeafConn *leaf_new(Leafnodes *leafnodes, uint64_t id, size_t account) {
+LeafConn *leaf_new(Leafnodes *leafnodes, uint64_t id, size_t account) {
     const LeafFacts *facts = leafnodes->facts;
     LeafConn *leaf = mem_zalloc(sizeof *leaf);
     leaf->port = (Port){.ops = &LEAF_PORT_OPS, .home = leafnodes->home, .id = id, .no_echo = true};
@@ -55,9 +53,8 @@ static LeafConn *leaf_new(Leafnodes *leafnodes, uint64_t id, size_t account) {
     return leaf;
 }
 
-/* False: there is no connection, leaf is gone. */
-static bool open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_deadline_ns,
-                      bool retries_writes) {
+bool leaf_open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_deadline_ns,
+                    bool retries_writes) {
     const LeafFacts *facts = leaf->leafnodes->facts;
     if (conn_open(&leaf->conn, leaf->leafnodes->home, fd, &CONN_OPS) != OK) {
         conn_codec_free(codec);
@@ -83,17 +80,6 @@ static bool open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_d
         memcpy(leaf->ip, "0.0.0.0", sizeof "0.0.0.0");
     (void)map64_put(&leaf->leafnodes->by_id, leaf->id, leaf);
     return true;
-}
-
-/* The bytes that came with the CONNECT: what is complete now, the rest with what follows. */
-static void take_early(LeafConn *leaf, Slice early) {
-    if (early.len == 0)
-        return;
-    char *bytes = mem_copy(early.ptr, early.len);
-    size_t used = read_ops(leaf, bytes, early.len, false);
-    if (used < early.len)
-        buf_append_bytes(&leaf->conn.kept, bytes + used, early.len - used);
-    mem_free(bytes);
 }
 
 /* The same server, on behalf of the same account there: the older connection is a stale one. */
@@ -135,8 +121,8 @@ void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission) {
     leaf->has_headers = admission->has_headers;
     leaf->has_traces = admission->has_traces;
     uint64_t id = leaf->id;
-    bool is_open = open_conn(leaf, admission->fd, admission->codec, admission->write_deadline_ns,
-                             admission->retries_writes);
+    bool is_open = leaf_open_conn(leaf, admission->fd, admission->codec,
+                                  admission->write_deadline_ns, admission->retries_writes);
     mem_free(admission);
     if (!is_open) {
         leaf_guests_tell_end(leafnodes, id);
@@ -147,44 +133,7 @@ void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission) {
         return;
     conn_append(&leaf->conn, info);
     leaf_begin(leaf);
-    take_early(leaf, early);
-}
-
-/* What comes before the first INFO, from the socket up: tunnel, TLS, WebSocket. NULL: none. */
-static ConnCodec *first_codec(const LeafTarget *target) {
-    const TlsOptions *tls = &target->options.tls;
-    const LeafUrl *url = &target->options.urls[0], *hop = leaf_target_first_hop(target);
-    ConnCodec *codec = hop == url ? NULL : leaf_tunnel_new(hop, url);
-    bool is_first = url->is_websocket ? url->wants_tls || tls->is_set : tls->is_first;
-    if (is_first && tls->context)
-        codec = conn_codec_stack(tls_codec_connect(tls->context, target->tls_name, false), codec);
-    return url->is_websocket ? conn_codec_stack(leaf_websocket_new(&target->options), codec)
-                             : codec;
-}
-
-void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *target) {
-    LeafConn *leaf = leaf_new(leafnodes, id, target->options.account);
-    uint64_t remote = target->remote, dial_ns = target->dial_timeout_ns;
-    leaf->target = target;
-    leaf->arena = arena_new_small();
-    leaf_set_spoke(leaf, !target->options.is_hub);
-    leaf->is_isolated = target->options.is_isolated;
-    if (!open_conn(leaf, fd, first_codec(target), target->write_deadline_ns,
-                   target->retries_writes)) {
-        leaf_target_free(target);
-        leaf_remotes_tell_end(leafnodes, remote, 0, true);
-        return;
-    }
-    uint64_t info_ns = target->options.first_info_timeout_ns > 0
-                           ? (uint64_t)target->options.first_info_timeout_ns
-                           : LEAF_FIRST_INFO_NS;
-    timer_set(leafnodes->home, &leaf->timer, leafnodes->home->now_ns + dial_ns + info_ns);
-}
-
-static void adapt_compression(LeafConn *leaf) {
-    if (leaf_compression_is_on(leaf->compression.mode) && conn_is_open(&leaf->conn))
-        leaf_s2_codec_set_level(leaf->conn.codec,
-                                leaf_compression_level(&leaf->compression, leaf->rtt_ns));
+    leaf_take_early(leaf, early);
 }
 
 /* nats-server makes one JetStream of two that share their domain and the system account. */
@@ -199,7 +148,7 @@ void leaf_begin(LeafConn *leaf) {
     Leafnodes *leafnodes = leaf->leafnodes;
     leaf->phase = LEAF_OPENED;
     leaf->sent_after_ns = clock_mono_ns(); /* the other side knows of no interest yet */
-    adapt_compression(leaf);
+    leaf_adapt_compression(leaf);
     LEAF_LOG(leaf, LOG_INFO_LEVEL, "Leafnode connection created for account: %.*s %.*s",
              SLICE_ARG(account_name(leaf->account->account)), SLICE_ARG(leaf->name));
     leaf_account_add(leaf->account, leaf);
@@ -335,177 +284,10 @@ void leaf_handle_loop(LeafConn *leaf, bool tells) {
     leaf_close(leaf, "Protocol Violation", NULL);
 }
 
-static bool has(Slice text, Slice what) {
-    return slice_find_slice(text, what) < text.len;
-}
-
-void leaf_on_error_line(LeafConn *leaf, Slice text) {
-    LEAF_LOG(leaf, LOG_ERROR, "Leafnode Error %.*s", SLICE_ARG(text));
-    if (has(text, LIT("Loop detected"))) {
-        leaf_handle_loop(leaf, false);
-        return;
-    }
-    if (has(text, LIT("remote leafnode has same cluster name"))) {
-        leaf->reconnect_delay_ns = LEAF_LONG_DELAY_NS;
-        LEAF_LOG(leaf, LOG_ERROR,
-                 "Leafnode connection dropped with same cluster name error. Delaying attempt to "
-                 "reconnect for 30s");
-    } else if (has(text, LIT("connection rejected since minimum version required is"))) {
-        leaf->reconnect_delay_ns = LEAF_MIN_VERSION_NS;
-        LEAF_LOG(leaf, LOG_ERROR,
-                 "Leafnode connection dropped due to minimum version requirement. Delaying attempt "
-                 "to reconnect for 5s");
-    } else if (has(text, LIT("Permissions Violation"))) {
-        leaf->reconnect_delay_ns = LEAF_LONG_DELAY_NS;
-    } /* whether it goes on is the other side's decision */
-}
-
-/* Input. */
-
-static void on_pong(LeafConn *leaf) {
-    if (leaf->pongs < leaf->pings.len)
-        leaf->sent_after_ns = leaf->pings.at[leaf->pongs++];
-    if (leaf->pongs == leaf->pings.len) {
-        vec_clear(&leaf->pings);
-        leaf->pongs = 0;
-    }
-    if (leaf->pings_out) {
-        uint64_t now_ns = leaf->leafnodes->home->now_ns;
-        leaf->rtt_ns = now_ns > leaf->rtt_start_ns ? now_ns - leaf->rtt_start_ns : 1;
-        adapt_compression(leaf);
-    }
-    leaf->pings_out = 0;
-}
-
-static void act(LeafConn *leaf, const LeafOp *op) {
-    if (leaf->phase != LEAF_OPENED && op->verb != LEAF_INFO && op->verb != LEAF_ERROR &&
-        op->verb != LEAF_PING && op->verb != LEAF_PONG) {
-        leaf_close(leaf, "Protocol Violation", "Authorization Violation");
-        return;
-    }
-    switch (op->verb) {
-    case LEAF_MESSAGE:
-        leaf_on_message(leaf, op);
-        break;
-    case LEAF_SUB:
-        leaf_on_sub(leaf, op);
-        break;
-    case LEAF_UNSUB:
-        leaf_on_unsub(leaf, op);
-        break;
-    case LEAF_PING:
-        conn_append(&leaf->conn, LIT("PONG\r\n"));
-        break;
-    case LEAF_PONG:
-        on_pong(leaf);
-        break;
-    case LEAF_ERROR:
-        leaf_on_error_line(leaf, op->args);
-        break;
-    case LEAF_CONNECT: /* a second one says nothing new */
-    case LEAF_INFO:    /* on_data has taken it */
-    case LEAF_OK:
-        break;
-    }
-}
-
-static void refuse_bytes(LeafConn *leaf, LeafParse parse, Slice bytes) {
-    const Slice shown = slice_first(bytes, 32);
-    switch (parse) {
-    case LEAF_PARSE_LINE_TOO_LONG:
-        leaf_close(leaf, "Maximum Control Line Exceeded", "maximum control line exceeded");
-        break;
-    case LEAF_PARSE_PAYLOAD_TOO_BIG:
-        leaf_close(leaf, "Maximum Message Payload Exceeded", "Maximum Payload Violation");
-        break;
-    default:
-        LEAF_LOG(leaf, LOG_ERROR, "Leafnode parser ERROR, proto='%.*s...'", SLICE_ARG(shown));
-        leaf_close(leaf, "Protocol Violation",
-                   parse == LEAF_PARSE_UNKNOWN_VERB ? "Unknown Protocol Operation" : NULL);
-        break;
-    }
-}
-
-static size_t read_ops(LeafConn *leaf, char *data, size_t len, bool may_pause) {
-    Conn *conn = &leaf->conn;
-    LeafParser parser = {leaf->searched,
-                         leaf->leafnodes->facts->max_control_line * LEAF_CONTROL_LINE_FACTOR,
-                         leaf_max_payload(leaf)};
-    size_t at = 0;
-    while (at < len && leaf->phase != LEAF_CLOSING) {
-        LeafOp op = {0};
-        size_t used;
-        LeafParse parse = leaf_parse(&parser, data + at, len - at, &op, &used);
-        if (__builtin_expect(parse == LEAF_PARSE_OP, 1)) {
-            at += used;
-            if (__builtin_expect(log_wants(LOG_TRACE_LEVEL), 0) && op.verb >= LEAF_SUB)
-                leaf_log(leaf, LOG_TRACE_LEVEL, "<<- [%.*s]", SLICE_ARG(op.args));
-            if (op.verb == LEAF_INFO &&
-                leaf_on_info(leaf, op.args, slice_from(data + at, len - at)))
-                at = len;
-            act(leaf, &op);
-            if ((conn->is_reading_paused && may_pause) || conn_yields(conn))
-                break;
-            continue;
-        }
-        if (parse != LEAF_PARSE_MORE) {
-            refuse_bytes(leaf, parse, slice_from(data + at, len - at));
-            break;
-        }
-        if (used > len - at)
-            conn_want(conn, used);
-        break;
-    }
-    leaf->searched = parser.searched;
-    return leaf->phase == LEAF_CLOSING ? len : at;
-}
-
-static size_t on_data(Conn *conn, char *data, size_t len) {
-    return read_ops(leaf_of(conn), data, len, true);
-}
-
-/* Time. */
-
-void leaf_ping(LeafConn *leaf) {
-    vec_push(&leaf->pings, clock_mono_ns());
-    conn_append(&leaf->conn, LIT("PING\r\n"));
-}
-
-void leaf_start_pings(LeafConn *leaf) {
-    Worker *home = leaf->leafnodes->home;
-    uint64_t interval = leaf->leafnodes->facts->ping_interval_ns;
-    uint64_t first = LEAF_FIRST_PING_NS + rand_below(&home->rand, LEAF_FIRST_PING_NS / 5);
-    timer_set(home, &leaf->timer, home->now_ns + (interval < first ? interval : first));
-}
-
 static void on_timer(Timer *timer) {
     LeafConn *leaf = CONTAINER_OF(timer, LeafConn, timer);
-    const LeafFacts *facts = leaf->leafnodes->facts;
-    Worker *home = leaf->leafnodes->home;
-    if (leaf->phase != LEAF_OPENED) {
-        LEAF_LOG(leaf, LOG_DEBUG_LEVEL, "Stale Leaf Node Connection - Closing");
-        leaf_close(leaf, "Stale Connection",
-                   leaf->phase == LEAF_AWAITS_INFO ? NULL : "Stale Leaf Node Connection - Closing");
-        return;
-    }
-    if (leaf->conn.is_reading_paused) { /* its PONG would not be read */
-        timer_set(home, timer, home->now_ns + facts->ping_interval_ns);
-        return;
-    }
-    if (leaf->pings_out + 1 > facts->ping_max || leaf->pings.len > LEAF_PINGS_MAX) {
-        leaf->leafnodes->stale_connections++;
-        leaf_close(leaf, "Stale Connection", "Stale Connection");
-        return;
-    }
-    /* A PONG is no sign of life of its own: or each second PING would be left out. */
-    bool is_caught_up = home->now_ns - leaf->conn.last_input_ns >= facts->ping_interval_ns ||
-                        leaf->conn.last_input_ns == leaf->rtt_start_ns + leaf->rtt_ns;
-    bool needs_rtt =
-        leaf->rtt_ns == 0 || (leaf->compression.mode == LEAF_S2_AUTO && leaf->pings_out == 0);
-    if (is_caught_up || needs_rtt) {
-        leaf->pings_out++;
-        leaf->rtt_start_ns = home->now_ns;
-        leaf_ping(leaf);
-    }
-    timer_set(home, timer, home->now_ns + facts->ping_interval_ns);
+    if (leaf->phase == LEAF_OPENED)
+        leaf_on_ping_interval(leaf);
+    else
+        leaf_on_greeting_timeout(leaf);
 }

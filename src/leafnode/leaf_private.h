@@ -226,9 +226,12 @@ static inline Slice leaf_loop_subject(const LeafAccount *account) {
 }
 
 /* leaf.c: a connection on its home. */
-/* Takes admission, target. */
+LeafConn *leaf_new(Leafnodes *leafnodes, uint64_t id, size_t account);
+/* Takes fd and codec. False: there is no connection, and leaf is freed. */
+bool leaf_open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_deadline_ns,
+                    bool retries_writes);
+/* Takes admission. */
 void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission);
-void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *target);
 /* Agreed on both sides: from now on it takes part. */
 void leaf_begin(LeafConn *leaf);
 /* -ERR error unless NULL; what is pending is flushed. */
@@ -250,12 +253,25 @@ void leaf_log(const LeafConn *leaf, LogLevel level, const char *format, ...)
 void leaf_log_as(LogLevel level, const Conn *conn, const char *ip, uint16_t port, uint64_t id,
                  const char *format, ...) __attribute__((format(printf, 6, 7)));
 void leaf_handle_loop(LeafConn *leaf, bool tells);
+
+/* leaf_input.c */
+size_t leaf_on_data(Conn *conn, char *data, size_t len);
+/* The bytes that came with the CONNECT: what is complete now, the rest with what follows. */
+void leaf_take_early(LeafConn *leaf, Slice early);
+
+/* leaf_pings.c */
 void leaf_start_pings(LeafConn *leaf);
+void leaf_on_ping_interval(LeafConn *leaf);
 /* The other side answers in order with its messages, so the PONG moves sent_after_ns to now. */
 void leaf_ping(LeafConn *leaf);
-void leaf_on_error_line(LeafConn *leaf, Slice text);
+void leaf_on_pong(LeafConn *leaf);
+/* Sets the level that the round trip time calls for. */
+void leaf_adapt_compression(LeafConn *leaf);
 
 /* leaf_solicit.c: the spoke's part of getting to know each other. */
+/* Takes target. */
+void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *target);
+void leaf_on_greeting_timeout(LeafConn *leaf);
 /* rest: the input behind the INFO. True: a new codec has taken it. */
 bool leaf_on_info(LeafConn *leaf, Slice json, Slice rest);
 void leaf_on_handshake(Conn *conn, const char *why);
@@ -284,7 +300,7 @@ void leaf_guests_tell_end(Leafnodes *home, uint64_t id);
 void leaf_close_elsewhere(Leafnodes *main, Worker *home, uint64_t id, uint64_t remote,
                           const char *reason);
 
-/* leaf_remotes.c: on the main worker. */
+/* leaf_remotes.c and leaf_dial.c: on the main worker. */
 typedef struct LeafRemotes LeafRemotes;
 LeafRemotes *leaf_remotes_new(Leafnodes *main);
 void leaf_remotes_free(LeafRemotes *remotes);

@@ -4,6 +4,43 @@
 
 #define TLS_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
 
+/* What comes before the first INFO, from the socket up: tunnel, TLS, WebSocket. NULL: none. */
+static ConnCodec *first_codec(const LeafTarget *target) {
+    const TlsOptions *tls = &target->options.tls;
+    const LeafUrl *url = &target->options.urls[0], *hop = leaf_target_first_hop(target);
+    ConnCodec *codec = hop == url ? NULL : leaf_tunnel_new(hop, url);
+    bool is_first = url->is_websocket ? url->wants_tls || tls->is_set : tls->is_first;
+    if (is_first && tls->context)
+        codec = conn_codec_stack(tls_codec_connect(tls->context, target->tls_name, false), codec);
+    return url->is_websocket ? conn_codec_stack(leaf_websocket_new(&target->options), codec)
+                             : codec;
+}
+
+void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *target) {
+    LeafConn *leaf = leaf_new(leafnodes, id, target->options.account);
+    uint64_t remote = target->remote, dial_ns = target->dial_timeout_ns;
+    leaf->target = target;
+    leaf->arena = arena_new_small();
+    leaf_set_spoke(leaf, !target->options.is_hub);
+    leaf->is_isolated = target->options.is_isolated;
+    if (!leaf_open_conn(leaf, fd, first_codec(target), target->write_deadline_ns,
+                        target->retries_writes)) {
+        leaf_target_free(target);
+        leaf_remotes_tell_end(leafnodes, remote, 0, true);
+        return;
+    }
+    uint64_t info_ns = target->options.first_info_timeout_ns > 0
+                           ? (uint64_t)target->options.first_info_timeout_ns
+                           : LEAF_FIRST_INFO_NS;
+    timer_set(leafnodes->home, &leaf->timer, leafnodes->home->now_ns + dial_ns + info_ns);
+}
+
+void leaf_on_greeting_timeout(LeafConn *leaf) {
+    LEAF_LOG(leaf, LOG_DEBUG_LEVEL, "Stale Leaf Node Connection - Closing");
+    leaf_close(leaf, "Stale Connection",
+               leaf->phase == LEAF_AWAITS_INFO ? NULL : "Stale Leaf Node Connection - Closing");
+}
+
 static Slice keep(LeafConn *leaf, Slice text) {
     return arena_copy(leaf->arena, text);
 }
