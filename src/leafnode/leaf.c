@@ -5,9 +5,11 @@
 
 static void on_drained(Conn *conn);
 static void on_closed(Conn *conn, ConnEnd end);
+static void on_hung_up(Conn *conn);
 static void on_timer(Timer *timer);
 
-static const ConnOps CONN_OPS = {leaf_on_data, on_drained, on_closed, NULL, leaf_on_handshake};
+static const ConnOps CONN_OPS = {leaf_on_data, on_drained, on_closed, on_hung_up,
+                                 leaf_on_handshake};
 
 static LeafConn *leaf_of(Conn *conn) {
     return CONTAINER_OF(conn, LeafConn, conn);
@@ -254,6 +256,10 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
 
 static void on_drained(Conn *conn) {
     bus_port_drained(&leaf_of(conn)->port);
+}
+
+/* With this, the connection outlasts a reset until its paused input has been read. */
+static void on_hung_up(Conn *conn) {
 }
 
 void leaf_send_error(LeafConn *leaf, const char *format, ...) {

@@ -1,8 +1,10 @@
 """Leafnodes, from the wire."""
-import select, socket
+import contextlib, fcntl, select, socket, ssl, struct, termios
+from backup_tests import genuine
 from run import test
-from server import HANG_S, Server, until
-from wire import Wire
+from server import HANG_S, Server, free_port, until
+from tls_tests import made
+from wire import Msg, Wire
 
 
 class Leaf:
@@ -92,3 +94,18 @@ def a_remote_tries_each_address_of_its_hub_at_once(context):
             leafnodes {{ reconnect: "1h", remotes: [{remotes}] }}"""
         with Server(context.binary, conf=conf, jetstream=False) as leaf:
             until(lambda: leaf.log_text().count("Leafnode connection created") == len(names))
+
+
+@test(heavy=True, workers=(4,))
+def a_leafnode_that_is_reset_while_it_is_paused_loses_nothing_that_had_arrived(context, conf):
+    count = 600_000
+    with Server(context.binary, conf=conf + 'leafnodes { listen: "127.0.0.1:-1" }\n') as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
+        with Leaf(server).socket as leaf:
+            until(lambda: "Leafnode connection created" in server.log_text())
+            leaf.sendall(b"LMSG s 1\r\nx\r\n" * count)
+            while fcntl.ioctl(leaf, termios.TIOCOUTQ, b"1234") != bytes(4):
+                pass
+            leaf.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        until(lambda: "Leafnode connection closed" in server.log_text())
+        assert (stored := wire.request("s").data).endswith(b":%d}" % (count + 1)), stored
