@@ -247,7 +247,7 @@ static void on_closed(Conn *conn, ConnEnd conn_end) {
     }
     if (leaf->target)
         leaf_remotes_tell_end(leafnodes, leaf->target->remote, leaf->reconnect_delay_ns,
-                              !leaf->has_agreed_compression && leaf->first_info.len == 0);
+                              leaf->reach);
     else
         leaf_guests_tell_end(leafnodes, leaf->id);
     (void)map64_remove(&leafnodes->by_id, leaf->id);

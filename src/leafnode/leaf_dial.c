@@ -44,12 +44,16 @@ static LeafRemote *find_id(const LeafRemotes *remotes, uint64_t id, size_t *out_
 }
 
 /* The other addresses of a host are tried at once: "localhost" has two, and a hub may have one. */
-static void retry(LeafRemote *remote, uint64_t delay_ns, bool is_unreached) {
+static void retry(LeafRemote *remote, uint64_t delay_ns, LeafReach reach) {
     LeafRemotes *remotes = remote->remotes;
     uint64_t usual = remotes->reconnect_ns;
     usual += rand_below(&remotes->main->home->rand, usual);
     remote->is_under_way = false;
-    if (is_unreached && remote->addresses_left > 0) {
+    if (reach == LEAF_TLS_FAILED) {
+        LeafUrl *url = &remote->urls.at[(remote->next_url - 1) % remote->urls.len];
+        url->certifies_address = !url->certifies_address;
+    }
+    if (reach != LEAF_REACHED && remote->addresses_left > 0) {
         remote->next_url--;
         leaf_remote_dial_after(remote, 0);
         return;
@@ -59,7 +63,7 @@ static void retry(LeafRemote *remote, uint64_t delay_ns, bool is_unreached) {
 }
 
 /* Nothing is under way any more. */
-static void has_ended(LeafRemotes *remotes, uint64_t id, uint64_t delay_ns, bool is_unreached) {
+static void has_ended(LeafRemotes *remotes, uint64_t id, uint64_t delay_ns, LeafReach reach) {
     size_t at;
     LeafRemote *remote = find_id(remotes, id, &at);
     if (!remote)
@@ -70,7 +74,7 @@ static void has_ended(LeafRemotes *remotes, uint64_t id, uint64_t delay_ns, bool
         vec_remove_ordered(&remotes->all, at);
         return;
     }
-    retry(remote, delay_ns, is_unreached);
+    retry(remote, delay_ns, reach);
 }
 
 static void dial_arrives(Worker *here, Mail *mail) {
@@ -84,7 +88,7 @@ static void dial_arrives(Worker *here, Mail *mail) {
         LOG_ERR("Error trying to connect as leafnode to remote server", "\"%.*s:%u\": %s",
                 SLICE_ARG(target->options.urls[0].host), target->options.urls[0].port,
                 strerror_r(errno, why, sizeof why));
-        leaf_remotes_tell_end(here->leafnodes, target->remote, 0, true);
+        leaf_remotes_tell_end(here->leafnodes, target->remote, 0, LEAF_UNREACHED);
         leaf_target_free(target);
     }
     mem_free(dial);
@@ -160,15 +164,20 @@ static void lookup_done(Worker *here, OffloadJob *job) {
     } else {
         if (is_wanted)
             log_failure(lookup, remote->attempts);
+        if (remote)
+            remote->addresses_left = 0;
         leaf_target_free(target);
-        has_ended(remotes, lookup->remote, 0, false);
+        has_ended(remotes, lookup->remote, 0, LEAF_UNREACHED);
     }
     mem_free(lookup->host);
     mem_free(lookup);
 }
 
-/* The other servers of a hub tell their addresses; their certificates have its name. */
+/* The other servers of a hub tell their addresses. Their certificates have its name, or else their
+ * address: each handshake that fails makes the next one ask for the other. */
 static Slice tls_name_of(const LeafRemote *remote, const LeafUrl *url) {
+    if (url->certifies_address)
+        return url->host;
     for (size_t i = 0; tls_host_is_address(url->host) && i < remote->options.url_count; i++)
         if (!tls_host_is_address(remote->options.urls[i].host))
             return remote->options.urls[i].host;
@@ -215,20 +224,20 @@ void leaf_remote_on_timer(Timer *timer) {
 typedef struct EndMail {
     Mail mail; /* first */
     uint64_t remote, delay_ns;
-    bool is_unreached;
+    LeafReach reach;
 } EndMail;
 
 static void end_arrives(Worker *here, Mail *mail) {
     EndMail *end = CONTAINER_OF(mail, EndMail, mail);
-    has_ended(here->leafnodes->main->remotes, end->remote, end->delay_ns, end->is_unreached);
+    has_ended(here->leafnodes->main->remotes, end->remote, end->delay_ns, end->reach);
     mem_free(end);
 }
 
-void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, bool is_unreached) {
+void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, LeafReach reach) {
     if (home->is_ending)
         return;
     EndMail *end = mem_zalloc(sizeof *end);
-    *end = (EndMail){{.arrive = end_arrives}, remote, delay_ns, is_unreached};
+    *end = (EndMail){{.arrive = end_arrives}, remote, delay_ns, reach};
     worker_post(home->home, leaf_main_worker(home), &end->mail);
 }
 

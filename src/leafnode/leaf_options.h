@@ -35,7 +35,8 @@ typedef struct LeafUrl {
     bool has_password;
     bool wants_tls; /* "tls://", "wss://" */
     bool is_websocket;
-    Slice path; /* of a WebSocket; empty, or "/x" */
+    bool certifies_address; /* no option: a guess at its certificate, for the next attempt */
+    Slice path;             /* of a WebSocket; empty, or "/x" */
 } LeafUrl;
 
 /* A server that this one connects to. */

@@ -145,6 +145,13 @@ typedef enum LeafPhase {
     LEAF_CLOSING,
 } LeafPhase;
 
+/* How far an attempt to connect to a remote has come. */
+typedef enum LeafReach {
+    LEAF_UNREACHED,
+    LEAF_TLS_FAILED,
+    LEAF_REACHED, /* an INFO has come, after the handshake if there is one */
+} LeafReach;
+
 typedef struct LeafAccount LeafAccount;
 
 struct LeafConn {
@@ -170,6 +177,7 @@ struct LeafConn {
     size_t unchecked_messages, unchecked_bytes;
     int64_t start_ns; /* wall */
     LeafPhase phase;
+    LeafReach reach;
     bool is_spoke, is_isolated, has_headers;
     bool has_traces;    /* the other side tells itself what becomes of a message */
     bool has_jetstream; /* the other side; only a solicited connection is told */
@@ -308,8 +316,8 @@ void leaf_remotes_configure(LeafRemotes *remotes, const LeafOptions *options);
 void leaf_remotes_start(LeafRemotes *remotes);
 void leaf_remotes_stop(LeafRemotes *remotes);
 const Slice *leaf_copy_list(Arena *arena, const Slice *from, size_t count);
-/* From a home: the connection of that remote has ended. is_unreached: no INFO had come. */
-void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, bool is_unreached);
+/* From a home: the connection of that remote has ended. */
+void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, LeafReach reach);
 /* From a home: where else the remote may be found. */
 void leaf_remotes_tell_urls(Leafnodes *home, uint64_t remote, const Slice *urls, size_t count);
 

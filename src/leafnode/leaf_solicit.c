@@ -26,7 +26,7 @@ void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *
     if (!leaf_open_conn(leaf, fd, first_codec(target), target->write_deadline_ns,
                         target->retries_writes)) {
         leaf_target_free(target);
-        leaf_remotes_tell_end(leafnodes, remote, 0, true);
+        leaf_remotes_tell_end(leafnodes, remote, 0, LEAF_UNREACHED);
         return;
     }
     uint64_t info_ns = target->options.first_info_timeout_ns > 0
@@ -113,6 +113,8 @@ static void begin_tls(LeafConn *leaf, Slice info, Slice rest) {
 void leaf_on_handshake(Conn *conn, const char *why) {
     LeafConn *leaf = CONTAINER_OF(conn, LeafConn, conn);
     if (why) {
+        if (!tls_session(conn->codec, &(TlsSession){0}))
+            leaf->reach = LEAF_TLS_FAILED;
         LEAF_LOG(leaf, LOG_ERROR, "TLS leafnode handshake error: %s", why);
         leaf_close(leaf, "TLS Handshake Failure", NULL);
     } else if (leaf->first_info.len) { /* else it comes now */
@@ -127,6 +129,7 @@ static bool begin_compression(LeafConn *leaf, const LeafHello *hello, Slice rest
     Worker *home = leaf->leafnodes->home;
     Buf line = {0};
     leaf->has_agreed_compression = true;
+    leaf->reach = LEAF_REACHED;
     *agreed = leaf_compression_offer(&leaf->target->options.compression, is_websocket);
     if (leaf_compression_agree(agreed->mode, hello->compression, &agreed->mode) != OK) {
         leaf_close(leaf, "Protocol Violation", "unsupported compression mode");

@@ -109,3 +109,26 @@ def a_leafnode_that_is_reset_while_it_is_paused_loses_nothing_that_had_arrived(c
             leaf.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         until(lambda: "Leafnode connection closed" in server.log_text())
         assert (stored := wire.request("s").data).endswith(b":%d}" % (count + 1)), stored
+
+
+def port_of(listener):
+    return listener.getsockname()[1]
+
+
+def listen():
+    listener = socket.create_server(("127.0.0.1", 0))
+    listener.settimeout(HANG_S)
+    return listener
+
+
+@test()
+def a_remote_tries_the_address_of_a_hub_whose_certificate_lacks_the_name_of_another(context):
+    with made() as certs:
+        certs.make("hub", names="IP:127.0.0.1")
+        for more in ("", "handshake_first: true"):
+            hub_conf = f'leafnodes {{ listen: "127.0.0.1:-1", tls {{ {certs.block("hub", more)} }} }}\n'
+            with Server(context.binary, hub_conf, jetstream=False) as hub:
+                urls = f'"tls://localhost:{free_port()}", "{hub.ports["leafnodes"][0]}"'
+                conf = f'leafnodes {{ reconnect: "10ms", remotes: [{{ urls: [{urls}], tls {{ {certs.block(more=more)} }} }}] }}\n'
+                with Server(context.binary, conf, jetstream=False) as leaf:
+                    until(lambda leaf=leaf: "Leafnode connection created" in leaf.log_text())
