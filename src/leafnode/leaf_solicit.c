@@ -201,7 +201,8 @@ static void take_info(LeafConn *leaf, const LeafHello *hello) {
         on_first_info(leaf, hello);
     if (leaf->phase == LEAF_CLOSING)
         return;
-    learn_urls(leaf, hello);
+    if (!is_first || leaf->first_info.len == 0) /* anybody can forge the INFO before TLS */
+        learn_urls(leaf, hello);
     bool has_rules = hello->has_import || hello->has_export;
     if ((is_first || has_rules) && !take_rules(leaf, hello)) {
         leaf_close(leaf, "Protocol Violation", NULL);

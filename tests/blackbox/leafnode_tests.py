@@ -132,3 +132,19 @@ def a_remote_tries_the_address_of_a_hub_whose_certificate_lacks_the_name_of_anot
                 conf = f'leafnodes {{ reconnect: "10ms", remotes: [{{ urls: [{urls}], tls {{ {certs.block(more=more)} }} }}] }}\n'
                 with Server(context.binary, conf, jetstream=False) as leaf:
                     until(lambda leaf=leaf: "Leafnode connection created" in leaf.log_text())
+
+
+@test()
+def a_remote_learns_no_urls_before_tls(context):
+    """Whoever is on the way could name a server of its own there, and would be sent the password."""
+    with made() as certs, listen() as hub, listen() as stranger:
+        secure = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        secure.load_cert_chain(certs["server.pem"], certs["server.key"])
+        remote = f'url: "tls://127.0.0.1:{port_of(hub)}", first_info_timeout: "1h", tls {{ {certs.block(more="timeout: 3600")} }}'
+        with Server(context.binary, f'leafnodes {{ reconnect: "10ms", remotes: [{{ {remote} }}] }}\n', jetstream=False):
+            for _ in range(4):
+                assert select.select([hub, stranger], [], [], HANG_S)[0] == [hub]
+                leaf = hub.accept()[0]
+                leaf.sendall(b'INFO {"client_id":1,"tls_required":true,"leafnode_urls":["127.0.0.1:%d"]}\r\n' % port_of(stranger))
+                with secure.wrap_socket(leaf, server_side=True) as secured:
+                    assert secured.recv(1 << 16).startswith(b"CONNECT ")
