@@ -173,6 +173,7 @@ struct LeafConn {
     LeafCompression compression; /* as agreed */
     Slice first_info;            /* its JSON, if that came before the handshake of TLS */
     bool has_agreed_compression;
+    bool may_wait_for_tls; /* it comes first, and has not had its timeout yet */
     DrainWait stream_wait; /* input is paused until a stream has stored what it has */
     size_t unchecked_messages, unchecked_bytes;
     int64_t start_ns; /* wall */

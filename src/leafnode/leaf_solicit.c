@@ -4,13 +4,22 @@
 
 #define TLS_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
 
+static bool is_tls_first(const LeafRemoteOptions *options) {
+    const LeafUrl *url = &options->urls[0];
+    return url->is_websocket ? url->wants_tls || options->tls.is_set : options->tls.is_first;
+}
+
+static uint64_t tls_timeout_ns(const LeafRemoteOptions *options) {
+    const double timeout_s = options->tls.timeout_s;
+    return timeout_s > 0 ? (uint64_t)(timeout_s * NS_PER_S) : TLS_TIMEOUT_NS;
+}
+
 /* What comes before the first INFO, from the socket up: tunnel, TLS, WebSocket. NULL: none. */
 static ConnCodec *first_codec(const LeafTarget *target) {
     const TlsOptions *tls = &target->options.tls;
     const LeafUrl *url = &target->options.urls[0], *hop = leaf_target_first_hop(target);
     ConnCodec *codec = hop == url ? NULL : leaf_tunnel_new(hop, url);
-    bool is_first = url->is_websocket ? url->wants_tls || tls->is_set : tls->is_first;
-    if (is_first && tls->context)
+    if (is_tls_first(&target->options) && tls->context)
         codec = conn_codec_stack(tls_codec_connect(tls->context, target->tls_name, false), codec);
     return url->is_websocket ? conn_codec_stack(leaf_websocket_new(&target->options), codec)
                              : codec;
@@ -32,10 +41,21 @@ void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *
     uint64_t info_ns = target->options.first_info_timeout_ns > 0
                            ? (uint64_t)target->options.first_info_timeout_ns
                            : LEAF_FIRST_INFO_NS;
+    leaf->may_wait_for_tls = is_tls_first(&target->options);
     timer_set(leafnodes->home, &leaf->timer, leafnodes->home->now_ns + dial_ns + info_ns);
 }
 
 void leaf_on_greeting_timeout(LeafConn *leaf) {
+    Worker *home = leaf->leafnodes->home;
+    char ip[46];
+    uint16_t port;
+    /* A handshake ahead of the INFO has its own time. A host that is down gets none of it. */
+    if (leaf->may_wait_for_tls && leaf->reach == LEAF_UNREACHED &&
+        conn_peer(&leaf->conn, ip, &port) == OK) {
+        leaf->may_wait_for_tls = false;
+        timer_set(home, &leaf->timer, home->now_ns + tls_timeout_ns(&leaf->target->options));
+        return;
+    }
     LEAF_LOG(leaf, LOG_DEBUG_LEVEL, "Stale Leaf Node Connection - Closing");
     leaf_close(leaf, "Stale Connection",
                leaf->phase == LEAF_AWAITS_INFO ? NULL : "Stale Leaf Node Connection - Closing");
@@ -96,7 +116,6 @@ static void send_connect(LeafConn *leaf, Slice nonce) {
 static void begin_tls(LeafConn *leaf, Slice info, Slice rest) {
     const LeafTarget *target = leaf->target;
     Worker *home = leaf->leafnodes->home;
-    const double timeout_s = target->options.tls.timeout_s;
     bool has_spoken = leaf->conn.pending_bytes > 0; /* it was asked something before its INFO */
     if (target->options.tls.context == NULL || has_spoken) {
         leaf_close(leaf, "TLS Handshake Failure", NULL);
@@ -106,8 +125,7 @@ static void begin_tls(LeafConn *leaf, Slice info, Slice rest) {
     LEAF_LOG(leaf, LOG_DEBUG_LEVEL, "Starting TLS leafnode client handshake");
     conn_push_codec(&leaf->conn,
                     tls_codec_connect(target->options.tls.context, target->tls_name, false), rest);
-    timer_set(home, &leaf->timer,
-              home->now_ns + (timeout_s > 0 ? (uint64_t)(timeout_s * NS_PER_S) : TLS_TIMEOUT_NS));
+    timer_set(home, &leaf->timer, home->now_ns + tls_timeout_ns(&target->options));
 }
 
 void leaf_on_handshake(Conn *conn, const char *why) {

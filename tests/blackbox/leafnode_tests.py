@@ -148,3 +148,18 @@ def a_remote_learns_no_urls_before_tls(context):
                 leaf.sendall(b'INFO {"client_id":1,"tls_required":true,"leafnode_urls":["127.0.0.1:%d"]}\r\n' % port_of(stranger))
                 with secure.wrap_socket(leaf, server_side=True) as secured:
                     assert secured.recv(1 << 16).startswith(b"CONNECT ")
+
+
+@test()
+def a_handshake_that_comes_first_has_the_timeout_of_tls(context):
+    """The remote without TLS is the clock."""
+    with made() as certs, listen() as slow, listen() as clock:
+        hurry = 'first_info_timeout: "1ms"'
+        remotes = f"""{{ url: "wss://127.0.0.1:{port_of(slow)}", {hurry}, tls {{ {certs.block(more="timeout: 3600")} }} }}
+            {{ url: "ws://127.0.0.1:{port_of(clock)}", {hurry} }}"""
+        conf = f'leafnodes {{ reconnect: "10ms", dial_timeout: "1ms", remotes: [{remotes}] }}\n'
+        with Server(context.binary, conf, jetstream=False) as server, slow.accept()[0], contextlib.ExitStack() as held:
+            for _ in range(10):
+                held.enter_context(clock.accept()[0])
+            assert f':{port_of(clock)}": Stale Connection' in server.log_text()
+            assert f':{port_of(slow)}": Stale Connection' not in server.log_text()
