@@ -21,8 +21,6 @@ static void on_error_line(LeafConn *leaf, Slice text) {
         LEAF_LOG(leaf, LOG_ERROR,
                  "Leafnode connection dropped due to minimum version requirement. Delaying attempt "
                  "to reconnect for 5s");
-    } else if (has(text, LIT("Permissions Violation"))) {
-        leaf->reconnect_delay_ns = LEAF_LONG_DELAY_NS;
     } /* whether it goes on is the other side's decision */
 }
 

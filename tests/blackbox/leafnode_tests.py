@@ -163,3 +163,18 @@ def a_handshake_that_comes_first_has_the_timeout_of_tls(context):
                 held.enter_context(clock.accept()[0])
             assert f':{port_of(clock)}": Stale Connection' in server.log_text()
             assert f':{port_of(slow)}": Stale Connection' not in server.log_text()
+
+
+@test()
+def a_remote_that_has_broken_permissions_comes_again_for_the_new_ones(context):
+    """nats-server changes them by a reload without a word. The other remote is the clock."""
+    with listen() as hub, listen() as clock:
+        remotes = ", ".join(f'{{ url: "leaf://127.0.0.1:{port_of(one)}", first_info_timeout: "1h" }}' for one in (hub, clock))
+        with Server(context.binary, f'leafnodes {{ reconnect: "10ms", remotes: [{remotes}] }}\n', jetstream=False) as server:
+            with hub.accept()[0] as leaf:
+                leaf.sendall(b"""INFO {"client_id":1,"leafnode_urls":["-"]}\r\n-ERR 'Permissions Violation for Publish to "a"'\r\n""")
+                until(lambda: "Leafnode Error" in server.log_text())
+            until(lambda: "Leafnode connection closed" in server.log_text())
+            for _ in range(10):
+                clock.accept()[0].close()
+            assert select.select([hub], [], [], 0)[0]
