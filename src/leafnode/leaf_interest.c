@@ -4,7 +4,10 @@
  * that tells a new connection remembers what was told ahead of it. */
 #include "io/chore.h"
 #include "jetstream/call/account_hash.h"
-#include "leafnode/leaf_private.h"
+#include "leafnode/leaf_demand.h"
+
+/* A line that is told costs the budget of the turn as much as so many deliveries. */
+enum { LINE_DELIVERIES = 4 };
 
 /* Tells a new connection of all interest. It must tell no plain subject twice: nats-server would
  * count two, and pass on interest that never ends. */
@@ -13,71 +16,10 @@ typedef struct LeafWalk {
     LeafConn *leaf;
     uint32_t at;
     bool is_stepping;
-    Map told_ahead; /* plain subjects that the walk skips, in arena */
+    const Sub *first; /* of tell_of_server; NULL outside the call that visits subscriptions */
+    Map told_ahead;   /* plain subjects that the walk skips, in arena */
     Arena *arena;
 } LeafWalk;
-
-static bool is_same_cluster(const LeafConn *a, const LeafConn *b) {
-    return a->cluster.len > 0 && slice_equal(a->cluster, b->cluster);
-}
-
-/* to hears of what from wants. */
-static bool is_passed_on(const LeafConn *from, const LeafConn *to, bool is_loop) {
-    if (from == to || is_same_cluster(from, to))
-        return false;
-    return is_loop || (!(from->is_spoke && to->is_spoke) && !to->is_isolated);
-}
-
-static bool is_loop_subject(Slice subject) {
-    return slice_starts_with(subject, LEAF_LOOP_PREFIX);
-}
-
-/* A plain subscription counts as one, a queue with its members. */
-static uint64_t wanted_by(const LeafConn *leaf, Slice subject, Slice queue) {
-    if (leaf->subs.len == 0)
-        return 0;
-    const LeafSub *sub = leaf_find_sub(leaf, subject, queue);
-    return sub && sub->sub ? sub->members : 0;
-}
-
-/* What another server of this cluster wants, for itself or for leafnodes of its own. A hub hears of
- * it from that server itself. */
-static bool is_passed_on_of_peer(const Sub *sub, const LeafConn *to) {
-    Slice origin = sub_sid(sub);
-    if (sub->port->ops->kind != PORT_PEER || to->is_spoke)
-        return false;
-    return origin.len == 0 || (!slice_equal(origin, to->cluster) &&
-                               (!to->is_isolated || is_loop_subject(sub_subject(sub))));
-}
-
-typedef struct PeerInterests {
-    const LeafConn *to;
-    const Sub *except;
-    uint64_t sum;
-} PeerInterests;
-
-static void add_of_peer(void *cookie, Sub *sub) {
-    PeerInterests *interests = cookie;
-    if (sub != interests->except && is_passed_on_of_peer(sub, interests->to))
-        interests->sum += sub_members(sub);
-}
-
-/* What the other leafnodes and servers want, as far as to hears of it. */
-static uint64_t wanted_by_others_but(const LeafAccount *account, const LeafConn *to, Slice subject,
-                                     Slice queue, const Sub *except) {
-    bool is_loop = is_loop_subject(subject);
-    PeerInterests interests = {.to = to, .except = except};
-    account_each_server_sub(account->account, subject, queue, add_of_peer, &interests);
-    for (size_t i = 0; i < account->leafs.len; i++)
-        if (is_passed_on(account->leafs.at[i], to, is_loop))
-            interests.sum += wanted_by(account->leafs.at[i], subject, queue);
-    return interests.sum;
-}
-
-static uint64_t wanted_by_others(const LeafAccount *account, const LeafConn *to, Slice subject,
-                                 Slice queue) {
-    return wanted_by_others_but(account, to, subject, queue, NULL);
-}
 
 static uint64_t less(uint64_t from, uint64_t what) {
     return from > what ? from - what : 0;
@@ -120,7 +62,7 @@ static uint64_t near_of(const LeafAccount *account, Slice subject, Slice queue, 
 }
 
 static bool may_tell(const LeafConn *leaf, Slice subject) {
-    return is_loop_subject(subject) || leaf_rules_may_tell(&leaf->rules, subject);
+    return leaf_is_loop_subject(subject) || leaf_rules_may_tell(&leaf->rules, subject);
 }
 
 /* False: the other side knows of this plain subject from the walk, or from a change. */
@@ -148,6 +90,7 @@ static void tell(LeafConn *leaf, Slice subject, Slice queue, uint64_t before, ui
         leaf_log(leaf, LOG_TRACE_LEVEL, "->> [%.*s]", SLICE_ARG(slice_trim(buf_slice(&line))));
     conn_append(&leaf->conn, buf_slice(&line));
     buf_done(&line);
+    worker_spend(leaf->port.home, LINE_DELIVERIES);
 }
 
 static void on_changed(InterestTap *tap, Slice subject, Slice queue, uint64_t before,
@@ -155,11 +98,14 @@ static void on_changed(InterestTap *tap, Slice subject, Slice queue, uint64_t be
     LeafAccount *account = CONTAINER_OF(tap, LeafAccount, tap);
     before = near_of(account, subject, queue, before);
     after = near_of(account, subject, queue, after);
+    LeafDemand demand;
+    leaf_demand_init(&demand, account, subject, queue, NULL);
     for (size_t i = 0; i < account->leafs.len; i++) {
         LeafConn *leaf = account->leafs.at[i];
-        uint64_t others = wanted_by_others(account, leaf, subject, queue);
+        uint64_t others = leaf_demand_heard_by(&demand, leaf);
         tell(leaf, subject, queue, before + others, after + others);
     }
+    leaf_demand_done(&demand);
 }
 
 /* Of leafnodes leaf_tell_change tells. */
@@ -170,13 +116,16 @@ static void on_server_changed(InterestTap *tap, const Sub *sub, uint32_t before,
         return;
     uint64_t near =
         near_of(account, subject, queue, account_interest(account->account, subject, queue));
+    LeafDemand demand;
+    leaf_demand_init(&demand, account, subject, queue, sub);
     for (size_t i = 0; i < account->leafs.len; i++) {
         LeafConn *leaf = account->leafs.at[i];
-        if (!is_passed_on_of_peer(sub, leaf))
+        if (!leaf_hears_of_peer(leaf, sub))
             continue;
-        uint64_t others = near + wanted_by_others_but(account, leaf, subject, queue, sub);
+        uint64_t others = near + leaf_demand_heard_by(&demand, leaf);
         tell(leaf, subject, queue, others + before, others + after);
     }
+    leaf_demand_done(&demand);
 }
 
 /* A stream takes only what a hub sent after its lead began (stream_on_publish). The hub answers the
@@ -190,26 +139,31 @@ static void on_stream_comes(InterestTap *tap) {
 
 void leaf_tell_change(LeafConn *from, Slice subject, Slice queue, uint32_t before, uint32_t after) {
     LeafAccount *account = from->account;
-    bool is_loop = is_loop_subject(subject);
+    bool is_loop = leaf_is_loop_subject(subject);
     if (account->leafs.len == (from->is_listed ? 1 : 0)) /* there is no other */
         return;
     uint64_t near =
         near_of(account, subject, queue, account_interest(account->account, subject, queue));
+    LeafDemand demand;
+    leaf_demand_init(&demand, account, subject, queue, NULL);
     for (size_t i = 0; i < account->leafs.len; i++) {
         LeafConn *leaf = account->leafs.at[i];
-        if (!is_passed_on(from, leaf, is_loop))
+        if (!leaf_hears_of_leaf(leaf, from, is_loop))
             continue;
-        uint64_t others = wanted_by_others(account, leaf, subject, queue);
-        others = less(others, wanted_by(from, subject, queue));
-        tell(leaf, subject, queue, near + others + before, near + others + after);
+        uint64_t others = near + less(leaf_demand_heard_by(&demand, leaf), after);
+        tell(leaf, subject, queue, others + before, others + after);
     }
+    leaf_demand_done(&demand);
 }
 
 /* Everything, for a new connection. */
 
 /* Says what is wanted of it now, unless the other side knows that. */
 static void tell_state(LeafConn *leaf, Slice subject, Slice queue, uint64_t near) {
-    uint64_t wanted = near + wanted_by_others(leaf->account, leaf, subject, queue);
+    LeafDemand demand;
+    leaf_demand_init(&demand, leaf->account, subject, queue, NULL);
+    uint64_t wanted = near + leaf_demand_heard_by(&demand, leaf);
+    leaf_demand_done(&demand);
     tell(leaf, subject, queue, queue.len ? 0 : wanted, wanted);
 }
 
@@ -227,39 +181,45 @@ static void tell_mapping(void *cookie, Slice from, const MappingDest *dests, siz
 
 static bool is_passed_on_of_server(const Sub *sub, const LeafConn *to) {
     if (!sub_is_of_server(sub) || sub->port->ops->kind == PORT_PEER)
-        return is_passed_on_of_peer(sub, to);
+        return leaf_hears_of_peer(to, sub);
     const LeafConn *from = CONTAINER_OF(sub->port, LeafConn, port);
     return from->is_listed &&
-           is_passed_on(from, to, is_loop_subject(sub_subject(sub)) && !to->is_spoke);
+           leaf_hears_of_leaf(to, from, leaf_is_loop_subject(sub_subject(sub)) && !to->is_spoke);
 }
 
-typedef struct FirstSub {
-    const LeafConn *to;
-    const Sub *sub;
-} FirstSub;
+static bool is_same_interest(const Sub *a, const Sub *b) {
+    return slice_equal(sub_subject(a), sub_subject(b)) &&
+           slice_equal(queue_name(sub_queue(a)), queue_name(sub_queue(b)));
+}
 
 static void note_if_first(void *cookie, Sub *sub) {
-    FirstSub *first = cookie;
-    if (first->sub == NULL && is_passed_on_of_server(sub, first->to))
-        first->sub = sub;
+    LeafWalk *walk = cookie;
+    if (walk->first == NULL && is_passed_on_of_server(sub, walk->leaf))
+        walk->first = sub;
 }
 
-/* What only leafnodes and other servers of the cluster want; told with the first of them. */
+/* What only leafnodes and other servers of the cluster want; told with the first of them. The bus
+ * gives those of one subject in a row, so the first is looked for once. */
 static void tell_of_server(void *cookie, Sub *sub) {
     LeafConn *leaf = cookie;
+    LeafWalk *walk = leaf->walk;
     LeafAccount *account = leaf->account;
     if (!is_passed_on_of_server(sub, leaf))
         return;
     Slice subject = sub_subject(sub), queue = queue_name(sub_queue(sub));
-    FirstSub first = {.to = leaf};
-    account_each_server_sub(account->account, subject, queue, note_if_first, &first);
-    if (first.sub == sub &&
+    if (walk->first == NULL || !is_same_interest(walk->first, sub)) {
+        walk->first = NULL;
+        account_each_server_sub(account->account, subject, queue, note_if_first, walk);
+    }
+    if (walk->first == sub &&
         near_of(account, subject, queue, account_interest(account->account, subject, queue)) == 0)
         tell_state(leaf, subject, queue, 0);
 }
 
 /* The subjects of a stream, short and long, to one connection or all. */
 static void tell_stream(LeafAccount *account, LeafConn *only, const StreamRef *ref, bool is_there) {
+    LeafConn **leafs = only ? &only : account->leafs.at;
+    const size_t count = only ? 1 : account->leafs.len;
     Buf subject = {0};
     for (size_t i = 0; i < 2 * (sizeof stream_prefixes / sizeof stream_prefixes[0]); i++) {
         Slice ack_prefix = i % 2 ? buf_slice(&account->ack_prefix) : (Slice){0};
@@ -268,12 +228,13 @@ static void tell_stream(LeafAccount *account, LeafConn *only, const StreamRef *r
                    SLICE_ARG(ack_prefix), SLICE_ARG(stream_ref_name(ref)));
         Slice text = buf_slice(&subject);
         uint64_t others = account_interest(account->account, text, (Slice){0});
-        for (size_t k = 0; k < account->leafs.len; k++) {
-            LeafConn *leaf = account->leafs.at[k];
-            uint64_t wanted = others + wanted_by_others(account, leaf, text, (Slice){0});
-            if (only == NULL || only == leaf)
-                tell(leaf, text, (Slice){0}, wanted + !is_there, wanted + is_there);
+        LeafDemand demand;
+        leaf_demand_init(&demand, account, text, (Slice){0}, NULL);
+        for (size_t k = 0; k < count; k++) {
+            uint64_t wanted = others + leaf_demand_heard_by(&demand, leafs[k]);
+            tell(leafs[k], text, (Slice){0}, wanted + !is_there, wanted + is_there);
         }
+        leaf_demand_done(&demand);
     }
     buf_done(&subject);
 }
@@ -308,6 +269,7 @@ static bool walk_step(Chore *chore) {
         walk->at = next;
     }
     walk->is_stepping = false;
+    walk->first = NULL;
     return is_done;
 }
 
@@ -336,6 +298,7 @@ void leaf_tell_all(LeafConn *leaf) {
 
 void leaf_tell_of_inbox(LeafConn *leaf, Slice reply) {
     account_each_covering(leaf->account->account, reply, tell_near, tell_of_server, leaf);
+    leaf->walk->first = NULL;
 }
 
 void leaf_stop_telling(LeafConn *leaf) {

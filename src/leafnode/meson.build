@@ -2,6 +2,7 @@ leafnode_sources = files(
   'leaf.c',
   'leaf_callout.c',
   'leaf_compression.c',
+  'leaf_demand.c',
   'leaf_dial.c',
   'leaf_guest.c',
   'leaf_guests.c',
@@ -24,4 +25,5 @@ leafnode_lib = static_library('leafnode', leafnode_sources, include_directories:
 leafnode_dep = declare_dependency(link_with: leafnode_lib, include_directories: inc, dependencies: [jetstream_dep, auth_dep, tls_dep])
 
 test('leaf_compression_test', executable('leaf_compression_test', 'leaf_compression_test.c', dependencies: [leafnode_dep, cmocka]), suite: 'unit')
+test('leaf_interest_test', executable('leaf_interest_test', 'leaf_interest_test.c', dependencies: [leafnode_dep, cmocka]), suite: 'unit')
 test('leaf_subs_test', executable('leaf_subs_test', 'leaf_subs_test.c', dependencies: [leafnode_dep, cmocka]), suite: 'unit')
