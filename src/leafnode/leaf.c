@@ -180,6 +180,7 @@ static void end(LeafConn *leaf, const char *reason) {
     timer_cancel(leafnodes->home, &leaf->timer);
     bus_cancel_wait(&leaf->stream_wait);
     leaf_stop_telling(leaf);
+    leaf_forget_ways(leaf);
     leaf_remove_subs(leaf);
     leaf_account_remove(leaf->account, leaf);
     bus_port_drained(&leaf->port);
@@ -226,6 +227,7 @@ void leaf_discard(LeafConn *leaf) {
     timer_cancel(leaf->leafnodes->home, &leaf->timer);
     bus_cancel_wait(&leaf->stream_wait);
     leaf_stop_telling(leaf);
+    leaf_forget_ways(leaf);
     conn_done(&leaf->conn);
     for (size_t i = 0; map_next(&leaf->subs, &i, &key, &sub);)
         mem_free(sub); /* the bus frees its own */

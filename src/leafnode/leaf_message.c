@@ -129,7 +129,7 @@ static void send(LeafConn *leaf, const Forwarding *forwarding, const Message *me
                               ? message_with_owner(message, &room)
                               : NULL;
     const LeafMessageLine line = {
-        .subject = forwarding->to,
+        .subject = leaf->ways ? leaf_with_way(leaf->ways, forwarding->to) : forwarding->to,
         .reply = message->reply,
         .reply_suffix = shown_subject(forwarding),
         .queues = forwarding->queues,
@@ -222,6 +222,19 @@ static size_t find_shown_subject(Slice reply) {
     return reply.len;
 }
 
+/* A gateway may have written in front of it, and a consumer behind it. */
+static void take_reply(LeafConn *leaf, Slice reply, Message *message) {
+    const Slice plain = leaf_plain_reply(reply);
+    const size_t at = find_shown_subject(plain), way_len = reply.len - plain.len;
+    message->reply = plain;
+    if (at + 1 < plain.len) {
+        message->reply = slice_first(plain, at);
+        message->subject = slice_from_at(plain, at + 1);
+    }
+    if (way_len)
+        leaf_keep_way(leaf, slice_first(reply, way_len + message->reply.len));
+}
+
 static void write_server(void *cookie, Buf *out) {
     Leafnodes *leafnodes = cookie;
     const LeafFacts *facts = leafnodes->facts;
@@ -312,7 +325,6 @@ void leaf_on_message(LeafConn *leaf, const LeafOp *op) {
     MessageCopy copy = {0};
     Message message = {
         .subject = op->subject,
-        .reply = op->reply,
         .headers = op->header,
         .payload = op->payload,
         .copy = size >= LEAF_SHARED_PAYLOAD_BYTES ? &copy : NULL,
@@ -325,11 +337,8 @@ void leaf_on_message(LeafConn *leaf, const LeafOp *op) {
         return;
     while (leaf_cut_queue(&rest, &name))
         vec_push(&queues, name);
-    size_t at = find_shown_subject(op->reply);
-    if (at + 1 < op->reply.len) {
-        message.reply = slice_first(op->reply, at);
-        message.subject = slice_from_at(op->reply, at + 1);
-    }
+    if (op->reply.len)
+        take_reply(leaf, op->reply, &message);
     (void)bus_publish_directed(leaf->account->account, op->subject, &message, &leaf->port,
                                queues.at, queues.len);
     if (message.trace)

@@ -37,6 +37,8 @@ enum {
     /* Messages, or bytes, between two looks at whether a stream is congested. */
     LEAF_MESSAGES_PER_STALL_CHECK = 64,
     LEAF_BYTES_PER_STALL_CHECK = 64 * 1024,
+    /* The subject and queue of a subscription together: a longer one is refused. */
+    LEAF_SUB_BYTES_MAX = UINT16_MAX / 2,
     /* A step removes so many subscriptions of a closed connection. */
     LEAF_SUBS_PER_TURN = 1024,
     /* A step tells a new connection so many parts of the interest (account_each_sub_part). */
@@ -127,7 +129,8 @@ typedef struct LeafSub {
     Sub *sub; /* NULL: nothing of it may be sent, so the bus does not know it */
     uint32_t members;
     uint16_t subject_len, key_len;
-    char key[]; /* subject, or subject and queue with a blank between them */
+    bool is_implied; /* by a request from there; the other side has not told of it */
+    char key[];      /* subject, or subject and queue with a blank between them */
 } LeafSub;
 static inline Slice leaf_sub_subject(const LeafSub *sub) {
     return slice_from(sub->key, sub->subject_len);
@@ -153,6 +156,7 @@ typedef enum LeafReach {
 } LeafReach;
 
 typedef struct LeafAccount LeafAccount;
+typedef struct LeafWays LeafWays;
 
 struct LeafConn {
     Conn conn; /* first: see io/conn.h */
@@ -167,6 +171,8 @@ struct LeafConn {
     size_t searched;
     Map subs;                /* key -> LeafSub */
     Map barred;              /* those of them that the bus does not know */
+    size_t implied_subs;     /* of subs */
+    LeafWays *ways;          /* back through gateways; NULL = none */
     struct LeafLeave *leave; /* not NULL while its subscriptions are removed in steps */
     struct LeafWalk *walk;   /* not NULL while it is told of all interest in steps */
     Slice name, cluster, domain, remote_account, user, version, proxy;
@@ -336,9 +342,21 @@ static inline void leaf_set_spoke(LeafConn *leaf, bool is_spoke) {
 }
 void leaf_on_message(LeafConn *leaf, const LeafOp *op);
 
+/* leaf_gateway.c */
+/* Without the way back that a gateway has written in front of it; any other reply is itself. */
+Slice leaf_plain_reply(Slice reply);
+/* Of a reply that has one. Not inside a delivery. */
+void leaf_keep_way(LeafConn *leaf, Slice reply);
+Slice leaf_with_way(const LeafWays *ways, Slice subject);
+/* Leaves the subscriptions. */
+void leaf_forget_ways(LeafConn *leaf);
+
 /* leaf_subs.c: interest of the other side. */
 void leaf_on_sub(LeafConn *leaf, const LeafOp *op);
 void leaf_on_unsub(LeafConn *leaf, const LeafOp *op);
+/* As if the other side had told of the literal subject, unless it has. No limit counts it. */
+void leaf_imply_sub(LeafConn *leaf, Slice subject);
+void leaf_drop_implied_sub(LeafConn *leaf, Slice subject);
 /* Of one that closes. Very many go in steps, and get nothing meanwhile. */
 void leaf_remove_subs(LeafConn *leaf);
 /* Calls leaf_free, at once or after the last of those steps. */

@@ -44,8 +44,11 @@ static bool is_of_jetstream(Slice subject) {
            slice_starts_with(subject, LIT("$OBJ."));
 }
 
-static bool is_full(const LeafConn *leaf) {
-    return leaf->subs.len >= leaf_max_subs(leaf);
+static bool has_room_for(const LeafConn *leaf, Slice key) {
+    if (leaf->subs.len - leaf->implied_subs < leaf_max_subs(leaf))
+        return true;
+    const LeafSub *sub = map_get(&leaf->subs, key);
+    return sub && !sub->is_implied;
 }
 
 static void refuse(LeafConn *leaf, Slice subject) {
@@ -77,12 +80,12 @@ void leaf_on_sub(LeafConn *leaf, const LeafOp *op) {
     bool may_match;
     Buf room = {0};
     Slice key = key_of(op->subject, op->queue, &room);
-    if (key.len > UINT16_MAX / 2 || !subject_is_valid(op->subject)) {
+    if (key.len > LEAF_SUB_BYTES_MAX || !subject_is_valid(op->subject)) {
         LEAF_LOG(leaf, LOG_ERROR, "Could not insert subscription: invalid subject");
         leaf_send_error(leaf, "Invalid Subscription");
     } else if (slice_equal(op->subject, leaf_loop_subject(leaf->account))) {
         leaf_handle_loop(leaf, true);
-    } else if (is_full(leaf) && !map_get(&leaf->subs, key)) {
+    } else if (!has_room_for(leaf, key)) {
         LEAF_LOG(leaf, LOG_ERROR, "maximum subscriptions exceeded");
         leaf_send_error(leaf, "maximum subscriptions exceeded");
     } else if (!is_permitted(leaf, op->subject, &may_match) && !is_of_jetstream(op->subject)) {
@@ -95,6 +98,8 @@ void leaf_on_sub(LeafConn *leaf, const LeafOp *op) {
             sub = add(leaf, op, key, may_match);
         else if (sub->sub && op->queue.len)
             sub_set_members(sub->sub, members);
+        leaf->implied_subs -= sub->is_implied;
+        sub->is_implied = false;
         sub->members = members;
         if (sub->sub && before != members)
             leaf_tell_change(leaf, op->subject, op->queue, before, members);
@@ -105,6 +110,7 @@ void leaf_on_sub(LeafConn *leaf, const LeafOp *op) {
 /* Others hear of it when it is gone. */
 static void drop(LeafConn *leaf, Map *subs, LeafSub *sub) {
     (void)map_remove(subs, slice_from(sub->key, sub->key_len));
+    leaf->implied_subs -= sub->is_implied;
     if (sub->sub) {
         sub_remove(sub->sub);
         leaf_tell_change(leaf, leaf_sub_subject(sub), leaf_sub_queue(sub), sub->members, 0);
@@ -118,6 +124,22 @@ static void drop(LeafConn *leaf, Map *subs, LeafSub *sub) {
 void leaf_on_unsub(LeafConn *leaf, const LeafOp *op) {
     LeafSub *sub = leaf_find_sub(leaf, op->subject, op->queue);
     if (sub)
+        drop(leaf, &leaf->subs, sub);
+}
+
+void leaf_imply_sub(LeafConn *leaf, Slice subject) {
+    if (map_get(&leaf->subs, subject))
+        return;
+    LeafSub *sub = add(leaf, &(LeafOp){.subject = subject}, subject, true);
+    sub->members = 1;
+    sub->is_implied = true;
+    leaf->implied_subs++;
+    leaf_tell_change(leaf, subject, (Slice){0}, 0, 1);
+}
+
+void leaf_drop_implied_sub(LeafConn *leaf, Slice subject) {
+    LeafSub *sub = map_get(&leaf->subs, subject);
+    if (sub && sub->is_implied)
         drop(leaf, &leaf->subs, sub);
 }
 

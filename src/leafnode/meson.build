@@ -4,6 +4,7 @@ leafnode_sources = files(
   'leaf_compression.c',
   'leaf_demand.c',
   'leaf_dial.c',
+  'leaf_gateway.c',
   'leaf_guest.c',
   'leaf_guests.c',
   'leaf_input.c',

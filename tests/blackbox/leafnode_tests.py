@@ -178,3 +178,93 @@ def a_remote_that_has_broken_permissions_comes_again_for_the_new_ones(context):
             for _ in range(10):
                 clock.accept()[0].close()
             assert select.select([hub], [], [], 0)[0]
+
+
+def is_message(op):
+    return isinstance(op, Msg)
+
+
+@test()
+def a_leafnode_answers_requests_that_came_by_a_gateway(context):
+    """A gateway of nats-server writes the way back in front of the reply subject, while its subscription is new."""
+    ports = {name: free_port() for name in ("A", "B", "hub")}
+    gateways = ", ".join(f'{{ name: {name}, url: "nats://127.0.0.1:{ports[name]}" }}' for name in "AB")
+    users = """no_auth_user: any
+        accounts { SYS {}, APP { users: [{ user: any, password: p }, { user: edge, password: p, permissions { publish: "_INBOX.>", subscribe: help } }] } }
+        system_account: SYS
+    """
+
+    def cluster(name, more=""):
+        return Server(genuine(), f'{users}{more}gateway {{ name: {name}, listen: "127.0.0.1:{ports[name]}", gateways: [{gateways}] }}\n', jetstream=False)
+
+    def is_answered():
+        asker.sub(inbox := f"_INBOX.{asker.sids}")
+        asker.pub("help", reply=inbox)
+        for request in filter(is_message, responder.flush()):
+            assert request.reply.startswith("_INBOX."), request
+            responder.pub(request.reply, "here")
+        return any(answer.data == b"here" for answer in filter(is_message, asker.flush()))
+
+    with cluster("A", f'leafnodes {{ listen: "127.0.0.1:{ports["hub"]}" }}\n'), cluster("B") as far, Wire(far.port) as asker:
+        conf = f'leafnodes {{ remotes: [{{ url: "nats://edge:p@127.0.0.1:{ports["hub"]}" }}] }}\n'
+        with Server(context.binary, conf, jetstream=False) as edge, Wire(edge.port) as responder:
+            responder.sub("help")
+            until(is_answered, edge.log_text)
+
+
+WAY = "_GR_.aaaaaa.bbbbbb."
+
+
+def heard(leaf):
+    """What the server has sent to it until now."""
+    leaf.socket.sendall(b"PING\r\n")
+    while b"PONG\r\n" not in leaf.bytes:
+        leaf.read()
+    text, _, leaf.bytes = leaf.bytes.partition(b"PONG\r\n")
+    return text.decode()
+
+
+@test(workers=(1, 4))
+def a_reply_takes_the_way_of_the_gateway_ahead_of_its_interest(context, conf):
+    ack = "$JS.ACK.S.C.1.1.1.1.0"
+    with Server(context.binary, conf + 'leafnodes { listen: "127.0.0.1:-1" }\n', jetstream=False) as server, Wire(server.port) as wire:
+        wire.sub("help"), wire.flush()
+        leaf = Leaf(server)
+
+        def takes_the_way(reply, behind, shown):
+            """A machine that stands still may let the way expire."""
+            leaf.socket.sendall(f"LMSG help {WAY}{reply}{behind} 0\r\n\r\n".encode())
+            request = wire.take(is_message)
+            assert (request.subject, request.reply) == (shown, reply), request
+            wire.pub(reply), wire.flush()
+            return f"LMSG {WAY}{reply} 0\r\n" in heard(leaf)
+
+        with leaf.socket:
+            until(lambda: takes_the_way("inbox", "", "help"))
+            until(lambda: takes_the_way(ack, "@stored", "stored"))
+
+
+@test()
+def the_ways_of_gateways_expire_and_leave_the_interest_that_was_told(context):
+    conf = """authorization { users: [{ user: u, password: p, permissions { subscribe: { deny: secret } } }] }
+        no_auth_user: u
+        max_subscriptions: 2
+        leafnodes { listen: "127.0.0.1:-1" }
+    """
+    with Server(context.binary, conf, jetstream=False, monitor=True) as server, Wire(server.port) as wire:
+        leaf = Leaf(server)
+
+        def wanted():
+            return sorted(server.get("/leafz?subs=1")["leafs"][0]["subscriptions_list"])
+
+        with leaf.socket:
+            replies = [f"r.{i}" for i in range(5000)] + ["late", "secret", "a.*"]
+            requests = "".join(f"LMSG help {WAY}{reply} 0\r\n\r\n" for reply in ["early", *replies])
+            leaf.socket.sendall(f"LS+ early\r\n{requests}LS+ late\r\n".encode())
+            assert "-ERR" not in heard(leaf)
+            assert len(now := wanted()) <= 4096 + 1 and not {"secret", "a.*"} & set(now)
+            until(lambda: wanted() == ["early", "late"], wanted)
+            wire.pub("early"), wire.flush()
+            assert "LMSG early 0" in heard(leaf)
+            leaf.socket.sendall(f"LMSG help {WAY}left 0\r\n\r\n".encode())  # is there when the connection ends
+            heard(leaf)
