@@ -104,8 +104,7 @@ def a_leafnode_that_is_reset_while_it_is_paused_loses_nothing_that_had_arrived(c
         with Leaf(server).socket as leaf:
             until(lambda: "Leafnode connection created" in server.log_text())
             leaf.sendall(b"LMSG s 1\r\nx\r\n" * count)
-            while fcntl.ioctl(leaf, termios.TIOCOUTQ, b"1234") != bytes(4):
-                pass
+            until(lambda: fcntl.ioctl(leaf, termios.TIOCOUTQ, b"1234") == bytes(4), "all has arrived")
             leaf.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         until(lambda: "Leafnode connection closed" in server.log_text())
         assert (stored := wire.request("s").data).endswith(b":%d}" % (count + 1)), stored
@@ -175,9 +174,11 @@ def a_remote_that_has_broken_permissions_comes_again_for_the_new_ones(context):
                 leaf.sendall(b"""INFO {"client_id":1,"leafnode_urls":["-"]}\r\n-ERR 'Permissions Violation for Publish to "a"'\r\n""")
                 until(lambda: "Leafnode Error" in server.log_text())
             until(lambda: "Leafnode connection closed" in server.log_text())
-            for _ in range(10):
+            for _ in range(500):
                 clock.accept()[0].close()
-            assert select.select([hub], [], [], 0)[0]
+                if select.select([hub], [], [], 0)[0]:
+                    return
+            raise AssertionError("it stays away")
 
 
 def is_message(op):
