@@ -1,4 +1,4 @@
-/* What log.c, log_commit.c, log_segment.c and log_recovery.c share. Private to this room.
+/* What the files of the log share. Private to this room.
  *
  * After log_start everything here belongs to the log thread, except the counters, and what the
  * helper thread gets by mail. With sync_interval it belongs to whoever holds the try_lock: the log
@@ -50,8 +50,6 @@ enum {
 typedef struct Segment {
     uint64_t number, bytes;
 } Segment;
-
-typedef struct HelperJob HelperJob;
 
 /* Why nothing is written: the value of Log.is_failed. */
 typedef enum LogFailure {
@@ -141,6 +139,7 @@ void log_recycle(Log *log);
 /* Looks at the free space when it is time to. */
 void log_check_space(Log *log);
 void log_ask_for_spare(Log *log, uint64_t bytes_min);
+void log_on_spare_made(Log *log, Segment spare, Status status);
 /* Adds a file of log/ found at start. */
 void log_add_segment(Log *log, uint64_t number, uint64_t bytes);
 /* Number of the first block in the segments behind segment, as far as their first pages tell; 0 =
@@ -159,6 +158,12 @@ void log_remove_spares(Log *log, size_t max);
 /* Size of the segment after the head. */
 uint64_t log_next_bytes(const Log *log);
 
+/* log_helper.c */
+void log_helper_run(void *cookie);
+void log_helper_stop(Log *log);
+void log_submit_make(Log *log, Segment spare);
+void log_submit_remove(Log *log, Segment spare);
+void log_submit_resume(Log *log);
 /* sync_interval: starts a sync of everything written so far. */
 void log_begin_sync(Log *log);
 /* Hands the head's file over to be synced and closed. */
@@ -166,8 +171,6 @@ void log_retire_file(Log *log, DiskFile *file);
 
 /* By whoever writes. Nothing more is written until log_resume.c has found the disk to work. */
 void log_fail(Log *log, LogFailure why);
-void log_helper_run(void *cookie);
-void log_helper_stop(Log *log);
 void log_run(void *cookie);
 void log_take_mail(Log *log);
 void log_wake(Log *log);
@@ -184,7 +187,6 @@ void log_consider_resume(Log *log);
 MUST_CHECK Status log_try_resume(Log *log);
 /* Back on the log thread. */
 void log_tried_resume(Log *log, Status status);
-void log_submit_resume(Log *log);
 
 static inline Segment *log_head_segment(Log *log) {
     return &log->segments.at[log->segments.len - 1];

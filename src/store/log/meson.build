@@ -6,6 +6,7 @@ store_sources += files(
   'log_cipher.c',
   'log_commit.c',
   'log_heal.c',
+  'log_helper.c',
   'log_prefetch.c',
   'log_reader.c',
   'log_reader_fetch.c',

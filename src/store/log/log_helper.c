@@ -1,0 +1,186 @@
+/* The log's helper thread, and the jobs that the log thread gives it. */
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "store/format/path.h"
+#include "store/log/log_private.h"
+
+typedef enum JobKind { JOB_MAKE, JOB_REMOVE, JOB_SYNC, JOB_RESUME, JOB_STOP } JobKind;
+
+typedef struct HelperJob {
+    Mail mail;
+    Log *log;
+    JobKind kind;
+    char *path;       /* JOB_MAKE, JOB_REMOVE */
+    Segment spare;    /* JOB_MAKE */
+    DiskFile *file;   /* JOB_SYNC */
+    bool is_last_use; /* JOB_SYNC: close the file */
+    uint64_t number;  /* JOB_SYNC: newest block that it makes durable */
+    Status status;
+} HelperJob;
+
+/* Readers may have it open: only what is cut off comes back at once. Before, its name as a segment
+ * must be gone for good: after a power cut it would stand there again, and hold nothing. */
+static Status remove_file(const Log *log, const char *path) {
+    DiskFile *file;
+    if (disk_sync_dir(log->log_dir) == OK && disk_open(path, DISK_WRITE, &file) == OK) {
+        if (disk_cut(file, 0) != OK)
+            LOG_DEBUG("segment not cut before it is removed", "path=%s", path);
+        disk_close(file);
+    }
+    return disk_remove(path);
+}
+
+static void job_run(HelperJob *job) {
+    switch (job->kind) {
+    case JOB_MAKE:
+        job->status = disk_create_zeroed(job->path, job->spare.bytes,
+                                         log_has_small_waits(job->log, clock_mono_ns()));
+        /* What was begun only takes space. */
+        if (job->status != OK && disk_remove(job->path) != OK)
+            LOG_DEBUG("unfinished segment not removed", "path=%s", job->path);
+        break;
+    case JOB_REMOVE:
+        job->status = remove_file(job->log, job->path);
+        break;
+    case JOB_SYNC:
+        job->status = log_sync_file(job->log, job->file);
+        if (job->is_last_use)
+            disk_close(job->file);
+        break;
+    case JOB_RESUME:
+        job->status = log_try_resume(job->log);
+        break;
+    case JOB_STOP:
+        job->log->is_helper_stopping = true;
+        break;
+    }
+}
+
+/* On the log thread again. */
+static void job_done(Worker *here, Mail *mail) {
+    (void)here;
+    HelperJob *job = (HelperJob *)mail;
+    Log *log = job->log;
+    log->jobs_out--;
+    if (job->kind == JOB_MAKE)
+        log_on_spare_made(log, job->spare, job->status);
+    if (job->kind == JOB_RESUME)
+        log_tried_resume(log, job->status);
+    if (job->kind == JOB_SYNC) {
+        if (!job->is_last_use)
+            log->is_sync_running = false;
+        if (job->status != OK)
+            log_fail(log, LOG_FAILURE_SYNC);
+        else if (job->number > log->durable && !log_is_failed(log))
+            log->durable = job->number;
+    }
+    mem_free(job->path);
+    mem_free(job);
+}
+
+static void on_job(Worker *here, Mail *mail) {
+    (void)here;
+    HelperJob *job = (HelperJob *)mail;
+    Log *log = job->log;
+    job_run(job);
+    job->mail.arrive = job_done;
+    mailbox_post(log->box, &job->mail);
+}
+
+static void job_submit(Log *log, HelperJob *job) {
+    job->log = log;
+    log->jobs_out++;
+    if (log->is_threaded) {
+        job->mail.arrive = on_job;
+        mailbox_post(log->helper_box, &job->mail);
+        return;
+    }
+    job_run(job);
+    job_done(NULL, &job->mail);
+}
+
+void log_helper_run(void *cookie) {
+    Log *log = cookie;
+    while (!log->is_helper_stopping) {
+        mailbox_wait(log->helper_box, 0);
+        for (Mail *mail = mailbox_take(log->helper_box), *next; mail; mail = next) {
+            next = mail->next;
+            mail->arrive(NULL, mail);
+        }
+    }
+}
+
+/* Nobody is there to do them any more. */
+static void drop_jobs(Log *log) {
+    for (Mail *mail = mailbox_take(log->helper_box), *next; mail; mail = next) {
+        next = mail->next;
+        HelperJob *job = (HelperJob *)mail;
+        if (job->kind == JOB_SYNC && job->is_last_use)
+            disk_close(job->file);
+        log->jobs_out--;
+        mem_free(job->path);
+        mem_free(job);
+    }
+}
+
+void log_helper_stop(Log *log) {
+    if (log->helper != NULL) {
+        HelperJob *job = mem_zalloc(sizeof *job);
+        job->kind = JOB_STOP;
+        job->log = log;
+        job->mail.arrive = on_job;
+        log->jobs_out++;
+        mailbox_post(log->helper_box, &job->mail);
+        thread_join(log->helper);
+        log->helper = NULL;
+        log_take_mail(log);
+        drop_jobs(log); /* what these answers asked for */
+    }
+    mailbox_close(log->helper_box);
+    log->helper_box = NULL;
+}
+
+static void submit_sync(Log *log, DiskFile *file, bool is_last_use) {
+    HelperJob *job = mem_zalloc(sizeof *job);
+    job->kind = JOB_SYNC;
+    job->file = file;
+    job->is_last_use = is_last_use;
+    job->number = log->number_next - 1;
+    job_submit(log, job);
+}
+
+void log_submit_resume(Log *log) {
+    HelperJob *job = mem_zalloc(sizeof *job);
+    job->kind = JOB_RESUME;
+    job_submit(log, job);
+}
+
+void log_begin_sync(Log *log) {
+    log->sync_due_ns = 0;
+    log->is_sync_running = true;
+    submit_sync(log, log->file, false);
+}
+
+void log_retire_file(Log *log, DiskFile *file) {
+    if (log->options.sync_interval_ns == 0 || log_is_failed(log)) {
+        disk_close(file);
+        return;
+    }
+    submit_sync(log, file, true);
+}
+
+void log_submit_make(Log *log, Segment spare) {
+    HelperJob *job = mem_zalloc(sizeof *job);
+    job->kind = JOB_MAKE;
+    job->spare = spare;
+    job->path = path_numbered(log->log_dir, "spare.", spare.number, "");
+    job_submit(log, job);
+}
+
+void log_submit_remove(Log *log, Segment spare) {
+    HelperJob *job = mem_zalloc(sizeof *job);
+    job->kind = JOB_REMOVE;
+    job->path = path_numbered(log->log_dir, "spare.", spare.number, "");
+    job_submit(log, job);
+}
