@@ -62,10 +62,15 @@ uint64_t disk_birth_ns(DiskFile *file);
  */
 MUST_CHECK Status disk_cut(DiskFile *file, uint64_t bytes);
 
-/* A new file of that many zero bytes, written (not sparse) and synced, its directory too.
- * is_gentle: in small writes, which cost more CPU and keep other writes waiting less.
+typedef enum DiskZeros {
+    ZEROS_WRITTEN,
+    ZEROS_WRITTEN_GENTLY, /* in small writes, which cost more CPU and keep others waiting less */
+    ZEROS_ALLOCATED,      /* not written, where the file system can allocate without that */
+} DiskZeros;
+
+/* A new file of that many zero bytes, not sparse, and synced, its directory too.
  * ERR_EXISTS, ERR_FULL, ERR_IO; then there is no new file, unless the process died. */
-MUST_CHECK Status disk_create_zeroed(const char *path, uint64_t bytes, bool is_gentle);
+MUST_CHECK Status disk_create_zeroed(const char *path, uint64_t bytes, DiskZeros how);
 /* Replaces what is called so. Durable after disk_sync_dir. */
 MUST_CHECK Status disk_rename(const char *from, const char *to);
 /* A file or an empty directory. */

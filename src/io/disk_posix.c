@@ -333,16 +333,17 @@ static Status write_zeros(DiskFile *file, uint64_t bytes, size_t at_once) {
     return status;
 }
 
-Status disk_create_zeroed(const char *path, uint64_t bytes, bool is_gentle) {
+Status disk_create_zeroed(const char *path, uint64_t bytes, DiskZeros how) {
     DiskFile *file;
     /* Through the page cache, zeros would cost more than all that is written over them later. */
     int direct = bytes % DISK_ALIGN == 0 ? DISK_DIRECT : 0;
     Status status = disk_open(path, DISK_WRITE | DISK_CREATE | DISK_EXCLUSIVE | direct, &file);
     if (status != OK)
         return status;
-    status = write_zeros(file, bytes, is_gentle ? ZEROS_AT_ONCE_GENTLY : ZEROS_AT_ONCE);
-    /* Not only the data: the blocks must be marked as written, so that later syncs need no
-     * metadata. */
+    size_t at_once = how == ZEROS_WRITTEN_GENTLY ? ZEROS_AT_ONCE_GENTLY : ZEROS_AT_ONCE;
+    if (how != ZEROS_ALLOCATED || fallocate(file->fd, 0, 0, (off_t)bytes) != 0)
+        status = write_zeros(file, bytes, at_once);
+    /* Not only the data: later syncs shall find the metadata on the disk. */
     if (status == OK && fsync(file->fd) != 0)
         status = ERR_IO;
     if (status == OK)

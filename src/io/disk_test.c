@@ -172,11 +172,10 @@ static void what_is_written_durably_is_read_back_on_any_file_system(void **state
     mem_free(ours);
 }
 
-static void a_zeroed_file_is_whole_and_new(void **state) {
-    (void)state;
+static void check_zeroed(DiskZeros how) {
     uint64_t bytes = 2 * 1024 * 1024 + 4096, size;
-    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, true), OK);
-    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, false), ERR_EXISTS);
+    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, how), OK);
+    assert_int_equal(disk_create_zeroed(path("zeros"), bytes, how), ERR_EXISTS);
     struct stat info;
     assert_int_equal(stat(path("zeros"), &info), 0);
     assert_true((uint64_t)info.st_blocks * 512 >= bytes); /* not sparse */
@@ -189,6 +188,14 @@ static void a_zeroed_file_is_whole_and_new(void **state) {
     for (size_t i = 0; i < sizeof last; i++)
         assert_int_equal(last[i], 0);
     disk_close(file);
+    assert_int_equal(disk_remove(path("zeros")), OK);
+}
+
+static void a_zeroed_file_is_whole_and_new(void **state) {
+    (void)state;
+    check_zeroed(ZEROS_WRITTEN);
+    check_zeroed(ZEROS_WRITTEN_GENTLY);
+    check_zeroed(ZEROS_ALLOCATED);
 }
 
 static void a_lock_is_exclusive_and_ends_with_its_file(void **state) {

@@ -560,7 +560,7 @@ Status disk_cut(DiskFile *file, uint64_t bytes) {
     return turn == TURN_GO && !was_stopped ? OK : ERR_IO;
 }
 
-Status disk_create_zeroed(const char *path, uint64_t bytes, bool is_gentle) {
+Status disk_create_zeroed(const char *path, uint64_t bytes, DiskZeros how) {
     if (disk->is_stopped)
         return ERR_IO;
     if (find(&disk->now, path))

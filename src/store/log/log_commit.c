@@ -12,6 +12,7 @@ typedef struct Commit {
     Mail *first, *last;
     uint64_t body_len;
     uint32_t record_count;
+    uint64_t zeros; /* written behind the block */
 } Commit;
 
 static void log_commit_block(Log *log);
@@ -189,7 +190,10 @@ static void reserve_block(Log *log, uint64_t bytes) {
 }
 
 static void fill_block(Log *log, Commit *commit, BlockHead *out_head) {
-    reserve_block(log, block_bytes(commit->body_len));
+    uint64_t bytes = block_bytes(commit->body_len);
+    commit->zeros = log->options.sync_interval_ns ? 0 : log_zeros_for_block(log, bytes);
+    reserve_block(log, bytes + commit->zeros);
+    memset(log->block + bytes, 0, commit->zeros);
     uint64_t segment = log_head_segment(log)->number;
     uint64_t at = BLOCK_HEAD_BYTES + log_cipher_overhead(log) / 2;
     for (Mail *mail = commit->first; mail; mail = mail->next) {
@@ -228,8 +232,8 @@ static void note_sync_due(Log *log) {
 }
 
 /* All that lies before it in the segment was made durable likewise, or by the start. */
-static bool write_durably(Log *log, const BlockHead *head) {
-    struct iovec part = {log->block, block_bytes(head->body_len)};
+static bool write_durably(Log *log, const Commit *commit) {
+    struct iovec part = {log->block, block_bytes(commit->body_len) + commit->zeros};
     if (log_write_durably(log, &part) != OK) {
         log_fail(log, LOG_FAILURE_COMMIT);
         return false;
@@ -238,9 +242,9 @@ static bool write_durably(Log *log, const BlockHead *head) {
     return true;
 }
 
-static bool keep_block(Log *log, const BlockHead *head) {
+static bool keep_block(Log *log, const Commit *commit, const BlockHead *head) {
     if (!log->options.sync_interval_ns)
-        return write_durably(log, head);
+        return write_durably(log, commit);
     bool is_written = write_block(log, head);
     if (is_written)
         note_sync_due(log);
@@ -316,7 +320,7 @@ static void log_commit_block(Log *log) {
     BlockHead head;
     gather(log, &commit);
     fill_block(log, &commit, &head);
-    if (!keep_block(log, &head)) {
+    if (!keep_block(log, &commit, &head)) {
         mark_unsure(&commit);
         give_back(log, &commit, ERR_IO);
         return;
@@ -331,8 +335,10 @@ static void log_commit_block(Log *log) {
 /* --- on a worker --- */
 
 static bool write_one(Log *log, WriteBatch *batch) {
-    Commit commit = {&batch->mail, &batch->mail, batch->len + log_cipher_overhead(log),
-                     batch->record_count};
+    Commit commit = {.first = &batch->mail,
+                     .last = &batch->mail,
+                     .body_len = batch->len + log_cipher_overhead(log),
+                     .record_count = batch->record_count};
     BlockHead head;
     batch->mail.next = NULL;
     fill_block(log, &commit, &head);

@@ -1,7 +1,6 @@
 /* The log's helper thread, and the jobs that the log thread gives it. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "io/clock.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
 
@@ -13,6 +12,7 @@ typedef struct HelperJob {
     JobKind kind;
     char *path;       /* JOB_MAKE, JOB_REMOVE */
     Segment spare;    /* JOB_MAKE */
+    DiskZeros zeros;  /* JOB_MAKE */
     DiskFile *file;   /* JOB_SYNC */
     bool is_last_use; /* JOB_SYNC: close the file */
     uint64_t number;  /* JOB_SYNC: newest block that it makes durable */
@@ -34,8 +34,7 @@ static Status remove_file(const Log *log, const char *path) {
 static void job_run(HelperJob *job) {
     switch (job->kind) {
     case JOB_MAKE:
-        job->status = disk_create_zeroed(job->path, job->spare.bytes,
-                                         log_has_small_waits(job->log, clock_mono_ns()));
+        job->status = disk_create_zeroed(job->path, job->spare.bytes, job->zeros);
         /* What was begun only takes space. */
         if (job->status != OK && disk_remove(job->path) != OK)
             LOG_DEBUG("unfinished segment not removed", "path=%s", job->path);
@@ -170,10 +169,11 @@ void log_retire_file(Log *log, DiskFile *file) {
     submit_sync(log, file, true);
 }
 
-void log_submit_make(Log *log, Segment spare) {
+void log_submit_make(Log *log, Segment spare, DiskZeros zeros) {
     HelperJob *job = mem_zalloc(sizeof *job);
     job->kind = JOB_MAKE;
     job->spare = spare;
+    job->zeros = zeros;
     job->path = path_numbered(log->log_dir, "spare.", spare.number, "");
     job_submit(log, job);
 }

@@ -18,6 +18,7 @@
 #include "store/log/log.h"
 #include "store/log/log_cipher.h"
 #include "store/log/log_stats.h"
+#include "store/log/log_zeros.h"
 
 enum {
     LOG_SEGMENT_BYTES = 64 * 1024 * 1024,
@@ -88,6 +89,7 @@ struct Log {
     uint64_t offset, closed_bytes;
     uint64_t number_next, previous, durable;
     LogCipher cipher;
+    LogZeros zeros;
 
     Mail *pending_first, *pending_last; /* batches waiting for a block */
     char *block;
@@ -161,7 +163,7 @@ uint64_t log_next_bytes(const Log *log);
 /* log_helper.c */
 void log_helper_run(void *cookie);
 void log_helper_stop(Log *log);
-void log_submit_make(Log *log, Segment spare);
+void log_submit_make(Log *log, Segment spare, DiskZeros zeros);
 void log_submit_remove(Log *log, Segment spare);
 void log_submit_resume(Log *log);
 /* sync_interval: starts a sync of everything written so far. */

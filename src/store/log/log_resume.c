@@ -264,7 +264,7 @@ static Status make_spare(Log *log) {
     if (spare.bytes == 0)
         return ERR_FULL;
     CLEANUP(path_free) char *path = path_numbered(log->log_dir, "spare.", spare.number, "");
-    Status status = disk_create_zeroed(path, spare.bytes, false);
+    Status status = disk_create_zeroed(path, spare.bytes, ZEROS_WRITTEN);
     if (status == OK)
         vec_push(&log->spares, spare);
     return status;

@@ -101,6 +101,7 @@ static Status roll(Log *log, size_t spare_index) {
         log->closed_bytes += log_head_segment(log)->bytes;
     if (log->file)
         log_retire_file(log, log->file);
+    log_zeros_on_roll(log, spare.number);
     log->file = file;
     log_add_segment(log, number, spare.bytes);
     log->offset = 0;
@@ -355,7 +356,8 @@ void log_ask_for_spare(Log *log, uint64_t bytes_min) {
         return;
     }
     log->is_spare_coming = true;
-    log_submit_make(log, (Segment){++log->spare_number_last, want});
+    Segment spare = {++log->spare_number_last, want};
+    log_submit_make(log, spare, log_zeros_for_spare(log, spare.number));
 }
 
 void log_check_space(Log *log) {

@@ -21,6 +21,7 @@ store_sources += files(
   'log_space.c',
   'log_stats.c',
   'log_wait.c',
+  'log_zeros.c',
 )
 store_tests += files(
   'log_cipher_test.c',
