@@ -181,13 +181,16 @@ static Status act_in_place(Conn *conn, char *lent, size_t n, size_t room) {
     return status;
 }
 
-/* How much room kept shall have before the next read, to hold what is wanted or to grow. */
+/* How many bytes kept shall hold after the next read at most. Growing copies all of it, so it grows
+ * only when a read does not fit, and then to twice its length or to what is wanted. */
 static size_t kept_goal(const Conn *conn) {
-    size_t have = conn->kept.len;
-    size_t grown = have + (have > GROW_AT_ONCE ? have : GROW_AT_ONCE);
-    if (conn->want > have)
-        return conn->want < grown ? conn->want : grown;
-    return have + (have > LIMIT_READ_BYTES_PER_TURN ? have : LIMIT_READ_BYTES_PER_TURN);
+    const size_t have = conn->kept.len;
+    const bool is_wanted = conn->want > have;
+    const size_t step = is_wanted ? GROW_AT_ONCE : LIMIT_READ_BYTES_PER_TURN;
+    size_t goal = conn->kept.cap;
+    if (goal - have < LIMIT_READ_BYTES_PER_TURN)
+        goal = have + (have > step ? have : step);
+    return is_wanted && conn->want < goal ? conn->want : goal;
 }
 
 /* With fan-out, a little input makes much output: then less is read at once, so that a turn stays

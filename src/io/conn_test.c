@@ -211,6 +211,29 @@ static void a_wanted_payload_is_offered_once_it_is_whole(void **state) {
     buf_done(&payloads);
 }
 
+static void a_large_payload_is_not_copied_at_each_read(void **state) {
+    (void)state;
+    enum { BYTES = 16 << 20, PIECE = 64 << 10 };
+    Buf frames = {0}, payloads = {0};
+    Rand rand;
+    rand_init(&rand, 2);
+    add_random_frame(&frames, &payloads, &rand, BYTES);
+    for (int uses_want = 0; uses_want < 2; uses_want++) {
+        size_t copied = 0;
+        owner.uses_want = uses_want;
+        buf_clear(&owner.payloads);
+        for (size_t at = 0; at < frames.len; at += PIECE) {
+            const Buf before = owner.conn.kept;
+            feed(&owner, slice_first(slice_from_at(buf_slice(&frames), at), PIECE), PIECE);
+            copied += owner.conn.kept.cap > before.cap ? before.len : 0;
+        }
+        assert_true(slice_equal(buf_slice(&owner.payloads), buf_slice(&payloads)));
+        assert_in_range(copied, 0, 3 * BYTES);
+    }
+    buf_done(&frames);
+    buf_done(&payloads);
+}
+
 static void nothing_is_offered_while_reading_is_paused(void **state) {
     (void)state;
     Buf frames = {0};
@@ -578,6 +601,8 @@ static void the_fullest_is_closed_when_all_hold_too_much(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(input_arrives_whole_however_it_is_cut, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_large_payload_is_not_copied_at_each_read, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_wanted_payload_is_offered_once_it_is_whole, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(nothing_is_offered_while_reading_is_paused, set_up,
