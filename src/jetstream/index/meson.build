@@ -2,6 +2,7 @@
 # duplicate ids, filters. Knows no stream, no journal and no client. May include nothing else of
 # jetstream/.
 jetstream_sources += files(
+  'base_order.c',
   'dup_window.c',
   'filter_index.c',
   'msg_base.c',

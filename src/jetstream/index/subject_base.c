@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jetstream/index/base_order.h"
 
 SubjectBase *subject_base_new(const IndexFile *file) {
     SubjectBase *base = mem_zalloc(sizeof *base);
@@ -19,6 +20,7 @@ void subject_base_free(SubjectBase *base) {
         return;
     for (unsigned i = 0; i < SUBJECT_BASE_COPIES; i++)
         mem_free(base->copies[i]);
+    base_order_free(base->order);
     map64_done(&base->taken);
     buf_done(&base->text);
     buf_done(&base->common);

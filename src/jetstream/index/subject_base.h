@@ -29,7 +29,8 @@ struct SubjectBase {
     uint64_t copy_at;                       /* how many were made */
     SubjectFound found[SUBJECT_BASE_FOUND]; /* copied before they are asked for */
     Buf text;
-    Buf common; /* what all begin with */
+    Buf common;              /* what all begin with */
+    struct BaseOrder *order; /* owned; NULL: no SubjectOrder has needed it */
 };
 
 SubjectBase *subject_base_new(const IndexFile *file);

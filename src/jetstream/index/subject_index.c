@@ -335,7 +335,7 @@ static void free_lists_of_nodes(SubjectIndex *index, uint32_t id) {
 }
 
 void subject_index_done(SubjectIndex *index) {
-    subject_order_free(index->order);
+    subject_order_end(index);
     free_lists_of_nodes(index, index->root);
     table_done(&index->subjects.table);
     table_done(&index->subjects.old);
@@ -530,6 +530,10 @@ SubjectId subject_index_settle(const SubjectIndex *index, SubjectId id) {
 
 SubjectIndex *subject_index_set_aside(SubjectIndex *index) {
     ASSERT(!index->below);
+    /* Nobody takes an emptied subject over, or back: the order would keep its id for ever. */
+    for (unsigned i = 0; index->order && i < SUBJECT_RING; i++)
+        if (index->ring[i] && subject_index_entry(index, index->ring[i])->count == 0)
+            subject_order_on_removed(index->order, index->ring[i]);
     SubjectIndex *aside = mem_alloc(sizeof *aside);
     *aside = *index;
     *index = (SubjectIndex){.base = aside->base, .order = aside->order, .below = aside};
@@ -553,8 +557,8 @@ void subject_index_let_go(SubjectIndex *index) {
 
 SubjectBase *subject_index_rebase(SubjectIndex *index, SubjectBase *next) {
     SubjectBase *old = index->base;
-    subject_order_free(index->order);
-    index->order = NULL;
+    if (index->order)
+        subject_order_on_rebase(index->order);
     index->base = next;
     forget_below(index);
     return old;

@@ -3,15 +3,14 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "store/index_file/index_file.h"
+#include "jetstream/index/base_order.h"
+#include "jetstream/index/subject_base.h"
+#include "jetstream/index/subject_index_private.h"
 
-enum { BLOCK_IDS = 512, CHECK_STEP = 16 };
-
-/* Whether the index file's order is this one. */
-typedef struct OrderCheck {
-    IndexFileScan scan;
-    Buf before;
-} OrderCheck;
+enum {
+    BLOCK_IDS = 512,
+    BASE_STEP = 16, /* subjects of the base that cost as much as one that is added */
+};
 
 struct OrderBlock {
     size_t count;
@@ -140,46 +139,22 @@ void subject_order_begin(SubjectIndex *index) {
     SubjectOrder *order = mem_zalloc(sizeof *order);
     order->index = index;
     index->order = order;
-    order->file = subject_index_file(index);
-    if (order->file) {
-        order->check = mem_zalloc(sizeof *order->check);
-        index_file_scan_begin(&order->check->scan, order->file, (Slice){0});
-    }
     subject_index_each_of_heap(index, take_list, order);
 }
 
-static void end_check(SubjectOrder *order) {
-    if (!order->check)
-        return;
-    index_file_scan_done(&order->check->scan);
-    buf_done(&order->check->before);
-    mem_free(order->check);
-    order->check = NULL;
+static bool build_base(SubjectBase *base, size_t max) {
+    if (!base->order)
+        base->order = base_order_new(base->file);
+    return base_order_build(base->order, max);
 }
 
-/* True when it is over. */
-static bool check_some(SubjectOrder *order, size_t max) {
-    OrderCheck *check = order->check;
-    uint32_t ordinal;
-    Slice text;
-    for (; max && index_file_scan_next(&check->scan, &ordinal, &text); max--) {
-        if (ordinal && subject_order_compare(buf_slice(&check->before), text) >= 0) {
-            end_check(order);
-            order->file = NULL;
-            subject_index_each_of_base(order->index, take_list, order);
-            return true;
-        }
-        buf_clear(&check->before);
-        buf_append(&check->before, text);
-    }
-    if (!max)
-        return false;
-    end_check(order);
-    return true;
+void subject_order_prepare(SubjectBase *base) {
+    (void)build_base(base, SIZE_MAX);
 }
 
 bool subject_order_build(SubjectOrder *order, size_t max) {
-    if (order->check && !check_some(order, max * CHECK_STEP))
+    SubjectBase *base = order->index->base;
+    if (base && !build_base(base, max * BASE_STEP))
         return false;
     if (!order->snapshot)
         return true;
@@ -197,10 +172,20 @@ bool subject_order_build(SubjectOrder *order, size_t max) {
     return true;
 }
 
-void subject_order_free(SubjectOrder *order) {
+bool subject_order_is_built(const SubjectOrder *order) {
+    const SubjectBase *base = order->index->base;
+    return !order->snapshot && (!base || (base->order && base_order_is_built(base->order)));
+}
+
+void subject_order_end(SubjectIndex *index) {
+    SubjectOrder *order = index->order;
+    if (index->base) {
+        base_order_free(index->base->order);
+        index->base->order = NULL;
+    }
     if (!order)
         return;
-    end_check(order);
+    index->order = NULL;
     for (size_t i = 0; i < order->len; i++)
         mem_free(order->blocks[i]);
     mem_free(order->blocks);
@@ -211,8 +196,8 @@ void subject_order_free(SubjectOrder *order) {
 
 OrderCursor subject_order_seek(const SubjectOrder *order, Slice text, bool is_after) {
     OrderCursor cursor = {0};
-    if (order->file)
-        cursor.ordinal = index_file_lower(order->file, text, is_after, subject_order_compare);
+    if (order->index->base)
+        cursor.rank = base_order_seek(order->index->base->order, text, is_after);
     if (order->len == 0)
         return cursor;
     cursor.block = block_of(order, text);
@@ -237,9 +222,10 @@ static SubjectId next_of_blocks(const SubjectOrder *order, OrderCursor *cursor) 
 
 /* Those that were taken over are in blocks. */
 static SubjectId next_of_base(const SubjectOrder *order, OrderCursor *cursor) {
-    uint32_t count = order->file ? index_file_subject_count(order->file) : 0;
-    for (; cursor->ordinal < count; cursor->ordinal++) {
-        SubjectId id = subject_id_of_base(order->index, cursor->ordinal);
+    const SubjectBase *base = order->index->base;
+    for (uint32_t ordinal; base && base_order_at(base->order, cursor->rank, &ordinal);
+         cursor->rank++) {
+        SubjectId id = subject_id_of_base(order->index, ordinal);
         if (subject_is_of_base(id))
             return id;
     }
@@ -252,7 +238,7 @@ SubjectId subject_order_next(const SubjectOrder *order, OrderCursor *cursor) {
         in_base && (!in_blocks ||
                     subject_order_compare(text_of(order, in_base), text_of(order, in_blocks)) < 0);
     if (is_of_base)
-        cursor->ordinal++;
+        cursor->rank++;
     else
         cursor->at += in_blocks != 0;
     return is_of_base ? in_base : in_blocks;
@@ -265,8 +251,39 @@ void subject_order_on_added(SubjectOrder *order, SubjectId id) {
 }
 
 void subject_order_on_removed(SubjectOrder *order, SubjectId id) {
-    if (order->file && subject_is_of_base(id))
+    if (subject_is_of_base(id))
         return; /* it never was in a block */
     if (!take_away(order, id) && order->snapshot)
         map64_put(&order->touched, id, order);
+}
+
+static bool is_aside(const SubjectOrder *order, SubjectId id) {
+    return slab_is_below(order->index, id >> SLAB_PAGE_BITS);
+}
+
+/* Packs the others into full blocks, in place. */
+static void drop_aside_from_blocks(SubjectOrder *order) {
+    size_t kept = 0;
+    for (size_t b = 0; b < order->len; b++) {
+        const OrderBlock *block = order->blocks[b];
+        for (size_t i = 0; i < block->count; i++)
+            if (!is_aside(order, block->ids[i])) {
+                order->blocks[kept / BLOCK_IDS]->ids[kept % BLOCK_IDS] = block->ids[i];
+                kept++;
+            }
+    }
+    while (order->len && (order->len - 1) * BLOCK_IDS >= kept)
+        mem_free(order->blocks[--order->len]);
+    for (size_t b = 0; b < order->len; b++)
+        order->blocks[b]->count = b + 1 < order->len ? BLOCK_IDS : kept - b * BLOCK_IDS;
+}
+
+void subject_order_on_rebase(SubjectOrder *order) {
+    size_t kept = 0;
+    drop_aside_from_blocks(order);
+    for (size_t i = order->snapshot_at; order->snapshot && i < order->snapshot_len; i++)
+        if (!is_aside(order, order->snapshot[i]))
+            order->snapshot[kept++] = order->snapshot[i];
+    order->snapshot_at = 0;
+    order->snapshot_len = kept;
 }

@@ -3,9 +3,8 @@
  *
  * Ordered token by token, bytewise within a token: as bytes, with '.' before all others. Blocks of
  * ids, so 6 to 8 bytes a subject; finding and adding is O(log n) comparisons. Subjects of the
- * index's index file are in order there: they are not put into blocks, unless that is another
- * order, by characters below '.'. Once made it follows the index, which calls the hooks below.
- * Building is done in steps. */
+ * index file are not put into blocks (base_order.h). Once made it follows the index, which calls
+ * the hooks below, also onto a new index file. Building is done in steps. */
 #pragma once
 
 #include <stdbool.h>
@@ -22,26 +21,25 @@ typedef struct SubjectOrder {
     size_t len, cap;
     uint32_t *snapshot; /* what is still to be added; NULL = built */
     size_t snapshot_at, snapshot_len, snapshot_cap;
-    Map64 touched;                /* while building: ids that came or went since the snapshot */
-    const struct IndexFile *file; /* what is in order there; NULL: all are in blocks */
-    struct OrderCheck *check;     /* of that; NULL: it is over */
+    Map64 touched; /* while building: ids that came or went since the snapshot */
 } SubjectOrder;
 
-/* Begins: index->order is set, and freed by subject_index_done. O(subjects), a copy of 4 bytes
- * each. */
+/* Begins: index->order is set, and freed by subject_index_done. O(subjects of the heap), a copy of
+ * 4 bytes each. */
 void subject_order_begin(SubjectIndex *index);
 /* Adds up to max more. True when it is complete. */
 bool subject_order_build(SubjectOrder *order, size_t max);
-static inline bool subject_order_is_built(const SubjectOrder *order) {
-    return order->snapshot == NULL && order->check == NULL;
-}
-/* NULL-safe. */
-void subject_order_free(SubjectOrder *order);
+bool subject_order_is_built(const SubjectOrder *order);
+/* Any thread: orders a base that no index stands on yet, so that a complete order stays complete at
+ * subject_index_rebase. O(subjects). */
+void subject_order_prepare(SubjectBase *base);
+/* Frees index->order, if there is one, and what it needed of the base. */
+void subject_order_end(SubjectIndex *index);
 
 /* Where a walk stands; good until the index changes. */
 typedef struct OrderCursor {
     size_t block, at;
-    uint32_t ordinal; /* in file */
+    uint32_t rank; /* in the base */
 } OrderCursor;
 /* The first one at text or behind it; is_after: behind it. */
 OrderCursor subject_order_seek(const SubjectOrder *order, Slice text, bool is_after);
@@ -53,3 +51,5 @@ int subject_order_compare(Slice a, Slice b);
 /* For subject_index.c. */
 void subject_order_on_added(SubjectOrder *order, SubjectId id);
 void subject_order_on_removed(SubjectOrder *order, SubjectId id);
+/* What was set aside is about to go. O(subjects in blocks), without comparisons. */
+void subject_order_on_rebase(SubjectOrder *order);

@@ -167,7 +167,6 @@ static void subjects_of_a_run_come_in_order_with_those_of_the_heap(void **state)
             subject_order_begin(&index);
         while (!subject_order_build(index.order, 5)) {
         }
-        assert_true((index.order->file != NULL) == (round % 2 == 0));
         OrderCursor cursor = subject_order_seek(index.order, (Slice){0}, false);
         char last[24] = "", text[24];
         unsigned seen = 0;

@@ -1,5 +1,5 @@
-/* What streams keep beside their messages (sums of counters, schedules) while these lie in an index
- * run, and when it is lost. */
+/* What streams keep beside their messages (sums of counters, schedules, the order of subjects)
+ * while these lie in an index run, and when it is lost. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,11 +9,14 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "base/rand.h"
 #include "io/clock.h"
 #include "io/disk.h"
 #include "jetstream/index/msg_base.h"
+#include "jetstream/index/subject_order.h"
 #include "jetstream/stream/stream_build.h"
 #include "rig/world_stream.h"
+#include "sim/disk_sim.h"
 
 #define COUNTED   "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_counter\":true}"
 #define SCHEDULED "{\"name\":\"S\",\"subjects\":[\"s.>\",\"t.>\"],\"allow_msg_schedules\":true}"
@@ -192,12 +195,97 @@ static void schedules_on_a_run_fire_with_it_and_without(void **state) {
     }
 }
 
+/* ---- the order of subjects ---- */
+
+/* Puts and removes subjects whose order differs from that of their bytes. */
+static void change_some(Stream *stream, Rand *rand, unsigned count) {
+    while (count--) {
+        char subject[16] = "s.";
+        for (size_t i = 2, end = 4 + 2 * rand_below(rand, 3); i <= end; i++)
+            subject[i] = i % 2 ? ".-a"[rand_below(rand, 3)] : "$ab"[rand_below(rand, 3)];
+        uint64_t seq = stream_last_of(stream, slice_of_text(subject));
+        if (seq && rand_below(rand, 2))
+            stream_propose_delete(stream, seq, false, world_call());
+        else
+            world_publish(stream, subject, NULL, LIT("x"), NULL);
+        world_flush(stream);
+    }
+}
+
+static void check_order(const Stream *stream) {
+    const SubjectOrder *order = stream->subjects.order;
+    OrderCursor cursor = subject_order_seek(order, (Slice){0}, false);
+    Buf before = {0};
+    uint64_t count = 0;
+    for (SubjectId id; (id = subject_order_next(order, &cursor));) {
+        const SubjectEntry *entry = subject_index_entry(&stream->subjects, id);
+        count += entry->count > 0;
+        assert_true(subject_order_compare(buf_slice(&before), subject_entry_text(entry)) < 0);
+        buf_clear(&before);
+        buf_append(&before, subject_entry_text(entry));
+        OrderCursor again = subject_order_seek(order, buf_slice(&before), false);
+        assert_int_equal(subject_order_next(order, &again), id);
+    }
+    assert_int_equal(count, stream->state.num_subjects);
+    buf_done(&before);
+}
+
+static void on_frozen_or_not(GroupFreeze *freeze) {
+    buf_done(&freeze->state);
+}
+
+/* The order begins before the first index file, or while that is made. */
+static void follow_index_files(bool is_disk_full) {
+    Rand rand;
+    rand_init(&rand, 1);
+    for (unsigned begins_at = 0; begins_at < 4; begins_at++) {
+        Stream *stream =
+            world_stream("{\"subjects\":[\"s.>\"],\"name\":\"S\",\"max_msgs_per_subject\":1}");
+        SubjectIndex *subjects = &stream->subjects;
+        for (uint64_t generation = 1; generation <= 4; generation++) {
+            GroupFreeze freeze = {.generation = generation, .done = on_frozen_or_not};
+            change_some(stream, &rand, 5 * NAMES);
+            if (!begins_at && !subjects->order)
+                subject_order_begin(subjects);
+            disk_sim_set_capacity(is_disk_full && generation % 2 ? 1 : UINT32_MAX);
+            stream->group.wants_index_file = true;
+            assert_true(stream_freeze(&stream->group, &freeze));
+            for (unsigned step = 1; stream->parts->build; step++) {
+                if (step == begins_at && !subjects->order)
+                    subject_order_begin(subjects);
+                change_some(stream, &rand, step < 4 ? (generation == 2 ? 2 * NAMES : 20) : 0);
+                (void)world_run_ready();
+            }
+            assert_int_equal(freeze.status != OK, is_disk_full && generation % 2);
+            assert_non_null(subjects->order);
+            assert_true(generation == 1 || subject_order_is_built(subjects->order));
+            assert_true(subject_order_build(subjects->order, UINT32_MAX));
+            check_order(stream);
+        }
+        stream_free(stream);
+        script_end();
+        script_begin();
+    }
+}
+
+static void the_order_stays_built_over_a_new_index_file(void **state) {
+    follow_index_files(false);
+}
+
+static void the_order_stays_right_when_an_index_file_is_not_written(void **state) {
+    follow_index_files(true);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(sums_are_right_on_a_run_and_without_it, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(schedules_on_a_run_fire_with_it_and_without, script_setup,
                                         script_teardown),
+        cmocka_unit_test_setup_teardown(the_order_stays_built_over_a_new_index_file, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(the_order_stays_right_when_an_index_file_is_not_written,
+                                        script_setup, script_teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

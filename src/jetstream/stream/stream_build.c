@@ -9,6 +9,7 @@
 #include "io/process.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/subject_base.h"
+#include "jetstream/index/subject_order.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/stream_repair.h"
 
@@ -55,6 +56,7 @@ struct StreamBuild {
     VEC(IndexFileDue) dues;
 
     /* While it is written. */
+    bool is_ordered;         /* somebody lists the subjects */
     VEC(uint64_t) heap_seqs; /* messages that are no records */
     VEC(uint32_t) names;     /* ids of subjects */
 
@@ -266,6 +268,7 @@ static void begin_writing(StreamBuild *build) {
     Worker *home = build->stream->group.home;
     Offload *offload = journal_offload(build->stream->js->journal);
     build->phase = PHASE_WRITING;
+    build->is_ordered = build->stream->subjects.order != NULL;
     build->job = (OffloadJob){.run = write_index_file, .done = on_written, .home = home};
     if (offload) {
         offload_submit(offload, &build->job);
@@ -381,6 +384,8 @@ static void write_index_file(OffloadJob *job) {
     if (build->status == OK) {
         build->next = msg_base_new(file, NULL);
         build->next_subjects = subject_base_new(file);
+        if (build->is_ordered)
+            subject_order_prepare(build->next_subjects);
     }
     vec_done(&build->names);
     mem_free(moved);

@@ -53,8 +53,7 @@ static void on_idle(Timer *timer) {
         return;
     }
     marks_done(&parts->keys);
-    subject_order_free(parts->stream->subjects.order);
-    parts->stream->subjects.order = NULL;
+    subject_order_end(&parts->stream->subjects);
 }
 
 bool stream_keys_are_ordered(Stream *stream, Wait *wait) {
