@@ -131,8 +131,9 @@ bool frame_next(FrameScan *scan, FrameMember *out_member) {
     int64_t seq, from;
     uint64_t bytes;
     Slice heads = scan->heads;
-    if (scan->done == scan->count || !packed_read_i64(&heads, &seq) || seq <= 0 ||
-        !packed_read_i64(&heads, &from) || !packed_read_u64(&heads, &bytes))
+    if (scan->done == scan->count || !packed_read_i64(&heads, &seq) ||
+        scan->seq + (uint64_t)seq <= scan->seq || !packed_read_i64(&heads, &from) ||
+        !packed_read_u64(&heads, &bytes))
         return false;
     unsigned share = bytes & LOG_POSITION_SHARE_MASK;
     bytes -= share;

@@ -165,12 +165,27 @@ static void what_was_falsified_is_not_opened(void **state) {
     frame_writer_done(&writer);
 }
 
+static void sequences_may_have_all_their_bits(void **state) {
+    FrameWriter writer = {0};
+    Record entry;
+    Frame frame;
+    fill(&writer, RECORDS, false);
+    for (size_t i = 0; i < RECORDS; i++)
+        writer.members.at[i].seq += UINT64_C(1) << 63;
+    assert_true(frame_writer_make(&writer, &entry));
+    assert_int_equal(frame_open(&entry, &frame), OK);
+    assert_non_null(frame_find(&frame, writer.members.at[1].seq));
+    frame_done(&frame);
+    frame_writer_done(&writer);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_comes_back_as_it_was),
         cmocka_unit_test(the_shares_are_what_the_entry_takes),
         cmocka_unit_test(noise_makes_no_frame),
         cmocka_unit_test(what_was_falsified_is_not_opened),
+        cmocka_unit_test(sequences_may_have_all_their_bits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
