@@ -13,6 +13,14 @@ static size_t sum_of(Slice slice) {
     return sum;
 }
 
+static Status next(ArchiveReader *reader, ArchiveItem *out_item) {
+    Status status;
+    do
+        status = archive_reader_next(reader, out_item);
+    while (status == ERR_BUSY);
+    return status;
+}
+
 static void read_all(Slice bytes, size_t step) {
     ArchiveReader *reader = archive_reader_new(LIT("S"));
     ArchiveItem item;
@@ -20,7 +28,7 @@ static void read_all(Slice bytes, size_t step) {
     size_t sum = 0, items = 0;
     for (size_t at = 0; at < bytes.len && status == ERR_AGAIN; at += step) {
         archive_reader_feed(reader, slice_first(slice_from_at(bytes, at), step));
-        while ((status = archive_reader_next(reader, &item)) == OK && item.kind != ARCHIVE_END &&
+        while ((status = next(reader, &item)) == OK && item.kind != ARCHIVE_END &&
                items++ < 10000) {
             sum += sum_of(item.name) + sum_of(item.json) + sum_of(item.subject) +
                    sum_of(item.headers) + sum_of(item.payload);

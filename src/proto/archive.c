@@ -7,6 +7,9 @@
 #include "proto/archive_private.h"
 #include "proto/json.h"
 
+/* S2 makes 4 MiB of a few bytes, so what was fed does not bound the time of a call. */
+enum { STEP_BYTES = 1024 * 1024 };
+
 static const Slice magic = LIT("NATSARC1");
 static const Slice consumer_prefix = LIT("consumers/");
 
@@ -77,10 +80,16 @@ Status archive_want(ArchiveReader *reader, size_t n, Slice *out_bytes) {
         buf_consume(&reader->window, reader->at);
         reader->at = 0;
     }
-    while (reader->window.len - reader->at < n) {
+    while (reader->decoded < STEP_BYTES && reader->window.len - reader->at < n) {
+        size_t before = reader->window.len;
         Status status = s2_reader_read(&reader->s2, &reader->window);
         if (status != OK)
             return status;
+        reader->decoded += reader->window.len - before;
+    }
+    if (reader->decoded >= STEP_BYTES) {
+        reader->decoded = 0;
+        return ERR_BUSY;
     }
     *out_bytes = slice_from_at(buf_slice(&reader->window), reader->at);
     return OK;

@@ -75,8 +75,9 @@ ArchiveReader *archive_reader_new(Slice stream);
 void archive_reader_free(ArchiveReader *reader);
 /* Keeps a copy. */
 void archive_reader_feed(ArchiveReader *reader, Slice bytes);
-/* OK; ERR_AGAIN: feed more; ERR_CORRUPT: final, archive_reader_why says why. Memory is bounded by
- * what is fed and not taken, one entry and one S2 block. */
+/* OK; ERR_AGAIN: feed more; ERR_BUSY: a mebibyte or more was decoded, call again in the next turn;
+ * ERR_CORRUPT: final, archive_reader_why says why. Memory is bounded by what is fed and not taken,
+ * one entry and one S2 block. */
 MUST_CHECK Status archive_reader_next(ArchiveReader *reader, ArchiveItem *out_item);
 /* For a caller that has no more to feed, or got ERR_CORRUPT; as nats-server puts it. */
 Slice archive_reader_why(const ArchiveReader *reader);

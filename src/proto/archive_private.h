@@ -14,6 +14,7 @@ struct ArchiveReader {
     S2Reader s2;
     Buf window; /* plain bytes; those before at are taken */
     size_t at;
+    size_t decoded; /* plain bytes since the last ERR_BUSY */
     unsigned version;
     bool is_over, is_begun; /* begun: what must be the first, or must be there, has come */
     const char *why;        /* it is corrupt, beside what the S2 stream says */
@@ -40,7 +41,7 @@ struct ArchiveReader {
 };
 
 /* At least n bytes that were not taken; borrowed until something else is wanted. ERR_AGAIN,
- * ERR_CORRUPT. */
+ * ERR_BUSY, ERR_CORRUPT. */
 MUST_CHECK Status archive_want(ArchiveReader *reader, size_t n, Slice *out_bytes);
 static inline void archive_take(ArchiveReader *reader, size_t n) {
     reader->at += n;

@@ -279,6 +279,27 @@ static void what_must_come_first_is_missed(void **state) {
     buf_done(&packed);
 }
 
+static void what_is_passed_over_is_decoded_in_steps(void **state) {
+    enum { MEBIBYTES = 8 };
+    static char zeros[MEBIBYTES << 20];
+    Buf tar = {0}, packed = {0};
+    ArchiveItem item;
+    Status status;
+    unsigned steps = 0;
+    put_member(&tar, "msgs/index.db", '0', slice_from(zeros, sizeof zeros));
+    put_member(&tar, "meta.inf", '0', LIT("{}"));
+    pack(&tar, &packed);
+    ArchiveReader *reader = archive_reader_new(LIT("S"));
+    archive_reader_feed(reader, buf_slice(&packed));
+    while ((status = archive_reader_next(reader, &item)) == ERR_BUSY)
+        steps++;
+    assert_int_equal(status, OK);
+    assert_int_equal(item.kind, ARCHIVE_CONFIG);
+    assert_in_range(steps, MEBIBYTES - 1, MEBIBYTES);
+    archive_reader_free(reader);
+    buf_done(&packed);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(version_2_is_read_as_it_is_written),
@@ -286,6 +307,7 @@ int main(void) {
         cmocka_unit_test(version_1_is_read_in_the_same_words),
         cmocka_unit_test(version_1_checks_its_sums),
         cmocka_unit_test(what_must_come_first_is_missed),
+        cmocka_unit_test(what_is_passed_over_is_decoded_in_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

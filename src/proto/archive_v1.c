@@ -55,6 +55,7 @@ static Status open_block(ArchiveReader *reader) {
                 return archive_fail(reader, "corrupt block");
             archive_take(reader, reader->left);
             reader->left = reader->plain.len;
+            reader->decoded += reader->plain.len;
             reader->is_block_packed = true;
         }
     }

@@ -114,11 +114,11 @@ static bool take_items(Restore *restore) {
         }
         if (stream_in_flight_bytes(restore->stream) > RESTORE_IN_FLIGHT_BYTES_MAX)
             return false; /* restore_completed goes on */
-        if (taken > RESTORE_BYTES_PER_TURN) {
+        Status status = taken > RESTORE_BYTES_PER_TURN ? ERR_BUSY : next_item(restore, &item);
+        if (status == ERR_BUSY) {
             worker_run_next_turn(restore->stream->group.home, &restore->task);
             return false;
         }
-        Status status = next_item(restore, &item);
         if (status == ERR_AGAIN)
             return true;
         if (status != OK) {
@@ -154,9 +154,12 @@ static void finish(Restore *restore) {
 
 static void run(Task *task) {
     Restore *restore = CONTAINER_OF(task, Restore, task);
+    Worker *home = restore->stream->group.home;
 
     if (restore->is_decided || !take_items(restore))
         return;
+    if (restore->replies.len) /* the client's time for the next piece begins with the answer */
+        timer_set(home, &restore->idle, home->now_ns + IDLE_NS);
     answer_pieces(restore);
     if (restore->end_call)
         finish(restore);

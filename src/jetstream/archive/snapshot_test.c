@@ -1,11 +1,15 @@
-/* Snapshots of a stream whose disk refuses reads. */
+/* Snapshots of a stream whose disk refuses reads, and a restore on a slow server. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
 
+#include "io/clock.h"
+#include "proto/archive.h"
+#include "proto/s2.h"
 #include "rig/world.h"
 #include "sim/disk_sim.h"
 
@@ -63,6 +67,41 @@ static void unreadable_messages_that_were_removed_meanwhile_are_left_out(void **
     assert_string_equal(end_snapshot(UINT32_MAX), LEFT_OUT);
 }
 
+/* The beginning of an archive, which takes some turns to decode. */
+static void send_long_piece(const char *subject) {
+    enum { BYTES = 6 * 1024 * 1024 };
+    static const char zeros[S2_WRITE_BYTES_MAX];
+    Buf head = {0}, piece = {0};
+    archive_write_magic(&head);
+    archive_write_head(&head, &(ArchiveEntry){.name = LIT("state.json"), .payload_len = BYTES + 1});
+    s2_write_magic(&piece);
+    s2_write_chunk(&piece, buf_slice(&head));
+    for (size_t at = 0; at < BYTES; at += sizeof zeros)
+        s2_write_chunk(&piece, slice_from(zeros, sizeof zeros));
+    Message message = {.subject = slice_of_text(subject),
+                       .reply = LIT("_INBOX.piece"),
+                       .payload = buf_slice(&piece)};
+    assert_int_equal(
+        bus_publish(bus_account(world.all[0]->bus, 0), message.subject, &message, NULL), 1);
+    buf_done(&head);
+    buf_done(&piece);
+}
+
+static void a_restore_waits_for_the_next_piece_from_its_answer_on(void **state) {
+    char subject[128];
+    const char *answer =
+        world_ask(API "STREAM.RESTORE.S", "{\"config\":{\"name\":\"S\"},\"state\":{}}");
+    assert_int_equal(sscanf(strstr(answer, "$JS.SNAPSHOT"), "%127[^\"]", subject), 1);
+    send_long_piece(subject);
+    world_step(3);
+    assert_int_equal(world.got_count, world.got_seen);
+    world.wall_ns += 4ll * NS_PER_S; /* the server stalls */
+    assert_non_null(strstr(world_next(), "_INBOX.piece"));
+    world.wall_ns += 4ll * NS_PER_S; /* the client does */
+    world_step(5);
+    assert_non_null(strstr(world_ask(subject, ""), "unexpected EOF"));
+}
+
 #define WORLD_TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -70,6 +109,7 @@ int main(void) {
         WORLD_TEST(a_read_that_fails_once_is_repeated),
         WORLD_TEST(messages_that_stay_unreadable_are_left_out),
         WORLD_TEST(unreadable_messages_that_were_removed_meanwhile_are_left_out),
+        WORLD_TEST(a_restore_waits_for_the_next_piece_from_its_answer_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -225,7 +225,11 @@ static void backup_listen(Backup *backup, const char *subject) {
 static void backup_read(Backup *backup) {
     ArchiveItem item;
     do {
-        assert_int_equal(archive_reader_next(backup->reader, &item), OK);
+        Status status;
+        do
+            status = archive_reader_next(backup->reader, &item);
+        while (status == ERR_BUSY);
+        assert_int_equal(status, OK);
         if (item.kind != ARCHIVE_CONSUMER)
             continue;
         Buf text = {0};
