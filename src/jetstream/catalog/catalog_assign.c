@@ -150,7 +150,7 @@ static void put_leader_first(const ApiCall *call, const Servers *all, uint32_t *
 
     for (size_t i = 0; i < found; i++) {
         uint32_t firsts = all->firsts[positions[i]];
-        if (catalog_is_online(catalog, servers[i]) &&
+        if (catalog_is_online(catalog, servers[i]) && !all->at[positions[i]].is_unfit &&
             (firsts < fewest || (firsts == fewest && servers[i] == asker))) {
             fewest = firsts;
             at = i;

@@ -234,6 +234,7 @@ size_t members_list(const Members *members, bool is_memory, uint64_t now_ns, Are
             .tags = member->tag_slices,
             .tag_count = member->tag_count,
             .is_online = is_heard,
+            .is_unfit = now_ns < atomic_count_get(&member->server->unfit_until_ns),
             .free_bytes = max_bytes,
             .lacks_storage = member->cluster && max_bytes == 0, /* once it has reported */
             .has_reported = member->state == MEMBER_ACTIVE && member->status.level != 0,

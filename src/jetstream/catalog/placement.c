@@ -102,6 +102,8 @@ static Slice unique_prefix(const PlacementAsk *ask) {
 static bool is_better(const PlacementServer *a, const PlacementServer *b) {
     if (a->is_online != b->is_online)
         return a->is_online;
+    if (a->is_unfit != b->is_unfit)
+        return b->is_unfit;
     if (a->lacks_account != b->lacks_account)
         return b->lacks_account;
     if (a->replicas != b->replicas)
