@@ -1,5 +1,6 @@
 /* The leader's side of a fill: it takes a snapshot between two entries and sends it, one chunk a
- * turn, as far as the follower has granted. It goes on with that when it loses the lead. */
+ * turn, as far as the follower has granted. It goes on with that when it loses the lead, unless its
+ * disk hangs. */
 #include "base/mem.h"
 #include "io/clock.h"
 #include "journal/replica_private.h"
@@ -240,9 +241,17 @@ void fill_sender_on_ask(Replica *replica, const ConsensusMessage *ask) {
         on_heard(sender_new(replica, ask));
 }
 
+/* The follower pings after a second without a chunk. It has room for one, and the next leader may
+ * read faster. */
+static bool is_stuck(const FillSender *sender, const ConsensusMessage *ack) {
+    return ack->index && !sender->replica->is_leading && !sender->has_last &&
+           ack->hint == sender->made && sender->made < sender->granted;
+}
+
 void fill_sender_on_ack(Replica *replica, const ConsensusMessage *ack) {
     FillSender *sender = find(replica, ack->from);
-    if (!sender || sender->request != ack->request || ack->hint > sender->made) {
+    if (!sender || sender->request != ack->request || ack->hint > sender->made ||
+        is_stuck(sender, ack)) {
         if (!ack->is_forced)
             reject(replica, ack->from, ack->request);
         return;

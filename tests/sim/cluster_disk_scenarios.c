@@ -1,5 +1,6 @@
 /* Runs in which disks are slow, hang or fail for long. The cluster must serve meanwhile. */
 #include "cluster_stage.h"
+#include "jetstream/call/group_view.h"
 
 /* ---- slow and hanging disks ---- */
 
@@ -50,6 +51,30 @@ static void disk_of_a_follower_hangs(void) {
     cluster_finish();
 }
 
+/* A replica that joins has fill_index 1 until its snapshot begins. */
+static bool is_being_filled(unsigned n) {
+    const Stream *stream = server_stream(n, book->name);
+    return stream && stream->group.fill_index > 1;
+}
+
+/* A goes on with the fill when it has lost the lead, but cannot read. */
+static void disk_hangs_in_a_fill(void) {
+    begin(4);
+    unsigned spare = 6 - a - b - c;
+    publish(a, book, 400);
+    restart(a, END_STOP); /* its messages are on disk only */
+    give_lead_to(a);
+    (void)client_remove_peer(b, book, c);
+    for (unsigned ms = 0; ms < SETTLE_MS && !is_being_filled(spare); ms++)
+        world_step(1);
+    world.servers[a].is_disk_stalled = true;
+    publish_within(b, book, SETTLE_MS);
+    world_run(ELECTIONS_MS);
+    if (is_being_filled(spare))
+        seed_fail("a fill waits for a former leader whose disk hangs");
+    cluster_finish();
+}
+
 /* A vote takes longer than an election time-out. */
 static void voter_has_a_slow_disk(void) {
     enum { ELECTED_MS = 60 * 1000 };
@@ -91,7 +116,21 @@ static void new_replica_replies_late(void) {
     cluster_finish();
 }
 
-/* ---- disks that lose data ---- */
+/* ---- disks that fail, or lose data ---- */
+
+static void new_streams_avoid_a_failed_disk(void) {
+    begin(3);
+    machine_enter(c);
+    disk_sim_fail_for(1, UINT32_MAX);
+    publish(a, book, 1);
+    world_run(ELECTIONS_MS);
+    for (unsigned i = 0; i < 2 * world.count; i++) {
+        Book *single = client_new_book(BOOK_LOG, 1);
+        must(client_create(a, single), "a create");
+        publish(b, single, 1);
+    }
+    cluster_finish();
+}
 
 /* C tells B that it has lost the end of its log. B then writes more than it lost, and restarts. */
 static void store_forgets_that_it_has_forgotten(void) {
@@ -184,14 +223,52 @@ static void minority_suffers(void) {
     cluster_finish();
 }
 
+static bool is_replaced(unsigned n) {
+    ConsensusMember members[SERVERS_MAX];
+    unsigned leader = watch_leader_of(book), voters = 0;
+    if (leader == NOBODY || leader == n)
+        return false;
+    const Stream *stream = server_stream(leader, book->name);
+    size_t count = journal_members(&stream->group, members, SERVERS_MAX);
+    for (size_t i = 0; i < count && i < SERVERS_MAX; i++) {
+        Slice name = replica_server_name(stream->js, members[i].replica);
+        voters +=
+            !members[i].is_learner && !slice_equal(name, slice_of_text(world.servers[n].name));
+    }
+    return count == 3 && voters == 3;
+}
+
+/* An operator replaces the replica of a server while its fault lasts. */
+static void sufferer_is_replaced(void) {
+    enum { REPLACED_MS = 60 * 1000 };
+    begin(4 + pick(2));
+    unsigned victim = pick(2) ? a : b;
+    if (pick(2))
+        (void)client_remove_peer(c, book, victim);
+    work(pick(4));
+    suffer(victim);
+    work(pick(40));
+    for (uint64_t until_ms = world.now_ms + REPLACED_MS; !is_replaced(victim);) {
+        if (world.now_ms > until_ms)
+            seed_fail("the replica on n%u is not replaced", victim);
+        (void)client_wait(client_remove_peer(c, book, victim));
+        work(20);
+    }
+    must_soon(client_publish, c, book, "a publish");
+    cluster_finish();
+}
+
 const ClusterScenario cluster_disk_scenarios[] = {
     SCENARIO(disk_of_the_leader_hangs),
     SCENARIO(disk_of_the_meta_leader_hangs),
     SCENARIO(all_disks_hang),
     SCENARIO(disk_of_a_follower_hangs),
+    SCENARIO(disk_hangs_in_a_fill),
     SCENARIO(voter_has_a_slow_disk),
     SCENARIO(new_replica_replies_late),
+    SCENARIO(new_streams_avoid_a_failed_disk),
     SCENARIO(store_forgets_that_it_has_forgotten),
     SCENARIO(minority_suffers),
+    SCENARIO(sufferer_is_replaced),
     {0},
 };
