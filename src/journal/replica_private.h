@@ -195,7 +195,8 @@ typedef struct Replica {
     ReplicaFetch *fetch; /* of what is to be applied; NULL: none */
     ReplicaFetch *send_fetch;
     uint64_t send_index; /* it is being read */
-    bool is_send_fetched, is_send_rotten;
+    bool is_send_fetched;
+    Status send_status;
     /* The tail is appended again, as it holds the floor back. */
     uint64_t reappend_next; /* the next entry to be written; 0: none */
     struct {
@@ -332,7 +333,8 @@ void replica_on_reappended(Replica *replica, const Record *record, LogPosition p
 
 /* replica_send.c */
 uint64_t replica_sendable(Replica *replica, uint64_t first, uint64_t last);
-/* The records to be sent are read, so the engine may ask again. False: the replica is damaged. */
+/* The records to be sent are read, so the engine may ask again. False: they cannot be read; the
+ * replica is damaged, or the next reply to a heartbeat tries again. */
 bool replica_end_fetch(Replica *replica);
 void replica_send(Replica *replica, const ConsensusMessage *message);
 /* A message that is not the engine's (replica_fill.h); message.to 0: to all other members. Keeps a

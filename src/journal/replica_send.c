@@ -18,21 +18,25 @@ struct Outbox {
 /* This may run inside a call of the engine, so the engine hears of it later. */
 static void on_fetched(Replica *replica, Status status) {
     replica->is_send_fetched = true;
-    replica->is_send_rotten = status == ERR_CORRUPT;
+    replica->send_status = status;
     replica_schedule(replica);
 }
 
-/* What was applied long ago may be gone, or rotten: then nobody gets it from here. */
+/* What was applied long ago may be gone, rotten or on a bad sector: then nobody gets it from here,
+ * and a late follower gets a snapshot. */
 bool replica_end_fetch(Replica *replica) {
-    uint64_t index = replica->send_index;
+    uint64_t index = replica->send_index, applied = replica->group->index_applied;
     replica->is_send_fetched = false;
-    if (!replica->is_send_rotten || index < replica_tail_first(&replica->tail) ||
+    if (replica->send_status == OK || index < replica_tail_first(&replica->tail) ||
         index > replica_tail_last(&replica->tail))
         return true;
     replica_forget(replica, replica_place_of(replica, index)->place + 1);
     if (index < replica_tail_first(&replica->tail))
         return true;
-    replica_damage(replica, "an entry cannot be read");
+    if (replica->send_status == ERR_CORRUPT)
+        replica_damage(replica, "an entry cannot be read");
+    else if (index <= applied && replica->index_saved < applied)
+        (void)journal_want_checkpoint(replica->journal); /* then the entry may be forgotten */
     return false;
 }
 

@@ -132,6 +132,32 @@ static void new_streams_avoid_a_failed_disk(void) {
     cluster_finish();
 }
 
+/* The entries that C lacks lie on bad sectors. A snapshot does without them. */
+static void leader_cannot_read_its_log(void) {
+    world.checkpoint_bytes = UINT64_C(1) << 30;
+    world.is_never_cleaned = true;
+    begin(3);
+    server_end(c, END_KILL);
+    publish(a, book, 40);
+    must(client_ask(a, book, "$JS.API.STREAM.PURGE.S0", ""), "a purge");
+    book->purge_asked = book->last_seq + 1;
+    for (unsigned i = 0; i < 2; i++) {
+        checkpoint(i ? a : b);
+        restart(i ? a : b, END_STOP);
+    }
+    publish_within(a, book, SETTLE_MS);
+    a = watch_leader_of(book);
+    machine_enter(a);
+    disk_sim_fail_reads(1, UINT64_MAX);
+    server_start(c);
+    world_run(ELECTIONS_MS);
+    if (server_stream(c, book->name)->state.last_seq < book->last_seq)
+        seed_fail("a follower waits for entries that its leader cannot read");
+    machine_enter(a);
+    disk_sim_fail_reads(0, 0);
+    cluster_finish();
+}
+
 /* C tells B that it has lost the end of its log. B then writes more than it lost, and restarts. */
 static void store_forgets_that_it_has_forgotten(void) {
     world.checkpoint_bytes = UINT64_C(1) << 30;
@@ -267,6 +293,7 @@ const ClusterScenario cluster_disk_scenarios[] = {
     SCENARIO(voter_has_a_slow_disk),
     SCENARIO(new_replica_replies_late),
     SCENARIO(new_streams_avoid_a_failed_disk),
+    SCENARIO(leader_cannot_read_its_log),
     SCENARIO(store_forgets_that_it_has_forgotten),
     SCENARIO(minority_suffers),
     SCENARIO(sufferer_is_replaced),
