@@ -71,13 +71,16 @@ static void refuse_for(LeafGuest *guest, const char *reason) {
     const Leafnodes *main = guest->guests->main;
     const LeafHello *hello = &guest->hello;
     bool has_key = hello->nkey.len && !nkey_looks_secret(hello->nkey);
+    /* A remote sends the token in its URL as a user too. */
+    const bool is_token = hello->user.len && slice_equal(hello->user, hello->auth_token);
+    const Slice user = is_token ? LIT("[REDACTED]") : hello->user;
     GUEST_LOG(guest, LOG_ERROR, "authentication error - %s \"%.*s\"", has_key ? "Nkey" : "User",
-              SLICE_ARG(has_key ? hello->nkey : hello->user));
+              SLICE_ARG(has_key ? hello->nkey : user));
     if (main->events.on_refuse) {
         const LeafInfo info = {.id = guest->id,
                                .name = hello->name,
                                .ip = slice_of_text(guest->ip),
-                               .user = hello->user,
+                               .user = user,
                                .version = hello->version,
                                .port = guest->port,
                                .start_ns = guest->start_ns};

@@ -1,7 +1,7 @@
 """Who gets in: secrets from the environment, hashes, and many who guess."""
 import os, subprocess, tempfile
 from run import test
-from server import HANG_S, Server
+from server import HANG_S, Server, free_port, until
 from wire import Closed, Wire
 
 SECRET = "%s04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"  # "secret"
@@ -44,6 +44,16 @@ def a_secret_under_a_wrong_name_is_not_traced(context):
             assert not enters(server, user="u", **{name: "sesame"})
         server.stop()
         assert "[REDACTED]" in server.log_text() and "sesame" not in server.log_text()
+
+
+@test()
+def the_token_of_a_refused_leafnode_is_not_logged(context):
+    port = free_port()
+    door = f'authorization {{ token: right }}\nleafnodes {{ listen: "127.0.0.1:{port}" }}\n'
+    remote = f'leafnodes {{ remotes: [ {{ url: "nats://sesame@127.0.0.1:{port}" }} ] }}\n'
+    with Server(context.binary, conf=door, jetstream=False) as hub, Server(context.binary, conf=remote, jetstream=False):
+        until(lambda: "authentication error" in hub.log_text(), hub.log_text)
+        assert "sesame" not in hub.log_text()
 
 
 @test()
