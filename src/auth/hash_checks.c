@@ -1,8 +1,7 @@
 #include "auth/hash_checks.h"
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
+#include <sodium.h>
 #include <string.h>
 
 #include "auth/auth.h"
@@ -17,7 +16,7 @@
 #include "io/process.h"
 #include "io/thread.h"
 
-enum { DIGEST_BYTES = 32, KEY_BYTES = 32 };
+enum { DIGEST_BYTES = crypto_auth_hmacsha256_BYTES, KEY_BYTES = crypto_auth_hmacsha256_KEYBYTES };
 
 /* An answer, found by the keyed digest of hash and secret. */
 typedef struct Answer {
@@ -206,7 +205,6 @@ HashCheck *hash_checks_ask(HashChecks *checks, Worker *home, const HashQuestion 
     HashCheck *check =
         mem_zalloc(sizeof *check + secret_end + question->user.len + question->address.len);
     char *to = check->bytes;
-    unsigned len = 0;
 
     /* The length keeps hash and secret apart in the digest. */
     (void)bytes_keep(&to, slice_from((const char *)&hash_len, sizeof hash_len));
@@ -218,9 +216,7 @@ HashCheck *hash_checks_ask(HashChecks *checks, Worker *home, const HashQuestion 
     check->question.address = bytes_keep(&to, question->address);
     check->secret_end = secret_end;
     check->who = hash_slice(who);
-    const void *digest = HMAC(EVP_sha256(), checks->key, KEY_BYTES, (uint8_t *)check->bytes,
-                              secret_end, check->digest, &len);
-    ASSERT(digest != NULL && len == DIGEST_BYTES);
+    (void)crypto_auth_hmacsha256(check->digest, (uint8_t *)check->bytes, secret_end, checks->key);
     check->checks = checks;
     check->asker_home = home;
     check->mail.arrive = question_arrives;

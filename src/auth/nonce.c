@@ -2,10 +2,8 @@
 
 #include <string.h>
 
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
+#include <sodium.h>
 
-#include "base/assert.h"
 #include "base/buf.h"
 #include "io/process.h"
 #include "proto/base64.h"
@@ -18,13 +16,12 @@ void nonce_secret_new(NonceSecret *out) {
 }
 
 void nonce_write(const NonceSecret *secret, uint64_t connection, char out[NONCE_LEN]) {
-    unsigned char hash[EVP_MAX_MD_SIZE];
-    unsigned len = 0;
+    unsigned char hash[crypto_auth_hmacsha256_BYTES];
     Buf text = {0};
 
-    const void *done = HMAC(EVP_sha256(), secret->bytes, sizeof secret->bytes,
-                            (const unsigned char *)&connection, sizeof connection, hash, &len);
-    ASSERT(done != NULL && len >= NONCE_BYTES);
+    _Static_assert(sizeof secret->bytes == crypto_auth_hmacsha256_KEYBYTES, "the key of the HMAC");
+    (void)crypto_auth_hmacsha256(hash, (const unsigned char *)&connection, sizeof connection,
+                                 secret->bytes);
     base64_write_url(&text, slice_from(hash, NONCE_BYTES));
     memcpy(out, text.ptr, NONCE_LEN);
     buf_done(&text);

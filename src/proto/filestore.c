@@ -1,7 +1,7 @@
 #include "proto/filestore.h"
 
 #include <assert.h>
-#include <openssl/sha.h>
+#include <sodium.h>
 
 #include "proto/archive_private.h"
 #include "proto/highway.h"
@@ -28,7 +28,7 @@ static uint64_t get(const char *from, unsigned bytes) {
 /* ---- checksums ---- */
 
 void filestore_key(Slice text, uint8_t key[FILESTORE_KEY_BYTES]) {
-    (void)SHA256((const unsigned char *)text.ptr, text.len, key);
+    (void)crypto_hash_sha256(key, (const unsigned char *)text.ptr, text.len);
 }
 
 uint64_t filestore_sum(const uint8_t key[FILESTORE_KEY_BYTES], Slice bytes) {

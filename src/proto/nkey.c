@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include <openssl/evp.h>
+#include <sodium.h>
 
 /* prefix, key, CRC16 with the low byte first; seeds have a prefix of two bytes, the first five bits
  * of which say that they are secret */
@@ -43,13 +44,11 @@ void nkey_write_public(NkeyKind kind, const uint8_t key[NKEY_BYTES], char out[NK
 
 Status nkey_public_of_seed(NkeyKind kind, const uint8_t seed[NKEY_BYTES],
                            char out[NKEY_TEXT_LEN + 1]) {
-    uint8_t key[NKEY_BYTES];
-    size_t len = sizeof key;
-    EVP_PKEY *pair = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, NKEY_BYTES);
-    bool is_good =
-        pair != NULL && EVP_PKEY_get_raw_public_key(pair, key, &len) == 1 && len == sizeof key;
+    uint8_t key[NKEY_BYTES], secret[crypto_sign_SECRETKEYBYTES];
+    /* Every server needs an id, also where OpenSSL offers no Ed25519 (FIPS). */
+    bool is_good = crypto_sign_seed_keypair(key, secret, seed) == 0;
 
-    EVP_PKEY_free(pair);
+    sodium_memzero(secret, sizeof secret);
     if (!is_good)
         return ERR_UNSUPPORTED;
     nkey_write_public(kind, key, out);

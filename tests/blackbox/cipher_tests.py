@@ -1,5 +1,5 @@
 """Encryption at rest: keys at a start and at a reload, what stands on disk, tools without and with the key."""
-import glob, hashlib, json, os, re, shutil, signal, subprocess
+import glob, hashlib, json, os, re, shutil, signal, subprocess, tempfile
 
 from run import test
 from server import HANG_S, Server
@@ -210,3 +210,22 @@ def what_is_no_cipher_and_no_key_is_refused(context):
             server.close()
     with Server(context.binary, jetstream=' key: ""\n prev_key: old\n') as server:
         assert "Encryption" not in server.log_text()
+
+
+@test()
+def what_openssl_does_not_offer_is_refused_and_the_rest_runs(context):
+    users = """authorization { users: [
+      { user: u, password: "$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW" }
+      { nkey: UBOTCPXO54Q75GFJZT6VIK3ZCN4GIVDIKDU246INK7N2PZNSD4776BDG } ] }\n"""
+    with tempfile.NamedTemporaryFile("w") as file:
+        file.write("openssl_conf = all\n[all]\nalg_section = algorithms\n[algorithms]\ndefault_properties = fips=yes\n")
+        file.flush()
+        env = {"OPENSSL_CONF": file.name}  # without the FIPS provider, it offers nothing
+        with Server(context.binary, conf=users, env=env) as server, Wire(server.port, {"user": "u", "pass": "secret"}) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S"})
+            assert json.loads(wire.request("S", "x" * 100_000).data)["seq"] == 1
+        try:
+            with Server(context.binary, jetstream=block("k", cipher="chacha"), env=env):
+                raise AssertionError("it started")
+        except RuntimeError as why:
+            assert "OpenSSL" in str(why), why

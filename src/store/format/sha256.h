@@ -1,4 +1,4 @@
-/* SHA-256, by OpenSSL. */
+/* SHA-256 of short texts. It cannot fail, however OpenSSL is configured. */
 #pragma once
 
 #include <stdint.h>
@@ -7,5 +7,4 @@
 
 enum { SHA256_BYTES = 32 };
 
-/* About 1.9 GB/s where the processor has instructions for it. */
 void sha256(Slice bytes, uint8_t out_hash[SHA256_BYTES]);
