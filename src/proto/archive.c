@@ -9,6 +9,8 @@
 
 /* S2 makes 4 MiB of a few bytes, so what was fed does not bound the time of a call. */
 enum { STEP_BYTES = 1024 * 1024 };
+/* The first plain bytes come within S2's identifier and its largest chunk. */
+enum { START_BYTES_MAX = 10 + 4 + (1 << 24) - 1 };
 
 static const Slice magic = LIT("NATSARC1");
 static const Slice consumer_prefix = LIT("consumers/");
@@ -58,6 +60,7 @@ void archive_reader_free(ArchiveReader *reader) {
 }
 
 void archive_reader_feed(ArchiveReader *reader, Slice bytes) {
+    reader->fed += bytes.len;
     if (!reader->is_over)
         s2_reader_feed(&reader->s2, bytes);
 }
@@ -310,6 +313,8 @@ static Status v2_next(ArchiveReader *reader, ArchiveItem *item) {
 static Status find_version(ArchiveReader *reader) {
     Slice bytes;
     Status status = archive_want(reader, magic.len, &bytes);
+    if (status == ERR_AGAIN && reader->fed >= START_BYTES_MAX)
+        return archive_fail(reader, "snapshot format not detected within size limit");
     if (status != OK)
         return status;
     reader->version = slice_starts_with(bytes, magic) ? 2 : 1;

@@ -15,6 +15,7 @@ struct ArchiveReader {
     Buf window; /* plain bytes; those before at are taken */
     size_t at;
     size_t decoded; /* plain bytes since the last ERR_BUSY */
+    uint64_t fed;   /* bytes of the S2 stream so far */
     unsigned version;
     bool is_over, is_begun; /* begun: what must be the first, or must be there, has come */
     const char *why;        /* it is corrupt, beside what the S2 stream says */

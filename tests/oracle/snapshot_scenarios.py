@@ -138,6 +138,17 @@ def restore_of_a_cut_archive(trial):
 
 
 @scenario()
+def restore_of_padding_alone(trial):
+    subject = begin(trial, "S")
+    padding = b"\xfe\x00\x00\x08" + bytes(1 << 19)
+    for piece in (b"\xff\x06\x00\x00S2sTwO", *[padding] * 40, ""):
+        if answer := trial.main.request(subject, piece).data:
+            break
+    trial.note(answer)
+    trial.api("STREAM.INFO.S")
+
+
+@scenario()
 def restore_of_a_stream(trial):
     whole = archive_of(trial)
     trial.main.api("STREAM.DELETE.S")
