@@ -182,3 +182,16 @@ def a_value_that_expired_since_the_backup_ends_as_in_the_running_bucket(context)
                     until(lambda n=name: held(wire, n) == wanted[n], lambda n=name: (held(wire, n), wanted[n]))
             other.kill()
             other.start()
+
+
+@test()
+def a_stream_of_three_replicas_is_restored_with_one_on_a_single_server(context):
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", CONFIG)
+        wire.request("s.x", "one")
+        response, whole, _ = archive.snapshot(wire, "S")
+        wire.api("STREAM.DELETE.S")
+        config = {**response["config"], "num_replicas": 3}
+        answer = archive.restore(wire, "S", whole, config, response["state"])
+        assert (answer["config"]["num_replicas"], answer["state"]["messages"]) == (1, 1), answer
+        until(lambda: "replica" in server.log_text(), server.log_text)
