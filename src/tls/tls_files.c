@@ -32,12 +32,26 @@ static Status fail(Buf *error, const PemFile *file, const char *why) {
     return ERR_SYNTAX;
 }
 
-/* What Windows writes as "Unicode". */
+/* UTF-16, which Windows calls "Unicode". */
 static void narrow(PemFile *file) {
+    const bool is_big_endian = file->text[0] == '\xFE';
     size_t at = 0;
     for (size_t i = 2; i + 1 < file->len; i += 2)
-        file->text[at++] = file->text[i];
+        file->text[at++] = file->text[i + is_big_endian];
+    OPENSSL_cleanse(file->text + at, file->len - at);
     file->len = at;
+}
+
+static bool is_der(const PemFile *file) {
+    return file->text[0] == 0x30 &&
+           slice_find_slice(slice_from(file->text, file->len), LIT("-----BEGIN ")) == file->len;
+}
+
+/* OpenSSL knows no line that ends with CR alone. */
+static void end_lines(PemFile *file) {
+    for (size_t i = 0; i < file->len; i++)
+        if (file->text[i] == '\r' && (i + 1 == file->len || file->text[i + 1] != '\n'))
+            file->text[i] = '\n';
 }
 
 static Status pem_open(Slice path, Buf *error, PemFile *file) {
@@ -50,18 +64,16 @@ static Status pem_open(Slice path, Buf *error, PemFile *file) {
         buf_printf(error, "open %s: %c%s", file->path, known[0] | 0x20, known + 1);
         return status == ERR_FULL ? ERR_SYNTAX : ERR_NOT_FOUND;
     }
-    if (file->len >= 2 && memcmp(file->text, "\xFF\xFE", 2) == 0)
+    if (file->len >= 2 &&
+        (memcmp(file->text, "\xFF\xFE", 2) == 0 || memcmp(file->text, "\xFE\xFF", 2) == 0))
         narrow(file);
     size_t skip = file->len >= 3 && memcmp(file->text, "\xEF\xBB\xBF", 3) == 0 ? 3 : 0;
     if (file->len == skip)
         return fail(error, file, "the file is empty");
+    if (!is_der(file))
+        end_lines(file);
     file->bio = BIO_new_mem_buf(file->text + skip, (int)(file->len - skip));
     return OK;
-}
-
-static bool is_der(const PemFile *file) {
-    return file->text[0] == 0x30 &&
-           slice_find_slice(slice_from(file->text, file->len), LIT("-----BEGIN ")) == file->len;
 }
 
 static X509 *next_cert(PemFile *file) {

@@ -250,6 +250,8 @@ def files_are_taken_as_people_have_them(context):
         pem, key = certs.read("server.pem"), certs.read("server.key")
         good = {"crlf": (pem.replace("\n", "\r\n"), key.replace("\n", "\r\n")), "mark": ("\ufeff" + pem, "\ufeff" + key),
                 "wide": (pem.encode("utf-16"), key.encode("utf-16")), "chain": (f"A server\n{pem}{certs.read('ca.pem')}", key), "one": (pem + key, pem + key)}
+        good["cr"] = (pem.replace("\n", "\r"), key.replace("\n", "\r"))
+        good["big"] = (("\ufeff" + pem).encode("utf-16-be"), ("\ufeff" + key).encode("utf-16-be"))
         for name, (cert, secret) in good.items():
             certs.write(f"{name}.pem", cert.encode() if isinstance(cert, str) else cert)
             certs.write(f"{name}.key", secret.encode() if isinstance(secret, str) else secret)
