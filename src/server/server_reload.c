@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "server/config/moved_doors.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
 
@@ -208,6 +209,9 @@ Status server_reload(Server *server, Buf *out_error) {
     }
     if (status == OK) {
         keep_ports(server, now);
+        status = moved_doors_check(server->options, now, &error);
+    }
+    if (status == OK) {
         options_compare(server->options, now, &restart, &changed);
         server_compare_leafnodes(server, now, &restart);
         server_compare_cluster(server, now, &restart);

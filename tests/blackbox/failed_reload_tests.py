@@ -4,6 +4,7 @@ import json
 import os
 import signal
 
+from resolver_tests import reload
 from run import test
 from server import Server, until
 from tls_tests import is_refused, made, trusting
@@ -67,3 +68,17 @@ def requests_to_the_system_wait_in_a_bounded_queue_for_each_account(context):
                 for _ in range(500):
                     a.pub("$SYS.REQ.ACCOUNT.PING.STATZ", '{"server_name": "other"}', reply="nobody")
                 assert "error" not in json.loads(a.request("$SYS.REQ.ACCOUNT.PING.STATZ").data)
+
+
+@test()
+def a_door_that_stays_open_until_a_restart_keeps_its_login(context):
+    login = 'listen: "127.0.0.1:-1", authorization { user: a, password: pw }'
+    doors = [f"leafnodes {{ {login} }}\n", f"cluster {{ name: c, {login} }}\n", f"mqtt {{ {login} }}\n"]
+    doors.append(f"websocket {{ no_tls: true, {login} }}\n")
+    with Server(context.binary, "server_name: s\n" + "".join(doors), jetstream=False) as server:
+        whole = conf_of(server)
+        for door in doors:
+            name = door.split()[0]
+            reload(server, whole.replace(door, ""), " server configuration")
+            assert f"the door for {name} would stay open" in server.log_text(), server.log_text()
+        reload(server, whole.replace(login, 'listen: "127.0.0.1:-1"'), "Reloaded server configuration")

@@ -8,6 +8,7 @@ options_sources = files(
   'example.c',
   'feature_flags.c',
   'import_grants.c',
+  'moved_doors.c',
   'near_name.c',
   'odd_texts.c',
   'options.c',

@@ -1,0 +1,62 @@
+#include "server/config/moved_doors.h"
+
+enum { GUARD_TLS = 1, GUARD_CERTIFICATE = 2, GUARD_LOGIN = 4 };
+
+typedef struct Door {
+    const char *name;
+    Slice host;
+    int64_t port;
+    unsigned guards;
+} Door;
+
+enum { DOORS = 5 };
+
+static unsigned guards_of(const TlsOptions *tls, bool has_login) {
+    return (tls->is_set ? GUARD_TLS : 0u) | (tls->verify ? GUARD_CERTIFICATE : 0u) |
+           (has_login ? GUARD_LOGIN : 0u);
+}
+
+/* Without a login of its own, a door takes those of clients. */
+static bool has_login(const DoorLogin *login, bool of_clients) {
+    return login->user.len > 0 || login->token.len > 0 || of_clients;
+}
+
+static void list_doors(const Options *options, Door out[DOORS]) {
+    const AuthorizationOptions *auth = &options->authorization;
+    const WebSocketServerOptions *web = &options->websocket;
+    const MqttOptions *mqtt = &options->mqtt;
+    const LeafOptions *leaf = &options->leafnodes;
+    const ClusterOptions *cluster = &options->cluster;
+    const bool of_clients = (auth->users.len > 0 && options->no_auth_user.len == 0) ||
+                            auth->token.len > 0 || auth->callout.issuer.len > 0 ||
+                            operator_is_set(&options->operators);
+    const bool of_leaf = leaf->user.len > 0 || leaf->key.len > 0 || leaf->user_count > 0;
+
+    out[0] = (Door){"clients", options->host, options->port, guards_of(&options->tls, of_clients)};
+    out[1] = (Door){"websocket", web->host, web->port,
+                    guards_of(&web->tls, has_login(&web->login, of_clients))};
+    out[2] = (Door){"mqtt", mqtt->host, mqtt->port,
+                    guards_of(&mqtt->tls, has_login(&mqtt->login, of_clients))};
+    out[3] =
+        (Door){"leafnodes", leaf->host, leaf->port, guards_of(&leaf->tls, of_leaf || of_clients)};
+    out[4] = (Door){"cluster", cluster->host, cluster->port,
+                    guards_of(&cluster->tls, cluster->user.len > 0)};
+}
+
+Status moved_doors_check(const Options *old, const Options *now, Buf *out_error) {
+    Door before[DOORS], after[DOORS];
+    list_doors(old, before);
+    list_doors(now, after);
+    for (size_t i = 0; i < DOORS; i++) {
+        const Door *a = &before[i], *b = &after[i];
+        bool is_moved = a->port != 0 && (a->port != b->port || !slice_equal(a->host, b->host));
+        if (is_moved && (a->guards & ~b->guards) != 0) {
+            buf_printf(out_error,
+                       "config reload not supported: the door for %s would stay open at its old "
+                       "address without its TLS or login; restart the server",
+                       a->name);
+            return ERR_UNSUPPORTED;
+        }
+    }
+    return OK;
+}
