@@ -53,7 +53,7 @@ static size_t count_bytes(const SubjectRules *rules) {
 /* "subject" or "subject queue". */
 static bool parse_rule(Slice text, bool takes_queue, Rule *out_rule) {
     Slice rest = slice_trim(text);
-    size_t blank = slice_find(rest, ' ');
+    size_t blank = slice_find(slice_first(rest, slice_find(rest, '\t')), ' ');
     out_rule->subject = slice_first(rest, blank);
     out_rule->queue = slice_trim(slice_from_at(rest, blank));
     if (!subject_is_valid(out_rule->subject))

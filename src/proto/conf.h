@@ -56,7 +56,8 @@ struct ConfValue {
     Slice key;                    /* in a map: as written */
     Slice factored;               /* an integer with a letter behind it, as written: "2m" */
     const ConfVariable *variable; /* NULL: the value stands in the file */
-    ConfValue *next;              /* in its map or array */
+    const ConfValue *replaced; /* a map or array of the same key, which nothing has used; or NULL */
+    ConfValue *next;           /* in its map or array */
     union {
         Slice text;
         bool flag;

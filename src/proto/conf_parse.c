@@ -567,6 +567,7 @@ static bool resolve_variable(Parser *parser, ConfValue *value) {
     found->was_used = true;
     *value = *found;
     value->next = NULL;
+    value->replaced = NULL;
     value->was_used = false;
     if (value->variable == NULL) {
         ConfVariable *variable = arena_zalloc(scan->conf->arena, sizeof *variable);

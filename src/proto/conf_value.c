@@ -97,6 +97,8 @@ void conf_map_put(Conf *conf, ConfValue *map, ConfValue *value) {
         map->weight += value->weight - old->weight;
         if (map->height <= value->height)
             map->height = value->height + 1;
+        if (!was_used && (old->type == CONF_MAP || old->type == CONF_ARRAY) && old->list.count > 0)
+            value->replaced = memcpy(arena_alloc(conf->arena, sizeof *old), old, sizeof *old);
         *old = *value;
         old->next = next;
         old->was_used |= was_used;

@@ -142,6 +142,8 @@ void check_exports(OptionsReader *reader);
 DirectiveHandler read_callout;
 /* Of options_logins.c. read_door_login: a door's authorization block, into a DoorLogin. */
 DirectiveHandler read_door_login, read_proxies;
+/* Notes the parts of logins that have no effect, as in nats-server. After the command line. */
+void options_note_odd_logins(Options *options);
 /* False without a key, after an error was noted unless it is just empty. whose: "a user". */
 bool reader_public_key(OptionsReader *reader, const ConfValue *value, NkeyKind kind,
                        const char *whose, Slice *out_key);

@@ -46,6 +46,7 @@ options_tests = [
   'command_line_test',
   'options_cluster_test',
   'options_test',
+  'options_traps_test',
 ]
 foreach name : options_tests
   test(name, executable(name, name + '.c', dependencies: [options_dep, cmocka]), suite: 'unit')

@@ -31,13 +31,33 @@ static const char *oddity_of(Slice text) {
     return NULL;
 }
 
+static void begin_note(Buf *out, const ConfValue *value, Slice key) {
+    buf_printf(out, "%.*s:%u:%u: \"%.*s\" ", SLICE_ARG(value->file), value->line, value->column,
+               SLICE_ARG(key));
+}
+
+static void note_value(Buf *out, const ConfValue *value, Slice key) {
+    const char *oddity = value->type == CONF_STRING ? oddity_of(value->text) : NULL;
+    const ConfValue *replaced = value->replaced;
+    if (oddity != NULL) {
+        begin_note(out, value, key);
+        buf_printf(out, "%s\n", oddity);
+    }
+    if (value->type == CONF_STRING && value->text.len == 0 && value->variable != NULL &&
+        value->variable->is_environment) {
+        begin_note(out, value, key);
+        buf_printf(out, "is empty, since variable '%.*s' is\n", SLICE_ARG(value->variable->name));
+    }
+    if (replaced != NULL) {
+        begin_note(out, value, key);
+        buf_printf(out, "replaces the one at %.*s:%u:%u: blocks and lists are not merged\n",
+                   SLICE_ARG(replaced->file), replaced->line, replaced->column);
+    }
+}
+
 void options_note_odd_texts(Options *options, const ConfValue *parent) {
     for (const ConfValue *value = parent->list.first; value != NULL; value = value->next) {
-        Slice key = value->key.len > 0 ? value->key : parent->key;
-        const char *oddity = value->type == CONF_STRING ? oddity_of(value->text) : NULL;
-        if (oddity != NULL)
-            buf_printf(&options->oddities, "%.*s:%u:%u: \"%.*s\" %s\n", SLICE_ARG(value->file),
-                       value->line, value->column, SLICE_ARG(key), oddity);
+        note_value(&options->oddities, value, value->key.len > 0 ? value->key : parent->key);
         if (value->type == CONF_ARRAY || value->type == CONF_MAP)
             options_note_odd_texts(options, value);
     }

@@ -158,9 +158,10 @@ static void add_fixed_accounts(OptionsReader *reader, const Options *previous) {
             options->system_account = value->text;
     (void)reader_account(reader, LIT("$G"));
     /* Of a reload's other name options_compare tells that it waits for a restart. */
-    (void)reader_account(
-        reader, previous ? arena_copy(options->arena, previous->accounts.at[ACCOUNT_SYSTEM].name)
-                         : options->system_account);
+    Slice system = previous ? arena_copy(options->arena, previous->accounts.at[ACCOUNT_SYSTEM].name)
+                            : options->system_account;
+    /* $G has its index already, and no account of the file may get the one of the system. */
+    (void)reader_account(reader, slice_equal(system, LIT("$G")) ? LIT("$SYS") : system);
     for (size_t i = ACCOUNT_SYSTEM + 1; previous != NULL && i < previous->accounts.len; i++)
         (void)reader_account(reader, arena_copy(options->arena, previous->accounts.at[i].name));
 }
@@ -338,6 +339,7 @@ static Status build(const CommandLine *line, const Options *previous, Slice file
         return status;
     }
     fill_defaults(options);
+    options_note_odd_logins(options);
     resolve(options);
     options_map_domains(options);
     options_hide_keys(options);
@@ -434,6 +436,8 @@ Status options_check_start(const Options *options, Buf *out_error) {
         buf_printf(out_error, "port %lld is out of range", (long long)options->port);
     else if (options->http_port < -1 || options->http_port > 65535)
         buf_printf(out_error, "http_port %lld is out of range", (long long)options->http_port);
+    else if (options->https_port < -1 || options->https_port > 65535)
+        buf_printf(out_error, "https_port %lld is out of range", (long long)options->https_port);
     else if (options->http_port != 0 && options->https_port != 0)
         buf_printf(out_error, "can't specify both HTTP (%lld) and HTTPs (%lld) ports",
                    (long long)options->http_port, (long long)options->https_port);
@@ -449,8 +453,10 @@ Status options_check_start(const Options *options, Buf *out_error) {
         buf_append_lit(out_error, ") should be strictly lower than lame duck duration (");
         duration_write(out_error, options->lame_duck_duration_ns);
         buf_append_char(out_error, ')');
-    } else if (options->ping_interval_ns < 0) {
+    } else if (options->ping_interval_ns < 0 || options->websocket.ping_interval_ns < 0) {
         buf_append_lit(out_error, "ping_interval can not be negative");
+    } else if (options->write_deadline_ns < 0) {
+        buf_append_lit(out_error, "write_deadline can not be negative");
     } else if (check_advertised(options, out_error) == OK &&
                options_check_operator(options, out_error) == OK &&
                options_check_callout(options, out_error) == OK &&

@@ -113,8 +113,8 @@ static void read_account_names(OptionsReader *reader, const ConfValue *array) {
         if (one->type != CONF_STRING)
             reader_fail(reader, one, "Expected an account name, got %s", conf_type_name(one->type));
         else if (!is_reserved(reader, one, one->text)) {
-            AccountOptions *account =
-                &reader->options->accounts.at[reader_account(reader, one->text)];
+            size_t index = reader_account(reader, one->text); /* it may move the accounts */
+            AccountOptions *account = &reader->options->accounts.at[index];
             if (account->is_configured)
                 reader_fail(reader, one, "Duplicate Account Entry: %.*s", SLICE_ARG(one->text));
             account->is_configured = true;
@@ -314,6 +314,8 @@ void read_auth_timeout(OptionsReader *reader, const ConfValue *value, void *targ
     }
     if (*out < 0)
         reader_fail(reader, value, "'timeout' can not be negative");
+    else if (*out > INT32_MAX)
+        reader_fail(reader, value, "'timeout' is out of range");
     else if (*out > 60)
         reader_warn(
             reader, value,

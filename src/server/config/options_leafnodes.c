@@ -195,11 +195,13 @@ static void read_urls(OptionsReader *reader, const ConfValue *value, void *targe
     TextList texts = {0};
     if (!reader_texts(reader, value, &texts))
         return;
-    LeafUrl *urls = arena_zalloc(reader->options->arena, (texts.count + 1) * sizeof *urls);
+    LeafUrl *urls =
+        arena_zalloc(reader->options->arena, (remote->url_count + texts.count + 1) * sizeof *urls);
+    for (size_t i = 0; i < remote->url_count; i++) /* url beside urls */
+        urls[i] = remote->urls[i];
     for (size_t i = 0; i < texts.count; i++)
-        read_url(reader, value, texts.at[i], &urls[i]);
+        read_url(reader, value, texts.at[i], &urls[remote->url_count++]);
     remote->urls = urls;
-    remote->url_count = texts.count;
 }
 
 typedef struct ProxyBlock {

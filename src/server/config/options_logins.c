@@ -1,4 +1,4 @@
-/* The authorization block of a single door, and trusted proxies. */
+/* The logins of single doors, and trusted proxies. */
 #include "auth/nonce.h"
 #include "server/config/directive.h"
 
@@ -38,6 +38,23 @@ Status options_check_door_login(const Options *options, const DoorLogin *login, 
         buf_printf(out_error, "%s authentication %s not compatible with presence of users/nkeys",
                    door, login->user.len ? "username" : "token");
     return out_error->len ? ERR_SYNTAX : OK;
+}
+
+static void note_lone_password(Options *options, const char *block, Slice user, Slice password) {
+    if (password.len > 0 && user.len == 0)
+        buf_printf(&options->oddities,
+                   "%s has a password but no user: nobody is asked for that password\n", block);
+}
+
+void options_note_odd_logins(Options *options) {
+    const AuthorizationOptions *auth = &options->authorization;
+    note_lone_password(options, "authorization", auth->user, auth->password);
+    note_lone_password(options, "cluster", options->cluster.user, options->cluster.password);
+    note_lone_password(options, "leafnodes", options->leafnodes.user, options->leafnodes.password);
+    if (auth->default_permissions.is_set && (auth->user.len > 0 || auth->token.len > 0))
+        buf_append_lit(&options->oddities,
+                       "permissions have no effect on a single user or a "
+                       "token: write users: [ { user: ..., permissions: ... } ]\n");
 }
 
 static const Directive proxy_rows[] = {{"key|public_key", DIRECTIVE_TEXT, 0}};

@@ -232,7 +232,8 @@ void read_pinned(OptionsReader *reader, const ConfValue *value, void *target) {
     for (size_t i = 0; i < keys->count; i++)
         if (!nkey_is_public(keys->at[i], NKEY_ACCOUNT))
             reader_fail(reader, value, "pinned account key is not a valid public account nkey");
-    add_text(reader, keys, reader->options->system_account); /* without which there is no server */
+    if (keys->count > 0) /* without the system account there is no server */
+        add_text(reader, keys, reader->options->system_account);
 }
 
 /* ---- what depends on the rest ---- */

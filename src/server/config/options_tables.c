@@ -203,13 +203,20 @@ DirectiveTable options_jetstream_table(void) {
     return DIRECTIVE_TABLE(jetstream_rows);
 }
 
+static bool check_port(OptionsReader *reader, const ConfValue *at, int64_t port) {
+    bool is_port = port >= -1 && port <= 65535;
+    if (!is_port)
+        reader_fail(reader, at, "port %lld is out of range", (long long)port);
+    return is_port;
+}
+
 bool reader_address(OptionsReader *reader, const ConfValue *value, Slice *out_host,
                     int64_t *out_port) {
     int64_t port;
     if (conf_integer(value, &port)) {
         *out_host = (Slice){0};
         *out_port = port;
-        return true;
+        return check_port(reader, value, port);
     }
     if (value->type != CONF_STRING) {
         reader_fail(reader, value, "expected port or host:port, got %s",
@@ -232,9 +239,7 @@ bool reader_address(OptionsReader *reader, const ConfValue *value, Slice *out_ho
     } else if (slice_parse_i64(slice_from_at(text, colon), out_port) != OK) {
         json_go_quote(&quoted, slice_from_at(text, colon));
         reader_fail(reader, value, "could not parse port %s", buf_text(&quoted));
-    } else if (*out_port < -1 || *out_port > 65535) {
-        reader_fail(reader, value, "port %lld is out of range", (long long)*out_port);
-    } else {
+    } else if (check_port(reader, value, *out_port)) {
         *out_host = host;
         return true;
     }

@@ -24,16 +24,16 @@ typedef struct TlsBlock {
     Slice first_insecure;
 } TlsBlock;
 
-static DirectiveHandler read_map, read_suites, read_curves, read_pinned_certs, read_first,
-    read_certs, read_min_version;
+static DirectiveHandler read_suites, read_curves, read_pinned_certs, read_first, read_certs,
+    read_min_version;
 
 static const Directive rows[] = {
     ROW("cert_file", TEXT, pair.cert_file),
     ROW("key_file", TEXT, pair.key_file),
-    ROW("ca_file", TEXT, options.ca_file),
+    ROW("ca_file", USER, options.ca_file), /* empty, it would trust all that the system trusts */
     READ("certs|certificates", read_certs, options.pairs),
     ROW("verify", BOOL, options.verify),
-    READ("verify_and_map", read_map, options.map),
+    ROW("verify_and_map", BOOL, options.map),
     ROW("verify_cert_and_check_known_urls", BOOL, options.checks_urls),
     ROW("insecure", BOOL, options.is_insecure),
     READ("cipher_suites", read_suites, options.ciphers),
@@ -52,14 +52,6 @@ static const Directive rows[] = {
     OTHER("ca_certs_match", REFUSED),
     OTHER("cert_match_skip_invalid", REFUSED),
 };
-
-static void read_map(OptionsReader *reader, const ConfValue *value, void *target) {
-    TlsOptions *options = (void *)((char *)target - offsetof(TlsOptions, map));
-    if (!reader_want(reader, value, CONF_BOOL))
-        return;
-    options->map = value->flag;
-    options->verify = options->verify || value->flag;
-}
 
 /* ---- names of algorithms, as Go has them ---- */
 
@@ -255,7 +247,7 @@ static void read_first(OptionsReader *reader, const ConfValue *value, void *targ
         options->is_first = false;
     else if (!slice_equal_ignoring_case(text, LIT("true")) &&
              !slice_equal_ignoring_case(text, LIT("on")) &&
-             duration_parse(text, &options->fallback_ns) != OK)
+             (duration_parse(text, &options->fallback_ns) != OK || options->fallback_ns < 0))
         reader_fail(reader, value, "field \"%.*s\"'s value \"%.*s\" is invalid",
                     SLICE_ARG(value->key), SLICE_ARG(text));
 }
@@ -269,7 +261,10 @@ static void read_certs(OptionsReader *reader, const ConfValue *value, void *targ
     TlsOptions *options = (void *)((char *)target - offsetof(TlsOptions, pairs));
     if (!reader_want(reader, value, CONF_ARRAY))
         return;
-    TlsPair *pairs = arena_zalloc(reader->options->arena, (value->list.count + 1) * sizeof *pairs);
+    TlsPair *pairs = arena_zalloc(reader->options->arena,
+                                  (options->pair_count + value->list.count + 1) * sizeof *pairs);
+    for (size_t i = 0; i < options->pair_count; i++) /* certs beside certificates */
+        pairs[i] = options->pairs[i];
     for (const ConfValue *one = value->list.first; one != NULL; one = one->next) {
         TlsPair *pair = &pairs[options->pair_count++];
         directives_read(reader, DIRECTIVE_TABLE(pair_rows), one, pair);
@@ -308,6 +303,7 @@ void options_read_tls(OptionsReader *reader, const ConfValue *value, TlsUse use,
     if (value->type == CONF_MAP && value->list.count == 0)
         return;
     directives_read(reader, DIRECTIVE_TABLE(rows), value, &block);
+    block.options.verify |= block.options.map;
     const char *mistake = find_mistake(&block, use);
     if (reader->errors->len > errors_before)
         return;
