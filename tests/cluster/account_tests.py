@@ -10,7 +10,7 @@ from identity import Key, enter
 from message_tests import add_leafnode_ports, end, is_known, settle, take
 from patient import nats
 from replicas import create_filled, lead_from, messages_of, until_on, wipe
-from rig import Cluster, ask
+from rig import Cluster, ask, healthy_cluster, store
 from run import test
 from server import Server, free_port, until
 from wire import Closed, Wire
@@ -315,3 +315,51 @@ def a_pull_passes_imports_on_both_sides_of_a_leafnode(context):
         until(lambda: is_known(reader, "$JS.hub.API.CONSUMER.MSG.NEXT.S.C"), "the leafnode")
         owner.request("S", "kept")
         assert [(op.subject, op.data) for op in take(reader)] == [("S", b"kept")]
+
+
+@test(only_ours=True)
+def a_server_that_starts_without_an_account_serves_its_streams_when_it_comes(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        late = cluster["n3"]
+        messages = {"S": create_filled(wire, "S", 3), "ONE": create_filled(wire, "ONE", 1, ["on:n3"])}
+        whole = late.more
+        late.stop()
+        late.more = whole.replace("jetstream: enabled", "jetstream: disabled")
+        late.start()
+        store(wire, "S", "missed")
+        messages["S"].append("missed")
+        late.reload(more=whole)
+        until_on(wire, "S", 3)
+        lead_from(wire, "S", "n3")
+        for name, before in messages.items():
+            store(wire, name, "later")
+            assert messages_of(wire, name) == [*before, "later"]
+
+
+@test(only_ours=True)
+def a_stream_that_has_elected_a_leader_without_its_account_is_served_when_it_comes(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as wire:
+            messages = create_filled(wire, "S", 3)
+            config = {"durable_name": "C", "deliver_subject": "pushed", "deliver_policy": "new"}
+            ask(wire, "CONSUMER.CREATE.S.C", {"stream_name": "S", "config": config})
+        whole = {member.name: member.more for member in cluster}
+
+        def elections():
+            return sum(member.log_text().count("new stream leader") for member in cluster)
+
+        for member in cluster:
+            member.kill()
+            member.more = member.more.replace("jetstream: enabled", "jetstream: disabled")
+        before = elections()
+        for member in cluster:
+            member.start()
+        until(lambda: elections() > before, "a leader")
+        for member in cluster:
+            member.reload(more=whole[member.name])
+        with cluster["n1"].wire() as wire:
+            wire.sub("pushed")
+            store(wire, "S", "later")
+            assert wire.take(lambda op: getattr(op, "subject", "") == "S").data == b"later"
+            assert messages_of(wire, "S") == [*messages, "later"]
+        assert not any("waits for a restart" in member.log_text() for member in cluster)

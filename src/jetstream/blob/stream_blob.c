@@ -256,6 +256,24 @@ void stream_blobs_new(Stream *stream) {
     stream_blobs_configure(stream);
 }
 
+void stream_blobs_hand_over(Stream *stream, size_t account) {
+    const StreamBlobs *blobs = stream->blobs;
+    JetStreamUsage *from = stream->usage, *to = &stream->js->usage[account];
+    uint64_t seq;
+    void *use;
+    from->blob_messages -= stream->blob_uses.len;
+    to->blob_messages += stream->blob_uses.len;
+    from->blob_bytes -= blobs->bytes;
+    to->blob_bytes += blobs->bytes;
+    for (size_t at = 0; map64_next(&stream->blob_uses, &at, &seq, &use);)
+        blob_set_account(table_of(stream), ((BlobUse *)use)->blob, (uint32_t)account);
+    for (unsigned age = 0; age < DROP_AGES; age++)
+        for (size_t i = 0; i < blobs->dropped[age].len; i++)
+            blob_set_account(table_of(stream), blobs->dropped[age].at[i], (uint32_t)account);
+    if (blobs->fresh.blob)
+        blob_set_account(table_of(stream), blobs->fresh.blob, (uint32_t)account);
+}
+
 void stream_blobs_free(Stream *stream) {
     StreamBlobs *blobs = stream->blobs;
     uint64_t seq;

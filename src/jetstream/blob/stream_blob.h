@@ -46,6 +46,9 @@ typedef struct StreamBlobs {
 void stream_blobs_new(Stream *stream);
 /* From the config and the options. */
 void stream_blobs_configure(Stream *stream);
+/* Before stream->account changes: its blobs, and their part of the usage, go to that account. No
+ * blob may be in flight. */
+void stream_blobs_hand_over(Stream *stream, size_t account);
 /* Without effects. */
 void stream_blobs_free(Stream *stream);
 /* Payloads of live messages. */

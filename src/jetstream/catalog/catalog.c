@@ -196,7 +196,7 @@ static void remove_asset(Catalog *catalog, Asset *asset) {
 
 /* Recovery: the stream of an asset, so that the journal finds its group. One whose account is not
  * configured gets a stream too, else its bytes would count as dead; it is parked in the system
- * account and never started. */
+ * account, and is not served before its own has come. */
 static Stream *make_empty(const Catalog *catalog, const Asset *asset) {
     JetStream *js = jetstream_home_of(catalog->js->home, asset->group)->jetstream;
     size_t index = asset->account ? account_index(asset->account) : 1;
@@ -477,14 +477,16 @@ int64_t catalog_created_ns(const Catalog *catalog, Slice account, Slice stream) 
     return asset ? asset->created_ns : 0;
 }
 
-bool catalog_has_parked(const Catalog *catalog, Slice account) {
+bool catalog_has_stuck(const Catalog *catalog, Slice account) {
     Slice key;
     void *value;
 
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
         const Asset *asset = value;
-        if (!asset->account && slice_equal(asset_account(asset), account) &&
-            catalog_stream_of(catalog, asset->group))
+        if (asset->account || !slice_equal(asset_account(asset), account))
+            continue;
+        const Stream *stream = catalog_stream_of(catalog, asset->group);
+        if (stream && !stream_may_unpark(stream))
             return true;
     }
     return false;
@@ -499,8 +501,13 @@ void catalog_on_accounts(Catalog *catalog) {
         if (asset->account)
             continue;
         asset->account = jetstream_enabled_account(catalog->js, asset_account(asset));
-        if (asset->account)
-            start_stream(catalog, asset);
+        if (!asset->account)
+            continue;
+        Stream *parked = catalog_stream_of(catalog, asset->group);
+        if (parked && catalog_is_here(catalog, asset)) /* else its home is about to delete it */
+            stream_unpark(parked,
+                          bus_account(parked->js->home->bus, account_index(asset->account)));
+        start_stream(catalog, asset);
     }
 }
 

@@ -35,10 +35,9 @@ int64_t catalog_created_ns(const Catalog *catalog, Slice account, Slice stream);
  * and a stream's. */
 void catalog_start(Catalog *catalog);
 
-/* Whether streams of the account were found at the start, when it had no JetStream: they are not
- * open. */
-bool catalog_has_parked(const Catalog *catalog, Slice account);
-/* While the workers stand still: accounts that have come get the streams that the cluster has. */
+/* Whether a parked stream of the account cannot go to it now (stream_may_unpark). */
+bool catalog_has_stuck(const Catalog *catalog, Slice account);
+/* While the workers stand still: accounts that have come get their streams. */
 void catalog_on_accounts(Catalog *catalog);
 
 /* In a cluster. True: it has taken call, to forward it to another server or to wait for that

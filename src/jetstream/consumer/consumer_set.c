@@ -3,6 +3,7 @@
 #include "base/sort.h"
 #include "io/chore.h"
 #include "io/clock.h"
+#include "jetstream/call/account_hash.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/priority.h"
@@ -192,6 +193,18 @@ size_t consumer_set_page(ConsumerSet *set, size_t from, size_t max, Consumer ***
     max = max < count - from ? max : count - from;
     *out_consumers = arena_alloc(set->home->turn, (max + 1) * sizeof(Consumer *));
     return name_order_page(&set->order, from, max, (void **)*out_consumers);
+}
+
+void consumer_set_on_account(ConsumerSet *set) {
+    const JetStreamOptions *options = set->stream->js->options;
+    Buf start = {0};
+    if (!options->has_long_acks)
+        return;
+    buf_append_lit(&start, "$JS.ACK.");
+    account_prefix_write(&start, options->domain, account_name(set->stream->account));
+    for (size_t i = 0; i < set->all.len; i++) /* the hashes of all accounts are of one length */
+        memcpy(set->all.at[i]->text, start.ptr, start.len);
+    buf_done(&start);
 }
 
 void consumer_set_start(ConsumerSet *set) {

@@ -38,6 +38,9 @@ void consumer_set_log_all(ConsumerSet *set);
 /* For the same change: mirrors and sources get consumers that keep what they have not stored. */
 void consumer_set_make_sourcing_durable(ConsumerSet *set);
 
+/* The stream has another account than at its recovery: long ack subjects name it. Before the set
+ * starts. */
+void consumer_set_on_account(ConsumerSet *set);
 /* After recovery or for a new stream: timers, interest, first pump. */
 void consumer_set_start(ConsumerSet *set);
 /* JetStream of the account is switched off: nothing is delivered any more, waiting pulls are

@@ -188,12 +188,36 @@ void stream_reveal(Stream *stream) {
     stream->usage->streams++;
 }
 
-static void drop_from_usage(Stream *stream) {
+/* Adds (sign 1) the stream to the usage of its account, or takes it back (-1). */
+static void count_in_usage(Stream *stream, int sign) {
     JetStreamUsage *usage = stream->usage;
-    usage_count(stream, -(int64_t)stream->state.bytes);
-    usage->messages -= stream->state.messages;
-    usage->streams -= !stream->is_hidden;
-    *reserved_of(stream) -= stream_config_reserves(stream->config);
+    const uint64_t times = (uint64_t)sign;
+    usage_count(stream, sign * (int64_t)stream->state.bytes);
+    usage->messages += times * stream->state.messages;
+    usage->streams += times * !stream->is_hidden;
+    *reserved_of(stream) += times * stream_config_reserves(stream->config);
+}
+
+bool stream_may_unpark(const Stream *stream) {
+    return !stream->is_hidden &&
+           (!stream->is_started || stream->group.index_applied == stream->group.index_last);
+}
+
+void stream_unpark(Stream *stream, Account *account) {
+    const bool leads = stream->is_started; /* a parked replica leads when no other one does */
+
+    if (leads)
+        stream_stop(stream);
+    count_in_usage(stream, -1);
+    stream_blobs_hand_over(stream, account_index(account));
+    stream->account = account;
+    stream_on_account(stream);
+    count_in_usage(stream, 1);
+    consumer_set_on_account(stream->consumers);
+    if (leads) {
+        stream_start(stream);
+        stream_serve(stream, true);
+    }
 }
 
 void stream_delete(Stream *stream) {
@@ -245,7 +269,7 @@ void stream_free(Stream *stream) {
     mirror_direct_free(stream->mirror_direct);
     mem_free(stream->direct_mirrors);
     messages_free(stream);
-    drop_from_usage(stream);
+    count_in_usage(stream, -1);
     stream_parts_free(stream);
     stream_blobs_free(stream);
     msg_index_done(stream->index);

@@ -22,6 +22,10 @@ void stream_stop(Stream *stream);
 void stream_serve(Stream *stream, bool is_served);
 /* The account's limits, or its usage table, have changed. */
 void stream_on_account(Stream *stream);
+/* A stream that is parked in the system account goes to its own. It may not while it is hidden, or
+ * leads with entries in flight. */
+bool stream_may_unpark(const Stream *stream);
+void stream_unpark(Stream *stream, Account *account);
 /* Another server shall lead the stream if its account has no JetStream here, or if this server
  * lacks room for its kind of storage. */
 void stream_note_reluctance(Stream *stream);

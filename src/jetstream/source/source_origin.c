@@ -199,6 +199,7 @@ uint64_t source_position(const SourceOrigin *source) {
 }
 
 void source_origin_start(SourceOrigin *source, size_t ahead) {
+    write_name(source); /* a stream that was parked has another account by now */
     source->state = SOURCE_WAITING;
     timer_set(source_home(source), &source->timer,
               source_home(source)->now_ns + ahead / SOURCE_STARTS_PER_MS * NS_PER_MS);

@@ -207,7 +207,7 @@ void jetstream_on_accounts(Worker **all) {
 
     for (size_t i = 0; i < bus_account_count(all[0]->bus); i++) {
         Slice name = account_name(bus_account(all[0]->bus, i));
-        if (!options->account_is_enabled[i] || !catalog_has_parked(first->catalog, name))
+        if (!options->account_is_enabled[i] || !catalog_has_stuck(first->catalog, name))
             continue;
         options->account_is_enabled[i] = false;
         LOG_WARNING("JetStream of an account waits for a restart, which opens its streams",

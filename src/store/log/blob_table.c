@@ -197,6 +197,14 @@ Blob *blob_find(BlobTable *table, uint32_t account, const uint8_t *id, uint32_t 
     return blob;
 }
 
+void blob_set_account(BlobTable *table, Blob *blob, uint32_t account) {
+    lock_take(&table->lock);
+    take_out(table, blob);
+    blob->key.account = account;
+    blob->like = map_put(&table->blobs, key_of(&blob->key), blob);
+    lock_give(&table->lock);
+}
+
 Blob *blob_ref(BlobTable *table, Blob *blob) {
     lock_take(&table->lock);
     add_ref(table, blob);

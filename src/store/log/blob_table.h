@@ -46,6 +46,8 @@ Blob *blob_add(BlobTable *table, uint32_t account, const uint8_t *hash, uint32_t
 Blob *blob_take(BlobTable *table, uint32_t account, const uint8_t *id, uint32_t len);
 /* No reference: for whoever holds one already. NULL when it is not known. */
 Blob *blob_find(BlobTable *table, uint32_t account, const uint8_t *id, uint32_t len);
+/* From now on the blob is found under that account. */
+void blob_set_account(BlobTable *table, Blob *blob, uint32_t account);
 /* One more reference. */
 Blob *blob_ref(BlobTable *table, Blob *blob);
 /* The last one drops the record's live bytes. */
