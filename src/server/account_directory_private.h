@@ -23,7 +23,7 @@ typedef struct ResolverRequest {
     Link link;      /* while it waits to be sought or fetched, or its job runs */
     ResolverRequestKind kind;
     bool is_lookup;    /* it began as REQUEST_FIND */
-    bool is_pushed;    /* else an update has its JWT from the web server or another server */
+    bool is_pushed;    /* else the web server or another server is behind the change */
     uint64_t version;  /* of the account in the book, when it began */
     int64_t removed_s; /* of the account in the book, when it got its file */
     AccountDirectory *directory;

@@ -9,6 +9,7 @@ typedef struct Loading {
     AccountBook *book;
     const OperatorOptions *operators;
     const char *keep_dir;
+    Slice system_account;
     bool is_offline; /* the web server did not answer */
 } Loading;
 
@@ -25,7 +26,7 @@ static void take_file(void *cookie, Slice key, Slice text) {
 }
 
 static Status read_folder(AccountBook *book, const OperatorOptions *operators, Buf *error) {
-    Loading loading = {book, operators, NULL, false};
+    Loading loading = {.book = book, .operators = operators};
     char *dir = slice_to_text(operators->resolver.dir);
     Status status = account_folder_open(dir);
     if (status == OK)
@@ -143,8 +144,13 @@ void account_keep(const char *keep_dir, Slice key, Slice text) {
         LOG_WARNING("Account can not be kept in", "%s", keep_dir);
 }
 
-/* What is kept may be old: it is asked for again, unless the web server does not answer. An account
- * that the web server lacks is taken too, or its streams would not be there when it returns. */
+void account_forget(const char *keep_dir, Slice key) {
+    LOG_WARNING("Account is left out:", "%.*s: the web server lacks it", SLICE_ARG(key));
+    if (keep_dir && account_folder_delete(keep_dir, key, true) != OK)
+        LOG_WARNING("Account can not be removed from", "%s", keep_dir);
+}
+
+/* What is kept may be old: it is asked for again, unless the web server does not answer. */
 static void take_kept(void *cookie, Slice key, Slice text) {
     Loading *loading = cookie;
     Buf fresh = {0}, why = {0};
@@ -155,7 +161,10 @@ static void take_kept(void *cookie, Slice key, Slice text) {
         loading->is_offline = true;
         LOG_WARNING("Accounts are taken as they were:", "%s", buf_text(&why));
     }
-    take_file(loading, key, status == OK ? buf_slice(&fresh) : text);
+    if (status == ERR_NOT_FOUND && !slice_equal(key, loading->system_account))
+        account_forget(loading->keep_dir, key);
+    else
+        take_file(loading, key, status == OK ? buf_slice(&fresh) : text);
     if (status != OK)
         account_book_mark_stale(loading->book, key);
     else if (account_book_find(loading->book, key) && !slice_equal(text, buf_slice(&fresh)))
@@ -164,9 +173,9 @@ static void take_kept(void *cookie, Slice key, Slice text) {
     buf_done(&why);
 }
 
-static void read_kept(AccountBook *book, const OperatorOptions *operators, const char *dir) {
-    Loading loading = {book, operators, dir, false};
-    if (dir && accounts_have_url(operators) &&
+static void read_kept(AccountBook *book, const Options *now, const char *dir) {
+    Loading loading = {book, &now->operators, dir, now->system_account, false};
+    if (dir && accounts_have_url(&now->operators) &&
         (account_folder_open(dir) != OK || account_folder_each(dir, take_kept, &loading) != OK))
         LOG_WARNING("Accounts can not be kept in", "%s", dir);
 }
@@ -203,7 +212,7 @@ Status account_load(AccountBook *book, const Options *now, const char *keep_dir,
     if (status == OK && is_start)
         status = fetch_system_account(book, now, out_error);
     if (status == OK && is_start)
-        read_kept(book, operators, keep_dir);
+        read_kept(book, now, keep_dir);
     if (status == OK && account_book_awaits_system(book, now)) {
         LOG_WARNING("Using bootstrapping system account:", "the resolver has no JWT of %.*s yet",
                     SLICE_ARG(now->system_account));

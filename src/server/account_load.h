@@ -19,6 +19,9 @@ void account_store_preload(const AccountBook *book, const AccountBook *before,
 /* Blocks. Keeps the JWT of a URL resolver's account; a failure is logged. keep_dir may be NULL. */
 void account_keep(const char *keep_dir, Slice key, Slice text);
 
+/* Blocks. The web server lacks the account: logs that, and deletes what account_keep has kept. */
+void account_forget(const char *keep_dir, Slice key);
+
 /* Whether accounts come from a web server; appends the URL of one. */
 bool accounts_have_url(const OperatorOptions *operators);
 void account_url_write(const OperatorOptions *operators, Slice key, Buf *out);

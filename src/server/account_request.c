@@ -127,14 +127,17 @@ static void refuse_request(ResolverRequest *request, const char *why) {
     account_directory_finish(request);
 }
 
-/* The account has changed while its JWT was on its way here, and that JWT is no later one. */
+/* The account has changed while an answer about it was on its way here, and the answer has no later
+ * JWT. */
 static bool is_overtaken(const ResolverRequest *request) {
     const AccountBook *book = request->directory->book;
     const Slice key = account_request_key(request);
+    if (request->kind == REQUEST_FIND || request->is_pushed ||
+        account_book_version(book, key) == request->version)
+        return false;
     const AccountJwt *known = account_book_find(book, key);
-    return request->kind == REQUEST_UPDATE && !request->is_pushed &&
-           account_book_version(book, key) != request->version &&
-           (!known || known->claims.jwt.issued_s >= request->token->claims.jwt.issued_s);
+    return !known || !request->token ||
+           known->claims.jwt.issued_s >= request->token->claims.jwt.issued_s;
 }
 
 /* Gives the file of an account to the first of the requests that wait for it; NULL: none does. The
@@ -172,18 +175,19 @@ static bool is_news(const ResolverRequest *request) {
            !slice_equal(account_book_find(directory->book, key)->text, buf_slice(&request->text));
 }
 
-/* The web server's JWT is kept as an update is. */
+/* The web server's JWT is kept as an update is. A stale account that it lacks is removed. */
 static void on_fetched(ResolverRequest *request) {
     AccountDirectory *directory = request->directory;
     const Slice key = account_request_key(request);
     mem_free(request->url);
     request->url = NULL;
     if (request->status == ERR_NOT_FOUND && account_book_is_stale(directory->book, key) &&
-        !slice_equal(key, (*directory->facts->options)->system_account) &&
-        account_book_remove(directory->book, key)) {
-        LOG_WARNING("Account is left out:", "%.*s: the web server lacks it", SLICE_ARG(key));
+        account_book_find(directory->book, key) &&
+        !slice_equal(key, (*directory->facts->options)->system_account)) {
         mem_free(map_remove(&directory->wanted, key));
-        directory->is_changed = true;
+        request->kind = REQUEST_REMOVE;
+        account_request_send(request);
+        return;
     }
     if (request->status == OK && request->text.len > 0 && is_news(request))
         on_answer(request, buf_slice(&request->text));
@@ -244,6 +248,8 @@ static void run_request(OffloadJob *job) {
     } else if (request->kind == REQUEST_REMOVE) {
         request->status =
             request->dir ? account_folder_delete(request->dir, key, request->is_hard) : OK;
+        if (!request->is_pushed)
+            account_forget(request->keep_dir, key);
     } else if (request->url) {
         request->status = http_get(request->url, request->tls, JWT_BYTES_MAX, request->timeout_s,
                                    &request->text, &request->error);
@@ -337,6 +343,7 @@ void account_directory_take_over(AccountDirectory *directory, Slice token, Slice
 void account_directory_remove(AccountDirectory *directory, Slice key, AccountDone *done,
                               void *cookie) {
     ResolverRequest *request = account_request_new(directory, REQUEST_REMOVE, key, done, cookie);
+    request->is_pushed = true;
     if (slice_equal(key, (*directory->facts->options)->system_account))
         refuse_request(request, "not allowed to delete system account");
     else

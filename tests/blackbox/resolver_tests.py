@@ -327,3 +327,23 @@ def a_fetch_does_not_undo_a_push_that_overtook_it(context):
         login.join()
         assert not lets_in(world, account)
     web.close()
+
+
+@test()
+def an_account_that_the_web_server_has_dropped_comes_in_at_no_start(context):
+    for notices_at_start in (True, False):
+        world, web = with_web(context)
+        with world.server as server:
+            assert lets_in(world, world.app)
+            del web.pages[world.app.public]
+            if notices_at_start:
+                restart(server)
+            else:
+                web.server.verify_request = lambda *_: False  # it hangs up
+                restart(server)
+                del web.server.verify_request
+            until(lambda: "the web server lacks it" in server.log_text(), server.log_text)
+            until(lambda: not lets_in(world, world.app), "the removal")
+            web.close()
+            restart(server)
+            assert not lets_in(world, world.app)
