@@ -80,6 +80,12 @@ def slow_disk(nodes, victim, work):
 
 
 @local_fault
+def hanging_disk(nodes, victim, work):
+    victim.rule(SYNC | DURABLE, kind=WAIT, error=15_000)
+    work()
+
+
+@local_fault
 def failing_disk(nodes, victim, work):
     victim.rule(**nodes.chance.choice(({"ops": SYNC}, {"ops": WRITE}, {"ops": WRITE, "kind": TORN})))
     work()
