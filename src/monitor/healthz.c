@@ -76,6 +76,19 @@ static void check_cluster(Healthz *all, const JetStream *js, const Account *acco
             check_replica(all, stream);
 }
 
+/* All replicas keep a consumer. One that asks for fewer counts as being where its info says. */
+static bool is_shown_here(const Stream *stream, const Consumer *consumer) {
+    GroupView view;
+
+    if (!group_view_take(stream->js, &stream->group, &view) || view.leader.len == 0)
+        return true;
+    group_view_narrow(&view, view.leader, consumer_shown_replicas(consumer));
+    for (size_t i = 0; i < view.count; i++)
+        if (view.peers[i].is_self)
+            return true;
+    return false;
+}
+
 static void visit(Gather *gather, Worker *here) {
     Healthz *all = CONTAINER_OF(gather, Healthz, gather);
     JetStream *js = here->jetstream;
@@ -103,7 +116,10 @@ static void visit(Gather *gather, Worker *here) {
     all->has_stream = true;
     if (all->checks_replicas)
         check_replica(all, ref->stream);
-    if (all->consumer.len && consumer_set_find(ref->stream->serving, buf_slice(&all->consumer)))
+    const Consumer *consumer =
+        all->consumer.len ? consumer_set_find(ref->stream->serving, buf_slice(&all->consumer))
+                          : NULL;
+    if (consumer && is_shown_here(ref->stream, consumer))
         all->has_consumer = true;
 }
 

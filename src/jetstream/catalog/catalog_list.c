@@ -3,11 +3,14 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "io/clock.h"
+#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/tiers.h"
 #include "proto/json_members.h"
 #include "proto/subject.h"
+#include "proto/timefmt.h"
 
 typedef struct ListRequest {
     int64_t offset;
@@ -57,6 +60,27 @@ void catalog_on_stream_names(ApiCall *call) {
     api_finish(call, &out);
 }
 
+/* What the catalog knows of a stream whose servers are all offline. */
+static void write_offline(Buf *out, const JetStream *js, const Asset *asset) {
+    buf_append_lit(out, "{\"config\":");
+    stream_config_write(out, asset->config, false);
+    json_add_time(out, "created", asset->created_ns);
+    buf_append_lit(out, ",\"state\":{\"messages\":0,\"bytes\":0,\"first_seq\":0");
+    json_add_time(out, "first_ts", TIME_ZERO);
+    json_add_u64(out, "last_seq", 0);
+    json_add_time(out, "last_ts", TIME_ZERO);
+    buf_append_lit(out, ",\"consumer_count\":0},\"cluster\":{");
+    json_add_text(out, "name", js->options->cluster_name);
+    GroupView view = {0};
+    for (size_t i = 0; i < asset->assignment.count; i++)
+        view.peers[view.count++] = (PeerView){
+            .name = replica_server_name(js, asset->assignment.replicas[i]), .is_offline = true};
+    group_view_write_peers(out, &view, false);
+    buf_append_char(out, '}');
+    json_add_time(out, "ts", clock_wall_ns());
+    buf_append_char(out, '}');
+}
+
 /* Streams that exist, and of which no server has told. */
 static void write_missing(Buf *out, const Survey *survey, const ApiCall *call) {
     Slice *names = arena_alloc(api_arena(call), (survey->item_count + 1) * sizeof *names);
@@ -72,6 +96,7 @@ static void write_missing(Buf *out, const Survey *survey, const ApiCall *call) {
 }
 
 static void end_list(Survey *survey, ApiCall *call) {
+    const Catalog *catalog = call->js->catalog;
     Buf out;
     bool is_first = true;
 
@@ -80,12 +105,16 @@ static void end_list(Survey *survey, ApiCall *call) {
     buf_append_lit(&out, ",\"streams\":[");
     for (size_t i = 0; i < survey->item_count; i++) {
         const Buf *info = &survey->items[i].info;
-        if (info->len) {
-            if (!is_first)
-                buf_append_char(&out, ',');
+        const Asset *asset = map64_get(&catalog->by_group, survey->items[i].group);
+        if (!info->len && (!asset || !catalog->members || catalog_online_holder(catalog, asset)))
+            continue;
+        if (!is_first)
+            buf_append_char(&out, ',');
+        is_first = false;
+        if (info->len)
             buf_append(&out, buf_slice(info));
-            is_first = false;
-        }
+        else
+            write_offline(&out, call->js, asset);
     }
     buf_append_char(&out, ']');
     write_missing(&out, survey, call);
@@ -161,16 +190,15 @@ static void write_tiers(Buf *out, const Survey *survey, const ApiCall *call) {
 static void end_account(Survey *survey, ApiCall *call) {
     const JetStreamOptions *options = call->js->options;
     const JetStreamUsage *sum = &survey->sum;
-    const AccountAssets *account_assets =
-        map_get(&call->js->catalog->accounts, account_name(call->account));
+    TierStreams streams = tiers_count(call, ALL_TIERS);
     Buf out;
 
     api_begin(call, &out);
     json_add_u64(&out, "memory", sum->memory);
     json_add_u64(&out, "storage", sum->storage);
-    json_add_u64(&out, "reserved_memory", sum->reserved_memory);
-    json_add_u64(&out, "reserved_storage", sum->reserved_storage);
-    json_add_u64(&out, "streams", account_assets ? account_assets->order.len : 0);
+    json_add_u64(&out, "reserved_memory", (uint64_t)streams.reserved[STORAGE_MEMORY]);
+    json_add_u64(&out, "reserved_storage", (uint64_t)streams.reserved[STORAGE_FILE]);
+    json_add_u64(&out, "streams", (uint64_t)streams.count);
     json_add_u64(&out, "consumers", sum->consumers);
     write_limits(&out, jetstream_limits(options, survey->account));
     json_add_text_unless_empty(&out, "domain", options->domain);

@@ -291,6 +291,8 @@ uint64_t catalog_own_replica(const Catalog *catalog, const Asset *asset);
 /* The server that leads it; NULL: this one. */
 const RemoteServer *catalog_remote_of(const Catalog *catalog, const Asset *asset);
 bool catalog_is_online(const Catalog *catalog, uint32_t server);
+/* In a cluster: the number of an online server that has a replica; 0: the stream is offline. */
+uint32_t catalog_online_holder(const Catalog *catalog, const Asset *asset);
 /* Whether this server decides changes: it is alone, or the meta leader. */
 bool catalog_is_leading(const Catalog *catalog);
 /* The server of that number leads the catalog now; 0 = nobody is known to. */

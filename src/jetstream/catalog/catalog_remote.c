@@ -7,10 +7,11 @@
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/reassign.h"
 #include "journal/replica.h"
+#include "journal/replica_status.h"
 
 /* So long a call waits for a leader of the catalog. */
 #define LEADER_WAIT_NS ((uint64_t)4 * NS_PER_S)
-/* The same when no server with a replica of its stream is online. */
+/* The same when no server with a replica of its stream is online, or a majority is long gone. */
 #define OFFLINE_WAIT_NS ((uint64_t)500 * NS_PER_MS)
 
 bool catalog_is_here(const Catalog *catalog, const Asset *asset) {
@@ -69,16 +70,58 @@ bool catalog_is_online(const Catalog *catalog, uint32_t server) {
     return !remote || remote_server_is_online(remote, catalog->js->home->now_ns);
 }
 
-/* The call is for a stream whose servers are all offline. */
-static bool is_for_offline(const Catalog *catalog, const ApiCall *call) {
-    const Asset *asset =
-        catalog->members && call->endpoint->scope == API_STREAM ? asset_of_call(call) : NULL;
-    if (!asset)
-        return false;
+uint32_t catalog_online_holder(const Catalog *catalog, const Asset *asset) {
     for (size_t i = 0; i < asset->assignment.count; i++)
         if (catalog_is_online(catalog, replica_server(asset->assignment.replicas[i])))
-            return false;
-    return true;
+            return replica_server(asset->assignment.replicas[i]);
+    return 0;
+}
+
+/* The stream whose leader runs the call; NULL: the meta leader does. */
+static const Asset *stream_for(const Catalog *catalog, const ApiCall *call) {
+    return catalog->members && call->endpoint->scope == API_STREAM ? asset_of_call(call) : NULL;
+}
+
+/* The call is for a stream whose servers are all offline. */
+static bool is_for_offline(const Catalog *catalog, const ApiCall *call) {
+    const Asset *asset = stream_for(catalog, call);
+    return asset && !catalog_online_holder(catalog, asset);
+}
+
+/* Its server has been silent for longer than a restart takes. One that this server has never heard
+ * may be starting with it. */
+static bool is_long_gone(const Catalog *catalog, uint64_t replica) {
+    const RemoteServer *remote = members_remote(catalog->members, replica_server(replica));
+    uint64_t reported_ns = remote ? atomic_count_get(&remote->reported_ns) : 0;
+    return reported_ns && catalog->js->home->now_ns >= reported_ns + SERVER_SILENCE_NS;
+}
+
+static bool stream_has_lost_quorum(const Catalog *catalog, const Asset *asset) {
+    size_t gone = 0;
+    for (size_t i = 0; i < asset->assignment.count; i++)
+        gone += is_long_gone(catalog, asset->assignment.replicas[i]);
+    return 2 * gone >= asset->assignment.count;
+}
+
+static bool meta_has_lost_quorum(const Catalog *catalog) {
+    ReplicaStatus status;
+    size_t voters = 0, gone = 0;
+
+    if (!catalog->members || catalog_is_leading(catalog) ||
+        !journal_replica_status(&catalog->group, &status))
+        return false;
+    for (size_t i = 0; i < status.peer_count; i++) {
+        voters += !status.peers[i].is_learner;
+        gone += !status.peers[i].is_learner && is_long_gone(catalog, status.peers[i].replica);
+    }
+    return gone > 0 && 2 * gone >= voters;
+}
+
+/* No election can end soon, so the call is answered before short time-outs of clients end. */
+static bool waits_in_vain(const Catalog *catalog, const ApiCall *call) {
+    const Asset *asset = stream_for(catalog, call);
+    return asset ? !catalog_online_holder(catalog, asset) || stream_has_lost_quorum(catalog, asset)
+                 : meta_has_lost_quorum(catalog);
 }
 
 static void refuse_held(const Catalog *catalog, ApiCall *call) {
@@ -96,7 +139,7 @@ void catalog_hold(Catalog *catalog, ApiCall *call) {
     link_init(&held->read.link);
     if (call->held_until_ns == 0)
         call->held_until_ns = catalog->js->home->now_ns +
-                              (is_for_offline(catalog, call) ? OFFLINE_WAIT_NS : LEADER_WAIT_NS);
+                              (waits_in_vain(catalog, call) ? OFFLINE_WAIT_NS : LEADER_WAIT_NS);
     /* Pulls and gets of all workers gather here, and must leave room for other requests. */
     if (call->endpoint->flags & API_NO_JSON && catalog->js->api->calls > API_CALLS_MAX / 2)
         call->held_until_ns = catalog->js->home->now_ns;
@@ -147,19 +190,27 @@ static void run_here(ApiCall *call) {
     call->endpoint->run(call);
 }
 
-/* The stream has no leader: its replica here answers with the last state that it knows. */
-static bool answer_by_own_replica(Catalog *catalog, ApiCall *call) {
+/* The stream has no leader: its replica here, or on another server, answers with the last state
+ * that it knows. */
+static bool answer_by_replica(Catalog *catalog, ApiCall *call) {
     const Asset *asset = asset_of_call(call);
     /* Reads of messages promise the newest state, which only a leader has. */
     bool is_read = call->endpoint->scope == API_STREAM &&
                    (call->endpoint->flags & (API_SETTLED | API_QUIET)) == API_SETTLED;
 
-    if (!asset || !is_read || !catalog_is_here(catalog, asset))
+    if (!asset || !is_read)
         return false;
     const RemoteServer *leader = catalog_remote_of(catalog, asset);
     if (leader && catalog_is_online(catalog, leader->number))
         return false;
-    api_continue(call, jetstream_home_of(call->home, asset->group), run_here);
+    if (catalog_is_here(catalog, asset)) {
+        api_continue(call, jetstream_home_of(call->home, asset->group), run_here);
+        return true;
+    }
+    uint32_t holder = catalog_online_holder(catalog, asset);
+    if (!holder || !stream_has_lost_quorum(catalog, asset)) /* it would wait as long again there */
+        return false;
+    api_pass_on(call, members_remote(catalog->members, holder));
     return true;
 }
 
@@ -191,7 +242,7 @@ void catalog_on_held_timer(Timer *timer) {
         if (call->held_until_ns > now_ns)
             continue;
         (void)end_held(held);
-        if (!answer_by_own_replica(catalog, call))
+        if (!answer_by_replica(catalog, call))
             refuse_held(catalog, call);
     }
     set_timer(catalog);

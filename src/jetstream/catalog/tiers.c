@@ -8,7 +8,7 @@ static void reserve(TierStreams *sum, Storage storage, int64_t bytes) {
 }
 
 static void add(TierStreams *sum, const Asset *asset, int64_t replicas) {
-    if (asset->config->num_replicas != replicas)
+    if (replicas != ALL_TIERS && asset->config->num_replicas != replicas)
         return;
     sum->count++;
     reserve(sum, asset->config->storage, (int64_t)stream_config_reserves(asset->config));

@@ -14,4 +14,5 @@ typedef struct TierStreams {
     int64_t count;
     int64_t reserved[2]; /* by Storage */
 } TierStreams;
+enum { ALL_TIERS = 0 }; /* as replicas */
 TierStreams tiers_count(const ApiCall *call, int64_t replicas);

@@ -1,0 +1,82 @@
+"""Answers that nats-server gives in another way in a cluster than alone."""
+
+import json
+
+from replicas import configure
+from rig import ask, healthy_cluster, store
+from run import test
+from server import until
+
+
+def create_consumer(wire, stream, name, **config):
+    body = {"stream_name": stream, "config": {"durable_name": name, **config}}
+    return ask(wire, f"CONSUMER.CREATE.{stream}.{name}", body)
+
+
+@test()
+def account_info_counts_what_a_stream_reserves_once(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "F", 3, max_bytes=1000)
+        configure(wire, "CREATE", "M", 2, max_bytes=500, storage="memory")
+        configure(wire, "CREATE", "O", 1, max_bytes=30)
+        info = ask(wire, "INFO")
+        assert (info["reserved_storage"], info["reserved_memory"]) == (1030, 500), info
+
+
+@test()
+def the_list_shows_a_stream_that_is_offline(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        made = configure(wire, "CREATE", "ONE", 1, ["on:n3"], max_msgs=7)
+        configure(wire, "CREATE", "TWO", 1, ["on:n1"])
+        cluster["n3"].stop()
+        page = ask(wire, "STREAM.LIST", wanted=lambda page: len(page.get("streams") or []) == 2 and "missing" in page)
+        info = page["streams"][0]
+        assert page["missing"] == ["ONE"] and info["config"]["max_msgs"] == 7, page
+        assert info["created"] == made["created"] and info["state"]["messages"] == 0, info
+        assert "leader" not in info["cluster"] and info["cluster"]["name"] == "C1", info
+        peers = [(peer["name"], peer["offline"], peer["current"]) for peer in info["cluster"]["replicas"]]
+        assert peers == [("n3", True, False)], info
+
+
+@test()
+def only_the_servers_that_a_consumer_names_are_asked_for_its_health(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        for replicas in (1, 2, 3):
+            name = f"C{replicas}"
+            shown = create_consumer(wire, "S", name, num_replicas=replicas)["cluster"]
+            named = {shown["leader"]} | {peer["name"] for peer in shown.get("replicas", [])}
+            wanted = {member.name: 200 if member.name in named else 404 for member in cluster}
+            query = f"?account=A&stream=S&consumer={name}"
+            until(lambda q=query, w=wanted: {m.name: m.health(q)[0] for m in cluster} == w, wanted)
+
+
+@test(only_ours=True)  # the genuine servers need most of a minute for it
+def requests_do_not_wait_for_a_majority_that_is_long_gone(context):
+    def overtakes(wire, subject):
+        """The answer, if it comes before that of a pull, which waits a second for a leader."""
+        pull, asked = wire.new_inbox(), wire.new_inbox()
+        wire.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", '{"no_wait":true}', pull)
+        wire.pub("$JS.API." + subject, "", asked)
+        first = wire.take(lambda op: getattr(op, "subject", None) in (pull, asked))
+        wire.take(lambda op: getattr(op, "subject", None) in (pull, asked))
+        return json.loads(first.data) if first.subject == asked else {}
+
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        create_consumer(wire, "S", "C")
+        cluster["n2"].kill(), cluster["n3"].kill()
+        until(lambda: overtakes(wire, "STREAM.NAMES").get("error", {}).get("err_code") == 10008, "a quick refusal")
+        until(lambda: "leader" not in overtakes(wire, "STREAM.INFO.S").get("cluster", ["leader"]), "a quick info")
+
+
+@test(only_ours=True)  # the same
+def a_stream_without_a_quorum_is_shown_through_a_server_that_has_no_replica(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n3"].wire() as wire:
+        configure(wire, "CREATE", "S", 2, ["!on:n3"])
+        store(wire, "S", "one")
+        until(lambda: cluster["n1"].get("/jsz")["messages"] == 1)
+        cluster["n2"].kill()
+        ask(wire, "STREAM.MSG.GET.S", {"seq": 1}, wanted=lambda got: got.get("error", {}).get("err_code") == 10008)
+        info = ask(wire, "STREAM.INFO.S")
+        assert "leader" not in info["cluster"] and info["state"]["messages"] == 1, info
