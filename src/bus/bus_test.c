@@ -308,7 +308,7 @@ static void a_queue_group_shares_by_members_over_all_workers(void **state) {
     }
 }
 
-static void a_group_whose_member_left_meanwhile_does_without(void **state) {
+static void what_was_for_a_member_that_left_goes_to_another_if_there_is_one(void **state) {
     (void)state;
     Fixture *fixture = fixture_new(2);
     Sub *first = subscribe(fixture, 1, 0, "a", "q");
@@ -326,6 +326,18 @@ static void a_group_whose_member_left_meanwhile_does_without(void **state) {
     assert_int_equal(publish(fixture, 0, "a", NULL), 1);
     settle(fixture);
     assert_int_equal(fixture->ports[1][1].received, 1);
+
+    first = subscribe(fixture, 1, 2, "b", "r");
+    subscribe(fixture, 0, 0, "b", "r"); /* one on another worker */
+    subscribe(fixture, 0, 1, "b", "");
+    settle(fixture);
+    unsubscribe(&fixture->ports[1][2], first);
+    for (int i = 0; i < 100; i++)
+        (void)publish(fixture, 0, "b", NULL);
+    settle(fixture);
+    assert_int_equal(fixture->ports[0][0].received, 100);
+    assert_int_equal(fixture->ports[0][1].received, 100);
+    assert_int_equal(fixture->ports[1][1].received, 101);
     fixture_free(fixture);
 }
 
@@ -818,7 +830,7 @@ int main(void) {
         cmocka_unit_test(a_subscription_removed_at_its_maximum_gets_no_more),
         cmocka_unit_test(a_receiver_may_answer_at_once),
         cmocka_unit_test(a_queue_group_shares_by_members_over_all_workers),
-        cmocka_unit_test(a_group_whose_member_left_meanwhile_does_without),
+        cmocka_unit_test(what_was_for_a_member_that_left_goes_to_another_if_there_is_one),
         cmocka_unit_test(members_that_leave_are_out_of_the_choice),
         cmocka_unit_test(local_subscriptions_are_not_known_elsewhere),
         cmocka_unit_test(large_payloads_cross_by_reference),

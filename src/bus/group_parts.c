@@ -4,6 +4,7 @@
 #include "base/sort.h"
 #include "bus/bus_private.h"
 #include "bus/denials.h"
+#include "bus/reroute.h"
 
 static void parts_add(Parts *parts, Ref ref, uint32_t hash, Slice name) {
     PartSide side = SIDE_HERE;
@@ -132,6 +133,10 @@ unsigned part_worker(const Part *part, uint64_t i, const GroupChoice *choice) {
     return at->worker;
 }
 
+static bool may_be_publisher(const Port *port, const GroupChoice *choice) {
+    return port == choice->no_echo || (port->no_echo && message_reroutes(choice->message) > 0);
+}
+
 Sub *parts_choose_member(const Part *parts, size_t count, uint64_t total, uint64_t start,
                          const GroupChoice *choice) {
     for (uint64_t step = 0; step < total; step++) {
@@ -142,7 +147,7 @@ Sub *parts_choose_member(const Part *parts, size_t count, uint64_t total, uint64
         if (k == count) /* members went meanwhile */
             return NULL;
         Sub *sub = part_member(&parts[k], i);
-        if (!sub || (sub->flags & choice->flags_not) || sub->port == choice->no_echo)
+        if (!sub || (sub->flags & choice->flags_not) || may_be_publisher(sub->port, choice))
             continue;
         if (__builtin_expect(!sub->port->is_leaving, 1)) {
             if (sub_may_have(sub, choice->to, choice->message, choice->from))

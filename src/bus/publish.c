@@ -6,6 +6,7 @@
 #include "bus/forwards.h"
 #include "bus/group_parts.h"
 #include "bus/latency.h"
+#include "bus/reroute.h"
 #include "bus/service.h"
 #include "bus/shadow.h"
 #include "bus/trace.h"
@@ -126,6 +127,35 @@ size_t bus_publish_directed(Account *account, Slice to, const Message *message, 
     if (is_mapped && message->trace)
         trace_mapping(message->trace, mapped);
     return route(account, mapped, &arrived, from, is_mapped && !queue_count ? NULL : &directions);
+}
+
+static void publish_to_groups(Account *account, Slice to, const Message *message, Port *from,
+                              const Directions *directions) {
+    Matched matched;
+    interest_match(&account->interest, to, &matched);
+    if (matched.len)
+        (void)fan_out(account, to, message, from, directions, &matched);
+}
+
+void bus_publish_rerouted(Account *account, Slice to, const Message *message, Port *from,
+                          const Slice *queues, size_t queue_count, unsigned reroutes) {
+    ASSERT_HOME(account->bus);
+    Message arrived = *message;
+    arrived.via = VIA_PEER | reroutes * VIA_REROUTE;
+    publish_to_groups(account, to, &arrived, from, &(Directions){queues, queue_count});
+}
+
+/* No member of the group that was chosen here can have the message. */
+static __attribute__((noinline)) void reroute(Account *account, Slice to, const Message *message,
+                                              Slice queue) {
+    if (message->trace || message_reroutes(message) >= REROUTES_MAX)
+        return;
+    Message again = *message;
+    again.from = NULL;
+    again.via += VIA_REROUTE;
+    if (!(again.via & VIA_SERVICE)) /* else each server has imported it for its own members */
+        again.via &= ~(uint32_t)VIA_PEER;
+    publish_to_groups(account, to, &again, NULL, &(Directions){&queue, 1});
 }
 
 const Message *message_with_owner(const Message *message, Message *room) {
@@ -382,8 +412,11 @@ static void deliver_group(Fanout *fanout, const Part *parts, size_t count) {
         return;
     if (reached > 0 && deliver_side(fanout, parts, reached, NULL))
         return;
-    if (near < count)
-        (void)deliver_side(fanout, parts + near, count - near, NULL);
+    if (near < count && message_reroutes(fanout->message) == 0 &&
+        deliver_side(fanout, parts + near, count - near, NULL))
+        return;
+    if (fanout->from && fanout->from->ops->kind == PORT_PEER && near > 0)
+        reroute(fanout->account, fanout->to, fanout->message, parts->name);
 }
 
 static void deliver_groups(Fanout *fanout, const Matched *matched, size_t refs_with_groups) {
@@ -443,8 +476,9 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
     fanout.pick_cap = PICKS_AT_HAND;
 
     busy_enter(bus);
-    size_t refs_with_groups = 0;
-    for (size_t i = 0; i < matched->len; i++)
+    const bool is_rerouted = message_reroutes(message) > 0;
+    size_t refs_with_groups = is_rerouted ? matched->len : 0;
+    for (size_t i = 0; !is_rerouted && i < matched->len; i++)
         refs_with_groups += deliver_plain(&fanout, matched->at[i]);
     if (refs_with_groups)
         deliver_groups(&fanout, matched, refs_with_groups);
@@ -461,7 +495,7 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
     return count_receivers(bus, fanout.receivers);
 }
 
-/* What other workers sent: delivered, never sent on. */
+/* What other workers sent: delivered, and sent on only when it is rerouted. */
 
 typedef struct Arrival {
     Account *account;
@@ -515,7 +549,6 @@ static void deliver_arrived_plain(Arrival *arrival, Ref ref) {
     arrival->message = message;
 }
 
-/* A group that has lost its members here meanwhile does without, as it would between servers. */
 static void deliver_arrived_pick(Arrival *arrival, const Matched *matched, Slice queue) {
     const GroupChoice choice = {
         .to = arrival->to, .message = arrival->message, .flags_not = SUB_GONE | SUB_LOCAL};
@@ -528,6 +561,8 @@ static void deliver_arrived_pick(Arrival *arrival, const Matched *matched, Slice
                    : parts_choose_member(parts.at, parts.len, total, draw(rand, total), &choice);
     if (sub)
         deliver_arrived(arrival, sub);
+    else
+        reroute(arrival->account, arrival->to, arrival->message, queue_name(queue));
     parts_done(&parts);
 }
 
@@ -545,7 +580,7 @@ void bus_deliver_from(Account *account, unsigned from, Slice to, const Message *
     forwards_init(&arrival.forwards);
     interest_match(&account->interest, to, &matched);
     busy_enter(bus);
-    for (size_t i = 0; i < matched.len; i++)
+    for (size_t i = 0; message_reroutes(message) == 0 && i < matched.len; i++)
         deliver_arrived_plain(&arrival, matched.at[i]);
     while (exchange_cut_pick(&packed_picks, &queue))
         deliver_arrived_pick(&arrival, &matched, queue);

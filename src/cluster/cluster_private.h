@@ -99,7 +99,7 @@ typedef struct LinkSetup {
     unsigned index, lane; /* lane: LANE_CONTROL for that */
     Slice peer_id, peer_name, ip;
     uint16_t port;
-    bool takes_congestion, is_dialled, is_configured;
+    bool takes_congestion, takes_reroutes, is_dialled, is_configured;
     uint64_t ping_interval_ns, write_deadline_ns;
     bool retries_writes;
     unsigned ping_max;

@@ -70,6 +70,7 @@ Hello greeting_own_hello(const Greeting *greeting) {
         .cluster = slice_of_text(main->name),
         .dynamic = main->is_name_dynamic,
         .congestion = true,
+        .reroutes = true,
         .nonce = greeting->nonce,
     };
 }
@@ -286,6 +287,7 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .ip = greeting->ip,
         .port = greeting->port,
         .takes_congestion = greeting->hello.congestion,
+        .takes_reroutes = greeting->hello.reroutes,
         .is_dialled = purpose != NULL,
         .is_configured = routes_lead_to(cluster, greeting->hello.server_id),
         .ping_interval_ns =

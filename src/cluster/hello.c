@@ -18,6 +18,7 @@ static const JsonField hello_fields[] = {
     TEXT(cluster),
     FLAG(dynamic),
     FLAG(congestion),
+    FLAG(reroutes),
     TEXT(nonce),
     FLAG(auth_required),
     FLAG(agreed),

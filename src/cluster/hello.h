@@ -24,6 +24,7 @@ typedef struct Hello {
     Slice cluster;
     bool dynamic;    /* the cluster's name is generated */
     bool congestion; /* it understands FRAME_CONGESTION */
+    bool reroutes;   /* and FRAME_REROUTED */
     Slice nonce;
     bool auth_required, agreed;
     Slice salt; /* of the password, which is bcrypt: the proof is made with its hash */

@@ -44,6 +44,10 @@ bool link_takes_congestion(const PeerLink *link) {
     return link->setup->takes_congestion;
 }
 
+bool link_takes_reroutes(const PeerLink *link) {
+    return link->setup->takes_reroutes;
+}
+
 unsigned link_lane(const PeerLink *link) {
     ASSERT(!link_is_control(link));
     return link->setup->lane;

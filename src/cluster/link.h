@@ -110,6 +110,8 @@ bool link_is_control(const PeerLink *link);
 unsigned link_lane(const PeerLink *link);
 /* The other server understands FRAME_CONGESTION; older releases do not. */
 bool link_takes_congestion(const PeerLink *link);
+/* The same for FRAME_REROUTED. */
+bool link_takes_reroutes(const PeerLink *link);
 
 /* Below CLUSTER_PEERS_MAX, and the same on all workers. Another peer gets it only when all links to
  * this one are down. */

@@ -1,6 +1,7 @@
 /* Messages, both ways. */
 #include "auth/reads.h"
 #include "base/log.h"
+#include "bus/reroute.h"
 #include "bus/trace_report.h"
 #include "cluster/peer_private.h"
 #include "jetstream/api/api.h"
@@ -62,14 +63,21 @@ static void identify(Port *port, Buf *out) {
 /* All servers are joined with all, and to a hub each has a connection: a sender there sends
  * to each that wants it. */
 static const char *objection(Port *port, Slice to, const Message *message, const Port *from) {
+    const PeerLane *lane = peer_of(port)->lane;
     (void)to;
-    (void)message;
-    if (peer_of(port)->lane == NULL)
+    if (lane == NULL || (message_reroutes(message) > 0 && !link_takes_reroutes(lane->link)))
         return "";
     return from && (from->ops->kind == PORT_PEER || from->ops->kind == PORT_HUB) ? "" : NULL;
 }
 
 /* ---- out ---- */
+
+/* Takes one byte more than message_frame_room at most. */
+static char *write_head(char *to, const MessageFrame *frame, unsigned reroutes) {
+    if (reroutes > 0)
+        *to++ = (char)reroutes;
+    return message_frame_write(to, frame);
+}
 
 static void send(PeerPort *peer, const Forwarding *forwarding, const Message *message) {
     enum { QUEUES_AT_HAND = 512, QUEUES_BYTES_MAX = 256 * 1024 };
@@ -96,20 +104,21 @@ static void send(PeerPort *peer, const Forwarding *forwarding, const Message *me
         .headers = message->headers,
     };
     const Slice headers = message->headers, payload = message->payload;
-    size_t head_room = message_frame_room(&frame);
+    const unsigned reroutes = message_reroutes(message);
+    const FrameType type = reroutes > 0 ? FRAME_REROUTED : FRAME_MESSAGE;
+    size_t head_room = 1 + message_frame_room(&frame);
     Message room;
     const Message *held =
         payload.len >= PEER_SHARED_PAYLOAD_BYTES ? message_with_owner(message, &room) : NULL;
     if (held) {
         char *head = arena_alloc(lane->ports->home->turn, head_room);
-        char *end = message_frame_write(head, &frame);
+        char *end = write_head(head, &frame, reroutes);
         const Slice parts[] = {slice_from(head, (size_t)(end - head)), held->headers,
                                held->payload};
-        link_send(lane->link, FRAME_MESSAGE, parts, 3, held->owner);
+        link_send(lane->link, type, parts, 3, held->owner);
     } else {
-        char *start =
-            link_reserve(lane->link, FRAME_MESSAGE, head_room + headers.len + payload.len);
-        char *to = message_frame_write(start, &frame);
+        char *start = link_reserve(lane->link, type, head_room + headers.len + payload.len);
+        char *to = write_head(start, &frame, reroutes);
         if (headers.len)
             to = mempcpy(to, headers.ptr, headers.len);
         if (payload.len)
@@ -173,7 +182,7 @@ static void relay(const PeerPort *peer, Slice to, Message message) {
         api_on_relayed(js, peer->account->account, &message);
 }
 
-static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner) {
+static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner, unsigned reroutes) {
     enum { QUEUES_AT_HAND = 8 };
     Slice at_hand[QUEUES_AT_HAND], *names = at_hand, rest = frame->queues;
     size_t count = 0;
@@ -190,6 +199,11 @@ static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner) {
         names = arena_alloc(peer->port.home->turn, frame->queues.len / 3 * sizeof *names);
     while (frame_cut_queue(&rest, &names[count]))
         count++;
+    if (__builtin_expect(reroutes > 0, 0)) {
+        bus_publish_rerouted(peer->account->account, frame->to, &message, &peer->port, names, count,
+                             reroutes);
+        return;
+    }
     if (__builtin_expect(frame->headers.len != 0, 0))
         message.trace = begin_trace(peer, frame);
     JetStream *js = peer->port.home->jetstream;
@@ -205,7 +219,7 @@ static void publish(PeerPort *peer, const MessageFrame *frame, Shared *owner) {
         trace_release(message.trace);
 }
 
-bool peer_on_message(PeerLane *lane, Slice body, Shared *owner) {
+static bool take_message(PeerLane *lane, Slice body, Shared *owner, unsigned reroutes) {
     MessageFrame frame;
     if (__builtin_expect(message_frame_read(body, &frame) != OK, 0))
         return false;
@@ -216,9 +230,19 @@ bool peer_on_message(PeerLane *lane, Slice body, Shared *owner) {
     lane->counts->in_msgs++;
     lane->counts->in_bytes += frame.headers.len + frame.payload.len;
     if (__builtin_expect(permissions == NULL, 1) || permissions_may_publish(permissions, frame.to))
-        publish(peer, &frame, owner);
+        publish(peer, &frame, owner, reroutes);
     lane->unchecked_bytes += body.len + PEER_CHECK_BYTES_PER_MESSAGE;
     if (__builtin_expect(lane->unchecked_bytes >= PEER_BYTES_PER_CHECK, 0))
         peer_check_congestion(peer, frame.to);
     return true;
+}
+
+bool peer_on_message(PeerLane *lane, Slice body, Shared *owner) {
+    return take_message(lane, body, owner, 0);
+}
+
+bool peer_on_rerouted(PeerLane *lane, Slice body, Shared *owner) {
+    unsigned reroutes = body.len ? (unsigned char)body.ptr[0] : 0;
+    return reroutes > 0 && reroutes <= REROUTES_MAX &&
+           take_message(lane, slice_from_at(body, 1), owner, reroutes);
 }

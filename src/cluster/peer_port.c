@@ -326,6 +326,9 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
     case FRAME_MESSAGE:
         is_good = peer_on_message(lane, body, owner);
         break;
+    case FRAME_REROUTED:
+        is_good = peer_on_rerouted(lane, body, owner);
+        break;
     case FRAME_INTEREST:
         is_good = take_interest(lane, body);
         break;

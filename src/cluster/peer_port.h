@@ -1,7 +1,8 @@
 /* PeerPorts: the other servers of the cluster at the bus. In each account that both have, another
  * server is a port (PORT_PEER): its interest is entered there as subscriptions, and it gets each
  * message that it wants once, with the queue groups that are left to it. What it sends is delivered
- * here and to leafnodes, never to a third server of the cluster: all are joined with all.
+ * here and to leafnodes. It goes to a third server only when it is rerouted (bus/reroute.h): all
+ * are joined with all.
  *
  * One PeerPorts per worker, which serves the accounts whose home that worker is. What servers say
  * to each other is in proto/bus_frame.h. */

@@ -108,6 +108,9 @@ bool link_is_control(const PeerLink *link) {
 bool link_takes_congestion(const PeerLink *link) {
     return !link->is_of_old_release;
 }
+bool link_takes_reroutes(const PeerLink *link) {
+    return !link->is_of_old_release;
+}
 unsigned link_lane(const PeerLink *link) {
     return link->lane;
 }
@@ -566,6 +569,55 @@ static void other_servers_get_the_share_of_members_that_leave(void **state) {
     assert_int_equal(stays->received, MESSAGES);
 }
 
+/* Publishes from server 0 before it can know that the member has left. */
+static void publish_past_member(Fixture *fixture, Client *leaving, unsigned messages) {
+    Sub *sub = subscribe(leaving, "work", "q");
+    settle(fixture);
+    for (unsigned i = 0; i < messages; i++)
+        (void)publish(client_at(fixture, 0, i % WORKERS, 1), "work", "");
+    sub_remove(sub);
+    settle(fixture);
+}
+
+static void what_is_on_its_way_to_a_member_that_left_goes_to_another(void **state) {
+    enum { MESSAGES = 100 };
+    Fixture *fixture = *state;
+    for (unsigned at = 0; at < SERVERS * WORKERS; at++)
+        (void)subscribe(client_at(fixture, at / WORKERS, at % WORKERS, 1), "work", "");
+    for (unsigned i = 0; i < SERVERS * WORKERS * SERVERS * WORKERS; i++) {
+        unsigned left = i / (SERVERS * WORKERS), kept = i % (SERVERS * WORKERS);
+        Client *leaving = client_at(fixture, left / WORKERS, left % WORKERS, 0);
+        Client *stays = client_at(fixture, kept / WORKERS, kept % WORKERS, 0);
+        if (leaving == stays)
+            continue;
+        Sub *sub = subscribe(stays, "*", "q");
+        publish_past_member(fixture, leaving, MESSAGES);
+        assert_int_equal(leaving->received + stays->received, MESSAGES);
+        leaving->received = stays->received = 0;
+        for (unsigned at = 0; at < SERVERS * WORKERS; at++) {
+            Client *plain = client_at(fixture, at / WORKERS, at % WORKERS, 1);
+            assert_int_equal(plain->received, MESSAGES);
+            plain->received = 0;
+        }
+        sub_remove(sub);
+    }
+}
+
+static void nothing_is_rerouted_to_an_older_release_or_a_client_without_echo(void **state) {
+    enum { MESSAGES = 100 };
+    Fixture *fixture = *state;
+    Client *leaving = client_at(fixture, 1, 0, 0), *stays = client_at(fixture, 2, 0, 0);
+    PeerLink *link = &fixture->nodes[1].links[2][account_lane(LIT("$G"))];
+    (void)subscribe(stays, "work", "q");
+    for (int round = 0; round < 2; round++) {
+        link->is_of_old_release = round == 0;
+        stays->port.no_echo = round == 1;
+        publish_past_member(fixture, leaving, MESSAGES);
+        assert_in_range(stays->received, 1, MESSAGES - 1);
+        stays->received = 0;
+    }
+}
+
 static bool is_stream_congested;
 
 static bool on_is_congested(Port *port) {
@@ -815,6 +867,8 @@ int main(void) {
         TEST(much_interest_is_told_and_removed_in_steps),
         TEST(little_interest_goes_at_once_though_a_worker_is_behind),
         TEST(other_servers_get_the_share_of_members_that_leave),
+        TEST(what_is_on_its_way_to_a_member_that_left_goes_to_another),
+        TEST(nothing_is_rerouted_to_an_older_release_or_a_client_without_echo),
         TEST(publishers_wait_for_a_stream_on_another_server),
         TEST(nobody_waits_for_a_server_that_is_gone_or_was_not_told),
         TEST(accounts_are_apart_and_may_come_later),

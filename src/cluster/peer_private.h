@@ -13,6 +13,7 @@ enum {
     FRAME_INTEREST,
     FRAME_MESSAGE,
     FRAME_CONGESTION,
+    FRAME_REROUTED, /* u8 how often it was rerouted (bus/reroute.h) | as FRAME_MESSAGE */
 };
 
 enum {
@@ -89,6 +90,7 @@ struct PeerPorts {
 extern const PortOps PEER_PORT_OPS;
 /* False: the body was no message. */
 bool peer_on_message(PeerLane *lane, Slice body, Shared *owner);
+bool peer_on_rerouted(PeerLane *lane, Slice body, Shared *owner);
 
 /* peer_congestion.c */
 /* After a message to subject came from peer: tells it when its publishers are to wait. */

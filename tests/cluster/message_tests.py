@@ -108,6 +108,19 @@ def members_of_a_group_have_equal_shares(context):
 
 
 @test()
+def a_member_that_leaves_a_group_costs_it_no_message(context):
+    """n1 hears too late that the member at n3 has left."""
+    with joined(context) as (_, (sender, stays, leaves)):
+        stays.sub("work", "q")
+        sid = leaves.sub("work", "q")
+        leaves.send(f"UNSUB {sid} 5\r\n")
+        settle(sender, stays, leaves)
+        sender.send("".join(f"PUB work 3\r\n{i:03}\r\n" for i in range(200)))
+        got = take(leaves, 5) + [take(stays)[0] for _ in range(195)]
+        assert sorted(int(op.data) for op in got) == list(range(200))
+
+
+@test()
 def a_request_is_answered_from_wherever(context):
     with joined(context) as (_, wires):
         for at, wire in enumerate(wires):

@@ -356,6 +356,10 @@ bool link_takes_congestion(const PeerLink *link) {
     return true;
 }
 
+bool link_takes_reroutes(const PeerLink *link) {
+    return true;
+}
+
 unsigned link_lane(const PeerLink *link) {
     return link->lane;
 }

@@ -1,0 +1,24 @@
+/* Rerouting: a worker or server gets a message for a queue group whose members there have left, or
+ * may not have it. It chooses another member, on this server or another of the cluster. So a member
+ * that drains its subscription costs no message.
+ *
+ * Only that group gets a rerouted message: all others have had it. For that reason it never goes to
+ * a leafnode, whose protocol cannot say so. Clients without echo do not get it either, as its
+ * publisher is no longer known. A traced message is not rerouted. */
+#pragma once
+
+#include "bus/bus.h"
+
+enum {
+    REROUTES_MAX = 4, /* then the message is dropped */
+    VIA_REROUTE = 8,  /* Message.via counts them in steps of this, above its flags */
+};
+
+static inline unsigned message_reroutes(const Message *message) {
+    return message->via / VIA_REROUTE;
+}
+
+/* As bus_publish_directed, for a message that another server of the cluster has rerouted.
+ * reroutes: so far, 1 to REROUTES_MAX. */
+void bus_publish_rerouted(Account *account, Slice to, const Message *message, Port *from,
+                          const Slice *queues, size_t queue_count, unsigned reroutes);
