@@ -80,3 +80,15 @@ def a_stream_without_a_quorum_is_shown_through_a_server_that_has_no_replica(cont
         ask(wire, "STREAM.MSG.GET.S", {"seq": 1}, wanted=lambda got: got.get("error", {}).get("err_code") == 10008)
         info = ask(wire, "STREAM.INFO.S")
         assert "leader" not in info["cluster"] and info["state"]["messages"] == 1, info
+
+
+@test()
+def a_repeated_conditional_publish_to_replicas_is_a_duplicate(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        for seq, header in enumerate(("Nats-Expected-Last-Sequence", "Nats-Expected-Last-Subject-Sequence")):
+            assert store(wire, "S", header, {header: seq})["seq"] == seq + 1
+            again = wire.request("S", header, {"Nats-Msg-Id": header, header: seq})
+            assert json.loads(again.data) == {"stream": "S", "seq": seq + 1, "duplicate": True}, again
+            other = wire.request("S", header, {"Nats-Msg-Id": "other", header: seq})
+            assert json.loads(other.data)["error"]["err_code"] == 10071, other

@@ -230,11 +230,18 @@ static ApiError check_headers(const PubCase *pub, PubVerdict *verdict) {
     if (ask->batch_id.len && !(pub->message->flags & RECORD_FAST))
         return api_error(JSAtomicPublishDisabledErr);
     ApiError error = check_first(pub);
+    /* After a failover clients repeat what may be stored, and its expectation is stale by then.
+     * nats-server looks at the id first only in streams with several replicas. */
+    const bool is_id_first = pub->stream->config->num_replicas > 1;
+    if (!api_failed(error) && is_id_first)
+        error = check_msg_id(pub, verdict);
+    if (verdict->is_duplicate)
+        return error;
     if (!api_failed(error))
         error = check_expectations(pub, verdict);
     if (!api_failed(error) && ask->stream_source.len)
         error = api_error(JSMessageSourceHdrNotAllowedErr);
-    if (!api_failed(error))
+    if (!api_failed(error) && !is_id_first)
         error = check_msg_id(pub, verdict);
     if (api_failed(error) || verdict->is_duplicate)
         return error;
