@@ -177,7 +177,7 @@ static Status repair(Tail *tail, uint64_t at, uint64_t *out_next) {
 
 static Status walk(Tail *tail) {
     Status status = OK;
-    for (uint64_t at = tail->start, next; at < tail->end && status == OK; at = next) {
+    for (uint64_t at = tail->start, next = 0; at < tail->end && status == OK; at = next) {
         BlockHead head;
         if (tail->has_last && tail->last.number + 1 >= tail->number_end)
             break;
