@@ -38,6 +38,7 @@ typedef struct Fanout {
 typedef struct Directions {
     const Slice *queues;
     size_t count;
+    const Port *avoided; /* a server that is not chosen, or NULL */
 } Directions;
 
 static size_t fan_out(Account *account, Slice to, const Message *message, Port *from,
@@ -129,12 +130,12 @@ size_t bus_publish_directed(Account *account, Slice to, const Message *message, 
     return route(account, mapped, &arrived, from, is_mapped && !queue_count ? NULL : &directions);
 }
 
-static void publish_to_groups(Account *account, Slice to, const Message *message, Port *from,
+/* False: no member was chosen. */
+static bool publish_to_groups(Account *account, Slice to, const Message *message, Port *from,
                               const Directions *directions) {
     Matched matched;
     interest_match(&account->interest, to, &matched);
-    if (matched.len)
-        (void)fan_out(account, to, message, from, directions, &matched);
+    return matched.len && fan_out(account, to, message, from, directions, &matched) > 0;
 }
 
 void bus_publish_rerouted(Account *account, Slice to, const Message *message, Port *from,
@@ -142,12 +143,13 @@ void bus_publish_rerouted(Account *account, Slice to, const Message *message, Po
     ASSERT_HOME(account->bus);
     Message arrived = *message;
     arrived.via = VIA_PEER | reroutes * VIA_REROUTE;
-    publish_to_groups(account, to, &arrived, from, &(Directions){queues, queue_count});
+    (void)publish_to_groups(account, to, &arrived, from, &(Directions){queues, queue_count});
 }
 
-/* No member of the group that was chosen here can have the message. */
+/* No member of the group that was chosen here can have the message. sender: the server that it came
+ * from, or NULL. If that has rerouted it, it may have no member either, and is chosen last. */
 static __attribute__((noinline)) void reroute(Account *account, Slice to, const Message *message,
-                                              Slice queue) {
+                                              Slice queue, const Port *sender) {
     if (message->trace || message_reroutes(message) >= REROUTES_MAX)
         return;
     Message again = *message;
@@ -155,7 +157,10 @@ static __attribute__((noinline)) void reroute(Account *account, Slice to, const 
     again.via += VIA_REROUTE;
     if (!(again.via & VIA_SERVICE)) /* else each server has imported it for its own members */
         again.via &= ~(uint32_t)VIA_PEER;
-    publish_to_groups(account, to, &again, NULL, &(Directions){&queue, 1});
+    if (sender && message_reroutes(message) > 0 &&
+        publish_to_groups(account, to, &again, NULL, &(Directions){&queue, 1, sender}))
+        return;
+    (void)publish_to_groups(account, to, &again, NULL, &(Directions){&queue, 1});
 }
 
 const Message *message_with_owner(const Message *message, Message *room) {
@@ -416,7 +421,7 @@ static void deliver_group(Fanout *fanout, const Part *parts, size_t count) {
         deliver_side(fanout, parts + near, count - near, NULL))
         return;
     if (fanout->from && fanout->from->ops->kind == PORT_PEER && near > 0)
-        reroute(fanout->account, fanout->to, fanout->message, parts->name);
+        reroute(fanout->account, fanout->to, fanout->message, parts->name, fanout->from);
 }
 
 static void deliver_groups(Fanout *fanout, const Matched *matched, size_t refs_with_groups) {
@@ -460,7 +465,7 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
     Fanout fanout;
     fanout.account = account;
     fanout.message = message;
-    fanout.no_echo = from && from->no_echo ? from : NULL;
+    fanout.no_echo = from && from->no_echo ? from : directions ? directions->avoided : NULL;
     fanout.from = from;
     fanout.to = to;
     fanout.is_directed = directions != NULL;
@@ -562,7 +567,7 @@ static void deliver_arrived_pick(Arrival *arrival, const Matched *matched, Slice
     if (sub)
         deliver_arrived(arrival, sub);
     else
-        reroute(arrival->account, arrival->to, arrival->message, queue_name(queue));
+        reroute(arrival->account, arrival->to, arrival->message, queue_name(queue), NULL);
     parts_done(&parts);
 }
 

@@ -121,6 +121,21 @@ def a_member_that_leaves_a_group_costs_it_no_message(context):
 
 
 @test()
+def members_that_are_denied_on_two_servers_leave_all_to_the_third(context):
+    users = """authorization { users: [ { user: all, password: p }
+      { user: some, password: p, permissions: { subscribe: { deny: "work.secret" } } } ] }\n"""
+    with Cluster(context.binary, conf=users) as cluster:
+        cluster.until_whole()
+        names = ("all", "some", "some")
+        wires = [m.wire(user=name, **{"pass": "p"}) for m, name in zip(cluster, names)]
+        for wire in wires:
+            wire.sub("work.*", "q")
+        settle(*wires)
+        wires[0].send("".join(f"PUB work.secret 3\r\n{i:03}\r\n" for i in range(500)))
+        assert sorted(int(take(wires[0])[0].data) for _ in range(500)) == list(range(500))
+
+
+@test()
 def a_request_is_answered_from_wherever(context):
     with joined(context) as (_, wires):
         for at, wire in enumerate(wires):
