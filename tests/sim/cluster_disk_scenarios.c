@@ -95,6 +95,7 @@ static void voter_has_a_slow_disk(void) {
 static void new_replica_replies_late(void) {
     enum { ROUNDS = 50, PUBLISHES = 20 };
     ConsensusMember members[3];
+    world.has_large_caches = true; /* a leader that loses entries from its cache probes anew */
     begin(3);
     for (a = 0; !leads_catalog(a);)
         a++;

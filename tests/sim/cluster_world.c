@@ -48,7 +48,7 @@ static void set_options(SimServer *server) {
                             .segment_bytes = SEGMENT_BYTES,
                             .offload = server->offload},
                     .checkpoint_bytes = world.checkpoint_bytes,
-                    .cache_bytes = pick(3) ? 0 : CACHE_BYTES_SMALL,
+                    .cache_bytes = pick(3) || world.has_large_caches ? 0 : CACHE_BYTES_SMALL,
                     .clean_ns = 300 * NS_PER_MS,
                     .is_cleaned = !world.is_never_cleaned},
         .is_deduplicated = true,
