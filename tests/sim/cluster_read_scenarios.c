@@ -172,6 +172,24 @@ static void two_servers_take_each_other_for_the_leader(void) {
     cluster_finish();
 }
 
+/* The disk of B is slow, so B is the last to apply the create. */
+static void get_follows_a_create_at_once(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    for (b = 0; leads_catalog(b);)
+        b++;
+    for (unsigned i = 0; i < world.count; i++) { /* each server gets a stream */
+        world.servers[b].is_disk_stalled = true;
+        const Request *create = client_create(b, book = client_new_book(BOOK_LOG, 1));
+        world_run(4 * RETRY_MS);
+        world.servers[b].is_disk_stalled = client_answer_count(create) > 0;
+        must(create, "a create");
+        publish(b, book, 1);
+        must(client_get(b, book, book->at[1]->key), "a get");
+    }
+    cluster_finish();
+}
+
 /* They wait on the catalog's worker, which takes no request at all beyond API_CALLS_MAX. */
 static void many_gets_wait_for_a_server_that_is_down(void) {
     world_begin(3);
@@ -203,6 +221,7 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(reads_come_back_to_their_server),
     SCENARIO(get_waits_on_a_replica_that_leaves),
     SCENARIO(two_servers_take_each_other_for_the_leader),
+    SCENARIO(get_follows_a_create_at_once),
     SCENARIO(many_gets_wait_for_a_server_that_is_down),
     {0},
 };

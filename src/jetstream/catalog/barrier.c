@@ -14,7 +14,6 @@ typedef struct Barrier {
     size_t account;
     ApiCall *call; /* NULL: then is called on home */
     Buf answer;
-    uint64_t catalog_index; /* of a delete; else 0 */
     Worker *home;
     uint32_t group;
     void (*then)(JetStream *js, uint32_t group);
@@ -77,7 +76,7 @@ static void begin(Worker *here, Mail *mail) {
     Worker *home = account_home(bus_account(here->bus, barrier->account));
     requests->mail.arrive = send_requests;
     requests->account = barrier->account;
-    requests->catalog_index = barrier->catalog_index;
+    requests->catalog_index = barrier->call ? catalog->group.index_applied : 0;
     barrier->ask.end = on_end;
     requests->ask =
         remote_ask_await(&barrier->ask, catalog, requests->servers.len, BARRIER_WAIT_NS);
@@ -94,29 +93,18 @@ static void start(Worker *here, const Account *account, Barrier draft) {
     worker_post(here, here->all[0], &barrier->mail);
 }
 
-static void finish(ApiCall *call, Buf *answer, uint64_t catalog_index) {
-    api_detach(call);
-    start(call->home, call->account,
-          (Barrier){.call = call, .answer = *answer, .catalog_index = catalog_index});
-}
-
 void barrier_pass(JetStream *js, Account *account, uint32_t group,
                   void (*then)(JetStream *js, uint32_t group)) {
     start(js->home, account, (Barrier){.home = js->home, .group = group, .then = then});
 }
 
-void barrier_finish_create(ApiCall *call, Buf *answer) {
-    if (jetstream_is_clustered(call->js))
-        finish(call, answer, 0);
-    else
+void barrier_finish(ApiCall *call, Buf *answer) {
+    if (!jetstream_is_clustered(call->js)) {
         api_finish(call, answer);
-}
-
-void barrier_finish_delete(ApiCall *call, uint64_t catalog_index) {
-    Buf answer;
-
-    api_begin_success(call, &answer);
-    finish(call, &answer, catalog_index);
+        return;
+    }
+    api_detach(call);
+    start(call->home, call->account, (Barrier){.call = call, .answer = *answer});
 }
 
 static void confirm(JetStream *js, Slice server, Slice ask) {

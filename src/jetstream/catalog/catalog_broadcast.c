@@ -166,8 +166,11 @@ void catalog_tell_removed(Catalog *catalog, const Asset *asset, ApiCall *call) {
     if (!asset->account)
         tell_home(catalog, new_broadcast(BROADCAST_DISCARDED, asset), NULL);
     tell_all(catalog, BROADCAST_REMOVED, asset, has_barrier ? NULL : call);
-    if (has_barrier)
-        barrier_finish_delete(call, catalog->group.index_applied);
+    if (has_barrier) {
+        Buf answer;
+        api_begin_success(call, &answer);
+        barrier_finish(call, &answer);
+    }
 }
 
 void catalog_tell_led(Catalog *catalog, const Asset *asset) {
@@ -265,7 +268,7 @@ static void answer_info(ApiCall *call, Stream *stream, bool is_create) {
     stream_info_write(&out, stream, &options);
     if (is_create)
         buf_append_lit(&out, ",\"did_create\":true");
-    barrier_finish_create(call, &out);
+    barrier_finish(call, &out);
 }
 
 static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
