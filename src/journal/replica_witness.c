@@ -45,6 +45,7 @@ struct Witness {
     /* The first worker's own. */
     Timer timer;
     unsigned waited_ms;
+    bool is_loss_known;  /* to the next start as well */
     bool is_copy;        /* the file says so until a checkpoint has the damage */
     uint64_t checkpoint; /* which will have it */
     bool is_saving;      /* the rest belongs to the job meanwhile */
@@ -104,6 +105,7 @@ void witness_start(JournalStore *store, bool has_damage) {
     witness->start_block = log_last_block(store->log);
     if (store->journals[0].wire)
         witness->run = rand_u64(&store->all[0]->rand);
+    witness->is_loss_known = has_damage;
     atomic_count_set(&witness->has_forgotten, has_damage);
     atomic_count_set(&witness->is_waiting, !has_damage && catalog_of(store));
     for (unsigned i = 0; i < store->all[0]->count; i++)
@@ -125,8 +127,7 @@ void witness_check(Journal *journal) {
     journal->fills.has_forgotten = true;
     LIST_FOR_EACH(link, &journal->replicas)
     replica_forgot(CONTAINER_OF(link, Replica, link), "the store has lost the end of its log");
-    /* A start would not find out again once the log has grown by as much as it lost. */
-    (void)journal_want_checkpoint(journal);
+    (void)journal_want_checkpoint(journal); /* it also wakes the first worker for save_loss */
 }
 
 /* --- messages --- */
@@ -258,10 +259,22 @@ static void on_timer(Timer *timer) {
                   : clock_next_multiple_ns(clock_mono_ns(), SAVE_MS * NS_PER_MS));
 }
 
+/* A start would not find out again once the log has grown by as much as it lost. A checkpoint may
+ * take long or fail, so the file marks the store as a copy until one has the damage. */
+static void save_loss(Witness *witness, Journal *journal) {
+    if (witness->is_loss_known || witness->is_saving ||
+        !atomic_count_observe(&witness->has_forgotten))
+        return;
+    witness->is_loss_known = witness->is_copy = true;
+    save(witness, journal);
+}
+
 void witness_end_turn(Journal *journal) {
     Witness *witness = journal->store->witness;
-    if (journal == journal->store->journals && !timer_is_set(&witness->timer) &&
-        catalog_of(journal->store))
+    if (journal != journal->store->journals)
+        return;
+    save_loss(witness, journal);
+    if (!timer_is_set(&witness->timer) && catalog_of(journal->store))
         timer_set(journal->home, &witness->timer, clock_mono_ns());
 }
 

@@ -274,6 +274,47 @@ static void store_loses_its_last_write(void) {
     cluster_finish();
 }
 
+/* C tells B that it has lost the end of its log. B writes more than it lost, and is killed before
+ * a checkpoint ends. */
+static void store_forgets_before_its_checkpoint(void) {
+    Book *single;
+    begin(3);
+    do
+        single = cluster_make_book(BOOK_LOG, 1);
+    while (watch_leader_of(single) != b);
+    watch_until_settled(SETTLE_MS);
+    fault_back_up(b);
+    link_sim_cut(a, c, true);
+    publish(a, book, 3);
+    world_run(FAILOVER_MS);
+    server_end(a, END_KILL);
+    server_end(b, END_KILL);
+    fault_roll_back(b);
+    server_start(b);
+    checkpointer_disable(world.servers[b].store->checkpointer);
+    world_run(ELECTIONS_MS);
+    publish(b, single, 30);
+    restart(b, END_KILL);
+    world_run(SETTLE_MS);
+    cluster_finish();
+}
+
+static void new_streams_avoid_a_hanging_disk(void) {
+    begin(3);
+    world.servers[c].is_disk_stalled = true;
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS / 2; world.now_ms < until_ms;) {
+        (void)client_scale(a, book, 3);
+        publish(a, book, 1);
+        world_run(FAILOVER_MS);
+    }
+    for (unsigned i = 0; i < 2 * world.count; i++) {
+        Book *single = client_new_book(BOOK_LOG, 1);
+        must(client_create(a, single), "a create");
+        publish(b, single, 1);
+    }
+    cluster_finish();
+}
+
 static void power_cuts_with_sync_interval(void) {
     world.sync_interval_ns = 1000ull * 1000 * 1000;
     world.has_damage = true;
@@ -461,6 +502,8 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(catalog_loses_its_members),
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),
+    SCENARIO(store_forgets_before_its_checkpoint),
+    SCENARIO(new_streams_avoid_a_hanging_disk),
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),

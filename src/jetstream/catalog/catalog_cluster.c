@@ -9,7 +9,6 @@
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/restore_report.h"
 #include "jetstream/catalog/survey.h"
-#include "jetstream/catalog/unfit.h"
 
 /* Between two reports to the others. */
 #define REPORT_NS ((uint64_t)1 * NS_PER_S)
@@ -28,7 +27,7 @@ static void on_timer(Timer *timer) {
         restore_report_tick(cluster->catalog);
     }
     advise_lost_quorums(cluster->catalog);
-    unfit_tick(cluster->catalog);
+    unfit_tick(cluster->catalog, &cluster->disk);
     catalog_settle(cluster->catalog); /* a whole state that was taken has no entries that would */
     if (!cluster->catalog->members && !cluster->is_promising)
         promise_consider_founding(cluster);

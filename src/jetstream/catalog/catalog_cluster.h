@@ -6,6 +6,7 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/founding.h"
 #include "jetstream/catalog/meta_members.h"
+#include "jetstream/catalog/unfit.h"
 
 /* Without a report for so long, a server is not there. */
 #define NEIGHBOUR_SILENCE_NS ((uint64_t)5 * NS_PER_S)
@@ -26,6 +27,7 @@ struct CatalogCluster {
     size_t count;
     uint64_t alone_since_ns, newest_ns; /* when the last of them came */
     uint64_t store;
+    DiskWatch disk;
     FoundingStep last_said;
     bool is_promising, is_beginning;
     bool is_repeating; /* the server ended, or lost it, between its promise and the replica */

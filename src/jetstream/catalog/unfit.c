@@ -9,6 +9,8 @@
 #include "jetstream/stream/usage.h"
 #include "journal/replica.h"
 
+enum { HANGING_TICKS = 3 };
+
 static void step_down_from_all(Worker *here, Mail *mail) {
     (void)step_down_all(here->jetstream);
     mem_free(mail);
@@ -70,15 +72,26 @@ static bool lacks_an_account(const Catalog *catalog) {
     return false;
 }
 
-void unfit_tick(Catalog *catalog) {
+static bool is_hanging(DiskWatch *disk, const Log *log) {
+    uint64_t block = log_last_block(log);
+    bool is_stalled = block == disk->last_block && log_submitted_bytes(log) > 0;
+
+    disk->last_block = block;
+    disk->stalled_ticks = is_stalled ? disk->stalled_ticks + 1 : 0;
+    return disk->stalled_ticks >= HANGING_TICKS;
+}
+
+void unfit_tick(Catalog *catalog, DiskWatch *disk) {
     const JetStream *js = catalog->js;
 
     if (!catalog->members)
         return;
     journal_set_reluctant(&catalog->group, lacks_an_account(catalog));
     note_room(js);
-    if (journal_health(js->journal) != OK) {
+    bool refuses_writes = journal_health(js->journal) != OK;
+    if (is_hanging(disk, journal_log(js->journal)) || refuses_writes)
         js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_UNFIT, (Slice){0});
+    if (refuses_writes) {
         tell_workers(js->home, step_down_from_all);
     } else if (catalog->group.is_reluctant || js->lacks_room[STORAGE_FILE] ||
                js->lacks_room[STORAGE_MEMORY]) {
