@@ -203,3 +203,30 @@ def a_server_that_was_away_follows_a_leader_that_joined_meanwhile(context):
             until(leads, "n4 leads")
         cluster["n3"].start()
         until_meta(cluster["n3"], 4, 3)
+
+
+@test(only_ours=True)
+def a_server_that_returns_forgets_a_change_that_the_rescue_lost(context):
+    with healthy_cluster(context.binary) as cluster:
+        n1, n2, n3 = cluster
+        with n1.wire() as wire:
+            messages = create_filled(wire, "S", 3)
+            until_stored(n3, len(messages))
+            lead_from(wire, "S", "n1")
+            n3.kill()
+            configure(wire, "UPDATE", "S", 2)
+            until_on(wire, "S", "n1 n2")
+        n1.kill()
+        n2.kill()
+        n3.start()
+        until(lambda: len(n3.get("/jsz")["meta_cluster"].get("replicas", [])) == 3, "all are listed")
+        administer(n3, "META.RESCUE", {"quorum_needed": 1})
+        until_meta(n3, 3, 1)
+        n1.start(), n2.start()
+        until_meta(n3, 3, 2)
+        with n3.wire() as wire:
+            configure(wire, "UPDATE", "S", 1)
+            until_on(wire, "S", 1)
+            configure(wire, "UPDATE", "S", 3)
+            until_on(wire, "S", "n1 n2 n3")
+            assert messages_of(wire, "S") == messages

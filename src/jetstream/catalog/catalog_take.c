@@ -41,7 +41,8 @@ Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
         catalog_apply_reveal(catalog, key, facts, NULL);
         known = map64_get(&catalog->by_group, facts->group);
     }
-    if (known && facts->assignment.epoch > 0 &&
+    /* A rescue of the meta group may have lost all changes, and so gone back to epoch 0. */
+    if (known && (facts->assignment.epoch > 0 || known->assignment.epoch > 0) &&
         !assignment_equal(&known->assignment, &facts->assignment)) {
         asset_read_origin(known, facts);
         reassign(catalog, known, &facts->assignment);
