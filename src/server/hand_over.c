@@ -1,11 +1,14 @@
 #include "server/hand_over.h"
 
+#include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/step_down.h"
 
 #define LOOK_NS ((uint64_t)15 * NS_PER_MS)
 /* Groups that are still led here by then elect when the server is gone. */
 #define HAND_OVER_NS_MAX ((uint64_t)3 * NS_PER_S)
+/* The other servers forget an announcement after 2.5 s. */
+#define ANNOUNCE_NS ((uint64_t)1 * NS_PER_S)
 
 static void visit(Gather *gather, Worker *here) {
     if (here->jetstream)
@@ -29,7 +32,29 @@ static void on_timer(Timer *timer) {
     gather_start(gather, gather->main);
 }
 
+static void on_announce_mail(Worker *here, Mail *mail) {
+    if (here->jetstream)
+        step_down_announce(here->jetstream);
+    mem_free(mail);
+}
+
+static void on_announce_timer(Timer *timer) {
+    Worker *main = CONTAINER_OF(timer, HandOver, announce_timer)->announcer;
+    Mail *mail = mem_zalloc(sizeof *mail);
+
+    mail->arrive = on_announce_mail;
+    worker_post(main, main->all[0], mail);
+    timer_set(main, timer, main->now_ns + ANNOUNCE_NS);
+}
+
 void hand_over_start(HandOver *hand_over, Worker *main, void (*done)(void *cookie), void *cookie) {
+    if (hand_over->announcer)
+        timer_cancel(main, &hand_over->announce_timer);
+    hand_over->announcer = done ? NULL : main;
+    if (hand_over->announcer) {
+        timer_init(&hand_over->announce_timer, on_announce_timer);
+        on_announce_timer(&hand_over->announce_timer);
+    }
     hand_over->done = done;
     hand_over->cookie = cookie;
     hand_over->until_ns = main->now_ns + HAND_OVER_NS_MAX;

@@ -13,8 +13,12 @@ typedef struct HandOver { /* zero at first; private */
     uint64_t until_ns;
     void (*done)(void *cookie);
     void *cookie;
+    Worker *announcer; /* the main worker of a lame duck, else NULL */
+    Timer announce_timer;
 } HandOver;
 
 /* Calls done (may be NULL) in a later turn: when the server leads nothing that another one could,
- * or after a few seconds. While one runs, this done takes the place of the former. */
+ * or after a few seconds. While one runs, this done takes the place of the former. Without done the
+ * server stays as a lame duck: it tells the others, until the next call, to give it new replicas
+ * and leads only as a last resort. */
 void hand_over_start(HandOver *hand_over, Worker *main, void (*done)(void *cookie), void *cookie);

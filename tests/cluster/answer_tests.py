@@ -1,6 +1,7 @@
 """Answers that nats-server gives in another way in a cluster than alone."""
 
 import json
+import signal
 
 from replicas import configure
 from rig import ask, healthy_cluster, store
@@ -92,3 +93,23 @@ def a_repeated_conditional_publish_to_replicas_is_a_duplicate(context):
             assert json.loads(again.data) == {"stream": "S", "seq": seq + 1, "duplicate": True}, again
             other = wire.request("S", header, {"Nats-Msg-Id": "other", header: seq})
             assert json.loads(other.data)["error"]["err_code"] == 10071, other
+
+
+@test()
+def a_server_in_lame_duck_mode_gets_no_new_stream(context):
+    conf = 'lame_duck_duration: "2h"\nlame_duck_grace_period: "1h"\n'
+    with healthy_cluster(context.binary, conf=conf) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "ONE", 1, ["on:n1"])
+        configure(wire, "CREATE", "TWO", 1, ["on:n2"])
+
+        def spares_n3():
+            made = configure(wire, "CREATE", "S", 1)
+            ask(wire, "STREAM.DELETE.S")
+            return made["cluster"]["leader"] != "n3"
+
+        with cluster["n3"].wire() as stays:  # keeps it in lame duck mode
+            stays.flush()
+            cluster["n3"].signal(signal.SIGUSR2)
+            until(spares_n3, "a stream on another server than the emptiest")
+            assert {configure(wire, "CREATE", f"S{i}", 1)["cluster"]["leader"] for i in range(4)} <= {"n1", "n2"}
+            cluster["n3"].kill()

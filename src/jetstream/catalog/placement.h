@@ -20,7 +20,7 @@ typedef struct PlacementServer {
     uint32_t replicas;   /* that it has of all streams */
     bool has_reported;   /* its tags and its room are known, also if it is offline now */
     uint32_t ha_assets;  /* its replicas of streams that have several */
-    bool is_unfit;       /* its disk is full or has failed, so it is a last resort */
+    bool is_unfit;       /* its disk is full or has failed, or it is a lame duck: a last resort */
     bool lacks_account;  /* of the stream. It may come soon, so the server is a last resort */
     bool lacks_storage;  /* its limit for the storage that is asked for is 0 */
 } PlacementServer;

@@ -4,7 +4,7 @@
 #include "io/clock.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/barrier.h"
-#include "jetstream/catalog/catalog.h"
+#include "jetstream/catalog/catalog_private.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/stream_group.h"
 
@@ -191,6 +191,11 @@ size_t step_down_all(JetStream *js) {
 
 void step_down_reluctant(JetStream *js) {
     step_down_each(js, true);
+}
+
+void step_down_announce(const JetStream *js) {
+    if (js->catalog && js->catalog->members && js->remote_ops)
+        js->remote_ops->tell(js->remote_ops->cookie, (Slice){0}, CATALOG_UNFIT, (Slice){0});
 }
 
 void step_downs_done(JetStream *js) {

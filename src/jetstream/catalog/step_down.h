@@ -14,6 +14,9 @@ MUST_CHECK Status step_down(JetStream *js, JournalGroup *group, uint32_t preferr
 size_t step_down_all(JetStream *js);
 /* The same for the groups that are reluctant here (journal_set_reluctant), and not elsewhere. */
 void step_down_reluctant(JetStream *js);
+/* On the catalog's worker: the server is about to leave, so the others count it as unfit
+ * (unfit.h) for a few seconds. */
+void step_down_announce(const JetStream *js);
 
 /* JetStream ends on this worker. */
 void step_downs_done(JetStream *js);
