@@ -13,7 +13,7 @@
 #include "journal/replica_private.h"
 
 enum {
-    /* Without an answer for so long, other groups get their turn. */
+    /* When nobody serves it for so long, other groups get their turn. */
     ASK_TICKS = 10,
     /* Without a chunk for so long, the follower asks how many were sent. The answer queues
      * behind them, so a slow link is not taken for one that loses chunks. */
@@ -45,6 +45,7 @@ typedef struct FillReceiver {
     uint64_t request; /* 0: nobody was asked yet */
     uint64_t position;
     bool is_healing, is_begun, has_last;
+    bool was_refused; /* by a member that it has asked */
 
     uint64_t snapshot, term, index, index_term; /* see MESSAGE_FILL_CHUNK */
     MemberList members;
@@ -268,6 +269,7 @@ void fill_receiver_on_chunk(Replica *replica, const ConsensusMessage *message,
     }
     if (receiver->phase == PHASE_ASKING && message->is_rejected) {
         receiver->source = message->hint == replica->id ? 0 : message->hint;
+        receiver->was_refused = true;
         return;
     }
     if (receiver->phase == PHASE_ASKING && !message->index) /* it waits for its barrier */
@@ -434,13 +436,24 @@ static void tick_saving(FillReceiver *receiver) {
         (void)journal_want_checkpoint(journal);
 }
 
+static bool is_source_lost(const FillReceiver *receiver) {
+    return receiver->silent_ticks >= FILL_SILENCE_TICKS ||
+           (receiver->silent_ticks >= ASK_TICKS &&
+            replica_is_away(receiver->replica, receiver->source));
+}
+
+/* On a slow link the answer queues behind the chunks of other fills. A new attempt would discard
+ * it, and put one more chunk into that queue. */
+static bool is_answer_due(const FillReceiver *receiver) {
+    return receiver->request && receiver->source && !receiver->was_refused;
+}
+
 static bool has_failed(const FillReceiver *receiver) {
     if (receiver->phase == PHASE_ASKING)
-        return receiver->silent_ticks >= ASK_TICKS;
+        return is_answer_due(receiver) ? is_source_lost(receiver)
+                                       : receiver->silent_ticks >= ASK_TICKS;
     if (receiver->phase == PHASE_RECEIVING)
-        return !receiver->has_last && (receiver->silent_ticks >= FILL_SILENCE_TICKS ||
-                                       (receiver->silent_ticks >= ASK_TICKS &&
-                                        replica_is_away(receiver->replica, receiver->source)));
+        return !receiver->has_last && is_source_lost(receiver);
     return receiver->phase == PHASE_FAILED && receiver->silent_ticks >= ASK_TICKS;
 }
 

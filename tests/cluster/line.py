@@ -1,0 +1,102 @@
+"""A network between two places that is not loopback: it has a rate and a delay."""
+
+import contextlib
+import queue
+import socket
+import threading
+import time
+from collections.abc import Callable
+
+PIECE_BYTES = 16 * 1024
+PIECES_MAX = 256  # on their way in one direction of a connection
+
+
+class Line:
+    """Carries connections to ports. What comes back from them shares `bytes_per_s`; 0 is no limit.
+    Both directions take `delay_s`. While `lanes_flow` is clear, only the control links of a cluster
+    bring anything back."""
+
+    def __init__(self, delay_s: float = 0) -> None:
+        self.delay_s, self.bytes_per_s = delay_s, 0
+        self.lanes_flow = threading.Event()
+        self.lanes_flow.set()
+        self.free_at, self.lock = 0.0, threading.Lock()
+        self.listeners: list[socket.socket] = []
+
+    def __enter__(self) -> "Line":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.lanes_flow.set()
+        for listener in self.listeners:
+            listener.shutdown(socket.SHUT_RDWR)
+
+    def to(self, port: int) -> int:
+        """The port at the near end that leads there."""
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.listeners.append(listener)
+        spawn(lambda: self.serve(listener, port))
+        return int(listener.getsockname()[1])
+
+    def serve(self, listener: socket.socket, port: int) -> None:
+        with contextlib.suppress(OSError), listener:
+            while True:
+                self.join(listener.accept()[0], port)
+
+    def join(self, near: socket.socket, port: int) -> None:
+        far, is_lane = socket.socket(), threading.Event()
+        far.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * PIECE_BYTES)
+        if far.connect_ex(("127.0.0.1", port)):
+            near.close()
+            far.close()
+            return
+
+        def go_out(data: bytes) -> None:
+            if data.startswith(b"CONNECT ") and b'"is_lane":true' in data:
+                is_lane.set()
+
+        def come_back(data: bytes) -> None:
+            if is_lane.is_set():
+                self.lanes_flow.wait()
+            self.take_turn(len(data))
+
+        self.carry(near, far, go_out)
+        self.carry(far, near, come_back)
+
+    def take_turn(self, size: int) -> None:
+        if rate := self.bytes_per_s:
+            with self.lock:
+                self.free_at = due = max(self.free_at, time.monotonic()) + size / rate
+            sleep_until(due)
+
+    def carry(self, source: socket.socket, sink: socket.socket, admit: Callable[[bytes], None]) -> None:
+        pieces: queue.Queue[tuple[float, bytes]] = queue.Queue(PIECES_MAX)
+        sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+        def read() -> None:
+            with contextlib.suppress(OSError):
+                while data := source.recv(PIECE_BYTES):
+                    admit(data)
+                    pieces.put((time.monotonic() + self.delay_s, data))
+            admit(b"")
+            pieces.put((time.monotonic() + self.delay_s, b""))
+
+        def write() -> None:
+            while True:
+                due, data = pieces.get()
+                sleep_until(due)
+                with contextlib.suppress(OSError):
+                    sink.sendall(data) if data else sink.shutdown(socket.SHUT_WR)
+                if not data:
+                    return
+
+        spawn(read)
+        spawn(write)
+
+
+def spawn(work: Callable[[], None]) -> None:
+    threading.Thread(target=work, daemon=True).start()
+
+
+def sleep_until(moment: float) -> None:
+    time.sleep(max(0, moment - time.monotonic()))

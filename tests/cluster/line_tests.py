@@ -1,0 +1,68 @@
+"""Servers that a slow line joins."""
+
+import os
+
+from line import Line
+from replicas import wipe
+from replicated import create, publish_many
+from rig import Cluster, hold_port
+from run import test
+from server import until
+from wire import Msg
+
+
+def put_behind(line, far, closed):
+    """Its links come over the line: gossip names only the port `closed`."""
+    near = [member for member in far.cluster if member is not far]
+    for member in far.cluster:
+        member.block += f'\nadvertise: "127.0.0.1:{closed.getsockname()[1]}"'
+        member.routes = [other.route for other in near]
+    far.routes = [f"nats://127.0.0.1:{line.to(member.cluster_port)}" for member in near]
+
+
+@test(only_ours=True)
+def fills_end_though_their_first_chunks_queue_for_seconds(context):
+    cluster, streams = Cluster(context.binary, jetstream=True), [f"S{n}" for n in range(4)]
+    with Line() as line, hold_port() as closed:
+        put_behind(line, far := cluster["n3"], closed)
+        with cluster, cluster["n1"].wire() as wire:
+            cluster.until_healthy()
+            for name in streams:
+                create(cluster, name)
+                publish_many(wire, [(f"{name}.x", os.urandom(20_000)) for _ in range(15)])
+            wipe(far)
+            line.bytes_per_s = 200_000
+            far.start()
+            until(lambda: far.get("/jsz").get("messages") == 15 * len(streams), far.log_text)
+
+
+@test(only_ours=True)
+def the_last_messages_of_a_server_arrive_after_its_control_link_has_ended(context):
+    cluster = Cluster(context.binary, 2, block='ping_interval: "30s"')
+    with Line() as line, hold_port() as closed:
+        put_behind(line, far := cluster["n2"], closed)
+        with cluster, cluster["n1"].wire() as sender, far.wire() as receiver:
+            receiver.sub("a.*")
+            until(lambda: sender.pub("a.first") or receiver.take(lambda op: isinstance(op, Msg), 0.1))
+            line.lanes_flow.clear()
+            sender.pub("a.last")
+            sender.flush()
+            cluster["n1"].stop()
+            until(lambda: far.remotes() == 0)
+            line.lanes_flow.set()
+            assert receiver.take(lambda op: getattr(op, "subject", "") == "a.last")
+
+
+@test(only_ours=True)
+def lanes_that_never_end_give_way_to_those_of_the_next_start(context):
+    cluster = Cluster(context.binary, 2, block='ping_interval: "30s"')
+    with Line() as line, hold_port() as closed:
+        put_behind(line, far := cluster["n2"], closed)
+        with cluster:
+            near = cluster["n1"]
+            until(lambda: len(far.get("/routez")["routes"]) == 8)
+            line.lanes_flow.clear()
+            near.stop()
+            until(lambda: far.remotes() == 0)
+            near.start()
+            until(lambda: far.remotes() == 1 and not far.get("/routez")["routes"])
