@@ -34,6 +34,35 @@ Member *member_by_session(const ClusterMain *main, uint64_t session) {
 
 /* ---- begin and end ---- */
 
+typedef struct LeaveMail {
+    Mail mail; /* first */
+    uint64_t session;
+    const char *reason; /* static */
+} LeaveMail;
+
+static void leave_arrives(Worker *here, Mail *mail) {
+    LeaveMail *leave = CONTAINER_OF(mail, LeaveMail, mail);
+    cluster_close_session(here->cluster, leave->session, leave->reason);
+    mem_free(leave);
+}
+
+static void close_lanes(Member *member, const char *reason) {
+    Worker *home = member->main->home;
+    timer_cancel(home, &member->timer);
+    for (unsigned i = 0; i < home->count; i++) {
+        LeaveMail *mail = mem_zalloc(sizeof *mail);
+        *mail = (LeaveMail){{.arrive = leave_arrives}, member->session, reason};
+        worker_post(home, home->all[i], &mail->mail);
+    }
+}
+
+/* A server has one set of lanes: what its old ones still bring would come out of order. */
+static void close_old_lanes(const ClusterMain *main, Slice name) {
+    for (size_t i = 0; i < main->members.len; i++)
+        if (main->members.at[i]->is_leaving && slice_equal(main->members.at[i]->name, name))
+            close_lanes(main->members.at[i], "Duplicate Route");
+}
+
 /* CLUSTER_PEERS_MAX: none is free. */
 static unsigned free_index(const ClusterMain *main) {
     bool is_used[CLUSTER_PEERS_MAX] = {0};
@@ -52,6 +81,7 @@ Member *member_new(Cluster *main, LinkSetup *setup, const ClusterUrl *url,
         LOG_ERR("No room for another server in the cluster:", "%.*s", SLICE_ARG(setup->peer_name));
         return NULL;
     }
+    close_old_lanes(main->main, setup->peer_name);
     Member *member = mem_zalloc(sizeof *member);
     Arena *arena = arena_new_small();
     *member = (Member){
@@ -89,34 +119,18 @@ static void free_when_down(Member *member) {
     ClusterMain *main = member->main->main;
     for (size_t i = 0; i < main->members.len && member->open_links == 0; i++)
         if (main->members.at[i] == member) {
+            const ClusterFacts *facts = member->main->facts;
+            facts->on_members(facts->cookie); /* its index is free for another server */
             vec_remove_ordered(&main->members, i);
             member_free(member);
             return;
         }
 }
 
-typedef struct LeaveMail {
-    Mail mail; /* first */
-    uint64_t session;
-    const char *reason; /* static */
-} LeaveMail;
-
-static void leave_arrives(Worker *here, Mail *mail) {
-    LeaveMail *leave = CONTAINER_OF(mail, LeaveMail, mail);
-    cluster_close_session(here->cluster, leave->session, leave->reason);
-    mem_free(leave);
-}
-
-/* The server is no member any more: closes its links. */
-static void leave(Member *member, const char *reason) {
+/* The server is no member any more. */
+static void leave(Member *member) {
     Cluster *cluster = member->main;
     member->is_leaving = true;
-    timer_cancel(cluster->home, &member->timer);
-    for (unsigned i = 0; i < cluster->home->count; i++) {
-        LeaveMail *mail = mem_zalloc(sizeof *mail);
-        *mail = (LeaveMail){{.arrive = leave_arrives}, member->session, reason};
-        worker_post(cluster->home, cluster->home->all[i], &mail->mail);
-    }
     members_tell_news(cluster);
     cluster->facts->on_members(cluster->facts->cookie);
     routes_on_member_gone(cluster, member->id);
@@ -125,8 +139,28 @@ static void leave(Member *member, const char *reason) {
 void member_leave(Member *member, const char *reason) {
     if (member->is_leaving)
         return;
-    leave(member, reason);
+    close_lanes(member, reason);
+    leave(member);
     cluster_close_session(member->main, member->session, reason); /* control */
+}
+
+static bool is_ended_by_peer(const char *reason) {
+    return strcmp(reason, conn_end_text(CONN_END_PEER, NULL)) == 0 ||
+           strcmp(reason, conn_end_text(CONN_END_READ_ERROR, NULL)) == 0 ||
+           strcmp(reason, conn_end_text(CONN_END_WRITE_ERROR, NULL)) == 0;
+}
+
+/* A server that stops closes all its links, and the end of the control link overtakes the last
+ * messages on the lanes. So these get one ping interval to end by themselves. */
+static void on_control_end(Member *member, const char *reason) {
+    Worker *home = member->main->home;
+    int64_t interval_ns = member->main->main->options.ping_interval_ns;
+    if (is_ended_by_peer(reason))
+        timer_set(home, &member->timer,
+                  home->now_ns + (interval_ns > 0 ? (uint64_t)interval_ns : LINK_PING_NS));
+    else
+        close_lanes(member, reason);
+    leave(member);
 }
 
 void member_doubt(Member *member) {
@@ -153,7 +187,11 @@ static void dial_lanes(Member *member) {
 }
 
 static void on_timer(Timer *timer) {
-    dial_lanes(CONTAINER_OF(timer, Member, timer));
+    Member *member = CONTAINER_OF(timer, Member, timer);
+    if (member->is_leaving)
+        close_lanes(member, "Stale Connection");
+    else
+        dial_lanes(member);
 }
 
 void member_take_link(Member *member, LinkSetup *setup) {
@@ -180,7 +218,7 @@ void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was
     if (was_open)
         member->open_links--;
     if (lane == LANE_CONTROL && !member->is_leaving) {
-        leave(member, reason);
+        on_control_end(member, reason);
     } else if (lane != LANE_CONTROL) {
         if (was_open)
             member->open_lanes[lane]--;
@@ -251,7 +289,7 @@ void members_tell_news(Cluster *main) {
 void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_MAX]) {
     for (size_t i = 0; i < main->main->members.len; i++) {
         const Member *member = main->main->members.at[i];
-        out[member->index] = !member->is_leaving && member->news.jetstream == JETSTREAM_ABSENT;
+        out[member->index] = member->news.jetstream == JETSTREAM_ABSENT;
     }
 }
 
