@@ -106,12 +106,23 @@ void greeting_accept(Cluster *main, int fd) {
     greeting_send(greeting, "INFO", &hello);
 }
 
-/* Members gossip IP addresses, but their certificates have the host names of the routes. */
 static Slice tls_name_of(const ClusterOptions *options, const ClusterUrl *url) {
     for (size_t i = 0; tls_host_is_address(url->host) && i < options->route_count; i++)
         if (!tls_host_is_address(options->routes[i].host))
             return options->routes[i].host;
     return url->host;
+}
+
+/* Members gossip IP addresses. The certificate there has that address, or the name of any route. */
+static ConnCodec *connect_by_tls(const ClusterOptions *options, const ClusterUrl *url) {
+    ConnCodec *codec = tls_codec_connect(options->tls.context, tls_name_of(options, url), false);
+    if (!tls_host_is_address(url->host))
+        return codec;
+    tls_codec_allow_host(codec, url->host);
+    for (size_t i = 0; i < options->route_count; i++)
+        if (!tls_host_is_address(options->routes[i].host))
+            tls_codec_allow_host(codec, options->routes[i].host);
+    return codec;
 }
 
 Status greeting_dial(Cluster *main, const DialPurpose *purpose) {
@@ -121,10 +132,7 @@ Status greeting_dial(Cluster *main, const DialPurpose *purpose) {
     if (status != OK)
         return status;
     const ClusterOptions *options = &main->main->options;
-    ConnCodec *codec =
-        options->tls.context
-            ? tls_codec_connect(options->tls.context, tls_name_of(options, &purpose->url), false)
-            : NULL;
+    ConnCodec *codec = options->tls.context ? connect_by_tls(options, &purpose->url) : NULL;
     Greeting *greeting = greeting_new(main, fd, codec, CLUSTER_HELLO_TIMEOUT_NS);
     if (!greeting)
         return ERR_IO;

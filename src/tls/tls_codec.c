@@ -22,6 +22,7 @@ typedef struct TlsCodec {
     Slice in; /* what OpenSSL reads now */
     Buf *out; /* where it writes to */
     Buf why;
+    Buf other_hosts; /* of tls_codec_allow_host; a zero ends each */
     bool takes_plain, is_plain, is_touched;
     TlsPeerCheck *check; /* while it waits for the verdict */
     bool is_judged;
@@ -77,6 +78,18 @@ void tls_codec_prepare(void) {
 /* ---- failures ---- */
 
 /* A certificate of the other side does not do: this is the only time that it can be seen. */
+static bool has_other_host(const TlsCodec *tls, X509 *cert) {
+    for (size_t at = 0; at < tls->other_hosts.len;) {
+        const char *host = tls->other_hosts.ptr + at;
+        if (tls_host_is_address(slice_of_text(host))
+                ? X509_check_ip_asc(cert, host, 0) == 1
+                : X509_check_host(cert, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1)
+            return true;
+        at += strlen(host) + 1;
+    }
+    return false;
+}
+
 static int on_verified(int is_good, X509_STORE_CTX *chain) {
     SSL *ssl = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
     TlsCodec *tls = SSL_get_app_data(ssl);
@@ -84,6 +97,11 @@ static int on_verified(int is_good, X509_STORE_CTX *chain) {
     char hash[65];
     if (is_good || tls->why.len)
         return is_good;
+    if (X509_STORE_CTX_get_error(chain) == X509_V_ERR_HOSTNAME_MISMATCH &&
+        has_other_host(tls, cert)) {
+        X509_STORE_CTX_set_error(chain, X509_V_OK);
+        return 1;
+    }
     buf_printf(&tls->why, "tls: failed to verify certificate: x509: %s (",
                X509_verify_cert_error_string(X509_STORE_CTX_get_error(chain)));
     tls_write_subject(cert, &tls->why);
@@ -333,6 +351,7 @@ static void codec_free(ConnCodec *codec) {
     tls_context_unref(tls->context);
     buf_done(&tls->held);
     buf_done(&tls->why);
+    buf_done(&tls->other_hosts);
     mem_free(tls);
 }
 
@@ -396,6 +415,11 @@ ConnCodec *tls_codec_connect(TlsContext *context, Slice host, bool is_later) {
     if (!is_later)
         tls_codec_begin(&tls->codec);
     return &tls->codec;
+}
+
+void tls_codec_allow_host(ConnCodec *codec, Slice host) {
+    buf_append(&of(codec)->other_hosts, host);
+    buf_append_char(&of(codec)->other_hosts, 0);
 }
 
 void tls_codec_begin(ConnCodec *codec) {

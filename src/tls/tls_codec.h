@@ -19,6 +19,8 @@ ConnCodec *tls_codec_accept(TlsContext *context, bool takes_plain);
  * have. The handshake begins at once, or with tls_codec_begin when it is_later. */
 ConnCodec *tls_codec_connect(TlsContext *context, Slice host, bool is_later);
 void tls_codec_begin(ConnCodec *codec);
+/* After tls_codec_connect to a name: a certificate for this name or address is good too. */
+void tls_codec_allow_host(ConnCodec *codec, Slice host);
 
 /* "127.0.0.1", "::1": certificates rarely have those, so that the name which led there is asked for
  * instead, when it is known. */

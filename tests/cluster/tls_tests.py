@@ -78,3 +78,23 @@ def a_reload_closes_routes_whose_key_is_not_pinned(context):
             path.write_text(path.read_text().replace("# pins", f'pinned_certs: ["{"a" * 64}"]'))
             cluster["n1"].signal(signal.SIGHUP)
             until(lambda: [member.remotes() for member in cluster] == [0, 1, 1])
+
+
+@test()
+def a_gossiped_server_may_have_a_certificate_for_its_address_alone(context):
+    with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder:
+        certs = Certs(folder).make("seed", names="DNS:localhost").make("other", names="IP:127.0.0.1")
+        certs.make("stranger", names="DNS:stranger.example,IP:127.0.0.9")
+        with Cluster(context.binary, 1, block=f"connect_retries: 5, tls {{ {certs.block('seed')} }}") as cluster:
+            routes = [cluster["n1"].route.replace("127.0.0.1", "localhost")]
+
+            def add(name, cert):
+                return cluster.add(name, routes=routes, block=f"connect_retries: 5, tls {{ {certs.block(cert)} }}")
+
+            two = add("n2", "other").start()
+            add("n3", "other").start()
+            cluster.until_whole()
+            if context.is_ours:
+                assert "handshake error" not in two.log_text()
+                stranger = add("n4", "stranger").start()
+                stranger.until_logged("TLS route handshake error")
