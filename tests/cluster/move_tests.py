@@ -4,14 +4,18 @@ import base64
 import contextlib
 import itertools
 import json
+import os
 import signal
 import ssl
 import subprocess
 import tempfile
 import threading
+import types
 from concurrent.futures import ThreadPoolExecutor
 
 from certs import Certs
+from line import Line
+from replicated import publish_many
 from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
 from run import Skip, test
 from server import Server, until
@@ -301,3 +305,13 @@ def no_name_is_missed_when_others_go_between_two_pages(context):
                 if request := mock.take(lambda op: getattr(op, "reply", None), timeout=0.1):
                     mock.pub(request.reply, json.dumps(answer(request)))
     assert [name for name in names if said.result().count(f"{name}: failed") != 1] == []
+
+
+@test(only_ours=True)
+def a_snapshot_of_many_chunks_goes_to_a_distant_server(context):
+    with two_servers(context) as (old, new, there, here), Line(delay_s=0.05) as line:
+        make(there, "S", retention="workqueue")
+        publish_many(there, [("s", os.urandom(100_000)) for _ in range(120)])
+        wanted = everything(there, "S")
+        move(context, old, types.SimpleNamespace(url=f"nats://127.0.0.1:{line.to(new.port)}"), "S")
+        assert everything(here, "S") == wanted
