@@ -34,7 +34,8 @@ typedef struct ClusterFacts {
     /* On the main worker; may be NULL. A peer's count of that account's connections has changed. */
     void (*on_count)(void *cookie, Slice account);
     void *cookie;
-    Offload *offload; /* looks up names */
+    Offload *offload; /* hashes passwords */
+    Offload *lookups; /* looks up names */
 } ClusterFacts;
 
 /* Set-up, for every worker incl. the main one. facts must live on. */

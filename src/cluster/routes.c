@@ -294,7 +294,7 @@ static bool has_arrived(const Route *route) {
 }
 
 /* Servers behind such a name may know of each other only by it, after a partition too. Other names
- * are left alone: a silent DNS server would hold an offload thread for each. */
+ * are left alone: a silent DNS server would hold a thread for each. */
 static bool may_name_more(const Route *route) {
     return route->is_configured &&
            (route->has_several || (route->is_self && !tls_host_is_address(route->url.host)));
@@ -340,7 +340,12 @@ static void on_timer(Timer *timer) {
     route->attempts++;
     LOG_DEBUG("Trying to connect to route on", "%.*s:%u", SLICE_ARG(route->url.host),
               route->url.port);
-    offload_submit(main->facts->offload, &lookup->job);
+    if (tls_host_is_address(route->url.host)) { /* it must not queue behind a silent DNS server */
+        run_lookup(&lookup->job);
+        lookup_done(main->home, &lookup->job);
+    } else {
+        offload_submit(main->facts->lookups, &lookup->job);
+    }
 }
 
 static bool lacks_jetstream(const Route *route) {

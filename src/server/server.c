@@ -22,7 +22,7 @@
 /* How long it waits for the checkpoint that spares the next start reading the log. */
 #define SHUTDOWN_CHECKPOINT_NS (10 * (uint64_t)NS_PER_S)
 
-enum { OFFLOAD_THREADS = 4, HASH_THREADS_MIN = 2, HASH_THREADS_MAX = 8 };
+enum { OFFLOAD_THREADS = 4, LOOKUP_THREADS = 4, HASH_THREADS_MIN = 2, HASH_THREADS_MAX = 8 };
 
 static Status start(Server *server);
 static void stop(Server *server);
@@ -250,6 +250,12 @@ static unsigned hash_threads(void) {
     return half < HASH_THREADS_MIN   ? HASH_THREADS_MIN
            : half > HASH_THREADS_MAX ? HASH_THREADS_MAX
                                      : half;
+}
+
+Offload *server_lookups(Server *server) {
+    if (server->lookups == NULL && offload_start(LOOKUP_THREADS, &server->lookups) != OK)
+        return server->offload;
+    return server->lookups;
 }
 
 static Status make_workers(Server *server) {
@@ -488,6 +494,7 @@ static void stop(Server *server) {
     server_end_store(server);
     if (server->workers_run)
         workers_join(server->all);
+    offload_stop(server->lookups);
     if (server->all != NULL) /* mail for workers that had ended, or that never ran */
         workers_drain(server->all);
     listener_close(server->listener);

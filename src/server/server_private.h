@@ -43,6 +43,7 @@ struct Server {
     Worker **all;
     Worker *main;
     Offload *offload;
+    Offload *lookups; /* see server_lookups */
     HashChecks *hash_checks;
     Signals *signals;
     Listener *listener;
@@ -164,6 +165,10 @@ void server_accept_mqtt(Server *server, int fd, ConnCodec *codec);
 /* By a reload, once the options are the server's. */
 void server_configure_mqtt(Server *server);
 void server_close_mqtt_door(Server *server);
+
+/* The threads that look up host names, started at the first call. A silent DNS server holds each
+ * for tens of seconds, so they are not those of the store, unless the system refuses more. */
+Offload *server_lookups(Server *server);
 
 /* Listens for leafnodes and makes them known to every worker, where the options say so; after the
  * clients were made. */

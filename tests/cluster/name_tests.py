@@ -1,9 +1,11 @@
 """Routes by a name whose addresses change, as those of a headless service in Kubernetes do."""
 
 import contextlib
+import json
 import os
 import subprocess
 
+from member_tests import HASH_OF_RIGHT
 from rig import hold_port
 from run import Skip, test
 from server import Server, until
@@ -16,13 +18,14 @@ def resolve_to(pod, *numbers):
         file.writelines(f"127.0.0.{number} {NAME}\n" for number in numbers)
 
 
-def make_pod(context, number, port):
+def make_pod(context, number, port, hosts=(NAME,), more=""):
     """A server on 127.0.0.<number> with a hosts file of its own."""
     if subprocess.run(["unshare", "-rm", "mount", "--bind", "/dev/null", "/etc/hosts"], check=False).returncode:
         raise Skip("no mount namespaces")
+    routes = json.dumps([f"nats://route:right@{host}:{port}" if more else f"nats://{host}:{port}" for host in hosts])
     conf = f"""server_name: n{number}
                debug: true
-               cluster {{ name: C1, listen: "127.0.0.{number}:{port}", routes: ["nats://{NAME}:{port}"] }}\n"""
+               cluster {{ name: C1, listen: "127.0.0.{number}:{port}", routes: {routes}, {more} }}\n"""
     pod = Server(context.binary, conf, jetstream=False, monitor=True)
     with open(f"{pod.dir}/start", "w") as file:
         file.write(f"""#!/bin/sh
@@ -68,3 +71,22 @@ def servers_meet_whose_route_led_each_to_itself(context):
 @test(only_ours=True)
 def groups_meet_whose_route_led_each_to_its_own_members(context):
     groups_meet(context, [[2, 3], [4, 5]])
+
+
+@test(only_ours=True)
+def look_ups_that_hang_hold_up_neither_addresses_nor_other_work(context):
+    """The hosts file is a pipe that nobody writes to. bcrypt runs on the threads of cold reads."""
+    login = f"authorization {{ user: route, password: '{HASH_OF_RIGHT}' }}"
+    with hold_port() as held:
+        port = held.getsockname()[1]
+        seed = make_pod(context, 2, port, [], login)
+        pod = make_pod(context, 3, port, [f"n{n}.{NAME}" for n in range(8)] + ["127.0.0.2"], login)
+        resolve_to(seed)
+        os.mkfifo(f"{pod.dir}/hosts")
+        with pod:
+            try:
+                until(lambda: pod.log_text().count(f".{NAME}:") >= 8, "the look-ups begin")
+                with seed:
+                    until_remotes([seed, pod], 1)
+            finally:
+                pod.kill()
