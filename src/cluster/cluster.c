@@ -221,7 +221,8 @@ Slice cluster_own_address(const Cluster *cluster) {
     if (port == 0)
         return (Slice){0};
     if (options->advertise.len) {
-        bool has_port = slice_find(options->advertise, ':') < options->advertise.len;
+        bool has_port = slice_find(options->advertise, ':') < options->advertise.len &&
+                        !slice_ends_with(options->advertise, LIT("]"));
         buf_append(&text, options->advertise);
         if (!has_port)
             buf_printf(&text, ":%u", port);

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import socket
 import subprocess
 
 from member_tests import HASH_OF_RIGHT
@@ -90,3 +91,20 @@ def look_ups_that_hang_hold_up_neither_addresses_nor_other_work(context):
                     until_remotes([seed, pod], 1)
             finally:
                 pod.kill()
+
+
+@test()
+def an_advertised_ipv6_address_needs_no_port(context):
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        raise Skip("no IPv6") from None
+
+    def member(held, seed):
+        ports = [one.getsockname()[1] for one in (held, seed)]
+        block = f'name: C, listen: "[::1]:{ports[0]}", advertise: "[::1]", routes: ["nats://[::1]:{ports[1]}"]'
+        return Server(context.binary, f"cluster {{ {block} }}", jetstream=False, monitor=True)
+
+    with hold_port() as a, hold_port() as b, hold_port() as c:
+        with member(a, a) as one, member(b, a) as two, member(c, a) as three:
+            until_remotes([one, two, three], 2)
