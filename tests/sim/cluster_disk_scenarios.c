@@ -1,6 +1,8 @@
 /* Runs in which disks are slow, hang or fail for long. The cluster must serve meanwhile. */
 #include "cluster_stage.h"
 #include "jetstream/call/group_view.h"
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_set.h"
 
 /* ---- slow and hanging disks ---- */
 
@@ -48,6 +50,22 @@ static void disk_of_a_follower_hangs(void) {
     const Replica *replica = server_stream(c, book->name)->group.replica;
     if (replica->written - replica->returned > UNWRITTEN_MAX)
         seed_fail("a follower keeps all that its disk does not take in memory");
+    cluster_finish();
+}
+
+static void new_streams_avoid_a_hanging_disk(void) {
+    begin(3);
+    world.servers[c].is_disk_stalled = true;
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS / 2; world.now_ms < until_ms;) {
+        (void)client_scale(a, book, 3);
+        publish(a, book, 1);
+        world_run(FAILOVER_MS);
+    }
+    for (unsigned i = 0; i < 2 * world.count; i++) {
+        Book *single = client_new_book(BOOK_LOG, 1);
+        must(client_create(a, single), "a create");
+        publish(b, single, 1);
+    }
     cluster_finish();
 }
 
@@ -250,6 +268,92 @@ static void minority_suffers(void) {
     cluster_finish();
 }
 
+/* ---- readers and copies of a stream, while one server suffers ---- */
+
+/* Returns a server that is well. The messages may be on disk only. */
+static unsigned begin_to_suffer(void) {
+    begin(3);
+    publish(a, book, pick(60));
+    for (unsigned n = 0, is_cold = pick(2); is_cold && n < world.count; n++)
+        restart(n, END_STOP);
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book);
+    b = pick(2) ? a : pick(3);
+    return (b + 1 + pick(2)) % 3;
+}
+
+static void until_copied(const Book *copy) {
+    for (uint64_t until_ms = world.now_ms + 2 * SETTLE_MS;; world_run(RETRY_MS)) {
+        unsigned leader = watch_leader_of(copy);
+        if (leader != NOBODY && server_stream(leader, copy->name)->state.last_seq >= book->last_seq)
+            return;
+        if (world.now_ms > until_ms)
+            seed_fail("%s does not follow %s while a majority is well", copy->name, book->name);
+    }
+}
+
+static void mirror_follows_while_one_suffers(void) {
+    unsigned via = begin_to_suffer();
+    Book *copy = client_new_follower(book, 3);
+    if (pick(2))
+        must(client_create(via, copy), "a create");
+    world_run(pick(2) * pick(FAILOVER_MS));
+    suffer(b);
+    must_soon(client_create, via, copy, "a create");
+    for (unsigned i = 0; i < 2; i++) {
+        until_copied(copy);
+        must_soon(client_publish, via, book, "a publish");
+    }
+    cluster_finish();
+}
+
+static bool is_delivered(void) {
+    unsigned leader = watch_leader_of(book);
+    const Consumer *consumer =
+        leader == NOBODY ? NULL
+                         : consumer_set_find(server_stream(leader, book->name)->serving, LIT("C"));
+    return consumer && consumer->delivered.sseq >= book->last_seq;
+}
+
+/* Nobody writes meanwhile. A watcher is not stored, so it does not write either. */
+static void consumer_delivers_while_one_suffers(void) {
+    unsigned via = begin_to_suffer();
+    bool is_watcher = pick(2);
+    if (!is_watcher && pick(2))
+        must(client_add_consumer(via, book), "a new consumer");
+    suffer(b);
+    for (uint64_t until_ms = world.now_ms + 2 * SETTLE_MS; !is_delivered();) {
+        if (world.now_ms > until_ms)
+            seed_fail("a %s waits while a majority is well", is_watcher ? "watcher" : "consumer");
+        if (is_watcher)
+            (void)client_ask(via, book, "$JS.API.CONSUMER.CREATE.S0.C",
+                             "{\"stream_name\":\"S0\",\"config\":{\"ack_policy\":\"none\","
+                             "\"mem_storage\":true,\"num_replicas\":1}}");
+        else
+            (void)client_add_consumer(via, book);
+        (void)client_pull(via, book, 100);
+        world_run(10 * RETRY_MS);
+    }
+    cluster_finish();
+}
+
+static Request *restore(unsigned via, Book *to) {
+    Request *begun = client_begin_restore(via, to);
+    return client_wait(begun) ? client_end_restore(via, to) : begun;
+}
+
+static void restore_while_one_suffers(void) {
+    unsigned via = begin_to_suffer();
+    suffer(b);
+    work(pick(2) * pick(100));
+    for (unsigned tries = 0; !client_wait(restore(via, client_new_book(BOOK_LOG, 3)));) {
+        if (++tries == 8)
+            seed_fail("a restore fails while a majority is well");
+        world_run(FAILOVER_MS);
+    }
+    cluster_finish();
+}
+
 static bool is_replaced(unsigned n) {
     ConsensusMember members[SERVERS_MAX];
     unsigned leader = watch_leader_of(book), voters = 0;
@@ -290,6 +394,7 @@ const ClusterScenario cluster_disk_scenarios[] = {
     SCENARIO(disk_of_the_meta_leader_hangs),
     SCENARIO(all_disks_hang),
     SCENARIO(disk_of_a_follower_hangs),
+    SCENARIO(new_streams_avoid_a_hanging_disk),
     SCENARIO(disk_hangs_in_a_fill),
     SCENARIO(voter_has_a_slow_disk),
     SCENARIO(new_replica_replies_late),
@@ -297,6 +402,9 @@ const ClusterScenario cluster_disk_scenarios[] = {
     SCENARIO(leader_cannot_read_its_log),
     SCENARIO(store_forgets_that_it_has_forgotten),
     SCENARIO(minority_suffers),
+    SCENARIO(mirror_follows_while_one_suffers),
+    SCENARIO(consumer_delivers_while_one_suffers),
+    SCENARIO(restore_while_one_suffers),
     SCENARIO(sufferer_is_replaced),
     {0},
 };

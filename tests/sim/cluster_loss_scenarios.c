@@ -299,22 +299,6 @@ static void store_forgets_before_its_checkpoint(void) {
     cluster_finish();
 }
 
-static void new_streams_avoid_a_hanging_disk(void) {
-    begin(3);
-    world.servers[c].is_disk_stalled = true;
-    for (uint64_t until_ms = world.now_ms + SETTLE_MS / 2; world.now_ms < until_ms;) {
-        (void)client_scale(a, book, 3);
-        publish(a, book, 1);
-        world_run(FAILOVER_MS);
-    }
-    for (unsigned i = 0; i < 2 * world.count; i++) {
-        Book *single = client_new_book(BOOK_LOG, 1);
-        must(client_create(a, single), "a create");
-        publish(b, single, 1);
-    }
-    cluster_finish();
-}
-
 static void power_cuts_with_sync_interval(void) {
     world.sync_interval_ns = 1000ull * 1000 * 1000;
     world.has_damage = true;
@@ -503,7 +487,6 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),
     SCENARIO(store_forgets_before_its_checkpoint),
-    SCENARIO(new_streams_avoid_a_hanging_disk),
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),

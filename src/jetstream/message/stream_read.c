@@ -16,7 +16,8 @@ enum {
     UNREADABLE_TRIES_MAX = 10,
 };
 
-#define UNASKED_NS ((uint64_t)60 * NS_PER_S)
+#define UNASKED_NS   ((uint64_t)60 * NS_PER_S)
+#define SLOW_READ_NS ((uint64_t)2 * NS_PER_S)
 
 /* Of a message kept in memory, before subject, headers, payload. */
 typedef struct HeapMsg {
@@ -32,6 +33,7 @@ typedef struct StreamFetch {
     Blob *blob; /* what is read: a reference; NULL: the message's record */
     LogPosition place;
     List waits;
+    Timer slow;
 } StreamFetch;
 
 Shared *heap_msg_new(Slice subject, Slice headers, Slice payload) {
@@ -293,11 +295,17 @@ static void on_fetched(void *cookie, Status status) {
         if (status == OK && stream->messages->unreadable_count)
             forget_unreadable(stream, fetch->seq);
         list_remove(&fetch->link);
+        timer_cancel(stream->group.home, &fetch->slow);
         if (fetch->blob)
             blob_unref(stream->js->blobs, fetch->blob);
     }
     waits_end(&fetch->waits, WAIT_READY);
     mem_free(fetch);
+}
+
+static void on_slow(Timer *timer) {
+    Stream *stream = CONTAINER_OF(timer, StreamFetch, slow)->stream;
+    stream->on_slow_read(stream);
 }
 
 static StreamFetch *find_fetch(Messages *messages, uint64_t seq) {
@@ -370,6 +378,9 @@ void stream_fetch(Stream *stream, uint64_t seq, Wait *wait) {
     list_init(&fetch->waits);
     wait_add(&fetch->waits, wait);
     list_push_back(&messages->fetches, &fetch->link);
+    timer_init(&fetch->slow, on_slow);
+    if (stream->is_replicated && stream->is_started && stream->on_slow_read)
+        timer_set(stream->group.home, &fetch->slow, stream->group.home->now_ns + SLOW_READ_NS);
     stream_fetch_record(stream, part.place, part.bytes, on_fetched, fetch);
 }
 
@@ -394,6 +405,7 @@ void messages_free(Stream *stream) {
     LIST_FOR_EACH(link, &messages->fetches) {
         StreamFetch *fetch = CONTAINER_OF(link, StreamFetch, link);
         list_remove(&fetch->link);
+        timer_cancel(stream->group.home, &fetch->slow);
         if (fetch->blob)
             blob_unref(stream->js->blobs, fetch->blob);
         fetch->blob = NULL;

@@ -42,6 +42,8 @@ struct Stream {
     int64_t applied_ns; /* time of the newest entry */
     /* NULL, or: the clock was ahead by more than CLOCK_STEP_NS_MIN, and went back. */
     void (*on_clock_back)(Stream *stream, int64_t now_ns);
+    /* NULL, or: a leader has waited long for a read of its disk. */
+    void (*on_slow_read)(Stream *stream);
     bool is_started;      /* it has subscribed; not in recovery, nor when it goes */
     bool is_unserved;     /* its account has no JetStream now (stream_serve) */
     bool is_leaving;      /* this replica is deleted, and the stream lives on elsewhere */

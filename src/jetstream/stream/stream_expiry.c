@@ -168,8 +168,13 @@ static bool has_ttls(const Stream *stream) {
     return minds_ttls(stream) && stream->parts->expiry.ttls.len;
 }
 
+/* A sealed stream takes no marker. */
+static bool never_expires(const Stream *stream) {
+    return stream->config->sealed && stream_has_markers(stream);
+}
+
 static int64_t first_due(Stream *stream) {
-    if (stream->config->sealed && stream_has_markers(stream)) /* it takes no marker */
+    if (never_expires(stream))
         return INT64_MAX;
     StreamParts *parts = stream->parts;
     const MsgSlot *slot;
@@ -274,7 +279,16 @@ void stream_expire_completed(Stream *stream) {
     stream->parts->expiry.is_in_flight = false;
 }
 
+/* Only an entry shows that the leader's disk hangs and those of the others work, and then the
+ * leader resigns (journal/replica_slow_disk.c). This one changes nothing that was not due. */
+static void probe_disk(Stream *stream) {
+    if (stream->is_started && stream->group.in_flight == 0 && !journal_is_paused(&stream->group) &&
+        !never_expires(stream))
+        stream_log_expiry(stream);
+}
+
 void stream_expiry_init(Stream *stream) {
+    stream->on_slow_read = probe_disk;
     timer_init(&stream->parts->expiry.timer, on_timer);
     stream->parts->expiry.due_ns = INT64_MAX;
 }
