@@ -2,10 +2,11 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "jetstream/index/subject_index_private.h"
 #include "jetstream/index/subject_table.h"
 #include "proto/subject.h"
 
-enum { FEW_FILTERS = 8 };
+enum { FEW_FILTERS = 8, FEW_WIDE_FILTERS = 256 };
 
 /* One level of the trie: what may follow the tokens that lead here. */
 struct FilterLevel {
@@ -17,6 +18,15 @@ struct FilterLevel {
     uint32_t token_len;
     char token[]; /* that leads here from the parent */
 };
+
+/* A filter may have more tokens than the stack has room for calls, so no walk recurses. */
+typedef struct Branch {
+    const FilterLevel *level;
+    Slice rest;      /* the tokens behind those that lead to level */
+    bool is_in_tail; /* rest is a ">" that has taken a token already */
+} Branch;
+
+typedef VEC(Branch) Branches;
 
 static FilterNode *node_new(Slice filter) {
     FilterNode *node = mem_zalloc(sizeof *node + filter.len);
@@ -45,18 +55,21 @@ static FilterLevel *level_new(FilterLevel *parent, Slice token) {
     return level;
 }
 
-static void level_free(FilterLevel *level) {
-    if (level == NULL)
-        return;
+static void levels_free(FilterLevel *root) {
+    VEC(FilterLevel *) due = {0};
     Slice key;
     void *child;
-    for (size_t at = 0; map_next(&level->children, &at, &key, &child);)
-        level_free(child);
-    map_done(&level->children);
-    level_free(level->any);
-    node_free(level->here);
-    node_free(level->rest);
-    mem_free(level);
+    for (FilterLevel *level = root; level; level = due.len ? vec_pop(&due) : NULL) {
+        for (size_t at = 0; map_next(&level->children, &at, &key, &child);)
+            vec_push(&due, child);
+        if (level->any)
+            vec_push(&due, level->any);
+        map_done(&level->children);
+        node_free(level->here);
+        node_free(level->rest);
+        mem_free(level);
+    }
+    vec_done(&due);
 }
 
 void filter_index_done(FilterIndex *index) {
@@ -65,7 +78,7 @@ void filter_index_done(FilterIndex *index) {
     for (size_t at = 0; map_next(&index->literals, &at, &key, &node);)
         node_free(node);
     map_done(&index->literals);
-    level_free(index->wildcards);
+    levels_free(index->wildcards);
     node_free(index->everything);
     vec_done(&index->dirty);
     *index = (FilterIndex){0};
@@ -202,16 +215,29 @@ static void clean(FilterIndex *index) {
     }
 }
 
-static bool visit_level(const FilterLevel *level, Slice rest, FilterVisit *visit, void *cookie) {
-    Slice token;
-    if (!slice_cut(&rest, '.', &token))
-        return level->here && visit(cookie, level->here);
-    if (level->rest && visit(cookie, level->rest))
-        return true;
-    FilterLevel *child = level->children.len ? map_get(&level->children, token) : NULL;
-    if (child && visit_level(child, rest, visit, cookie))
-        return true;
-    return level->any && visit_level(level->any, rest, visit, cookie);
+/* Follows the subject down one path. Where a token and "*" both lead on, it leaves "*" in later. */
+static bool visit_path(Branch from, Branches *later, FilterVisit *visit, void *cookie) {
+    const FilterLevel *level = from.level;
+    for (Slice token; slice_cut(&from.rest, '.', &token);) {
+        if (level->rest && visit(cookie, level->rest))
+            return true;
+        const FilterLevel *child = level->children.len ? map_get(&level->children, token) : NULL;
+        if (child && level->any)
+            vec_push(later, ((Branch){level->any, from.rest}));
+        level = child ? child : level->any;
+        if (level == NULL)
+            return false;
+    }
+    return level->here && visit(cookie, level->here);
+}
+
+static bool visit_trie(const FilterLevel *root, Slice subject, FilterVisit *visit, void *cookie) {
+    Branches later = {0};
+    bool is_found = visit_path((Branch){root, subject}, &later, visit, cookie);
+    while (!is_found && later.len)
+        is_found = visit_path(vec_pop(&later), &later, visit, cookie);
+    vec_done(&later);
+    return is_found;
 }
 
 static bool visit_all(const FilterIndex *index, Slice subject, FilterVisit *visit, void *cookie) {
@@ -222,7 +248,7 @@ static bool visit_all(const FilterIndex *index, Slice subject, FilterVisit *visi
         if (node && visit(cookie, node))
             return true;
     }
-    return index->wildcards && visit_level(index->wildcards, subject, visit, cookie);
+    return index->wildcards && visit_trie(index->wildcards, subject, visit, cookie);
 }
 
 static bool end_visit(FilterIndex *index, bool is_found) {
@@ -236,40 +262,37 @@ bool filter_index_visit(FilterIndex *index, Slice subject, FilterVisit *visit, v
     return end_visit(index, visit_all(index, subject, visit, cookie));
 }
 
-/* What ends at this level or below. */
-static bool visit_below(const FilterLevel *level, FilterVisit *visit, void *cookie) {
-    Slice token;
-    void *child;
-    if ((level->here && visit(cookie, level->here)) || (level->rest && visit(cookie, level->rest)))
-        return true;
-    for (size_t at = 0; map_next(&level->children, &at, &token, &child);)
-        if (visit_below(child, visit, cookie))
-            return true;
-    return level->any && visit_below(level->any, visit, cookie);
-}
-
-/* rest: of a filter, behind the tokens that lead here. */
-static bool overlaps_below(const FilterLevel *level, Slice rest, FilterVisit *visit, void *cookie) {
-    Slice token, key;
+/* Visits what overlaps a filter at one level, and leaves the levels that follow in later. */
+static bool overlaps_at(Branch from, Branches *later, FilterVisit *visit, void *cookie) {
+    const FilterLevel *level = from.level;
+    Slice rest = from.rest, token, key;
     void *child;
     if (!slice_cut(&rest, '.', &token))
         return level->here && visit(cookie, level->here);
-    if (level->rest && visit(cookie, level->rest))
+    if ((from.is_in_tail && level->here && visit(cookie, level->here)) ||
+        (level->rest && visit(cookie, level->rest)))
         return true;
-    bool is_rest = slice_equal(token, LIT(">"));
-    if (!is_rest && !slice_equal(token, LIT("*"))) {
-        child = level->children.len ? map_get(&level->children, token) : NULL;
-        return (child && overlaps_below(child, rest, visit, cookie)) ||
-               (level->any && overlaps_below(level->any, rest, visit, cookie));
+    const bool is_tail = slice_equal(token, LIT(">"));
+    if (is_tail)
+        rest = token;
+    if (level->any)
+        vec_push(later, ((Branch){level->any, rest, is_tail}));
+    if (is_tail || slice_equal(token, LIT("*"))) {
+        for (size_t at = 0; map_next(&level->children, &at, &key, &child);)
+            vec_push(later, ((Branch){child, rest, is_tail}));
+    } else if (level->children.len && (child = map_get(&level->children, token))) {
+        vec_push(later, ((Branch){child, rest, is_tail}));
     }
-    for (size_t at = 0; map_next(&level->children, &at, &key, &child);)
-        if (is_rest ? visit_below(child, visit, cookie)
-                    : overlaps_below(child, rest, visit, cookie))
-            return true;
-    if (level->any == NULL)
-        return false;
-    return is_rest ? visit_below(level->any, visit, cookie)
-                   : overlaps_below(level->any, rest, visit, cookie);
+    return false;
+}
+
+static bool overlaps_trie(const FilterLevel *root, Slice filter, FilterVisit *visit, void *cookie) {
+    Branches later = {0};
+    bool is_found = overlaps_at((Branch){root, filter}, &later, visit, cookie);
+    while (!is_found && later.len)
+        is_found = overlaps_at(vec_pop(&later), &later, visit, cookie);
+    vec_done(&later);
+    return is_found;
 }
 
 /* Without with_literals it passes over the literal filters that a wildcard covers. */
@@ -286,7 +309,7 @@ static bool overlaps_all(const FilterIndex *index, Slice filter, bool with_liter
     for (size_t at = 0; with_literals && map_next(&index->literals, &at, &literal, &node);)
         if (subject_matches(filter, literal) && visit(cookie, node))
             return true;
-    return index->wildcards && overlaps_below(index->wildcards, filter, visit, cookie);
+    return index->wildcards && overlaps_trie(index->wildcards, filter, visit, cookie);
 }
 
 bool filter_index_visit_overlaps(FilterIndex *index, Slice filter, FilterVisit *visit,
@@ -325,21 +348,29 @@ bool filter_index_visit_overlaps_of(FilterIndex *index, const Slice *filters, si
 struct FilterLookup {
     SubjectTable literals;
     FilterIndex index; /* of the other filters */
-    size_t count;
+    size_t wide_count;
     FilterLink links[]; /* in the order of the filters */
 };
+
+/* A scan of subjects for such a wildcard may pass over any number of them that it does not cover.
+ */
+static bool is_wide(Slice filter) {
+    return subject_literal_begin(filter).len + 1 < filter.len ||
+           subject_token_count(filter) > NODE_DEPTH_MAX;
+}
 
 FilterLookup *filter_lookup_new(const Slice *filters, size_t count) {
     if (count <= FEW_FILTERS)
         return NULL;
     FilterLookup *lookup = mem_zalloc(sizeof *lookup + count * sizeof *lookup->links);
-    lookup->count = count;
     subject_table_init(&lookup->literals, filters, count);
     for (size_t i = 0; i < count; i++) {
-        if (filters[i].len == 0 || subject_has_wildcard(filters[i]))
+        if (filters[i].len == 0 || subject_has_wildcard(filters[i])) {
             filter_index_add(&lookup->index, filters[i], lookup, &lookup->links[i]);
-        else
+            lookup->wide_count += is_wide(filters[i]);
+        } else {
             (void)subject_table_add(&lookup->literals, i);
+        }
     }
     return lookup;
 }
@@ -347,11 +378,13 @@ FilterLookup *filter_lookup_new(const Slice *filters, size_t count) {
 void filter_lookup_free(FilterLookup *lookup) {
     if (lookup == NULL)
         return;
-    for (size_t i = 0; i < lookup->count; i++) /* filter_index_done recurses for each token */
-        filter_index_remove(&lookup->index, &lookup->links[i]);
     filter_index_done(&lookup->index);
     subject_table_done(&lookup->literals);
     mem_free(lookup);
+}
+
+bool filter_lookup_beats_scans(const FilterLookup *lookup) {
+    return lookup && lookup->wide_count > FEW_WIDE_FILTERS;
 }
 
 /* Equal filters share a node, in their order. */
