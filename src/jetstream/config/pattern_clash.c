@@ -169,9 +169,9 @@ PatternClash patterns_find_clash(const Slice *patterns, size_t count, bool may_c
     return finish(&joiner);
 }
 
-/* Whether one of the first own_count patterns overlaps one of the rest. A pattern that ends with
- * ">" meets the others only where it is the wide one, so those of the rest have a second join. */
-static bool overlap_the_rest(const Slice *patterns, size_t own_count, size_t count) {
+/* A pattern that ends with ">" meets the others only where it is the wide one, so those of the rest
+ * have a second join. */
+bool patterns_overlap_the_rest(const Slice *patterns, size_t own_count, size_t count) {
     Joiner joiner = {.patterns = patterns, .found = {SIZE_MAX, SIZE_MAX}};
     Join of_own = {0}, of_tails = {0};
     for (size_t i = 0; i < count; i++) {
@@ -219,7 +219,7 @@ bool patterns_overlap_index(const Slice *patterns, size_t count, FilterIndex *in
     for (size_t i = 0; i < count; i++)
         gather(&gathered, patterns[i]);
     (void)filter_index_visit_overlaps(index, LIT(">"), gather_node, &gathered);
-    bool overlaps = overlap_the_rest(gathered.patterns.at, count, gathered.patterns.len);
+    bool overlaps = patterns_overlap_the_rest(gathered.patterns.at, count, gathered.patterns.len);
     vec_done(&gathered.patterns);
     return overlaps;
 }

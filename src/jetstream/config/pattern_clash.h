@@ -21,6 +21,9 @@ static inline bool patterns_clash(const Slice *patterns, size_t count, bool may_
     return patterns_find_clash(patterns, count, may_cross).with_later != SIZE_MAX;
 }
 
+/* Whether one of the first own_count patterns overlaps one of the rest, at the same cost. */
+bool patterns_overlap_the_rest(const Slice *patterns, size_t own_count, size_t count);
+
 /* Whether one of the patterns overlaps the filter of a node for which counts returns true. counts
  * must not change the index. With many wildcards it costs as patterns_find_clash does for both. */
 bool patterns_overlap_index(const Slice *patterns, size_t count, FilterIndex *index,

@@ -177,40 +177,63 @@ ApiError check_sources(Check *check) {
     return error;
 }
 
-/* Messages that come under the prefix would look like ones of an origin that is here. */
-static ApiError check_prefix(const Check *check, Slice prefix, const SourceConfig *source) {
+/* Of the pairs of a deliver prefix and a subject that are compared: a config with more is refused.
+ */
+enum { COMPARED_BYTES_MAX = 64 * 1024 * 1024 };
+
+/* The subjects of the local origins that end with ">": no other can overlap a longer self. */
+typedef struct Tails {
+    VEC(Slice) subjects;
+    size_t compared_bytes;
+} Tails;
+
+static void add_tails(const Check *check, const SourceConfig *source, Map *seen, Tails *tails) {
     const StreamConfig *origin = find_origin(check, source);
+    if (!origin || map_put(seen, source->name, seen))
+        return;
+    for (size_t i = 0; i < origin->subject_count; i++)
+        if (slice_ends_with(origin->subjects[i], LIT(">")))
+            vec_push(&tails->subjects, origin->subjects[i]);
+}
+
+/* A mirror has one origin, which is not local if it has a prefix. */
+static Tails find_tails(const Check *check) {
+    Tails tails = {0};
+    Map seen = {0};
+    for (size_t i = 0; i < check->config->source_count; i++)
+        add_tails(check, &check->config->sources[i], &seen, &tails);
+    map_done(&seen);
+    return tails;
+}
+
+/* Messages that come under the prefix would look like ones of an origin that is here. */
+static ApiError check_delivery(Check *check, Slice prefix, Tails *tails) {
     ApiError error = API_OK;
     Buf under = {0};
-    for (size_t i = 0; origin && i < origin->subject_count && !api_failed(error); i++) {
+
+    if (!is_literal(prefix))
+        return config_refuse(check, JSStreamInvalidExternalDeliverySubjErrF, "%.*s",
+                             SLICE_ARG(prefix));
+    for (size_t i = 0; i < tails->subjects.len && !api_failed(error); i++) {
+        const Slice subject = tails->subjects.at[i];
         buf_clear(&under);
         buf_append(&under, prefix);
         buf_append_char(&under, '.');
-        buf_append(&under, origin->subjects[i]);
-        if (subject_overlaps(origin->subjects[i], buf_slice(&under)))
+        buf_append(&under, subject);
+        tails->compared_bytes += under.len;
+        if (subject_overlaps(subject, buf_slice(&under)))
             error = api_error_with_both(check->arena, JSStreamExternalDelPrefixOverlapsErrF, prefix,
-                                        origin->subjects[i]);
+                                        subject);
+        else if (tails->compared_bytes > COMPARED_BYTES_MAX)
+            error = INVALID("too many deliver prefixes beside the subjects of local sources");
     }
     buf_done(&under);
     return error;
 }
 
-static ApiError check_delivery(Check *check, Slice prefix) {
-    const StreamConfig *config = check->config;
-    ApiError error = API_OK;
-    if (!is_literal(prefix))
-        return config_refuse(check, JSStreamInvalidExternalDeliverySubjErrF, "%.*s",
-                             SLICE_ARG(prefix));
-    if (config->has_mirror)
-        error = check_prefix(check, prefix, &config->mirror);
-    for (size_t i = 0; i < config->source_count && !api_failed(error); i++)
-        error = check_prefix(check, prefix, &config->sources[i]);
-    return error;
-}
-
-static ApiError check_external(Check *check, const SourceConfig *source) {
+static ApiError check_external(Check *check, const SourceConfig *source, Tails *tails) {
     if (source->external_deliver.len) {
-        ApiError error = check_delivery(check, source->external_deliver);
+        ApiError error = check_delivery(check, source->external_deliver, tails);
         if (api_failed(error))
             return error;
     }
@@ -235,11 +258,13 @@ ApiError check_externals(Check *check) {
     StreamConfig *config = check->config;
     ApiError error = API_OK;
 
+    Tails tails = find_tails(check);
     if (config->has_mirror && config->mirror.has_external)
-        error = check_external(check, &config->mirror);
+        error = check_external(check, &config->mirror, &tails);
     for (size_t i = 0; !api_failed(error) && i < config->source_count; i++)
         if (config->sources[i].has_external)
-            error = check_external(check, &config->sources[i]);
+            error = check_external(check, &config->sources[i], &tails);
+    vec_done(&tails.subjects);
     return error;
 }
 
@@ -264,61 +289,64 @@ ApiError check_filters(Check *check) {
 /* Cycles. As nats-server looks for them, breadth first: a stream that was looked at may not be a
  * source of a later one, which also refuses some configs without a real cycle. */
 
-enum { CYCLE_STREAMS_MAX = 4096 }; /* to look at; more are taken for a cycle */
-
 typedef struct Walk {
     const Check *check;
-    VEC(const StreamConfig *) streams; /* those before next were looked at */
+    VEC(const StreamConfig *) streams; /* each once; those up to next were looked at */
     size_t next;
+    Map places; /* name -> its place in streams, plus one */
 } Walk;
 
 static bool was_visited(const Walk *walk, Slice name) {
-    for (size_t i = 0; i <= walk->next; i++)
-        if (slice_equal(walk->streams.at[i]->name, name))
-            return true;
-    return false;
+    uintptr_t place = (uintptr_t)map_get(&walk->places, name);
+    return place && place - 1 <= walk->next;
 }
 
-static void visit_later(Walk *walk, const SourceConfig *source) {
-    const StreamConfig *origin = find_origin(walk->check, source);
-
-    if (origin)
-        vec_push(&walk->streams, origin);
+static void visit_later(Walk *walk, const StreamConfig *config) {
+    if (!config || map_get(&walk->places, config->name))
+        return;
+    vec_push(&walk->streams, config);
+    (void)map_put(&walk->places, config->name, (void *)(uintptr_t)walk->streams.len);
 }
 
-static bool takes_from(const StreamConfig *config, Slice filter) {
-    for (size_t i = 0; filter.len && i < config->subject_count; i++)
-        if (subject_overlaps(config->subjects[i], filter))
-            return true;
-    return filter.len == 0;
+/* Whether a source that was looked at may bring messages with the subjects of config. */
+static bool takes_from_visited(const Walk *walk, const StreamConfig *config) {
+    VEC(Slice) patterns = {0};
+    bool takes = false;
+    for (size_t i = 0; i < config->source_count; i++) {
+        const SourceConfig *source = &config->sources[i];
+        if (source->has_external || !was_visited(walk, source->name))
+            continue;
+        takes |= source->filter_subject.len == 0;
+        vec_push(&patterns, source->filter_subject);
+    }
+    const size_t filter_count = patterns.len;
+    for (size_t i = 0; filter_count && i < config->subject_count; i++)
+        vec_push(&patterns, config->subjects[i]);
+    takes = takes || patterns_overlap_the_rest(patterns.at, filter_count, patterns.len);
+    vec_done(&patterns);
+    return takes;
 }
 
 /* True when config closes a cycle. */
 static bool visit(Walk *walk, const StreamConfig *config) {
-    for (size_t i = 0; i < config->source_count; i++) {
-        const SourceConfig *source = &config->sources[i];
-        if (source->has_external)
-            continue;
-        if (!was_visited(walk, source->name))
-            visit_later(walk, source);
-        else if (takes_from(config, source->filter_subject))
-            return true;
-    }
+    if (takes_from_visited(walk, config))
+        return true;
+    for (size_t i = 0; i < config->source_count; i++)
+        visit_later(walk, find_origin(walk->check, &config->sources[i]));
     if (!config->has_mirror || config->mirror.has_external)
         return false;
-    if (was_visited(walk, config->mirror.name))
-        return true;
-    visit_later(walk, &config->mirror);
-    return false;
+    visit_later(walk, find_origin(walk->check, &config->mirror));
+    return was_visited(walk, config->mirror.name);
 }
 
 ApiError check_cycle(Check *check) {
     Walk walk = {.check = check};
     bool is_cycle = false;
 
-    vec_push(&walk.streams, check->config);
+    visit_later(&walk, check->config);
     for (; !is_cycle && walk.next < walk.streams.len; walk.next++)
-        is_cycle = walk.next == CYCLE_STREAMS_MAX || visit(&walk, walk.streams.at[walk.next]);
+        is_cycle = visit(&walk, walk.streams.at[walk.next]);
     vec_done(&walk.streams);
+    map_done(&walk.places);
     return is_cycle ? INVALID("detected cycle") : API_OK;
 }

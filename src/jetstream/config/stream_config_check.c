@@ -346,12 +346,42 @@ static ApiError check_lengths(Check *check) {
     return API_OK;
 }
 
+/* Each "$1" of a destination, and each argument of a function, may read a whole subject. */
+enum { DESTINATION_ARGUMENTS_MAX = 1024 };
+
+static bool is_too_costly(Slice dest) {
+    size_t arguments = 0;
+    for (size_t i = 0; i < dest.len; i++)
+        arguments += dest.ptr[i] == '$' || dest.ptr[i] == '(' || dest.ptr[i] == ',';
+    return arguments > DESTINATION_ARGUMENTS_MAX;
+}
+
+static bool has_costly_transform(const SourceConfig *source) {
+    for (size_t i = 0; i < source->transform_count; i++)
+        if (is_too_costly(source->transforms[i].dest))
+            return true;
+    return false;
+}
+
+static ApiError check_destinations(Check *check) {
+    const StreamConfig *config = check->config;
+    bool is_refused = is_too_costly(config->subject_transform.dest) ||
+                      is_too_costly(config->republish.dest) ||
+                      has_costly_transform(&config->mirror);
+    for (size_t i = 0; i < config->source_count; i++)
+        is_refused |= has_costly_transform(&config->sources[i]);
+    return is_refused ? INVALID("transform destination has more than %d arguments",
+                                DESTINATION_ARGUMENTS_MAX)
+                      : API_OK;
+}
+
 static ApiError check_all(Check *check) {
     static ApiError (*const checks[])(Check *) = {
-        check_names,     check_replicas,  check_unlimited, check_age,       check_rollups,
-        check_counter,   check_discard,   check_markers,   check_schedules, check_persist,
-        check_mirror,    check_sources,   check_externals, check_cycle,     check_subjects,
-        check_max_bytes, check_transform, check_republish, check_placement, check_lengths,
+        check_names,        check_replicas,  check_unlimited, check_age,       check_rollups,
+        check_counter,      check_discard,   check_markers,   check_schedules, check_persist,
+        check_mirror,       check_sources,   check_externals, check_cycle,     check_subjects,
+        check_max_bytes,    check_transform, check_republish, check_placement, check_lengths,
+        check_destinations,
     };
 
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
