@@ -26,10 +26,12 @@ static void get_multi(Api *api, Stream *stream, const MsgQuery *request, Slice r
         api_send_status(api, stream->account, reply, bad_request);
         return;
     }
+    filters.lookup = filter_lookup_new(filters.patterns, filters.count);
     size_t count =
         upto == 0 || upto > last || filters.count == 0
             ? 0
             : stream_few_last_per_subject(stream, &filters, upto, from, MULTI_LAST_MAX, &seqs);
+    filter_lookup_free(filters.lookup);
     size_t skip = 0;
     while (skip < count && seqs[skip] < from)
         skip++;

@@ -1,6 +1,7 @@
 #include "jetstream/message/msg_query.h"
 
 #include "base/arena.h"
+#include "jetstream/index/subject_table.h"
 #include "jetstream/message/stream_search.h"
 #include "jetstream/message/stream_wait.h"
 #include "proto/subject.h"
@@ -83,9 +84,12 @@ static void keep_texts(MsgQuery *query, Arena *arena) {
 Filters msg_query_multi_filters(const MsgQuery *query, Arena *arena) {
     Slice *patterns = arena_alloc(arena, query->multi_last_count * sizeof *patterns);
     size_t count = 0;
+    SubjectTable seen;
+    subject_table_init(&seen, query->multi_last, query->multi_last_count);
     for (size_t i = 0; i < query->multi_last_count; i++)
-        if (subject_is_valid(query->multi_last[i]))
+        if (subject_is_valid(query->multi_last[i]) && subject_table_add(&seen, i) == i)
             patterns[count++] = query->multi_last[i];
+    subject_table_done(&seen);
     return (Filters){patterns, count};
 }
 

@@ -18,7 +18,7 @@ extern const JsonSchema MSG_QUERY_SCHEMA;
 
 /* Where it begins: seq, or that of start_time. */
 uint64_t msg_query_start(const MsgQuery *query, Stream *stream);
-/* Of multi_last: the patterns that can match something. */
+/* Of multi_last: the patterns that can match something, each once. */
 Filters msg_query_multi_filters(const MsgQuery *query, Arena *arena);
 /* Of multi_last: where it ends, by up_to_seq, up_to_time or the stream. */
 uint64_t msg_query_upto(const MsgQuery *query, Stream *stream);

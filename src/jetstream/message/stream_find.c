@@ -82,6 +82,12 @@ static bool each_once(void *cookie, SubjectId id, SubjectEntry *entry) {
            match->each(match->cookie, id, entry);
 }
 
+static bool each_covered(void *cookie, SubjectId id, SubjectEntry *entry) {
+    const EachMatch *match = cookie;
+    return !filters_match(match->filters, subject_entry_text(entry)) ||
+           match->each(match->cookie, id, entry);
+}
+
 /* False: each has stopped it, or wildcards have led to more than looks subjects. */
 static bool each_match_within(Stream *stream, const Filters *filters, uint64_t looks,
                               SubjectEach *each, void *cookie) {
@@ -89,6 +95,11 @@ static bool each_match_within(Stream *stream, const Filters *filters, uint64_t l
     if (covers_all(stream, filters))
         return subject_index_scan(subjects, LIT(">"), each, cookie);
     EachMatch match = {filters, 0, each, cookie};
+    if (filter_lookup_beats_scans(filters->lookup)) {
+        SubjectCursor cursor = subject_cursor_at(subjects, 0);
+        return subject_index_scan_some(subjects, LIT(">"), &cursor, &looks, each_covered, &match) ==
+               SCAN_WHOLE;
+    }
     for (; match.at < filters->count; match.at++) {
         Slice pattern = filters->patterns[match.at];
         SubjectCursor cursor = subject_cursor_at(subjects, 0);

@@ -124,10 +124,17 @@ static bool visit_last(Search *search, SubjectId id, const SubjectEntry *entry) 
     return !wanted->max || progress->wanted_lasts <= wanted->max;
 }
 
+/* It scans all subjects once, instead of those of each filter. */
+static bool looks_up_each(const Search *search) {
+    return filter_lookup_beats_scans(search->wanted.filters.lookup);
+}
+
 static bool visit(void *cookie, SubjectId id, SubjectEntry *entry) {
     Search *search = cookie;
-    if (filters_match_before(&search->wanted.filters, search->progress.filter_at,
-                             subject_entry_text(entry)))
+    const Filters *filters = &search->wanted.filters;
+    const Slice subject = subject_entry_text(entry);
+    if (looks_up_each(search) ? !filters_match(filters, subject)
+                              : filters_match_before(filters, search->progress.filter_at, subject))
         return true;
     if (is_of_lasts(search))
         return visit_last(search, id, entry);
@@ -142,7 +149,8 @@ static bool visit(void *cookie, SubjectId id, SubjectEntry *entry) {
 static bool scan_subjects(Search *search) {
     SubjectIndex *subjects = &search->stream->subjects;
     Progress *progress = &search->progress;
-    const Filters filters = search->is_all ? (Filters){&all_subjects, 1} : search->wanted.filters;
+    const Filters filters = search->is_all || looks_up_each(search) ? (Filters){&all_subjects, 1}
+                                                                    : search->wanted.filters;
     for (; progress->filter_at < filters.count; progress->filter_at++) {
         Slice pattern = filters.patterns[progress->filter_at];
         ScanEnd end;

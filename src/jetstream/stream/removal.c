@@ -15,6 +15,7 @@ struct Removal {
     PurgeWalk *walk; /* of a rollup */
     uint64_t *seqs;  /* that were acknowledged; at is a position in them */
     size_t seq_count;
+    FilterLookup *lookup; /* of filters */
     size_t filter_count;
     Slice filters[]; /* their texts follow */
 };
@@ -49,6 +50,7 @@ static Removal *add(Stream *stream, bool (*step)(Stream *stream, Removal *remova
 static void removal_free(Removal *removal) {
     list_remove(&removal->link);
     purge_walk_free(removal->walk);
+    filter_lookup_free(removal->lookup);
     mem_free(removal->seqs);
     mem_free(removal);
 }
@@ -141,7 +143,7 @@ static uint64_t drop_some_unwanted(Stream *stream, const Filters *filters, uint6
 }
 
 static bool drop_unwanted(Stream *stream, Removal *removal) {
-    const Filters filters = {removal->filters, removal->filter_count};
+    const Filters filters = {removal->filters, removal->filter_count, removal->lookup};
     removal->at = drop_some_unwanted(stream, &filters, removal->at);
     return removal->at == 0;
 }
@@ -162,6 +164,7 @@ void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from)
         removal->filters[i] = slice_from(memcpy(text, pattern.ptr, pattern.len), pattern.len);
         text += pattern.len;
     }
+    removal->lookup = filter_lookup_new(removal->filters, removal->filter_count);
 }
 
 /* ---- what one acknowledgement covers ---- */
