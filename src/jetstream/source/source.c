@@ -5,14 +5,27 @@
 #include "jetstream/source/source_origin.h"
 #include "proto/json.h"
 
-static SourceOrigin *take(SourceOrigin **from, size_t len, uint64_t key, bool is_mirror) {
-    for (size_t i = 0; i < len; i++)
-        if (from[i] && from[i]->key == key && from[i]->is_mirror == is_mirror) {
-            SourceOrigin *source = from[i];
-            from[i] = NULL;
-            return source;
+static SourceOrigin *take(Map64 *by_key, uint64_t key, bool is_mirror) {
+    SourceOrigin *source = map64_get(by_key, key);
+    if (!source || source->is_mirror != is_mirror)
+        return NULL;
+    if (source->twin)
+        (void)map64_put(by_key, key, source->twin);
+    else
+        (void)map64_remove(by_key, key);
+    return source;
+}
+
+static void give_up_all(Map64 *by_key) {
+    uint64_t key;
+    void *first;
+    for (size_t at = 0; map64_next(by_key, &at, &key, &first);)
+        for (SourceOrigin *source = first, *twin; source; source = twin) {
+            twin = source->twin;
+            source_origin_stop(source);
+            source_origin_free(source);
         }
-    return NULL;
+    map64_done(by_key);
 }
 
 static bool has_same_consumer(const SourceConfig *a, const SourceConfig *b) {
@@ -20,9 +33,8 @@ static bool has_same_consumer(const SourceConfig *a, const SourceConfig *b) {
            slice_equal(a->consumer_deliver, b->consumer_deliver);
 }
 
-static void put(Sources *sources, SourceOrigin **old, size_t old_len, const SourceConfig *config,
-                bool is_mirror) {
-    SourceOrigin *source = take(old, old_len, source_key(config), is_mirror);
+static void put(Sources *sources, Map64 *old, const SourceConfig *config, bool is_mirror) {
+    SourceOrigin *source = take(old, source_key(config), is_mirror);
     if (source && !has_same_consumer(source->config, config))
         source_origin_stop(source); /* a consumer that it leaves behind would hold a work queue */
     if (source)
@@ -43,20 +55,18 @@ void sources_configure(Stream *stream) {
         sources->stream = stream;
         sources->is_started = stream->is_started;
     }
-    SourceOrigin **old = sources->at;
-    size_t old_len = sources->len;
+    Map64 old = sources->by_key;
+    sources->by_key = (Map64){0};
+    mem_free(sources->at);
     sources->at = mem_zalloc((config->source_count + 1) * sizeof(SourceOrigin *));
     sources->len = 0;
     if (config->has_mirror)
-        put(sources, old, old_len, &config->mirror, true);
+        put(sources, &old, &config->mirror, true);
     for (size_t i = 0; i < config->source_count; i++)
-        put(sources, old, old_len, &config->sources[i], false);
-    for (size_t i = 0; i < old_len; i++)
-        if (old[i]) {
-            source_origin_stop(old[i]);
-            source_origin_free(old[i]);
-        }
-    mem_free(old);
+        put(sources, &old, &config->sources[i], false);
+    for (size_t i = sources->len; i-- > 0;)
+        sources->at[i]->twin = map64_put(&sources->by_key, sources->at[i]->key, sources->at[i]);
+    give_up_all(&old);
     for (size_t i = 0, started = 0; sources->is_started && i < sources->len; i++)
         if (sources->at[i]->state == SOURCE_STOPPED)
             source_origin_start(sources->at[i], started++);
@@ -92,6 +102,7 @@ void sources_free(Sources *sources) {
     for (size_t i = 0; i < sources->len; i++)
         source_origin_free(sources->at[i]);
     mem_free(sources->at);
+    map64_done(&sources->by_key);
     source_positions_done(&sources->positions);
     buf_done(&sources->subject);
     buf_done(&sources->headers);

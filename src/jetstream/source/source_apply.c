@@ -12,10 +12,8 @@ typedef enum SourceVerdict {
 } SourceVerdict;
 
 static SourceOrigin *find_source(const Sources *sources, const SourceEntry *entry) {
-    for (size_t i = 0; sources && i < sources->len; i++)
-        if (sources->at[i]->key == entry->key && sources->at[i]->is_mirror == entry->is_mirror)
-            return sources->at[i];
-    return NULL;
+    SourceOrigin *source = sources ? map64_get(&sources->by_key, entry->key) : NULL;
+    return source && source->is_mirror == entry->is_mirror ? source : NULL;
 }
 
 /* In the entry's incarnation of the origin. */

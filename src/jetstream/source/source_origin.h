@@ -67,13 +67,15 @@ struct SourceOrigin {
     Wait counter_wait;
     Wait lead_wait; /* for the next leader of an origin in this cluster */
     uint16_t error_http, error_code;
-    Buf error; /* text; empty = none */
+    Buf error;          /* text; empty = none */
+    SourceOrigin *twin; /* the next one with its key: they differ in their consumers */
 };
 
 struct Sources {
     Stream *stream;
     SourceOrigin **at;
     size_t len;
+    Map64 by_key; /* -> the first SourceOrigin that has it */
     bool is_started;
     SourcePositions positions;
     Buf subject, headers, payload; /* of the entry being made */

@@ -7,14 +7,17 @@
 
 void source_positions_done(SourcePositions *positions) {
     mem_free(positions->at);
+    map64_done(&positions->by_key);
     *positions = (SourcePositions){0};
 }
 
 static SourcePosition *find(const SourcePositions *positions, uint64_t key) {
-    for (size_t i = 0; i < positions->len; i++)
-        if (positions->at[i].key == key)
-            return &positions->at[i];
-    return NULL;
+    uintptr_t place = (uintptr_t)map64_get(&positions->by_key, key);
+    return place ? &positions->at[place - 1] : NULL;
+}
+
+static void note_index(SourcePositions *positions, size_t index) {
+    (void)map64_put(&positions->by_key, positions->at[index].key, (void *)(uintptr_t)(index + 1));
 }
 
 const SourcePosition *source_positions_find(const SourcePositions *positions, uint64_t key) {
@@ -27,6 +30,7 @@ static SourcePosition *add(SourcePositions *positions, uint64_t key) {
         positions->at = mem_realloc(positions->at, positions->cap * sizeof *positions->at);
     }
     positions->at[positions->len] = (SourcePosition){.key = key};
+    note_index(positions, positions->len);
     return &positions->at[positions->len++];
 }
 
@@ -35,9 +39,12 @@ void source_positions_add(SourcePositions *positions, uint64_t key) {
 }
 
 void source_positions_remove(SourcePositions *positions, size_t index) {
+    (void)map64_remove(&positions->by_key, positions->at[index].key);
     positions->len--;
     memmove(positions->at + index, positions->at + index + 1,
             (positions->len - index) * sizeof *positions->at);
+    for (; index < positions->len; index++)
+        note_index(positions, index);
 }
 
 void source_positions_set(SourcePositions *positions, const SourceEntry *entry) {

@@ -3,6 +3,7 @@
  * SOURCE_POSITIONS_MAX. */
 #pragma once
 
+#include "base/map.h"
 #include "jetstream/message/copy_entry.h"
 
 enum { SOURCE_POSITIONS_MAX = 1024 };
@@ -16,6 +17,7 @@ typedef struct SourcePosition {
 typedef struct SourcePositions {
     SourcePosition *at; /* oldest first */
     size_t len, cap;
+    Map64 by_key; /* -> its index, plus one */
 } SourcePositions;
 
 void source_positions_done(SourcePositions *positions);
