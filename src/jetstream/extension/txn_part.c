@@ -2,7 +2,6 @@
 #include "jetstream/extension/stream_txn.h"
 #include "jetstream/stream/stream_batch.h"
 #include "jetstream/stream/usage.h"
-#include "proto/subject.h"
 
 static Stream *stream_of(const Worker *here, const TxnPart *part) {
     return map64_get(&((JetStream *)here->jetstream)->streams, part->group);
@@ -29,19 +28,12 @@ static void fail(TxnPart *part, const TxnOp *op, ApiError error, uint64_t curren
     part->current_seq = current_seq;
 }
 
-static bool takes_subject(const Stream *stream, Slice subject) {
-    for (size_t i = 0; i < stream->config->subject_count; i++)
-        if (subject_matches(stream->config->subjects[i], subject))
-            return true;
-    return false;
-}
-
 static ApiError check_op(Stream *stream, const TxnOp *op, uint64_t *out_current) {
     const StreamConfig *config = stream->config;
     Arena *turn = stream->group.home->turn;
     char text[20];
     *out_current = stream_last_of(stream, op->subject);
-    if (!takes_subject(stream, op->subject))
+    if (!stream_takes_subject(stream, op->subject))
         return api_error_with(turn, HWTransactionInvalidErrF, LIT("no subject of the stream"));
     if (op->is_write && config->allow_msg_counter)
         return api_error_with(turn, HWTransactionInvalidErrF, LIT("the stream has counters"));

@@ -20,8 +20,9 @@
 enum {
     TICK_NS = 20 * 1000000, /* at the earliest after now: what is due together goes together */
     FIRE_PER_TICK = 256,    /* the rest goes in the next turns */
-    QUEUE_SLACK = 1024,     /* dead entries of the queue before it is cleaned */
-    RETRY_NS = 1000000000,  /* after a refusal by the log, or a read that failed */
+    FIRE_BYTES_PER_TICK = 4 * 1024 * 1024, /* the same: a small schedule may copy a large source */
+    QUEUE_SLACK = 1024,                    /* dead entries of the queue before it is cleaned */
+    RETRY_NS = 1000000000,                 /* after a refusal by the log, or a read that failed */
 };
 static const int64_t SLEEP_MAX_NS = 10ll * 1000000000; /* the wall clock may be set meanwhile */
 /* The time zone was unreadable when the schedule was stored. The leader works out the first time
@@ -57,6 +58,7 @@ struct Schedules {
     int64_t timer_due_ns; /* what the timer is set for; INT64_MAX = not set */
     Zones zones;
     List firings;
+    size_t fired_bytes;            /* since the last tick began */
     uint64_t fire_index, fire_seq; /* state: the entry that may fire that schedule */
     int64_t fire_next_ns;          /* INT64_MAX: it is over then */
 };
@@ -114,13 +116,6 @@ static bool is_literal(Slice subject) {
            slice_find(subject, ' ') == subject.len;
 }
 
-static bool is_ours(const Stream *stream, Slice subject) {
-    for (size_t i = 0; i < stream->config->subject_count; i++)
-        if (subject_matches(stream->config->subjects[i], subject))
-            return true;
-    return false;
-}
-
 static bool ttl_is_valid(Slice ttl) {
     int64_t ns;
     TtlKind kind = ttl_parse(ttl, &ns);
@@ -152,10 +147,12 @@ unsigned schedules_check(Stream *stream, Slice subject, Slice headers) {
         return JSMessageSchedulesTTLInvalidErr;
     if (ask.ttl.len && !stream->config->allow_msg_ttl)
         return JSMessageTTLDisabledErr;
-    if (!is_literal(ask.target) || slice_equal(ask.target, subject) || !is_ours(stream, ask.target))
+    if (!is_literal(ask.target) || slice_equal(ask.target, subject) ||
+        !stream_takes_subject(stream, ask.target))
         return JSMessageSchedulesTargetInvalidErr;
-    if (ask.source.len && (!is_literal(ask.source) || slice_equal(ask.source, subject) ||
-                           slice_equal(ask.source, ask.target) || !is_ours(stream, ask.source)))
+    if (ask.source.len &&
+        (!is_literal(ask.source) || slice_equal(ask.source, subject) ||
+         slice_equal(ask.source, ask.target) || !stream_takes_subject(stream, ask.source)))
         return JSMessageSchedulesSourceInvalidErr;
     if (ask.rollup.len && !slice_equal(ask.rollup, LIT("sub")))
         return JSMessageSchedulesRollupInvalidErr;
@@ -459,6 +456,7 @@ static void append_fired(Stream *stream, uint64_t seq, int64_t next_ns, Record *
     journal_append(stream->js->journal, &stream->group, &fire_record, &nobody, false);
     ProposalContext context = {.kind = PROPOSED_FIRED, .pointer = (void *)(uintptr_t)seq};
     message->time_ns = fire_record.time_ns;
+    schedules_of(stream)->fired_bytes += record_bytes(message);
     stream_note_flight(stream, message);
     journal_append(stream->js->journal, &stream->group, message, &context, false);
     buf_done(&payload);
@@ -486,9 +484,19 @@ static bool propose(Stream *stream, const Standing *standing, const StoredMsg *s
     return true;
 }
 
-static void retry_later(Stream *stream, Standing *standing) {
+static void retry_at(Stream *stream, Standing *standing, int64_t time_ns) {
     standing->is_under_way = false;
-    ttl_queue_push(&schedules_of(stream)->queue, stream->clock_ns + RETRY_NS, standing->seq);
+    ttl_queue_push(&schedules_of(stream)->queue, time_ns, standing->seq);
+}
+
+static void retry_later(Stream *stream, Standing *standing) {
+    retry_at(stream, standing, stream->clock_ns + RETRY_NS);
+}
+
+/* Publishers pause long before a stream has so much in flight. */
+static bool has_fired_enough(Stream *stream) {
+    return schedules_of(stream)->fired_bytes >= FIRE_BYTES_PER_TICK ||
+           stream_in_flight_bytes(stream) >= STREAM_IN_FLIGHT_BYTES_MAX;
 }
 
 static void fire(Stream *stream, uint64_t seq) {
@@ -499,6 +507,10 @@ static void fire(Stream *stream, uint64_t seq) {
     uint64_t source_seq = 0;
     if (!standing || stream->config->sealed) /* a seal is for good: it leaves the queue */
         return;
+    if (has_fired_enough(stream)) {
+        retry_at(stream, standing, standing->due_ns);
+        return;
+    }
     standing->is_under_way = true;
     Status status = stream_read(stream, seq, &schedule_msg);
     if (status == ERR_AGAIN) {
@@ -549,6 +561,7 @@ static void on_timer(Timer *timer) {
     size_t count = 0;
 
     schedules->timer_due_ns = INT64_MAX;
+    schedules->fired_bytes = 0;
     TtlQueue *queue = &schedules->queue;
     while (queue->len && queue->heap[0].due_ns <= now_ns && count < FIRE_PER_TICK) {
         uint64_t seq = queue->heap[0].seq;

@@ -152,6 +152,25 @@ static void a_source_gives_headers_and_body(void **state) {
     stream_free(stream);
 }
 
+static void copies_of_a_large_source_take_several_ticks(void **state) {
+    enum { SCHEDULES = 40, SOURCE_BYTES = 512 * 1024 };
+    static char body[SOURCE_BYTES + 1];
+    char subject[16];
+    Stream *stream = world_stream(CONFIG);
+    (void)world_request(stream, "t.large", "", memset(body, 'x', SOURCE_BYTES));
+    for (unsigned i = 0; i < SCHEDULES; i++) {
+        (void)snprintf(subject, sizeof subject, "s.%u", i);
+        (void)world_request(stream, subject, IN_10_S "Nats-Schedule-Source: t.large\n", "");
+    }
+    const uint64_t before = stream->state.last_seq;
+    pass(stream, 10ll * NS_PER_S);
+    assert_in_range(stream->state.last_seq - before, 1, SCHEDULES / 2);
+    for (unsigned i = 0; i < SCHEDULES; i++)
+        pass(stream, 1ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq - before, SCHEDULES);
+    stream_free(stream);
+}
+
 static void one_on_disk_is_read_first(void **state) {
     (void)state;
     Stream *stream = world_stream(CONFIG);
@@ -370,6 +389,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(one_that_is_replaced_while_it_fires_does_not_fire,
                                         script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(a_source_gives_headers_and_body, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(copies_of_a_large_source_take_several_ticks, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(one_on_disk_is_read_first, script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(one_that_the_log_refused_fires_later, script_setup,
