@@ -185,8 +185,13 @@ void api_on_consumer_info(ApiCall *call) {
         stream_run_next_turn(stream, call);
         return;
     }
+    const bool is_long = consumer_config_items(consumer) >= LISTING_CONFIG_ITEMS_MIN;
+    if (is_long && listing_waits(call))
+        return;
     api_begin(call, &out);
     consumer_info_write(&out, consumer, true);
+    if (is_long)
+        listing_count(call, out.len / LISTING_BYTES_PER_COST);
     api_finish(call, &out);
 }
 

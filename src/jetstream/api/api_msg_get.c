@@ -4,7 +4,9 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/api/api_private.h"
+#include "jetstream/catalog/listings.h"
 #include "jetstream/message/get_options.h"
+#include "jetstream/message/messages.h"
 #include "jetstream/message/msg_query.h"
 #include "jetstream/message/stream_wait.h"
 #include "proto/base64.h"
@@ -12,7 +14,7 @@
 
 /* STREAM.MSG.GET: one message as JSON, from the stream's home. */
 
-/* The call while its message comes from the disk. */
+/* The call while its message comes from the disk, or while it waits for a turn. */
 typedef struct GetWait {
     Wait wait;
     Stream *stream;
@@ -22,7 +24,12 @@ typedef struct GetWait {
     unsigned tries;
 } GetWait;
 
-enum { FETCH_TRIES_MAX = 8 };
+enum {
+    FETCH_TRIES_MAX = 8,
+    /* A turn encodes only a few larger messages, as it answers only a few lists. */
+    LARGE_MESSAGE_BYTES = 64 * 1024,
+    ENCODED_BYTES_PER_COST = 64,
+};
 
 static bool is_good_request(const MsgQuery *request) {
     bool has_seq = request->seq > 0, has_time = request->has_start_time;
@@ -65,20 +72,37 @@ static void reply_message(ApiCall *call, const StoredMsg *msg, bool no_hdr) {
 static void get_ready(Wait *wait, WaitEnd end);
 static void answer_late(ApiCall *call, Stream *stream);
 
+static GetWait *wait_new(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr) {
+    GetWait *waiting = mem_alloc(sizeof *waiting);
+    *waiting = (GetWait){
+        .wait = {.done = get_ready}, .stream = stream, .call = call, .seq = seq, .no_hdr = no_hdr};
+    return waiting;
+}
+
+/* False: the message is large, and this turn has done enough. */
+static bool takes_turn(const ApiCall *call, const Stream *stream, uint64_t seq) {
+    const MsgSlot *slot = msg_index_get(stream->index, seq);
+    const size_t bytes = slot ? stream_accounted_bytes(stream, 0, slot->size) : 0;
+    if (bytes <= LARGE_MESSAGE_BYTES)
+        return true;
+    if (listing_turn_is_full(call))
+        return false;
+    listing_count(call, bytes / ENCODED_BYTES_PER_COST);
+    return true;
+}
+
 /* Answers call now, or when the message was read; waiting is the earlier wait, or NULL. */
 static void get(ApiCall *call, Stream *stream, uint64_t seq, bool no_hdr, GetWait *waiting) {
+    if ((!waiting || waiting->tries == 0) && !takes_turn(call, stream, seq)) {
+        waiting = waiting ? waiting : wait_new(call, stream, seq, no_hdr);
+        stream_wait_for_turn(stream, &waiting->wait);
+        return;
+    }
     StoredMsg msg;
     Status status = stream_read(stream, seq, &msg);
 
     if (status == ERR_AGAIN && (!waiting || waiting->tries < FETCH_TRIES_MAX)) {
-        if (!waiting) {
-            waiting = mem_zalloc(sizeof *waiting);
-            *waiting = (GetWait){.wait = {.done = get_ready},
-                                 .stream = stream,
-                                 .call = call,
-                                 .seq = seq,
-                                 .no_hdr = no_hdr};
-        }
+        waiting = waiting ? waiting : wait_new(call, stream, seq, no_hdr);
         waiting->tries++;
         stream_fetch(stream, seq, &waiting->wait);
         return;

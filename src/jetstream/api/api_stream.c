@@ -24,6 +24,14 @@ static const JsonField info_rows[] = {
 };
 static const JsonSchema info_schema = JSON_SCHEMA("JSApiStreamInfoRequest", info_rows);
 
+/* stream may be NULL. */
+static bool is_listing(const InfoRequest *request, const Stream *stream) {
+    const StreamConfig *config = stream ? stream->config : NULL;
+    return request->subjects_filter.len || request->deleted_details ||
+           (config && config->subject_count + config->source_count + config->metadata_count >=
+                          LISTING_CONFIG_ITEMS_MIN);
+}
+
 /* page: NULL when subjects are not asked for. */
 static void answer_info(ApiCall *call, Stream *stream, const SubjectsPage *page) {
     InfoRequest request = {0};
@@ -49,7 +57,7 @@ static void answer_info(ApiCall *call, Stream *stream, const SubjectsPage *page)
                   .subjects = page ? buf_slice(&page->list) : (Slice){0}},
     };
     stream_info_write(&out, stream, &options);
-    if (page || request.deleted_details)
+    if (is_listing(&request, stream))
         listing_count(call, out.len / LISTING_BYTES_PER_COST);
     api_finish(call, &out);
 }
@@ -60,9 +68,9 @@ void api_on_stream_info(ApiCall *call) {
     if (json_looks_structured(call->body) &&
         !api_read_body(call, &info_schema, JSON_STRICT, &request))
         return;
-    if ((request.subjects_filter.len || request.deleted_details) && listing_waits(call))
-        return;
     Stream *stream = api_call_stream(call);
+    if (is_listing(&request, stream) && listing_waits(call))
+        return;
     if (!stream)
         api_reply_error(call, api_error(JSStreamNotFoundErr));
     else if (request.subjects_filter.len)

@@ -66,9 +66,14 @@ static void count(JetStream *js, size_t cost) {
     worker_run_next_turn(js->home, &listings->task);
 }
 
+bool listing_turn_is_full(const ApiCall *call) {
+    const Listings *listings = call->js->api->listings;
+    return listings && listings->cost >= LISTING_COST_PER_TURN;
+}
+
 bool listing_waits(ApiCall *call) {
     Listings *listings = call->js->api->listings;
-    if (!listings || listings->cost < LISTING_COST_PER_TURN)
+    if (!listing_turn_is_full(call))
         return false;
     enqueue(listings, &listings->waiting, call);
     return true;

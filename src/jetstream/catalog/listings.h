@@ -9,16 +9,20 @@ enum {
     LISTING_COST_OF_NAME = 1, /* or of a stream that is only counted */
     LISTING_COST_OF_MATCH = 10,
     LISTING_COST_OF_INFO = 50,
-    LISTING_BYTES_PER_COST = 4, /* of the subjects or deleted sequences in a stream's info */
+    LISTING_BYTES_PER_COST = 4, /* of an info that has a long list */
     LISTING_COST_PER_TURN = 10000,
 };
 
+/* The info of a config with so many subjects, sources, filters and the like counts as a list. */
+enum { LISTING_CONFIG_ITEMS_MIN = 1000 };
 /* Lists that wait on one worker; the next ones get 10008. They do not count for API_CALLS_MAX, so
  * they leave room for other requests. */
 enum { LISTINGS_WAITING_MAX = 10000 };
 
 /* True: this turn has listed enough. Then it takes call, and runs it again in a later turn. */
 bool listing_waits(ApiCall *call);
+/* The same question, for a call that waits elsewhere. */
+bool listing_turn_is_full(const ApiCall *call);
 /* Counts what call makes this worker, or another one, do. */
 void listing_count(const ApiCall *call, size_t cost);
 /* A walk is a list that takes a step in each of many turns. A worker has one at a time. False:

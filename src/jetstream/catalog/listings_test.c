@@ -64,6 +64,40 @@ static void each_kind_of_list_leaves_room_for_others(void **state) {
     }
 }
 
+static void create_with_many_subjects(const char *subject, const char *before, const char *after) {
+    Buf body = {0};
+    buf_printf(&body, "%s[\"l.0\"", before);
+    for (unsigned i = 1; i < 2000; i++)
+        buf_printf(&body, ",\"l.%u\"", i);
+    buf_printf(&body, "]%s", after);
+    assert_null(strstr(world_ask(subject, buf_text(&body)), "\"error\""));
+    buf_done(&body);
+}
+
+static void the_info_of_a_long_config_is_a_list(void **state) {
+    create_with_many_subjects("$JS.API.STREAM.CREATE.L", "{\"name\":\"L\",\"subjects\":", "}");
+    create_with_many_subjects("$JS.API.CONSUMER.CREATE.L.c",
+                              "{\"stream_name\":\"L\",\"config\":{\"filter_subjects\":", "}}");
+    ask_many_times("$JS.API.STREAM.INFO.L", "");
+    step_until_answered(REQUESTS, 10);
+    ask_many_times("$JS.API.CONSUMER.INFO.L.c", "");
+    step_until_answered(REQUESTS, 10);
+    assert_null(strstr(world.got[world.got_count - 1].payload, "\"error\""));
+}
+
+static void a_turn_encodes_few_large_messages(void **state) {
+    static char body[100 * 1024];
+    (void)world_ask("$JS.API.STREAM.CREATE.L", "{\"name\":\"L\",\"storage\":\"memory\"}");
+    (void)world_ask("L", memset(body, 'x', sizeof body - 1));
+    ask_many_times("$JS.API.STREAM.MSG.GET.L", "{\"seq\":1}");
+    step_until_answered(REQUESTS, 20);
+    assert_true(strlen(world.got[world.got_count - 1].payload) > sizeof body);
+    ask_many_times("$JS.API.STREAM.MSG.GET.L", "{\"seq\":1}");
+    world_step(2);
+    world_tell("$JS.API.STREAM.DELETE.L", "_INBOX.x", "");
+    step_until_answered(REQUESTS + 1, REQUESTS + 1);
+}
+
 static void the_stream_may_go_and_the_server_may_stop_while_lists_wait(void **state) {
     create_assets();
     ask_many_times("$JS.API.CONSUMER.LIST.S0", "");
@@ -134,6 +168,10 @@ static void a_flood_of_lists_leaves_room_for_other_requests(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_turn_encodes_few_large_messages, world_setup,
+                                        world_teardown),
+        cmocka_unit_test_setup_teardown(the_info_of_a_long_config_is_a_list, world_setup,
+                                        world_teardown),
         TEST(each_kind_of_list_leaves_room_for_others),
         TEST(a_flood_of_lists_leaves_room_for_other_requests),
         TEST(lists_do_not_take_turns_with_chores),

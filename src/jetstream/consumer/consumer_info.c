@@ -88,6 +88,12 @@ static int64_t replicas_now(const ConsumerConfig *config, const StreamConfig *st
     return follows ? stream->num_replicas : config->num_replicas;
 }
 
+size_t consumer_config_items(const Consumer *consumer) {
+    const ConsumerConfig *config = consumer_config(consumer);
+    return consumer_filters(consumer).count + config->backoff_count + config->priority_group_count +
+           config->metadata_count;
+}
+
 void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata) {
     ASSERT_HOME(consumer);
     ConsumerConfig config = consumer_whole_config(consumer);

@@ -139,6 +139,8 @@ bool consumer_hurry_count(Consumer *consumer);
 /* Object of consumer info, fields only (the caller has begun the object and closes it): stream_name
  * ... ts, priority_groups. */
 void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata);
+/* How many filters, backoffs, priority groups and pairs of metadata its info lists. */
+size_t consumer_config_items(const Consumer *consumer);
 Slice consumer_name(const Consumer *consumer);
 /* On how many servers of its stream tools see it (group_view_narrow); SIZE_MAX: on all. */
 size_t consumer_shown_replicas(const Consumer *consumer);
