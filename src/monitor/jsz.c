@@ -45,6 +45,7 @@ typedef struct Jsz {
     JetStreamUsage *by_account;
     size_t account_count;
     VEC(StreamText) texts;
+    size_t passed; /* of them, by the accounts that are written */
     ScrubStatus scrub;
     StreamWalk walk;
     Draft draft;
@@ -183,8 +184,11 @@ static void visit(Gather *gather, Worker *here) {
         gather_visit_again(gather);
 }
 
-static int by_name(const void *a, const void *b) {
-    return strcmp(((const StreamText *)a)->name, ((const StreamText *)b)->name);
+static int by_account_and_name(const void *a, const void *b) {
+    const StreamText *x = a, *y = b;
+    if (x->account != y->account)
+        return x->account < y->account ? -1 : 1;
+    return strcmp(x->name, y->name);
 }
 
 static void write_usage(Buf *out, const JetStreamUsage *usage, bool has_reserve, uint64_t accounts,
@@ -213,8 +217,9 @@ static void write_account(Jsz *all, Buf *out, size_t index, Slice name) {
     buf_append_char(out, ',');
     write_usage(out, &all->by_account[index], false, 0, 0);
     bool is_first = true;
-    for (size_t i = 0; i < all->texts.len; i++) {
-        StreamText *text = &all->texts.at[i];
+    for (; all->passed < all->texts.len && all->texts.at[all->passed].account <= index;
+         all->passed++) {
+        StreamText *text = &all->texts.at[all->passed];
         if (text->account != index)
             continue;
         buf_append(out, is_first ? LIT(",\"stream_detail\":[") : LIT(","));
@@ -326,7 +331,7 @@ static void write_pieces(Jsz *all) {
         meta_view_write_servers(out, "hw_servers", &all->meta);
     write_blobs(all, out);
     write_store(all, out);
-    sort_vec(&all->texts, by_name);
+    sort_vec(&all->texts, by_account_and_name);
     if (all->accounts)
         write_accounts(all, out, all->page->home->all[0]->bus);
     buf_append_lit(out, ",\"scrub\":{");
