@@ -23,6 +23,7 @@ struct ReplicaLink {
     Worker *home;
     const Pulses *pulses;
     ReplicaWire wire;
+    uint32_t members[CLUSTER_PEERS_MAX]; /* by peer_index: its number; 0: not known */
 };
 
 typedef struct Way {
@@ -189,12 +190,35 @@ static bool is_notice(Slice body) {
            bytes_get_u64(body.ptr + offsetof(ReplicaHead, asker)) == REPLICA_NOTICE;
 }
 
+/* Frames name no cluster, and all clusters number their servers and groups alike. So a frame counts
+ * only when its link leads to the member that it names, and that one has reported its store. This
+ * holds to the link's end: the last commit notice counts, as the answer behind it does. */
+static bool is_from_member(ReplicaLink *replicas, const PeerLink *link, Slice body) {
+    const JetStream *js = replicas->home->jetstream;
+    const Peer *peer = link_peer(link);
+    uint32_t from = replica_server(bytes_get_u64(body.ptr + offsetof(ReplicaHead, from)));
+    uint32_t *member = &replicas->members[peer_index(peer)];
+    const RemoteServer *server = js && *member != from ? jetstream_server(js, from) : NULL;
+
+    if (server && !atomic_count_get(&server->is_lost) &&
+        slice_equal(remote_server_name(server), peer_name(peer)))
+        *member = from;
+    return *member == from;
+}
+
+static void on_up(void *cookie, PeerLink *link) {
+    ((ReplicaLink *)cookie)->members[peer_index(link_peer(link))] = 0;
+}
+
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
-    const ReplicaLink *replicas = cookie;
+    ReplicaLink *replicas = cookie;
     Worker *here = replicas->home;
     uint32_t group = 0;
 
     (void)owner;
+    if (type == FRAME_REPLICA && body.len >= sizeof(ReplicaHead) &&
+        !is_from_member(replicas, link, body))
+        return;
     if (body.len >= sizeof group)
         memcpy(&group, body.ptr, sizeof group);
     Worker *home = jetstream_home_of(here, group);
@@ -217,7 +241,7 @@ static uint64_t epoch(void *cookie, uint32_t number) {
 
 ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses) {
     ReplicaLink *replicas = mem_zalloc(sizeof *replicas);
-    LinkHandler handler = {.cookie = replicas, .frame = on_frame, .never_keeps = true};
+    LinkHandler handler = {.cookie = replicas, .up = on_up, .frame = on_frame, .never_keeps = true};
 
     *replicas = (ReplicaLink){
         .cluster = cluster, .home = home, .pulses = pulses, .wire = {replicas, send, epoch}};

@@ -230,3 +230,39 @@ def a_server_that_returns_forgets_a_change_that_the_rescue_lost(context):
             configure(wire, "UPDATE", "S", 3)
             until_on(wire, "S", "n1 n2 n3")
             assert messages_of(wire, "S") == messages
+
+
+@test(only_ours=True)
+def a_store_of_another_cluster_stays_apart(context):
+    with healthy_cluster(context.binary) as ours, healthy_cluster(context.binary) as theirs:
+        n1, n2, n3 = ours
+        with theirs["n1"].wire() as wire:
+            configure(wire, "CREATE", "THEIRS", 3)
+            for i in range(30):
+                store(wire, "THEIRS", f"their {i}")
+            until_stored(theirs["n2"], 30)
+            for name in ("n1", "n2", "n1", "n2"):  # their terms are higher
+                lead_from(wire, "THEIRS", name)
+        with n1.wire() as wire:
+            messages = create_filled(wire, "S", 3)
+            for member in (n2, *theirs):
+                member.stop()
+            os.rename(f"{n2.dir}/store", f"{n2.dir}/unmounted")
+            os.rename(f"{theirs['n2'].dir}/store", f"{n2.dir}/store")
+            n2.start()
+            for member in ours:
+                member.until_logged("JetStream of another server was founded apart from this one")
+            for name in ("n1", "n3", "n1"):
+                lead_from(wire, "S", name)
+                messages.append(f"more {len(messages)}")
+                store(wire, "S", messages[-1])
+            assert "leader" not in n2.get("/jsz")["meta_cluster"]
+            assert n2.get("/jsz")["messages"] == 30
+            n2.stop()
+            shutil.rmtree(f"{n2.dir}/store")
+            os.rename(f"{n2.dir}/unmounted", f"{n2.dir}/store")
+            n2.start()
+            until_on(wire, "S", "n1 n2 n3")
+            lead_from(wire, "S", "n2")
+            assert messages_of(wire, "S") == messages
+        assert not any("is damaged" in member.log_text() for member in ours)

@@ -70,7 +70,8 @@ void catalog_on_unlinked(Catalog *catalog, Slice server) {
 void catalog_on_message(Catalog *catalog, Slice server, uint8_t kind, Slice body) {
     uint64_t number;
 
-    if (!catalog->cluster)
+    if (!catalog->cluster ||
+        (kind != CATALOG_REPORT && neighbours_is_foreign(catalog->cluster, server)))
         return;
     if (kind == CATALOG_REPORT)
         neighbours_on_report(catalog->cluster, server, body);
@@ -106,6 +107,13 @@ static void check_name(const Catalog *catalog) {
                 SLICE_ARG(member_name(own)));
 }
 
+/* Only a report shows that the server of a member's name has that member's store. */
+static void await_reports(Catalog *catalog) {
+    const Member *member;
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
+        members_note_lost(catalog->members, member_name(member));
+}
+
 void catalog_join_cluster(Catalog *catalog) {
     CatalogCluster *cluster = mem_zalloc(sizeof *cluster);
     Worker *home = catalog->js->home;
@@ -118,8 +126,10 @@ void catalog_join_cluster(Catalog *catalog) {
     timer_set(home, &cluster->timer, home->now_ns);
     catalog->cluster = cluster;
     reconciler_start(catalog);
-    if (catalog->members)
+    if (catalog->members) {
         check_name(catalog);
+        await_reports(catalog);
+    }
     cluster->is_repeating = catalog->members && !catalog->group.replica;
     if (catalog->assets.len) /* its streams do not wait for the timer */
         promise_judge(cluster);

@@ -38,6 +38,8 @@ FoundingServer neighbours_own_facts(const CatalogCluster *cluster);
 /* Sends CATALOG_REPORT to all servers. */
 void neighbours_tell_report(const CatalogCluster *cluster);
 void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body);
+/* That server has reported another cluster, whose numbers of servers and groups mean others. */
+bool neighbours_is_foreign(const CatalogCluster *cluster, Slice name);
 
 /* catalog_promise.c */
 /* Sends CATALOG_INVITE, with the members that this server knows. */

@@ -197,6 +197,13 @@ static void check_foreign(const Catalog *catalog, Neighbour *other) {
     other->is_foreign = is_foreign;
 }
 
+bool neighbours_is_foreign(const CatalogCluster *cluster, Slice name) {
+    for (size_t i = 0; i < cluster->count; i++)
+        if (slice_equal(cluster->all[i].facts.name, name))
+            return cluster->all[i].is_foreign;
+    return false;
+}
+
 void neighbours_on_report(CatalogCluster *cluster, Slice name, Slice body) {
     Catalog *catalog = cluster->catalog;
     Arena *arena = catalog->js->home->turn;
