@@ -3,6 +3,10 @@
 #include "base/mem.h"
 #include "journal/replica_private.h"
 
+/* Records in one message to a follower that catches up. The engine keeps 128 messages in flight,
+ * and adds one for each heartbeat: larger ones would overflow the outbox of a slow link. */
+enum { LATE_SEND_BYTES = 64 * 1024 };
+
 typedef struct Outgoing {
     Replica *replica; /* NULL: it left */
     ConsensusMessage message;
@@ -55,8 +59,9 @@ static bool is_near(const Replica *replica, uint64_t index) {
 
 uint64_t replica_sendable(Replica *replica, uint64_t first, uint64_t last) {
     uint64_t index = first;
-    size_t bytes = 0;
-    while (index <= last && bytes < REPLICA_SEND_BYTES && is_near(replica, index))
+    bool is_late = first <= replica->group->index_applied;
+    size_t bytes = 0, bytes_max = is_late ? LATE_SEND_BYTES : REPLICA_SEND_BYTES;
+    while (index <= last && bytes < bytes_max && is_near(replica, index))
         bytes += replica_place_of(replica, index++)->bytes;
     if (index > first)
         return index - 1;

@@ -66,3 +66,19 @@ def lanes_that_never_end_give_way_to_those_of_the_next_start(context):
             until(lambda: far.remotes() == 0)
             near.start()
             until(lambda: far.remotes() == 1 and not far.get("/routez")["routes"])
+
+
+@test(only_ours=True)
+def a_follower_that_catches_up_does_not_overflow_its_link(context):
+    cluster = Cluster(context.binary, jetstream=True, conf="max_pending: 28MB\n")
+    with Line(delay_s=0.05) as line, hold_port() as closed:
+        put_behind(line, far := cluster["n3"], closed)
+        with cluster, cluster["n1"].wire() as wire:
+            cluster.until_healthy()
+            create(cluster, "S")
+            far.stop()
+            publish_many(wire, [("S.x", os.urandom(16_000))] * 9000)
+            line.bytes_per_s = 10_000_000
+            far.start()
+            until(lambda: far.get("/jsz").get("messages") == 9000, far.log_text)
+            assert not any("Slow Consumer" in member.log_text() for member in cluster)
