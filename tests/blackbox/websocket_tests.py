@@ -126,6 +126,13 @@ def the_log_names_the_forwarded_address_of_a_leafnode(context):
 
 
 @test()
+def the_path_of_a_leafnode_may_have_a_query(context):
+    with Server(context.binary, conf=CONF + 'leafnodes { listen: "127.0.0.1:-1" }\n') as server:
+        with WebWire(web_port(server), {"lang": ""}, path="/leafnode?site=7"):
+            until(lambda: "Leafnode connection created" in server.log_text(), server.log_text)
+
+
+@test()
 def a_handshake_timeout_may_be_a_number_of_seconds(context):
     with Server(context.binary, conf='websocket { listen: "127.0.0.1:-1", no_tls: true, handshake_timeout: 7 }', monitor=True) as server:
         assert server.get("/varz")["websocket"]["handshake_timeout"] == 7 * 10**9

@@ -206,13 +206,17 @@ static void refuse(Handshake *handshake, unsigned status, const char *text, cons
     conn_close_after_flush(&handshake->conn);
 }
 
+static Slice path_of(const Handshake *handshake) {
+    const Slice url = buf_slice(&handshake->url);
+    return slice_first(url, slice_find(url, '?'));
+}
+
 static bool is_leafnode(const Handshake *handshake) {
-    return slice_ends_with(buf_slice(&handshake->url), LIT("/leafnode"));
+    return slice_ends_with(path_of(handshake), LIT("/leafnode"));
 }
 
 static bool is_mqtt(const Handshake *handshake) {
-    const Slice url = buf_slice(&handshake->url);
-    return slice_ends_with(slice_first(url, slice_find(url, '?')), LIT("/mqtt"));
+    return slice_ends_with(path_of(handshake), LIT("/mqtt"));
 }
 
 static void hand_over(Handshake *handshake, Slice accept) {
