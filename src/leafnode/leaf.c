@@ -2,6 +2,7 @@
 #include <stdarg.h>
 
 #include "leafnode/leaf_private.h"
+#include "proto/json.h"
 
 static void on_drained(Conn *conn);
 static void on_closed(Conn *conn, ConnEnd end);
@@ -274,6 +275,13 @@ void leaf_send_error(LeafConn *leaf, const char *format, ...) {
     buf_append_lit(&line, "'\r\n");
     conn_append(&leaf->conn, buf_slice(&line));
     buf_done(&line);
+}
+
+void leaf_send_violation(LeafConn *leaf, const char *verb, Slice subject) {
+    Buf quoted = {0};
+    json_go_quote(&quoted, subject);
+    leaf_send_error(leaf, "Permissions Violation for %s to %s", verb, buf_text(&quoted));
+    buf_done(&quoted);
 }
 
 /* Our own interest came back to us: messages would go round for ever. */

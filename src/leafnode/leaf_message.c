@@ -201,7 +201,7 @@ static void refuse(LeafConn *leaf, Slice subject) {
         return;
     }
     leaf->reconnect_delay_ns = LEAF_LONG_DELAY_NS;
-    leaf_send_error(leaf, "Permissions Violation for Publish to \"%.*s\"", SLICE_ARG(subject));
+    leaf_send_violation(leaf, "Publish", subject);
     LEAF_LOG(leaf, LOG_ERROR, "Publish Violation on \"%.*s\" - Check other side configuration",
              SLICE_ARG(subject));
     leaf_close(leaf, "Protocol Violation", NULL);

@@ -257,6 +257,8 @@ void leaf_discard(LeafConn *leaf);
 /* Of one that is closed and has no subscriptions. */
 void leaf_free(LeafConn *leaf);
 void leaf_send_error(LeafConn *leaf, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* verb: "Publish" or "Subscription". The subject is escaped as nats-server does it. */
+void leaf_send_violation(LeafConn *leaf, const char *verb, Slice subject);
 void leaf_log(const LeafConn *leaf, LogLevel level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 #define LEAF_LOG(leaf, level, ...)                                                                 \

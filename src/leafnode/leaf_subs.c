@@ -55,7 +55,7 @@ static void refuse(LeafConn *leaf, Slice subject) {
     leaf->reconnect_delay_ns = LEAF_LONG_DELAY_NS;
     LEAF_LOG(leaf, LOG_ERROR, "Subscription Violation on \"%.*s\" - Check other side configuration",
              SLICE_ARG(subject));
-    leaf_send_error(leaf, "Permissions Violation for Subscription to \"%.*s\"", SLICE_ARG(subject));
+    leaf_send_violation(leaf, "Subscription", subject);
     leaf_close(leaf, "Protocol Violation", NULL);
 }
 

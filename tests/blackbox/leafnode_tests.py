@@ -269,3 +269,19 @@ def the_ways_of_gateways_expire_and_leave_the_interest_that_was_told(context):
             assert "LMSG early 0" in heard(leaf)
             leaf.socket.sendall(f"LMSG help {WAY}left 0\r\n\r\n".encode())  # is there when the connection ends
             heard(leaf)
+
+
+@test()
+def subjects_in_permission_errors_of_a_leafnode_are_escaped(context):
+    conf = """leafnodes { listen: "127.0.0.1:-1" }
+              authorization { users: [{user: a, password: a, permissions: {publish: ok, subscribe: ok}}] }
+              no_auth_user: a
+              """
+    with Server(context.binary, conf=conf, jetstream=False) as server:
+        for line, verb in ((b'LS+ a"\xff\r\n', b"Subscription"), (b'LMSG a"\xff 0\r\n\r\n', b"Publish")):
+            leaf = Leaf(server)
+            with leaf.socket:
+                leaf.socket.sendall(line)
+                while b"'\r\n" not in leaf.bytes:
+                    leaf.read()
+            assert b"Violation for " + verb + rb' to "a\"\xff"' in leaf.bytes, leaf.bytes
