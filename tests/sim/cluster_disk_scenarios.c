@@ -337,16 +337,22 @@ static void consumer_delivers_while_one_suffers(void) {
     cluster_finish();
 }
 
-static Request *restore(unsigned via, Book *to) {
-    Request *begun = client_begin_restore(via, to);
-    return client_wait(begun) ? client_end_restore(via, to) : begun;
+/* The meta leader reads the archive, and its disk may be the slow one. */
+static bool restores(unsigned via, Book *to) {
+    enum { WAITS = 4 };
+    if (!client_wait(client_begin_restore(via, to)))
+        return false;
+    const Request *end = client_end_restore(via, to);
+    for (unsigned i = 1; i < WAITS; i++)
+        (void)client_wait(end);
+    return client_wait(end);
 }
 
 static void restore_while_one_suffers(void) {
     unsigned via = begin_to_suffer();
     suffer(b);
     work(pick(2) * pick(100));
-    for (unsigned tries = 0; !client_wait(restore(via, client_new_book(BOOK_LOG, 3)));) {
+    for (unsigned tries = 0; !restores(via, client_new_book(BOOK_LOG, 3));) {
         if (++tries == 8)
             seed_fail("a restore fails while a majority is well");
         world_run(FAILOVER_MS);
