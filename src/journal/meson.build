@@ -17,6 +17,7 @@ journal_sources = files(
   'replica_fill.c',
   'replica_fill_receive.c',
   'replica_fill_send.c',
+  'replica_greet.c',
   'replica_notice.c',
   'replica_quiet.c',
   'replica_renew.c',

@@ -203,6 +203,7 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaSet
     }
     replica_note_creation(replica);
     replica->stand_ticks = setup->stands_first ? REPLICA_STAND_TICKS : 0;
+    replica_greet_founders(replica);
     replica_schedule(replica);
     return OK;
 }
@@ -348,6 +349,7 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
     if (!replica || message->to != replica->id || !replica_accepts(replica, message) ||
         replica_fill_on_message(replica, message, records) || !ready_replica(replica->group))
         return;
+    replica_greet_back(replica, message);
     replica_note_contact(replica, message);
     if (!replica_quiet_on_receive(replica, message) ||
         (message->type == CONSENSUS_APPEND && replica_is_swamped(replica)))

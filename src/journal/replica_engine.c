@@ -386,6 +386,7 @@ static void stand(Replica *replica) {
                                       .from = replica->members.at[0].replica,
                                       .to = replica->id,
                                       .term = replica->term};
+    replica->stand_ticks = 0;
     (void)replica_called(replica, consensus_receive(replica->engine, &message));
 }
 
@@ -438,7 +439,9 @@ static void run_engine(Replica *replica) {
         begin_anew(replica);
     if (!can_go_on(replica) || !is_open(replica) || !replica_propose(replica))
         return;
-    if (replica->is_tick_due)
+    if (replica->stand_ticks && replica_has_met_founders(replica))
+        stand(replica);
+    if (can_go_on(replica) && replica->is_tick_due)
         tick(replica);
     if (can_go_on(replica) && replica->is_send_fetched && replica_end_fetch(replica))
         (void)replica_called(replica, consensus_fetched(replica->engine));

@@ -6,6 +6,7 @@
  * replica_entries.c  its entries: written, durable, applied
  * replica_fetch.c    entries that are read back from the disk
  * replica_reappend.c    entries that hold the log's floor back are appended again
+ * replica_greet.c    the founders of a group meet
  * replica_notice.c   followers hear of a commit before clients do
  * replica_ticks.c    when ticks come, and who waits for its turn
  * replica_quiet.c    the groups that need no ticks
@@ -34,7 +35,7 @@ enum {
     REPLICA_KEEP_TICKS = 10,
     /* The replica asks again for a read index that has not come. */
     REPLICA_READ_TICKS = 10,
-    /* The replica that stands first waits so long: the others may not exist yet. */
+    /* The replica that stands first waits at most so long for the other founders. */
     REPLICA_STAND_TICKS = 2,
     /* Records in one message, about. */
     REPLICA_SEND_BYTES = 1024 * 1024,
@@ -316,6 +317,12 @@ void replica_drop_fetch(ReplicaFetch **slot);
 
 /* Writes a record that is encoded already. */
 void replica_write_raw(Replica *replica, Slice raw);
+
+/* replica_greet.c */
+void replica_greet_founders(Replica *replica);
+/* Before replica_note_contact. */
+void replica_greet_back(Replica *replica, const ConsensusMessage *message);
+bool replica_has_met_founders(const Replica *replica);
 
 /* replica_notice.c */
 /* Leader: sends the new commit to the followers at once. */

@@ -107,6 +107,18 @@ static void publish_outlasts_two_leaders(void) {
     cluster_finish();
 }
 
+/* Its first replica stands for election as soon as the others exist, and waits for no tick. */
+static void new_stream_is_led_at_once(void) {
+    enum { STREAMS = 5 };
+    begin(3);
+    uint64_t before_ms = world.now_ms;
+    for (unsigned i = 0; i < STREAMS; i++)
+        (void)cluster_make_book(BOOK_LOG, 3);
+    if (world.now_ms - before_ms >= STREAMS * REPLICA_TICK_MS)
+        seed_fail("%u streams take %" PRIu64 " ms", STREAMS, world.now_ms - before_ms);
+    cluster_finish();
+}
+
 /* C sends to both while A tries to hand over a lead that it has lost. */
 static void deposed_leader_steps_down(void) {
     begin(3);
@@ -684,6 +696,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(power_cut_and_pause),
     SCENARIO(publish_during_step_down),
     SCENARIO(publish_outlasts_two_leaders),
+    SCENARIO(new_stream_is_led_at_once),
     SCENARIO(deposed_leader_steps_down),
     SCENARIO(pause_outlasts_the_term),
     SCENARIO(voter_loses_power),
