@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 
-/* path is a link whose target is missing or cannot be reached, as on a volume that is not mounted.
- */
+/* path is a link whose target cannot be reached. */
+bool symlink_is_broken(const char *path);
+/* The same because the target is missing, as on a volume that is not mounted. */
 bool symlink_is_dangling(const char *path);

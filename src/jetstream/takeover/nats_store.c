@@ -113,7 +113,7 @@ static void scan_account(NatsStore *store, Slice account) {
     for (size_t i = 0; status == OK && i < listing.folders.len; i++)
         scan_stream(store, account, dir, listing.folders.at[i]);
     for (size_t i = 0; status == OK && i < listing.files.len; i++)
-        if (symlink_is_dangling(join(store->arena, dir, listing.files.at[i])))
+        if (symlink_is_broken(join(store->arena, dir, listing.files.at[i])))
             scan_stream(store, account, dir, listing.files.at[i]);
     listing_done(&listing);
 }
@@ -132,7 +132,7 @@ Status nats_store_scan(const char *dir, NatsStore *out_store) {
     for (size_t i = 0; status == OK && i < listing.folders.len; i++)
         scan_account(&store, listing.folders.at[i]);
     for (size_t i = 0; status == OK && i < listing.files.len; i++)
-        if (symlink_is_dangling(join(store.arena, dir, listing.files.at[i])))
+        if (symlink_is_broken(join(store.arena, dir, listing.files.at[i])))
             scan_account(&store, listing.files.at[i]);
     listing_done(&listing);
     if (status == OK && store.streams.len == 0)

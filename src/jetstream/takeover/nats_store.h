@@ -16,8 +16,8 @@ typedef struct NatsStreamDir {
     const char *path;
     uint64_t bytes; /* of its blocks */
     Status status;  /* not OK: why the account's streams cannot be listed; "*" stands for them */
-    const char
-        *dangling; /* NULL, or the path of a link that leads nowhere and hides a part of it */
+    /* NULL, or the path of a link that leads nowhere and hides a part of it. */
+    const char *dangling;
 } NatsStreamDir;
 
 typedef struct NatsStore {
