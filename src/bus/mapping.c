@@ -21,32 +21,34 @@ struct Mapping {
 
 static void use_mappings(Account *account, Mapping **mappings, size_t count);
 
+/* totals: cluster -> the weight of its destinations so far, plus one. */
+static Status check_dest(const MappingDest *dest, Map *seen, Map *totals, Buf *out_error) {
+    uintptr_t before = (uintptr_t)map_get(totals, dest->cluster);
+    uintptr_t total = (before ? before - 1 : 0) + dest->weight_percent;
+    (void)map_put(totals, dest->cluster, (void *)(total + 1));
+    if (dest->weight_percent > 100)
+        buf_printf(out_error, "Invalid weight %u for mapping destination", dest->weight_percent);
+    else if (map_put(seen, dest->dest, seen))
+        buf_printf(out_error, "duplicate entry for \"%.*s\"", SLICE_ARG(dest->dest));
+    else if (total > 100)
+        buf_append_lit(out_error, "total weight needs to be <= 100");
+    else
+        return OK;
+    return ERR_SYNTAX;
+}
+
 static Status check(Slice from, const MappingDest *dests, size_t count, Buf *out_error) {
     if (!subject_is_valid(from)) {
         buf_append_lit(out_error, "invalid subject");
         return ERR_SYNTAX;
     }
-    for (size_t i = 0; i < count; i++) {
-        unsigned total = dests[i].weight_percent; /* of its cluster so far */
-        if (dests[i].weight_percent > 100) {
-            buf_printf(out_error, "Invalid weight %u for mapping destination",
-                       dests[i].weight_percent);
-            return ERR_SYNTAX;
-        }
-        for (size_t k = 0; k < i; k++) {
-            if (slice_equal(dests[i].cluster, dests[k].cluster))
-                total += dests[k].weight_percent;
-            if (!slice_equal(dests[i].dest, dests[k].dest))
-                continue;
-            buf_printf(out_error, "duplicate entry for \"%.*s\"", SLICE_ARG(dests[i].dest));
-            return ERR_SYNTAX;
-        }
-        if (total > 100) {
-            buf_append_lit(out_error, "total weight needs to be <= 100");
-            return ERR_SYNTAX;
-        }
-    }
-    return OK;
+    Map seen = {0}, totals = {0};
+    Status status = OK;
+    for (size_t i = 0; i < count && status == OK; i++)
+        status = check_dest(&dests[i], &seen, &totals, out_error);
+    map_done(&seen);
+    map_done(&totals);
+    return status;
 }
 
 static bool has_dests_of(const MappingDest *dests, size_t count, Slice cluster) {
@@ -131,8 +133,11 @@ static bool has_mapping(Mapping *const *mappings, size_t count, Slice from) {
 }
 
 uint64_t account_mapping_at(const Account *account, Slice subject) {
-    return account->mapping_count > 0 &&
-           has_mapping(account->mappings, account->mapping_count, subject);
+    if (account->mapping_count == 0)
+        return 0;
+    return subject_has_wildcard(subject)
+               ? has_mapping(account->mappings, account->mapping_count, subject)
+               : map_get(&account->literal_mappings, subject) != NULL;
 }
 
 /* Which subjects are wanted by mappings, and were not, or are not any more. */
@@ -140,14 +145,18 @@ static void tell_taps(Account *account, Mapping *const *old, size_t old_count, M
                       size_t now_count, bool is_wanted) {
     if (account->taps == NULL)
         return;
+    Map known = {0};
+    for (size_t i = 0; i < old_count; i++)
+        (void)map_put(&known, old[i]->from, old[i]);
     for (size_t i = 0; i < now_count; i++) {
         Slice from = now[i]->from;
-        if (has_mapping(old, old_count, from) || has_mapping(now, i, from))
+        if (map_put(&known, from, now[i]))
             continue;
         uint64_t others = interest_count_near(&account->interest, from, (Slice){0});
         for (InterestTap *tap = account->taps; tap; tap = tap->next)
             tap->changed(tap, from, (Slice){0}, others + !is_wanted, others + is_wanted);
     }
+    map_done(&known);
 }
 
 void account_set_mappings(Account *account, Mapping **mappings, size_t count) {
