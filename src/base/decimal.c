@@ -39,15 +39,19 @@ static int digit_at(Slice digits, size_t weight) {
 
 /* larger + sign * smaller; the result is not negative. */
 static void append_digits(Buf *out, Slice larger, Slice smaller, int sign) {
-    size_t len = larger.len + 1, skip = 0;
+    size_t len = larger.len + 1, skip = 0, weight = 0;
     char *to = buf_reserve(out, len);
     int carry = 0;
 
-    for (size_t weight = 0; weight < len; weight++) {
+    for (; weight < smaller.len || carry; weight++) {
         int sum = digit_at(larger, weight) + sign * digit_at(smaller, weight) + carry;
         carry = sum < 0 ? -1 : sum / 10;
         to[len - 1 - weight] = (char)('0' + sum - 10 * carry);
     }
+    if (weight < len) /* the higher digits stay as they are */
+        to[0] = '0';
+    if (weight < larger.len)
+        memcpy(to + 1, larger.ptr, larger.len - weight);
     while (skip < len - 1 && to[skip] == '0')
         skip++;
     memmove(to, to + skip, len - skip);
