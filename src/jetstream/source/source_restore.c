@@ -41,10 +41,15 @@ static void note(SourceOrigin *source, uint64_t seq, Slice identity) {
 
 void sources_note_position(Stream *stream, Slice name, uint64_t seq, Slice identity) {
     const Sources *sources = stream->sources;
-    uint64_t key = hash_checksum(name.ptr, name.len);
-    for (size_t i = 0; sources && i < sources->len; i++)
-        if (!sources->at[i]->is_mirror &&
-            (sources->at[i]->key == key || slice_equal(buf_slice(&sources->at[i]->origin), name)))
+    if (!sources)
+        return;
+    SourceOrigin *source = map64_get(&sources->by_key, hash_checksum(name.ptr, name.len));
+    for (; source; source = source->twin)
+        if (!source->is_mirror)
+            note(source, seq, identity);
+    const bool is_origin_alone = slice_find(name, ' ') == name.len;
+    for (size_t i = 0; is_origin_alone && i < sources->len; i++)
+        if (!sources->at[i]->is_mirror && slice_equal(buf_slice(&sources->at[i]->origin), name))
             note(sources->at[i], seq, identity);
 }
 
