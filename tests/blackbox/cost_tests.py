@@ -118,6 +118,27 @@ def many_wildcards_cost_one_scan_of_a_large_stream(context):
 
 
 @test()
+def filters_that_share_a_scan_count_each_subject_once(context):
+    for count in (4000, 20_000):
+        with Server(context.binary) as server, Wire(server.port) as wire:
+            create(wire, "S", subjects=["s.>"], allow_direct=True)
+            fill(wire, count)
+            patterns = ["*.7.k", *(f"s.*.x{i}" for i in range(100)), "s.7.*", "s.900.k"]
+            assert last_subjects(wire, patterns) == ["s.7.k", "s.900.k"]
+            assert consumer(wire, "C", filter_subjects=patterns)["num_pending"] == 2
+
+
+@test()
+def a_push_consumer_goes_by_the_subjects_of_the_latest_config(context):
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        create(wire, "S", subjects=[f"a.{i}" for i in range(50_000)])
+        assert consumer(wire, "A", deliver_subject="a.49999")["error"]["err_code"] == 10081
+        ask(wire, "STREAM.UPDATE.S", name="S", storage="memory", subjects=[f"b.{i}.*" for i in range(100)])
+        assert consumer(wire, "B", deliver_subject="b.99.k")["error"]["err_code"] == 10081
+        assert "error" not in consumer(wire, "A", deliver_subject="a.49999")
+
+
+@test()
 def a_transaction_goes_by_the_subjects_of_the_latest_config(context):
     with Server(context.binary) as server, Wire(server.port) as wire:
         create(wire, "S", subjects=[f"a.{i}" for i in range(50_000)])

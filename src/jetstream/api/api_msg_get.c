@@ -162,7 +162,7 @@ static void on_searched(void *call, Stream *stream, const MsgQuery *request, Wai
 
 static void answer(ApiCall *call, Stream *stream, const MsgQuery *request,
                    const GetOptions *options) {
-    if (msg_query_may_be_long(request, stream))
+    if (msg_query_may_be_long(request))
         msg_query_search(request, stream, on_searched, call);
     else
         answer_now(call, stream, request, options);

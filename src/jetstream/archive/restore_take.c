@@ -271,7 +271,8 @@ static ApiError check_consumer(Restore *restore, ConsumerConfig *config, Slice n
     limits.is_clustered = jetstream_is_clustered(stream->js);
     ApiError error = consumer_name_check(name, turn_of(restore));
     if (!api_failed(error))
-        error = consumer_config_check(config, stream->config, &limits, false, turn_of(restore));
+        error =
+            consumer_config_check(config, stream->config, NULL, &limits, false, turn_of(restore));
     return error;
 }
 

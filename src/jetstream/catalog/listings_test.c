@@ -98,6 +98,64 @@ static void a_turn_encodes_few_large_messages(void **state) {
     step_until_answered(REQUESTS + 1, REQUESTS + 1);
 }
 
+enum { SMALL_STREAM = 4000 };
+
+static void fill_small_stream(void) {
+    char subject[32];
+    (void)world_ask("$JS.API.STREAM.CREATE.L", "{\"name\":\"L\",\"subjects\":[\"l.>\"],"
+                                               "\"storage\":\"memory\",\"allow_direct\":true}");
+    for (unsigned i = 1; i < SMALL_STREAM; i++) {
+        (void)snprintf(subject, sizeof subject, "l.%u.k", i);
+        world_tell(subject, "", "");
+    }
+    assert_non_null(strstr(world_ask("l.0.k", ""), "\"seq\":4000"));
+}
+
+static void a_turn_answers_few_gets_that_scan(void **state) {
+    static const char *const kinds[][2] = {
+        {"$JS.API.DIRECT.GET.L", "{\"multi_last\":[\"l.*.x\"]}"},
+        {"$JS.API.DIRECT.GET.L", "{\"next_by_subj\":\"l.*.x\"}"},
+        {"$JS.API.STREAM.MSG.GET.L", "{\"last_by_subj\":\"l.*.x\"}"},
+    };
+    fill_small_stream();
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        ask_many_times(kinds[i][0], kinds[i][1]);
+        step_until_answered(REQUESTS, REQUESTS / 2);
+    }
+    ask_many_times(kinds[2][0], kinds[2][1]);
+    world_tell("$JS.API.STREAM.DELETE.L", "_INBOX.x", "");
+    step_until_answered(REQUESTS + 1, REQUESTS + 1);
+    fill_small_stream();
+    ask_many_times(kinds[0][0], kinds[0][1]); /* the server stops while they wait */
+}
+
+static unsigned steps_of_get(const char *body) {
+    unsigned steps = 0;
+    world.got_seen = world.got_count;
+    world_tell("$JS.API.DIRECT.GET.L", "_INBOX.x", body);
+    for (; steps < STEPS_MAX && world.got_count == world.got_seen; steps++)
+        world_step(1);
+    return steps;
+}
+
+/* Their scans are short, whatever else the stream has. */
+static void many_narrow_filters_take_no_search(void **state) {
+    char subject[32];
+    Buf body = {0};
+    fill_small_stream();
+    for (unsigned i = 0; i < 5 * SMALL_STREAM; i++) {
+        (void)snprintf(subject, sizeof subject, "l.other.%u", i);
+        world_tell(subject, "", "");
+    }
+    assert_non_null(strstr(world_ask("l.0.k", ""), "\"seq\":24001"));
+    buf_append_lit(&body, "{\"multi_last\":[\"l.0.*.x\"");
+    for (unsigned i = 1; i < 300; i++)
+        buf_printf(&body, ",\"l.%u.*.x\"", i);
+    buf_append_lit(&body, "]}");
+    assert_int_equal(steps_of_get(buf_text(&body)), steps_of_get("{\"seq\":1}"));
+    buf_done(&body);
+}
+
 static void the_stream_may_go_and_the_server_may_stop_while_lists_wait(void **state) {
     create_assets();
     ask_many_times("$JS.API.CONSUMER.LIST.S0", "");
@@ -172,6 +230,8 @@ int main(void) {
                                         world_teardown),
         cmocka_unit_test_setup_teardown(the_info_of_a_long_config_is_a_list, world_setup,
                                         world_teardown),
+        TEST(a_turn_answers_few_gets_that_scan),
+        TEST(many_narrow_filters_take_no_search),
         TEST(each_kind_of_list_leaves_room_for_others),
         TEST(a_flood_of_lists_leaves_room_for_other_requests),
         TEST(lists_do_not_take_turns_with_chores),

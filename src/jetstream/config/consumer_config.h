@@ -10,6 +10,7 @@
 #include "base/slice.h"
 #include "jetstream/call/api_error.h"
 #include "jetstream/config/stream_config.h"
+#include "jetstream/index/filter_index.h"
 
 typedef enum DeliverPolicy {
     DELIVER_ALL,
@@ -97,9 +98,11 @@ bool consumer_group_name_is_valid(Slice name);
 /* NULL-safe. */
 void consumer_config_free(ConsumerConfig *config);
 
-/* Defaults and every check that needs only the stream's config, in nats-server's order. */
+/* Defaults and every check that needs only the stream's config, in nats-server's order.
+ * subjects: of stream; with NULL each of them is compared. */
 ApiError consumer_config_check(ConsumerConfig *config, const StreamConfig *stream,
-                               const ConfigLimits *limits, bool is_pedantic, Arena *error_arena);
+                               FilterLookup *subjects, const ConfigLimits *limits, bool is_pedantic,
+                               Arena *error_arena);
 
 /* Writes the API level that the config needs into its metadata, which is then allocated in arena.
  */

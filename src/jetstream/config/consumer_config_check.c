@@ -18,6 +18,7 @@ static const int64_t ack_wait_default_ns = 30000000000, pinned_timeout_ns = 1200
 typedef struct Check {
     ConsumerConfig *config;
     const StreamConfig *stream;
+    FilterLookup *subjects; /* of stream, or NULL */
     const ConfigLimits *limits;
     bool is_pedantic;
     Arena *arena; /* for texts */
@@ -207,6 +208,16 @@ static ApiError check_deliveries(Check *check) {
     return API_OK;
 }
 
+static bool is_of_stream(const Check *check, Slice subject) {
+    const StreamConfig *stream = check->stream;
+    if (check->subjects)
+        return filter_lookup_covers(check->subjects, stream->subject_count, subject);
+    for (size_t i = 0; i < stream->subject_count; i++)
+        if (subject_matches(stream->subjects[i], subject))
+            return true;
+    return false;
+}
+
 static ApiError check_push(Check *check) {
     const ConsumerConfig *config = check->config;
     Slice deliver = config->deliver_subject;
@@ -216,9 +227,8 @@ static ApiError check_push(Check *check) {
     if (!subject_is_valid(deliver) || deliver.len > UINT16_MAX ||
         config->deliver_group.len > UINT16_MAX)
         return api_error(JSConsumerInvalidDeliverSubject);
-    for (size_t i = 0; i < check->stream->subject_count; i++)
-        if (subject_matches(check->stream->subjects[i], deliver))
-            return api_error(JSConsumerDeliverCycleErr);
+    if (is_of_stream(check, deliver))
+        return api_error(JSConsumerDeliverCycleErr);
     if (config->max_waiting != 0)
         return api_error(JSConsumerPushMaxWaitingErr);
     if (config->max_ack_pending > 0 && config->ack_policy == ACK_NONE)
@@ -430,13 +440,14 @@ void consumer_config_set_level(ConsumerConfig *config, Arena *arena) {
 }
 
 ApiError consumer_config_check(ConsumerConfig *config, const StreamConfig *stream,
-                               const ConfigLimits *limits, bool is_pedantic, Arena *error_arena) {
+                               FilterLookup *subjects, const ConfigLimits *limits, bool is_pedantic,
+                               Arena *error_arena) {
     static ApiError (*const checks[])(Check *) = {
         check_server_alone, set_defaults, check_replicas, check_waits,      check_flow_control_acks,
         check_deliveries,   check_mode,   check_ceilings, check_filters,    check_start,
         check_sampling,     check_rest,   check_priority, check_work_queue,
     };
-    Check check = {config, stream, limits, is_pedantic, error_arena};
+    Check check = {config, stream, subjects, limits, is_pedantic, error_arena};
 
     /* By what was asked for, before defaults. */
     consumer_config_set_level(config, config->arena);

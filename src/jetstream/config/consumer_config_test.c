@@ -30,7 +30,7 @@ static char *outcome(const char *request, const StreamConfig *stream, const Conf
 
     ConsumerConfig *config = parse(request, arena, &error, &is_pedantic);
     if (!api_failed(error))
-        error = consumer_config_check(config, stream, with, is_pedantic, arena);
+        error = consumer_config_check(config, stream, NULL, with, is_pedantic, arena);
     if (api_failed(error))
         buf_printf(&out, "%u %.*s", error.code, SLICE_ARG(error.text));
     else
@@ -357,7 +357,7 @@ static void an_update_may_not_change_everything(void **state) {
             config[k] = parse(buf_text(&json), arena, &error, &is_pedantic);
             assert_false(api_failed(error));
             assert_false(
-                api_failed(consumer_config_check(config[k], &plain, &limits, false, arena)));
+                api_failed(consumer_config_check(config[k], &plain, NULL, &limits, false, arena)));
             buf_done(&json);
         }
         ApiError error = consumer_config_check_update(config[1], config[0], arena);
@@ -382,7 +382,7 @@ static void a_stored_config_is_read_back_equal(void **state) {
                   "\"backoff\":[1,2],\"priority_policy\":\"overflow\",\"priority_groups\":[\"A\"],"
                   "\"pause_until\":\"2026-01-01T00:00:00Z\",\"sample_freq\":\"50%\"}",
                   arena, &error, &is_pedantic);
-    assert_false(api_failed(consumer_config_check(config, &plain, &limits, false, arena)));
+    assert_false(api_failed(consumer_config_check(config, &plain, NULL, &limits, false, arena)));
     Buf out = {0};
     consumer_config_write(&out, config, false);
     assert_int_equal(consumer_config_parse_stored(buf_slice(&out), &back), OK);

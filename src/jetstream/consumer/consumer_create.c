@@ -14,6 +14,7 @@
 #include "jetstream/consumer/consumer_tier.h"
 #include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/start_search.h"
+#include "jetstream/message/stream_subjects.h"
 #include "proto/json.h"
 #include "proto/subject.h"
 #include "proto/timefmt.h"
@@ -443,7 +444,9 @@ static ApiError check_config(ConsumerSet *set, ConsumerConfig *config, bool is_p
     ConfigLimits limits = jetstream_config_limits(stream->js->options,
                                                   account_index(stream->account), stream->config);
     limits.is_clustered = jetstream_is_clustered(stream->js);
-    return consumer_config_check(config, stream->config, &limits, is_pedantic, set->home->turn);
+    FilterLookup *subjects = config->deliver_subject.len ? stream_subject_lookup(stream) : NULL;
+    return consumer_config_check(config, stream->config, subjects, &limits, is_pedantic,
+                                 set->home->turn);
 }
 
 bool consumer_set_ensure(ConsumerSet *set, ConsumerConfig *config) {

@@ -1,5 +1,6 @@
 /* A transaction's part on the home of one stream: decides it, then stores or drops it. */
 #include "jetstream/extension/stream_txn.h"
+#include "jetstream/message/stream_subjects.h"
 #include "jetstream/stream/stream_batch.h"
 #include "jetstream/stream/usage.h"
 

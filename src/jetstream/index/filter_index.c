@@ -2,11 +2,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "jetstream/index/subject_index_private.h"
 #include "jetstream/index/subject_table.h"
 #include "proto/subject.h"
 
-enum { FEW_FILTERS = 8, FEW_WIDE_FILTERS = 256 };
+enum { FEW_FILTERS = 8 };
 
 /* One level of the trie: what may follow the tokens that lead here. */
 struct FilterLevel {
@@ -347,17 +346,9 @@ bool filter_index_visit_overlaps_of(FilterIndex *index, const Slice *filters, si
 
 struct FilterLookup {
     SubjectTable literals;
-    FilterIndex index; /* of the other filters */
-    size_t wide_count;
+    FilterIndex index;  /* of the other filters */
     FilterLink links[]; /* in the order of the filters */
 };
-
-/* A scan of subjects for such a wildcard may pass over any number of them that it does not cover.
- */
-static bool is_wide(Slice filter) {
-    return subject_literal_begin(filter).len + 1 < filter.len ||
-           subject_token_count(filter) > NODE_DEPTH_MAX;
-}
 
 FilterLookup *filter_lookup_new(const Slice *filters, size_t count) {
     if (count <= FEW_FILTERS)
@@ -365,12 +356,10 @@ FilterLookup *filter_lookup_new(const Slice *filters, size_t count) {
     FilterLookup *lookup = mem_zalloc(sizeof *lookup + count * sizeof *lookup->links);
     subject_table_init(&lookup->literals, filters, count);
     for (size_t i = 0; i < count; i++) {
-        if (filters[i].len == 0 || subject_has_wildcard(filters[i])) {
+        if (filters[i].len == 0 || subject_has_wildcard(filters[i]))
             filter_index_add(&lookup->index, filters[i], lookup, &lookup->links[i]);
-            lookup->wide_count += is_wide(filters[i]);
-        } else {
+        else
             (void)subject_table_add(&lookup->literals, i);
-        }
     }
     return lookup;
 }
@@ -381,10 +370,6 @@ void filter_lookup_free(FilterLookup *lookup) {
     filter_index_done(&lookup->index);
     subject_table_done(&lookup->literals);
     mem_free(lookup);
-}
-
-bool filter_lookup_beats_scans(const FilterLookup *lookup) {
-    return lookup && lookup->wide_count > FEW_WIDE_FILTERS;
 }
 
 /* Equal filters share a node, in their order. */

@@ -73,8 +73,5 @@ typedef struct FilterLookup FilterLookup;
 FilterLookup *filter_lookup_new(const Slice *filters, size_t count);
 /* NULL-safe. */
 void filter_lookup_free(FilterLookup *lookup);
-/* True: looking up each subject of a stream costs less than a scan for each filter may. NULL-safe.
- */
-bool filter_lookup_beats_scans(const FilterLookup *lookup);
 /* Whether one of the first count filters covers subject. */
 bool filter_lookup_covers(FilterLookup *lookup, size_t count, Slice subject);

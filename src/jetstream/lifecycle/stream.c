@@ -10,6 +10,7 @@
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/message/retained.h"
+#include "jetstream/message/stream_subjects.h"
 #include "jetstream/source/mirror_direct.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/lease_ops.h"
@@ -33,6 +34,7 @@ StreamConfig *stream_take_config(Stream *stream, StreamConfig *config) {
     usage_count(stream, -(int64_t)stream->state.bytes); /* it may change its tier */
     stream->config = config;
     usage_count(stream, (int64_t)stream->state.bytes);
+    stream_subjects_on_config(stream);
     stream_parts_configure(stream);
     stream_blobs_configure(stream);
     sources_configure(stream);

@@ -17,6 +17,7 @@ jetstream_sources += files(
   'stream_find.c',
   'stream_read.c',
   'stream_search.c',
+  'stream_subjects.c',
 )
 jetstream_tests += files(
   'frame_entry_test.c',

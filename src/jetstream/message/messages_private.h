@@ -38,6 +38,11 @@ typedef struct Messages {
     List searches, found; /* Search: the first of those that wait takes steps; finished ones */
     size_t search_count;  /* of searches */
     Task search_task;
+    uint64_t looks; /* that scans of subjects have taken, ever */
+    List queries;   /* that wait for a turn's budget (msg_query.c) */
+    size_t query_count;
+    Task query_task;
+    FilterLookup *subject_lookup; /* stream_subjects.h */
     RetainedMarks retained;
     Map64 blob_uses; /* seq -> BlobUse (blob_read.h) */
 } Messages;
@@ -52,11 +57,15 @@ typedef struct Found {
 } Found;
 
 void searches_init(Stream *stream);
+void msg_queries_init(Stream *stream);
 /* NULL: no finished search knows that. */
 Found *search_found(Stream *stream, const SearchWanted *asked);
 bool filters_have_wildcard(const Filters *filters);
 /* Whether one of the first count filters covers subject. */
 bool filters_match_before(const Filters *filters, size_t count, Slice subject);
+/* Each filter has a scan of its own, and these may pass over the same subjects again and again.
+ * True: they have taken so many looks that the other filters share one scan of all subjects. */
+bool filters_share_a_scan(const Filters *filters, const Stream *stream, uint64_t looks);
 
 void stream_waits_init(Stream *stream);
 void stream_end_fetch_waits(Stream *stream, WaitEnd end);

@@ -2,9 +2,11 @@
 
 #include "base/arena.h"
 #include "jetstream/index/subject_table.h"
-#include "jetstream/message/stream_search.h"
+#include "jetstream/message/messages_private.h"
 #include "jetstream/message/stream_wait.h"
 #include "proto/subject.h"
+
+enum { QUERIES_WAITING_MAX = 8192 }; /* for the budget; further ones do not wait for it */
 
 static const JsonField rows[] = {
     JSON_ROW(MsgQuery, seq, "seq", JSON_UINT),
@@ -42,13 +44,12 @@ uint64_t msg_query_find(const MsgQuery *query, Stream *stream) {
     return seq;
 }
 
-bool msg_query_may_be_long(const MsgQuery *query, const Stream *stream) {
-    return stream_is_large(stream) &&
-           (query->multi_last_count || (query->batch && query->next_by_subj.len) ||
-            subject_has_wildcard(query->last_by_subj) || subject_has_wildcard(query->next_by_subj));
+bool msg_query_may_be_long(const MsgQuery *query) {
+    return query->multi_last_count || (query->batch && query->next_by_subj.len) ||
+           subject_has_wildcard(query->last_by_subj) || subject_has_wildcard(query->next_by_subj);
 }
 
-/* A query while its search is made. */
+/* A query while it waits for the budget of a turn, and while its search is made. */
 typedef struct QueryWait {
     Wait wait;
     Arena *arena; /* has it, and the query's texts */
@@ -57,10 +58,20 @@ typedef struct QueryWait {
     Search *search;
     MsgQueryDone *done;
     void *cookie;
+    Link link; /* in Messages.queries */
 } QueryWait;
+
+static void leave_queue(QueryWait *waiting) {
+    Messages *messages = waiting->stream->messages;
+    list_remove(&waiting->link);
+    if (--messages->query_count == 0)
+        task_cancel(&messages->query_task);
+}
 
 static void on_end(Wait *wait, WaitEnd end) {
     QueryWait *waiting = CONTAINER_OF(wait, QueryWait, wait);
+    if (link_is_listed(&waiting->link))
+        leave_queue(waiting);
     waiting->done(waiting->cookie, waiting->stream, &waiting->query, end);
     search_free(waiting->search);
     arena_free(waiting->arena);
@@ -105,15 +116,53 @@ static SearchWanted wanted_by(const MsgQuery *query, Stream *stream, Arena *aren
         query->batch ? SEARCH_COUNT : SEARCH_NEXT, {&query->next_by_subj, 1}, from};
 }
 
-void msg_query_search(const MsgQuery *query, Stream *stream, MsgQueryDone *done, void *cookie) {
-    Arena *arena = arena_new_small();
-    QueryWait *waiting = arena_alloc(arena, sizeof *waiting);
-    *waiting = (QueryWait){{.done = on_end}, arena, stream, *query, NULL, done, cookie};
-    keep_texts(&waiting->query, arena);
-    const SearchWanted wanted = wanted_by(&waiting->query, stream, arena);
-    waiting->search = search_begin(stream, &wanted, on_searched, waiting);
+static void begin(QueryWait *waiting) {
+    Stream *stream = waiting->stream;
+    const uint64_t looks = stream->messages->looks;
+    if (stream_is_large(stream)) {
+        const SearchWanted wanted = wanted_by(&waiting->query, stream, waiting->arena);
+        waiting->search = search_begin(stream, &wanted, on_searched, waiting);
+    }
     if (search_is_done(waiting->search))
         on_end(&waiting->wait, WAIT_READY);
     else
         stream_wait_for_end(stream, &waiting->wait);
+    worker_spend(stream->group.home, stream->messages->looks - looks);
+}
+
+/* The first one goes in each turn, whatever others have left of the budget. */
+static void on_turn(Task *task) {
+    Messages *messages = CONTAINER_OF(task, Messages, query_task);
+    Worker *home = messages->stream->group.home;
+    worker_run_next_turn(home, task);
+    do {
+        QueryWait *waiting = CONTAINER_OF(messages->queries.next, QueryWait, link);
+        leave_queue(waiting);
+        wait_cancel(&waiting->wait);
+        begin(waiting);
+    } while (messages->query_count && !worker_is_spent(home));
+}
+
+void msg_queries_init(Stream *stream) {
+    list_init(&stream->messages->queries);
+    task_init(&stream->messages->query_task, on_turn);
+}
+
+/* A connection of this worker yields when the budget is spent. Mail cannot, so its queries wait. */
+void msg_query_search(const MsgQuery *query, Stream *stream, MsgQueryDone *done, void *cookie) {
+    Messages *messages = stream->messages;
+    Arena *arena = arena_new_small();
+    QueryWait *waiting = arena_alloc(arena, sizeof *waiting);
+    *waiting = (QueryWait){{.done = on_end}, arena, stream, *query, NULL, done, cookie};
+    link_init(&waiting->link);
+    keep_texts(&waiting->query, arena);
+    if (messages->query_count ? messages->query_count == QUERIES_WAITING_MAX
+                              : !worker_is_spent(stream->group.home)) {
+        begin(waiting);
+        return;
+    }
+    list_push_back(&messages->queries, &waiting->link);
+    messages->query_count++;
+    stream_wait_for_end(stream, &waiting->wait);
+    worker_run_next_turn(stream->group.home, &messages->query_task);
 }

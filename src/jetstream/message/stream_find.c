@@ -20,6 +20,7 @@ enum {
     SUBJECTS_FEW = 64, /* up to so many matching subjects are sought one by one */
     VERDICTS = 512,
     SUBJECTS_PER_SLOT = 4, /* counting them takes as long as matching its subject to a filter */
+    LOOKS_PER_LOOKUP = 4,  /* of a subject among many filters */
     SAMPLES = 64,
     SAMPLE_HITS_MIN = 4, /* fewer may be chance */
 };
@@ -35,6 +36,10 @@ bool filters_match_before(const Filters *filters, size_t count, Slice subject) {
 
 bool filters_match(const Filters *filters, Slice subject) {
     return filters->count == 0 || filters_match_before(filters, filters->count, subject);
+}
+
+bool filters_share_a_scan(const Filters *filters, const Stream *stream, uint64_t looks) {
+    return filters->lookup && looks > stream->state.num_subjects * LOOKS_PER_LOOKUP;
 }
 
 bool filters_have_wildcard(const Filters *filters) {
@@ -82,34 +87,39 @@ static bool each_once(void *cookie, SubjectId id, SubjectEntry *entry) {
            match->each(match->cookie, id, entry);
 }
 
-static bool each_covered(void *cookie, SubjectId id, SubjectEntry *entry) {
+static bool each_of_the_rest(void *cookie, SubjectId id, SubjectEntry *entry) {
     const EachMatch *match = cookie;
     return !filters_match(match->filters, subject_entry_text(entry)) ||
-           match->each(match->cookie, id, entry);
+           each_once(cookie, id, entry);
+}
+
+/* Leaves in *looks what is left of them. */
+static bool scan_filters(Stream *stream, EachMatch *match, uint64_t *looks) {
+    SubjectIndex *subjects = &stream->subjects;
+    for (const uint64_t allowed = *looks; match->at < match->filters->count; match->at++) {
+        Slice pattern = match->filters->patterns[match->at];
+        SubjectCursor cursor = subject_cursor_at(subjects, 0);
+        if (filters_share_a_scan(match->filters, stream, allowed - *looks))
+            return subject_index_scan_some(subjects, LIT(">"), &cursor, looks, each_of_the_rest,
+                                           match) == SCAN_WHOLE;
+        if (subject_has_wildcard(pattern)
+                ? subject_index_scan_some(subjects, pattern, &cursor, looks, each_once, match) !=
+                      SCAN_WHOLE
+                : !subject_index_scan(subjects, pattern, each_once, match))
+            return false;
+    }
+    return true;
 }
 
 /* False: each has stopped it, or wildcards have led to more than looks subjects. */
 static bool each_match_within(Stream *stream, const Filters *filters, uint64_t looks,
                               SubjectEach *each, void *cookie) {
-    SubjectIndex *subjects = &stream->subjects;
     if (covers_all(stream, filters))
-        return subject_index_scan(subjects, LIT(">"), each, cookie);
-    EachMatch match = {filters, 0, each, cookie};
-    if (filter_lookup_beats_scans(filters->lookup)) {
-        SubjectCursor cursor = subject_cursor_at(subjects, 0);
-        return subject_index_scan_some(subjects, LIT(">"), &cursor, &looks, each_covered, &match) ==
-               SCAN_WHOLE;
-    }
-    for (; match.at < filters->count; match.at++) {
-        Slice pattern = filters->patterns[match.at];
-        SubjectCursor cursor = subject_cursor_at(subjects, 0);
-        if (subject_has_wildcard(pattern)
-                ? subject_index_scan_some(subjects, pattern, &cursor, &looks, each_once, &match) !=
-                      SCAN_WHOLE
-                : !subject_index_scan(subjects, pattern, each_once, &match))
-            return false;
-    }
-    return true;
+        return subject_index_scan(&stream->subjects, LIT(">"), each, cookie);
+    uint64_t left = looks;
+    bool is_whole = scan_filters(stream, &(EachMatch){filters, 0, each, cookie}, &left);
+    stream->messages->looks += looks - left;
+    return is_whole;
 }
 
 static void each_match(Stream *stream, const Filters *filters, SubjectEach *each, void *cookie) {

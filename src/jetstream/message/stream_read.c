@@ -396,6 +396,7 @@ void messages_new(Stream *stream) {
     list_init(&messages->fetches);
     stream_waits_init(stream);
     searches_init(stream);
+    msg_queries_init(stream);
     retained_on_config(stream);
 }
 
@@ -411,5 +412,6 @@ void messages_free(Stream *stream) {
         fetch->blob = NULL;
         fetch->stream = NULL;
     }
+    filter_lookup_free(messages->subject_lookup);
     mem_free(messages);
 }

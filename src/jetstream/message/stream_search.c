@@ -24,6 +24,8 @@ typedef struct Progress {
     StreamState state; /* that it searches */
     uint64_t looks;    /* left in this step */
     size_t filter_at;
+    uint64_t scan_looks; /* that the scans of the filters have taken */
+    bool is_shared_scan; /* see filters_share_a_scan */
     SubjectCursor cursor;
     SubjectIdList chains; /* subjects that have messages on both sides of from */
     uint64_t chain_at;    /* in the last of them; 0 = it is not begun */
@@ -124,17 +126,12 @@ static bool visit_last(Search *search, SubjectId id, const SubjectEntry *entry) 
     return !wanted->max || progress->wanted_lasts <= wanted->max;
 }
 
-/* It scans all subjects once, instead of those of each filter. */
-static bool looks_up_each(const Search *search) {
-    return filter_lookup_beats_scans(search->wanted.filters.lookup);
-}
-
 static bool visit(void *cookie, SubjectId id, SubjectEntry *entry) {
     Search *search = cookie;
     const Filters *filters = &search->wanted.filters;
     const Slice subject = subject_entry_text(entry);
-    if (looks_up_each(search) ? !filters_match(filters, subject)
-                              : filters_match_before(filters, search->progress.filter_at, subject))
+    if ((search->progress.is_shared_scan && !filters_match(filters, subject)) ||
+        filters_match_before(filters, search->progress.filter_at, subject))
         return true;
     if (is_of_lasts(search))
         return visit_last(search, id, entry);
@@ -149,23 +146,28 @@ static bool visit(void *cookie, SubjectId id, SubjectEntry *entry) {
 static bool scan_subjects(Search *search) {
     SubjectIndex *subjects = &search->stream->subjects;
     Progress *progress = &search->progress;
-    const Filters filters = search->is_all || looks_up_each(search) ? (Filters){&all_subjects, 1}
-                                                                    : search->wanted.filters;
+    const Filters filters = search->is_all ? (Filters){&all_subjects, 1} : search->wanted.filters;
     for (; progress->filter_at < filters.count; progress->filter_at++) {
-        Slice pattern = filters.patterns[progress->filter_at];
+        Slice pattern =
+            progress->is_shared_scan ? all_subjects : filters.patterns[progress->filter_at];
         ScanEnd end;
         if (progress->looks < LOOKS_PER_FILTER)
             return false;
         spend(progress, LOOKS_PER_FILTER / 2);
+        const uint64_t allowed = progress->looks;
         if (subject_has_wildcard(pattern))
             end = subject_index_scan_some(subjects, pattern, &progress->cursor, &progress->looks,
                                           visit, search);
         else
             end = subject_index_scan(subjects, pattern, visit, search) ? SCAN_WHOLE : SCAN_STOPPED;
+        progress->scan_looks += allowed - progress->looks;
+        search->stream->messages->looks += allowed - progress->looks;
         if (end == SCAN_PAUSED)
             return false;
-        if (end == SCAN_STOPPED)
+        if (end == SCAN_STOPPED || progress->is_shared_scan)
             progress->filter_at = filters.count - 1;
+        progress->is_shared_scan =
+            filters_share_a_scan(&filters, search->stream, progress->scan_looks);
         progress->cursor = subject_cursor_at(subjects, 0);
     }
     return true;

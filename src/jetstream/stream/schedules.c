@@ -12,6 +12,7 @@
 #include "jetstream/config/schedule.h"
 #include "jetstream/config/zones.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/stream_subjects.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/headers.h"
 #include "proto/subject.h"

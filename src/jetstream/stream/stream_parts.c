@@ -101,19 +101,8 @@ void stream_subscribe(Stream *stream) {
         subscribe(stream);
 }
 
-bool stream_takes_subject(Stream *stream, Slice subject) {
-    Intake *intake = &stream->parts->intake;
-    const StreamConfig *config = stream->config;
-    if (!intake->lookup)
-        intake->lookup = filter_lookup_new(config->subjects, config->subject_count);
-    const Filters filters = {config->subjects, config->subject_count, intake->lookup};
-    return filters.count && filters_match(&filters, subject);
-}
-
 void stream_parts_configure(Stream *stream) {
     StreamParts *parts = stream->parts;
-    filter_lookup_free(parts->intake.lookup);
-    parts->intake.lookup = NULL;
     make_transforms(stream);
     if (stream->config->duplicate_window_ns <= 0)
         dup_window_done(&parts->duplicates);
@@ -206,7 +195,6 @@ static void free_heap_messages(Stream *stream) {
 void stream_parts_free(Stream *stream) {
     StreamParts *parts = stream->parts;
     stream_batches_free(stream);
-    filter_lookup_free(parts->intake.lookup);
     counters_free(stream, parts->counters);
     stream_fast_free(stream);
     schedules_free(parts->schedules);

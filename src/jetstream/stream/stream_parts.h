@@ -52,8 +52,7 @@ typedef struct Intake {
     Sub **subs;
     size_t sub_count;
     Transform *transform;
-    FilterLookup *lookup; /* of the config's subjects; NULL until stream_takes_subject needs it */
-    uint64_t bytes;       /* of messages in flight */
+    uint64_t bytes; /* of messages in flight */
     uint64_t max, bytes_max;
     uint64_t lead_ns;  /* clock_mono_ns when it subscribed as a replica that leads; else 0 */
     bool is_congested; /* somebody was told so */

@@ -37,8 +37,6 @@ void stream_on_publish(Port *port, Sub *sub, const Message *message);
 bool stream_is_crowded(const Stream *stream);
 /* The entry as it would be stored; its bytes may lie in the turn's arena. */
 Record stream_draft(Stream *stream, const Message *message, const PubHeaders *ask);
-/* Whether one of the subjects of its config covers subject. */
-bool stream_takes_subject(Stream *stream, Slice subject);
 /* The subject as the stream's transform makes it; may lie in the turn's arena. */
 Slice stream_transformed(Stream *stream, Slice subject);
 /* Proposes it as it is; a publish, on counter streams with what it adds up to. */

@@ -1,0 +1,11 @@
+/* The subjects of a stream's config, for who asks often whether they cover a subject. */
+#pragma once
+
+#include "jetstream/message/stream_read.h"
+
+/* Borrowed until the config changes; the first call makes it. NULL: the subjects are few. */
+FilterLookup *stream_subject_lookup(const Stream *stream);
+/* Whether one of them covers subject. */
+bool stream_takes_subject(const Stream *stream, Slice subject);
+/* The stream has a new config. */
+void stream_subjects_on_config(Stream *stream);
