@@ -81,6 +81,9 @@ def a_stream_without_a_quorum_is_shown_through_a_server_that_has_no_replica(cont
         ask(wire, "STREAM.MSG.GET.S", {"seq": 1}, wanted=lambda got: got.get("error", {}).get("err_code") == 10008)
         info = ask(wire, "STREAM.INFO.S")
         assert "leader" not in info["cluster"] and info["state"]["messages"] == 1, info
+        cluster["n3"].stop(), cluster["n3"].start()  # it has never heard n2 then
+        with cluster["n3"].wire() as again:
+            assert ask(again, "STREAM.INFO.S")["state"]["messages"] == 1
 
 
 @test()

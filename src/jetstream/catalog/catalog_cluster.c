@@ -22,6 +22,7 @@ static void on_timer(Timer *timer) {
     promise_judge(cluster);
     neighbours_tell_report(cluster);
     if (cluster->catalog->members) {
+        members_await_reports(cluster->catalog->members, home->now_ns);
         promise_check_founders(cluster);
         catalog_share_usage(cluster->catalog);
         restore_report_tick(cluster->catalog);
@@ -108,7 +109,7 @@ static void check_name(const Catalog *catalog) {
 }
 
 /* Only a report shows that the server of a member's name has that member's store. */
-static void await_reports(Catalog *catalog) {
+static void doubt_members(Catalog *catalog) {
     const Member *member;
     for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++)
         members_note_lost(catalog->members, member_name(member));
@@ -128,7 +129,7 @@ void catalog_join_cluster(Catalog *catalog) {
     reconciler_start(catalog);
     if (catalog->members) {
         check_name(catalog);
-        await_reports(catalog);
+        doubt_members(catalog);
     }
     cluster->is_repeating = catalog->members && !catalog->group.replica;
     if (catalog->assets.len) /* its streams do not wait for the timer */

@@ -88,12 +88,9 @@ static bool is_for_offline(const Catalog *catalog, const ApiCall *call) {
     return asset && !catalog_online_holder(catalog, asset);
 }
 
-/* Its server has been silent for longer than a restart takes. One that this server has never heard
- * may be starting with it. */
 static bool is_long_gone(const Catalog *catalog, uint64_t replica) {
-    const RemoteServer *remote = members_remote(catalog->members, replica_server(replica));
-    uint64_t reported_ns = remote ? atomic_count_get(&remote->reported_ns) : 0;
-    return reported_ns && catalog->js->home->now_ns >= reported_ns + SERVER_SILENCE_NS;
+    return members_is_long_gone(catalog->members, replica_server(replica),
+                                catalog->js->home->now_ns);
 }
 
 static bool stream_has_lost_quorum(const Catalog *catalog, const Asset *asset) {

@@ -198,6 +198,20 @@ uint64_t members_index_last(const Members *members, uint32_t number) {
     return member ? member->index_last : 0;
 }
 
+void members_await_reports(Members *members, uint64_t now_ns) {
+    for (size_t i = 0; i < members->all.len; i++)
+        if (members->all.at[i].awaited_ns == 0)
+            members->all.at[i].awaited_ns = now_ns;
+}
+
+bool members_is_long_gone(const Members *members, uint32_t number, uint64_t now_ns) {
+    const RemoteServer *remote = members_remote(members, number);
+    uint64_t since_ns = remote ? atomic_count_get(&remote->reported_ns) : 0;
+    if (remote && since_ns == 0)
+        since_ns = members_find(members, number)->awaited_ns;
+    return since_ns && now_ns >= since_ns + SERVER_SILENCE_NS;
+}
+
 void members_note_lost(Members *members, Slice name) {
     note_lost(members, name, NULL);
 }

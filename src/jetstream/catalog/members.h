@@ -45,6 +45,7 @@ typedef struct Member {
     bool is_given_up; /* by META.RESCUE: if it is replaced, streams do not wait for its store */
     uint32_t seat;    /* the incarnation of its replica of the meta group */
     uint64_t seat_request; /* the request that gave it this seat */
+    uint64_t awaited_ns;   /* since when this server expects its reports; 0: not yet */
 
     /* Of its last report. */
     MemberStatus status;
@@ -120,6 +121,10 @@ typedef struct MemberReport {
 const Member *members_report(Members *members, const MemberReport *report, uint64_t now_ns);
 /* The last index of its last report; 0: it has sent none. */
 uint64_t members_index_last(const Members *members, uint32_t number);
+/* Each second: reports of new members are expected from now on. */
+void members_await_reports(Members *members, uint64_t now_ns);
+/* That other server has been silent for longer than a restart takes, or never came. */
+bool members_is_long_gone(const Members *members, uint32_t number, uint64_t now_ns);
 /* The link to it is down: it is offline until its next report. */
 void members_note_lost(Members *members, Slice name);
 /* It asks to be given no lead (unfit.h). */
