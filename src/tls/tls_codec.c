@@ -83,7 +83,7 @@ static bool has_other_host(const TlsCodec *tls, X509 *cert) {
         const char *host = tls->other_hosts.ptr + at;
         if (tls_host_is_address(slice_of_text(host))
                 ? X509_check_ip_asc(cert, host, 0) == 1
-                : X509_check_host(cert, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1)
+                : X509_check_host(cert, host, 0, TLS_HOST_FLAGS, NULL) == 1)
             return true;
         at += strlen(host) + 1;
     }
@@ -395,7 +395,7 @@ bool tls_host_is_address(Slice host) {
 
 bool tls_expect_host(SSL *ssl, Slice host) {
     char *name = slice_to_text(host);
-    SSL_set_hostflags(ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    SSL_set_hostflags(ssl, TLS_HOST_FLAGS);
     const bool is_set =
         tls_host_is_address(host)
             ? X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1

@@ -14,7 +14,7 @@ static TlsContext *open_context, *strict_context, *client_context, *nameless_con
 static ConnCodec *server, *client;
 static Buf heard[2]; /* by the server, by the client */
 
-static const char *const NAMES[] = {"ca", "server", "guest"};
+static const char *const NAMES[] = {"ca", "server", "guest", "wild"};
 
 static TlsContext *make_context(const char *name, bool verifies) {
     char cert[128], key[128], ca[128], file[64];
@@ -57,7 +57,7 @@ static int close_all(void **state) {
     tls_context_unref(strict_context);
     tls_context_unref(client_context);
     tls_context_unref(nameless_context);
-    tls_rig_close(&rig, NAMES, 3);
+    tls_rig_close(&rig, NAMES, 4);
     return 0;
 }
 
@@ -216,6 +216,26 @@ static void failures_say_why(void **state) {
     assert_string_equal(server->why, "tls: first record does not look like a TLS handshake");
 }
 
+static void a_wildcard_stands_for_a_whole_label_only(void **state) {
+    static const struct {
+        const char *host, *other_host;
+        Status status;
+    } cases[] = {{"n1.all.example", NULL, OK},
+                 {"n1.some.example", NULL, ERR_SYNTAX},
+                 {"elsewhere.example", "n1.all.example", OK},
+                 {"elsewhere.example", "n1.some.example", ERR_SYNTAX}};
+    tls_rig_make(&rig, "wild", "DNS:*.all.example,DNS:n*.some.example");
+    TlsContext *wild = make_context("wild", false);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        begin(wild, nameless_context, cases[i].host);
+        if (cases[i].other_host)
+            tls_codec_allow_host(client, slice_of_text(cases[i].other_host));
+        assert_int_equal(shake_hands(SIZE_MAX), cases[i].status);
+        (void)tear_down(state);
+    }
+    tls_context_unref(wild);
+}
+
 static void who_need_not_may_speak_plainly(void **state) {
     (void)state;
     server = tls_codec_accept(open_context, true);
@@ -336,6 +356,7 @@ int main(void) {
         TEST(who_ends_says_so_and_what_is_cut_off_is_not_heard),
         TEST(a_changed_byte_ends_it),
         TEST(failures_say_why),
+        TEST(a_wildcard_stands_for_a_whole_label_only),
         TEST(who_need_not_may_speak_plainly),
         TEST(a_certificate_names_its_owner),
         TEST(renegotiation_is_refused),

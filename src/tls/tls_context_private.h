@@ -2,11 +2,17 @@
 #pragma once
 
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 
 #include "io/atomic_count.h"
 #include "io/lock.h"
 #include "tls/tls_context.h"
 #include "tls/tls_peer_check.h"
+
+/* Host names match as in Go: never the subject, and a wildcard is a whole label. */
+enum {
+    TLS_HOST_FLAGS = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS
+};
 
 /* A certificate with its key and what stands between it and its authority. */
 typedef struct TlsIdentity {

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "tls/tls_codec.h"
+#include "tls/tls_context_private.h"
 
 /* ---- the subject as text, as Go writes it ---- */
 
@@ -294,11 +295,7 @@ void tls_peer_key(const ConnCodec *codec, char out[65]) {
 
 bool tls_peer_has_host(const ConnCodec *codec, Slice host) {
     X509 *cert = tls_peer(codec);
-    return cert && host.len &&
-           X509_check_host(cert, host.ptr, host.len,
-                           X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
-                               X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS,
-                           NULL) == 1;
+    return cert && host.len && X509_check_host(cert, host.ptr, host.len, TLS_HOST_FLAGS, NULL) == 1;
 }
 
 bool tls_peer_names(const ConnCodec *codec, Arena *arena, TlsNames *out) {
