@@ -127,10 +127,17 @@ static void on_first_info(Greeting *greeting) {
                 greeting_is_under_way(cluster->main, hello->server_id))) {
         greeting_leave(greeting); /* by way of another route */
     } else {
-        (void)cluster_take_name(cluster, hello->cluster, hello->dynamic);
         answer_secret(greeting);
     }
     buf_done(&text);
+}
+
+/* Such a server joins, as in nats-server: else a running cluster could not get a password. */
+static void warn_if_unproven(const Greeting *greeting) {
+    if (!greeting->hello.auth_required && greeting_has_secret(&greeting->cluster->main->options))
+        GREETING_LOG(greeting, LOG_WARN,
+                     "Server \"%.*s\" asks for no cluster password, and joins without proving it",
+                     SLICE_ARG(greeting->hello.server_name));
 }
 
 static void on_agreed(Greeting *greeting, const Hello *answer, Slice early) {
@@ -145,10 +152,15 @@ static void on_agreed(Greeting *greeting, const Hello *answer, Slice early) {
         greeting_fail(greeting, "it asks for a password that it does not know itself");
     } else if (is_lane && (!member || member->is_leaving)) {
         greeting_fail(greeting, "Client Closed");
+    } else if (is_lane) {
+        greeting_move_on(greeting, purpose->lane, (Slice){0}, early);
+    } else if (!cluster_take_name(greeting->cluster, hello->cluster, hello->dynamic)) {
+        greeting_fail(greeting, "Cluster Name Conflict"); /* another route was quicker */
     } else {
-        if (!is_lane && member) /* the other side has let that one go */
+        warn_if_unproven(greeting);
+        if (member) /* the other side has let that one go */
             member_leave(member, "Duplicate Route");
-        greeting_move_on(greeting, is_lane ? purpose->lane : LANE_CONTROL, (Slice){0}, early);
+        greeting_move_on(greeting, LANE_CONTROL, (Slice){0}, early);
     }
 }
 

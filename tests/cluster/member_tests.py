@@ -132,6 +132,31 @@ def who_has_another_password_stays_outside(context):
 
 
 @test()
+def a_cluster_gets_a_password_server_by_server(context):
+    with Cluster(context.binary, 2, credentials="route:right@") as cluster:
+        cluster.until_whole()
+        second = cluster["n2"]
+        second.stop()
+        second.block = "authorization { user: route, password: right }"
+        second.start()
+        cluster.until_whole()
+        if context.is_ours:
+            second.until_logged('Server "n1" asks for no cluster password')
+
+
+@test(only_ours=True)
+def a_server_takes_no_name_from_a_cluster_that_refuses_it(context):
+    with Cluster(context.binary, 1) as cluster:
+        block = "authorization { user: route, password: right }"
+        other = cluster.add("n9", cluster_name="C9", block=block, routes=[]).start()
+        nameless = cluster.add("n2", cluster_name="", routes=[other.route]).start()
+        nameless.until_logged("Authorization Violation")
+        assert nameless.get("/varz")["cluster"]["name"] != "C9"
+        nameless.reload(routes=[cluster["n1"].route])
+        cluster.until_whole([cluster["n1"], nameless])
+
+
+@test()
 def another_cluster_name_is_refused(context):
     with Cluster(context.binary, 2) as cluster:
         cluster.until_whole()
