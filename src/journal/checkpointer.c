@@ -1,47 +1,38 @@
 /* Checkpointer: makes a checkpoint when the log has grown enough for one to pay. Lives on all[0].
  *
- * Asks one worker after the other to save its groups, a few per turn; what they were given to the
- * log before the floor was taken is applied by then, since their batches were mailed home before
- * the log's head moved on. */
-#include <stdio.h>
+ * It asks one worker after the other to save its groups, a few per turn. A worker has applied all
+ * entries before the floor by then, since the log mails a batch home before it moves its head. */
 
-#include "base/arena.h"
 #include "base/log.h"
-#include "base/map.h"
 #include "base/mem.h"
 #include "base/vec.h"
-#include "io/clock.h"
-#include "io/disk.h"
+#include "journal/index_dir.h"
 #include "journal/journal_private.h"
 #include "journal/replica_private.h"
 
 typedef enum Phase { PHASE_IDLE, PHASE_SAVING, PHASE_WRITING, PHASE_DISABLED } Phase;
 
-typedef struct IndexFileName {
-    uint64_t group, generation;
-} IndexFileName;
-typedef VEC(IndexFileName) IndexFileNames;
-
 struct Checkpointer {
     JournalStore *store;
     Phase phase;
     uint64_t generation;
-    LogPosition begun_last, begun; /* where the log stood then: newest checkpoint, and the next */
-    LogPosition floor;             /* of the one being made: no state lacks an entry before it */
+    LogPosition begun_last,
+        begun;            /* the log's head when the newest checkpoint began, and the next */
+    LogPosition floor;    /* of the one being made: no state lacks an entry before it */
     LogPosition retained; /* likewise: late followers need the log from here on; 0 = none */
     LogPosition own_floor;
     uint64_t log_bytes;             /* of log between two checkpoints */
-    uint64_t records_last, records; /* in the log before these; 0 before this life */
-    LogPosition considered;         /* head of the log when it was last thought about */
+    uint64_t records_last, records; /* in the log before those heads; 0 after a start */
+    LogPosition considered;         /* the log's head at the last checkpointer_consider */
     bool is_due;
-    unsigned requested; /* that many more, at once */
+    unsigned requested; /* checkpoints that shall follow at once */
     CheckpointWriter *writer;
     struct Saving *saving;
-    struct WriteJob *write; /* PHASE_WRITING */
-    IndexFileNames index_files_last,
-        index_files;    /* files that the newest one needs, that the one being made needs */
-    CheckpointAsk *ask; /* NULL: nobody waits */
-    unsigned asked;     /* checkpoints made for it, with the one that is being made */
+    struct WriteJob *write;          /* PHASE_WRITING */
+    IndexFileNames index_files_last; /* that the newest checkpoint needs */
+    IndexFileNames index_files;      /* that the one being made needs */
+    CheckpointAsk *ask;              /* NULL: nobody waits */
+    unsigned asked;                  /* checkpoints made for it, with the one that is being made */
 };
 
 /* A large state is not copied on a worker: the job that writes the checkpoint takes it. */
@@ -82,14 +73,13 @@ typedef struct WriteJob {
     Status saved;            /* not OK: a state is missing, and the job only syncs the log */
     Status status;
     IndexFileNames needed; /* by the two newest checkpoints */
-    Map needed_names;      /* the same, while the folder is listed */
     const char *index_dir;
     uint64_t index_bytes;
 } WriteJob;
 
 static void write_free(WriteJob *write);
 static void begin(Checkpointer *checkpointer);
-static void rest(Checkpointer *checkpointer, Phase phase);
+static void end_checkpoint(Checkpointer *checkpointer, Phase phase);
 
 Checkpointer *checkpointer_new(JournalStore *store, uint64_t log_bytes) {
     Checkpointer *checkpointer = mem_zalloc(sizeof *checkpointer);
@@ -114,7 +104,7 @@ void checkpointer_free(Checkpointer *checkpointer) {
         buf_done(&checkpointer->saving->freeze.state);
         mem_free(checkpointer->saving);
     }
-    if (checkpointer->write) /* it was written; nobody was there to hear of it */
+    if (checkpointer->write) /* the job ran, but its worker had stopped */
         write_free(checkpointer->write);
     vec_done(&checkpointer->index_files_last);
     vec_done(&checkpointer->index_files);
@@ -163,7 +153,7 @@ uint64_t checkpointer_generation(const Checkpointer *checkpointer) {
     return checkpointer->generation;
 }
 
-/* What a start would have to replay is much. */
+/* A start would have to replay much. */
 static bool has_grown(const Checkpointer *checkpointer) {
     const Log *log = checkpointer->store->log;
     return log_bytes_after(log, checkpointer->begun_last) >= checkpointer->log_bytes ||
@@ -178,7 +168,7 @@ void checkpointer_consider(Checkpointer *checkpointer) {
     LogPosition head = log_head(log);
     checkpointer->is_due |= atomic_count_get(&checkpointer->store->checkpoint_wanted) >
                             atomic_count_get(&checkpointer->store->checkpoint_begun);
-    /* Another segment is further away than any step. */
+    /* A position in another segment is always more than a step away. */
     if (head - checkpointer->considered < checkpointer_step(checkpointer) && !checkpointer->is_due)
         return;
     checkpointer->considered = head;
@@ -220,9 +210,9 @@ void checkpointer_ask(Checkpointer *checkpointer, CheckpointAsk *ask) {
         begin_asked(checkpointer);
 }
 
-/* One is over. What was asked for while it was made is more than it holds. A commit is answered
- * before its end is told: a second one has what the first has missed by that. */
-static void rest(Checkpointer *checkpointer, Phase phase) {
+/* A request that came during this checkpoint needs one more. It gets two at most: the log reports a
+ * write before it moves its head, so the first checkpoint may begin before the last write. */
+static void end_checkpoint(Checkpointer *checkpointer, Phase phase) {
     checkpointer->phase = phase;
     if (checkpointer->ask == NULL)
         return;
@@ -234,7 +224,7 @@ static void rest(Checkpointer *checkpointer, Phase phase) {
 
 /* --- saving --- */
 
-static void ask(Saving *saving);
+static void ask_worker(Saving *saving);
 
 static void begin(Checkpointer *checkpointer) {
     JournalStore *store = checkpointer->store;
@@ -250,13 +240,13 @@ static void begin(Checkpointer *checkpointer) {
     Saving *saving = mem_zalloc(sizeof *saving);
     saving->checkpointer = checkpointer;
     checkpointer->saving = saving;
-    ask(saving);
+    ask_worker(saving);
 }
 
 static void on_saved(Worker *here, Mail *mail);
-static void write_out(Checkpointer *checkpointer, States states, Status saved);
+static void begin_writing(Checkpointer *checkpointer, States states, Status saved);
 
-/* What the journal itself knows of a group whose state is saved. */
+/* Saves the Raft state of a group, beside the group's own. */
 static void save_replica(Saving *saving, const JournalGroup *group, State *state) {
     if (group->replica == NULL)
         return;
@@ -285,7 +275,7 @@ static void save_now(Saving *saving, JournalGroup *group) {
     add_state(saving, group, index, &bytes);
 }
 
-/* Its state is between two entries. */
+/* The group has applied only a part of an entry. */
 static bool is_in_steps(const JournalGroup *group) {
     return group->backlog || (group->replica && replica_is_in_steps(group->replica));
 }
@@ -296,7 +286,7 @@ static void step_back(Saving *saving, Link *group) {
     list_push_back(group, &saving->marker);
 }
 
-/* The marker stands behind the group: it is the one before, if it is still there. */
+/* The frozen group is the one before the marker, unless it has left. */
 static void on_frozen(GroupFreeze *freeze) {
     Saving *saving = CONTAINER_OF(freeze, Saving, freeze);
     Journal *journal = &saving->checkpointer->store->journals[saving->worker];
@@ -328,8 +318,8 @@ static bool begin_freeze(Saving *saving, JournalGroup *group) {
     return saving->is_freezing;
 }
 
-/* Groups that come while it runs are pushed to the back and saved too: their entries are in the log
- * as well. */
+/* Groups that are added meanwhile join the end of the list and are saved too, as their entries are
+ * in the log. */
 static void save_some(Task *task) {
     Saving *saving = CONTAINER_OF(task, Saving, task);
     JournalStore *store = saving->checkpointer->store;
@@ -347,7 +337,8 @@ static void save_some(Task *task) {
             return;
         }
         JournalGroup *group = CONTAINER_OF(next, JournalGroup, link);
-        if (is_in_steps(group) && !group->is_memory) { /* what waits lies before the floor */
+        if (is_in_steps(group) &&
+            !group->is_memory) { /* its waiting entries lie before the floor */
             worker_run_next_turn(journal->home, &saving->task);
             return;
         }
@@ -365,7 +356,7 @@ static void save_some(Task *task) {
     worker_post(journal->home, store->all[0], &saving->mail);
 }
 
-static void on_asked(Worker *here, Mail *mail) {
+static void on_save_request(Worker *here, Mail *mail) {
     Saving *saving = (Saving *)mail;
     Journal *journal = &saving->checkpointer->store->journals[saving->worker];
     witness_check(journal);
@@ -376,9 +367,9 @@ static void on_asked(Worker *here, Mail *mail) {
     worker_run_next_turn(here, &saving->task);
 }
 
-static void ask(Saving *saving) {
+static void ask_worker(Saving *saving) {
     JournalStore *store = saving->checkpointer->store;
-    saving->mail.arrive = on_asked;
+    saving->mail.arrive = on_save_request;
     worker_post(store->all[0], store->all[saving->worker], &saving->mail);
 }
 
@@ -387,7 +378,7 @@ static void on_saved(Worker *here, Mail *mail) {
     Saving *saving = (Saving *)mail;
     Checkpointer *checkpointer = saving->checkpointer;
     if (++saving->worker < checkpointer->store->all[0]->count) {
-        ask(saving);
+        ask_worker(saving);
         return;
     }
     States states = saving->states;
@@ -411,53 +402,12 @@ static void on_saved(Worker *here, Mail *mail) {
     }
     mem_free(saving);
     checkpointer->saving = NULL;
-    write_out(checkpointer, states, saved);
+    begin_writing(checkpointer, states, saved);
 }
 
 /* --- writing --- */
 
-static void count_file(WriteJob *write, const char *name) {
-    Buf path = {0};
-    DiskFile *file;
-    uint64_t bytes;
-    buf_printf(&path, "%s/%s", write->index_dir, name);
-    if (disk_open(buf_text(&path), DISK_READ, &file) == OK) {
-        if (disk_size(file, &bytes) == OK)
-            write->index_bytes += bytes;
-        disk_close(file);
-    }
-    buf_done(&path);
-}
-
-static void remove_unless_needed(void *cookie, const char *name, bool is_dir) {
-    WriteJob *write = cookie;
-    if (map_get(&write->needed_names, slice_of_text(name))) {
-        count_file(write, name);
-        return;
-    }
-    Buf path = {0};
-    buf_printf(&path, "%s/%s", write->index_dir, name);
-    if (!is_dir && disk_remove(buf_text(&path)) != OK)
-        LOG_DEBUG("unneeded run not removed", "path=%s", path.ptr);
-    buf_done(&path);
-}
-
-static void remove_unneeded(WriteJob *write) {
-    Arena *arena = arena_new();
-    for (size_t i = 0; i < write->needed.len; i++) {
-        char name[64];
-        (void)snprintf(name, sizeof name, "%llu.%llu.run",
-                       (unsigned long long)write->needed.at[i].group,
-                       (unsigned long long)write->needed.at[i].generation);
-        (void)map_put(&write->needed_names, arena_copy(arena, slice_of_text(name)), write);
-    }
-    if (disk_list(write->index_dir, remove_unless_needed, write) != OK)
-        LOG_DEBUG("runs not listed", "dir=%s", write->index_dir);
-    map_done(&write->needed_names);
-    arena_free(arena);
-}
-
-static void write_index_file(OffloadJob *job) {
+static void write_checkpoint(OffloadJob *job) {
     WriteJob *write = (WriteJob *)job;
     for (size_t i = 0; i < write->states.len; i++) {
         State *state = &write->states.at[i];
@@ -475,7 +425,7 @@ static void write_index_file(OffloadJob *job) {
     else
         checkpoint_abandon(write->writer);
     if (write->status == OK)
-        remove_unneeded(write);
+        write->index_bytes = index_dir_sweep(write->index_dir, &write->needed);
 }
 
 static void write_free(WriteJob *write) {
@@ -517,16 +467,16 @@ static void write_done(Worker *here, OffloadJob *job) {
         log_lend_space(checkpointer->store->log);
     checkpointer->write = NULL;
     write_free(write);
-    rest(checkpointer, PHASE_IDLE);
+    end_checkpoint(checkpointer, PHASE_IDLE);
 }
 
 /* Takes states. */
-static void write_out(Checkpointer *checkpointer, States states, Status saved) {
+static void begin_writing(Checkpointer *checkpointer, States states, Status saved) {
     JournalStore *store = checkpointer->store;
     checkpointer->phase = PHASE_WRITING;
     log_save_end(store->log);
     WriteJob *write = mem_zalloc(sizeof *write);
-    write->job.run = write_index_file;
+    write->job.run = write_checkpoint;
     write->job.done = write_done;
     write->job.home = store->all[0];
     write->checkpointer = checkpointer;
@@ -546,6 +496,6 @@ static void write_out(Checkpointer *checkpointer, States states, Status saved) {
         offload_submit(store->offload, &write->job);
         return;
     }
-    write_index_file(&write->job);
+    write_checkpoint(&write->job);
     write_done(store->all[0], &write->job);
 }

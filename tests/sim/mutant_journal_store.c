@@ -47,4 +47,5 @@ static void again(JournalGroup *group, const Record *record, LogPosition at, Sha
 #define checkpoint_load(...)           load(__VA_ARGS__)
 #define apply(group, record, at, owner, context)                                                   \
     apply(group, record, at, owner, context), again(group, record, at, owner)
+#include "journal/journal_recovery.c"
 #include "journal/journal_store.c"

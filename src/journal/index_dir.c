@@ -1,0 +1,69 @@
+#include "journal/index_dir.h"
+
+#include <string.h>
+
+#include "base/arena.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "io/disk.h"
+#include "journal/journal_private.h"
+
+typedef struct Sweep {
+    Map needed; /* paths */
+    const char *dir;
+    uint64_t kept_bytes;
+} Sweep;
+
+/* Owned. */
+static char *path_of(const char *dir, IndexFileName name) {
+    Buf path = {0};
+    buf_printf(&path, "%s/%u.%llu.run", dir, name.group, (unsigned long long)name.generation);
+    (void)buf_text(&path);
+    return path.ptr;
+}
+
+char *journal_index_path(const Journal *journal, uint32_t group, uint64_t generation) {
+    return path_of(journal->store->index_dir, (IndexFileName){group, generation});
+}
+
+char *journal_index_dir(const Journal *journal) {
+    return mem_copy(journal->store->index_dir, strlen(journal->store->index_dir));
+}
+
+/* 0 when the file cannot be read. */
+static uint64_t file_bytes(const char *path) {
+    DiskFile *file;
+    uint64_t bytes = 0;
+    if (disk_open(path, DISK_READ, &file) != OK)
+        return 0;
+    Status status = disk_size(file, &bytes);
+    disk_close(file);
+    return status == OK ? bytes : 0;
+}
+
+static void remove_unless_needed(void *cookie, const char *name, bool is_dir) {
+    Sweep *sweep = cookie;
+    Buf path = {0};
+    buf_printf(&path, "%s/%s", sweep->dir, name);
+    if (map_get(&sweep->needed, buf_slice(&path)))
+        sweep->kept_bytes += file_bytes(buf_text(&path));
+    else if (!is_dir && disk_remove(buf_text(&path)) != OK)
+        LOG_DEBUG("unneeded index file not removed", "path=%s", path.ptr);
+    buf_done(&path);
+}
+
+uint64_t index_dir_sweep(const char *dir, const IndexFileNames *needed) {
+    Sweep sweep = {.dir = dir};
+    Arena *arena = arena_new();
+    for (size_t i = 0; i < needed->len; i++) {
+        char *path = path_of(dir, needed->at[i]);
+        (void)map_put(&sweep.needed, arena_copy(arena, slice_of_text(path)), &sweep);
+        mem_free(path);
+    }
+    if (disk_list(dir, remove_unless_needed, &sweep) != OK)
+        LOG_DEBUG("index files not listed", "dir=%s", dir);
+    map_done(&sweep.needed);
+    arena_free(arena);
+    return sweep.kept_bytes;
+}

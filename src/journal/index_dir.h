@@ -1,0 +1,16 @@
+/* The folder of a store's index files: <group>.<generation>.run, where the generation is that of
+ * the checkpoint for which the file was written. */
+#pragma once
+
+#include <stdint.h>
+
+#include "base/vec.h"
+
+typedef struct IndexFileName {
+    uint32_t group;
+    uint64_t generation;
+} IndexFileName;
+typedef VEC(IndexFileName) IndexFileNames;
+
+/* Removes every file of dir that is not needed. Returns the bytes of the others. Blocks. */
+uint64_t index_dir_sweep(const char *dir, const IndexFileNames *needed);

@@ -1,0 +1,365 @@
+/* Recovery: loads the newest checkpoint into the groups, then replays the log from its floor. */
+#include <string.h>
+
+#include "base/log.h"
+#include "io/clock.h"
+#include "io/disk.h"
+#include "journal/journal_private.h"
+#include "journal/replica_private.h"
+#include "store/format/block.h"
+#include "store/format/witness_file.h"
+
+enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0 };
+
+typedef struct Replay {
+    JournalStore *store;
+    const JournalRecovery *recovery;
+    Status status;
+    LogPosition from;          /* where replay begins */
+    LogPosition replicas_from; /* the same for entries of replicated groups */
+    LogPosition floor;         /* of the checkpoint: its states hold all entries before it */
+    bool is_whole;     /* the checkpoint is; if not, and the log is complete, replay ignores it */
+    bool is_newer;     /* the log has a record of an unknown type */
+    bool has_replicas; /* the checkpoint lists replicas: their peers may lack entries that it holds
+                        */
+    bool is_in_gap; /* bytes were lost since the last record; the gap may reach beyond the floor */
+    bool has_replica_records; /* the log has an entry or a note of a replica */
+    bool has_damage;          /* something could not be read */
+    bool is_log_needed;       /* a group wants records that its checkpoint covers */
+    /* Damage that cannot be attributed to a group: how often, and how many entries it cost at most.
+     */
+    uint64_t damages, lost_max;
+    RecordType damaged_type; /* of the last such record; 0 = not known */
+    /* Replay copies records here, so that a group that keeps one does not pin a whole segment. */
+    Shared *buffer;
+    size_t buffer_used;
+    JournalGroup
+        *last_group; /* of the last record; NULL after a catalog entry, which may delete it */
+} Replay;
+
+static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
+    Replay *replay = cookie;
+    if (replay->status != OK || (!replay->is_whole && log_is_complete(replay->store->log)))
+        return;
+    if (id == CHECKPOINT_REPLICAS) {
+        replay->has_replicas = true;
+        replay->status = replicas_load(replay->store, replay->recovery, state);
+        return;
+    }
+    if (replay->store->progress)
+        (void)atomic_count_add(&replay->store->progress->done, 1);
+    JournalGroup *group = replay->recovery->find(replay->recovery->cookie, id);
+    if (group == NULL || group->is_memory)
+        return;
+    Status status = group->ops->load(group, state);
+    if (status != OK) {
+        LOG_ERR("state in checkpoint not understood", "group=%u why=%s", id, status_text(status));
+        replay->status = status;
+        return;
+    }
+    group->index_loaded = group->index_last = group->index_applied = index;
+    replay->is_log_needed |= group->needs_log;
+    if (group->index_file)
+        checkpointer_keep_index_file(replay->store->checkpointer, id, group->index_file);
+}
+
+static const Record *copy_record(Replay *replay, const Record *record, Record *out_copy) {
+    size_t bytes = record->subject.len + record->headers.len + record->payload.len;
+    if (replay->buffer == NULL || shared_len(replay->buffer) - replay->buffer_used < bytes) {
+        shared_unref(replay->buffer);
+        replay->buffer = shared_new(bytes > REPLAY_BUFFER_BYTES ? bytes : REPLAY_BUFFER_BYTES);
+        replay->buffer_used = 0;
+    }
+    char *to = shared_bytes(replay->buffer) + replay->buffer_used;
+    replay->buffer_used += bytes;
+    *out_copy = *record;
+    /* They lie one after the other. */
+    if (bytes)
+        memcpy(to, record->subject.ptr, bytes);
+    out_copy->subject.ptr = to;
+    out_copy->headers.ptr = to + record->subject.len;
+    out_copy->payload.ptr = to + record->subject.len + record->headers.len;
+    return out_copy;
+}
+
+static void report_lost(Replay *replay, JournalGroup *group, const Record *record, LogPosition at) {
+    group->index_last = group->index_applied = group->index_read = record->index;
+    group->damages_seen = replay->damages;
+    if (group->ops->lost)
+        group->ops->lost(group, record, at);
+}
+
+/* The checkpoint holds this entry, and it follows the group's last record that was read. */
+static bool is_saved(const JournalGroup *group, const Record *record) {
+    return record->index <= group->index_loaded && record->index == group->index_read + 1;
+}
+
+/* record: the header of the damaged bytes, or NULL. It may name a group's next entry. */
+static void on_damage(Replay *replay, const Record *record, LogPosition at, uint64_t bytes) {
+    const JournalRecovery *recovery = replay->recovery;
+    Record untyped;
+    replay->has_damage |= at >= replay->floor;
+    replay->is_in_gap |= record == NULL;
+    if (record && !record_type_is_known((uint8_t)record->type)) {
+        untyped = *record;
+        untyped.type = 0; /* most likely a message */
+        record = &untyped;
+    }
+    if (recovery->damaged)
+        recovery->damaged(recovery->cookie, at, bytes);
+    JournalGroup *group = record ? recovery->find(recovery->cookie, record->group) : NULL;
+    if (group && (group->replica || group->awaited_replica) && record->index > group->index_loaded)
+        return; /* the entry is not skipped: replicas_check marks the replica as damaged */
+    if (group && !group->is_memory && record->index > group->index_loaded &&
+        record->index == group->index_last + 1) {
+        report_lost(replay, group, record, at);
+    } else if (group && record->type == RECORD_TRANSACTION &&
+               record->index <= group->index_loaded && group->ops->lost) {
+        group->ops->lost(group, record, at); /* its streams may not have it */
+    } else if (group && is_saved(group, record)) {
+        group->index_read = record->index;
+    } else {
+        replay->damages++;
+        replay->lost_max += record ? 1 : bytes / RECORD_HEADER_BYTES;
+        replay->damaged_type = record ? record->type : 0;
+    }
+    if (group && group->needs_log && group->ops->place_damaged &&
+        record->index <= group->index_loaded)
+        group->ops->place_damaged(group, record, at);
+}
+
+/* Reports the entries that are missing before record as lost, if there was damage since the group's
+ * last record. Without damage, the log refused them when the disk was full. */
+static void report_gap_lost(Replay *replay, JournalGroup *group, const Record *record) {
+    uint64_t count = record->index - group->index_last - 1;
+    if (group->index_last == 0 || count == 0 || group->damages_seen == replay->damages)
+        return;
+    if (count > replay->lost_max)
+        count = replay->lost_max;
+    Record lost = {.type = count == 1 ? replay->damaged_type : 0,
+                   .group = group->id,
+                   .index = record->index - count,
+                   .time_ns = record->time_ns};
+    RecordRef ref;
+    bool had_blob = record_ref_read(record, &ref) && !ref.place; /* before it */
+    for (; lost.index < record->index; lost.index++)
+        report_lost(replay, group,
+                    had_blob && lost.index + 1 == record->index
+                        ? &(Record){.type = RECORD_BLOB, .group = group->id, .index = lost.index}
+                        : &lost,
+                    0);
+    replay->damaged_type = 0;
+}
+
+/* Another version wrote the record. Recovery can neither apply nor skip it, and fails. */
+static void note_unknown(Replay *replay, const Record *record, LogPosition at) {
+    if (!replay->is_newer)
+        LOG_ERR("the log holds entries of another version", "type=%d place=%llx", (int)record->type,
+                (unsigned long long)at);
+    replay->is_newer = true;
+}
+
+static JournalGroup *group_of(Replay *replay, const Record *record) {
+    if (!replay->last_group || replay->last_group->id != record->group)
+        replay->last_group = replay->recovery->find(replay->recovery->cookie, record->group);
+    return replay->last_group;
+}
+
+static void on_soon(void *cookie, const Record *record, unsigned step) {
+    JournalGroup *group = group_of(cookie, record);
+    if (group && !group->is_memory && group->ops->soon && record->index > group->index_loaded)
+        group->ops->soon(group, record, step);
+}
+
+/* A replica's notes commute with entries: a note that the checkpoint covers changes nothing. */
+static void on_record_of_replica(Replay *replay, JournalGroup *group, const Record *record,
+                                 LogPosition at) {
+    /* The log may drop older records at any time; those that still count were appended again. */
+    bool is_old = at < replay->replicas_from;
+    bool is_own = record->type == RECORD_REPLICA || record->type == RECORD_FILL;
+    if (is_old && (is_own || !group->needs_log))
+        return;
+    if (!is_old && replica_replay(group->home->journal, group, record, at, at < replay->floor))
+        return;
+    bool is_note = record->term == 0 && record->index == 0;
+    if (!is_note)
+        group->index_read = record->index;
+    bool is_covered = at < replay->floor || group->index_read < group->index_loaded;
+    if (!is_note || (group->needs_log && is_covered)) {
+        if (group->needs_log && record->index <= group->index_loaded)
+            group->ops->place(group, record, at);
+        return;
+    }
+    Record copy;
+    record = copy_record(replay, record, &copy);
+    group->ops->apply(group, record, at, replay->buffer, NULL);
+}
+
+static void on_record(void *cookie, const Record *record, LogPosition at, uint64_t damaged_bytes) {
+    Replay *replay = cookie;
+    if (damaged_bytes) {
+        replay->last_group = NULL;
+        on_damage(replay, record, at, damaged_bytes);
+        return;
+    }
+    replay->has_damage |= replay->is_in_gap && at > replay->floor;
+    replay->is_in_gap = false;
+    replay->has_replica_records |= record->term || record->type == RECORD_REPLICA;
+    JournalGroup *group = group_of(replay, record);
+    if (record->group == CATALOG_GROUP)
+        replay->last_group = NULL;
+    if (group == NULL || group->is_memory)
+        return;
+    if (!record_type_is_known((uint8_t)record->type) || !replica_record_is_good(record) ||
+        (record->type == RECORD_BLOB && !record_blob_read(record, &(RecordBlob){0}))) {
+        note_unknown(replay, record, at);
+        return;
+    }
+    if (record->type == RECORD_REPLICA || group->replica || group->awaited_replica) {
+        if (!replica_skips(group, record, at))
+            on_record_of_replica(replay, group, record, at);
+        return;
+    }
+    group->index_read = record->index;
+    if (record->index <= group->index_loaded) {
+        if (group->needs_log || record->type == RECORD_TRANSACTION)
+            group->ops->place(group, record, at);
+        return;
+    }
+    if (record->index <= group->index_last)
+        return; /* a duplicate: it should not occur, and applying it would do harm */
+    report_gap_lost(replay, group, record);
+    group->damages_seen = replay->damages;
+    group->index_last = group->index_applied = record->index;
+    Record copy;
+    record = copy_record(replay, record, &copy);
+    group->ops->apply(group, record, at, replay->buffer, NULL);
+}
+
+void journal_note_index_file_lost(Journal *journal, JournalGroup *group) {
+    group->is_index_file_lost = true;
+    journal->store->is_index_file_lost = true;
+}
+
+static Status load_checkpoint(Replay *replay) {
+    JournalStore *store = replay->store;
+    uint64_t generation = 0;
+    LogPosition floor = 0;
+    unsigned damaged = 0;
+    replay->is_whole = true;
+    Status status = checkpoint_load(store->dir, log_cipher(store->log), on_state, replay,
+                                    &generation, &floor, &damaged, &replay->is_whole);
+    bool is_whole = replay->is_whole, is_complete = log_is_complete(store->log);
+    bool is_absent = status == ERR_NOT_FOUND;
+    if (status != OK && !is_absent)
+        return status;
+    bool has_more = is_complete || checkpoint_has_older(store->dir, generation);
+    has_more |= !is_whole && replay->has_replicas; /* on the other servers */
+    if (replay->status == ERR_CORRUPT && has_more) {
+        checkpoint_set_aside(store->dir,
+                             generation); /* the log or an older checkpoint has the same state */
+        return ERR_AGAIN;
+    }
+    if (replay->status != OK)
+        return replay->status;
+    if (store->is_index_file_lost && is_whole && checkpoint_has_older(store->dir, generation)) {
+        checkpoint_set_aside(store->dir, generation);
+        return ERR_AGAIN;
+    }
+    if (damaged)
+        buf_printf(&store->report->text, "damaged checkpoints set aside: %u\n", damaged);
+    bool is_lost = is_absent ? damaged || log_may_have_had_floor(store->log) : !is_whole;
+    if (is_lost && !is_complete) {
+        /* Recovery cannot tell which old records are live, so the log keeps them all. */
+        LOG_ERR("no whole checkpoint: log segments are kept until the store is repaired", "dir=%s",
+                store->dir);
+        log_keep_all(store->log);
+        checkpointer_disable(store->checkpointer);
+    }
+    if (!is_absent && is_whole) {
+        replay->floor = floor;
+        log_has_reached(store->log, floor);
+        replay->replicas_from = replay->has_replicas ? log_floor(store->log) : 0;
+        if (!replay->is_log_needed)
+            replay->from = replay->has_replicas ? replay->replicas_from : floor;
+    }
+    checkpointer_resume(store->checkpointer, generation, floor,
+                        damaged > 0 || replay->is_log_needed);
+    return OK;
+}
+
+/* No replica can heal without checkpoints, the store's id, or the catalog's list of members. The
+ * server joins its cluster with a new store instead. */
+static Status set_store_aside(const JournalStore *store) {
+    Buf aside = {0};
+    buf_printf(&aside, "%s.damaged.%lld", store->dir, (long long)(clock_wall_ns() / NS_PER_S));
+    Status status = disk_rename(store->dir, buf_text(&aside));
+    if (status == OK)
+        LOG_ERR("store set aside: the other servers fill a new one", "dir=%s", aside.ptr);
+    else
+        LOG_ERR("store cannot heal: move its files away and start the server again",
+                "dir=%s why=%s", store->dir, status_text(status));
+    buf_done(&aside);
+    return status == OK ? ERR_AGAIN : OK;
+}
+
+static bool has_witness_file(const JournalStore *store) {
+    WitnessFile file;
+    Status status = witness_file_read(store->dir, &file);
+    if (status == OK)
+        vec_done(&file.peers);
+    return status != ERR_NOT_FOUND;
+}
+
+/* A single server's store is kept in any state: nobody else can give it back. */
+static bool is_beyond_healing(const Replay *replay, StoreRole role) {
+    if (role == STORE_STRANGER || (role != STORE_MEMBER && replay->has_replica_records))
+        return true;
+    return checkpointer_is_disabled(replay->store->checkpointer) &&
+           (role != STORE_ALONE || has_witness_file(replay->store));
+}
+
+/* store_id: as it was known before the log was read. */
+static Status check_membership(Replay *replay, const uint8_t *store_id) {
+    const JournalStore *store = replay->store;
+    const JournalRecovery *recovery = replay->recovery;
+    if (store->journals[0].wire == NULL || recovery->role == NULL)
+        return OK;
+    StoreRole role = recovery->role(recovery->cookie);
+    /* SUPER was lost and is written anew: the catalog must look for itself among the members. */
+    if (role == STORE_STRANGER && memcmp(store_id, log_store_id(store->log), STORE_ID_BYTES) != 0)
+        return ERR_AGAIN;
+    if (!is_beyond_healing(replay, role))
+        return OK;
+    replay->has_damage = true;
+    return set_store_aside(store);
+}
+
+Status journal_store_recover(JournalStore *store, const JournalRecovery *recovery) {
+    Replay replay = {.store = store, .recovery = recovery};
+    uint8_t store_id[STORE_ID_BYTES];
+    memcpy(store_id, log_store_id(store->log), sizeof store_id);
+    journal_progress_enter(store->progress, STAGE_CHECKPOINT);
+    Status status = load_checkpoint(&replay);
+    journal_progress_enter(store->progress, STAGE_LOG);
+    if (status == OK) {
+        Buf text = store->report->text;
+        status = log_recover(store->log, replay.from, on_record, on_soon, &replay, store->report);
+        buf_append(&text, buf_slice(&store->report->text));
+        buf_done(&store->report->text);
+        store->report->text = text;
+    }
+    replay.has_damage |= replay.is_in_gap;
+    if (status == OK && replay.is_newer)
+        status = ERR_VERSION;
+    if (status == OK)
+        status = check_membership(&replay, store_id);
+    if (status == OK)
+        replay.has_damage |= witness_find_copy(store->witness);
+    for (unsigned i = 0; status == OK && i < store->all[0]->count; i++)
+        replicas_check(&store->journals[i], replay.has_damage);
+    witness_start(store, replay.has_damage);
+    shared_unref(replay.buffer);
+    journal_progress_enter(store->progress, STAGE_STARTING);
+    return status;
+}
