@@ -1,22 +1,16 @@
-/* Creation and change of consumers, from the request to the applied entry.
+/* Decides requests to create, update, pause or delete a consumer; consumer_put.c carries them out.
  *
- * The payload of RECORD_CONSUMER_PUT is {"op":"create"|"update"|"pause","created":<unix
- * ns>,"config":{...}}. A creation or an update is decided when it is requested. Where another one
- * in flight could change the verdict (the same name, a limit on consumers, a work queue), it waits
- * until that one is applied. */
-#include "base/limits.h"
-#include "base/log.h"
+ * The leader decides a request when it arrives. Where another one in flight could change the
+ * verdict (the same name, a limit on consumers, a work queue), the request waits until that one is
+ * applied. */
 #include "base/nuid.h"
-#include "io/clock.h"
 #include "jetstream/config/pattern_clash.h"
 #include "jetstream/consumer/consumer.h"
-#include "jetstream/consumer/consumer_delta.h"
+#include "jetstream/consumer/consumer_put.h"
 #include "jetstream/consumer/consumer_tier.h"
 #include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/start_search.h"
 #include "jetstream/message/stream_subjects.h"
-#include "proto/json.h"
-#include "proto/subject.h"
 #include "proto/timefmt.h"
 
 enum { GENERATED_NAME_LEN = 8 };
@@ -41,9 +35,6 @@ typedef struct Creating {
     uint16_t name_len;
     char name[];
 } Creating;
-
-typedef enum PutKind { PUT_CREATE, PUT_UPDATE, PUT_PAUSE } PutKind;
-static const Slice put_words[] = {LIT("create"), LIT("update"), LIT("pause")};
 
 static Slice draft_name(const ConsumerDraft *draft) {
     return slice_from(draft->name, draft->name_len);
@@ -71,45 +62,16 @@ static void draft_fail(ConsumerDraft *draft, ApiError error) {
     draft_free(draft);
 }
 
-/* Kept in the log: what work queues and interest streams have depends on what their consumers
- * wanted and acknowledged, whoever these are. */
+/* Work queues and interest streams log all consumers, as their acks decide which messages stay. */
 bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config) {
     const Stream *stream = set->stream;
     if (stream->config->retention != RETENTION_LIMITS)
         return !stream->group.is_memory || stream->is_replicated;
-    if (stream->is_replicated) /* others end with the server that leads, and are made anew */
+    if (stream->is_replicated) /* other consumers end with their leader, and clients create them
+                                  again */
         return !config->direct &&
                (!config->mem_storage || config->durable_name.len > 0 || config->num_replicas > 1);
     return !stream->group.is_memory && !config->direct && !config->mem_storage;
-}
-
-static void propose_put(ConsumerSet *set, PutKind kind, Slice name, const ConsumerConfig *config,
-                        int64_t created_ns, ApiCall *call) {
-    Buf payload = {0};
-    buf_printf(&payload,
-               "{\"op\":\"%.*s\",\"created\":%lld,\"config\":", SLICE_ARG(put_words[kind]),
-               (long long)created_ns);
-    consumer_config_write(&payload, config, false);
-    buf_append_char(&payload, '}');
-    ConsumerProposal proposal = {
-        .type = RECORD_CONSUMER_PUT, .name = name, .payload = buf_slice(&payload), .call = call};
-    stream_propose_consumer(set->stream, &proposal);
-    buf_done(&payload);
-}
-
-/* A consumer begins: answers call (may be NULL). */
-static void install(ConsumerSet *set, const ConsumerConfig *config,
-                    const ConsumerCreation *creation, ApiCall *call) {
-    Consumer *consumer = consumer_new(set, config, creation);
-    if (!set->is_started)
-        return;
-    consumer_start(consumer, false);
-    if (call)
-        consumer_reply_info(consumer, call);
-    consumer_advise_action(consumer, true);
-    consumer_advise_leader(consumer);
-    if (consumer->is_paused)
-        consumer_advise_pause(consumer);
 }
 
 /* The consumers of mirrors and sources count against no limit, and share a work queue with any
@@ -145,9 +107,9 @@ static ApiError check_unique(ConsumerSet *set, Consumer *self, const ConsumerCon
     return API_OK;
 }
 
-/* How many more like config the stream may have. Exact only near a limit, where it takes
- * O(consumers). Its own limit (or the server's, where there is no other) counts all of its
- * consumers, the account's those of one tier. */
+/* How many more consumers like config the stream may have. Exact only near a limit, where it takes
+ * O(consumers). The stream's limit (or the server's, where there is no other) counts all of its
+ * consumers; the account's counts those of one tier. */
 static int64_t consumers_left(const ConsumerSet *set, const ConsumerConfig *config) {
     const Stream *stream = set->stream;
     const JetStreamOptions *options = stream->js->options;
@@ -206,25 +168,12 @@ static ApiError check_existing(ConsumerSet *set, Consumer *consumer, const Consu
     return API_OK;
 }
 
-/* Ephemerals have one. Like nats-server, a cluster gives it before it compares a repeated create
- * with the consumer, and a single server afterwards, so that it finds the two different. */
-static void set_threshold(ConsumerConfig *config, bool is_durable) {
+/* An ephemeral consumer gets a default inactive_threshold. Like nats-server, a cluster sets it
+ * before it compares a repeated create with the consumer; a single server sets it afterwards, and
+ * so finds the two different. */
+static void set_default_threshold(ConsumerConfig *config, bool is_durable) {
     if (!is_durable && config->inactive_threshold_ns == 0)
         config->inactive_threshold_ns = CONSUMER_EPHEMERAL_THRESHOLD_NS;
-}
-
-/* A sourcing consumer begins anew behind what it acknowledged, and must have the answer before the
- * first message. */
-static void take_change(Consumer *consumer, const ConsumerConfig *config) {
-    consumer_will_change(consumer);
-    if (!config->sourcing) {
-        consumer_change(consumer, config);
-        return;
-    }
-    consumer->is_pumping = true;
-    consumer_change(consumer, config);
-    consumer_reset(consumer, consumer->floor.sseq + 1);
-    consumer->is_pumping = false;
 }
 
 static size_t creating_links(const Creating *creating) {
@@ -265,13 +214,13 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
     if (config->name.len == 0) /* as it was created */
         config->name = old.name;
     if (jetstream_is_clustered(set->stream->js))
-        set_threshold(config, consumer->is_durable);
+        set_default_threshold(config, consumer->is_durable);
     ApiError error = check_existing(set, consumer, draft, &old);
     if (api_failed(error)) {
         draft_fail(draft, error);
         return;
     }
-    set_threshold(config, consumer->is_durable);
+    set_default_threshold(config, consumer->is_durable);
     bool is_same = consumer_config_equal(config, &old);
     if (!is_same && set->stream->is_replicated && consumer_set_logs(set, config))
         consumer_enter_log(consumer); /* it may ask for replicas only now */
@@ -280,13 +229,13 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
         note_creating(set, config, draft_name(draft))->is_reset = config->sourcing;
         if (config->sourcing)
             consumer_need_delta(consumer)->resets++;
-        propose_put(set, PUT_UPDATE, consumer_name(consumer), config, consumer->created_ns,
-                    draft->call);
+        consumer_set_propose_put(set, PUT_UPDATE, consumer_name(consumer), config,
+                                 consumer->created_ns, draft->call);
         draft_free(draft);
         return;
     }
     if (!is_same)
-        take_change(consumer, config);
+        consumer_take_change(consumer, config);
     if (consumer->is_paused)
         consumer_advise_pause(consumer);
     consumer_reply_info(consumer, draft->call);
@@ -299,11 +248,11 @@ static void begin_creation(ConsumerSet *set, const ConsumerConfig *config, Slice
     ConsumerCreation creation = {name, consumer_set_logs(set, config),
                                  jetstream_now_ns(set->stream->js), initial};
     if (!creation.is_logged) {
-        install(set, config, &creation, call);
+        consumer_set_install(set, config, &creation, call);
         return;
     }
     (void)note_creating(set, config, name);
-    propose_put(set, PUT_CREATE, name, config, creation.created_ns, call);
+    consumer_set_propose_put(set, PUT_CREATE, name, config, creation.created_ns, call);
 }
 
 /* Takes draft. */
@@ -313,12 +262,12 @@ static void put_new(ConsumerSet *set, ConsumerDraft *draft) {
         draft_fail(draft, error);
         return;
     }
-    set_threshold(draft->config, draft->config->durable_name.len > 0);
+    set_default_threshold(draft->config, draft->config->durable_name.len > 0);
     begin_creation(set, draft->config, draft_name(draft), draft->initial, draft->call);
     draft_free(draft);
 }
 
-static bool is_there(void *cookie, FilterNode *node) {
+static bool has_slots(void *cookie, FilterNode *node) {
     (void)cookie;
     return node->slots.len > 0;
 }
@@ -326,17 +275,17 @@ static bool is_there(void *cookie, FilterNode *node) {
 static bool overlaps_one_in_flight(ConsumerSet *set, const ConsumerConfig *config) {
     if (config->filter_count == 0)
         return set->in_flight.links > 0;
-    return patterns_overlap_index(config->filters, config->filter_count, &set->in_flight, is_there,
+    return patterns_overlap_index(config->filters, config->filter_count, &set->in_flight, has_slots,
                                   NULL);
 }
 
 /* The limit on consumers is not reached, but would be with those in flight. */
-static bool is_on_the_brink(const ConsumerSet *set, const ConsumerConfig *config) {
+static bool may_reach_limit(const ConsumerSet *set, const ConsumerConfig *config) {
     int64_t left = consumers_left(set, config);
     return left > 0 && (int64_t)set->creating.len >= left;
 }
 
-/* Whether what is in flight may change what to say to the draft. */
+/* Whether entries in flight may change the verdict on the draft. */
 static bool must_wait(ConsumerSet *set, const ConsumerDraft *draft, const Consumer *existing) {
     const StreamConfig *stream = set->stream->config;
     if (existing && existing->is_deleting)
@@ -347,7 +296,7 @@ static bool must_wait(ConsumerSet *set, const ConsumerDraft *draft, const Consum
         return true;
     if (!draft->config)
         return false;
-    return (!existing && is_on_the_brink(set, draft->config)) ||
+    return (!existing && may_reach_limit(set, draft->config)) ||
            (stream->retention == RETENTION_WORKQUEUE && overlaps_one_in_flight(set, draft->config));
 }
 
@@ -356,8 +305,8 @@ static void on_searched(void *set) {
     consumer_set_run_drafts(set);
 }
 
-/* Finds in steps what the consumer will ask the stream. False: that goes on. One that is logged
- * does so when its entry is applied. */
+/* Searches the stream in steps for what the consumer needs at its start. False: the search goes on.
+ * A logged consumer searches when its entry is applied. */
 static bool prepare(ConsumerSet *set, ConsumerDraft *draft, const Consumer *existing) {
     bool is_logged = existing ? existing->is_logged : consumer_set_logs(set, draft->config);
     if (!existing && !draft->initial && !draft->search)
@@ -430,7 +379,7 @@ void consumer_set_drop_drafts(ConsumerSet *set, bool has_answers) {
     map_done(&set->creating);
 }
 
-/* Eight characters that nobody here has. */
+/* Eight characters that no consumer of the stream has as its name. */
 static Slice generate_name(ConsumerSet *set, char *text) {
     Slice name = slice_from(text, GENERATED_NAME_LEN);
     do
@@ -509,171 +458,9 @@ void consumer_set_pause(ConsumerSet *set, Slice name, int64_t until_ns, ApiCall 
     config.has_pause_until = until_ns != TIME_ZERO;
     config.pause_until_ns = until_ns;
     if (consumer->is_logged) {
-        propose_put(set, PUT_PAUSE, name, &config, consumer->created_ns, call);
+        consumer_set_propose_put(set, PUT_PAUSE, name, &config, consumer->created_ns, call);
         return;
     }
     consumer_take_pause(consumer, &config);
     consumer_reply_pause(consumer, call);
-}
-
-void consumer_take_pause(Consumer *consumer, const ConsumerConfig *with) {
-    consumer_will_change(consumer);
-    ConsumerConfig config = consumer_whole_config(consumer);
-    ConsumerOptions *old = consumer->options;
-    config.has_pause_until = with->has_pause_until;
-    config.pause_until_ns = with->pause_until_ns;
-    consumer_config_set_level(&config, consumer->home->turn);
-    consumer->options = consumer_options_take(&consumer->set->options, &config);
-    consumer_options_release(&consumer->set->options, old);
-    if (!consumer->is_started)
-        return;
-    consumer_refresh_pause(consumer);
-    consumer_advise_pause(consumer);
-    consumer_pump_soon(consumer);
-}
-
-/* What RECORD_CONSUMER_PUT says. */
-typedef struct Put {
-    PutKind kind;
-    int64_t created_ns;
-    ConsumerConfig *config;
-} Put;
-
-static Status parse_kind(Slice value, PutKind *out_kind) {
-    for (size_t i = 0; i < sizeof put_words / sizeof put_words[0]; i++)
-        if (value.len == put_words[i].len + 2 &&
-            slice_equal(slice_from(value.ptr + 1, value.len - 2), put_words[i])) {
-            *out_kind = (PutKind)i;
-            return OK;
-        }
-    return ERR_CORRUPT;
-}
-
-static Status parse_put(Slice payload, Put *out_put) {
-    Put put = {0};
-    Slice key, value;
-    Status status = json_check(payload, &(size_t){0}, false, NULL);
-    for (size_t at = 0; status == OK && json_next_member(payload, &at, &key, &value);) {
-        if (slice_equal(key, LIT("op")))
-            status = parse_kind(value, &put.kind);
-        else if (slice_equal(key, LIT("created")))
-            status = slice_parse_i64(value, &put.created_ns);
-        else if (slice_equal(key, LIT("config")) && put.config == NULL)
-            status = consumer_config_parse_stored(value, &put.config);
-    }
-    if (status == OK && put.config == NULL)
-        status = ERR_CORRUPT;
-    if (status != OK) {
-        consumer_config_free(put.config);
-        return status;
-    }
-    *out_put = put;
-    return OK;
-}
-
-/* An entry that waits for a search. */
-typedef struct PreparedPut {
-    uint64_t index;
-    ConsumerConfig *config;
-    Search *search;
-} PreparedPut;
-
-static void prepare_put(ConsumerSet *set, const Record *record) {
-    const ConsumerSet *serving = set->stream->serving;
-    Put put;
-    if (parse_put(record->payload, &put) != OK)
-        return;
-    const Consumer *existing = consumer_set_find(serving, record->subject);
-    set->prepared->config = put.config;
-    if (put.kind == (existing ? PUT_UPDATE : PUT_CREATE))
-        set->prepared->search = start_search_begin(serving, existing, put.config, NULL, NULL);
-}
-
-/* Only entries change the consumers of this set, so the filters outlive the search. */
-static void prepare_reset(ConsumerSet *set, const Record *record) {
-    const Consumer *consumer = consumer_set_find(set, record->subject);
-    DeltaReader reader = delta_read(record->payload);
-    DeltaOp op;
-    if (consumer && consumer->is_logged && delta_next(&reader, &op) && op.kind == DELTA_RESET)
-        set->prepared->search = start_search_reset(consumer, op.sseq);
-}
-
-bool consumer_set_prepare(ConsumerSet *set, const Record *record) {
-    if (set->prepared && set->prepared->index == record->index)
-        return search_is_done(set->prepared->search);
-    consumer_set_forget_prepared(set);
-    if (!stream_is_large(set->stream))
-        return true;
-    set->prepared = mem_zalloc(sizeof *set->prepared);
-    set->prepared->index = record->index;
-    if (record->type == RECORD_CONSUMER_PUT)
-        prepare_put(set, record);
-    else
-        prepare_reset(set, record);
-    return search_is_done(set->prepared->search);
-}
-
-void consumer_set_forget_prepared(ConsumerSet *set) {
-    if (set->prepared == NULL)
-        return;
-    search_free(set->prepared->search);
-    consumer_config_free(set->prepared->config);
-    mem_free(set->prepared);
-    set->prepared = NULL;
-}
-
-/* Every case answers call, which is NULL in recovery. */
-static void apply_put(ConsumerSet *set, Slice name, const Put *put, ApiCall *call,
-                      bool is_recovery) {
-    Consumer *consumer = consumer_set_find(set, name);
-    if (put->kind == PUT_CREATE) {
-        ConsumerCreation creation = {name, consumer_set_logs(set, put->config), put->created_ns,
-                                     NULL};
-        if (consumer == NULL && (creation.is_logged || !is_recovery))
-            install(set, put->config, &creation, call);
-        else if (call && consumer)
-            consumer_reply_info(consumer, call);
-        return;
-    }
-    if (consumer == NULL) {
-        if (call)
-            api_reply_error(call, api_error(JSConsumerNotFoundErr));
-        return;
-    }
-    if (put->kind == PUT_PAUSE) {
-        consumer_take_pause(consumer, put->config);
-        if (call)
-            consumer_reply_pause(consumer, call);
-        return;
-    }
-    put->config->has_pause_until = consumer_config(consumer)->has_pause_until;
-    put->config->pause_until_ns = consumer_config(consumer)->pause_until_ns;
-    consumer_config_set_level(put->config, put->config->arena);
-    take_change(consumer, put->config);
-    if (consumer->is_paused)
-        consumer_advise_pause(consumer);
-    if (call)
-        consumer_reply_info(consumer, call);
-}
-
-void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *call,
-                            bool is_recovery) {
-    Put put;
-    Status status = parse_put(record->payload, &put);
-    if (status == OK && (record->subject.len == 0 || record->subject.len > LIMIT_NAME_BYTES)) {
-        consumer_config_free(put.config);
-        status = ERR_CORRUPT;
-    }
-    if (status != OK) {
-        LOG_ERR("consumer entry not understood", "stream=%.*s consumer=%.*s status=%s",
-                SLICE_ARG(stream_name(set->stream)), SLICE_ARG(record->subject),
-                status_text(status));
-        if (call)
-            api_reply_error(call, api_error(JSInsufficientResourcesErr));
-    } else {
-        apply_put(set, record->subject, &put, call, is_recovery);
-        consumer_config_free(put.config);
-    }
-    consumer_set_end_put(set, record);
-    consumer_set_run_drafts(set);
 }

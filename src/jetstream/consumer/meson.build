@@ -16,6 +16,7 @@ jetstream_sources += files(
   'consumer_limits.c',
   'consumer_options.c',
   'consumer_pump.c',
+  'consumer_put.c',
   'consumer_set.c',
   'consumer_sourcing.c',
   'consumer_state.c',

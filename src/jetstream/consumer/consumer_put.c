@@ -1,0 +1,214 @@
+#include "jetstream/consumer/consumer_put.h"
+
+#include "base/limits.h"
+#include "base/log.h"
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_delta.h"
+#include "jetstream/consumer/start_search.h"
+#include "proto/json.h"
+
+static const Slice put_words[] = {LIT("create"), LIT("update"), LIT("pause")};
+
+void consumer_set_propose_put(ConsumerSet *set, PutKind kind, Slice name,
+                              const ConsumerConfig *config, int64_t created_ns, ApiCall *call) {
+    Buf payload = {0};
+    buf_printf(&payload,
+               "{\"op\":\"%.*s\",\"created\":%lld,\"config\":", SLICE_ARG(put_words[kind]),
+               (long long)created_ns);
+    consumer_config_write(&payload, config, false);
+    buf_append_char(&payload, '}');
+    ConsumerProposal proposal = {
+        .type = RECORD_CONSUMER_PUT, .name = name, .payload = buf_slice(&payload), .call = call};
+    stream_propose_consumer(set->stream, &proposal);
+    buf_done(&payload);
+}
+
+void consumer_set_install(ConsumerSet *set, const ConsumerConfig *config,
+                          const ConsumerCreation *creation, ApiCall *call) {
+    Consumer *consumer = consumer_new(set, config, creation);
+    if (!set->is_started)
+        return;
+    consumer_start(consumer, false);
+    if (call)
+        consumer_reply_info(consumer, call);
+    consumer_advise_action(consumer, true);
+    consumer_advise_leader(consumer);
+    if (consumer->is_paused)
+        consumer_advise_pause(consumer);
+}
+
+/* A sourcing consumer restarts behind its ack floor. is_pumping holds its messages back, as the
+ * reply must come first. */
+void consumer_take_change(Consumer *consumer, const ConsumerConfig *config) {
+    consumer_will_change(consumer);
+    if (!config->sourcing) {
+        consumer_change(consumer, config);
+        return;
+    }
+    consumer->is_pumping = true;
+    consumer_change(consumer, config);
+    consumer_reset(consumer, consumer->floor.sseq + 1);
+    consumer->is_pumping = false;
+}
+
+void consumer_take_pause(Consumer *consumer, const ConsumerConfig *with) {
+    consumer_will_change(consumer);
+    ConsumerConfig config = consumer_whole_config(consumer);
+    ConsumerOptions *old = consumer->options;
+    config.has_pause_until = with->has_pause_until;
+    config.pause_until_ns = with->pause_until_ns;
+    consumer_config_set_level(&config, consumer->home->turn);
+    consumer->options = consumer_options_take(&consumer->set->options, &config);
+    consumer_options_release(&consumer->set->options, old);
+    if (!consumer->is_started)
+        return;
+    consumer_refresh_pause(consumer);
+    consumer_advise_pause(consumer);
+    consumer_pump_soon(consumer);
+}
+
+/* A parsed entry. */
+typedef struct Put {
+    PutKind kind;
+    int64_t created_ns;
+    ConsumerConfig *config;
+} Put;
+
+static Status parse_kind(Slice value, PutKind *out_kind) {
+    for (size_t i = 0; i < sizeof put_words / sizeof put_words[0]; i++)
+        if (value.len == put_words[i].len + 2 &&
+            slice_equal(slice_from(value.ptr + 1, value.len - 2), put_words[i])) {
+            *out_kind = (PutKind)i;
+            return OK;
+        }
+    return ERR_CORRUPT;
+}
+
+static Status parse_put(Slice payload, Put *out_put) {
+    Put put = {0};
+    Slice key, value;
+    Status status = json_check(payload, &(size_t){0}, false, NULL);
+    for (size_t at = 0; status == OK && json_next_member(payload, &at, &key, &value);) {
+        if (slice_equal(key, LIT("op")))
+            status = parse_kind(value, &put.kind);
+        else if (slice_equal(key, LIT("created")))
+            status = slice_parse_i64(value, &put.created_ns);
+        else if (slice_equal(key, LIT("config")) && put.config == NULL)
+            status = consumer_config_parse_stored(value, &put.config);
+    }
+    if (status == OK && put.config == NULL)
+        status = ERR_CORRUPT;
+    if (status != OK) {
+        consumer_config_free(put.config);
+        return status;
+    }
+    *out_put = put;
+    return OK;
+}
+
+/* An entry that waits for a search. */
+typedef struct PreparedPut {
+    uint64_t index;
+    ConsumerConfig *config;
+    Search *search;
+} PreparedPut;
+
+static void prepare_put(ConsumerSet *set, const Record *record) {
+    const ConsumerSet *serving = set->stream->serving;
+    Put put;
+    if (parse_put(record->payload, &put) != OK)
+        return;
+    const Consumer *existing = consumer_set_find(serving, record->subject);
+    set->prepared->config = put.config;
+    if (put.kind == (existing ? PUT_UPDATE : PUT_CREATE))
+        set->prepared->search = start_search_begin(serving, existing, put.config, NULL, NULL);
+}
+
+/* Only entries change the consumers of this set, so the filters outlive the search. */
+static void prepare_reset(ConsumerSet *set, const Record *record) {
+    const Consumer *consumer = consumer_set_find(set, record->subject);
+    DeltaReader reader = delta_read(record->payload);
+    DeltaOp op;
+    if (consumer && consumer->is_logged && delta_next(&reader, &op) && op.kind == DELTA_RESET)
+        set->prepared->search = start_search_reset(consumer, op.sseq);
+}
+
+bool consumer_set_prepare(ConsumerSet *set, const Record *record) {
+    if (set->prepared && set->prepared->index == record->index)
+        return search_is_done(set->prepared->search);
+    consumer_set_forget_prepared(set);
+    if (!stream_is_large(set->stream))
+        return true;
+    set->prepared = mem_zalloc(sizeof *set->prepared);
+    set->prepared->index = record->index;
+    if (record->type == RECORD_CONSUMER_PUT)
+        prepare_put(set, record);
+    else
+        prepare_reset(set, record);
+    return search_is_done(set->prepared->search);
+}
+
+void consumer_set_forget_prepared(ConsumerSet *set) {
+    if (set->prepared == NULL)
+        return;
+    search_free(set->prepared->search);
+    consumer_config_free(set->prepared->config);
+    mem_free(set->prepared);
+    set->prepared = NULL;
+}
+
+/* Every case answers call, which is NULL in recovery. */
+static void apply_put(ConsumerSet *set, Slice name, const Put *put, ApiCall *call,
+                      bool is_recovery) {
+    Consumer *consumer = consumer_set_find(set, name);
+    if (put->kind == PUT_CREATE) {
+        ConsumerCreation creation = {name, consumer_set_logs(set, put->config), put->created_ns,
+                                     NULL};
+        if (consumer == NULL && (creation.is_logged || !is_recovery))
+            consumer_set_install(set, put->config, &creation, call);
+        else if (call && consumer)
+            consumer_reply_info(consumer, call);
+        return;
+    }
+    if (consumer == NULL) {
+        if (call)
+            api_reply_error(call, api_error(JSConsumerNotFoundErr));
+        return;
+    }
+    if (put->kind == PUT_PAUSE) {
+        consumer_take_pause(consumer, put->config);
+        if (call)
+            consumer_reply_pause(consumer, call);
+        return;
+    }
+    put->config->has_pause_until = consumer_config(consumer)->has_pause_until;
+    put->config->pause_until_ns = consumer_config(consumer)->pause_until_ns;
+    consumer_config_set_level(put->config, put->config->arena);
+    consumer_take_change(consumer, put->config);
+    if (consumer->is_paused)
+        consumer_advise_pause(consumer);
+    if (call)
+        consumer_reply_info(consumer, call);
+}
+
+void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *call,
+                            bool is_recovery) {
+    Put put;
+    Status status = parse_put(record->payload, &put);
+    if (status == OK && (record->subject.len == 0 || record->subject.len > LIMIT_NAME_BYTES)) {
+        consumer_config_free(put.config);
+        status = ERR_CORRUPT;
+    }
+    if (status != OK) {
+        LOG_ERR("consumer entry not understood", "stream=%.*s consumer=%.*s status=%s",
+                SLICE_ARG(stream_name(set->stream)), SLICE_ARG(record->subject),
+                status_text(status));
+        if (call)
+            api_reply_error(call, api_error(JSInsufficientResourcesErr));
+    } else {
+        apply_put(set, record->subject, &put, call, is_recovery);
+        consumer_config_free(put.config);
+    }
+    consumer_set_end_put(set, record);
+    consumer_set_run_drafts(set);
+}

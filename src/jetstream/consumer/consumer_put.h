@@ -1,0 +1,18 @@
+/* RECORD_CONSUMER_PUT: the entry that creates, updates or pauses a consumer, and its effects. A
+ * consumer that is not logged gets the same effects without an entry.
+ *
+ * The payload is {"op":"create"|"update"|"pause","created":<unix ns>,"config":{...}}. */
+#pragma once
+
+#include "jetstream/consumer/consumer.h"
+
+typedef enum PutKind { PUT_CREATE, PUT_UPDATE, PUT_PAUSE } PutKind;
+
+/* Appends the entry. Takes call, which may be NULL. */
+void consumer_set_propose_put(ConsumerSet *set, PutKind kind, Slice name,
+                              const ConsumerConfig *config, int64_t created_ns, ApiCall *call);
+/* Creates the consumer. In a started set it also starts it and answers call, which may be NULL. */
+void consumer_set_install(ConsumerSet *set, const ConsumerConfig *config,
+                          const ConsumerCreation *creation, ApiCall *call);
+/* Gives the consumer an updated config. */
+void consumer_take_change(Consumer *consumer, const ConsumerConfig *config);
