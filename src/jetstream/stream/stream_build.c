@@ -19,7 +19,7 @@ enum {
     TAKE_BACK_STEP = 8,    /* buckets of subjects */
     CONSUMERS_MANY = 128,  /* more are not saved in one turn */
 };
-/* A number beside a subject that was set aside: none of its messages is in the index file. */
+/* The ordinal of a frozen subject that has no message in the index file. */
 #define NOT_NAMED UINT32_MAX
 
 /* PHASE_SAVING: the consumers. */
@@ -27,7 +27,7 @@ typedef enum Phase { PHASE_SAVING, PHASE_WRITING, PHASE_CATCHING_UP, PHASE_TAKIN
 
 struct StreamBuild {
     OffloadJob job; /* first */
-    Stream *stream; /* NULL: it went */
+    Stream *stream; /* NULL: it was deleted or stopped */
     GroupFreeze *freeze;
     const StateSaver *saver;
     unsigned refs; /* the stream's or the writer's, and those of remains */
@@ -37,12 +37,13 @@ struct StreamBuild {
     char *dir, *path;
     const struct AtomicCount *is_hurried;
     const Cipher *cipher;
-    bool is_void;        /* all messages went: the index file is of use for the checkpoint only */
+    bool is_void; /* the stream lost all messages meanwhile: only the checkpoint uses the index file
+                   */
     bool has_index_file; /* false: only the consumers need more than a turn */
     Buf tail;            /* of the state */
 
-    /* As of the moment. */
-    uint64_t cut; /* messages below it */
+    /* The snapshot. */
+    uint64_t cut; /* the file holds the messages below this sequence */
     MsgAside *aside;
     SubjectIndex *subjects;
     const IndexFile *base;
@@ -51,29 +52,29 @@ struct StreamBuild {
     IndexFileSegment *base_segments;
     size_t base_segment_count;
     VEC(IndexFileSize) resized;
-    Map64 moved; /* those of base that lie elsewhere: the base's frozen ones */
+    Map64 moved; /* messages of base that the cleaner moved: the base's frozen map */
     bool owns_moved;
     VEC(IndexFileDue) dues;
 
     /* While it is written. */
-    bool is_ordered;         /* somebody lists the subjects */
+    bool is_ordered;         /* the stream keeps its subjects sorted, for listing */
     VEC(uint64_t) heap_seqs; /* messages that are no records */
     VEC(uint32_t) names;     /* ids of subjects */
 
-    /* What the stream shall stand on, and how far it knows what happened meanwhile. */
+    /* The new base, and how many of the changes since the snapshot it has. */
     MsgBase *next;
     SubjectBase *next_subjects;
     size_t heap_at, moved_at, removed_at, edited_at, dead_at, taken_at;
     Buf text;
 
-    /* Until all is back. */
+    /* Progress of PHASE_TAKING_BACK. */
     size_t back_at;
     uint64_t back_page;
     bool are_subjects_back;
 
     uint64_t slice_ended_ns;
 
-    /* What the stream stood on. */
+    /* The base that was replaced. */
     MsgBase *old;
     SubjectBase *old_subjects;
 };
@@ -104,7 +105,7 @@ static void build_free(StreamBuild *build) {
     mem_free(build->path);
 }
 
-static void free_index_files(OffloadJob *job) {
+static void free_offloaded(OffloadJob *job) {
     build_free((StreamBuild *)job);
     mem_free(job);
     process_trim_memory();
@@ -118,7 +119,7 @@ StreamBuild *stream_build_ref(StreamBuild *build) {
 void stream_build_unref(StreamBuild *build, Worker *home, Offload *offload) {
     if (--build->refs)
         return;
-    build->job = (OffloadJob){.run = free_index_files, .home = home};
+    build->job = (OffloadJob){.run = free_offloaded, .home = home};
     if (offload) {
         offload_submit(offload, &build->job);
         return;
@@ -144,7 +145,7 @@ static void finish_and_free(StreamBuild *build, Status status) {
     stream_build_unref(build, home, offload);
 }
 
-/* ---- the moment ---- */
+/* ---- the snapshot ---- */
 
 static int by_resized_seq(const void *a, const void *b) {
     uint64_t x = ((const IndexFileSize *)a)->seq, y = ((const IndexFileSize *)b)->seq;
@@ -179,7 +180,7 @@ static void copy_dues(StreamBuild *build, const TtlQueue *ttls) {
             vec_push(&build->dues, ((IndexFileDue){ttls->heap[i].seq, ttls->heap[i].due_ns}));
 }
 
-static bool is_worth_it(const Stream *stream, uint64_t cut) {
+static bool needs_index_file(const Stream *stream, uint64_t cut) {
     const MsgIndex *index = stream->index;
     const MsgBase *base = index->base;
     uint64_t end = msg_index_base_end(index);
@@ -194,7 +195,7 @@ static bool is_worth_it(const Stream *stream, uint64_t cut) {
     return changed > journal_inline_max(stream->js->journal);
 }
 
-/* The few above the cut stay: their subjects too. */
+/* The few messages above the cut stay on the heap, and so must their subjects. */
 static void keep_subjects_above(Stream *stream, uint64_t cut) {
     MsgScan scan;
     uint64_t seq;
@@ -241,7 +242,7 @@ static void begin_index_file(StreamBuild *build, uint64_t cut) {
 bool stream_build_begin(Stream *stream, GroupFreeze *freeze, const StateSaver *saver) {
     StreamParts *parts = stream->parts;
     uint64_t cut = (stream->state.last_seq + 1) / MSG_PAGE_SLOTS * MSG_PAGE_SLOTS;
-    bool wants_index_file = !stream->unseen && is_worth_it(stream, cut);
+    bool wants_index_file = !stream->unseen && needs_index_file(stream, cut);
     if (parts->build ||
         (!wants_index_file && consumer_set_count(stream->consumers) <= CONSUMERS_MANY))
         return false;
@@ -288,7 +289,7 @@ static void clear_numbers(void *cookie, const SubjectId *ids, size_t count) {
         *subject_entry_number(entry_of(build, ids[i])) = NOT_NAMED;
 }
 
-/* Names the subjects that have messages below the cut. */
+/* Lists the subjects that have messages below the cut. */
 static void name_subjects(StreamBuild *build) {
     IndexFileFill *page = mem_alloc(sizeof *page);
     const MsgSlot *slots[MSG_PAGE_SLOTS];
@@ -416,7 +417,7 @@ static void on_written(Worker *here, OffloadJob *job) {
 
 /* ---- slices ---- */
 
-/* Where turns are long since much comes in, the slices are too: else it would never end. */
+/* Under load a slice grows with the turns between slices, or the build would never catch up. */
 typedef struct TimeSlice {
     uint64_t began_ns, most_ns;
     unsigned left;
@@ -466,8 +467,8 @@ static void carry_removal(StreamBuild *build, uint64_t seq) {
         msg_base_remove(build->next, page, seq % MSG_PAGE_SLOTS);
 }
 
-/* What the index file cannot say of a message: its flags and the one behind it as they are now,
- * that it lies on the heap. */
+/* Copies what the index file lacks of a message: its current flags, the next message of its
+ * subject, and its place if it is on the heap. */
 static void carry_edit(StreamBuild *build, uint64_t seq) {
     size_t page;
     const MsgSlot *slot = msg_index_get(build->stream->index, seq);
@@ -480,8 +481,8 @@ static void carry_edit(StreamBuild *build, uint64_t seq) {
         edit->place = slot->place;
 }
 
-/* A subject was taken over: what the index file says of it counts no longer, nor that its last
- * message there is followed by none. */
+/* The subject changed since the snapshot: the heap's entry replaces the file's, and its last
+ * message in the file may have a successor. */
 static void carry_subject(StreamBuild *build, SubjectId id) {
     uint32_t ordinal;
     IndexFileSubject state;
@@ -505,7 +506,7 @@ static void carry_subject(StreamBuild *build, SubjectId id) {
 static bool carry_one(StreamBuild *build) {
     const MsgAside *aside = build->aside;
     const SubjectIdList *taken = &build->stream->subjects.taken;
-    if (build->moved_at < aside->moved.len) { /* before they die */
+    if (build->moved_at < aside->moved.len) { /* moves come before removals */
         carry_move(build, &aside->moved.at[build->moved_at++]);
     } else if (build->removed_at < aside->removed.len) {
         carry_removal(build, aside->removed.at[build->removed_at++]);
@@ -524,7 +525,7 @@ static bool carry_one(StreamBuild *build) {
     return true;
 }
 
-static void stand_on_it(StreamBuild *build) {
+static void switch_to_new_file(StreamBuild *build) {
     Stream *stream = build->stream;
     StreamParts *parts = stream->parts;
     MsgIndex *index = stream->index;
@@ -548,7 +549,7 @@ static void catch_up(StreamBuild *build) {
             go_on_later(build);
             return;
         }
-    stand_on_it(build);
+    switch_to_new_file(build);
     finish_and_free(build, OK);
 }
 
@@ -620,7 +621,7 @@ static void run_slice(Task *task) {
 
 /* ---- what happens meanwhile ---- */
 
-/* What may be being read stays with the build. */
+/* The offload thread may be reading the old file, so the build takes it over. */
 static void take_base(StreamBuild *build, MsgBase *base) {
     build->base_owned = base->file;
     base->file = NULL;
@@ -636,7 +637,7 @@ void stream_build_on_drop_all(Stream *stream) {
         take_base(build, base);
 }
 
-/* What was set aside stays good as long as the stream needs it. */
+/* The snapshot stays valid as long as the stream needs it. */
 void stream_build_leave(Stream *stream) {
     StreamBuild *build = stream->parts->build;
     MsgBase *base = stream->index->base;
@@ -659,7 +660,7 @@ void stream_build_leave(Stream *stream) {
         stream_build_unref(build, stream->group.home, NULL);
 }
 
-/* ---- helpers of others ---- */
+/* ---- removal from an index ---- */
 
 static Slice subject_text(const SubjectIndex *subjects, SubjectId id) {
     return id ? subject_entry_text(subject_index_entry(subjects, id)) : (Slice){0};
