@@ -9,8 +9,8 @@
 #include "base/mem.h"
 #include "proto/subject.h"
 
-/* A walk over so few nodes, which many subjects share (below a bucket's prefix, the API's), costs
- * less than an entry of the cache that is not in the processor's. */
+/* A walk over so few nodes costs less than a match cache entry that misses the CPU's cache, as many
+ * subjects share these nodes (a bucket's prefix, the API's). */
 enum { WALK_CHEAP_NODES = 4 };
 
 /* Where the Ref of a subject is, or would be. */
@@ -69,7 +69,7 @@ void interest_done(Interest *interest) {
 }
 
 /* Makes a SubjectInterest of what was the only interest in its subject. */
-static SubjectInterest *make_subject_interest(Slice subject, Ref old) {
+static SubjectInterest *make_subject_interest(Interest *interest, Slice subject, Ref old) {
     SubjectInterest *entry = subject_interest_new(subject);
     if (ref_kind(old) == REF_SUB) {
         subject_interest_add_sub(entry, ref_ptr(old));
@@ -77,7 +77,7 @@ static SubjectInterest *make_subject_interest(Slice subject, Ref old) {
         Remote *remote = ref_ptr(old);
         subject_interest_change_remote(entry, remote_queue(remote), remote->worker, NULL,
                                        remote->count);
-        mem_free(remote);
+        busy_free(interest->busy, remote); /* a fan-out may still look at it */
     }
     return entry;
 }
@@ -96,17 +96,7 @@ void interest_add(Interest *interest, Sub *sub) {
         subject_interest_add_sub(ref_ptr(ref), sub);
         return;
     }
-    Remote *remote = ref_kind(ref) == REF_REMOTE ? ref_ptr(ref) : NULL;
-    if (remote && interest->busy->depth) { /* a fan-out may still look at it */
-        SubjectInterest *entry = subject_interest_new(subject);
-        subject_interest_change_remote(entry, remote_queue(remote), remote->worker, NULL,
-                                       remote->count);
-        vec_push(&interest->busy->dead, remote);
-        subject_interest_add_sub(entry, sub);
-        put(interest, &slot, subject, ref_make(entry, REF_SUBJECT));
-        return;
-    }
-    SubjectInterest *entry = make_subject_interest(subject, ref);
+    SubjectInterest *entry = make_subject_interest(interest, subject, ref);
     subject_interest_add_sub(entry, sub);
     put(interest, &slot, subject, ref_make(entry, REF_SUBJECT));
 }
@@ -179,7 +169,7 @@ void interest_change_remote(Interest *interest, Slice subject, Slice queue, unsi
     if (entry == NULL) {
         if (delta <= 0)
             return;
-        entry = ref ? make_subject_interest(subject, ref) : subject_interest_new(subject);
+        entry = ref ? make_subject_interest(interest, subject, ref) : subject_interest_new(subject);
         put(interest, &slot, subject, ref_make(entry, REF_SUBJECT));
     }
     subject_interest_change_remote(entry, queue, worker, denials, delta);
@@ -304,58 +294,58 @@ void ref_each_count(Ref ref, void (*each)(void *cookie, Slice subject, Slice que
         each(cookie, ref_subject(ref), receivers.queue, count_near(&receivers));
 }
 
-/* Runs over everything there is; each may be NULL, then each_count is not. */
-typedef struct Tour {
+/* Visits all interest. Exactly one of each and each_count is set. */
+typedef struct Visitor {
     void (*each)(void *cookie, Sub *sub);
     void (*each_count)(void *cookie, Slice subject, Slice queue, uint64_t count);
     void *cookie;
-} Tour;
+} Visitor;
 
 static void visit(void *cookie, Ref ref) {
-    const Tour *tour = cookie;
-    if (tour->each)
-        ref_each_sub(ref, tour->each, tour->cookie);
+    const Visitor *visitor = cookie;
+    if (visitor->each)
+        ref_each_sub(ref, visitor->each, visitor->cookie);
     else
-        ref_each_count(ref, tour->each_count, tour->cookie);
+        ref_each_count(ref, visitor->each_count, visitor->cookie);
 }
 
 /* A node and its chain of stars; their other children are edges of their own. */
-static void visit_nodes(void *tour, Ref edge) {
+static void visit_nodes(void *visitor, Ref edge) {
     for (const TrieNode *node = ref_ptr(edge); node; node = node->star) {
-        visit(tour, node->here);
-        visit(tour, node->tail);
+        visit(visitor, node->here);
+        visit(visitor, node->tail);
     }
 }
 
-static void visit_between(Interest *interest, uint32_t first, uint32_t last, Tour *tour) {
-    ref_table_each_between(&interest->literals, first, last, visit, tour);
-    ref_table_each_between(&interest->edges, first, last, visit_nodes, tour);
+static void visit_between(Interest *interest, uint32_t first, uint32_t last, Visitor *visitor) {
+    ref_table_each_between(&interest->literals, first, last, visit, visitor);
+    ref_table_each_between(&interest->edges, first, last, visit_nodes, visitor);
     if (last == UINT32_MAX)
-        visit_nodes(tour, ref_make(interest->root, 0));
+        visit_nodes(visitor, ref_make(interest->root, 0));
 }
 
 void interest_each(Interest *interest, void (*each)(void *cookie, Sub *sub), void *cookie) {
-    visit_between(interest, 0, UINT32_MAX, &(Tour){each, NULL, cookie});
+    visit_between(interest, 0, UINT32_MAX, &(Visitor){each, NULL, cookie});
 }
 
 /* The cursor is a hash, which keeps its meaning when the tables change. */
-static bool visit_part(Interest *interest, uint32_t *at, Tour *tour) {
+static bool visit_part(Interest *interest, uint32_t *at, Visitor *visitor) {
     uint32_t last = ref_table_part_end((uint64_t)interest->literals.cap + interest->edges.cap, *at);
-    visit_between(interest, *at, last, tour);
+    visit_between(interest, *at, last, visitor);
     *at = last + 1;
     return last == UINT32_MAX;
 }
 
 bool interest_each_part(Interest *interest, uint32_t *at, void (*each)(void *cookie, Sub *sub),
                         void *cookie) {
-    return visit_part(interest, at, &(Tour){each, NULL, cookie});
+    return visit_part(interest, at, &(Visitor){each, NULL, cookie});
 }
 
 bool interest_each_count_part(Interest *interest, uint32_t *at,
                               void (*each)(void *cookie, Slice subject, Slice queue,
                                            uint64_t count),
                               void *cookie) {
-    return visit_part(interest, at, &(Tour){NULL, each, cookie});
+    return visit_part(interest, at, &(Visitor){NULL, each, cookie});
 }
 
 void busy_settle(Busy *busy) {
@@ -484,7 +474,7 @@ static Ref get(const Interest *interest, const SubjectSlot *slot) {
     return slot->is_tail ? slot->node->tail : slot->node->here;
 }
 
-/* Also tells the caches. */
+/* Also invalidates the caches. */
 static void put(Interest *interest, const SubjectSlot *slot, Slice subject, Ref ref) {
     interest->last.subject_len = 0;
     if (slot->node == NULL) {
