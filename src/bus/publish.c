@@ -1,8 +1,9 @@
-/* From one message to all who want it. */
+/* Publishing: matches a subject, delivers to the plain subscriptions, chooses one member of each
+ * queue group, and mails the other workers. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "bus/bus_private.h"
-#include "bus/denials.h"
+#include "bus/delivery.h"
 #include "bus/forwards.h"
 #include "bus/group_parts.h"
 #include "bus/latency.h"
@@ -10,9 +11,8 @@
 #include "bus/service.h"
 #include "bus/shadow.h"
 #include "bus/trace.h"
-#include "io/crowd.h"
 
-enum { PICKS_AT_HAND = 8, RECEIVERS_MANY = 6 };
+enum { PICKS_INLINE = 8 };
 
 /* One publish under way. */
 typedef struct Fanout {
@@ -21,25 +21,18 @@ typedef struct Fanout {
     const Port *no_echo; /* whose subscriptions are left out, or NULL */
     const Port *from;
     Slice to;
-    const Slice *only; /* queues: no other may choose */
+    const Slice *only; /* with is_directed: the only queue groups that get the message */
     size_t only_count;
-    bool is_directed; /* only counts */
+    bool is_directed;
     Forwards forwards;
     size_t receivers;
     WorkerSet workers; /* to be mailed */
     bool has_workers;
-    uint32_t most_there; /* plain subscriptions of one subject on one of them */
+    uint32_t most_there; /* the most plain subscriptions of one subject that any of them has */
     Pick *picks;
     size_t pick_count, pick_cap;
-    Pick own[PICKS_AT_HAND];
+    Pick own[PICKS_INLINE];
 } Fanout;
-
-/* The queues that a message from another server names. */
-typedef struct Directions {
-    const Slice *queues;
-    size_t count;
-    const Port *avoided; /* a server that is not chosen, or NULL */
-} Directions;
 
 static size_t fan_out(Account *account, Slice to, const Message *message, Port *from,
                       const Directions *directions, Matched *matched);
@@ -66,19 +59,14 @@ static inline Sub *only_receiver(const Matched *matched, const Message *message,
                : sub;
 }
 
-/* It is denied only what has crossed a service import. */
-static inline bool is_unfiltered_shadow(const Sub *sub) {
-    return (sub->flags & SUB_SHADOW) && !(sub_link(sub)->original->flags & SUB_FILTERED);
-}
-
-/* False: sub is denied the message, or is an import with nobody behind it. */
+/* False: sub is denied the message, or is an import that has no responder. */
 static inline bool deliver_alone(Sub *sub, Slice to, const Message *message) {
     if (sub->flags & SUB_IMPORT) {
         sub->delivered++;
         return service_deliver(sub, to, message);
     }
-    if (is_unfiltered_shadow(sub) ? message->via & VIA_SERVICE
-                                  : !sub_may_have(sub, to, message, NULL))
+    if (sub_is_unfiltered_shadow(sub) ? message->via & VIA_SERVICE
+                                      : !sub_may_have(sub, to, message, NULL))
         return false;
     sub->delivered++;
     if (sub->flags & SUB_SHADOW)
@@ -130,135 +118,11 @@ size_t bus_publish_directed(Account *account, Slice to, const Message *message, 
     return route(account, mapped, &arrived, from, is_mapped && !queue_count ? NULL : &directions);
 }
 
-/* False: no member was chosen. */
-static bool publish_to_groups(Account *account, Slice to, const Message *message, Port *from,
-                              const Directions *directions) {
+bool bus_publish_to_groups(Account *account, Slice to, const Message *message, Port *from,
+                           const Directions *directions) {
     Matched matched;
     interest_match(&account->interest, to, &matched);
     return matched.len && fan_out(account, to, message, from, directions, &matched) > 0;
-}
-
-void bus_publish_rerouted(Account *account, Slice to, const Message *message, Port *from,
-                          const Slice *queues, size_t queue_count, unsigned reroutes) {
-    ASSERT_HOME(account->bus);
-    Message arrived = *message;
-    arrived.via = VIA_PEER | reroutes * VIA_REROUTE;
-    (void)publish_to_groups(account, to, &arrived, from, &(Directions){queues, queue_count});
-}
-
-/* No member of the group that was chosen here can have the message. sender: the server that it came
- * from, or NULL. If that has rerouted it, it may have no member either, and is chosen last. */
-static __attribute__((noinline)) void reroute(Account *account, Slice to, const Message *message,
-                                              Slice queue, const Port *sender) {
-    if (message->trace || message_reroutes(message) >= REROUTES_MAX)
-        return;
-    Message again = *message;
-    again.from = NULL;
-    again.via += VIA_REROUTE;
-    if (!(again.via & VIA_SERVICE)) /* else each server has imported it for its own members */
-        again.via &= ~(uint32_t)VIA_PEER;
-    if (sender && message_reroutes(message) > 0 &&
-        publish_to_groups(account, to, &again, NULL, &(Directions){&queue, 1, sender}))
-        return;
-    (void)publish_to_groups(account, to, &again, NULL, &(Directions){&queue, 1});
-}
-
-const Message *message_with_owner(const Message *message, Message *room) {
-    MessageCopy *copy = message->copy;
-    if (message->owner || copy == NULL)
-        return message->owner ? message : NULL;
-    Slice headers = message->headers, payload = message->payload;
-    if (copy->owner == NULL) {
-        copy->owner = shared_try_new(headers.len + payload.len);
-        if (copy->owner == NULL)
-            return NULL;
-        copy->headers = headers.ptr;
-        copy->payload = payload.ptr;
-        if (headers.len)
-            memcpy(shared_bytes(copy->owner), headers.ptr, headers.len);
-        memcpy(shared_bytes(copy->owner) + headers.len, payload.ptr, payload.len);
-    } else if (copy->headers != headers.ptr || copy->payload != payload.ptr ||
-               shared_len(copy->owner) != headers.len + payload.len) {
-        return NULL; /* somebody changed it on the way */
-    }
-    const char *bytes = shared_bytes(copy->owner);
-    *room = *message;
-    room->headers = slice_from(bytes, headers.len);
-    room->payload = slice_from(bytes + headers.len, payload.len);
-    room->owner = copy->owner;
-    return room;
-}
-
-/* To another server or another account. */
-static __attribute__((noinline)) bool pass_on(Forwards *forwards, Sub *sub, Slice to,
-                                              const Message *message) {
-    sub->delivered++;
-    if (sub->flags & SUB_IMPORT)
-        return service_deliver(sub, to, message);
-    if (sub_is_of_server(sub))
-        forwards_add(forwards, sub);
-    else
-        shadow_deliver(sub, to, message);
-    return true;
-}
-
-/* Delivery. The port may remove its subscriptions in it, this one too. False: sub is an import
- * with nobody behind it. */
-static inline bool hand_over(Forwards *forwards, Sub *sub, Slice to, const Message *message) {
-    Port *port = sub->port;
-    if (__builtin_expect(sub->flags & (SUB_SERVER | SUB_LINKED), 0))
-        return pass_on(forwards, sub, to, message);
-    if (__builtin_expect(message->trace != NULL, 0) &&
-        !trace_port(message->trace, sub, message, NULL))
-        return true;
-    sub->delivered++;
-    port->ops->deliver(port, sub, message);
-    return true;
-}
-
-/* Before the deliveries to the plain subscriptions of one subject. Returns the message, or *room
- * made from it when it goes to many. */
-static inline const Message *deliveries_begin(uint32_t receivers, const Message *message, Bus *bus,
-                                              Message *room) {
-    if (receivers < RECEIVERS_MANY)
-        return message;
-    if (receivers > CROWD_SHARE)
-        crowd_begin(bus->home, receivers);
-    *room = *message;
-    room->broadcast_id = ++bus->last_broadcast_id;
-    return room;
-}
-
-static inline void deliveries_end(uint32_t receivers, Bus *bus) {
-    if (receivers > CROWD_SHARE)
-        crowd_end(bus->home);
-}
-
-/* Members of queue groups are judged by what the message was published to, the others by what they
- * see: it differs for messages of consumers. */
-bool sub_is_denied(const Sub *sub, Slice to, const Message *message) {
-    Slice queue = queue_name(sub_queue(sub));
-    return (sub->flags & SUB_FILTERED) &&
-           message_is_denied(message, sub_denials(sub), queue.len ? to : message->subject, queue);
-}
-
-bool sub_may_have_filtered(const Sub *sub, Slice to, const Message *message, const Port *from) {
-    if (sub_is_of_server(sub))
-        return forward_objection(sub, to, message, from) == NULL;
-    if (is_unfiltered_shadow(sub))
-        return !(message->via & VIA_SERVICE);
-    if (!sub_is_denied(sub, to, message))
-        return true;
-    if (message->trace && !(sub->flags & SUB_SHADOW))
-        trace_port(message->trace, sub, message,
-                   "Not delivered because subscription denies this subject");
-    return false;
-}
-
-/* Another server that must not have a message is told of in its trace, once. */
-static inline void note_refusal(Forwards *forwards, Sub *sub, const Message *message) {
-    if (__builtin_expect(message->trace != NULL, 0) && (sub->flags & SUB_SERVER))
-        forwards_add(forwards, sub);
 }
 
 static inline void deliver_here(Fanout *fanout, Sub *sub) {
@@ -269,10 +133,10 @@ static inline void deliver_here(Fanout *fanout, Sub *sub) {
         return;
     }
     if (!sub_may_have(sub, fanout->to, fanout->message, fanout->from)) {
-        note_refusal(&fanout->forwards, sub, fanout->message);
+        delivery_note_refusal(&fanout->forwards, sub, fanout->message);
         return;
     }
-    fanout->receivers += hand_over(&fanout->forwards, sub, fanout->to, fanout->message);
+    fanout->receivers += delivery_make(&fanout->forwards, sub, fanout->to, fanout->message);
 }
 
 static inline void add_worker(Fanout *fanout, unsigned worker) {
@@ -288,7 +152,8 @@ static void want_plain_of(Fanout *fanout, unsigned worker, uint32_t count) {
     add_worker(fanout, worker);
 }
 
-/* Those with these denials. A worker where none may have it hears of it when it is traced. */
+/* Another worker has subscriptions with these denials. If they are denied the message, it is mailed
+ * only for its trace. */
 static void want_filtered_of(Fanout *fanout, const WorkerCount *remote) {
     if (!message_is_denied(fanout->message, remote->denials, fanout->message->subject, (Slice){0}))
         want_plain_of(fanout, remote->worker, remote->count);
@@ -296,7 +161,7 @@ static void want_filtered_of(Fanout *fanout, const WorkerCount *remote) {
         add_worker(fanout, remote->worker);
 }
 
-/* To the plain ones; true when there are queue groups. */
+/* Delivers to the plain subscriptions. True: the subject has queue groups too. */
 static bool deliver_plain(Fanout *fanout, Ref ref) {
     if (ref_kind(ref) == REF_SUB) {
         Sub *sub = ref_ptr(ref);
@@ -320,7 +185,7 @@ static bool deliver_plain(Fanout *fanout, Ref ref) {
         else
             want_filtered_of(fanout, remote);
     }
-    uint32_t count = entry->plain.len; /* later ones are too late */
+    uint32_t count = entry->plain.len; /* those that subscribe meanwhile get nothing */
     const Message *message = fanout->message;
     Message room;
     fanout->message = deliveries_begin(count, message, fanout->account->bus, &room);
@@ -346,28 +211,24 @@ static void add_pick(Fanout *fanout, unsigned worker, Slice queue) {
 }
 
 static bool hand_to_member(Fanout *fanout, Sub *sub) {
-    fanout->receivers += hand_over(&fanout->forwards, sub, fanout->to, fanout->message);
+    fanout->receivers += delivery_make(&fanout->forwards, sub, fanout->to, fanout->message);
     return true;
 }
 
-static void pick_worker(Fanout *fanout, const Part *parts, uint64_t die,
+static void pick_worker(Fanout *fanout, const Part *parts, uint64_t roll,
                         const GroupChoice *choice) {
     size_t k = 0;
-    for (uint32_t there; die >= (there = part_remote_total(&parts[k], choice)); k++)
-        die -= there;
+    for (uint32_t there; roll >= (there = part_remote_total(&parts[k], choice)); k++)
+        roll -= there;
     fanout->receivers++;
     Slice name = parts[k].name;
     if (parts[k].side != SIDE_HERE) /* with its mark, which lies in front of it */
         name = slice_from(name.ptr - 1, name.len + 1);
-    add_pick(fanout, part_worker(&parts[k], die, choice), name);
+    add_pick(fanout, part_worker(&parts[k], roll, choice), name);
 }
 
-static uint64_t draw(Rand *rand, uint64_t total) {
-    return total > 1 ? rand_below(rand, total) : 0;
-}
-
-/* One member of one group, all of the same weight: of this worker, of other servers, of other
- * workers. False: none may have it. */
+/* Chooses one member of a group, each with the same weight: on this worker, another server or
+ * another worker. False: none may have the message. */
 static bool deliver_side(Fanout *fanout, const Part *parts, size_t count, const Peer *avoided) {
     Rand *rand = &fanout->account->bus->home->rand;
     const GroupChoice choice = {.to = fanout->to,
@@ -382,22 +243,22 @@ static bool deliver_side(Fanout *fanout, const Part *parts, size_t count, const 
     for (size_t i = 0; i < count; i++)
         remote += part_remote_total(&parts[i], &choice);
 
-    uint64_t die = draw(rand, own + servers + remote);
-    if (die < own) {
-        Sub *member = parts_choose_member(parts, here, own, die, &choice);
+    uint64_t roll = delivery_draw(rand, own + servers + remote);
+    if (roll < own) {
+        Sub *member = parts_choose_member(parts, here, own, roll, &choice);
         if (member)
             return hand_to_member(fanout, member);
-        die = own + draw(rand, servers + remote);
+        roll = own + delivery_draw(rand, servers + remote);
     }
-    if (sub && die < own + servers)
+    if (sub && roll < own + servers)
         return hand_to_member(fanout, sub);
     if (remote == 0)
         return false;
-    pick_worker(fanout, parts, die - own - servers, &choice);
+    pick_worker(fanout, parts, roll - own - servers, &choice);
     return true;
 }
 
-/* One member of one group: parts of one name, the nearer ones first. */
+/* Chooses one member of a group. Its parts have the same name; the nearer ones come first. */
 static void deliver_group(Fanout *fanout, const Part *parts, size_t count) {
     if (fanout->is_directed) {
         size_t i = 0;
@@ -421,7 +282,7 @@ static void deliver_group(Fanout *fanout, const Part *parts, size_t count) {
         deliver_side(fanout, parts + near, count - near, NULL))
         return;
     if (fanout->from && fanout->from->ops->kind == PORT_PEER && near > 0)
-        reroute(fanout->account, fanout->to, fanout->message, parts->name, fanout->from);
+        bus_reroute(fanout->account, fanout->to, fanout->message, parts->name, fanout->from);
 }
 
 static void deliver_groups(Fanout *fanout, const Matched *matched, size_t refs_with_groups) {
@@ -455,8 +316,8 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
                       const Directions *directions, Matched *matched) {
     Bus *bus = account->bus;
     Message anew;
-    if (__builtin_expect(message->broadcast_id != 0,
-                         0)) { /* by one of those who got it, maybe changed */
+    /* A receiver publishes the message again, and may have changed it. */
+    if (__builtin_expect(message->broadcast_id != 0, 0)) {
         anew = *message;
         anew.broadcast_id = 0;
         message = &anew;
@@ -478,7 +339,7 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
     fanout.most_there = 0;
     fanout.picks = fanout.own;
     fanout.pick_count = 0;
-    fanout.pick_cap = PICKS_AT_HAND;
+    fanout.pick_cap = PICKS_INLINE;
 
     busy_enter(bus);
     const bool is_rerouted = message_reroutes(message) > 0;
@@ -498,99 +359,4 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
     if (fanout.receivers >= RECEIVERS_MANY) /* the limit on input bytes bounds the others */
         worker_spend(bus->home, fanout.receivers);
     return count_receivers(bus, fanout.receivers);
-}
-
-/* What other workers sent: delivered, and sent on only when it is rerouted. */
-
-typedef struct Arrival {
-    Account *account;
-    unsigned from;
-    Slice to;
-    const Message *message;
-    Forwards forwards;
-} Arrival;
-
-static void deliver_arrived(Arrival *arrival, Sub *sub) {
-    if (!sub_may_have(sub, arrival->to, arrival->message, NULL)) {
-        note_refusal(&arrival->forwards, sub, arrival->message);
-        return;
-    }
-    (void)hand_over(&arrival->forwards, sub, arrival->to, arrival->message);
-    if (sub->flags & SUB_GONE)
-        return;
-    Port *port = sub->port;
-    if (port->ops->has_congested_stream && port->ops->has_congested_stream(port, arrival->to)) {
-        congestion_report(arrival->account, arrival->from, arrival->to, sub, true);
-    } else if (port->ops->is_congested && port->ops->is_congested(port)) {
-        congestion_report(arrival->account, arrival->from, arrival->to, sub,
-                          port->ops->kind == PORT_STREAM);
-    } else if ((sub->flags & SUB_IMPORT) && service_is_congested(sub, arrival->to, false)) {
-        Bus *bus = arrival->account->bus;
-        congestion_report(arrival->account, arrival->from, arrival->to, sub, false);
-        bus_wait_for_drain(bus, &bus->imports.drain);
-    }
-}
-
-static void deliver_arrived_plain(Arrival *arrival, Ref ref) {
-    if (ref_kind(ref) == REF_SUB) {
-        Sub *sub = ref_ptr(ref);
-        if (sub->queue_len == 0 && !(sub->flags & (SUB_GONE | SUB_LOCAL)))
-            deliver_arrived(arrival, sub);
-        return;
-    }
-    if (ref_kind(ref) == REF_REMOTE)
-        return;
-    SubjectInterest *entry = ref_ptr(ref);
-    uint32_t count = entry->plain.len;
-    const Message *message = arrival->message;
-    Message room;
-    arrival->message = deliveries_begin(count, message, arrival->account->bus, &room);
-    for (uint32_t i = 0; i < count; i++) {
-        Sub *sub = entry->plain.at[i];
-        if (sub && !(sub->flags & SUB_LOCAL))
-            deliver_arrived(arrival, sub);
-    }
-    deliveries_end(count, arrival->account->bus);
-    arrival->message = message;
-}
-
-static void deliver_arrived_pick(Arrival *arrival, const Matched *matched, Slice queue) {
-    const GroupChoice choice = {
-        .to = arrival->to, .message = arrival->message, .flags_not = SUB_GONE | SUB_LOCAL};
-    Rand *rand = &arrival->account->bus->home->rand;
-    Parts parts;
-    parts_gather(&parts, matched, queue);
-    uint64_t total = parts_len(parts.at, parts.len);
-    Sub *sub = parts.has_servers
-                   ? parts_choose_server(parts.at, parts.len, &choice, rand, &total)
-                   : parts_choose_member(parts.at, parts.len, total, draw(rand, total), &choice);
-    if (sub)
-        deliver_arrived(arrival, sub);
-    else
-        reroute(arrival->account, arrival->to, arrival->message, queue_name(queue), NULL);
-    parts_done(&parts);
-}
-
-void bus_deliver_from(Account *account, unsigned from, Slice to, const Message *message,
-                      Slice packed_picks) {
-    Bus *bus = account->bus;
-    Arrival arrival;
-    Matched matched;
-    Slice queue;
-
-    arrival.account = account;
-    arrival.from = from;
-    arrival.to = to;
-    arrival.message = message;
-    forwards_init(&arrival.forwards);
-    interest_match(&account->interest, to, &matched);
-    busy_enter(bus);
-    for (size_t i = 0; message_reroutes(message) == 0 && i < matched.len; i++)
-        deliver_arrived_plain(&arrival, matched.at[i]);
-    while (exchange_cut_pick(&packed_picks, &queue))
-        deliver_arrived_pick(&arrival, &matched, queue);
-    if (__builtin_expect(arrival.forwards.len > 0, 0))
-        forwards_send(&arrival.forwards, to, message, NULL);
-    busy_leave(bus);
-    matched_done(&matched);
 }
