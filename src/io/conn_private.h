@@ -34,7 +34,12 @@ Status conn_act_on_coded(Conn *conn, Slice coded);
 void conn_end_with_codec(Conn *conn);
 /* Offers what is kept to the owner (conn_input.c). */
 void conn_offer_kept(Conn *conn);
-/* Lists it for a flush at the end of the turn (conn.c). */
+/* Something is still to be written to the socket (conn_output.c). */
+bool conn_has_output(const Conn *conn);
+/* Reading is paused while input waits. Such input outlasts the peer only if the owner has
+ * on_hung_up (conn.c). */
+bool conn_has_paused_input(const Conn *conn);
+/* Lists it for a flush at the end of the turn (conn_output.c). */
 void conn_flush_later(Conn *conn);
 /* Closes when what is pending was written (conn.c). */
 void conn_end_after_flush(Conn *conn, ConnEnd end);
