@@ -64,7 +64,7 @@ Status index_file_head_check(const IndexFileHead *head, uint64_t file_bytes) {
     return is_head_sound(head, file_bytes) ? OK : ERR_CORRUPT;
 }
 
-static Status read_head(DiskFile *file, IndexFileHead *out_head, uint64_t *out_bytes) {
+Status index_file_head_read(DiskFile *file, IndexFileHead *out_head, uint64_t *out_bytes) {
     Status status = disk_size(file, out_bytes);
     if (status == OK && *out_bytes < INDEX_FILE_HEAD_BYTES)
         return ERR_CORRUPT;
@@ -75,8 +75,8 @@ static Status read_head(DiskFile *file, IndexFileHead *out_head, uint64_t *out_b
     return index_file_head_check(out_head, *out_bytes);
 }
 
-/* What is not checked here: the head's page, and what lies behind the body. What cannot be read is
- * not guarded. */
+/* Adds the parts without checksums to the guard: the head's page, and what lies behind the body. It
+ * leaves out what it cannot read. */
 static void guard_rest(DiskFile *file, const IndexFileHead *head, char *piece, PageGuard *guard) {
     if (disk_read(file, piece, INDEX_FILE_HEAD_BYTES, 0) == OK)
         page_guard_add(guard, piece, INDEX_FILE_HEAD_BYTES, 0);
@@ -89,8 +89,8 @@ static void guard_rest(DiskFile *file, const IndexFileHead *head, char *piece, P
     }
 }
 
-/* The places are not looked at: they count only when this fails, and carry their own checksums.
- * Reads, so that what is checked does not count as memory of this process. */
+/* Skips the places, which have their own checksums and serve only when this check fails. Uses read,
+ * not the mapping, so that the pages do not count as this process's memory. */
 static Status check_body(DiskFile *file, const IndexFileHead *head, PageGuard *guard) {
     uint64_t len_of_sums = index_file_sums_bytes(head);
     uint64_t *sums = mem_try_alloc(len_of_sums + 1);
@@ -157,7 +157,7 @@ Status index_file_open(const char *path, const Cipher *cipher, IndexFile **out_i
     Status status = disk_open(path, DISK_READ, &file);
     if (status)
         return status;
-    status = read_head(file, &head, &bytes);
+    status = index_file_head_read(file, &head, &bytes);
     PageGuard *guard = status == OK ? page_guard_new(path, bytes) : NULL;
     if (status == OK)
         status = check_body(file, &head, guard);
@@ -318,7 +318,7 @@ static const char *text_block(const IndexFile *index_file, uint32_t block) {
     return (const char *)section(index_file, INDEX_FILE_TEXTS) + index[block];
 }
 
-/* Of bytes that were checked. */
+/* Reads a varint without bounds: the checksum has covered it. */
 static uint64_t take_number(const char **at) {
     uint64_t value = 0;
     unsigned shift = 0;
@@ -331,7 +331,7 @@ static uint64_t take_number(const char **at) {
     return value;
 }
 
-/* The text at *at follows the one in text. */
+/* Decodes the prefix-compressed subject at `at` over its predecessor in text. */
 static const char *next_text(const char *at, Buf *text, size_t *out_shared) {
     uint64_t shared = take_number(&at), len = take_number(&at);
     text->len = *out_shared = shared;
@@ -429,21 +429,28 @@ static Slice first_of_block(const IndexFile *index_file, uint32_t block) {
     return slice_from(at, len);
 }
 
-uint32_t index_file_lower(const IndexFile *index_file, Slice text, bool is_after,
-                          int (*order)(Slice a, Slice b)) {
-    uint32_t blocks =
+/* The first ordinal of the last block that begins below text (is_after: or with it); else 0. */
+static uint32_t block_before(const IndexFile *index_file, Slice text, bool is_after,
+                             int (*order)(Slice a, Slice b)) {
+    uint32_t low = 0;
+    uint32_t high =
         (index_file->head.subject_count + INDEX_FILE_TEXT_BLOCK - 1) / INDEX_FILE_TEXT_BLOCK;
-    uint32_t low = 0, high = blocks, ordinal;
-    IndexFileScan scan = {.file = index_file};
-    Slice found;
-    while (low < high) { /* the first block that begins there */
+    while (low < high) {
         uint32_t middle = low + (high - low) / 2;
         if (order(first_of_block(index_file, middle), text) < is_after)
             low = middle + 1;
         else
             high = middle;
     }
-    scan.ordinal = low ? (low - 1) * INDEX_FILE_TEXT_BLOCK : 0;
+    return low ? (low - 1) * INDEX_FILE_TEXT_BLOCK : 0;
+}
+
+uint32_t index_file_lower(const IndexFile *index_file, Slice text, bool is_after,
+                          int (*order)(Slice a, Slice b)) {
+    IndexFileScan scan = {.file = index_file,
+                          .ordinal = block_before(index_file, text, is_after, order)};
+    uint32_t ordinal;
+    Slice found;
     do
         ordinal = scan.ordinal;
     while (index_file_scan_next(&scan, &ordinal, &found) && order(found, text) < is_after);
@@ -464,19 +471,9 @@ void index_file_common_prefix(const IndexFile *index_file, Buf *out) {
 }
 
 void index_file_scan_begin(IndexFileScan *scan, const IndexFile *index_file, Slice prefix) {
-    uint32_t blocks =
-        (index_file->head.subject_count + INDEX_FILE_TEXT_BLOCK - 1) / INDEX_FILE_TEXT_BLOCK;
-    uint32_t low = 0, high = blocks;
-    while (low < high) { /* the first block that begins at or above prefix */
-        uint32_t middle = low + (high - low) / 2;
-        if (slice_compare(first_of_block(index_file, middle), prefix) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    uint32_t block = low ? low - 1 : 0;
-    *scan = (IndexFileScan){
-        .file = index_file, .prefix = prefix, .ordinal = block * INDEX_FILE_TEXT_BLOCK};
+    *scan = (IndexFileScan){.file = index_file,
+                            .prefix = prefix,
+                            .ordinal = block_before(index_file, prefix, false, slice_compare)};
 }
 
 void index_file_scan_skip(IndexFileScan *scan, uint32_t ordinal) {
@@ -505,87 +502,4 @@ bool index_file_scan_next(IndexFileScan *scan, uint32_t *out_ordinal, Slice *out
 
 void index_file_scan_done(IndexFileScan *scan) {
     buf_done(&scan->text);
-}
-
-/* ---- places of a damaged file ---- */
-
-static uint64_t tell_piece(const char *at, const IndexFilePlacesHead *head,
-                           void (*each)(void *cookie, uint64_t seq, LogPosition place),
-                           void *cookie) {
-    const char *end = at + head->bytes;
-    uint64_t told = 0, last = 0;
-    for (uint32_t page = 0; page < head->page_count; page++) {
-        uint64_t fixed[1 + INDEX_FILE_PAGE_WORDS], distance;
-        if ((size_t)(end - at) < sizeof fixed)
-            return told;
-        memcpy(fixed, at, sizeof fixed);
-        at += sizeof fixed;
-        for (unsigned i = 0; i < INDEX_FILE_PAGE_SLOTS; i++) {
-            if (!(fixed[1 + i / 64] >> (i % 64) & 1))
-                continue;
-            at = index_file_read_number(at, end, &distance);
-            if (!at)
-                return told;
-            if (distance)
-                last += (distance - 1) >> 1 ^ -((distance - 1) & 1);
-            each(cookie, fixed[0] * INDEX_FILE_PAGE_SLOTS + i, distance ? last : 0);
-            told++;
-        }
-    }
-    return told;
-}
-
-uint64_t index_file_places_checksum(const IndexFilePlacesHead *head, const char *bytes) {
-    uint64_t sums[2] = {head->bytes | (uint64_t)head->page_count << 32,
-                        hash_checksum(bytes, head->bytes)};
-    return hash_checksum(sums, sizeof sums);
-}
-
-/* Pieces are found by trying every 8 bytes, so that nothing else of the file is needed. */
-static uint64_t tell_places(const char *bytes, uint64_t len,
-                            void (*each)(void *cookie, uint64_t seq, LogPosition place),
-                            void *cookie) {
-    uint64_t told = 0;
-    for (uint64_t at = 0; at + sizeof(IndexFilePlacesHead) <= len;) {
-        IndexFilePlacesHead head;
-        memcpy(&head, bytes + at, sizeof head);
-        uint64_t rest = len - at - sizeof head;
-        if (head.bytes == 0 || head.bytes > rest || head.page_count > INDEX_FILE_PLACES_PAGES ||
-            head.page_count == 0 ||
-            index_file_places_checksum(&head, bytes + at + sizeof head) != head.checksum) {
-            at += 8;
-            continue;
-        }
-        told += tell_piece(bytes + at + sizeof head, &head, each, cookie);
-        at += (sizeof head + head.bytes + 7) & ~(uint64_t)7;
-    }
-    return told;
-}
-
-uint64_t index_file_read_places(const char *path,
-                                void (*each)(void *cookie, uint64_t seq, LogPosition place),
-                                void *cookie) {
-    DiskFile *file;
-    IndexFileHead head;
-    uint64_t bytes = 0, told = 0;
-    if (disk_open(path, DISK_READ, &file))
-        return UINT64_MAX;
-    Status status = read_head(file, &head, &bytes);
-    bool is_head_good = status == OK;
-    uint64_t from = is_head_good ? head.sections[INDEX_FILE_PLACES].at : 0;
-    uint64_t len = is_head_good ? head.sections[INDEX_FILE_PLACES].bytes : bytes;
-    char *all = len ? mem_try_alloc(len) : NULL;
-    if (all) {
-        /* Page by page where it cannot be read at once. */
-        if (disk_read(file, all, len, from))
-            for (uint64_t at = 0; at < len; at += DISK_ALIGN) {
-                uint64_t n = len - at < DISK_ALIGN ? len - at : DISK_ALIGN;
-                if (disk_read(file, all + at, n, from + at))
-                    memset(all + at, 0, n);
-            }
-        told = tell_places(all, len, each, cookie);
-    }
-    mem_free(all);
-    disk_close(file);
-    return is_head_good ? head.message_count - told : UINT64_MAX;
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "io/disk.h"
 #include "store/index_file/index_file.h"
 
 enum {
@@ -84,11 +85,15 @@ typedef struct IndexFilePlacesHead {
 } IndexFilePlacesHead;
 
 /* index_file.c */
-/* The places of an encrypted run are not there: empty. */
+/* An encrypted file has no places: that section is empty. */
 Slice index_file_section(const IndexFile *file, IndexFileSectionKind kind);
 uint64_t index_file_sums_bytes(const IndexFileHead *head);
 /* OK, ERR_CORRUPT, ERR_VERSION. */
 Status index_file_head_check(const IndexFileHead *head, uint64_t file_bytes);
+/* Reads and checks it. out_bytes: the size of the file, set whenever it is known. */
+Status index_file_head_read(DiskFile *file, IndexFileHead *out_head, uint64_t *out_bytes);
+
+/* index_file_salvage.c */
 uint64_t index_file_places_checksum(const IndexFilePlacesHead *head, const char *bytes);
 
 static inline uint64_t index_file_bucket_of(uint64_t hash, uint64_t bucket_count) {

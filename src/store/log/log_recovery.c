@@ -8,12 +8,9 @@
 #include <string.h>
 
 #include "base/buf.h"
-#include "base/hash.h"
 #include "base/log.h"
-#include "base/mem.h"
-#include "base/rand.h"
-#include "io/clock.h"
 #include "store/format/path.h"
+#include "store/log/log_continue.h"
 #include "store/log/log_private.h"
 #include "store/log/log_scan.h"
 #include "store/repair/bad.h"
@@ -21,8 +18,8 @@
 #include "store/repair/salvage.h"
 
 enum {
-    SOON_MAX = 16, /* records told in advance; a power of two */
-    SOON_NEAR = 8, /* and again, when so many are before them */
+    PREVIEW_MAX = 16, /* records that are previewed; a power of two */
+    PREVIEW_NEAR = 8, /* a record is previewed again when so many are before it */
 };
 
 typedef struct Recovery {
@@ -32,19 +29,14 @@ typedef struct Recovery {
     void *cookie;
     LogReport *report;
     LogScan scans[2];
-    LogScan *scan, *ahead; /* the segment that is gone through; the next one, being read */
+    LogScan *scan, *ahead; /* the segment that is replayed; the next one, being read */
     size_t tail; /* index of the last segment with a good block; segments.len when there is none */
-    bool has_last;        /* a block was met */
-    BlockHead last;       /* the newest one met, good or rotten */
-    LogPosition last_end; /* where it ends */
-    uint64_t durable;     /* the highest watermark seen */
-    uint64_t epoch_max;
+    LogEnd end;  /* of what was read so far */
     uint64_t bad_bytes; /* copied to bad/ */
     uint64_t segment_last;
-    bool is_end_rotten;
     Status status;        /* of repairs */
     CipherStream *stream; /* of the segment being read, when it is encrypted */
-    LogPosition from;     /* segments before its one are not read */
+    LogPosition from;     /* earlier segments are not read */
 } Recovery;
 
 static Status take_segment(Recovery *r, size_t index);
@@ -53,9 +45,8 @@ static Status find_tail(Recovery *r);
 static Status open_cipher(Recovery *r);
 static void repair_blocks(Recovery *r);
 static void replay_segment(Recovery *r, size_t index);
-static void judge_end(Recovery *r);
-static void explain_hole(Recovery *r, const Segment *segment);
-static Status continue_log(Recovery *r);
+static void check_end(Recovery *r);
+static void check_missing_segments(Recovery *r, const Segment *segment);
 
 static size_t first_from(const Recovery *r) {
     const Log *log = r->log;
@@ -66,7 +57,7 @@ static size_t first_from(const Recovery *r) {
     return first;
 }
 
-/* The newest block must be met in any case: what comes next continues it. */
+/* Recovery always reads the newest block, as the next write continues it. */
 static size_t first_to_read(const Recovery *r) {
     const Log *log = r->log;
     size_t first = first_from(r);
@@ -84,7 +75,7 @@ static Status recover(Recovery *r) {
     Status status = find_tail(r);
     size_t first = first_to_read(r);
     for (size_t i = 0; i < first; i++)
-        explain_hole(r, &log->segments.at[i]);
+        check_missing_segments(r, &log->segments.at[i]);
     if (log->options.to_recover)
         atomic_count_set(log->options.to_recover, log->segments.len - first);
     for (size_t i = first; i < log->segments.len && status == OK; i++) {
@@ -100,8 +91,8 @@ static Status recover(Recovery *r) {
             (void)atomic_count_add(log->options.recovered, 1);
     }
     if (status == OK) {
-        judge_end(r);
-        status = continue_log(r);
+        check_end(r);
+        status = log_continue(log, &r->end);
     }
     return status;
 }
@@ -117,8 +108,8 @@ Status log_recover(Log *log, LogPosition from, LogVisitor *visit, LogPreview *so
                   .from = from};
     r.scan = &r.scans[0];
     r.ahead = &r.scans[1];
-    r.durable = super_durable(&log->super);
-    r.epoch_max = log->super.epoch;
+    r.end.durable = super_durable(&log->super);
+    r.end.epoch_max = log->super.epoch;
     r.segment_last =
         log_position_segment(log->super.floor) ? log_position_segment(log->super.floor) - 1 : 0;
     out_report->segments = log->segments.len;
@@ -135,7 +126,7 @@ Status log_recover(Log *log, LogPosition from, LogVisitor *visit, LogPreview *so
 
 /* --- reading --- */
 
-/* The next one is read meanwhile: it is large, and there is another processor in most places. */
+/* Reads and checksums a segment on another thread, while the one before is replayed. */
 static void read_ahead(Recovery *r, size_t index) {
     const Log *log = r->log;
     bool has_begun = r->ahead->bytes && r->ahead->index == index;
@@ -146,11 +137,11 @@ static void read_ahead(Recovery *r, size_t index) {
         log_scan_begin(r->ahead, index);
 }
 
-/* r->scan is of that segment. */
+/* Makes r->scan hold that segment. */
 static Status take_segment(Recovery *r, size_t index) {
     Status status = OK;
     if (r->scan->index == index && !r->log->is_super_lost) {
-        read_ahead(r, index + 1); /* find_tail met it */
+        read_ahead(r, index + 1); /* find_tail has read it */
         return OK;
     }
     if (r->ahead->bytes && r->ahead->index == index) {
@@ -167,7 +158,7 @@ static Status take_segment(Recovery *r, size_t index) {
     return status;
 }
 
-/* The blocks of a segment have the same key: of the first one that tells. */
+/* All blocks of a segment have the same key: the first readable cipher head gives it. */
 static Status open_cipher(Recovery *r) {
     cipher_stream_free(r->stream);
     r->stream = NULL;
@@ -190,8 +181,8 @@ static Status open_cipher(Recovery *r) {
     return OK;
 }
 
-/* The block's records, decrypted where they were read: nothing of it may be written to disk any
- * more. False: it is not known how. */
+/* Decrypts the block's records in place: the block must not be written back afterwards. False: the
+ * key is not known. */
 static bool open_records(Recovery *r, const BlockHead *head, Slice *out_records,
                          LogPosition *out_start) {
     uint64_t at = head->offset + block_records_at(head);
@@ -222,8 +213,8 @@ static Status find_tail(Recovery *r) {
         for (size_t k = 0; k < r->scan->found.len; k++)
             if (r->scan->found.at[k].is_body_good) {
                 r->tail = i;
-                if (r->scan->found.at[k].head.durable > r->durable)
-                    r->durable = r->scan->found.at[k].head.durable;
+                if (r->scan->found.at[k].head.durable > r->end.durable)
+                    r->end.durable = r->scan->found.at[k].head.durable;
             }
     }
     return OK;
@@ -245,10 +236,10 @@ static void report_damage(Recovery *r, const Record *record, LogPosition at, uin
     r->visit(r->cookie, record, at, bytes);
 }
 
-/* Where blocks should be and none can be made out. */
+/* Reports a range that should hold blocks, and has no readable one. */
 static void report_lost_blocks(Recovery *r, LogPosition at, uint64_t bytes, uint64_t blocks) {
     r->report->damaged_records += blocks ? blocks : 1;
-    /* Their place is gone too when a file is too short, but they did take a block's room. */
+    /* A truncated file has no bytes to count, but the lost blocks took at least this much. */
     report_damage(r, NULL, at, bytes ? bytes : BLOCK_ALIGN);
 }
 
@@ -259,7 +250,7 @@ static void deliver(Recovery *r, const Record *record, LogPosition at) {
     r->visit(r->cookie, record, at, 0);
 }
 
-/* Brings what stands in memory to disk. */
+/* Writes that part of r->scan back to its segment. */
 static void rewrite(Recovery *r, uint64_t segment, uint64_t offset, uint64_t len) {
     CLEANUP(path_free) char *path = path_numbered(r->log->log_dir, "", segment, ".log");
     DiskFile *file;
@@ -275,7 +266,7 @@ static void rewrite(Recovery *r, uint64_t segment, uint64_t offset, uint64_t len
         r->status = status;
 }
 
-/* Before anybody asks which blocks are good. */
+/* Corrects flipped bits, before recovery decides which blocks are good. */
 static void repair_blocks(Recovery *r) {
     for (size_t i = 0; i < r->scan->found.len; i++) {
         FoundBlock *block = &r->scan->found.at[i];
@@ -292,7 +283,7 @@ static void repair_blocks(Recovery *r) {
     }
 }
 
-/* The block is never found again. */
+/* Zeroes both heads, so that no later scan finds the block. */
 static void wipe(Recovery *r, const BlockHead *head) {
     char *start = r->scan->bytes + head->offset;
     uint64_t len = block_bytes(head->body_len);
@@ -320,10 +311,9 @@ static void replay_rotten(Recovery *r, const FoundBlock *block) {
     LogPosition start = log_position_of(head->segment, head->offset + BLOCK_HEAD_BYTES);
     keep_copy(r, log_position_of(head->segment, head->offset), block_bytes(head->body_len));
 
-    if (head->number > r->durable) {
-        /* Written without a sync (sync_interval) and lost in part: what stands there may be older
-         * than the block. It must not be looked at again when later blocks say that everything
-         * before them is durable. */
+    if (head->number > r->end.durable) {
+        /* The block was written without a sync (sync_interval) and is torn, so its bytes may be
+         * stale. Once later blocks call it durable, recovery must not salvage it. */
         report_lost_blocks(r, start, head->body_len, head->record_count);
         wipe(r, head);
         return;
@@ -349,35 +339,35 @@ static void replay_rotten(Recovery *r, const FoundBlock *block) {
     vec_done(&pieces);
 }
 
-/* Records of a block, the next few of which are told in advance. */
-typedef struct Coming {
+/* The records of a block; the next few are previewed before they are delivered. */
+typedef struct Lookahead {
     Slice body;
-    Record records[SOON_MAX];
-    size_t at[SOON_MAX];
-    size_t parsed, told; /* records */
-    size_t end;          /* of what was parsed */
-    bool is_bad;         /* what lies there is no record */
-} Coming;
+    Record records[PREVIEW_MAX];
+    size_t at[PREVIEW_MAX];
+    size_t parsed, delivered; /* records */
+    size_t end;               /* of what was parsed */
+    bool is_bad;              /* the bytes at end are no record */
+} Lookahead;
 
-/* False: all were told. */
-static bool coming_next(Recovery *r, Coming *coming) {
-    while (!coming->is_bad && coming->end < coming->body.len &&
-           coming->parsed - coming->told < SOON_MAX) {
-        Record *record = &coming->records[coming->parsed % SOON_MAX];
+/* False: all records were delivered. */
+static bool lookahead_next(Recovery *r, Lookahead *lookahead) {
+    while (!lookahead->is_bad && lookahead->end < lookahead->body.len &&
+           lookahead->parsed - lookahead->delivered < PREVIEW_MAX) {
+        Record *record = &lookahead->records[lookahead->parsed % PREVIEW_MAX];
         size_t used;
-        coming->is_bad =
-            record_parse_trusted(slice_from_at(coming->body, coming->end), record, &used) != OK;
-        if (coming->is_bad)
+        lookahead->is_bad = record_parse_trusted(slice_from_at(lookahead->body, lookahead->end),
+                                                 record, &used) != OK;
+        if (lookahead->is_bad)
             break;
-        coming->at[coming->parsed++ % SOON_MAX] = coming->end;
-        coming->end += used;
+        lookahead->at[lookahead->parsed++ % PREVIEW_MAX] = lookahead->end;
+        lookahead->end += used;
         if (r->soon)
             r->soon(r->cookie, record, 0);
     }
-    size_t near = coming->told + SOON_NEAR;
-    if (r->soon && near < coming->parsed)
-        r->soon(r->cookie, &coming->records[near % SOON_MAX], 1);
-    return coming->told < coming->parsed;
+    size_t near = lookahead->delivered + PREVIEW_NEAR;
+    if (r->soon && near < lookahead->parsed)
+        r->soon(r->cookie, &lookahead->records[near % PREVIEW_MAX], 1);
+    return lookahead->delivered < lookahead->parsed;
 }
 
 /* The body's checksum is good: no need to sum up each record. */
@@ -391,44 +381,44 @@ static void replay_good(Recovery *r, const FoundBlock *block) {
         report_lost_blocks(r, start, head->body_len, head->record_count);
         return;
     }
-    Coming coming = {.body = body};
-    while (coming_next(r, &coming)) {
-        const Record *record = &coming.records[coming.told % SOON_MAX];
-        deliver(r, record, start + coming.at[coming.told++ % SOON_MAX]);
+    Lookahead lookahead = {.body = body};
+    while (lookahead_next(r, &lookahead)) {
+        const Record *record = &lookahead.records[lookahead.delivered % PREVIEW_MAX];
+        deliver(r, record, start + lookahead.at[lookahead.delivered++ % PREVIEW_MAX]);
     }
-    if (coming.is_bad) {
+    if (lookahead.is_bad) {
         r->report->damaged_records++;
-        report_damage(r, NULL, start + coming.end, body.len - coming.end);
+        report_damage(r, NULL, start + lookahead.end, body.len - lookahead.end);
     }
 }
 
-/* Blocks are missing between the newest one met and a segment's first one. */
-static void explain_jump(Recovery *r, const BlockHead *head) {
-    if (!r->has_last)
+/* Reports blocks that are missing between the newest one read and head. */
+static void check_missing_blocks(Recovery *r, const BlockHead *head) {
+    if (!r->end.has_last)
         return;
-    if (head->number == r->last.number + 1) {
-        if (head->previous != r->last.head_checksum)
+    if (head->number == r->end.last.number + 1) {
+        if (head->previous != r->end.last.head_checksum)
             buf_printf(&r->report->text,
                        "segment %llu offset %llu: does not continue the block before\n",
                        (unsigned long long)head->segment, (unsigned long long)head->offset);
         return;
     }
     /* They were at the end of that block's segment, unless a hole between the two was explained. */
-    uint64_t next = r->last.segment + 1;
+    uint64_t next = r->end.last.segment + 1;
     while (next < head->segment && super_sealed_at(&r->log->super, next) == 0)
         next++;
     const Segment *segments = r->log->segments.at;
     for (size_t i = 0; next == head->segment && i < r->log->segments.len; i++)
-        if (segments[i].number == r->last.segment)
+        if (segments[i].number == r->end.last.segment)
             report_lost_blocks(
-                r, r->last_end,
-                log_lost_end_bytes(r->log, segments[i].bytes, log_position_offset(r->last_end)),
-                head->number - r->last.number - 1);
+                r, r->end.last_end,
+                log_lost_end_bytes(r->log, segments[i].bytes, log_position_offset(r->end.last_end)),
+                head->number - r->end.last.number - 1);
 }
 
-/* Segment files may be missing before the floor (which is not known when SUPER was lost); after it
- * somebody took them. */
-static void explain_hole(Recovery *r, const Segment *segment) {
+/* Reports missing segment files. Those before the floor were recycled; the floor is unknown when
+ * SUPER is lost. */
+static void check_missing_segments(Recovery *r, const Segment *segment) {
     uint64_t floor_segment = log_position_segment(r->log->super.floor);
     uint64_t from = r->segment_last + 1;
     if (from < floor_segment)
@@ -443,25 +433,25 @@ static void explain_hole(Recovery *r, const Segment *segment) {
     r->segment_last = segment->number;
 }
 
-static void meet(Recovery *r, const FoundBlock *block) {
-    r->has_last = true;
-    r->last = block->head;
-    r->last_end = log_position_of(block->head.segment,
-                                  block->head.offset + block_bytes(block->head.body_len));
-    if (block->head.epoch > r->epoch_max)
-        r->epoch_max = block->head.epoch;
-    if (block->head.durable > r->durable)
-        r->durable = block->head.durable;
+static void note_block(Recovery *r, const FoundBlock *block) {
+    r->end.has_last = true;
+    r->end.last = block->head;
+    r->end.last_end = log_position_of(block->head.segment,
+                                      block->head.offset + block_bytes(block->head.body_len));
+    if (block->head.epoch > r->end.epoch_max)
+        r->end.epoch_max = block->head.epoch;
+    if (block->head.durable > r->end.durable)
+        r->end.durable = block->head.durable;
     r->report->blocks++;
 }
 
-/* Its heads are wiped: should the next block not come to lie exactly here, this one must not look
- * like rot later. A copy is kept, for the case that the very last acknowledged write rotted. */
-static void cut(Recovery *r, const FoundBlock *block) {
+/* Cuts a torn write. Its heads are wiped, or it would look like rot if the next block lay
+ * elsewhere. A copy is kept, in case it was the last acknowledged write and has rotted. */
+static void cut_torn(Recovery *r, const FoundBlock *block) {
     const BlockHead *head = &block->head;
     uint64_t len = block_bytes(head->body_len);
-    if (head->epoch > r->epoch_max)
-        r->epoch_max = head->epoch;
+    if (head->epoch > r->end.epoch_max)
+        r->end.epoch_max = head->epoch;
     r->report->torn_bytes += len;
     buf_printf(&r->report->text, "unfinished write cut: segment %llu offset %llu, %llu bytes\n",
                (unsigned long long)head->segment, (unsigned long long)head->offset,
@@ -470,10 +460,10 @@ static void cut(Recovery *r, const FoundBlock *block) {
     wipe(r, head);
 }
 
-/* All that was ever written there was refused: the numbers go on behind it. */
+/* The log refused every write to the segment: the block numbers continue behind it. */
 static bool is_sealed_empty(Recovery *r, const Segment *segment) {
     Super *super = &r->log->super;
-    uint64_t number = (r->has_last ? r->last.number : 0) + 1;
+    uint64_t number = (r->end.has_last ? r->end.last.number : 0) + 1;
     if (r->log->is_super_lost && super_sealed_last(super) < segment->number &&
         log_number_after(r->log, segment) == number)
         super_seal(super, log_position_of(segment->number, 0), number,
@@ -488,32 +478,33 @@ static void replay_segment(Recovery *r, size_t index) {
         if (r->scan->found.at[i].is_body_good)
             last_good = i;
     bool is_before_tail = r->tail < r->log->segments.len && index < r->tail;
-    explain_hole(r, segment);
+    check_missing_segments(r, segment);
 
     uint64_t at = 0;
     for (size_t i = 0; i < r->scan->found.len; i++) {
         const FoundBlock *block = &r->scan->found.at[i];
         bool is_followed = is_before_tail || (last_good != SIZE_MAX && i <= last_good);
-        if (!is_followed && block->head.number > r->durable) {
-            cut(r, block);
+        if (!is_followed && block->head.number > r->end.durable) {
+            cut_torn(r, block);
             continue;
         }
         if (block->head.offset > at) {
             keep_copy(r, log_position_of(segment->number, at), block->head.offset - at);
-            bool is_near = r->has_last && segment->number <= log_position_segment(r->last_end) + 1;
-            uint64_t known = is_near ? block->head.number - r->last.number - 1 : 1;
+            bool is_near =
+                r->end.has_last && segment->number <= log_position_segment(r->end.last_end) + 1;
+            uint64_t known = is_near ? block->head.number - r->end.last.number - 1 : 1;
             report_lost_blocks(r, log_position_of(segment->number, at), block->head.offset - at,
                                known);
         } else {
-            explain_jump(r, &block->head);
+            check_missing_blocks(r, &block->head);
         }
-        meet(r, block);
+        note_block(r, block);
         at = block->head.offset + block_bytes(block->head.body_len);
         if (block->is_body_good)
             replay_good(r, block);
         else
             replay_rotten(r, block);
-        r->is_end_rotten = !block->is_body_good;
+        r->end.is_rotten = !block->is_body_good;
     }
     if (is_before_tail && r->scan->found.len == 0 && !is_sealed_empty(r, segment)) {
         keep_copy(r, log_position_of(segment->number, 0), r->scan->len);
@@ -521,110 +512,21 @@ static void replay_segment(Recovery *r, size_t index) {
     }
 }
 
-/* Blocks known to be durable that are not there at all. */
-static void judge_end(Recovery *r) {
+/* Reports durable blocks that are missing at the end of the log. */
+static void check_end(Recovery *r) {
     Log *log = r->log;
-    uint64_t last = r->has_last ? r->last.number : 0;
-    if (r->durable <= last)
+    uint64_t last = r->end.has_last ? r->end.last.number : 0;
+    if (r->end.durable <= last)
         return;
-    LogPosition from = r->has_last ? r->last_end : log_position_of(log->base, 0);
+    LogPosition from = r->end.has_last ? r->end.last_end : log_position_of(log->base, 0);
     LogPosition end = log->super.durable_end;
-    if (log_position_segment(end) < log_position_segment(log->super.floor) && !r->has_last)
+    if (log_position_segment(end) < log_position_segment(log->super.floor) && !r->end.has_last)
         return;
     uint64_t bytes = end > from && log_position_segment(end) == log_position_segment(from)
                          ? end - from
                          : BLOCK_ALIGN;
-    report_lost_blocks(r, from, bytes, r->durable - last);
-    r->is_end_rotten = true;
+    report_lost_blocks(r, from, bytes, r->end.durable - last);
+    r->end.is_rotten = true;
     if (end > log->reached)
         log->reached = end;
-}
-
-/* --- going on --- */
-
-static void make_store_id(Log *log) {
-    static const uint8_t nobody[STORE_ID_BYTES];
-    if (memcmp(log->super.store_id, nobody, STORE_ID_BYTES) != 0)
-        return;
-    DiskFile *file;
-    if (disk_open("/dev/urandom", DISK_READ, &file) == OK) {
-        Status status = disk_read(file, log->super.store_id, STORE_ID_BYTES, 0);
-        disk_close(file);
-        if (status == OK)
-            return;
-    }
-    Rand rand;
-    rand_init(&rand, (uint64_t)clock_wall_ns() ^ hash_u64(clock_mono_ns()));
-    for (size_t i = 0; i < STORE_ID_BYTES; i += 8) {
-        uint64_t random = rand_u64(&rand);
-        memcpy(log->super.store_id + i, &random, sizeof random);
-    }
-}
-
-/* Before anything is written: from now on blocks of earlier lives cannot be taken for the
- * continuation. */
-static Status begin_epoch(Recovery *r) {
-    Log *log = r->log;
-    make_store_id(log);
-    log->super.epoch = r->epoch_max + 1;
-    if (log->is_super_lost && log->segments.len)
-        log->super.hole_end = log_head_segment(log)->number;
-    /* A seal that was read may stand in one copy only, or in the system's memory only. */
-    bool is_first = log->is_super_lost || log->is_super_half || log->super.seal_count > 0 ||
-                    log->cipher.is_key_changed;
-    Status status = super_write(log->dir, &log->super, is_first);
-    if (status == OK)
-        status = log_cipher_save_key(log);
-    /* The names that were found may stand in the system's memory only, too. */
-    return status == OK ? disk_sync_dir(log->dir) : status;
-}
-
-static Status continue_log(Recovery *r) {
-    Log *log = r->log;
-    Status status = begin_epoch(r);
-    if (status != OK)
-        return status;
-    uint64_t last = r->has_last ? r->last.number : 0;
-    log->number_next = (last > r->durable ? last : r->durable) + 1;
-    log->previous = r->has_last ? r->last.head_checksum : 0;
-    log->durable = log->number_next - 1;
-    atomic_count_set(&log->last_block, log->durable);
-
-    /* With damage at the end nothing is overwritten: the next block goes to a new segment. */
-    size_t keep = r->is_end_rotten ? log->segments.len : 0;
-    for (size_t i = 0; i < log->segments.len; i++)
-        if ((r->has_last && log->segments.at[i].number <= r->last.segment) ||
-            log->segments.at[i].number <= super_sealed_last(&log->super))
-            keep = i + 1;
-    status = log_retire_empty(log, keep);
-    if (status != OK)
-        return status;
-    log->closed_bytes = 0;
-    for (size_t i = 0; i + 1 < log->segments.len; i++)
-        log->closed_bytes += log->segments.at[i].bytes;
-    if (log->segments.len == 0) {
-        status = log_make_room(log, BLOCK_ALIGN);
-    } else {
-        const Segment *head = log_head_segment(log);
-        bool is_over = r->is_end_rotten || r->last_end < log->reached ||
-                       super_sealed_at(&log->super, head->number) != UINT64_MAX;
-        status = log_open_head(log, &log->file);
-        /* What is encrypted goes to a new segment, too: no offset of a key stream is used twice. */
-        if (status == OK && !is_over && log->cipher.cipher)
-            log_cut_head(log, log_position_offset(r->last_end));
-        log->offset =
-            is_over || log->cipher.cipher ? head->bytes : log_position_offset(r->last_end);
-        /* What was read just now may have been only in memory: it must not be served and then lost.
-         */
-        if (status == OK)
-            status = disk_sync(log->file);
-    }
-    if (status != OK)
-        return status;
-    log->life_from = log_position_of(log_head_segment(log)->number, log->offset);
-    log->life_number = log->number_next;
-    log_remove_spares(log, LOG_SPARES_MAX);
-    atomic_count_set(&log->bytes_used, log->closed_bytes + log->offset);
-    atomic_count_publish(&log->head, log_position_of(log_head_segment(log)->number, log->offset));
-    return OK;
 }

@@ -5,6 +5,7 @@ store_sources += files(
   'log.c',
   'log_cipher.c',
   'log_commit.c',
+  'log_continue.c',
   'log_heal.c',
   'log_helper.c',
   'log_prefetch.c',

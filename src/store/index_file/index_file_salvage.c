@@ -1,0 +1,88 @@
+/* Reads the log positions of a damaged index file's messages from its section of places. */
+#include "store/index_file/index_file.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "io/disk.h"
+#include "store/index_file/index_file_format.h"
+
+static uint64_t visit_piece(const char *at, const IndexFilePlacesHead *head,
+                            void (*each)(void *cookie, uint64_t seq, LogPosition place),
+                            void *cookie) {
+    const char *end = at + head->bytes;
+    uint64_t visited = 0, last = 0;
+    for (uint32_t page = 0; page < head->page_count; page++) {
+        uint64_t fixed[1 + INDEX_FILE_PAGE_WORDS], distance;
+        if ((size_t)(end - at) < sizeof fixed)
+            return visited;
+        memcpy(fixed, at, sizeof fixed);
+        at += sizeof fixed;
+        for (unsigned i = 0; i < INDEX_FILE_PAGE_SLOTS; i++) {
+            if (!(fixed[1 + i / 64] >> (i % 64) & 1))
+                continue;
+            at = index_file_read_number(at, end, &distance);
+            if (!at)
+                return visited;
+            if (distance)
+                last += (distance - 1) >> 1 ^ -((distance - 1) & 1);
+            each(cookie, fixed[0] * INDEX_FILE_PAGE_SLOTS + i, distance ? last : 0);
+            visited++;
+        }
+    }
+    return visited;
+}
+
+uint64_t index_file_places_checksum(const IndexFilePlacesHead *head, const char *bytes) {
+    uint64_t sums[2] = {head->bytes | (uint64_t)head->page_count << 32,
+                        hash_checksum(bytes, head->bytes)};
+    return hash_checksum(sums, sizeof sums);
+}
+
+/* Looks for a piece at every 8 bytes, so that it needs no other part of the file. */
+static uint64_t visit_places(const char *bytes, uint64_t len,
+                             void (*each)(void *cookie, uint64_t seq, LogPosition place),
+                             void *cookie) {
+    uint64_t visited = 0;
+    for (uint64_t at = 0; at + sizeof(IndexFilePlacesHead) <= len;) {
+        IndexFilePlacesHead head;
+        memcpy(&head, bytes + at, sizeof head);
+        uint64_t rest = len - at - sizeof head;
+        if (head.bytes == 0 || head.bytes > rest || head.page_count > INDEX_FILE_PLACES_PAGES ||
+            head.page_count == 0 ||
+            index_file_places_checksum(&head, bytes + at + sizeof head) != head.checksum) {
+            at += 8;
+            continue;
+        }
+        visited += visit_piece(bytes + at + sizeof head, &head, each, cookie);
+        at += (sizeof head + head.bytes + 7) & ~(uint64_t)7;
+    }
+    return visited;
+}
+
+uint64_t index_file_read_places(const char *path,
+                                void (*each)(void *cookie, uint64_t seq, LogPosition place),
+                                void *cookie) {
+    DiskFile *file;
+    IndexFileHead head;
+    uint64_t bytes = 0, visited = 0;
+    if (disk_open(path, DISK_READ, &file))
+        return UINT64_MAX;
+    Status status = index_file_head_read(file, &head, &bytes);
+    bool is_head_good = status == OK;
+    uint64_t from = is_head_good ? head.sections[INDEX_FILE_PLACES].at : 0;
+    uint64_t len = is_head_good ? head.sections[INDEX_FILE_PLACES].bytes : bytes;
+    char *all = len ? mem_try_alloc(len) : NULL;
+    if (all) {
+        /* Page by page where it cannot be read at once. */
+        if (disk_read(file, all, len, from))
+            for (uint64_t at = 0; at < len; at += DISK_ALIGN) {
+                uint64_t n = len - at < DISK_ALIGN ? len - at : DISK_ALIGN;
+                if (disk_read(file, all + at, n, from + at))
+                    memset(all + at, 0, n);
+            }
+        visited = visit_places(all, len, each, cookie);
+    }
+    mem_free(all);
+    disk_close(file);
+    return is_head_good ? head.message_count - visited : UINT64_MAX;
+}
