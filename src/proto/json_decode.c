@@ -22,7 +22,7 @@ typedef struct Decoder {
     bool refuse_unknown;
     Arena *arena;
     char *base;
-    Buf *error; /* first complaint; decoding goes on, as Go does */
+    Buf *error; /* the first error; decoding goes on, as in Go */
     bool has_error;
     Step path[PATH_MAX_LEN];
     size_t path_len;
@@ -92,14 +92,14 @@ static void wrong_type(Decoder *decoder, Slice value, const char *type) {
     write_path(decoder, out, type);
 }
 
-/* A complaint in other words; NULL when it is not the first, or nobody asks. */
-static Buf *complain(Decoder *decoder) {
+/* Begins an error of another kind. NULL: it is not the first, or the caller wants no text. */
+static Buf *begin_error(Decoder *decoder) {
     bool is_first = !decoder->has_error;
     decoder->has_error = true;
     return is_first ? decoder->error : NULL;
 }
 
-/* A complaint about a part of the field that is being read. */
+/* A type error in an element of the field that is being read. */
 static void wrong_part(Decoder *decoder, Slice value, Step step, const char *type) {
     if (decoder->path_len < PATH_MAX_LEN) {
         decoder->path[decoder->path_len++] = step;
@@ -197,7 +197,7 @@ static int by_key_and_order(const void *a, const void *b) {
     return order ? order : (x->order > y->order) - (x->order < y->order);
 }
 
-/* Sorts by key; of equal keys the last one stays. How many are left. */
+/* Sorts by key and keeps the last of equal keys. Returns how many are left. */
 static size_t sort_pairs(JsonPair *pairs, size_t n, Arena *arena) {
     OrderedPair *all = arena_alloc(arena, n * sizeof *all + 1);
     size_t kept = 0;
@@ -218,7 +218,7 @@ static void read_map(Decoder *decoder, const JsonField *field, Slice value) {
     Slice key, element;
 
     if (n > 0 && ++decoder->map_repeats > MAP_REPEATS_MAX) {
-        Buf *error = complain(decoder);
+        Buf *error = begin_error(decoder);
         if (error)
             buf_printf(error, "json: field \"%s\" is repeated too often", field->name);
         return;
@@ -310,7 +310,7 @@ static void read_choice(Decoder *decoder, const JsonField *field, Slice value) {
         wrong_type(decoder, value, "string");
         decoder->path_len = path_len;
     } else {
-        Buf *error = complain(decoder);
+        Buf *error = begin_error(decoder);
         if (error)
             write_refusal(error, choices->refusal, value);
     }
@@ -361,7 +361,7 @@ static void read_time(Decoder *decoder, const JsonField *field, Slice value) {
             *(Slice *)(void *)(decoder->base + field->text_offset) =
                 time_text(inside(value), decoder->arena);
     } else {
-        Buf *error = complain(decoder);
+        Buf *error = begin_error(decoder);
         if (error)
             buf_append(error, buf_slice(&why));
     }
@@ -481,7 +481,7 @@ static void read_object(Decoder *decoder, const JsonSchema *schema, Slice object
         Slice key = has_escape ? json_unescape(raw, decoder->arena) : raw;
         const JsonField *field = find_field(schema, key);
         if (!field) {
-            Buf *error = decoder->refuse_unknown ? complain(decoder) : NULL;
+            Buf *error = decoder->refuse_unknown ? begin_error(decoder) : NULL;
             if (error) {
                 buf_append_lit(error, "json: unknown field ");
                 json_go_quote(error, key);
@@ -544,66 +544,5 @@ Status json_read(Slice text, const JsonSchema *schema, JsonMode mode, Arena *are
             status = read_top(&decoder, slice_from(text.ptr + start, at - start));
         if (status != OK)
             return status;
-    }
-}
-
-static void own_list(const JsonField *field, Arena *arena, char *base) {
-    size_t n = *(size_t *)(void *)(base + field->count_offset);
-    void **list = (void *)(base + field->offset);
-    size_t size = field->kind == JSON_STRINGS   ? sizeof(Slice)
-                  : field->kind == JSON_MAP     ? sizeof(JsonPair)
-                  : field->kind == JSON_OBJECTS ? field->size
-                                                : sizeof(int64_t);
-
-    if (n == 0) {
-        *list = NULL;
-        return;
-    }
-    *list = memcpy(arena_alloc(arena, n * size), *list, n * size);
-    for (size_t i = 0; i < n; i++) {
-        if (field->kind == JSON_STRINGS) {
-            ((Slice *)*list)[i] = arena_copy(arena, ((Slice *)*list)[i]);
-        } else if (field->kind == JSON_MAP) {
-            JsonPair *pair = &((JsonPair *)*list)[i];
-            *pair = (JsonPair){arena_copy(arena, pair->key), arena_copy(arena, pair->value)};
-        } else if (field->kind == JSON_OBJECTS) {
-            json_own(field->schema, arena, (char *)*list + i * size);
-        }
-    }
-}
-
-static void own_slice(Arena *arena, void *at) {
-    Slice *slice = at;
-    *slice = slice->len ? arena_copy(arena, *slice) : (Slice){0};
-}
-
-void json_own(const JsonSchema *schema, Arena *arena, void *thing) {
-    char *base = thing;
-
-    for (size_t i = 0; i < schema->field_count; i++) {
-        const JsonField *field = &schema->fields[i];
-        if (field->flags & JSON_READ_ONLY)
-            continue;
-        switch (field->kind) {
-        case JSON_STRING:
-        case JSON_RAW:
-            own_slice(arena, base + field->offset);
-            break;
-        case JSON_TIME:
-            if (field->text_offset != JSON_NONE)
-                own_slice(arena, base + field->text_offset);
-            break;
-        case JSON_STRINGS:
-        case JSON_DURATIONS:
-        case JSON_MAP:
-        case JSON_OBJECTS:
-            own_list(field, arena, base);
-            break;
-        case JSON_OBJECT:
-            json_own(field->schema, arena, base + (field->offset == JSON_NONE ? 0 : field->offset));
-            break;
-        default:
-            break;
-        }
     }
 }

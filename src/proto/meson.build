@@ -17,6 +17,7 @@ proto_sources = files(
   'highway.c',
   'json_decode.c',
   'json_members.c',
+  'json_own.c',
   'json_scan.c',
   'json_write.c',
   'jwt.c',
