@@ -1,34 +1,13 @@
 #include "auth/auth.h"
 
-#include <crypt.h>
-
 #include "auth/callout.h"
+#include "auth/credentials_private.h"
 #include "auth/jwt_user.h"
 #include "auth/nonce.h"
+#include "auth/secret.h"
 #include "base/map.h"
-#include "base/mem.h"
 #include "io/clock.h"
-#include "proto/conf_password.h"
 #include "proto/creds.h"
-#include "proto/nkey.h"
-
-/* What a door accepts beside the table of users, or in its place. */
-typedef struct Login {
-    AuthUser own; /* a user, or without a name a token; all empty = the table decides */
-    const AuthUser *no_auth_user;
-} Login;
-
-struct Credentials {
-    Map users; /* name -> AuthUser, each owned with its texts */
-    Map keys;  /* public key -> AuthUser, the same */
-    AuthUser anonymous;
-    Login top, doors[AUTH_DOORS];
-    ClaimList proxies;      /* in arena */
-    Trust *trust;           /* NULL = no operators */
-    CalloutOptions callout; /* with an issuer, if there is one; texts in arena */
-    Arena *arena;
-    bool is_required;
-};
 
 unsigned auth_connection(Slice name) {
     static const struct {
@@ -42,153 +21,6 @@ unsigned auth_connection(Slice name) {
         if (slice_equal_ignoring_case(name, slice_of_text(known[i].name)))
             return known[i].way;
     return 0;
-}
-
-static bool is_hash(Slice secret) {
-    return conf_password_kind(secret) == PASSWORD_BCRYPT;
-}
-
-static Slice copy(Slice slice) {
-    return slice_from(mem_copy(slice.ptr, slice.len), slice.len);
-}
-
-static void done_user(AuthUser *user) {
-    mem_free((void *)(uintptr_t)user->name.ptr);
-    mem_free((void *)(uintptr_t)user->password.ptr);
-    permissions_free(user->permissions);
-}
-
-static void free_user(AuthUser *user) {
-    if (!user)
-        return;
-    done_user(user);
-    mem_free(user);
-}
-
-static Status make_permissions(const PermissionsOptions *own, const PermissionsOptions *defaults,
-                               Buf *out_error, Permissions **out_permissions) {
-    const PermissionsOptions *options = own->is_set ? own : defaults;
-    if (!options->is_set)
-        return OK;
-    return permissions_new(options, out_error, out_permissions);
-}
-
-static Status add_user(Credentials *credentials, const AuthOptions *options,
-                       const UserOptions *from, Buf *out_error) {
-    AuthUser *user = mem_zalloc(sizeof *user);
-    user->name = copy(from->name);
-    user->has_key = from->has_key;
-    user->needs_proxy = from->needs_proxy;
-    /* The one who stands in for those without credentials need not show a certificate either. */
-    user->needs_certificate =
-        from->needs_certificate && !slice_equal(from->name, options->no_auth_user);
-    user->password = copy(from->password);
-    user->account = from->account;
-    user->connections = from->connections;
-    Status status = make_permissions(&from->permissions, &options->default_permissions, out_error,
-                                     &user->permissions);
-    if (status != OK) {
-        free_user(user);
-        return status;
-    }
-    if (options->callout && user->account == options->callout->account &&
-        callout_spares(options->callout, user->name))
-        callout_guard(&user->permissions, false);
-    Map *users = user->has_key ? &credentials->keys : &credentials->users;
-    free_user(map_put(users, user->name, user));
-    return OK;
-}
-
-static void keep_callout(Credentials *credentials, const CalloutOptions *from) {
-    Arena *arena = credentials->arena;
-    credentials->callout = (CalloutOptions){
-        .issuer = arena_copy(arena, from->issuer),
-        .account = from->account,
-        .users = claim_list_copy(arena, from->users.at, from->users.count),
-        .xkey = arena_copy(arena, from->xkey),
-        .delegated_count = from->delegated_count,
-        .accounts = claim_list_copy(arena, from->accounts.at, from->accounts.count),
-    };
-    if (from->delegated_count) {
-        size_t bytes = from->delegated_count * sizeof *from->delegated;
-        credentials->callout.delegated = memcpy(arena_alloc(arena, bytes), from->delegated, bytes);
-    }
-}
-
-static Status fill_login(Credentials *credentials, const AuthOptions *options,
-                         const DoorLogin *from, Buf *out_error, Login *login) {
-    static const PermissionsOptions none;
-    if (from->no_auth_user.len &&
-        !(login->no_auth_user = auth_find(credentials, from->no_auth_user))) {
-        if (out_error)
-            buf_printf(out_error,
-                       "no_auth_user: \"%.*s\" not present as user or nkey in authorization "
-                       "block or account configuration",
-                       SLICE_ARG(from->no_auth_user));
-        return ERR_NOT_FOUND;
-    }
-    if (from->token.len == 0 && from->user.len == 0)
-        return OK;
-    login->own.name = copy(from->token.len ? LIT("") : from->user);
-    login->own.password = copy(from->token.len ? from->token : from->password);
-    login->own.needs_proxy = options->needs_proxy;
-    return make_permissions(&none, &options->default_permissions, out_error,
-                            &login->own.permissions);
-}
-
-static Status fill(Credentials *credentials, const AuthOptions *options, Buf *out_error) {
-    const DoorLogin top = {.token = options->token, .no_auth_user = options->no_auth_user};
-    credentials->arena = arena_new_small();
-    credentials->anonymous.account = options->open_account;
-    credentials->proxies =
-        claim_list_copy(credentials->arena, options->proxies, options->proxy_count);
-    for (size_t i = 0; i < options->user_count; i++) {
-        Status status = add_user(credentials, options, &options->users[i], out_error);
-        if (status != OK)
-            return status;
-    }
-    credentials->trust = options->trust ? trust_ref(options->trust) : NULL;
-    if (options->callout)
-        keep_callout(credentials, options->callout);
-    credentials->is_required =
-        options->trust || options->callout || options->user_count > 0 || options->token.len > 0;
-    Status status = fill_login(credentials, options, &top, out_error, &credentials->top);
-    for (size_t i = 0; i < AUTH_DOORS && status == OK; i++)
-        status =
-            fill_login(credentials, options, &options->doors[i], out_error, &credentials->doors[i]);
-    return status;
-}
-
-Status credentials_new(const AuthOptions *options, Buf *out_error, Credentials **out_credentials) {
-    Credentials *credentials = mem_zalloc(sizeof *credentials);
-    Status status = fill(credentials, options, out_error);
-    if (status != OK) {
-        credentials_free(credentials);
-        return status;
-    }
-    *out_credentials = credentials;
-    return OK;
-}
-
-static void free_users(Map *users) {
-    Slice name;
-    void *user;
-    for (size_t i = 0; map_next(users, &i, &name, &user);)
-        free_user(user);
-    map_done(users);
-}
-
-void credentials_free(Credentials *credentials) {
-    if (!credentials)
-        return;
-    free_users(&credentials->users);
-    free_users(&credentials->keys);
-    trust_unref(credentials->trust);
-    arena_free(credentials->arena);
-    done_user(&credentials->top.own);
-    for (size_t i = 0; i < AUTH_DOORS; i++)
-        done_user(&credentials->doors[i].own);
-    mem_free(credentials);
 }
 
 static bool has_own(const Login *login) {
@@ -296,22 +128,14 @@ const AuthUser *auth_find_certified(const Credentials *credentials, const TlsNam
     return NULL;
 }
 
-/* Takes as long for a wrong secret as for the right one. */
-static bool equal_in_constant_time(Slice want, Slice have) {
-    unsigned char different = want.len != have.len;
-    for (size_t i = 0; i < have.len; i++)
-        different |= (unsigned char)(have.ptr[i] ^ (want.len ? want.ptr[i % want.len] : 1));
-    return different == 0;
-}
-
 static AuthVerdict check_secret(const AuthUser *user, Slice secret, const AuthUser **out_user,
                                 Slice *out_secret) {
-    if (is_hash(user->password)) {
+    if (secret_is_hash(user->password)) {
         *out_user = user;
         *out_secret = secret;
         return AUTH_CHECK_HASH;
     }
-    if (!equal_in_constant_time(user->password, secret))
+    if (!secret_equal(user->password, secret))
         return AUTH_DENIED;
     *out_user = user;
     return AUTH_GRANTED;
@@ -346,8 +170,8 @@ bool auth_goes_by_name(const Credentials *credentials, const AuthClaim *claim) {
     return !credentials->trust && credentials->users.len > 0 && !goes_by_key(credentials, claim);
 }
 
-/* The user that the claim names: the callout spares that one, and the server admits it. NULL:
- * nobody of the table. */
+/* The user of the table that the claim names, or NULL. Both the exemption from the callout and the
+ * login go by it. */
 static const AuthUser *find_claimed(const Credentials *credentials, const AuthClaim *claim) {
     const Login *login = login_of(credentials, claim->way);
     if (claim->is_unmapped)
@@ -390,7 +214,7 @@ static AuthVerdict check_claimed(const Credentials *credentials, const AuthClaim
             return AUTH_DENIED;
         return check_secret(user, claim->password, out_user, out_secret);
     }
-    /* The one who stands in for those without credentials need not prove anything. */
+    /* The no_auth_user signs no nonce. */
     if (user != login->no_auth_user && !nonce_is_signed(claim->nonce, claim->signature, user->name))
         return AUTH_DENIED;
     *out_user = user;
@@ -420,13 +244,13 @@ bool auth_callout(const Credentials *credentials, Slice issuer, CalloutOptions *
     return true;
 }
 
-/* Of an operator's account: the user's own account has to be its, or an allowed one. */
+/* With operators, a callout may assign its own account or one of its allowed_accounts. */
 static bool may_assign(const CalloutOptions *callout, const UserClaims *user) {
     Slice account = user->issuer_account.len ? user->issuer_account : user->jwt.issuer;
     return slice_equal(account, callout->issuer) || callout_may_assign(callout, account);
 }
 
-/* Of the configuration. SIZE_MAX: there is none. */
+/* The index of a configured account; SIZE_MAX: there is none. */
 static size_t find_account(const CalloutOptions *callout, Slice name) {
     for (size_t i = 0; name.len && i < callout->accounts.count; i++)
         if (slice_equal(callout->accounts.at[i], name))
@@ -513,7 +337,7 @@ AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
         callout->issuer.len == 0 || (user && callout_spares(callout, user->name));
     const bool is_local = is_spared || (user && !is_delegated(callout, user, claim->way));
     if (is_local && lacks_proxy(user, claim))
-        return AUTH_PROXY_REQUIRED; /* of the others auth_vouched checks it */
+        return AUTH_PROXY_REQUIRED; /* auth_vouched checks this for the callout's users */
     if (is_spared)
         return user ? check_claimed(credentials, claim, user, out_user, out_secret) : AUTH_DENIED;
     if (is_local) {
@@ -523,28 +347,6 @@ AuthVerdict auth_check(const Credentials *credentials, const AuthClaim *claim,
     }
     *out_secret = callout->issuer;
     return AUTH_ASK_CALLOUT;
-}
-
-Status auth_hash(Slice secret, Slice setting, Buf *out_hash) {
-    struct crypt_data *data = mem_zalloc(sizeof *data);
-    char *key = slice_to_text(secret), *text = slice_to_text(setting);
-    const char *result = crypt_rn(key, text, data, sizeof *data);
-    bool is_whole = result && result[0] == '$' && strlen(key) == secret.len;
-    if (is_whole)
-        buf_append(out_hash, slice_of_text(result));
-    explicit_bzero(key, secret.len);
-    mem_free(key);
-    mem_free(text);
-    mem_free(data);
-    return is_whole ? OK : ERR_SYNTAX;
-}
-
-bool auth_hash_matches(Slice hash, Slice secret) {
-    Buf result = {0};
-    bool matches = is_hash(hash) && auth_hash(secret, hash, &result) == OK &&
-                   equal_in_constant_time(hash, buf_slice(&result));
-    buf_done(&result);
-    return matches;
 }
 
 void auth_release(const AuthUser *user) {
@@ -593,6 +395,6 @@ const AuthUser *auth_same_user(const Credentials *now, const AuthUser *old, Auth
         found = &now->anonymous;
     bool is_same = may_come_by(found, way) && found->account == old->account &&
                    (old->needs_certificate || !found->needs_certificate) &&
-                   equal_in_constant_time(found->password, old->password);
+                   secret_equal(found->password, old->password);
     return is_same ? found : NULL;
 }

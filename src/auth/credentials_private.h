@@ -1,0 +1,25 @@
+/* The users and logins of one configuration: credentials.c builds them, auth.c checks clients
+ * against them. */
+#pragma once
+
+#include "auth/auth.h"
+#include "auth/callout.h"
+#include "base/map.h"
+
+/* What a door accepts beside the table of users, or in its place. */
+typedef struct Login {
+    AuthUser own; /* a user, or without a name a token; all empty = the table decides */
+    const AuthUser *no_auth_user;
+} Login;
+
+struct Credentials {
+    Map users; /* name -> AuthUser, each owned with its texts */
+    Map keys;  /* public key -> AuthUser, the same */
+    AuthUser anonymous;
+    Login top, doors[AUTH_DOORS];
+    ClaimList proxies;      /* in arena */
+    Trust *trust;           /* NULL = no operators */
+    CalloutOptions callout; /* with an issuer, if there is one; texts in arena */
+    Arena *arena;
+    bool is_required;
+};
