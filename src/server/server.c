@@ -1,26 +1,14 @@
 #include "server/server.h"
-#include "server/accountz.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "front/client/accstatz.h"
-#include "front/client/connz.h"
-#include "io/clock.h"
-#include "io/disk.h"
 #include "io/process.h"
 #include "io/service_manager.h"
 #include "server/log_sink.h"
 #include "server/server_private.h"
-
-/* How long a shutdown waits for clients to take what is pending. */
-#define SHUTDOWN_FLUSH_NS (5 * (uint64_t)NS_PER_S)
-
-/* How long it waits for the checkpoint that spares the next start reading the log. */
-#define SHUTDOWN_CHECKPOINT_NS (10 * (uint64_t)NS_PER_S)
 
 enum { OFFLOAD_THREADS = 4, LOOKUP_THREADS = 4, HASH_THREADS_MIN = 2, HASH_THREADS_MAX = 8 };
 
@@ -71,178 +59,6 @@ static Status make_identity(Server *server) {
     return OK;
 }
 
-/* ---- signals ---- */
-
-/* A turn after the connections of monitoring were closed. */
-static void quit(Task *task) {
-    worker_quit(CONTAINER_OF(task, Server, last_turn)->main);
-}
-
-static void end_main(Server *server) {
-    if (server->is_quitting)
-        return;
-    server->is_quitting = true;
-    timer_cancel(server->main, &server->last_checkpoint_limit);
-    if (server->store != NULL)
-        journal_store_hurry(server->store);
-    task_init(&server->last_turn, quit);
-    worker_run_next_turn(server->main, &server->last_turn);
-}
-
-void server_give_up(Server *server) {
-    server->exit_code = 1;
-    server->is_stopping = true;
-    end_main(server);
-}
-
-static void on_last_checkpoint(CheckpointAsk *ask) {
-    end_main(CONTAINER_OF(ask, Server, last_checkpoint));
-}
-
-static void on_checkpoint_late(Timer *timer) {
-    LOG_WARNING("No time for a last checkpoint:", "%s", "the next start reads the log instead");
-    end_main(CONTAINER_OF(timer, Server, last_checkpoint_limit));
-}
-
-static void on_all_closed(void *cookie) {
-    Server *server = cookie;
-    timer_init(&server->last_checkpoint_limit, on_checkpoint_late);
-    if (server->store == NULL || server->is_in_haste) {
-        end_main(server);
-        return;
-    }
-    timer_set(server->main, &server->last_checkpoint_limit,
-              clock_mono_ns() + SHUTDOWN_CHECKPOINT_NS);
-    server->last_checkpoint =
-        (CheckpointAsk){.store = server->store, .home = server->main, .done = on_last_checkpoint};
-    journal_store_checkpoint(&server->last_checkpoint);
-}
-
-/* A second signal: what only saves time later is left out. */
-static void make_haste(Server *server) {
-    server->is_in_haste = true;
-    if (server->last_checkpoint.done != NULL)
-        end_main(server);
-}
-
-static void say_goodbye(Gather *goodbye, Worker *here) {
-    (void)goodbye;
-    jetstream_end_pulls(here);
-    if (here->leafnodes != NULL)
-        leafnodes_close_all(here->leafnodes);
-    if (here->cluster != NULL)
-        cluster_close_all(here->cluster);
-}
-
-static void close_clients(Gather *goodbye) {
-    Server *server = CONTAINER_OF(goodbye, Server, goodbye);
-    if (server->main->cluster != NULL)
-        cluster_close_all(server->main->cluster);
-    clients_shutdown(server->main->clients, SHUTDOWN_FLUSH_NS, on_all_closed, server);
-}
-
-static void leave(void *cookie) {
-    Server *server = cookie;
-    if (!server->is_lame_duck) /* that was told */
-        heartbeat_tell(server->heartbeat, LIT("SHUTDOWN"));
-    if (server->main->leafnodes != NULL)
-        leafnodes_shutdown(server->main->leafnodes);
-    if (server->main->cluster != NULL)
-        cluster_shut_down(server->main->cluster);
-    server->goodbye = (Gather){.visit = say_goodbye, .finish = close_clients};
-    gather_start(&server->goodbye, server->main);
-}
-
-void server_shut_down(Server *server) {
-    if (server->is_stopping)
-        return;
-    server->is_stopping = true;
-    atomic_count_set(&server->is_store_unwanted, 1);
-    LOG_INFO("Initiating Shutdown...", "%s", "");
-    service_manager_tell("STOPPING=1\nSTATUS=Stopping");
-    listener_close(server->listener);
-    server_close_leafnode_door(server);
-    server_close_cluster_door(server);
-    server_close_mqtt_door(server);
-    websocket_door_close(server->websocket);
-    http_server_close(server->http);
-    server->listener = NULL;
-    server->websocket = NULL;
-    server->http = NULL;
-    if (server->events != NULL)
-        events_stop(server->events);
-    if (server->heartbeat != NULL)
-        heartbeat_stop(server->heartbeat);
-    if (!server->is_ready) /* server_on_store ends it */
-        return;
-    hand_over_start(&server->hand_over, server->main, leave, server);
-}
-
-static void on_lame_duck_done(void *cookie) {
-    server_shut_down(cookie);
-}
-
-static void begin_lame_duck(Server *server) {
-    uint64_t grace = (uint64_t)server->options->lame_duck_grace_ns;
-
-    if (!server->is_ready)
-        server_shut_down(server);
-    if (server->is_lame_duck || server->is_stopping)
-        return;
-    server->is_lame_duck = server->monitor.is_lame_duck = true;
-    LOG_INFO("Entering lame duck mode, stop accepting new clients", "%s", "");
-    service_manager_tell("STOPPING=1\nSTATUS=Lame duck: clients leave one after the other");
-    listener_close(server->listener);
-    server_close_leafnode_door(server);
-    server_close_mqtt_door(server);
-    websocket_door_close(server->websocket);
-    server->listener = NULL;
-    server->websocket = NULL;
-    heartbeat_tell(server->heartbeat, LIT("LAMEDUCK"));
-    server_leave_cluster(server);
-    hand_over_start(&server->hand_over, server->main, NULL, NULL);
-    clients_lame_duck(server->main->clients, grace,
-                      (uint64_t)server->options->lame_duck_duration_ns - grace, on_lame_duck_done,
-                      server);
-}
-
-static void reopen_log(void) {
-    char reason[128];
-    Status status = log_sink_reopen();
-    if (status == OK)
-        LOG_INFO("File log re-opened", "%s", "");
-    else if (status != ERR_UNSUPPORTED)
-        LOG_ERR("Could not reopen the log file", "%s", server_os_error(reason));
-}
-
-static void on_signal(void *cookie, int number) {
-    static const struct {
-        int number;
-        const char *name;
-    } names[] = {{SIGINT, "interrupt"},
-                 {SIGTERM, "terminated"},
-                 {SIGHUP, "hangup"},
-                 {SIGUSR1, "user defined signal 1"},
-                 {SIGUSR2, "user defined signal 2"}};
-    Server *server = cookie;
-
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        if (names[i].number == number)
-            LOG_INFO("Trapped", "\"%s\" signal", names[i].name);
-    if (server->is_stopping && (number == SIGINT || number == SIGTERM))
-        make_haste(server);
-    else if (number == SIGINT || (number == SIGTERM && !server->is_lame_duck))
-        server_shut_down(server);
-    else if (number == SIGUSR1)
-        reopen_log();
-    else if (number == SIGUSR2)
-        begin_lame_duck(server);
-    else if (number == SIGHUP && !server->is_ready)
-        server->wants_reload = true;
-    else if (number == SIGHUP && !server->is_stopping)
-        (void)server_reload(server, NULL);
-}
-
 /* ---- start, in this order ---- */
 
 static unsigned hash_threads(void) {
@@ -269,8 +85,8 @@ static Status make_workers(Server *server) {
     Status status = workers_new(workers, &server->all);
     if (status == OK) {
         server->main = server->all[workers];
-        status = signals_open(server->main, numbers, sizeof numbers / sizeof numbers[0], on_signal,
-                              server, &server->signals);
+        status = signals_open(server->main, numbers, sizeof numbers / sizeof numbers[0],
+                              server_on_signal, server, &server->signals);
     }
     if (status == OK)
         status = offload_start(OFFLOAD_THREADS, &server->offload);
@@ -300,88 +116,12 @@ static Status make_workers(Server *server) {
     return OK;
 }
 
-/* "", or with a slash in front and none behind. */
-static Slice base_path_of(Server *server) {
-    Slice path = server->options->http_base_path;
-    Buf text = {0};
-
-    while (path.len > 0 && path.ptr[path.len - 1] == '/')
-        path.len--;
-    if (path.len > 0 && path.ptr[0] != '/')
-        buf_append_char(&text, '/');
-    buf_append(&text, path);
-    Slice kept = arena_copy(server->arena, buf_slice(&text));
-    buf_done(&text);
-    return kept;
-}
-
-static void write_warning(void *cookie, Buf *out) {
-    const Server *server = cookie;
-    certificates_write_warning(server->options, out);
-}
-
-static Status open_monitoring(Server *server) {
-    const Options *options = server->options;
-    char reason[128];
-
-    server->monitor = (MonitorFacts){
-        .server_id = server->facts.id,
-        .server_name = server->facts.name,
-        .system_account = options->no_system_account && !options->jetstream.is_enabled
-                              ? (Slice){0}
-                              : arena_copy(server->arena, options->system_account),
-        .jetstream = options->jetstream.is_enabled ? &server->jetstream_options : NULL,
-        .sync_interval_ns = (uint64_t)options->jetstream.sync_interval_ns,
-        .config_load_ns = clock_wall_ns(),
-        .recovery = &server->recovery,
-        .write_warning = write_warning,
-        .cookie = server};
-    server->pages = pages_new();
-    server->varz = (VarzFacts){.monitor = &server->monitor,
-                               .options = options,
-                               .clients = &server->client_options,
-                               .pages = server->pages,
-                               .directory = server->directory,
-                               .start_ns = clock_wall_ns()};
-    monitor_add_pages(server->pages, &server->monitor);
-    connz_add_page(server->pages, &server->monitor);
-    accountz_add_page(server->pages, &server->varz);
-    accstatz_add_page(server->pages, &server->monitor);
-    varz_add_page(server->pages, &server->varz);
-    server->metrics = (MetricsFacts){&server->monitor, varz_metrics(&server->varz)};
-    metrics_add_page(server->pages, &server->metrics);
-    server->services = services_new(server->main, server->pages, &server->varz);
-    services_add_action(server->services, LIT("/reload"), server_reload_page, server);
-    bool is_secure = options->https_port != 0;
-    int64_t port = is_secure ? options->https_port : options->http_port;
-    if (port == 0)
-        return OK;
-
-    Slice host = arena_copy(server->arena, options->http_host);
-    Status status = http_server_open(server->main, host.ptr, (int)port, base_path_of(server),
-                                     server_console(server), server->pages, &server->http);
-    if (status != OK) {
-        FATAL("Can't start monitoring:", "can't listen to the monitor port: listen tcp %s:%lld: %s",
-              host.ptr, (long long)port, server_os_error(reason));
-        return status;
-    }
-    server->varz.http_port = http_server_port(server->http);
-    LOG_INFO(is_secure ? "Starting https monitor on" : "Starting http monitor on", "%s:%u",
-             http_server_host(server->http), server->varz.http_port);
-    Buf error = {0};
-    status = server_renew_certificates(server, options, &error);
-    if (status != OK)
-        FATAL("Can't start monitoring:", "%s", buf_text(&error));
-    buf_done(&error);
-    return status;
-}
-
 static void on_accept(Listener *listener, int fd) {
     Server *server = listener_cookie(listener);
     clients_accept(server->main->clients, fd);
 }
 
-static Status open_door(Server *server) {
+static Status open_doors(Server *server) {
     const Options *options = server->options;
     AuthOptions auth;
     Buf error = {0};
@@ -434,13 +174,12 @@ static Status start(Server *server) {
         server_log_start(server);
         status = server_find_accounts(server);
     }
-    if (status == OK) {
+    if (status == OK)
         status = make_workers(server);
-    }
     if (status == OK)
-        status = open_monitoring(server);
+        status = server_open_monitoring(server);
     if (status == OK)
-        status = open_door(server);
+        status = open_doors(server);
     if (status == OK)
         status = server_begin_store(server);
     return status;
@@ -450,7 +189,7 @@ static void on_revoked(void *cookie) {
     server_shut_down(cookie);
 }
 
-/* The store is open: what waited at the doors is let in. */
+/* The store is open: the workers start and greet the clients that waited. */
 void server_on_store(Server *server) {
     if (server->is_late_store) {
         server_on_late_store(server);
@@ -468,7 +207,7 @@ void server_on_store(Server *server) {
     if (status != OK || server->is_stopping) {
         server->exit_code = status != OK;
         server->is_stopping = true;
-        end_main(server);
+        server_quit(server);
         return;
     }
     server->workers_run = server->is_ready = true;
@@ -489,7 +228,7 @@ void server_on_store(Server *server) {
         (void)(server_reload(server, NULL) == OK);
 }
 
-/* What was opened, in reverse; everything may be missing. */
+/* Closes everything in reverse order. A failed start may have left any part unopened. */
 static void stop(Server *server) {
     server_end_store(server);
     if (server->workers_run)
@@ -504,7 +243,7 @@ static void stop(Server *server) {
     websocket_door_close(server->websocket);
     http_server_close(server->http);
     signals_close(server->signals);
-    offload_stop(server->offload); /* before those go whose jobs it runs */
+    offload_stop(server->offload); /* before the owners of its jobs are freed */
     hash_checks_stop(server->hash_checks);
     if (server->store != NULL) {
         LOG_INFO("Initiating JetStream Shutdown...", "%s", "");

@@ -130,10 +130,18 @@ void server_serve_accounts(Server *server);
 void server_find_leaf_account(void *cookie, Slice account, uint64_t id);
 /* PeerFacts.want_account; cookie is the server. */
 void server_want_account(void *cookie, Worker *here, Slice account);
-/* SIGTERM, and when it cannot go on. */
+
+/* server_shutdown.c; cookie: the server. */
+void server_on_signal(void *cookie, int number);
+/* Shuts down in order, as for SIGTERM. */
 void server_shut_down(Server *server);
+/* Ends the main worker's loop in the next turn; server_give_up does so with exit code 1. */
+void server_quit(Server *server);
 void server_give_up(Server *server);
-/* The same, asked for by the system account; cookie: the server. */
+
+/* server_monitoring.c; has logged why it fails. */
+MUST_CHECK Status server_open_monitoring(Server *server);
+/* server_reload, asked for by the system account; cookie: the server. */
 void server_reload_page(Page *page, void *cookie);
 
 /* Opens JetStream's store on a thread of its own; then, or at once when there is none to open,

@@ -1,0 +1,84 @@
+/* Registers the monitoring pages, and opens the HTTP port. */
+
+#include "base/log.h"
+#include "front/client/accstatz.h"
+#include "front/client/connz.h"
+#include "io/clock.h"
+#include "server/accountz.h"
+#include "server/server_private.h"
+
+/* "", or with a slash in front and none behind. */
+static Slice base_path_of(Server *server) {
+    Slice path = server->options->http_base_path;
+    Buf text = {0};
+
+    while (path.len > 0 && path.ptr[path.len - 1] == '/')
+        path.len--;
+    if (path.len > 0 && path.ptr[0] != '/')
+        buf_append_char(&text, '/');
+    buf_append(&text, path);
+    Slice kept = arena_copy(server->arena, buf_slice(&text));
+    buf_done(&text);
+    return kept;
+}
+
+static void write_warning(void *cookie, Buf *out) {
+    const Server *server = cookie;
+    certificates_write_warning(server->options, out);
+}
+
+Status server_open_monitoring(Server *server) {
+    const Options *options = server->options;
+    char reason[128];
+
+    server->monitor = (MonitorFacts){
+        .server_id = server->facts.id,
+        .server_name = server->facts.name,
+        .system_account = options->no_system_account && !options->jetstream.is_enabled
+                              ? (Slice){0}
+                              : arena_copy(server->arena, options->system_account),
+        .jetstream = options->jetstream.is_enabled ? &server->jetstream_options : NULL,
+        .sync_interval_ns = (uint64_t)options->jetstream.sync_interval_ns,
+        .config_load_ns = clock_wall_ns(),
+        .recovery = &server->recovery,
+        .write_warning = write_warning,
+        .cookie = server};
+    server->pages = pages_new();
+    server->varz = (VarzFacts){.monitor = &server->monitor,
+                               .options = options,
+                               .clients = &server->client_options,
+                               .pages = server->pages,
+                               .directory = server->directory,
+                               .start_ns = clock_wall_ns()};
+    monitor_add_pages(server->pages, &server->monitor);
+    connz_add_page(server->pages, &server->monitor);
+    accountz_add_page(server->pages, &server->varz);
+    accstatz_add_page(server->pages, &server->monitor);
+    varz_add_page(server->pages, &server->varz);
+    server->metrics = (MetricsFacts){&server->monitor, varz_metrics(&server->varz)};
+    metrics_add_page(server->pages, &server->metrics);
+    server->services = services_new(server->main, server->pages, &server->varz);
+    services_add_action(server->services, LIT("/reload"), server_reload_page, server);
+    bool is_secure = options->https_port != 0;
+    int64_t port = is_secure ? options->https_port : options->http_port;
+    if (port == 0)
+        return OK;
+
+    Slice host = arena_copy(server->arena, options->http_host);
+    Status status = http_server_open(server->main, host.ptr, (int)port, base_path_of(server),
+                                     server_console(server), server->pages, &server->http);
+    if (status != OK) {
+        FATAL("Can't start monitoring:", "can't listen to the monitor port: listen tcp %s:%lld: %s",
+              host.ptr, (long long)port, server_os_error(reason));
+        return status;
+    }
+    server->varz.http_port = http_server_port(server->http);
+    LOG_INFO(is_secure ? "Starting https monitor on" : "Starting http monitor on", "%s:%u",
+             http_server_host(server->http), server->varz.http_port);
+    Buf error = {0};
+    status = server_renew_certificates(server, options, &error);
+    if (status != OK)
+        FATAL("Can't start monitoring:", "%s", buf_text(&error));
+    buf_done(&error);
+    return status;
+}

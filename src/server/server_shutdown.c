@@ -1,0 +1,184 @@
+/* Signals, lame duck mode and the orderly shutdown. */
+#include <signal.h>
+
+#include "base/log.h"
+#include "io/clock.h"
+#include "io/service_manager.h"
+#include "server/log_sink.h"
+#include "server/server_private.h"
+
+/* How long a shutdown waits for clients to take what is pending. */
+#define SHUTDOWN_FLUSH_NS (5 * (uint64_t)NS_PER_S)
+
+/* How long it waits for the checkpoint that spares the next start reading the log. */
+#define SHUTDOWN_CHECKPOINT_NS (10 * (uint64_t)NS_PER_S)
+
+/* Runs a turn after the monitoring connections were closed. */
+static void quit(Task *task) {
+    worker_quit(CONTAINER_OF(task, Server, last_turn)->main);
+}
+
+void server_quit(Server *server) {
+    if (server->is_quitting)
+        return;
+    server->is_quitting = true;
+    timer_cancel(server->main, &server->last_checkpoint_limit);
+    if (server->store != NULL)
+        journal_store_hurry(server->store);
+    task_init(&server->last_turn, quit);
+    worker_run_next_turn(server->main, &server->last_turn);
+}
+
+void server_give_up(Server *server) {
+    server->exit_code = 1;
+    server->is_stopping = true;
+    server_quit(server);
+}
+
+static void on_last_checkpoint(CheckpointAsk *ask) {
+    server_quit(CONTAINER_OF(ask, Server, last_checkpoint));
+}
+
+static void on_checkpoint_late(Timer *timer) {
+    LOG_WARNING("No time for a last checkpoint:", "%s", "the next start reads the log instead");
+    server_quit(CONTAINER_OF(timer, Server, last_checkpoint_limit));
+}
+
+static void on_all_closed(void *cookie) {
+    Server *server = cookie;
+    timer_init(&server->last_checkpoint_limit, on_checkpoint_late);
+    if (server->store == NULL || server->is_in_haste) {
+        server_quit(server);
+        return;
+    }
+    timer_set(server->main, &server->last_checkpoint_limit,
+              clock_mono_ns() + SHUTDOWN_CHECKPOINT_NS);
+    server->last_checkpoint =
+        (CheckpointAsk){.store = server->store, .home = server->main, .done = on_last_checkpoint};
+    journal_store_checkpoint(&server->last_checkpoint);
+}
+
+/* A second signal: the server skips the checkpoint, which only speeds up the next start. */
+static void skip_last_checkpoint(Server *server) {
+    server->is_in_haste = true;
+    if (server->last_checkpoint.done != NULL)
+        server_quit(server);
+}
+
+static void say_goodbye(Gather *goodbye, Worker *here) {
+    (void)goodbye;
+    jetstream_end_pulls(here);
+    if (here->leafnodes != NULL)
+        leafnodes_close_all(here->leafnodes);
+    if (here->cluster != NULL)
+        cluster_close_all(here->cluster);
+}
+
+static void close_clients(Gather *goodbye) {
+    Server *server = CONTAINER_OF(goodbye, Server, goodbye);
+    if (server->main->cluster != NULL)
+        cluster_close_all(server->main->cluster);
+    clients_shutdown(server->main->clients, SHUTDOWN_FLUSH_NS, on_all_closed, server);
+}
+
+static void leave(void *cookie) {
+    Server *server = cookie;
+    if (!server->is_lame_duck) /* else LAMEDUCK has announced it */
+        heartbeat_tell(server->heartbeat, LIT("SHUTDOWN"));
+    if (server->main->leafnodes != NULL)
+        leafnodes_shutdown(server->main->leafnodes);
+    if (server->main->cluster != NULL)
+        cluster_shut_down(server->main->cluster);
+    server->goodbye = (Gather){.visit = say_goodbye, .finish = close_clients};
+    gather_start(&server->goodbye, server->main);
+}
+
+void server_shut_down(Server *server) {
+    if (server->is_stopping)
+        return;
+    server->is_stopping = true;
+    atomic_count_set(&server->is_store_unwanted, 1);
+    LOG_INFO("Initiating Shutdown...", "%s", "");
+    service_manager_tell("STOPPING=1\nSTATUS=Stopping");
+    listener_close(server->listener);
+    server_close_leafnode_door(server);
+    server_close_cluster_door(server);
+    server_close_mqtt_door(server);
+    websocket_door_close(server->websocket);
+    http_server_close(server->http);
+    server->listener = NULL;
+    server->websocket = NULL;
+    server->http = NULL;
+    if (server->events != NULL)
+        events_stop(server->events);
+    if (server->heartbeat != NULL)
+        heartbeat_stop(server->heartbeat);
+    if (!server->is_ready) /* server_on_store ends it */
+        return;
+    hand_over_start(&server->hand_over, server->main, leave, server);
+}
+
+static void on_lame_duck_done(void *cookie) {
+    server_shut_down(cookie);
+}
+
+static void begin_lame_duck(Server *server) {
+    uint64_t grace = (uint64_t)server->options->lame_duck_grace_ns;
+
+    if (!server->is_ready)
+        server_shut_down(server);
+    if (server->is_lame_duck || server->is_stopping)
+        return;
+    server->is_lame_duck = server->monitor.is_lame_duck = true;
+    LOG_INFO("Entering lame duck mode, stop accepting new clients", "%s", "");
+    service_manager_tell("STOPPING=1\nSTATUS=Lame duck: clients leave one after the other");
+    listener_close(server->listener);
+    server_close_leafnode_door(server);
+    server_close_mqtt_door(server);
+    websocket_door_close(server->websocket);
+    server->listener = NULL;
+    server->websocket = NULL;
+    heartbeat_tell(server->heartbeat, LIT("LAMEDUCK"));
+    server_leave_cluster(server);
+    hand_over_start(&server->hand_over, server->main, NULL, NULL);
+    clients_lame_duck(server->main->clients, grace,
+                      (uint64_t)server->options->lame_duck_duration_ns - grace, on_lame_duck_done,
+                      server);
+}
+
+static void reopen_log(void) {
+    char reason[128];
+    Status status = log_sink_reopen();
+    if (status == OK)
+        LOG_INFO("File log re-opened", "%s", "");
+    else if (status != ERR_UNSUPPORTED)
+        LOG_ERR("Could not reopen the log file", "%s", server_os_error(reason));
+}
+
+void server_on_signal(void *cookie, int number) {
+    static const struct {
+        int number;
+        const char *name;
+    } names[] = {{SIGINT, "interrupt"},
+                 {SIGTERM, "terminated"},
+                 {SIGHUP, "hangup"},
+                 {SIGUSR1, "user defined signal 1"},
+                 {SIGUSR2, "user defined signal 2"}};
+    Server *server = cookie;
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (names[i].number == number)
+            LOG_INFO("Trapped", "\"%s\" signal", names[i].name);
+    if (server->is_stopping && (number == SIGINT || number == SIGTERM))
+        skip_last_checkpoint(server);
+    else if (number == SIGINT || (number == SIGTERM && !server->is_lame_duck))
+        server_shut_down(server);
+    else if (number == SIGUSR1)
+        reopen_log();
+    else if (number == SIGUSR2)
+        begin_lame_duck(server);
+    else if (number == SIGHUP && !server->is_ready)
+        server->wants_reload = true;
+    else if (number == SIGHUP && !server->is_stopping)
+        (void)server_reload(server, NULL);
+}
