@@ -22,8 +22,6 @@ enum {
     PREVOTES_PER_TICK = 1000,
 };
 
-static bool has_quorum(const Replica *replica, bool *out_have_agreed);
-
 void replica_quiet_init(Replica *replica) {
     list_push_back(&replica->journal->ticks.awake, &replica->quiet.awake);
     list_push_back(&replica->journal->fills.patrolled, &replica->fills.patrolled);
@@ -61,6 +59,18 @@ bool replica_is_away(const Replica *replica, uint64_t member) {
            epoch_of(replica->journal, server_of(member)) == 0;
 }
 
+/* More than half of the leader's voters are not absent. */
+static bool has_quorum(const Replica *replica, bool (*is_absent)(const Replica *, uint64_t)) {
+    ConsensusProgress members[MEMBERS_MAX];
+    size_t count = consensus_progress(replica->engine, members, MEMBERS_MAX);
+    size_t voters = 0, votes = 0;
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++) {
+        voters += !members[i].is_learner;
+        votes += !members[i].is_learner && !is_absent(replica, members[i].replica);
+    }
+    return 2 * votes > voters;
+}
+
 static bool depends_on(const Replica *replica, uint32_t server) {
     ConsensusMember members[MEMBERS_MAX];
     if (!replica->is_leading)
@@ -74,9 +84,8 @@ static bool depends_on(const Replica *replica, uint32_t server) {
 
 /* A quiet leader that keeps its majority is in no hurry to hear from that server. */
 static void on_new_epoch(Replica *replica, const WatchedServer *server) {
-    bool have_agreed;
     if (replica->is_leading && replica->quiet.is_quiet &&
-        (server->epoch != 0 || has_quorum(replica, &have_agreed)))
+        (server->epoch != 0 || has_quorum(replica, replica_is_away)))
         replica_queue(replica);
     else
         replica_wake(replica);
@@ -195,19 +204,15 @@ static void note_reply(Replica *replica, uint64_t member, bool agrees) {
         vec_push(&quiet->agreed, member);
 }
 
-/* Of members whose servers are there. *out_have_agreed: all of these. */
-static bool has_quorum(const Replica *replica, bool *out_have_agreed) {
+/* All members whose servers are there. */
+static bool have_all_agreed(const Replica *replica) {
     ConsensusProgress members[MEMBERS_MAX];
     size_t count = consensus_progress(replica->engine, members, MEMBERS_MAX);
-    size_t voters = 0, votes = 0;
-    *out_have_agreed = count <= MEMBERS_MAX;
-    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++) {
-        bool is_there = !replica_is_away(replica, members[i].replica);
-        *out_have_agreed &= !is_there || has_agreed(replica, members[i].replica);
-        voters += !members[i].is_learner;
-        votes += !members[i].is_learner && is_there;
-    }
-    return 2 * votes > voters;
+    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++)
+        if (!has_agreed(replica, members[i].replica) &&
+            !replica_is_away(replica, members[i].replica))
+            return false;
+    return count <= MEMBERS_MAX;
 }
 
 /* Two servers may share a bit: then one gets fewer heartbeats while the other is slow. */
@@ -237,29 +242,21 @@ static bool is_gone(const Replica *replica, uint64_t member) {
 /* Until the engine noticed it, clients would wait in vain for the answers to their writes. The
  * catalog is left to the engine: its members count as away until it has named their servers. */
 static bool has_lost_majority(const Replica *replica) {
-    ConsensusProgress members[MEMBERS_MAX];
-    size_t count = consensus_progress(replica->engine, members, MEMBERS_MAX);
-    size_t voters = 0, gone = 0;
-    for (size_t i = 0; i < count && i < MEMBERS_MAX; i++) {
-        voters += !members[i].is_learner;
-        gone += !members[i].is_learner && is_gone(replica, members[i].replica);
-    }
-    return replica->group->id != 0 && count <= MEMBERS_MAX && 2 * gone >= voters;
+    return replica->group->id != 0 && !has_quorum(replica, is_gone);
 }
 
 static bool tick_leader(Replica *replica) {
     ReplicaQuiet *quiet = &replica->quiet;
-    bool have_agreed;
     if (has_lost_majority(replica)) {
         (void)replica_called(replica, consensus_resign(replica->engine));
         return false;
     }
     quiet->withheld = ++quiet->awaited_ticks < REPEAT_TICKS ? quiet->awaited : 0;
-    if (!is_settled(replica) || !has_quorum(replica, &have_agreed)) {
+    if (!is_settled(replica) || !has_quorum(replica, replica_is_away)) {
         replica_wake(replica);
         return true;
     }
-    if (have_agreed) {
+    if (have_all_agreed(replica)) {
         fall_quiet(replica);
         return false;
     }
@@ -306,11 +303,10 @@ void journal_set_reluctant(JournalGroup *group, bool is_reluctant) {
 /* --- ticks and messages --- */
 
 bool replica_is_at_rest(const Replica *replica) {
-    bool have_agreed;
     if (!is_idle(replica))
         return false;
     if (replica->is_leading)
-        return has_quorum(replica, &have_agreed);
+        return has_quorum(replica, replica_is_away);
     return replica->quiet.silent_ticks < RESTLESS_TICKS && !has_leader_away(replica);
 }
 
