@@ -2,9 +2,8 @@
  * exist. A request for a vote that came earlier would be lost, and cost an election time-out. */
 #include "journal/replica_private.h"
 
-/* A reply to no heartbeat: it promises nothing, and engines of all releases bear it. */
 static void greet(Replica *replica, uint64_t to) {
-    replica_send_aside(replica, CONSENSUS_HEARTBEAT_REPLY,
+    replica_send_aside(replica, MESSAGE_HELLO,
                        (ConsensusMessage){.to = to, .term = replica->noted.term}, NULL);
 }
 
@@ -19,7 +18,7 @@ void replica_greet_founders(Replica *replica) {
 
 /* Its own greeting may have come before the sender existed. */
 void replica_greet_back(Replica *replica, const ConsensusMessage *message) {
-    if (is_unled_so_far(replica) && message->type == CONSENSUS_HEARTBEAT_REPLY &&
+    if (is_unled_so_far(replica) && message->type == MESSAGE_HELLO &&
         !replica_heard_of(replica, message->from))
         greet(replica, message->from);
 }

@@ -41,6 +41,10 @@ enum {
     REPLICA_SEND_BYTES = 1024 * 1024,
 };
 
+/* Greets or wakes a replica. It is an unmarked reply to no heartbeat, so it promises nothing, and
+ * engines of all releases bear it. */
+#define MESSAGE_HELLO CONSENSUS_HEARTBEAT_REPLY
+
 /* As the commit of a note: no log reaches it, so every start finds the replica damaged. */
 #define NEVER_REACHED UINT64_MAX
 

@@ -173,12 +173,11 @@ void replica_wake_followers(Replica *replica) {
             call(replica, members[i].replica);
 }
 
-/* An unmarked reply to no heartbeat: it promises nothing, and engines of all releases bear it. */
 void replicas_send_calls(Journal *journal) {
     for (size_t i = 0; i < journal->ticks.calls.len; i++) {
         const WakeCall *one = &journal->ticks.calls.at[i];
         const ConsensusMessage message = {
-            .type = CONSENSUS_HEARTBEAT_REPLY, .from = one->from, .to = one->to, .term = one->term};
+            .type = MESSAGE_HELLO, .from = one->from, .to = one->to, .term = one->term};
         journal->wire->send(journal->wire->cookie, one->group, &message, NULL, 0, true);
     }
     vec_done(&journal->ticks.calls);
