@@ -45,10 +45,10 @@ struct Witness {
     /* The first worker's own. */
     Timer timer;
     unsigned waited_ms;
-    bool is_loss_known;  /* to the next start as well */
-    bool is_copy;        /* the file says so until a checkpoint has the damage */
-    uint64_t checkpoint; /* which will have it */
-    bool is_saving;      /* the rest belongs to the job meanwhile */
+    bool is_loss_known;     /* to the next start as well */
+    bool is_damage_unsaved; /* no checkpoint has it: meanwhile the file marks the store as a copy */
+    uint64_t checkpoint;    /* which will have it */
+    bool is_saving;         /* the rest belongs to the job meanwhile */
     OffloadJob job;
     WitnessFile file;
     Status status;
@@ -96,7 +96,7 @@ bool witness_find_copy(Witness *witness) {
     if (file.is_copy)
         LOG_ERR("the store is a copy, and may be older than what this server has acknowledged",
                 "dir=%s", store->dir);
-    witness->is_copy = file.is_copy;
+    witness->is_damage_unsaved = file.is_copy;
     return file.is_copy;
 }
 
@@ -218,8 +218,8 @@ static bool prepare_file(Witness *witness) {
     for (size_t i = 0; witness->store->syncs_always && i < witness->peers.len; i++)
         vec_push(&witness->file.peers, witness->peers.at[i].last);
     lock_give(&witness->lock);
-    is_unsaved |= witness->file.is_copy != witness->is_copy;
-    witness->file.is_copy = witness->is_copy;
+    is_unsaved |= witness->file.is_copy != witness->is_damage_unsaved;
+    witness->file.is_copy = witness->is_damage_unsaved;
     return is_unsaved;
 }
 
@@ -235,8 +235,8 @@ static void on_written(Worker *here, OffloadJob *job) {
 
 static void save(Witness *witness, Journal *journal) {
     if (witness->checkpoint && journal_has_checkpoint(journal, witness->checkpoint))
-        witness->is_copy = false;
-    if (witness->is_copy && !witness->checkpoint)
+        witness->is_damage_unsaved = false;
+    if (witness->is_damage_unsaved && !witness->checkpoint)
         witness->checkpoint = journal_want_checkpoint(journal);
     if (witness->is_saving || !prepare_file(witness))
         return;
@@ -260,12 +260,12 @@ static void on_timer(Timer *timer) {
 }
 
 /* A start would not find out again once the log has grown by as much as it lost. A checkpoint may
- * take long or fail, so the file marks the store as a copy until one has the damage. */
+ * take long or fail, so the file keeps the damage first. */
 static void save_loss(Witness *witness, Journal *journal) {
     if (witness->is_loss_known || witness->is_saving ||
         !atomic_count_observe(&witness->has_forgotten))
         return;
-    witness->is_loss_known = witness->is_copy = true;
+    witness->is_loss_known = witness->is_damage_unsaved = true;
     save(witness, journal);
 }
 
