@@ -76,6 +76,10 @@ bool journal_is_transferring(const JournalGroup *group);
  * The catalog's replica stands as ever. The group need not be replicated yet. */
 void journal_set_reluctant(JournalGroup *group, bool is_reluctant);
 
+/* The disk seems to hang. Only an entry shows whether those of the others work, so an idle leader
+ * appends an empty one; it resigns if they are faster. On any other replica this does nothing. */
+void journal_probe_disk(JournalGroup *group);
+
 /* A linearizable read: it must see all that was acknowledged before it. */
 typedef struct JournalRead JournalRead;
 struct JournalRead {

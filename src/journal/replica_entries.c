@@ -174,6 +174,14 @@ void replica_append(Replica *replica, const Record *draft, const ProposalContext
     replica_schedule(replica);
 }
 
+uint64_t replica_append_barrier(Replica *replica) {
+    const Record barrier = {.type = RECORD_FIRST, .time_ns = clock_wall_ns()};
+    replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, &barrier, NULL);
+    replica->proposed++;
+    replica_schedule(replica);
+    return replica->group->index_last;
+}
+
 void replicas_on_batch_closed(Journal *journal, Shared *bytes) {
     for (Link *link; (link = list_pop_front(&journal->writing)) != NULL;) {
         Replica *replica = CONTAINER_OF(link, Replica, writing);

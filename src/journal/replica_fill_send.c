@@ -178,18 +178,9 @@ static bool is_member(const Replica *replica, uint64_t id) {
     return false;
 }
 
-/* An entry that does nothing; see replica_fill_receive.c. Returns its index. */
-static uint64_t append_barrier(Replica *replica) {
-    const Record barrier = {.type = RECORD_FIRST, .time_ns = clock_wall_ns()};
-    replica_write_entry(replica, &(ConsensusEntry){.term = replica->term}, &barrier, NULL);
-    replica->proposed++;
-    replica_schedule(replica);
-    return replica->group->index_last;
-}
-
 static FillSender *sender_new(Replica *replica, const ConsensusMessage *ask) {
     FillSender *sender = mem_alloc(sizeof *sender);
-    uint64_t barrier = ask->is_forced ? append_barrier(replica) : 0;
+    uint64_t barrier = ask->is_forced ? replica_append_barrier(replica) : 0;
     *sender = (FillSender){.replica = replica,
                            .to = ask->from,
                            .request = ask->request,

@@ -272,6 +272,8 @@ void replica_note_creation(Replica *replica);
 /* replica_entries.c */
 /* An entry or note of a replicated group is appended. */
 void replica_append(Replica *replica, const Record *draft, const ProposalContext *context);
+/* The leader appends an entry that does nothing. Returns its index. */
+uint64_t replica_append_barrier(Replica *replica);
 static inline bool replica_takes(const Replica *replica) {
     return replica->takes && replica->leads && !replica->has_failed;
 }

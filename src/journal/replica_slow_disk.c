@@ -27,6 +27,14 @@ bool replica_is_outrun(Replica *replica) {
     return false;
 }
 
+void journal_probe_disk(JournalGroup *group) {
+    Replica *replica = group->replica;
+
+    if (replica && replica_takes(replica) && group->index_applied == group->index_last &&
+        !journal_is_paused(group))
+        (void)replica_append_barrier(replica);
+}
+
 /* No leader has written in the terms between its last entry and this election. */
 void replica_note_candidacy(Replica *replica, const ConsensusMessage *request) {
     uint64_t ticks = (request->term - request->index_term - 1) * BACKOFF_TICKS;

@@ -211,6 +211,18 @@ static void many_gets_wait_for_a_server_that_is_down(void) {
     cluster_finish();
 }
 
+/* Nobody writes, so C is not behind. */
+static void get_meets_a_hanging_disk(void) {
+    begin(3);
+    checkpoint(c);
+    restart(c, END_STOP); /* its messages are on disk only */
+    watch_until_settled(SETTLE_MS);
+    world.servers[c].is_disk_stalled = true;
+    (void)client_wait(client_get(c, book, book->at[1]->key));
+    must(client_get(c, book, book->at[1]->key), "the second get");
+    cluster_finish();
+}
+
 const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(get_comes_between_two_leaders),
     SCENARIO(leader_dies_with_reads_on_their_way),
@@ -223,5 +235,6 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(two_servers_take_each_other_for_the_leader),
     SCENARIO(get_follows_a_create_at_once),
     SCENARIO(many_gets_wait_for_a_server_that_is_down),
+    SCENARIO(get_meets_a_hanging_disk),
     {0},
 };

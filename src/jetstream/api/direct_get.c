@@ -122,8 +122,9 @@ static Stream *stream_here(const DirectGet *get) {
 
     if (stream && get->ref->remote) {
         journal_note_reader(&stream->group);
-        /* The leader answers for a replica that may lack what this client has just written. */
-        if (journal_is_behind(&stream->group))
+        /* The leader answers for a replica that may lack what this client has just written, or
+         * whose disk hangs. */
+        if (journal_is_behind(&stream->group) || stream_has_slow_fetch(stream))
             return NULL;
     }
     return stream && stream->config->allow_direct && !stream->group.fill_index ? stream : NULL;

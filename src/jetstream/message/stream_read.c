@@ -9,6 +9,7 @@
 #include "jetstream/message/frame_read.h"
 #include "jetstream/message/messages_private.h"
 #include "jetstream/message/stream_wait.h"
+#include "journal/replica.h"
 
 enum {
     UNREADABLE_NS = 1000 * 1000 * 1000,
@@ -304,8 +305,13 @@ static void on_fetched(void *cookie, Status status) {
 }
 
 static void on_slow(Timer *timer) {
-    Stream *stream = CONTAINER_OF(timer, StreamFetch, slow)->stream;
-    stream->on_slow_read(stream);
+    journal_probe_disk(&CONTAINER_OF(timer, StreamFetch, slow)->stream->group);
+}
+
+bool stream_has_slow_fetch(const Stream *stream) {
+    const List *fetches = &stream->messages->fetches; /* the oldest is first */
+    return !list_is_empty(fetches) &&
+           !timer_is_set(&CONTAINER_OF(fetches->next, StreamFetch, link)->slow);
 }
 
 static StreamFetch *find_fetch(Messages *messages, uint64_t seq) {
@@ -379,7 +385,7 @@ void stream_fetch(Stream *stream, uint64_t seq, Wait *wait) {
     wait_add(&fetch->waits, wait);
     list_push_back(&messages->fetches, &fetch->link);
     timer_init(&fetch->slow, on_slow);
-    if (stream->is_replicated && stream->is_started && stream->on_slow_read)
+    if (stream->is_replicated)
         timer_set(stream->group.home, &fetch->slow, stream->group.home->now_ns + SLOW_READ_NS);
     stream_fetch_record(stream, part.place, part.bytes, on_fetched, fetch);
 }

@@ -42,8 +42,6 @@ struct Stream {
     int64_t applied_ns; /* time of the newest entry */
     /* NULL, or: the clock was ahead by more than CLOCK_STEP_NS_MIN, and went back. */
     void (*on_clock_back)(Stream *stream, int64_t now_ns);
-    /* NULL, or: a leader has waited long for a read of its disk. */
-    void (*on_slow_read)(Stream *stream);
     bool is_started;      /* it has subscribed; not in recovery, nor when it goes */
     bool is_unserved;     /* its account has no JetStream now (stream_serve) */
     bool is_leaving;      /* this replica is deleted, and the stream lives on elsewhere */
@@ -108,6 +106,8 @@ MUST_CHECK Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg);
 /* Brings seq (and what follows it) into memory, then ends the wait, in a later turn. A part of the
  * stream may ignore any end but WAIT_READY: it is freed with the stream. */
 void stream_fetch(Stream *stream, uint64_t seq, Wait *wait);
+/* Of a replicated stream: a fetch has waited for the disk for 2 s, and still does. */
+bool stream_has_slow_fetch(const Stream *stream);
 
 /* Filters: zero patterns = everything. Patterns are borrowed. */
 typedef struct Filters {

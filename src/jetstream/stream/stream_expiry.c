@@ -279,16 +279,7 @@ void stream_expire_completed(Stream *stream) {
     stream->parts->expiry.is_in_flight = false;
 }
 
-/* Only an entry shows that the leader's disk hangs and those of the others work, and then the
- * leader resigns (journal/replica_slow_disk.c). This one changes nothing that was not due. */
-static void probe_disk(Stream *stream) {
-    if (stream->is_started && stream->group.in_flight == 0 && !journal_is_paused(&stream->group) &&
-        !never_expires(stream))
-        stream_log_expiry(stream);
-}
-
 void stream_expiry_init(Stream *stream) {
-    stream->on_slow_read = probe_disk;
     timer_init(&stream->parts->expiry.timer, on_timer);
     stream->parts->expiry.due_ns = INT64_MAX;
 }
