@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "jetstream/call/jetstream_root.h"
 #include "jetstream/catalog/members.h"
@@ -23,7 +25,7 @@ struct ReplicaLink {
     Worker *home;
     const Pulses *pulses;
     ReplicaWire wire;
-    uint32_t members[CLUSTER_PEERS_MAX]; /* by peer_index: its number; 0: not known */
+    Map64 processes; /* number of a member -> hash of the peer_id that has reported its store */
 };
 
 typedef struct Way {
@@ -192,22 +194,21 @@ static bool is_notice(Slice body) {
 
 /* Frames name no cluster, and all clusters number their servers and groups alike. So a frame counts
  * only when its link leads to the member that it names, and that one has reported its store. This
- * holds to the link's end: the last commit notice counts, as the answer behind it does. */
+ * holds while its process lives: around a reconnect a commit notice counts, as the answer behind it
+ * does. */
 static bool is_from_member(ReplicaLink *replicas, const PeerLink *link, Slice body) {
-    const JetStream *js = replicas->home->jetstream;
     const Peer *peer = link_peer(link);
     uint32_t from = replica_server(bytes_get_u64(body.ptr + offsetof(ReplicaHead, from)));
-    uint32_t *member = &replicas->members[peer_index(peer)];
-    const RemoteServer *server = js && *member != from ? jetstream_server(js, from) : NULL;
+    void *process = (void *)(uintptr_t)(hash_slice(peer_id(peer)) | 1);
 
-    if (server && !atomic_count_get(&server->is_lost) &&
-        slice_equal(remote_server_name(server), peer_name(peer)))
-        *member = from;
-    return *member == from;
-}
-
-static void on_up(void *cookie, PeerLink *link) {
-    ((ReplicaLink *)cookie)->members[peer_index(link_peer(link))] = 0;
+    if (map64_get(&replicas->processes, from) == process)
+        return true;
+    const RemoteServer *server = jetstream_server(replicas->home->jetstream, from);
+    if (!server || atomic_count_get(&server->is_lost) ||
+        !slice_equal(remote_server_name(server), peer_name(peer)))
+        return false;
+    (void)map64_put(&replicas->processes, from, process);
+    return true;
 }
 
 static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, Shared *owner) {
@@ -241,7 +242,7 @@ static uint64_t epoch(void *cookie, uint32_t number) {
 
 ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *pulses) {
     ReplicaLink *replicas = mem_zalloc(sizeof *replicas);
-    LinkHandler handler = {.cookie = replicas, .up = on_up, .frame = on_frame, .never_keeps = true};
+    LinkHandler handler = {.cookie = replicas, .frame = on_frame, .never_keeps = true};
 
     *replicas = (ReplicaLink){
         .cluster = cluster, .home = home, .pulses = pulses, .wire = {replicas, send, epoch}};
@@ -250,6 +251,7 @@ ReplicaLink *replica_link_new(Cluster *cluster, Worker *home, const Pulses *puls
 }
 
 void replica_link_free(ReplicaLink *replicas) {
+    map64_done(&replicas->processes);
     mem_free(replicas);
 }
 

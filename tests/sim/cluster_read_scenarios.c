@@ -211,6 +211,23 @@ static void many_gets_wait_for_a_server_that_is_down(void) {
     cluster_finish();
 }
 
+/* The lanes between A and C are back before the control link, which carries A's report. */
+static void put_then_get_after_a_reconnect(void) {
+    enum { STEPS = 60 };
+    begin(3);
+    link_sim_break(a, c);
+    const Request *put = NULL;
+    for (unsigned i = 0; i < STEPS && !(put && client_answer_count(put)); i++) {
+        link_sim_break_lane(a, c, CLUSTER_LANES);
+        world_step(1);
+        if (i == STEPS / 4)
+            put = client_publish(c, book);
+    }
+    if (client_wait(put) && journal_leader(&server_stream(c, book->name)->group))
+        must(client_get(c, book, book->at[book->last_seq]->key), "a get");
+    cluster_finish();
+}
+
 /* Nobody writes, so C is not behind. */
 static void get_meets_a_hanging_disk(void) {
     begin(3);
@@ -235,6 +252,7 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(two_servers_take_each_other_for_the_leader),
     SCENARIO(get_follows_a_create_at_once),
     SCENARIO(many_gets_wait_for_a_server_that_is_down),
+    SCENARIO(put_then_get_after_a_reconnect),
     SCENARIO(get_meets_a_hanging_disk),
     {0},
 };
