@@ -149,7 +149,8 @@ ConsensusMessage witness_message(const Replica *replica, uint64_t to) {
                               .is_rejected = !peer.is_heard};
 }
 
-/* It keeps the higher block of a sender that has lost some, until that one has recovered. */
+/* A sender that has lost blocks may restart before its own disk says so, and with a log that has
+ * grown again. So it counts as behind in each run, until it has recovered. */
 static void remember(Witness *witness, const ConsensusMessage *message) {
     lock_take(&witness->lock);
     KnownPeer *peer = peer_of(witness, message->from >> 32);
@@ -157,6 +158,9 @@ static void remember(Witness *witness, const ConsensusMessage *message) {
     bool has_lost = is_new_run && message->commit < peer->last.block;
     if (has_lost ? message->is_forced : is_new_run || message->index > peer->last.block) {
         peer->last = (PeerBlock){peer->last.server, message->request, message->index};
+        witness->is_unsaved = true;
+    } else if (has_lost && peer->last.block != NEVER_REACHED) {
+        peer->last.block = NEVER_REACHED;
         witness->is_unsaved = true;
     }
     peer->is_heard = true;
@@ -169,8 +173,8 @@ static void check_own_block(Journal *journal, const ConsensusMessage *message) {
         atomic_count_observe(&witness->has_forgotten))
         return;
     LOG_ERR("the store is older than another server remembers it",
-            "dir=%s block=%llu remembered=%llu", journal->store->dir,
-            (unsigned long long)witness->start_block, (unsigned long long)message->hint);
+            "dir=%s block=%llu remembered=%lld", journal->store->dir,
+            (unsigned long long)witness->start_block, (long long)message->hint); /* -1: a loss */
     witness_set_catalog_damaged(witness, true);
     atomic_count_publish(&witness->has_forgotten, true);
     witness_check(journal);

@@ -176,7 +176,7 @@ void fault_heal(unsigned n) {
     disk_sim_stop_after(0);
     disk_sim_set_capacity(0);
     disk_sim_fail_for(0, 0);
-    server->is_paused = server->is_disk_stalled = false;
+    server->is_paused = server->is_disk_stalled = server->are_jobs_stalled = false;
     server->disk_ms = 0;
     for (unsigned i = 0; i < world.count; i++) {
         if ((link_sim_is_cut(n, i) || link_sim_is_cut(i, n)) && pick(2))

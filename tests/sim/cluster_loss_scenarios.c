@@ -275,8 +275,8 @@ static void store_loses_its_last_write(void) {
 }
 
 /* C tells B that it has lost the end of its log. B writes more than it lost, and is killed before
- * a checkpoint ends. */
-static void store_forgets_before_its_checkpoint(void) {
+ * a checkpoint ends. Only one of the two has written its WITNESS file by then. */
+static void forget_twice(bool is_own_file_late) {
     Book *single;
     begin(3);
     do
@@ -292,11 +292,21 @@ static void store_forgets_before_its_checkpoint(void) {
     fault_roll_back(b);
     server_start(b);
     checkpointer_disable(world.servers[b].store->checkpointer);
+    world.servers[is_own_file_late ? b : c].are_jobs_stalled = true;
     world_run(ELECTIONS_MS);
     publish(b, single, 30);
+    restart(c, END_KILL);
     restart(b, END_KILL);
     world_run(SETTLE_MS);
     cluster_finish();
+}
+
+static void store_forgets_before_its_checkpoint(void) {
+    forget_twice(false);
+}
+
+static void store_forgets_before_its_witness_file(void) {
+    forget_twice(true);
 }
 
 static void power_cuts_with_sync_interval(void) {
@@ -487,6 +497,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(backup_is_older_than_the_stream),
     SCENARIO(store_loses_its_last_write),
     SCENARIO(store_forgets_before_its_checkpoint),
+    SCENARIO(store_forgets_before_its_witness_file),
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),

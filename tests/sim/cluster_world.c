@@ -126,6 +126,7 @@ void server_end(unsigned n, ServerEnd how) {
     how = how == END_POWER_CUT && world.keeps_unsynced ? END_KILL : how;
     seed_tell("n%u %s\n", n, words[how]);
     server->is_up = server->is_paused = server->is_disk_stalled = server->is_checkpointing = false;
+    server->are_jobs_stalled = false;
     link_sim_silence();
     if (how != END_STOP)
         disk_sim_stop_now();
@@ -234,7 +235,7 @@ static bool run_disk(SimServer *server) {
     unsigned waiting = 0;
     for (unsigned i = 0; i < server->all[0]->count; i++)
         waiting |= (unsigned)(server->all[i]->journal->submitted != 0) << i;
-    bool has_jobs = !offload_sim_is_empty(server->offload);
+    bool has_jobs = !server->are_jobs_stalled && !offload_sim_is_empty(server->offload);
     if (is_write_due(server, waiting != 0)) {
         for (unsigned i = 0; i < server->all[0]->count; i++)
             if (waiting & 1u << i)

@@ -9,9 +9,10 @@ enum { SERVERS_MAX = 5, NOBODY = SERVERS_MAX, CHECKPOINT_BYTES_MIN = 64 * 1024 }
 
 typedef struct SimServer {
     bool is_up;
-    bool is_paused;       /* no turns; its clocks go on */
-    bool is_disk_stalled; /* no write ends */
-    uint64_t disk_ms;     /* a write takes so long; 0: a few rounds */
+    bool is_paused;        /* no turns; its clocks go on */
+    bool is_disk_stalled;  /* no write ends */
+    bool are_jobs_stalled; /* the log goes on, but no read, checkpoint or other file ends */
+    uint64_t disk_ms;      /* a write takes so long; 0: a few rounds */
     Worker **all;
     LogPosition last_block_at;
     /* The rest is cluster_world.c's own. */
