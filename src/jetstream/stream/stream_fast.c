@@ -7,44 +7,33 @@
 #include "bus/trace.h"
 #include "io/clock.h"
 #include "jetstream/stream/batch_counts.h"
+#include "jetstream/stream/fast_control.h"
 #include "jetstream/stream/puback.h"
 
 enum {
     FAST_PER_STREAM = 1000,
     FAST_TOTAL = 50000,
-    FAST_ID_BYTES_MAX = 64,
     FAST_TIMEOUT_S = 10,
-    FLOW_DEFAULT = 10,
-    /* Answers that wait for messages before them: over it, pings are not answered. */
+    /* Replies that wait behind undecided messages; beyond this the stream ignores pings. */
     EVENTS_MAX = 200000,
     FLOW_MAX = 500,
 };
 
-typedef enum FastOp { OP_START, OP_APPEND, OP_COMMIT, OP_COMMIT_BEFORE, OP_PING, OP_COUNT } FastOp;
-
-/* What a reply subject says. */
-typedef struct FastControl {
-    Slice id;
-    uint64_t flow, seq;
-    bool goes_on; /* after gaps and refused messages */
-    FastOp op;
-} FastControl;
-
 typedef struct FastBatch {
-    Link link; /* those without a message for longest first */
+    Link link; /* in by_age, the longest idle first */
     uint64_t refreshed_ns;
-    uint64_t users;    /* events that name it, and 1 while it is open */
-    uint64_t seq;      /* of the newest message taken at the door */
-    uint64_t flow;     /* acks are wished each so many */
-    uint64_t ack_each; /* and are sent each so many */
+    uint64_t refs;     /* events that name it, and 1 while it is open */
+    uint64_t seq;      /* of the newest message that was accepted */
+    uint64_t flow;     /* the client asks for an ack every so many messages */
+    uint64_t ack_each; /* the stream sends one every so many */
     uint64_t acked, stored_seq;
-    bool goes_on;
-    bool is_open;   /* at the door */
+    bool allows_gaps;
+    bool is_open;   /* it accepts messages */
     bool is_closed; /* its last answer was sent */
-    bool is_unsure; /* it is not certain yet that one of it was refused: nor is what follows */
-    /* A batch that ends with the first refused message: while one of them may yet be refused, or
-     * its refusal is not answered yet, what comes behind it waits here. */
-    uint64_t doubts;
+    bool is_unsure; /* a refusal in it is unconfirmed (ERR_UNSURE), and so are the later replies */
+    /* Without allows_gaps, the first refusal ends the batch. So later messages are held while the
+     * stream may still refuse one, or has not answered its refusal. */
+    uint64_t undecided;
     List held;
     size_t id_len;
     char id[];
@@ -57,15 +46,15 @@ struct FastEvent {
     FastBatch *batch;
     FastKind kind;
     bool is_ready, is_start, is_commit;
-    bool ends;              /* the batch: a gap */
-    bool is_doubtful;       /* counted in the batch's doubts */
-    bool is_behind_gap;     /* a ping: what it names and never came is not waited for */
+    bool ends;              /* a gap that ends the batch */
+    bool may_be_refused;    /* counts in the batch's undecided */
+    bool is_behind_gap;     /* a ping that names lost messages: the ack skips them */
     uint64_t seq, expected; /* expected: of a gap */
     bool is_stored;
     uint64_t stored_seq;
     ApiError error; /* its text lies in error_text */
     Buf error_text;
-    Trace *trace; /* held; NULL: none, or told */
+    Trace *trace; /* a reference; NULL: none, or reported */
     size_t reply_len;
     char reply[];
 };
@@ -91,7 +80,7 @@ static Slice reply_of(const FastEvent *event) {
     return slice_from(event->reply, event->reply_len);
 }
 
-/* --- what is open --- */
+/* --- open batches --- */
 
 static size_t message_bytes(const Message *message) {
     return message->subject.len + message->reply.len + message->headers.len + message->payload.len;
@@ -106,19 +95,19 @@ static void held_free(struct FastBatches *fast, HeldMessage *held) {
     mem_free(held);
 }
 
-static void batch_unuse(FastBatch *batch) {
-    if (--batch->users == 0)
+static void batch_unref(FastBatch *batch) {
+    if (--batch->refs == 0)
         mem_free(batch);
 }
 
-static void leave_door(Stream *stream, FastBatch *batch) {
+static void stop_intake(Stream *stream, FastBatch *batch) {
     if (!batch->is_open)
         return;
     batch->is_open = false;
     map_remove(&stream->parts->fast->by_id, id_of(batch));
     list_remove(&batch->link);
     batch_counts_sub(stream->js->batch_counts, BATCHES_FAST, 1);
-    batch_unuse(batch);
+    batch_unref(batch);
 }
 
 static FastBatch *oldest(const struct FastBatches *fast) {
@@ -136,7 +125,7 @@ static void on_timer(Timer *timer) {
     uint64_t now = clock_mono_ns(), wait_ns = timeout_ns(stream);
     FastBatch *batch;
     while ((batch = oldest(fast)) && batch->refreshed_ns + wait_ns <= now)
-        leave_door(stream, batch);
+        stop_intake(stream, batch);
     if (batch)
         timer_set(stream->group.home, timer, batch->refreshed_ns + wait_ns);
 }
@@ -165,13 +154,13 @@ static struct FastBatches *fast_of(Stream *stream) {
 void stream_fast_close_all(Stream *stream) {
     FastBatch *batch;
     while (stream->parts->fast && (batch = oldest(stream->parts->fast)))
-        leave_door(stream, batch);
+        stop_intake(stream, batch);
 }
 
 static void event_free(struct FastBatches *fast, FastEvent *event) {
     fast->event_count--;
     list_remove(&event->link);
-    batch_unuse(event->batch);
+    batch_unref(event->batch);
     buf_done(&event->error_text);
     if (event->trace)
         trace_release(event->trace);
@@ -224,10 +213,10 @@ static ApiError open_batch(Stream *stream, const FastControl *control, FastBatch
     FastBatch *batch = mem_zalloc(sizeof *batch + control->id.len);
     link_init(&batch->link);
     list_init(&batch->held);
-    batch->users = 1;
+    batch->refs = 1;
     batch->is_open = true;
     batch->flow = control->flow;
-    batch->goes_on = control->goes_on;
+    batch->allows_gaps = control->allows_gaps;
     batch->id_len = control->id.len;
     memcpy(batch->id, control->id.ptr, control->id.len);
     map_put(&fast->by_id, id_of(batch), batch);
@@ -273,7 +262,7 @@ static void send_error(Stream *stream, const FastEvent *event) {
 
 static void finish(Stream *stream, FastBatch *batch, Slice reply, uint64_t count) {
     batch->is_closed = true;
-    leave_door(stream, batch);
+    stop_intake(stream, batch);
     puback_batch(stream, reply, batch->stored_seq, id_of(batch), count, batch->is_unsure);
 }
 
@@ -302,15 +291,15 @@ static void answer_message(Stream *stream, FastEvent *event) {
         batch->stored_seq = event->stored_seq;
     if (event->is_start)
         send_ack(stream, batch, reply_of(event));
-    if (api_failed(event->error) && is_first && !batch->goes_on) {
+    if (api_failed(event->error) && is_first && !batch->allows_gaps) {
         batch->is_closed = true;
-        leave_door(stream, batch);
+        stop_intake(stream, batch);
         puback_refuse(stream, reply_of(event), event->error);
         return;
     }
     if (api_failed(event->error)) {
         send_error(stream, event);
-        if (!batch->goes_on || event->is_commit)
+        if (!batch->allows_gaps || event->is_commit)
             finish(stream, batch, reply_of(event), event->seq ? event->seq - 1 : 0);
         return; /* an ack comes with the next one that is not refused */
     }
@@ -346,9 +335,10 @@ static void answer(Stream *stream, FastEvent *event) {
     }
 }
 
-/* --- what waits for the verdict on a message before it --- */
+/* --- messages held behind an undecided one --- */
 
-/* Over what may be in flight: 10167 with status 429; then the next one is a gap. */
+/* Beyond the stream's in-flight limits it replies 10167 with status 429, and the next message is a
+ * gap. */
 static void hold(Stream *stream, FastBatch *batch, const Message *message) {
     struct FastBatches *fast = stream->parts->fast;
     if (fast->held_count >= stream->parts->intake.max ||
@@ -371,10 +361,10 @@ static void hold(Stream *stream, FastBatch *batch, const Message *message) {
     fast->held_bytes += message_bytes(message);
 }
 
-/* Each is taken as if it came now: of a batch that has ended it is refused, behind another doubt it
- * waits again. */
-static void settle_doubt(Stream *stream, FastBatch *batch) {
-    if (--batch->doubts)
+/* One message is decided. After the last, the held ones are published anew: each may be refused, as
+ * the batch has ended, or held again. */
+static void release_held(Stream *stream, FastBatch *batch) {
+    if (--batch->undecided)
         return;
     List held;
     list_init(&held);
@@ -390,7 +380,7 @@ static void settle_doubt(Stream *stream, FastBatch *batch) {
     }
 }
 
-/* With what is in flight, roughly. */
+/* An estimate that counts the entries in flight. */
 static bool is_nearly_full(const Stream *stream) {
     const StreamConfig *config = stream->config;
     uint64_t messages = stream->state.messages + stream->group.in_flight;
@@ -401,8 +391,8 @@ static bool is_nearly_full(const Stream *stream) {
             (config->max_bytes > 0 && bytes >= (uint64_t)config->max_bytes));
 }
 
-/* Whether it may be refused yet when its turn comes. */
-static bool is_doubtful(const Stream *stream, const PubHeaders *ask) {
+/* Whether the stream may still refuse the message when it applies the entry. */
+static bool may_be_refused(const Stream *stream, const PubHeaders *ask) {
     const StreamConfig *config = stream->config;
     if (config->allow_msg_counter || config->object_value_size_max || is_nearly_full(stream))
         return true;
@@ -423,8 +413,8 @@ void stream_fast_drain(Stream *stream) {
             return;
         list_remove(&event->link); /* an answer may come back to this stream */
         answer(stream, event);
-        if (event->is_doubtful)
-            settle_doubt(stream, event->batch);
+        if (event->may_be_refused)
+            release_held(stream, event->batch);
         event_free(fast, event);
     }
 }
@@ -441,9 +431,9 @@ void stream_fast_applied(Stream *stream, FastEvent *event, const PubVerdict *ver
     if (api_failed(verdict->error)) {
         buf_append(&event->error_text, verdict->error.text);
         event->error.text = buf_slice(&event->error_text);
-        if (!event->batch->goes_on && !event->is_doubtful) {
-            event->is_doubtful = true;
-            event->batch->doubts++;
+        if (!event->batch->allows_gaps && !event->may_be_refused) {
+            event->may_be_refused = true;
+            event->batch->undecided++;
         }
         return;
     }
@@ -451,45 +441,13 @@ void stream_fast_applied(Stream *stream, FastEvent *event, const PubVerdict *ver
     event->stored_seq = event->is_stored ? stream->state.last_seq + 1 : 0;
 }
 
-/* --- the door --- */
-
-/* Cuts the last token off *rest; false when there is no token before it. */
-static bool cut_last(Slice *rest, Slice *out_token) {
-    for (size_t i = rest->len; i-- > 0;)
-        if (rest->ptr[i] == '.') {
-            *out_token = slice_from_at(*rest, i + 1);
-            *rest = slice_first(*rest, i);
-            return true;
-        }
-    return false;
-}
-
-static unsigned parse_control(Slice reply, FastControl *out) {
-    Slice token, flow, gap, seq, op;
-    uint64_t number;
-    if (!cut_last(&reply, &token) || !cut_last(&reply, &op) || !cut_last(&reply, &seq) ||
-        !cut_last(&reply, &gap) || !cut_last(&reply, &flow) || !cut_last(&reply, &out->id))
-        return JSBatchPublishInvalidPatternErr;
-    if (slice_parse_u64(op, &number) || number >= OP_COUNT || slice_parse_u64(seq, &out->seq))
-        return JSBatchPublishInvalidPatternErr;
-    out->op = (FastOp)number;
-    out->goes_on = slice_equal(gap, LIT("ok"));
-    if (!out->goes_on && !slice_equal(gap, LIT("fail")))
-        return JSBatchPublishInvalidPatternErr;
-    if (slice_parse_u64(flow, &out->flow) || !out->flow)
-        out->flow = FLOW_DEFAULT;
-    if (!out->id.len || out->id.len > FAST_ID_BYTES_MAX)
-        return JSBatchPublishInvalidBatchIDErr;
-    bool is_bad = out->seq == 0 || out->seq == UINT64_MAX ||
-                  (out->op == OP_START && out->seq != 1) || (out->op == OP_APPEND && out->seq == 1);
-    return is_bad ? JSBatchPublishInvalidPatternErr : 0;
-}
+/* --- publishes --- */
 
 static FastEvent *add_event(Stream *stream, FastBatch *batch, FastKind kind, uint64_t seq,
                             Slice reply) {
     FastEvent *event = mem_zalloc(sizeof *event + reply.len);
     event->batch = batch;
-    batch->users++;
+    batch->refs++;
     event->kind = kind;
     event->seq = seq;
     event->is_ready = kind != EVENT_MESSAGE;
@@ -505,9 +463,9 @@ static void submit(Stream *stream, FastBatch *batch, const FastControl *control,
     FastEvent *event = add_event(stream, batch, EVENT_MESSAGE, control->seq, message->reply);
     PubVerdict verdict = {.error = api_error(JSStreamTooManyRequests)};
     event->is_start = is_start;
-    event->is_commit = control->op == OP_COMMIT;
+    event->is_commit = control->op == FAST_OP_COMMIT;
     if (event->is_commit)
-        leave_door(stream, batch);
+        stop_intake(stream, batch);
     if (!stream_is_crowded(stream)) {
         Record draft = stream_draft(stream, message, ask);
         ProposalContext context = {.kind = PROPOSED_FAST, .pointer = event};
@@ -518,8 +476,8 @@ static void submit(Stream *stream, FastBatch *batch, const FastControl *control,
         }
         bool is_admitted = stream_admit(stream, &draft, ask, &verdict);
         if (is_admitted && !(message->trace && message->trace->is_only)) {
-            event->is_doubtful = !batch->goes_on && is_doubtful(stream, ask);
-            batch->doubts += event->is_doubtful;
+            event->may_be_refused = !batch->allows_gaps && may_be_refused(stream, ask);
+            batch->undecided += event->may_be_refused;
             stream_propose(stream, &draft, ask, &context);
             return;
         }
@@ -531,15 +489,15 @@ static void submit(Stream *stream, FastBatch *batch, const FastControl *control,
 
 /* The next sequence is expected, unless a ping repeats the last. False: the batch is at its end. */
 static bool check_gap(Stream *stream, FastBatch *batch, const FastControl *control, Slice reply) {
-    bool is_ping = control->op == OP_PING;
+    bool is_ping = control->op == FAST_OP_PING;
     uint64_t expected = batch->seq + 1, got = is_ping ? control->seq + 1 : control->seq;
     if (got == expected || (is_ping && got < expected))
         return true;
     FastEvent *event = add_event(stream, batch, EVENT_GAP, got, reply);
     event->expected = expected;
-    event->ends = !batch->goes_on || got < expected;
+    event->ends = !batch->allows_gaps || got < expected;
     if (event->ends)
-        leave_door(stream, batch);
+        stop_intake(stream, batch);
     else
         batch->seq = got - 1;
     return !event->ends;
@@ -553,16 +511,16 @@ static void take(Stream *stream, FastBatch *batch, const FastControl *control,
     if (!check_gap(stream, batch, control, message->reply))
         return;
     refresh(stream, batch);
-    if (control->op == OP_PING) {
+    if (control->op == FAST_OP_PING) {
         if (stream->parts->fast->event_count < EVENTS_MAX)
             add_event(stream, batch, EVENT_PING, control->seq, message->reply)->is_behind_gap =
                 has_gap;
         return;
     }
     batch->seq = control->seq;
-    if (control->op == OP_COMMIT_BEFORE) {
+    if (control->op == FAST_OP_COMMIT_BEFORE) {
         add_event(stream, batch, EVENT_END, control->seq, message->reply);
-        leave_door(stream, batch);
+        stop_intake(stream, batch);
     } else {
         if (message->trace)
             message->trace->is_silent = false;
@@ -578,23 +536,24 @@ void stream_fast_on_publish(Stream *stream, const Message *message, const PubHea
     ApiError error = stream_check_alone(stream, message);
     if (!api_failed(error) && !stream->config->allow_batched)
         error = api_error(JSBatchPublishDisabledErr);
-    unsigned code = api_failed(error) ? 0 : parse_control(message->reply, &control);
+    unsigned code = api_failed(error) ? 0 : fast_control_parse(message->reply, &control);
     if (code)
         error = api_error(code);
     if (!api_failed(error)) {
         batch = map_get(&fast_of(stream)->by_id, control.id);
-        if (batch && batch->doubts) {
+        if (batch && batch->undecided) {
             hold(stream, batch, message);
             return;
         }
-        bool may_open = control.op == OP_START || (control.op == OP_COMMIT && control.seq == 1);
+        bool may_open =
+            control.op == FAST_OP_START || (control.op == FAST_OP_COMMIT && control.seq == 1);
         if (!batch && !may_open)
-            error = api_error(control.op == OP_COMMIT_BEFORE && control.seq == 1
+            error = api_error(control.op == FAST_OP_COMMIT_BEFORE && control.seq == 1
                                   ? JSBatchPublishInvalidPatternErr
                                   : JSBatchPublishUnknownBatchIDErr);
         else if (!batch) {
             error = open_batch(stream, &control, &batch);
-            is_start = control.op == OP_START;
+            is_start = control.op == FAST_OP_START;
         }
     }
     if (api_failed(error)) {
@@ -604,8 +563,8 @@ void stream_fast_on_publish(Stream *stream, const Message *message, const PubHea
                                  &(PubVerdict){.error = error});
         return;
     }
-    batch->users++;
+    batch->refs++;
     take(stream, batch, &control, message, ask, is_start);
     stream_fast_drain(stream);
-    batch_unuse(batch);
+    batch_unref(batch);
 }
