@@ -1,4 +1,4 @@
-/* Parses configuration text: builds the tree of values from what conf_scan.c cuts. */
+/* Parses configuration text: builds the tree of values from the tokens of conf_scan.c. */
 #include "proto/conf.h"
 
 #include "base/mem.h"
@@ -44,7 +44,7 @@ static Conf *conf_new(void) {
     return conf;
 }
 
-/* An error without "Parse error on line": what the tools that read our messages know. */
+/* Reports an error without the prefix "Parse error on line", in the form that tools expect. */
 static bool fail_plain(Parser *parser, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 static bool fail_plain(Parser *parser, const char *format, ...) {
@@ -112,7 +112,7 @@ static void skip_spaces(ConfScan *scan) {
         scan_step(scan);
 }
 
-/* Also over what separates items. */
+/* Skips spaces, comments and separators. */
 static void skip_to_item(ConfScan *scan) {
     for (;;) {
         int c = scan_peek(scan);
@@ -274,7 +274,7 @@ static bool parse_include(Parser *parser, bool is_optional, ConfValue *map) {
     return is_good;
 }
 
-/* Behind a value: what must come before the next item. */
+/* Checks the separator after a value. */
 static bool parse_item_end(Parser *parser, Ending ending) {
     ConfScan *scan = &parser->scan;
     char shown[8];
@@ -300,7 +300,8 @@ static bool parse_item_end(Parser *parser, Ending ending) {
         ending == ENDING_FILE ? "top-level" : "block-level", scan_next_shown(scan, shown));
 }
 
-/* Behind the error for `10 GB`, `1.5GB` or `my name`, which names only a letter. Returns false. */
+/* Adds a hint to the error for `10 GB`, `1.5GB` or `my name`, which names only a letter. Returns
+ * false. */
 static bool explain_rest(ConfScan *scan, const ConfValue *value) {
     bool is_number = value->type == CONF_INT || value->type == CONF_FLOAT;
     Slice units = LIT("kmgtbsh");
@@ -349,7 +350,7 @@ static bool parse_item(Parser *parser, ConfValue *map, Ending ending) {
     return check_size(parser, map) && (parse_item_end(parser, ending) || explain_rest(scan, value));
 }
 
-/* A "}" that closes nothing is taken at the very end. */
+/* Accepts an unmatched "}" at the very end of the file. */
 static bool parse_stray_brace(Parser *parser) {
     ConfScan *scan = &parser->scan;
     ConfScan before = *scan;
@@ -400,7 +401,7 @@ static bool parse_items(Parser *parser, ConfValue *map, Ending ending) {
     return is_good;
 }
 
-/* Behind an element: true when another one may follow. */
+/* Checks the separator after an element. *out_is_last: it was "]". */
 static bool parse_element_end(Parser *parser, bool *out_is_last) {
     ConfScan *scan = &parser->scan;
     char shown[8];
@@ -471,7 +472,7 @@ static bool is_quoted(Slice text) {
            text.ptr[text.len - 1] == text.ptr[0];
 }
 
-/* text, which is in the arena, as a value. False: it is none, error says why. */
+/* Parses text, which is in the arena, as a value. False: it is none, and error says why. */
 static bool parse_environment_value(Parser *parser, Slice name, Slice text, Buf *error,
                                     ConfValue *items) {
     Pending pending = {name, parser->pending};
@@ -489,8 +490,8 @@ static bool parse_environment_value(Parser *parser, Slice name, Slice text, Buf 
     return !is_cycle && parse_kept(&inner, LIT("environment"), text, items);
 }
 
-/* The text of an environment variable is parsed as a value; what it refers to is looked up as
- * usual. One that is no value is text: a reader that wants another type reports the error. */
+/* Parses an environment variable as a value, and resolves the variables in it. If that fails the
+ * value is a string, and a reader that wants another type reports the error. */
 static ConfValue *read_environment(Parser *parser, Slice name, const char *environment) {
     static const Slice key = LIT("pk=");
     Conf *conf = parser->scan.conf;
@@ -506,7 +507,7 @@ static ConfValue *read_environment(Parser *parser, Slice name, const char *envir
     ConfValue *value = is_value ? (ConfValue *)(uintptr_t)conf_get(items, LIT("pk"))
                                 : conf_value_new(conf, CONF_STRING);
 
-    if (value->variable == NULL) { /* or it refers to another one, which has the text */
+    if (value->variable == NULL) { /* else it refers to another variable, which has the text */
         ConfVariable *variable = arena_zalloc(conf->arena, sizeof *variable);
         variable->name = name;
         variable->is_environment = true;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bits.h"
 #include "base/mem.h"
 #include "jetstream/index/msg_base.h"
 
@@ -10,20 +11,12 @@ struct MsgPage {
     uint64_t number;
     uint64_t live[MSG_PAGE_WORDS];
     uint16_t count, cap; /* cap < MSG_PAGE_SLOTS: packed */
-    bool is_aside;       /* does not change, and is freed by whoever set it aside */
+    bool is_aside;       /* part of a snapshot: immutable, and freed with the MsgAside */
     MsgSlot slots[];
 };
 
 /* The first page of a small index begins packed and grows: most streams are small. */
 enum { PACK_MIN = 4, GROW_BELOW = MSG_PAGE_SLOTS };
-
-/* Inline: the least x86-64 has no instruction for it, and a call costs more. */
-static inline unsigned bits_in(uint64_t word) {
-    word -= word >> 1 & 0x5555555555555555;
-    word = (word & 0x3333333333333333) + (word >> 2 & 0x3333333333333333);
-    word = (word + (word >> 4)) & 0x0f0f0f0f0f0f0f0f;
-    return (unsigned)(word * 0x0101010101010101 >> 56);
-}
 
 static size_t page_bytes(unsigned cap) {
     return sizeof(MsgPage) + cap * sizeof(MsgSlot);
@@ -40,7 +33,7 @@ static bool page_has(const MsgPage *page, unsigned i) {
 static unsigned page_rank_of_word(const MsgPage *page, unsigned word) {
     unsigned rank = 0;
     for (unsigned w = 0; w < word; w++)
-        rank += bits_in(page->live[w]);
+        rank += bits_count(page->live[w]);
     return rank;
 }
 
@@ -51,7 +44,7 @@ static uint64_t bits_below(unsigned bit) {
 static unsigned page_slot_at(const MsgPage *page, unsigned i) {
     if (!page_is_packed(page))
         return i;
-    return page_rank_of_word(page, i / 64) + bits_in(page->live[i / 64] & bits_below(i % 64));
+    return page_rank_of_word(page, i / 64) + bits_count(page->live[i / 64] & bits_below(i % 64));
 }
 
 /* Position of the first page whose number is >= number. */
@@ -89,7 +82,8 @@ static size_t page_count(const MsgIndex *index) {
     return base_len(index) + index->len - index->head;
 }
 
-/* A position in both to one in the base, which it is in, or in pages. */
+/* Maps a position in the base's pages followed by the heap's to an index in either. True: in the
+ * base. */
 static bool in_base(const MsgIndex *index, size_t at, size_t *out_at) {
     size_t below = base_len(index);
     *out_at = at < below ? index->base->head + at : index->head + at - below;
@@ -111,7 +105,7 @@ static unsigned count_at(const MsgIndex *index, size_t at) {
     return in_base(index, at, &i) ? index->base->pages[i].count : index->pages[i].page->count;
 }
 
-/* Position in both of the first page whose number is >= number. */
+/* The first page of the base or the heap whose number is >= number. */
 static size_t lower_of_both(const MsgIndex *index, uint64_t number) {
     size_t below = base_len(index);
     if (below && number <= index->base->pages[index->base->len - 1].number)
@@ -175,7 +169,8 @@ static MsgPage *append_page(MsgIndex *index, uint64_t number) {
     return page;
 }
 
-/* The last page is packed and full: twice the room; at last one slot for each sequence. */
+/* Doubles the last page, which is packed and full. From half a page on, it has a slot for each
+ * sequence. */
 static MsgPage *grow_page(MsgIndex *index, MsgPage *page) {
     unsigned cap = page->cap * 2u < MSG_PAGE_SLOTS / 2 ? page->cap * 2u : MSG_PAGE_SLOTS;
     MsgPage *grown = mem_alloc(page_bytes(cap));
@@ -208,7 +203,7 @@ static void remove_page(MsgIndex *index, size_t at) {
     index->len--;
 }
 
-/* The page, to be changed. */
+/* Copy on write: returns a page that may be changed. */
 static MsgPage *own_page(MsgIndex *index, size_t at) {
     MsgPage *page = index->pages[at].page;
     if (!page->is_aside)
@@ -220,7 +215,8 @@ static MsgPage *own_page(MsgIndex *index, size_t at) {
     return copy;
 }
 
-/* Ids of what was set aside change when a subject is taken over. */
+/* Returns the slot with the current id of its subject: a subject that changes after the snapshot
+ * gets a new one. */
 static MsgSlot *settled(const MsgIndex *index, const MsgPage *page, MsgSlot *slot) {
     MsgAside *aside = index->aside;
     if (!aside || page->number >= aside->cut / MSG_PAGE_SLOTS || !slot->subject)
@@ -399,9 +395,9 @@ uint64_t msg_index_prev(const MsgIndex *index, uint64_t seq) {
 
 /* Live slots of a page at or above its i-th. */
 static unsigned count_from(const uint64_t *live, unsigned i) {
-    unsigned count = bits_in(live[i / 64] & ~bits_below(i % 64));
+    unsigned count = bits_count(live[i / 64] & ~bits_below(i % 64));
     for (unsigned word = i / 64 + 1; word < MSG_PAGE_WORDS; word++)
-        count += bits_in(live[word]);
+        count += bits_count(live[word]);
     return count;
 }
 
@@ -448,7 +444,7 @@ uint64_t msg_index_at_time(const MsgIndex *index, int64_t time_ns) {
     while (low < high) {
         size_t middle = low + (high - low) / 2, at = middle;
         while (at < high && count_at(index, at) == 0)
-            at++; /* of the base, or the one that is added to */
+            at++; /* an emptied page of the base, or the tail */
         if (at < high && page_last_time(index, at) < time_ns)
             low = at + 1;
         else
@@ -488,7 +484,7 @@ static MsgSlot *scan_slot(const MsgScan *scan, unsigned bit, uint64_t *out_seq) 
     if (!page_is_packed(page))
         return settled(scan->index, page, &page->slots[i]);
     return settled(scan->index, page,
-                   &page->slots[scan->rank + bits_in(scan->word_bits & bits_below(bit))]);
+                   &page->slots[scan->rank + bits_count(scan->word_bits & bits_below(bit))]);
 }
 
 void msg_scan_up(MsgScan *scan, const MsgIndex *index, uint64_t from) {
@@ -583,7 +579,7 @@ MsgAside *msg_index_set_aside(MsgIndex *index, uint64_t cut, const SubjectIndex 
     for (size_t at = index->head; at < end; at++) {
         MsgPage *page = index->pages[at].page;
         if (page->count == 0)
-            continue; /* the one that is added to */
+            continue; /* the tail */
         page->is_aside = true;
         aside->pages[aside->page_count++] = page;
     }

@@ -17,7 +17,7 @@ enum {
     BUCKET_FULL = 10, /* on average, when the table grows */
     TABLE_LARGE_BYTES = 2 * 1024 * 1024,
     MOVE_STEP = 1,  /* buckets of the old table moved with each insertion */
-    MOVE_AHEAD = 4, /* buckets whose texts are brought near before their turn */
+    MOVE_AHEAD = 4, /* the move prefetches the texts so many buckets ahead */
 };
 #define IN_RING (1u << 31)
 
@@ -49,8 +49,8 @@ static bool key_equal(IdKey a, IdKey b) {
     return a.parent == b.parent && slice_equal(a.text, b.text);
 }
 
-/* One cache line. An id that found its bucket full lies in a later one, and each it went past
- * counts it. */
+/* One cache line. An id whose bucket is full goes to a later one, and counts in `passed` of each
+ * bucket that it skips. */
 typedef struct IdBucket {
     uint8_t tags[BUCKET_IDS]; /* 0 = free */
     uint32_t passed;
@@ -67,7 +67,7 @@ static bool is_table_large(size_t count) {
     return count * sizeof(IdBucket) >= TABLE_LARGE_BYTES;
 }
 
-/* A look-up goes anywhere in it: a large one lies in huge pages where there are any. */
+/* Look-ups are random accesses, so a large table uses huge pages where the system has them. */
 static void table_new(IdTable *table, size_t count) {
     if (is_table_large(count)) {
         table->memory = io_memory_new(count * sizeof(IdBucket));
@@ -131,10 +131,10 @@ static void table_remove(IdTable *table, uint64_t hash, size_t at, uint32_t id) 
             bucket->tags[i] = 0;
 }
 
-/* Each that is moved is hashed anew: its text will be read. (Inlined in any case: gcc 12 leaves out
- * a call of what does nothing but this.) */
-__attribute__((always_inline)) static inline void soon_moved(const IdTable *old, size_t at,
-                                                             const SubjectIndex *index) {
+/* Prefetches the texts that the move will hash again. Always inlined, as gcc 12 drops a call to a
+ * function that only prefetches. */
+__attribute__((always_inline)) static inline void prefetch_moved(const IdTable *old, size_t at,
+                                                                 const SubjectIndex *index) {
     if (at + 2 * MOVE_AHEAD < old->count)
         __builtin_prefetch(&old->buckets[at + 2 * MOVE_AHEAD]);
     if (at + MOVE_AHEAD >= old->count)
@@ -150,7 +150,7 @@ static void hash_move_some(IdHash *hash, const SubjectIndex *index, KeyOf *key_o
     IdTable *old = &hash->old;
     for (; n && hash->moved < old->count; n--, hash->moved++) {
         IdBucket *bucket = &old->buckets[hash->moved];
-        soon_moved(old, hash->moved, index);
+        prefetch_moved(old, hash->moved, index);
         for (unsigned i = 0; i < BUCKET_IDS; i++) {
             if (!bucket->tags[i])
                 continue;
@@ -281,7 +281,7 @@ static uint32_t node_make(SubjectIndex *index, uint32_t parent, Slice token) {
     return id;
 }
 
-/* The node at which the subject hangs, made with what is above it. */
+/* The trie node that lists the subject; creates it and its ancestors if need be. */
 static uint32_t node_get(SubjectIndex *index, Slice subject) {
     Slice token;
     const char *dot = memrchr(subject.ptr, '.', subject.len);
@@ -358,7 +358,7 @@ void subject_index_free(SubjectIndex *aside) {
     mem_free(aside);
 }
 
-/* Only in the base; 0 when there is none, or it was taken over. */
+/* 0: the base lacks the subject, or the heap has taken it over. */
 static SubjectId find_in_base(const SubjectIndex *index, Slice subject) {
     uint32_t ordinal;
     if (!index->base || !index_file_find(index->base->file, subject, &ordinal) ||
@@ -368,9 +368,7 @@ static SubjectId find_in_base(const SubjectIndex *index, Slice subject) {
     return ordinal | SUBJECT_OF_BASE;
 }
 
-/* Whether it counts: it was neither taken over nor emptied. */
-
-/* What is not on the heap. */
+/* Looks in the snapshot, then in the base. */
 static SubjectId find_lower(const SubjectIndex *index, Slice subject, uint64_t hash) {
     const SubjectIndex *below = index->below;
     SubjectId id =
@@ -408,7 +406,7 @@ void subject_index_prefetch_entry(const SubjectIndex *index, Slice subject, uint
         if (bucket->tags[i] == tag && !index->below) {
             const char *entry = slab_at(index, bucket->ids[i]);
             __builtin_prefetch(entry);
-            __builtin_prefetch(entry + 32); /* its text, should that begin a line */
+            __builtin_prefetch(entry + 32); /* its text may be in the next cache line */
             return;
         }
     if (index->base)
@@ -419,18 +417,19 @@ SubjectId subject_index_find(SubjectIndex *index, Slice subject) {
     return subject_index_find_hashed(index, subject, hash_slice(subject));
 }
 
-/* Where an id of that hash most probably lies. */
+/* The home bucket of the hash. */
 static const IdBucket *table_bucket(const IdTable *table, uint64_t hash) {
     return &table->buckets[hash & (table->count - 1)];
 }
 
-__attribute__((always_inline)) static inline void table_soon(const IdTable *table, uint64_t hash) {
+__attribute__((always_inline)) static inline void table_prefetch(const IdTable *table,
+                                                                 uint64_t hash) {
     if (table->count)
         __builtin_prefetch(table_bucket(table, hash), 1);
 }
 
-/* True when something is found there. */
-static bool table_soon_entry(const IdTable *table, const SubjectIndex *index, uint64_t hash) {
+/* True: the home bucket has a matching tag. */
+static bool table_prefetch_entry(const IdTable *table, const SubjectIndex *index, uint64_t hash) {
     if (!table->count)
         return false;
     const IdBucket *bucket = table_bucket(table, hash);
@@ -448,14 +447,14 @@ static bool table_soon_entry(const IdTable *table, const SubjectIndex *index, ui
 void subject_index_soon(const SubjectIndex *index, Slice subject, unsigned step) {
     uint64_t hash = hash_slice(subject);
     if (step == 0) {
-        table_soon(&index->subjects.table, hash);
-        table_soon(&index->subjects.old, hash);
+        table_prefetch(&index->subjects.table, hash);
+        table_prefetch(&index->subjects.old, hash);
         if (index->base)
             index_file_prefetch(index->base->file, subject, step);
         return;
     }
-    bool is_found = table_soon_entry(&index->subjects.table, index, hash) ||
-                    table_soon_entry(&index->subjects.old, index, hash);
+    bool is_found = table_prefetch_entry(&index->subjects.table, index, hash) ||
+                    table_prefetch_entry(&index->subjects.old, index, hash);
     if (!is_found && index->base)
         index_file_prefetch(index->base->file, subject, step);
 }
@@ -530,7 +529,8 @@ SubjectId subject_index_settle(const SubjectIndex *index, SubjectId id) {
 
 SubjectIndex *subject_index_set_aside(SubjectIndex *index) {
     ASSERT(!index->below);
-    /* Nobody takes an emptied subject over, or back: the order would keep its id for ever. */
+    /* An emptied subject never returns from the snapshot, so the order would keep its id for ever.
+     */
     for (unsigned i = 0; index->order && i < SUBJECT_RING; i++)
         if (index->ring[i] && subject_index_entry(index, index->ring[i])->count == 0)
             subject_order_on_removed(index->order, index->ring[i]);

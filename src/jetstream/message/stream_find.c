@@ -1,5 +1,4 @@
-/* Finding messages by filter and time. Never reads a message: slots and subjects say all that is
- * asked. */
+/* Finds messages by filter and time, from the indexes alone: it never reads a message. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -10,16 +9,16 @@
 #include "proto/subject.h"
 
 enum {
-    /* Slots that are looked at one by one before the subjects are asked, which then looks at as
-     * many subjects: four times as many each time. */
+    /* A search alternates: it scans so many slots, then asks the subject index about as many
+       subjects. Each round takes four times as many. */
     LOOK_FIRST = 64,
     LOOK_MOST = 16384,
-    /* Up to this look it passes over few subjects, whether they match or not. */
+    /* Up to this round, the search visits at most PASSES_NEARBY subjects, matching or not. */
     LOOK_NEARBY = 4096,
     PASSES_NEARBY = 2048,
     SUBJECTS_FEW = 64, /* up to so many matching subjects are sought one by one */
-    VERDICTS = 512,
-    SUBJECTS_PER_SLOT = 4, /* counting them takes as long as matching its subject to a filter */
+    CACHE_SLOTS = 512,
+    SUBJECTS_PER_SLOT = 4, /* counting so many costs as much as matching one slot's subject */
     LOOKS_PER_LOOKUP = 4,  /* of a subject among many filters */
     SAMPLES = 64,
     SAMPLE_HITS_MIN = 4, /* fewer may be chance */
@@ -49,7 +48,7 @@ bool filters_have_wildcard(const Filters *filters) {
     return false;
 }
 
-/* "a.b.>" while there is nothing else. */
+/* The pattern is like "a.b.>", and every subject of the stream matches it. */
 static bool is_below_all(Stream *stream, Slice pattern) {
     if (pattern.len < 3 || pattern.ptr[pattern.len - 1] != '>' || stream->state.damaged)
         return false;
@@ -57,15 +56,11 @@ static bool is_below_all(Stream *stream, Slice pattern) {
     return !subject_has_wildcard(prefix) && subject_index_is_all_below(&stream->subjects, prefix);
 }
 
-static bool covers_all(Stream *stream, const Filters *filters) {
+bool stream_covers_all(Stream *stream, const Filters *filters) {
     for (size_t i = 0; !filters->lookup && i < filters->count; i++)
         if (stream_all_filter(filters->patterns[i]) || is_below_all(stream, filters->patterns[i]))
             return true;
     return filters->count == 0;
-}
-
-bool stream_covers_all(Stream *stream, const Filters *filters) {
-    return covers_all(stream, filters);
 }
 
 uint64_t stream_next_of_all(const Stream *stream, uint64_t from) {
@@ -93,7 +88,7 @@ static bool each_of_the_rest(void *cookie, SubjectId id, SubjectEntry *entry) {
            each_once(cookie, id, entry);
 }
 
-/* Leaves in *looks what is left of them. */
+/* Subtracts the subjects that it visits from *looks. */
 static bool scan_filters(Stream *stream, EachMatch *match, uint64_t *looks) {
     SubjectIndex *subjects = &stream->subjects;
     for (const uint64_t allowed = *looks; match->at < match->filters->count; match->at++) {
@@ -114,7 +109,7 @@ static bool scan_filters(Stream *stream, EachMatch *match, uint64_t *looks) {
 /* False: each has stopped it, or wildcards have led to more than looks subjects. */
 static bool each_match_within(Stream *stream, const Filters *filters, uint64_t looks,
                               SubjectEach *each, void *cookie) {
-    if (covers_all(stream, filters))
+    if (stream_covers_all(stream, filters))
         return subject_index_scan(&stream->subjects, LIT(">"), each, cookie);
     uint64_t left = looks;
     bool is_whole = scan_filters(stream, &(EachMatch){filters, 0, each, cookie}, &left);
@@ -126,44 +121,44 @@ static void each_match(Stream *stream, const Filters *filters, SubjectEach *each
     (void)each_match_within(stream, filters, UINT64_MAX, each, cookie);
 }
 
-/* ---- verdicts of subjects while slots are scanned ---- */
+/* ---- a cache of match results for scans of slots ---- */
 
-typedef struct Verdicts {
+typedef struct FilterCache {
     Stream *stream;
     const Filters *filters;
     SubjectId last;
     bool last_matches;
     unsigned asked;
-    uint64_t known[VERDICTS]; /* subject << 1 | matches; cleared when it is first used */
-} Verdicts;
+    uint64_t known[CACHE_SLOTS]; /* subject << 1 | matches; cleared when it is first used */
+} FilterCache;
 
-static void verdicts_init(Verdicts *verdicts, Stream *stream, const Filters *filters) {
-    verdicts->stream = stream;
-    verdicts->filters = filters;
-    verdicts->last = 0;
-    verdicts->last_matches = false;
-    verdicts->asked = 0;
+static void cache_init(FilterCache *cache, Stream *stream, const Filters *filters) {
+    cache->stream = stream;
+    cache->filters = filters;
+    cache->last = 0;
+    cache->last_matches = false;
+    cache->asked = 0;
 }
 
-static bool verdict_of(Verdicts *verdicts, SubjectId id) {
-    if (id == verdicts->last)
-        return verdicts->last_matches;
-    if (++verdicts->asked == 32)
-        memset(verdicts->known, 0, sizeof verdicts->known);
+static bool cache_matches(FilterCache *cache, SubjectId id) {
+    if (id == cache->last)
+        return cache->last_matches;
+    if (++cache->asked == 32)
+        memset(cache->known, 0, sizeof cache->known);
 
-    uint64_t *known = verdicts->asked >= 32 ? &verdicts->known[id * 2654435761u >> 23] : NULL;
+    uint64_t *known = cache->asked >= 32 ? &cache->known[id * 2654435761u >> 23] : NULL;
     bool matches;
     if (known && *known >> 1 == id) {
         matches = *known & 1;
     } else {
-        const SubjectIndex *subjects = &verdicts->stream->subjects;
+        const SubjectIndex *subjects = &cache->stream->subjects;
         matches =
-            filters_match(verdicts->filters, subject_entry_text(subject_index_entry(subjects, id)));
+            filters_match(cache->filters, subject_entry_text(subject_index_entry(subjects, id)));
         if (known)
             *known = (uint64_t)id << 1 | matches;
     }
-    verdicts->last = id;
-    verdicts->last_matches = matches;
+    cache->last = id;
+    cache->last_matches = matches;
     return matches;
 }
 
@@ -193,8 +188,8 @@ static bool narrow(void *cookie, SubjectId id, SubjectEntry *entry) {
     return true;
 }
 
-/* Asks the subjects where the next match can be at the earliest. True: *out_seq is the answer (0 =
- * none). */
+/* Asks the subject index for the earliest possible match (*out_bound). True: *out_seq is the
+ * answer; 0 = none. */
 static bool ask_subjects(Stream *stream, const Filters *filters, uint64_t from, unsigned look,
                          uint64_t *out_seq, uint64_t *out_bound) {
     Jump jump = {.stream = stream, .from = from, .bound = UINT64_MAX, .seen_max = look};
@@ -229,20 +224,20 @@ static uint64_t next_of_literals(Stream *stream, const Filters *filters, uint64_
     return best;
 }
 
-/* False: it is not found by looks of look_max. */
+/* False: the round of look_max has not found it. */
 static bool next_by_scan(Stream *stream, const Filters *filters, uint64_t from, uint64_t look_max,
                          uint64_t *out_seq) {
-    Verdicts verdicts;
+    FilterCache cache;
     MsgScan scan;
     const MsgSlot *slot;
     uint64_t seq, bound;
     unsigned look = LOOK_FIRST;
     size_t left = look > filters->count ? look : filters->count;
 
-    verdicts_init(&verdicts, stream, filters);
+    cache_init(&cache, stream, filters);
     msg_scan_up(&scan, stream->index, from);
     while ((slot = msg_scan_next_up(&scan, &seq))) {
-        if (slot->subject && verdict_of(&verdicts, slot->subject))
+        if (slot->subject && cache_matches(&cache, slot->subject))
             break;
         if (--left)
             continue;
@@ -266,7 +261,7 @@ static bool next_by_scan(Stream *stream, const Filters *filters, uint64_t from, 
 static bool find_next(Stream *stream, const Filters *filters, uint64_t from, uint64_t look_max,
                       uint64_t *out_seq) {
     const Found *found;
-    if (covers_all(stream, filters))
+    if (stream_covers_all(stream, filters))
         *out_seq = msg_index_next(stream->index, from);
     else if (from > stream->state.last_seq)
         *out_seq = 0;
@@ -313,7 +308,7 @@ static bool take_newest(void *cookie, SubjectId id, SubjectEntry *entry) {
 /* False: it is not among the newest messages, and the filters have a wildcard. */
 static bool find_last(Stream *stream, const Filters *filters, uint64_t upto, uint64_t *out_seq) {
     Newest newest = {stream, upto, 0};
-    if (covers_all(stream, filters)) {
+    if (stream_covers_all(stream, filters)) {
         *out_seq = msg_index_prev(stream->index, upto);
         return true;
     }
@@ -322,14 +317,14 @@ static bool find_last(Stream *stream, const Filters *filters, uint64_t upto, uin
         *out_seq = newest.best;
         return true;
     }
-    Verdicts verdicts;
+    FilterCache cache;
     MsgScan scan;
-    verdicts_init(&verdicts, stream, filters);
+    cache_init(&cache, stream, filters);
     msg_scan_down(&scan, stream->index, upto);
     for (unsigned left = LOOK_FIRST; left; left--) {
         uint64_t seq;
         const MsgSlot *slot = msg_scan_next_down(&scan, &seq);
-        if (!slot || (slot->subject && verdict_of(&verdicts, slot->subject))) {
+        if (!slot || (slot->subject && cache_matches(&cache, slot->subject))) {
             *out_seq = slot ? seq : 0;
             return true;
         }
@@ -377,18 +372,18 @@ static bool add_count(void *cookie, SubjectId id, SubjectEntry *entry) {
 }
 
 static uint64_t count_by_slots(Stream *stream, const Filters *filters, uint64_t from) {
-    Verdicts verdicts;
+    FilterCache cache;
     MsgScan scan;
     const MsgSlot *slot;
     uint64_t seq, count = 0;
-    verdicts_init(&verdicts, stream, filters);
+    cache_init(&cache, stream, filters);
     msg_scan_up(&scan, stream->index, from);
     while ((slot = msg_scan_next_up(&scan, &seq)))
-        count += slot->subject && verdict_of(&verdicts, slot->subject);
+        count += slot->subject && cache_matches(&cache, slot->subject);
     return count;
 }
 
-/* Newest first: until all of the stream's are found. */
+/* Scans from the newest message until it has seen all damaged ones. */
 static uint64_t count_damaged(const Stream *stream, const Filters *filters, uint64_t from,
                               bool is_all) {
     uint64_t found = 0, count = 0, seq;
@@ -409,7 +404,7 @@ static uint64_t count_damaged(const Stream *stream, const Filters *filters, uint
 }
 
 uint64_t stream_count(Stream *stream, const Filters *filters, uint64_t from) {
-    bool is_all = covers_all(stream, filters);
+    bool is_all = stream_covers_all(stream, filters);
     if (from > stream->state.last_seq)
         return 0;
     uint64_t slots = stream->state.last_seq - from + 1;
@@ -496,7 +491,7 @@ static bool begins_like_a_filter(const Filters *filters, Slice subject) {
     return false;
 }
 
-/* By a sample of the messages, at uneven distances: subjects often take turns. */
+/* Samples the messages at uneven distances, as subjects often alternate. */
 static uint64_t guess_subjects_below(Stream *stream, const Filters *filters) {
     const StreamState *state = &stream->state;
     uint64_t span = state->last_seq - state->first_seq + 1, hits = 0;
@@ -514,7 +509,7 @@ static bool go_on(void *cookie, SubjectId id, SubjectEntry *entry) {
 }
 
 uint64_t stream_guess_scan(Stream *stream, const Filters *filters, uint64_t few) {
-    if (covers_all(stream, filters))
+    if (stream_covers_all(stream, filters))
         return stream->state.num_subjects > few ? stream->state.num_subjects : 0;
     uint64_t subjects = filters_have_wildcard(filters) ? guess_subjects_below(stream, filters) : 0;
     return subjects > few && !each_match_within(stream, filters, few, go_on, NULL) ? subjects : 0;
@@ -522,7 +517,7 @@ uint64_t stream_guess_scan(Stream *stream, const Filters *filters, uint64_t few)
 
 size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, uint64_t upto,
                          size_t max, uint64_t *out_seqs) {
-    bool is_all = covers_all(stream, filters);
+    bool is_all = stream_covers_all(stream, filters);
     MsgScan scan;
     const MsgSlot *slot;
     uint64_t seq;

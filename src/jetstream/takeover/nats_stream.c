@@ -43,7 +43,7 @@ struct NatsStream {
     ArchivePendings pending;
     NatsBlock block;
     bool is_block_open;
-    const FilestoreBlock *live; /* what the index says of it */
+    const FilestoreBlock *live; /* the block's row in the index */
     FilestoreSet deleted;
     uint64_t given; /* messages */
 };
@@ -127,7 +127,7 @@ static Status read_meta(NatsStream *stream, Slice folder, Slice sum_of, const Na
 
 /* ---- the index ---- */
 
-/* Under a mapping, a failing sector or a file that shrinks would end the process. */
+/* Reads instead of mapping: with mmap, a bad sector or a shrinking file would end the process. */
 static Status read_index(const NatsStream *stream, Buf *to) {
     DiskFile *file;
     Buf path = {0};
@@ -172,7 +172,7 @@ static bool parse_index(NatsStream *stream) {
     return is_whole;
 }
 
-/* It was written when the last block ended as it ends now. */
+/* index.db is fresh if it names the last block with its current checksum. */
 static bool is_index_fresh(NatsStream *stream) {
     uint64_t bytes, sum;
     if (stream->blocks.len == 0)
@@ -191,8 +191,8 @@ static const FilestoreBlock *find_live(const NatsStream *stream, uint32_t number
     return NULL;
 }
 
-/* Damaged records are told when the messages are read. A block that does not load is told here, and
- * left out: what it removes is not known, even if a second read succeeds. */
+/* Reading the messages reports damaged records. This reports a block that does not load, and leaves
+ * it out even if a second read would succeed, as its tombstones are unknown. */
 static void find_live_seqs(NatsStream *stream) {
     NatsLive *live = &stream->live_seqs;
     FilestoreRecord record;
@@ -221,7 +221,7 @@ static void find_live_seqs(NatsStream *stream) {
 
 static void note_consumer(void *cookie, const char *name, bool is_dir) {
     NatsStream *stream = cookie;
-    if (is_dir && name[0] != '.') /* it is being deleted */
+    if (is_dir && name[0] != '.') /* a dot marks a consumer that was being deleted */
         vec_push(&stream->consumers, arena_copy(stream->arena, slice_of_text(name)));
 }
 
@@ -434,7 +434,7 @@ static bool is_last(const NatsStream *stream) {
     return stream->next == stream->blocks.len;
 }
 
-/* The next one that has something to say; false: it cannot be read, or there is no need to. */
+/* Opens the next block. False: it cannot be read, or the index lists no message in it. */
 static bool open_block(NatsStream *stream) {
     uint32_t number = stream->blocks.at[stream->next++];
     uint64_t bytes, sum;
@@ -498,7 +498,7 @@ static bool give_record(NatsStream *stream, ArchiveItem *item) {
     return false;
 }
 
-/* Blocks that the index names and that are gone. */
+/* Reports messages that the index counts and no block has. */
 static void check_whole(NatsStream *stream) {
     const FilestoreIndex *index = &stream->index;
     if (stream->is_indexed && stream->given < index->messages && !stream->report->problem_count)
@@ -520,8 +520,8 @@ static bool give_message(NatsStream *stream, ArchiveItem *item) {
     }
 }
 
-/* Of messages that are there, their headers tell; the file knows of the others. It has no checksum,
- * and counts when nothing came after it. */
+/* The headers of stored messages give a source's position; sources.db has it where those were
+ * removed. The file has no checksum, and is valid only if no message came after it. */
 static bool read_sources(NatsStream *stream) {
     if (!stream->is_indexed)
         return false;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/bits.h"
 #include "io/disk.h"
 #include "store/index_file/index_file.h"
 
@@ -120,18 +121,11 @@ static inline unsigned index_file_width_of(uint64_t value) {
     return width;
 }
 
-static inline unsigned index_file_bits_in(uint64_t word) {
-    word -= word >> 1 & 0x5555555555555555;
-    word = (word & 0x3333333333333333) + (word >> 2 & 0x3333333333333333);
-    word = (word + (word >> 4)) & 0x0f0f0f0f0f0f0f0f;
-    return (unsigned)(word * 0x0101010101010101 >> 56);
-}
-
 static inline unsigned index_file_rank(const uint64_t *has, unsigned i) {
     unsigned rank = 0;
     for (unsigned word = 0; word < i / 64; word++)
-        rank += index_file_bits_in(has[word]);
-    return rank + index_file_bits_in(has[i / 64] & ((1ull << (i % 64)) - 1));
+        rank += bits_count(has[word]);
+    return rank + bits_count(has[i / 64] & ((1ull << (i % 64)) - 1));
 }
 
 /* 7 bits a byte, low ones first. NULL when it does not end before end. */

@@ -64,5 +64,5 @@ static inline IndexFileChain *index_file_chain_of(const IndexFileMerge *merge, u
     if (!(word >> (ordinal % 64) & 1))
         return NULL;
     return &merge->chains[merge->chained_before[ordinal / 64] +
-                          index_file_bits_in(word & ((1ull << (ordinal % 64)) - 1))];
+                          bits_count(word & ((1ull << (ordinal % 64)) - 1))];
 }

@@ -372,7 +372,7 @@ static void make_chains(IndexFileMerge *merge) {
     merge->chained_before = mem_alloc(words * sizeof *merge->chained_before);
     for (size_t i = 0; i < words; i++) {
         merge->chained_before[i] = before;
-        before += index_file_bits_in(merge->chained[i]);
+        before += bits_count(merge->chained[i]);
     }
     merge->chains = mem_zalloc((before + 1) * sizeof *merge->chains);
 }
