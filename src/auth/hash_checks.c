@@ -25,7 +25,7 @@ typedef struct Answer {
     uint8_t digest[DIGEST_BYTES];
 } Answer;
 
-/* Answers of one kind. The one not used for longest goes when there are too many. */
+/* An LRU cache of good or of bad passwords. */
 typedef struct Answers {
     Map by_digest;
     List oldest_first;
@@ -33,15 +33,15 @@ typedef struct Answers {
     uint64_t kept_ns;
 } Answers;
 
-/* An asker with questions: in a ring, each has one answered and goes to its end. Nobody has all
- * threads, or two slow guesses would hold up everybody: an asker that has its share is not in the
+/* The checks of one user name and address. The ring serves these queues round robin. No queue gets
+ * all threads, or two slow guesses would hold up every login: one that has its share leaves the
  * ring. */
-typedef struct Turn {
+typedef struct AskerQueue {
     Link link;
     List waiting; /* HashCheck, oldest first; not empty in the ring */
     unsigned running;
     uint64_t who;
-} Turn;
+} AskerQueue;
 
 struct HashChecks {
     Worker *home; /* the main one */
@@ -52,7 +52,7 @@ struct HashChecks {
     bool is_stopped;
     uint8_t key[KEY_BYTES]; /* immutable: any worker reads it */
     Answers good, bad;      /* wrong guesses never push out good ones */
-    Map64 turns;            /* who -> Turn: askers with a question waiting or running */
+    Map64 queues;           /* who -> AskerQueue, while it has a check waiting or running */
     List ring;
 };
 
@@ -96,7 +96,7 @@ static void answers_done(Answers *answers) {
     map_done(&answers->by_digest);
 }
 
-/* Also forgets what is too old. */
+/* Also evicts the expired answers. */
 static bool answers_know(Answers *answers, const uint8_t *digest, uint64_t now_ns) {
     LIST_FOR_EACH(link, &answers->oldest_first) {
         Answer *oldest = CONTAINER_OF(link, Answer, link);
@@ -160,18 +160,18 @@ void hash_checks_free(HashChecks *checks) {
     void *value;
     if (checks == NULL)
         return;
-    /* Nobody took their results. */
+    /* The main worker stopped before it took these results. */
     LIST_FOR_EACH(link, &checks->on_threads)
     check_free(CONTAINER_OF(link, HashCheck, link));
-    for (size_t i = 0; map64_next(&checks->turns, &i, &who, &value);) {
-        Turn *turn = value;
-        LIST_FOR_EACH(link, &turn->waiting)
+    for (size_t i = 0; map64_next(&checks->queues, &i, &who, &value);) {
+        AskerQueue *queue = value;
+        LIST_FOR_EACH(link, &queue->waiting)
         check_free(CONTAINER_OF(link, HashCheck, link));
-        mem_free(turn);
+        mem_free(queue);
     }
     answers_done(&checks->good);
     answers_done(&checks->bad);
-    map64_done(&checks->turns);
+    map64_done(&checks->queues);
     OPENSSL_cleanse(checks->key, sizeof checks->key);
     mem_free(checks);
 }
@@ -232,37 +232,38 @@ static void answer(HashCheck *check, bool matches) {
     worker_post(check->checks->home, check->asker_home, &check->mail);
 }
 
-static Turn *turn_of(HashChecks *checks, uint64_t who) {
-    Turn *turn = map64_get(&checks->turns, who);
-    if (turn == NULL) {
-        turn = mem_zalloc(sizeof *turn);
-        turn->who = who;
-        list_init(&turn->waiting);
-        link_init(&turn->link);
-        (void)map64_put(&checks->turns, who, turn);
+static AskerQueue *queue_of(HashChecks *checks, uint64_t who) {
+    AskerQueue *queue = map64_get(&checks->queues, who);
+    if (queue == NULL) {
+        queue = mem_zalloc(sizeof *queue);
+        queue->who = who;
+        list_init(&queue->waiting);
+        link_init(&queue->link);
+        (void)map64_put(&checks->queues, who, queue);
     }
-    return turn;
+    return queue;
 }
 
-/* After anything of turn changed: it stands in the ring if it may have a thread, or ends. */
-static void turn_settle(HashChecks *checks, Turn *turn) {
+/* After any change: puts the queue into the ring if it may have a thread, and frees it if it is
+ * empty. */
+static void queue_settle(HashChecks *checks, AskerQueue *queue) {
     unsigned share = checks->threads > 1 ? checks->threads - 1 : 1;
-    bool has_waiting = !list_is_empty(&turn->waiting);
-    if (has_waiting && turn->running < share) {
-        if (!link_is_listed(&turn->link))
-            list_push_back(&checks->ring, &turn->link);
+    bool has_waiting = !list_is_empty(&queue->waiting);
+    if (has_waiting && queue->running < share) {
+        if (!link_is_listed(&queue->link))
+            list_push_back(&checks->ring, &queue->link);
         return;
     }
-    list_remove(&turn->link);
-    if (has_waiting || turn->running > 0)
+    list_remove(&queue->link);
+    if (has_waiting || queue->running > 0)
         return;
-    (void)map64_remove(&checks->turns, turn->who);
-    mem_free(turn);
+    (void)map64_remove(&checks->queues, queue->who);
+    mem_free(queue);
 }
 
-/* A client that only hung up may still have sent what it wants done: it is served when nobody
- * waits. */
-static bool is_idle(const HashChecks *checks, const HashCheck *check) {
+/* A client that has only hung up may have sent publishes after its CONNECT, so its check runs if no
+ * other waits. */
+static bool is_abandoned(const HashChecks *checks, const HashCheck *check) {
     uint64_t asker = atomic_count_get(&check->asker);
     return asker == ASKER_GONE || (asker == ASKER_HUNG_UP && checks->waiting > 0);
 }
@@ -272,7 +273,7 @@ static bool answer_at_once(HashChecks *checks, HashCheck *check) {
     uint64_t now_ns = checks->home->now_ns;
     if (answers_know(&checks->good, check->digest, now_ns))
         answer(check, true);
-    else if (is_idle(checks, check) || answers_know(&checks->bad, check->digest, now_ns))
+    else if (is_abandoned(checks, check) || answers_know(&checks->bad, check->digest, now_ns))
         answer(check, false);
     else
         return false;
@@ -290,28 +291,28 @@ static void pump(HashChecks *checks);
 static void on_checked(Worker *here, OffloadJob *job) {
     HashCheck *check = CONTAINER_OF(job, HashCheck, job);
     HashChecks *checks = check->checks;
-    Turn *turn = turn_of(checks, check->who);
+    AskerQueue *queue = queue_of(checks, check->who);
     list_remove(&check->link);
     checks->running--;
-    turn->running--;
-    turn_settle(checks, turn);
+    queue->running--;
+    queue_settle(checks, queue);
     answers_add(check->matches ? &checks->good : &checks->bad, check->digest, here->now_ns);
     answer(check, check->matches);
     pump(checks);
 }
 
-/* What waits for a thread may have been answered meanwhile, or nobody wants to know any more. */
+/* Starts waiting checks. One may be in the cache by now, or its client may be gone. */
 static void pump(HashChecks *checks) {
     while (checks->running < checks->threads && !checks->is_stopped) {
         Link *first = list_pop_front(&checks->ring);
         if (first == NULL)
             return;
-        Turn *turn = CONTAINER_OF(first, Turn, link);
-        HashCheck *check = CONTAINER_OF(list_pop_front(&turn->waiting), HashCheck, link);
+        AskerQueue *queue = CONTAINER_OF(first, AskerQueue, link);
+        HashCheck *check = CONTAINER_OF(list_pop_front(&queue->waiting), HashCheck, link);
         checks->waiting--;
         bool is_answered = answer_at_once(checks, check);
-        turn->running += !is_answered;
-        turn_settle(checks, turn);
+        queue->running += !is_answered;
+        queue_settle(checks, queue);
         if (is_answered)
             continue;
         checks->running++;
@@ -327,9 +328,9 @@ static void question_arrives(Worker *here, Mail *mail) {
     (void)here;
     if (answer_at_once(checks, check))
         return;
-    Turn *turn = turn_of(checks, check->who);
-    list_push_back(&turn->waiting, &check->link);
+    AskerQueue *queue = queue_of(checks, check->who);
+    list_push_back(&queue->waiting, &check->link);
     checks->waiting++;
-    turn_settle(checks, turn);
+    queue_settle(checks, queue);
     pump(checks);
 }

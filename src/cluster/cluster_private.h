@@ -37,7 +37,7 @@ enum {
 
 /* Frames of the links themselves. */
 enum {
-    FRAME_PING = FRAME_LINK_FIRST, /* 8 bytes that come back */
+    FRAME_PING = FRAME_LINK_FIRST, /* 8 bytes that the PONG echoes */
     FRAME_PONG,
     FRAME_NEWS,  /* JSON, on the control link: see hello.h */
     FRAME_COUNT, /* there too: see connection_counts.c */
@@ -61,13 +61,13 @@ struct Cluster {
     Worker *home;
     const ClusterFacts *facts;
     VEC(LinkRange) ranges;                   /* in the order of cluster_handle */
-    const LinkHandler *by_type[FRAME_TYPES]; /* into ranges; NULL: nobody takes it */
+    const LinkHandler *by_type[FRAME_TYPES]; /* into ranges; NULL: no handler */
     VEC(Peer *) peers;
     VEC(PeerLink *) links;
     LinkPace pace;
     LinkCounts ended; /* of lanes that have closed */
     uint64_t slow_consumers, stale_connections;
-    bool is_ending;    /* the server stops: the main worker asks for no more news */
+    bool is_ending;    /* the server stops: homes post nothing more to the main worker */
     ClusterMain *main; /* NULL on other workers */
 };
 
@@ -85,7 +85,7 @@ struct Peer {
     unsigned link_count; /* that refer to it */
 };
 
-/* ---- link.c: an agreed connection on its home ---- */
+/* ---- link.c: a connection after its handshake, on its home ---- */
 
 enum { LANE_CONTROL = CLUSTER_LANES };
 
@@ -104,27 +104,27 @@ typedef struct LinkSetup {
     bool retries_writes;
     unsigned ping_max;
     Slice greeting; /* sent first */
-    Slice early;    /* what came behind the last line of the handshake */
+    Slice early;    /* input that followed the handshake */
 } LinkSetup;
 
 struct PeerLink {
     Conn conn; /* first: see io/conn.h */
     Cluster *cluster;
     Peer *peer;
-    LinkSetup *setup; /* what it came with */
+    LinkSetup *setup; /* the result of its handshake */
     int64_t start_ns; /* wall */
     Timer timer;
     uint64_t rtt_ns, sent_after_ns;
     unsigned pings_out;
     uint64_t doubted_ns; /* when link_doubt was called; 0 = it has answered since */
     bool is_up;
-    const char *reason; /* of the end, when it is ours */
+    const char *reason; /* why this server closed it */
     char *reserved;     /* between link_reserve and link_commit */
     FrameType reserved_type;
     LinkCounts counts;
 };
 
-/* Takes setup. Tells the main worker when it has ended, also when it did not begin. */
+/* Takes setup. Reports the link's end to the main worker, also when it fails to open. */
 void link_open(Cluster *cluster, LinkSetup *setup);
 /* Closes the link after its outbox is written. Calls `down` now, unless that was done. */
 void link_close(PeerLink *link, const char *reason);
@@ -183,7 +183,7 @@ struct ClusterMain {
     VEC(Greeting *) greetings;
     uint64_t last_session, last_route;
     bool is_started, is_lame_duck, is_closed;
-    Task news; /* to be told to all members in this turn */
+    Task news; /* gossips to all members in this turn */
     Timer news_timer;
     Map counts;                /* of connection_counts.c: this server's */
     Buf hashed_password, hash; /* the newest bcrypt that a member asked for */
@@ -211,7 +211,7 @@ void member_on_link_end(Cluster *main, uint64_t session, unsigned lane, bool was
                         const char *reason);
 /* After a reload: members whose key is not in pinned_certs leave. */
 void members_check_pins(Cluster *main);
-/* Tells all members what changed, at the end of the turn. */
+/* Gossips the changes to all members, at the end of the turn. */
 void members_tell_news(Cluster *main);
 void members_init(Cluster *main);
 

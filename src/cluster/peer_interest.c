@@ -1,11 +1,11 @@
-/* Interest, both ways. What other servers are told follows from the counts of the bus; numbers are
- * absolute, so what is told twice does no harm. */
+/* Interest, to and from other servers. What this server sends follows from the bus's counts. The
+ * numbers are absolute, so a repeated frame does no harm. */
 #include "bus/import.h"
 #include "cluster/peer_private.h"
 #include "proto/subject.h"
 
-/* Calls to JetStream and acknowledgements go to servers by what their streams are; those for the
- * domain of a leafnode, and those from a server without JetStream, go by interest. */
+/* JetStream requests and acks are routed by stream, not by interest. Only those for a leafnode's
+ * domain, and those from a server without JetStream, go by interest. */
 static bool is_kept_here(Slice subject) {
     static const Slice kept[] = {LIT("$JS.API.>"), LIT("$JS.*.API.>"), LIT("$JS.ACK.>"),
                                  LIT("$JS.FC.>")};
@@ -17,8 +17,8 @@ static bool is_kept_here(Slice subject) {
     return false;
 }
 
-/* A pattern is told when what may be imported has it as it is written: what comes for it and is
- * denied is dropped in peer_message.c. */
+/* Sends a pattern if the import permissions allow it as written; peer_message.c drops the denied
+ * messages that it attracts. */
 static bool may_be_imported(const PeerPort *peer, Slice subject) {
     Permissions *permissions = peer->lane->ports->permissions;
     return permissions == NULL || permissions_may_publish(permissions, subject);
@@ -47,9 +47,9 @@ static void tell_change(const PeerAccount *account, Slice subject, Slice queue, 
         tell(account->peers.at[i], subject, queue, origin, queue.len ? after : after > 0);
 }
 
-/* ---- what clients here want ---- */
+/* ---- interest of local clients ---- */
 
-/* Mappings and service imports act where a message comes in: no other server sends to them. */
+/* Mappings and service imports act on the publisher's server, so their interest is not sent. */
 static uint64_t routed(Account *account, Slice subject, Slice queue, uint64_t count) {
     uint64_t unrouted = account_unrouted(account, subject, queue);
     return count > unrouted ? count - unrouted : 0;
@@ -71,7 +71,7 @@ static void on_stream_comes(InterestTap *tap) {
         link_ping(account->peers.at[i]->lane->link);
 }
 
-/* ---- what leafnodes of this server want ---- */
+/* ---- interest of this server's leafnodes ---- */
 
 typedef struct LeafInterests {
     Slice origin;
@@ -79,7 +79,7 @@ typedef struct LeafInterests {
     uint64_t members;
 } LeafInterests;
 
-/* What a hub of ours wants it tells the other servers itself. */
+/* Leaves out our hubs, which send their interest to the other servers themselves. */
 static bool is_of_leafnode(const Sub *sub) {
     return sub->port->ops->kind == PORT_LEAF;
 }
@@ -95,7 +95,7 @@ static void add_interest(void *cookie, Sub *sub) {
         interests->members += sub_members(sub);
 }
 
-/* Of all leafnodes of that cluster. */
+/* The members that all leafnodes of the cluster origin have together. */
 static uint64_t wanted_by_leafnodes(Account *account, Slice subject, Slice queue, Slice origin,
                                     const Sub *except) {
     LeafInterests interests = {origin, except, 0};
@@ -118,15 +118,15 @@ void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_acco
                              .account = bus_account};
 }
 
-/* ---- all of it, to a new one ---- */
+/* ---- all interest, to a new peer ---- */
 
-/* The walk tells each count as it is then. Changes meanwhile go out at once. */
+/* The walk sends each count as it finds it. Changes meanwhile go out at once. */
 static void tell_count(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t members) {
     if (members)
         tell(peer, subject, queue, origin, queue.len ? members : 1);
 }
 
-static void tell_near(void *cookie, Slice subject, Slice queue, uint64_t count) {
+static void tell_local(void *cookie, Slice subject, Slice queue, uint64_t count) {
     PeerPort *peer = cookie;
     tell_count(peer, subject, queue, (Slice){0},
                routed(peer->account->account, subject, queue, count));
@@ -144,7 +144,7 @@ static void tell_of_leafnode(void *cookie, Sub *sub) {
 /* True: that was the last part. */
 static bool tell_part(PeerPort *peer) {
     Account *account = peer->account->account;
-    (void)account_each_interest_part(account, &(uint32_t){peer->walk_at}, tell_near, peer);
+    (void)account_each_interest_part(account, &(uint32_t){peer->walk_at}, tell_local, peer);
     return account_each_sub_part(account, &peer->walk_at, tell_of_leafnode, peer);
 }
 
@@ -158,7 +158,7 @@ void peer_tell_all(PeerPort *peer) {
 }
 
 void peer_tell_more(PeerLane *lane) {
-    /* The link's drained comes back here. */
+    /* A congested link calls this again when it has drained. */
     for (unsigned parts = 0; lane->telling.len > 0 && !link_is_congested(lane->link); parts++) {
         if (parts == PEER_PARTS_PER_TURN) {
             worker_run_next_turn(lane->ports->home, &lane->tell_task);
@@ -170,10 +170,10 @@ void peer_tell_more(PeerLane *lane) {
 }
 
 void peer_tell_of_inbox(PeerPort *peer, Slice reply) {
-    account_each_covering(peer->account->account, reply, tell_near, tell_of_leafnode, peer);
+    account_each_covering(peer->account->account, reply, tell_local, tell_of_leafnode, peer);
 }
 
-/* ---- what another server wants ---- */
+/* ---- interest of another server ---- */
 
 typedef struct Search {
     const Port *port;

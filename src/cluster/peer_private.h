@@ -21,10 +21,11 @@ enum {
     PEER_SHARED_PAYLOAD_BYTES = 4096,
     /* A turn removes so many subscriptions of a peer that has gone. */
     PEER_SUBS_PER_TURN = 1024,
-    /* A turn walks so many parts of the interest (account_each_sub_part), for peers that come and
-     * for those that go. */
+    /* A turn walks so many parts of the interest (account_each_sub_part), for peers that connect or
+       leave. */
     PEER_PARTS_PER_TURN = 8,
-    /* A lane asks for congestion after so many bytes of messages; each counts the second more. */
+    /* A lane checks for congestion after so many bytes; each message counts the second value on
+       top. */
     PEER_BYTES_PER_CHECK = 128 * 1024,
     PEER_CHECK_BYTES_PER_MESSAGE = 1024,
     /* With so many congested subjects of an account, all publishers to that server wait. */
@@ -43,9 +44,9 @@ typedef struct PeerPort {
     uint32_t number; /* of the account there */
     bool was_congested;
     Slice origin;    /* of the message that it publishes now */
-    bool is_walking; /* the account's interest: to tell it, or to fill left */
+    bool is_walking; /* it walks the account's interest, to send it or to fill left */
     uint32_t walk_at;
-    VEC(Sub *) left;                              /* when its link is down: what is to be removed */
+    VEC(Sub *) left; /* once its link is down: the subscriptions to remove */
     PeerSubjects congested_here, congested_there; /* see peer_congestion.c */
     DrainWait stream_wait;                        /* for the end of congested_here */
 } PeerPort;
@@ -58,11 +59,10 @@ struct PeerLane {
     PeerPort **at;      /* by account index; NULL: the other server does not have it */
     size_t count;
     size_t unchecked_bytes;  /* see PEER_BYTES_PER_CHECK */
-    VEC(PeerPort *) telling; /* those that have not heard of all interest yet */
+    VEC(PeerPort *) telling; /* ports that have not been sent all interest yet */
     Task tell_task;
-    bool
-        relays; /* the other server has no JetStream: it is told of the API here, and sends to it */
-    bool has_relayed; /* it may have been told of the API */
+    bool relays;      /* the other server has no JetStream: it gets our interest in the API */
+    bool has_relayed; /* it may have been sent that interest */
 };
 
 /* An account on its home. */
@@ -80,10 +80,10 @@ struct PeerPorts {
     PeerAccount **accounts;   /* [account_count]; NULL where this is not the home */
     size_t account_count;
     PeerLane *lanes[CLUSTER_PEERS_MAX][CLUSTER_LANES];
-    bool relays[CLUSTER_PEERS_MAX]; /* for lanes that come */
-    VEC(PeerPort *) gone;           /* with something in left */
+    bool relays[CLUSTER_PEERS_MAX]; /* for lanes that connect later */
+    VEC(PeerPort *) gone;           /* ports with subscriptions in left */
     Task remove_task, announce_task;
-    size_t announced; /* accounts that peers have heard of */
+    size_t announced; /* accounts that were announced to peers */
 };
 
 /* peer_message.c */
@@ -93,11 +93,11 @@ bool peer_on_message(PeerLane *lane, Slice body, Shared *owner);
 bool peer_on_rerouted(PeerLane *lane, Slice body, Shared *owner);
 
 /* peer_congestion.c */
-/* After a message to subject came from peer: tells it when its publishers are to wait. */
+/* After a message from peer: tells it to pause its publishers if subject is congested here. */
 void peer_check_congestion(PeerPort *peer, Slice subject);
 void peer_on_congestion(PeerPort *peer, const CongestionFrame *frame);
 bool peer_has_congested_stream(Port *port, Slice subject);
-/* Forgets what either side has told. Harmless when repeated. */
+/* Forgets the congested subjects of both sides. Idempotent. */
 void peer_congestion_done(PeerPort *peer);
 
 /* peer_interest.c */
@@ -106,7 +106,7 @@ void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_acco
 void peer_tell_all(PeerPort *peer);
 /* Sends more of the interest that waits. */
 void peer_tell_more(PeerLane *lane);
-/* Before a request, while it has not heard of all interest: tells it who wants the reply. */
+/* Before a request, while the peer lacks some interest: sends that in the reply subject. */
 void peer_tell_of_inbox(PeerPort *peer, Slice reply);
 /* The peer's interest has changed. */
 void peer_on_interest(PeerPort *peer, const InterestFrame *frame);

@@ -10,10 +10,10 @@
 enum {
     /* Plain bytes that are coded at once: whole records of TLS, and a system call's worth. */
     PART_BYTES_MAX = 64 * 1024,
-    /* A piece of the outbox from here on is coded where it lies; others are gathered first. */
+    /* An outbox piece of this size or more is encoded in place; smaller ones are gathered first. */
     PIECE_BYTES_MIN = 16 * 1024,
-    /* What the codecs hold for the socket. Only a peer that asks them for replies, such as the
-     * pongs of a WebSocket, and does not read these gets so far. It is a slow consumer. */
+    /* The most that the codecs hold for the socket. A peer reaches it only when it asks for
+       replies, such as WebSocket pongs, and does not read them: it is a slow consumer. */
     REPLY_BYTES_MAX = 1024 * 1024,
 };
 
@@ -40,7 +40,7 @@ static bool has_unsent_close(const Conn *conn) {
     return false;
 }
 
-/* Something of a codec above the lowest is still to go through those below it, and can. */
+/* An upper codec has output, and the codec below it is ready for that. */
 static bool has_replies_above(const Conn *conn) {
     for (const ConnCodec *codec = conn->codec; codec->under; codec = codec->under)
         if (codec->replies.len != 0 && !codec->under->is_opening)
@@ -112,8 +112,8 @@ bool conn_has_coded_output(const Conn *conn) {
     return conn->pending_bytes != 0 || has_unsent_close(conn);
 }
 
-/* Replies of upper ones, which may have come of plain bytes, go down floor by floor. */
-static void sink(ConnCodec *codec) {
+/* Passes the output of each upper codec through the codec below it. */
+static void encode_down(ConnCodec *codec) {
     for (; codec->under; codec = codec->under) {
         if (codec->replies.len == 0 || codec->under->is_opening)
             continue;
@@ -182,18 +182,18 @@ void conn_insert_codec(Conn *conn, ConnCodec *codec) {
     top->under = conn_codec_stack(codec, top->under);
 }
 
-/* From the highest down: each one's go through those below it. */
+/* Ends the codecs from the top down, so that each one's closing bytes pass through those below. */
 static void end(ConnCodec *codec) {
     for (; codec; codec = codec->under) {
         if (!codec->is_ended)
             codec->ops->end(codec, &codec->replies);
         codec->is_ended = true;
-        sink(codec);
+        encode_down(codec);
     }
 }
 
-/* Of what lies in front of more, the part that was written is forgotten. */
-static void tidy(ConnCodec *codec) {
+/* Drops the bytes that were written, before more are appended. */
+static void drop_sent(ConnCodec *codec) {
     buf_consume(&codec->replies, codec->sent);
     codec->sent = 0;
 }
@@ -202,15 +202,15 @@ void conn_encode(Conn *conn) {
     OutPool *pool = &conn->home->loop->out;
     ConnCodec *codec = conn->codec;
     if (conn_coded(conn).len < PIECE_BYTES_MIN) {
-        tidy(lowest(conn));
-        sink(codec);
+        drop_sent(lowest(conn));
+        encode_down(codec);
     }
     if (!conn_is_opening(conn) && conn_coded(conn).len < PIECE_BYTES_MIN) {
         while (conn->pending_bytes != 0 && conn_coded(conn).len < PIECE_BYTES_MIN) {
             Slice part = next_part(conn, &pool->gathered);
             codec->ops->encode(codec, part, &codec->replies);
             out_consume(pool, conn, part.len);
-            sink(codec);
+            encode_down(codec);
         }
         if (conn->pending_bytes == 0 && has_unsent_close(conn))
             end(codec);
@@ -229,7 +229,7 @@ static Status decode_one(ConnCodec *codec, Slice coded, Buf *plain) {
     return status;
 }
 
-/* From the lowest up. What a lower one has made plain before it failed is still decoded. */
+/* Decodes from the lowest codec up. What a lower one gave before it failed is still decoded. */
 static Status decode(ConnCodec *codec, Slice coded, Buf *plain) {
     codec->is_behind = false;
     if (codec->under == NULL)
@@ -238,7 +238,7 @@ static Status decode(ConnCodec *codec, Slice coded, Buf *plain) {
     Status below = decode(codec->under, coded, &middle);
     Status status = decode_one(codec, buf_slice(&middle), plain);
     if (below == ERR_CLOSED && codec->is_behind)
-        below = OK; /* it says so again when this one has caught up */
+        below = OK; /* the lower codec repeats that when this one has caught up */
     codec->is_behind = codec->is_behind || codec->under->is_behind;
     buf_done(&middle);
     return status == OK ? below : status;
@@ -276,7 +276,7 @@ Status conn_act_on_coded(Conn *conn, Slice coded) {
     size_t before = conn->kept.len;
     bool was_opening = conn_is_opening(conn);
     Status status = decode(conn->codec, coded, &conn->kept);
-    if (conn->kept.len - before > coded.len) /* what it takes to act on counts */
+    if (conn->kept.len - before > coded.len) /* the turn's input limit counts inflated bytes */
         conn->home->loop->input_bytes += conn->kept.len - before - coded.len;
     conn->codec->has_seen_end = status != OK;
     bool has_opened = was_opening && !conn_is_opening(conn);

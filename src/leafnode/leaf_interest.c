@@ -1,15 +1,15 @@
-/* Interest told to the other side of each connection: what clients, streams and other leafnodes of
- * the account want. Nothing is remembered of what was told: it follows from the bus's counts and
- * from the interest of the account's leafnode connections, which all live here. Only the walk
- * that tells a new connection remembers what was told ahead of it. */
+/* Sends LS+ and LS- to each connection, for the account's clients, streams and other leafnodes. It
+ * keeps no record of what it sent: that follows from the bus's counts and from the interest of the
+ * account's leafnode connections, which all live on this worker. Only the walk for a new connection
+ * remembers the subjects that were sent ahead of it. */
 #include "io/chore.h"
 #include "jetstream/call/account_hash.h"
 #include "leafnode/leaf_demand.h"
 
-/* A line that is told costs the budget of the turn as much as so many deliveries. */
+/* Sending a line costs the turn's budget as much as so many deliveries. */
 enum { LINE_DELIVERIES = 4 };
 
-/* Tells a new connection of all interest. It must tell no plain subject twice: nats-server would
+/* Sends all interest to a new connection. It must send no plain subject twice: nats-server would
  * count two, and pass on interest that never ends. */
 typedef struct LeafWalk {
     Chore chore; /* first */
@@ -21,12 +21,13 @@ typedef struct LeafWalk {
     Arena *arena;
 } LeafWalk;
 
-static uint64_t less(uint64_t from, uint64_t what) {
+static uint64_t minus_or_zero(uint64_t from, uint64_t what) {
     return from > what ? from - what : 0;
 }
 
-/* Acknowledgements and answers to flow control: JetStream here takes those of all its streams by
- * one subscription; others are told of each stream, so that they keep what is for their own. */
+/* JetStream takes the acks and flow control replies of all its streams with one subscription.
+ * Leafnodes get interest for each stream instead, so that they keep the acks for their own streams.
+ */
 static const Slice stream_prefixes[] = {LIT("$JS.ACK."), LIT("$JS.FC.")};
 
 static const StreamRef *stream_of(const LeafAccount *account, Slice subject) {
@@ -48,17 +49,19 @@ static bool is_of_all_streams(Slice subject) {
     return slice_equal(subject, LIT("$JS.ACK.>")) || slice_equal(subject, LIT("$JS.FC.>"));
 }
 
-/* What is wanted here, of what the bus counts. */
-static uint64_t near_of(const LeafAccount *account, Slice subject, Slice queue, uint64_t counted) {
+/* The local interest to send, given the bus's count: JetStream's wildcards give way to the subjects
+ * of each stream. */
+static uint64_t local_interest(const LeafAccount *account, Slice subject, Slice queue,
+                               uint64_t counted) {
     const LeafFacts *facts = account->leafnodes->facts;
-    uint64_t near = counted;
+    uint64_t local = counted;
     if (queue.len || subject.ptr[0] != '$')
-        return near;
+        return local;
     bool has_jetstream = facts->account_has_jetstream &&
                          facts->account_has_jetstream[account_index(account->account)];
     if (has_jetstream && is_of_all_streams(subject))
-        near = less(near, 1);
-    return near + (stream_of(account, subject) != NULL);
+        local = minus_or_zero(local, 1);
+    return local + (stream_of(account, subject) != NULL);
 }
 
 static bool may_tell(const LeafConn *leaf, Slice subject) {
@@ -70,7 +73,8 @@ static bool is_untold(const LeafWalk *walk, Slice subject) {
     return !interest_walk_has_passed(walk->at, subject) && !map_get(&walk->told_ahead, subject);
 }
 
-/* Of a queue every change is told, of a plain subject whether there is anybody. */
+/* Sends every change of a queue group's count; of a plain subject, only the first and last
+ * subscriber. */
 static void tell(LeafConn *leaf, Slice subject, Slice queue, uint64_t before, uint64_t after) {
     LeafWalk *walk = leaf->walk;
     if (walk && queue.len == 0 && is_untold(walk, subject)) {
@@ -96,8 +100,8 @@ static void tell(LeafConn *leaf, Slice subject, Slice queue, uint64_t before, ui
 static void on_changed(InterestTap *tap, Slice subject, Slice queue, uint64_t before,
                        uint64_t after) {
     LeafAccount *account = CONTAINER_OF(tap, LeafAccount, tap);
-    before = near_of(account, subject, queue, before);
-    after = near_of(account, subject, queue, after);
+    before = local_interest(account, subject, queue, before);
+    after = local_interest(account, subject, queue, after);
     LeafDemand demand;
     leaf_demand_init(&demand, account, subject, queue, NULL);
     for (size_t i = 0; i < account->leafs.len; i++) {
@@ -108,21 +112,21 @@ static void on_changed(InterestTap *tap, Slice subject, Slice queue, uint64_t be
     leaf_demand_done(&demand);
 }
 
-/* Of leafnodes leaf_tell_change tells. */
+/* For servers of the cluster; leaf_tell_change handles leafnodes. */
 static void on_server_changed(InterestTap *tap, const Sub *sub, uint32_t before, uint32_t after) {
     LeafAccount *account = CONTAINER_OF(tap, LeafAccount, tap);
     Slice subject = sub_subject(sub), queue = queue_name(sub_queue(sub));
     if (sub->port->ops->kind != PORT_PEER)
         return;
-    uint64_t near =
-        near_of(account, subject, queue, account_interest(account->account, subject, queue));
+    uint64_t local =
+        local_interest(account, subject, queue, account_interest(account->account, subject, queue));
     LeafDemand demand;
     leaf_demand_init(&demand, account, subject, queue, sub);
     for (size_t i = 0; i < account->leafs.len; i++) {
         LeafConn *leaf = account->leafs.at[i];
         if (!leaf_hears_of_peer(leaf, sub))
             continue;
-        uint64_t others = near + leaf_demand_heard_by(&demand, leaf);
+        uint64_t others = local + leaf_demand_heard_by(&demand, leaf);
         tell(leaf, subject, queue, others + before, others + after);
     }
     leaf_demand_done(&demand);
@@ -142,15 +146,15 @@ void leaf_tell_change(LeafConn *from, Slice subject, Slice queue, uint32_t befor
     bool is_loop = leaf_is_loop_subject(subject);
     if (account->leafs.len == (from->is_listed ? 1 : 0)) /* there is no other */
         return;
-    uint64_t near =
-        near_of(account, subject, queue, account_interest(account->account, subject, queue));
+    uint64_t local =
+        local_interest(account, subject, queue, account_interest(account->account, subject, queue));
     LeafDemand demand;
     leaf_demand_init(&demand, account, subject, queue, NULL);
     for (size_t i = 0; i < account->leafs.len; i++) {
         LeafConn *leaf = account->leafs.at[i];
         if (!leaf_hears_of_leaf(leaf, from, is_loop))
             continue;
-        uint64_t others = near + less(leaf_demand_heard_by(&demand, leaf), after);
+        uint64_t others = local + minus_or_zero(leaf_demand_heard_by(&demand, leaf), after);
         tell(leaf, subject, queue, others + before, others + after);
     }
     leaf_demand_done(&demand);
@@ -158,25 +162,26 @@ void leaf_tell_change(LeafConn *from, Slice subject, Slice queue, uint32_t befor
 
 /* Everything, for a new connection. */
 
-/* Says what is wanted of it now, unless the other side knows that. */
-static void tell_state(LeafConn *leaf, Slice subject, Slice queue, uint64_t near) {
+/* Sends the current interest in subject and queue, unless the other side has it. */
+static void tell_state(LeafConn *leaf, Slice subject, Slice queue, uint64_t local) {
     LeafDemand demand;
     leaf_demand_init(&demand, leaf->account, subject, queue, NULL);
-    uint64_t wanted = near + leaf_demand_heard_by(&demand, leaf);
+    uint64_t wanted = local + leaf_demand_heard_by(&demand, leaf);
     leaf_demand_done(&demand);
     tell(leaf, subject, queue, queue.len ? 0 : wanted, wanted);
 }
 
-static void tell_near(void *cookie, Slice subject, Slice queue, uint64_t count) {
+static void tell_local(void *cookie, Slice subject, Slice queue, uint64_t count) {
     LeafConn *leaf = cookie;
-    uint64_t near = near_of(leaf->account, subject, queue, count);
-    if (near)
-        tell_state(leaf, subject, queue, near);
+    uint64_t local = local_interest(leaf->account, subject, queue, count);
+    if (local)
+        tell_state(leaf, subject, queue, local);
 }
 
 static void tell_mapping(void *cookie, Slice from, const MappingDest *dests, size_t count) {
     const LeafConn *leaf = cookie;
-    tell_near(cookie, from, (Slice){0}, account_interest(leaf->account->account, from, (Slice){0}));
+    tell_local(cookie, from, (Slice){0},
+               account_interest(leaf->account->account, from, (Slice){0}));
 }
 
 static bool is_passed_on_of_server(const Sub *sub, const LeafConn *to) {
@@ -198,8 +203,8 @@ static void note_if_first(void *cookie, Sub *sub) {
         walk->first = sub;
 }
 
-/* What only leafnodes and other servers of the cluster want; told with the first of them. The bus
- * gives those of one subject in a row, so the first is looked for once. */
+/* Sends interest that only leafnodes and other servers have, once, at the first such subscription.
+ * The bus visits those of one subject in a row, so it looks for the first only once. */
 static void tell_of_server(void *cookie, Sub *sub) {
     LeafConn *leaf = cookie;
     LeafWalk *walk = leaf->walk;
@@ -212,11 +217,12 @@ static void tell_of_server(void *cookie, Sub *sub) {
         account_each_server_sub(account->account, subject, queue, note_if_first, walk);
     }
     if (walk->first == sub &&
-        near_of(account, subject, queue, account_interest(account->account, subject, queue)) == 0)
+        local_interest(account, subject, queue,
+                       account_interest(account->account, subject, queue)) == 0)
         tell_state(leaf, subject, queue, 0);
 }
 
-/* The subjects of a stream, short and long, to one connection or all. */
+/* Sends a stream's ack and flow control subjects, in both formats, to one connection or all. */
 static void tell_stream(LeafAccount *account, LeafConn *only, const StreamRef *ref, bool is_there) {
     LeafConn **leafs = only ? &only : account->leafs.at;
     const size_t count = only ? 1 : account->leafs.len;
@@ -264,7 +270,7 @@ static bool walk_step(Chore *chore) {
     walk->is_stepping = true;
     for (unsigned i = 0; i < LEAF_PARTS_PER_TURN && !is_done; i++) {
         uint32_t next = walk->at;
-        (void)account_each_interest_part(account, &(uint32_t){next}, tell_near, walk->leaf);
+        (void)account_each_interest_part(account, &(uint32_t){next}, tell_local, walk->leaf);
         is_done = account_each_sub_part(account, &next, tell_of_server, walk->leaf);
         walk->at = next;
     }
@@ -297,7 +303,7 @@ void leaf_tell_all(LeafConn *leaf) {
 }
 
 void leaf_tell_of_inbox(LeafConn *leaf, Slice reply) {
-    account_each_covering(leaf->account->account, reply, tell_near, tell_of_server, leaf);
+    account_each_covering(leaf->account->account, reply, tell_local, tell_of_server, leaf);
     leaf->walk->first = NULL;
 }
 

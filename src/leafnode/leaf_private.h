@@ -26,13 +26,13 @@ enum {
     LEAF_SHARED_PAYLOAD_BYTES = 4096,
     /* Outbox from which a leafnode counts as congested. */
     LEAF_CONGESTED_BYTES_MAX = 8 * 1024 * 1024,
-    /* A denied list of the other side: more is a protocol violation. */
+    /* Subjects in a deny list of the other side: more is a protocol violation. */
     LEAF_DENIED_SUBJECTS_MAX = 4096,
     /* The version of the protocol between servers from which on they trace messages. */
     LEAF_PROTO_TRACES = 3,
-    /* URLs that a remote is known to have, with those it tells of. */
+    /* URLs of one remote, those that it gossips included. */
     LEAF_URLS_MAX = 256,
-    /* What a compressed message of an authenticated server may become: all that it had pending. */
+    /* The inflated size of an authenticated server's message, which may hold its whole outbox. */
     LEAF_INFLATED_BYTES_MAX = 2 * LIMIT_PAYLOAD_BYTES,
     /* Messages, or bytes, between two looks at whether a stream is congested. */
     LEAF_MESSAGES_PER_STALL_CHECK = 64,
@@ -41,7 +41,7 @@ enum {
     LEAF_SUB_BYTES_MAX = UINT16_MAX / 2,
     /* A step removes so many subscriptions of a closed connection. */
     LEAF_SUBS_PER_TURN = 1024,
-    /* A step tells a new connection so many parts of the interest (account_each_sub_part). */
+    /* A step sends a new connection so many parts of the interest (account_each_sub_part). */
     LEAF_PARTS_PER_TURN = 8,
     /* A connection is stale when it has had so many PINGs without catching up with its PONGs. */
     LEAF_PINGS_MAX = 1024 * 1024,
@@ -56,13 +56,13 @@ enum {
 #define LEAF_LONG_DELAY_NS   ((uint64_t)30 * NS_PER_S)
 #define LEAF_MIN_VERSION_NS  ((uint64_t)5 * NS_PER_S)
 
-/* What one connection may send and hear. */
+/* The permissions of one connection. */
 typedef struct LeafRules {
-    Permissions *send;    /* publish: messages to the other side; subscribe: interest told to it */
+    Permissions *send;    /* publish: messages to the other side; subscribe: interest sent to it */
     Permissions *cover;   /* subscribe: false for patterns of which send lets nothing through */
     Permissions *accept;  /* publish: messages from the other side; NULL = all */
     Shared *denials;      /* for Port.denials: of single queue groups there; NULL = none */
-    Responses *responses; /* what it may answer beyond accept; NULL without allow_responses */
+    Responses *responses; /* reply subjects allowed beyond accept; NULL without allow_responses */
 } LeafRules;
 void leaf_rules_free(LeafRules *rules);
 bool leaf_rules_may_tell(const LeafRules *rules, Slice subject);
@@ -71,11 +71,11 @@ bool leaf_rules_may_tell(const LeafRules *rules, Slice subject);
 typedef struct LeafRuleParts {
     SubjectRules send, interest, accept;
     bool has_accept;
-    bool is_hub; /* tells of its JetStream API: the spoke decides whether it uses that */
-    const Slice *deny_send, *deny_interest; /* on top */
+    bool is_hub; /* a hub sends interest in its JetStream API; the spoke may ignore it */
+    const Slice *deny_send, *deny_interest; /* denied in addition */
     size_t deny_send_count, deny_interest_count;
 } LeafRuleParts;
-/* Adds what JetStream's domains forbid. ERR_SYNTAX: a subject is no subject. */
+/* Adds the denials that JetStream domains need. ERR_SYNTAX: a subject is invalid. */
 MUST_CHECK Status leaf_rules_make(const LeafFacts *facts, size_t account, Slice remote_domain,
                                   const LeafRuleParts *parts, Buf *out_error, LeafRules *out);
 
@@ -84,7 +84,7 @@ typedef struct LeafTarget {
     Arena *arena;              /* owned */
     uint64_t remote;           /* which LeafRemote of the main worker; its id */
     LeafRemoteOptions options; /* with one url: the one that was dialled; has a TLS context */
-    Slice tls_name;            /* whom the other side's certificate must name */
+    Slice tls_name;            /* the name that the other side's certificate must have */
     uint64_t dial_timeout_ns, write_deadline_ns;
     bool retries_writes;
     DialAddress address;
@@ -99,12 +99,12 @@ static inline const LeafUrl *leaf_target_first_hop(const LeafTarget *target) {
                                                                     : &options->urls[0];
 }
 
-/* Those of a user's JWT, without its account's. UINT64_MAX = none. */
+/* The limits in a user's JWT, without its account's. UINT64_MAX = none. */
 typedef struct LeafUserLimits {
     uint64_t subs, payload;
 } LeafUserLimits;
 
-/* A connection that the main worker let in, on its way to its home. */
+/* A connection that the main worker has authenticated, on its way to its home. */
 typedef struct LeafAdmission {
     Mail mail;    /* first */
     Arena *arena; /* owned, as are the texts */
@@ -120,16 +120,16 @@ typedef struct LeafAdmission {
     bool is_spoke, is_isolated, has_headers, has_traces;
     uint64_t write_deadline_ns;
     bool retries_writes;
-    Slice info;  /* the line that says so */
-    Slice early; /* what came behind the CONNECT already */
+    Slice info;  /* the INFO line that confirms the login */
+    Slice early; /* input that followed the CONNECT */
 } LeafAdmission;
 
-/* An interest of the other side. */
+/* A subscription of the other side (LS+). */
 typedef struct LeafSub {
-    Sub *sub; /* NULL: nothing of it may be sent, so the bus does not know it */
+    Sub *sub; /* NULL: permissions deny all of it, so it is not on the bus */
     uint32_t members;
     uint16_t subject_len, key_len;
-    bool is_implied; /* by a request from there; the other side has not told of it */
+    bool is_implied; /* made for a request's reply subject; the other side sent no LS+ */
     char key[];      /* subject, or subject and queue with a blank between them */
 } LeafSub;
 static inline Slice leaf_sub_subject(const LeafSub *sub) {
@@ -142,7 +142,7 @@ static inline Slice leaf_sub_queue(const LeafSub *sub) {
 }
 
 typedef enum LeafPhase {
-    LEAF_AWAITS_INFO,   /* solicited: nothing came yet */
+    LEAF_AWAITS_INFO,   /* solicited: no INFO yet */
     LEAF_AWAITS_ANSWER, /* solicited: CONNECT was sent */
     LEAF_OPENED,
     LEAF_CLOSING,
@@ -170,24 +170,24 @@ struct LeafConn {
     LeafUserLimits user_limits;
     size_t searched;
     Map subs;                /* key -> LeafSub */
-    Map barred;              /* those of them that the bus does not know */
+    Map barred;              /* the subs that are not on the bus */
     size_t implied_subs;     /* of subs */
     LeafWays *ways;          /* back through gateways; NULL = none */
     struct LeafLeave *leave; /* not NULL while its subscriptions are removed in steps */
-    struct LeafWalk *walk;   /* not NULL while it is told of all interest in steps */
+    struct LeafWalk *walk;   /* not NULL while all interest is sent to it in steps */
     Slice name, cluster, domain, remote_account, user, version, proxy;
     LeafCompression compression; /* as agreed */
     Slice first_info;            /* its JSON, if that came before the handshake of TLS */
     bool has_agreed_compression;
-    bool may_wait_for_tls; /* it comes first, and has not had its timeout yet */
-    DrainWait stream_wait; /* input is paused until a stream has stored what it has */
+    bool may_wait_for_tls; /* handshake_first is set, and its timeout has not passed yet */
+    DrainWait stream_wait; /* input is paused until a congested stream has drained */
     size_t unchecked_messages, unchecked_bytes;
     int64_t start_ns; /* wall */
     LeafPhase phase;
     LeafReach reach;
     bool is_spoke, is_isolated, has_headers;
-    bool has_traces;    /* the other side tells itself what becomes of a message */
-    bool has_jetstream; /* the other side; only a solicited connection is told */
+    bool has_traces;    /* the other side sends its own trace events */
+    bool has_jetstream; /* the other side has; only a solicited connection learns it */
     bool is_listed;     /* in account->leafs */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     uint64_t rtt_start_ns, rtt_ns;
@@ -196,7 +196,7 @@ struct LeafConn {
     size_t pongs;                /* how many of them are answered */
     uint64_t sent_after_ns;      /* the other side has sent what is read now after this time */
     Timer timer;                 /* INFO, answer, then PINGs */
-    uint64_t reconnect_delay_ns; /* for the main worker: not before */
+    uint64_t reconnect_delay_ns; /* the main worker waits so long before it dials again */
     const char *reason;
     uint16_t peer_port;
     char ip[46];
@@ -209,9 +209,9 @@ struct LeafAccount {
     Account *account;
     VEC(LeafConn *) leafs; /* opened ones */
     LeafLimits limits;
-    LeafStats ended;         /* of those that are gone */
+    LeafStats ended;         /* of closed connections */
     Buf ack_prefix;          /* "<domain>.<account>.", before the stream in long acks */
-    char loop[5 + NUID_LEN]; /* "$LDS." and what is ours alone; empty until used */
+    char loop[5 + NUID_LEN]; /* "$LDS.<nuid>", for loop detection; empty until used */
 };
 
 typedef struct LeafMain LeafMain;
@@ -226,7 +226,7 @@ struct Leafnodes {
     Map64 callouts; /* of leaf_callout.c, on worker 0 */
     uint64_t slow_consumers, stale_connections;
     uint64_t traces; /* events sent */
-    bool is_ending;  /* the server stops: the main worker asks for no more news */
+    bool is_ending;  /* the server stops: homes post nothing more to the main worker */
     LeafMain *main;  /* NULL on other workers */
 };
 
@@ -247,14 +247,14 @@ bool leaf_open_conn(LeafConn *leaf, int fd, ConnCodec *codec, uint64_t write_dea
                     bool retries_writes);
 /* Takes admission. */
 void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission);
-/* Agreed on both sides: from now on it takes part. */
+/* The handshake is done: interest and messages flow from now on. */
 void leaf_begin(LeafConn *leaf);
 /* -ERR error unless NULL; what is pending is flushed. */
 void leaf_close(LeafConn *leaf, const char *reason, const char *error);
 void leaf_info(const LeafConn *leaf, LeafInfo *out);
 /* After workers_join. */
 void leaf_discard(LeafConn *leaf);
-/* Of one that is closed and has no subscriptions. */
+/* The connection must be closed and have no subscriptions. */
 void leaf_free(LeafConn *leaf);
 void leaf_send_error(LeafConn *leaf, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* verb: "Publish" or "Subscription". The subject is escaped as nats-server does it. */
@@ -273,7 +273,7 @@ void leaf_handle_loop(LeafConn *leaf, bool tells);
 
 /* leaf_input.c */
 size_t leaf_on_data(Conn *conn, char *data, size_t len);
-/* The bytes that came with the CONNECT: what is complete now, the rest with what follows. */
+/* Acts on the complete operations that followed the CONNECT, and keeps the rest. */
 void leaf_take_early(LeafConn *leaf, Slice early);
 
 /* leaf_pings.c */
@@ -285,7 +285,7 @@ void leaf_on_pong(LeafConn *leaf);
 /* Sets the level that the round trip time calls for. */
 void leaf_adapt_compression(LeafConn *leaf);
 
-/* leaf_solicit.c: the spoke's part of getting to know each other. */
+/* leaf_solicit.c: the handshake of a connection that this server dialled. */
 /* Takes target. */
 void leaf_open_solicited(Leafnodes *leafnodes, uint64_t id, int fd, LeafTarget *target);
 void leaf_on_greeting_timeout(LeafConn *leaf);
@@ -299,19 +299,19 @@ ConnCodec *leaf_tunnel_new(const LeafUrl *proxy, const LeafUrl *url);
 /* leaf_callout.c: after workers_join. */
 void leaf_discard_callouts(Leafnodes *leafnodes);
 
-/* leaf_guests.c: the hub's, on the main worker. */
+/* leaf_guests.c: the handshake of accepted connections, on the main worker. */
 typedef struct LeafGuests LeafGuests;
 LeafGuests *leaf_guests_new(Leafnodes *main);
 void leaf_guests_free(LeafGuests *guests);
 /* codec: that of a WebSocket, taken; else NULL. */
 void leaf_guests_accept(LeafGuests *guests, int fd, ConnCodec *codec, bool is_deflated);
-/* The account that it waited for is known, or known to be unknown. */
+/* The resolver has answered for the account that the connection waited for. */
 void leaf_guests_retry(LeafGuests *guests, uint64_t id);
 MUST_CHECK Status leaf_guests_configure(LeafGuests *guests, const LeafOptions *options,
                                         const AuthOptions *users, Buf *out_error);
 void leaf_guests_set_urls(LeafGuests *guests, const LeafUrls *urls);
 void leaf_guests_close_all(LeafGuests *guests);
-/* From a home: one that was let in has gone. */
+/* From a home: an accepted connection has closed. */
 void leaf_guests_tell_end(Leafnodes *home, uint64_t id);
 /* Closes that connection, or those of that remote. From the main worker. */
 void leaf_close_elsewhere(Leafnodes *main, Worker *home, uint64_t id, uint64_t remote,
@@ -327,7 +327,7 @@ void leaf_remotes_stop(LeafRemotes *remotes);
 const Slice *leaf_copy_list(Arena *arena, const Slice *from, size_t count);
 /* From a home: the connection of that remote has ended. */
 void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, LeafReach reach);
-/* From a home: where else the remote may be found. */
+/* From a home: the URLs that the remote has gossiped. */
 void leaf_remotes_tell_urls(Leafnodes *home, uint64_t remote, const Slice *urls, size_t count);
 
 struct LeafMain {
@@ -337,7 +337,7 @@ struct LeafMain {
 
 /* leaf_message.c */
 extern const PortOps LEAF_PORT_OPS, LEAF_HUB_PORT_OPS;
-/* Which of both servers is the hub. Before it takes part. */
+/* Sets which side is the hub. Before leaf_begin. */
 static inline void leaf_set_spoke(LeafConn *leaf, bool is_spoke) {
     leaf->is_spoke = is_spoke;
     leaf->port.ops = is_spoke ? &LEAF_HUB_PORT_OPS : &LEAF_PORT_OPS;
@@ -345,9 +345,9 @@ static inline void leaf_set_spoke(LeafConn *leaf, bool is_spoke) {
 void leaf_on_message(LeafConn *leaf, const LeafOp *op);
 
 /* leaf_gateway.c */
-/* Without the way back that a gateway has written in front of it; any other reply is itself. */
+/* Strips the routing prefix that a gateway has put on a reply subject, if there is one. */
 Slice leaf_plain_reply(Slice reply);
-/* Of a reply that has one. Not inside a delivery. */
+/* Remembers the gateway prefix of a reply subject that has one. Not inside a delivery. */
 void leaf_keep_way(LeafConn *leaf, Slice reply);
 Slice leaf_with_way(const LeafWays *ways, Slice subject);
 /* Leaves the subscriptions. */
@@ -356,23 +356,25 @@ void leaf_forget_ways(LeafConn *leaf);
 /* leaf_subs.c: interest of the other side. */
 void leaf_on_sub(LeafConn *leaf, const LeafOp *op);
 void leaf_on_unsub(LeafConn *leaf, const LeafOp *op);
-/* As if the other side had told of the literal subject, unless it has. No limit counts it. */
+/* Acts as if the other side had sent LS+ for the literal subject, unless it has. No limit counts
+ * it. */
 void leaf_imply_sub(LeafConn *leaf, Slice subject);
 void leaf_drop_implied_sub(LeafConn *leaf, Slice subject);
-/* Of one that closes. Very many go in steps, and get nothing meanwhile. */
+/* For a closing connection. Very many subscriptions go in steps, and get no messages meanwhile. */
 void leaf_remove_subs(LeafConn *leaf);
 /* Calls leaf_free, at once or after the last of those steps. */
 void leaf_free_when_left(LeafConn *leaf);
 LeafSub *leaf_find_sub(const LeafConn *leaf, Slice subject, Slice queue);
 
-/* leaf_interest.c: interest told to the other side. */
-/* Of a new connection. Very much goes in steps; changes meanwhile go out at once. */
+/* leaf_interest.c: interest sent to the other side. */
+/* Sends all interest to a new connection, in steps if there is much; changes meanwhile go out at
+ * once. */
 void leaf_tell_all(LeafConn *leaf);
-/* Before a request, while there are such steps: tells the other side who wants the reply. */
+/* Before a request, during those steps: sends the interest in its reply subject. */
 void leaf_tell_of_inbox(LeafConn *leaf, Slice reply);
 /* Ends those steps, if there are any. */
 void leaf_stop_telling(LeafConn *leaf);
-/* Of JetStream on this worker. */
+/* JetStream on this worker reports that a stream came or went. */
 void leaf_on_stream(JetStream *js, const StreamRef *ref, bool is_there);
 /* from has changed its interest. */
 void leaf_tell_change(LeafConn *from, Slice subject, Slice queue, uint32_t before, uint32_t after);
@@ -381,8 +383,8 @@ void leaf_account_done(LeafAccount *account);
 void leaf_account_add(LeafAccount *account, LeafConn *leaf);
 void leaf_account_remove(LeafAccount *account, LeafConn *leaf);
 
-/* leaf_texts.c: what servers say of themselves. */
-typedef struct LeafHello { /* what of an INFO or a CONNECT matters here */
+/* leaf_texts.c: INFO and CONNECT. */
+typedef struct LeafHello { /* the fields of an INFO or a CONNECT that this server uses */
     bool headers, jetstream, is_hub, isolate, connect_info, info_on_connect, tls_required;
     int64_t proto, protocol; /* of an INFO; of a CONNECT */
     uint64_t client_id;
@@ -399,12 +401,12 @@ MUST_CHECK Status leaf_read_hello(Slice json, Arena *arena, LeafHello *out);
 
 typedef struct LeafInfoParts {
     uint64_t id;
-    Slice ip, nonce;   /* nonce: of the first one */
-    bool is_connected; /* else the first one */
+    Slice ip, nonce;   /* nonce: in the first INFO */
+    bool is_connected; /* false: the first INFO */
     Slice account;
     bool is_system;
     bool needs_tls, verifies_tls;
-    LeafCompressionMode compression;       /* of the first one */
+    LeafCompressionMode compression;       /* in the first INFO */
     const PermissionsOptions *permissions; /* NULL: none */
     LeafUrls urls;
 } LeafInfoParts;

@@ -12,13 +12,13 @@ enum { ARCHIVE_KEY_BYTES = 32 };
 
 struct ArchiveReader {
     S2Reader s2;
-    Buf window; /* plain bytes; those before at are taken */
+    Buf window; /* decompressed bytes; those before at are consumed */
     size_t at;
     size_t decoded; /* plain bytes since the last ERR_BUSY */
     uint64_t fed;   /* bytes of the S2 stream so far */
     unsigned version;
-    bool is_over, is_begun; /* begun: what must be the first, or must be there, has come */
-    const char *why;        /* it is corrupt, beside what the S2 stream says */
+    bool is_over, is_begun; /* is_begun: the archive's mandatory item was read */
+    const char *why;        /* why it is corrupt, if the S2 stream is not */
     Buf stream;             /* name */
     ArchivePendings pending;
     uint64_t last_seq; /* of the messages of version 2 */
@@ -35,14 +35,14 @@ struct ArchiveReader {
     Buf long_name; /* of the next member */
     uint64_t long_size;
     bool has_long_size;
-    bool is_head_kept; /* the head will be looked at again */
+    bool is_head_kept; /* the next call reads the same tar header again */
     Buf meta;          /* the last meta.inf, for its sum */
     Buf consumer, consumer_json;
-    bool has_consumer; /* its meta.inf came, its o.dat may come */
+    bool has_consumer; /* its meta.inf was read, its o.dat may follow */
 };
 
-/* At least n bytes that were not taken; borrowed until something else is wanted. ERR_AGAIN,
- * ERR_BUSY, ERR_CORRUPT. */
+/* Gives at least n unconsumed bytes, borrowed until the next call. ERR_AGAIN, ERR_BUSY,
+ * ERR_CORRUPT. */
 MUST_CHECK Status archive_want(ArchiveReader *reader, size_t n, Slice *out_bytes);
 static inline void archive_take(ArchiveReader *reader, size_t n) {
     reader->at += n;

@@ -1,5 +1,6 @@
-/* A tap on the interest of the system account, on worker 0, starts the beat; each goes round: the
- * page /statsz on the main worker, published on worker 0, which sees whether anybody had it. */
+/* The STATSZ heartbeat runs only while it has a subscriber. A tap on the system account's interest
+ * starts it. The main worker renders /statsz for each beat; worker 0 publishes it, and reports back
+ * whether it had a receiver. */
 #include "server/heartbeat.h"
 
 #include "base/mem.h"
@@ -21,8 +22,8 @@ struct Heartbeat {
     Pages *pages; /* /statsz */
     Page page;
     Mail beat;     /* to worker 0 and back */
-    Buf text;      /* goes with it */
-    bool is_heard; /* comes back with it */
+    Buf text;      /* the beat's payload */
+    bool is_heard; /* the beat had a receiver */
     bool is_beating, is_stopped;
     Timer timer;
 };
@@ -103,7 +104,7 @@ static void on_timer(Timer *timer) {
     ASSERT(is_served);
 }
 
-/* ---- who listens ---- */
+/* ---- subscribers ---- */
 
 typedef struct WakeMail {
     Mail mail; /* first */

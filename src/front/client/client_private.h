@@ -19,7 +19,7 @@ enum {
     /* Subscriptions of a closed client that one step removes. */
     CLIENT_SUBS_PER_TURN = 1024,
 
-    /* Outbox from which a client counts as congested: those who can wait, wait. */
+    /* A client is congested from this outbox size on: senders that can wait do. */
     CLIENT_CONGESTED_BYTES_MAX = 8 * 1024 * 1024,
     /* A publisher that waits for a congested receiver goes on after this time in any case. */
     CLIENT_STALL_MS = 10,
@@ -27,13 +27,13 @@ enum {
     CLIENT_PUBLISHES_PER_STALL_CHECK = 64,
     /* The same in bytes. */
     CLIENT_BYTES_PER_STALL_CHECK = 64 * 1024,
-    /* Remembered of a closed client: more is cut. */
+    /* What /connz keeps of a closed client; more is cut. */
     CLOSED_SUBS_MAX = 16,
     CLOSED_SUBS_BYTES_MAX = 1024,
     CLOSED_TEXT_BYTES_MAX = 256,
 };
 
-/* Of client_held.c and client_stay.c. */
+/* Opaque outside their own files. */
 typedef struct HeldConnect HeldConnect;
 typedef struct ClientStay ClientStay;
 typedef struct ClientMove ClientMove;
@@ -54,16 +54,16 @@ struct Client {
     Account *account;        /* NULL until authenticated */
     Responses *responses;    /* NULL without allow_responses */
     HashCheck *check;        /* of its password, while it waits for that */
-    HeldConnect *held;       /* its CONNECT, while that waits for others; NULL = it does not */
-    ClientStay *stay;        /* when it has to end; NULL = never */
-    CalloutCall *callout;    /* NULL: nobody else is asked who it is */
+    HeldConnect *held;       /* its CONNECT, while the resolver looks for its account; else NULL */
+    ClientStay *stay;        /* when its login ends; NULL = never */
+    CalloutCall *callout;    /* NULL: no auth callout is in flight */
     ClientCookies *cookies;  /* NULL = none */
     char *proxy;             /* key of the trusted proxy that it came through; NULL = none */
     ClientDialect *dialect;  /* NULL: it speaks NATS */
     ClientMove *move;        /* NULL: it stays on this worker */
     ClientLeave *leave;      /* NULL, or: it is closed, and some of its subscriptions are left */
-    LeaderWait *leader_wait; /* NULL until a request in a cluster found nobody */
-    ClosedClient *closed;    /* what will be remembered, once it is closing */
+    LeaderWait *leader_wait; /* NULL until a request in a cluster had no responder */
+    ClosedClient *closed;    /* its row for /connz, once it is closing */
     char *texts;             /* ip, name, lang, version, claimed user */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     int64_t start_wall_ns;
@@ -89,11 +89,11 @@ struct Client {
     bool had_queue : 1; /* it has subscribed with a queue group */
     bool awaits_proxy_header : 1;
     bool is_opening : 1;   /* with TLS: the handshake is not done */
-    bool is_info_due : 1;  /* until it is */
-    bool is_tls_first : 1; /* INFO was */
+    bool is_info_due : 1;  /* INFO is sent after the handshake */
+    bool is_tls_first : 1; /* the handshake comes before INFO */
 };
 
-/* A message as clients with that sid are sent it. */
+/* An encoded message, shared by the clients that have that sid. */
 typedef struct SharedEncoding {
     uint64_t broadcast_id; /* Message.broadcast_id */
     Slice sid;             /* in text */
@@ -111,12 +111,12 @@ typedef struct OwnedOptions {
 OwnedOptions *owned_options_new(const ClientOptions *options);
 void owned_options_free(OwnedOptions *owned);
 
-/* What the main worker alone knows. */
+/* State that only the main worker has. */
 typedef struct ClientsMain {
     uint64_t last_cid;
     uint64_t *open_by_worker;
     uint64_t open;
-    uint64_t rate_began_ns, handshakes; /* those of this second */
+    uint64_t rate_began_ns, handshakes; /* handshakes in the current second */
     VEC(uint64_t) open_by_account;
     ClosedClient **ring; /* ring_cap slots once used */
     size_t ring_cap, ring_at, ring_len;
@@ -138,14 +138,14 @@ struct Clients {
     ClientsStats *by_account; /* of closed clients, and total */
     List **members;           /* by account: its clients here */
     size_t account_count;
-    List stalled; /* first to go on first */
+    List stalled; /* in the order in which they resume */
     List waiting_for_streams;
     DrainWait stream_wait; /* for them */
     Timer stall_timer;
     uint32_t congested; /* clients here */
     uint64_t traces;    /* events sent */
     bool is_lame_duck;
-    Timer closing_timer; /* lame duck: closes some each time */
+    Timer closing_timer; /* lame duck: closes some clients at each tick */
     uint64_t closing_until_ns;
     size_t closing_at;
     ClientsEvents events;
@@ -156,7 +156,8 @@ struct Clients {
 };
 
 /* client.c */
-/* Takes fd, codec, cookies and dialect (NULL: none). With a refusal it is told that and closed. */
+/* Takes fd, codec, cookies and dialect (NULL: none). With a refusal, sends that as -ERR and closes.
+ */
 void client_open(Clients *clients, int fd, ConnCodec *codec, ClientCookies *cookies,
                  ClientDialect *dialect, uint64_t cid, const char *refusal);
 /* Opens its connection on the worker of clients. False: that failed, and the client is freed. */
@@ -184,7 +185,7 @@ static inline const char *client_type(const Client *client) {
 static inline Slice client_mqtt_id(const Client *client) {
     return client->dialect ? client->dialect->id : (Slice){0};
 }
-/* The user may come in this way. */
+/* Whether the user's allowed_connection_types include this connection's. */
 static inline bool client_may_be(const Client *client, const AuthUser *user) {
     return user->connections == 0 || (user->connections & client_way(client)) != 0;
 }
@@ -196,7 +197,7 @@ void client_send_error(Client *client, const char *format, ...)
 /* What a client wrote, in quotes and escaped as nats-server does it, for errors. Lasts the turn. */
 const char *client_quote(const Client *client, Slice text);
 void client_send_ok(Client *client);
-/* What may come before a handshake, and is not secret then. */
+/* Sends a line that may precede a TLS handshake, and then goes in plain text. */
 void client_send_first(Client *client, Slice line);
 
 /* client_input.c */
@@ -211,9 +212,9 @@ void client_fall_back(Client *client);
 void client_on_handshake(Conn *conn, const char *why);
 /* After a reload: false when pinned_certs of its door no longer has its key. */
 bool client_is_still_pinned(const Client *client);
-/* Where certificates tell who a client is: claim gets that user. False: it is nobody. */
+/* With verify_and_map: sets the user of claim from the certificate. False: it names no user. */
 bool client_map_certificate(const Client *client, AuthClaim *claim);
-/* The timer has fired before its end. */
+/* The timer fired before the handshake ended. */
 void client_on_handshake_timer(Client *client);
 
 /* client_proxy_header.c */
@@ -222,7 +223,7 @@ void client_on_proxy_header_timer(Client *client);
 /* Returns how many bytes it used. */
 size_t client_read_proxy_header(Client *client, Slice bytes);
 
-/* client.c: it may speak; from now on it has to say who it is. */
+/* client.c: the transport is ready, and the client must authenticate from now on. */
 void client_begin(Client *client);
 
 /* client_connect.c */
@@ -235,23 +236,23 @@ void client_rebind(Client *client, const AuthUser *user);
 void client_apply_limits(Client *client);
 void client_refuse(Client *client);
 void client_refuse_for(Client *client, CloseReason reason);
-/* Only the advisories of that; see ClientsEvents. */
+/* Only sends the advisories of a refusal; see ClientsEvents. */
 void client_report_refusal(Client *client, CloseReason reason, size_t account, const char *why);
 /* Takes user, if it came with a JWT. */
 void client_connect_as(Client *client, const AuthUser *user);
-/* Who it said it is. */
+/* Logs the identity that the client claimed. */
 void client_log_refusal(const Client *client);
 /* The main worker's answer about the account's connections. */
 void client_on_account_verdict(Clients *clients, uint64_t cid, bool is_admitted);
 
 /* client_held.c */
-/* Until clients_retry, after which client_connect sees json again. False: it has been held before,
- * or nobody knows more. */
+/* Holds the CONNECT until clients_retry, which gives json to client_connect again. False: it was
+ * held before, or no resolver can be asked. */
 bool client_hold_for_account(Client *client, Slice json, Slice account);
 void client_forget_held(Client *client);
 
 /* client_callout.c */
-/* issuer: as auth_callout wants it. False: nobody can be asked. */
+/* issuer: as auth_callout wants it. False: there is no callout. */
 bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer);
 
 /* client_move.c */
@@ -259,7 +260,7 @@ bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer);
 bool client_depart(Client *client);
 
 /* client_stay.c */
-/* Its user may have to leave at some time: begins, or ends, to wait for that. */
+/* Sets or cancels the timer that ends the login of its user. */
 void client_limit_stay(Client *client);
 
 /* client_publish.c */
@@ -319,9 +320,9 @@ void clients_post_account(Clients *clients, const Client *client, AccountEvent e
 void clients_on_new_quotas(Clients *main);
 
 /* closed_client.c */
-/* Remembers texts and subscriptions while they are there. */
+/* Copies the client's texts and subscriptions, before they are freed. */
 ClosedClient *closed_client_new(const Client *client, CloseReason reason);
-/* Takes it; off to the main worker, when the connection is gone. */
+/* Takes closed and posts it to the main worker, once the connection is gone. */
 void closed_client_send(Clients *clients, ClosedClient *closed);
 /* A connection that never became a client: only the count matters. */
 void closed_client_send_gone(Clients *clients);
@@ -334,8 +335,8 @@ void clients_on_closing_timer(Timer *timer);
 void clients_on_end_timer(Timer *timer);
 
 /* client_tracing.c */
-/* The trace of a message that is wanted by whoever may publish to goal->dest; release it after
- * bus_publish. to: its subject, mapped. error empty: it goes on; else why it does not. */
+/* Begins the trace that a message asks for; release it after bus_publish. to: its mapped subject.
+ * error: why the message is refused, or empty. */
 Trace *client_trace_message(Client *client, const NatsOp *op, Slice to,
                             const TraceRequest *trace_request, Slice error);
 /* A message over the limit, of which only the beginning is there. */
@@ -373,7 +374,7 @@ static inline Slice client_user_name(const Client *client) {
 }
 
 /* client_leave.c */
-/* Its subscriptions get nothing any more, and go. */
+/* Stops all deliveries to the client, and removes its subscriptions in steps. */
 void client_leave(Client *client);
 /* Takes client, which is closed. */
 void client_free_when_left(Client *client);

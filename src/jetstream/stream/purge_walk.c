@@ -7,9 +7,9 @@
 #include "proto/subject.h"
 
 enum {
-    /* Sequences that are collected before they are removed: then subjects are asked anew. */
+    /* The purge removes what it has found at so many sequences, then scans the subjects again. */
     FOUND_MAX = 8192,
-    /* Messages or subjects that are looked at for each one that might be removed. */
+    /* A step may scan so many messages or subjects for each one that it may remove. */
     LOOKS = 16,
 };
 
@@ -17,8 +17,8 @@ typedef enum PurgePhase {
     PURGE_FIND,      /* collects sequences by subject */
     PURGE_FIND_MORE, /* goes on with that */
     PURGE_TAKE,      /* removes them */
-    PURGE_CUT,       /* of very many some stay: looks for the oldest of these, from the newest on */
-    PURGE_SWEEP      /* removes what lies below it, by sequence */
+    PURGE_CUT,       /* with keep and very many matches: scans down for the oldest to keep */
+    PURGE_SWEEP      /* removes the matches below that one, by sequence */
 } PurgePhase;
 
 struct PurgeWalk {
@@ -32,7 +32,7 @@ struct PurgeWalk {
     VEC(uint64_t) found;
     size_t taken;                 /* of these */
     uint64_t at;                  /* PURGE_CUT, PURGE_SWEEP: the next sequence */
-    const struct IndexFile *file; /* where base_at counts */
+    const struct IndexFile *file; /* the file that base_at refers to */
     uint32_t base_at;
     SubjectCursor cursor; /* PURGE_FIND_MORE */
 };
@@ -66,14 +66,14 @@ static Slice filter_of(const PurgeWalk *walk) {
     return slice_from(walk->filter, walk->filter_len);
 }
 
-static void take(PurgeWalk *walk, Stream *stream, uint64_t seq) {
+static void purge_one(PurgeWalk *walk, Stream *stream, uint64_t seq) {
     stream_drop(stream, seq, false);
     walk->purged++;
 }
 
 /* ---- of the whole stream ---- */
 
-/* Beyond the last one the next message gets below. */
+/* If below is beyond the last message, it becomes the stream's next sequence. */
 static bool purge_all(PurgeWalk *walk, Stream *stream, uint64_t max) {
     const StreamState *state = &stream->state;
     uint64_t below = walk->below || walk->keep ? walk->below : state->last_seq + 1;
@@ -86,7 +86,7 @@ static bool purge_all(PurgeWalk *walk, Stream *stream, uint64_t max) {
     while (state->messages && (below ? state->first_seq < below : state->messages > walk->keep)) {
         if (max-- == 0)
             return false;
-        take(walk, stream, state->first_seq);
+        purge_one(walk, stream, state->first_seq);
     }
     return true;
 }
@@ -99,14 +99,14 @@ static bool purge_subject(PurgeWalk *walk, Stream *stream, uint64_t max) {
         return true;
     id = subject_index_own(&stream->subjects, id);
     const SubjectEntry *entry = subject_index_entry(&stream->subjects, id);
-    if (walk->below && walk->phase == PURGE_FIND) { /* what lies behind stays, too */
+    if (walk->below && walk->phase == PURGE_FIND) { /* the messages from below on stay too */
         walk->keep += subject_chain_count(stream->index, &stream->subjects, id, entry, walk->below);
         walk->phase = PURGE_TAKE;
     }
     while (entry->count > walk->keep) {
         if (max-- == 0)
             return false;
-        take(walk, stream, entry->first);
+        purge_one(walk, stream, entry->first);
     }
     return true;
 }
@@ -168,13 +168,13 @@ static void find(PurgeWalk *walk, Stream *stream, uint64_t looks) {
     }
 }
 
-/* Others may have been removed meanwhile. */
-static bool take_found(PurgeWalk *walk, Stream *stream, uint64_t max) {
+/* Skips messages that were removed since they were found. */
+static bool purge_found(PurgeWalk *walk, Stream *stream, uint64_t max) {
     for (; walk->taken < walk->found.len; walk->taken++) {
         if (max-- == 0)
             return false;
         if (msg_index_get(stream->index, walk->found.at[walk->taken]))
-            take(walk, stream, walk->found.at[walk->taken]);
+            purge_one(walk, stream, walk->found.at[walk->taken]);
     }
     walk->phase = PURGE_FIND;
     return walk->is_all_found;
@@ -207,7 +207,7 @@ static bool sweep(PurgeWalk *walk, Stream *stream, uint64_t looks, uint64_t max)
         if (looks-- == 0 || max == 0)
             return false;
         if (is_covered(walk, stream, msg_index_get(stream->index, walk->at))) {
-            take(walk, stream, walk->at);
+            purge_one(walk, stream, walk->at);
             max--;
         }
         walk->at++;
@@ -219,13 +219,14 @@ static bool purge_pattern(PurgeWalk *walk, Stream *stream, uint64_t max) {
     uint64_t looks = max < UINT64_MAX / LOOKS ? max * LOOKS : UINT64_MAX;
     switch (walk->phase) {
     case PURGE_FIND:
-    case PURGE_FIND_MORE: /* a small one is over at once */
+    case PURGE_FIND_MORE: /* a small purge ends in this step */
         if (walk->phase == PURGE_FIND)
             begin_search(walk, stream);
         find(walk, stream, looks);
-        return walk->phase == PURGE_TAKE && walk->found.len <= max && take_found(walk, stream, max);
+        return walk->phase == PURGE_TAKE && walk->found.len <= max &&
+               purge_found(walk, stream, max);
     case PURGE_TAKE:
-        return take_found(walk, stream, max);
+        return purge_found(walk, stream, max);
     case PURGE_CUT:
         look_for_cut(walk, stream, looks);
         return false;

@@ -10,7 +10,7 @@ typedef struct Removal Removal;
 struct Removal {
     Link link;
     bool (*step)(Stream *stream, Removal *removal); /* true: it is over */
-    uint64_t at;     /* the next sequence to look at; 0 = none is to be */
+    uint64_t at;     /* the next sequence to look at; 0 = none is left */
     int64_t now_ns;  /* of a trim */
     PurgeWalk *walk; /* of a rollup */
     uint64_t *seqs;  /* that were acknowledged; at is a position in them */
@@ -86,7 +86,7 @@ bool removals_are_of(const Stream *stream, uint64_t index) {
 
 /* ---- lower limits ---- */
 
-/* From the oldest on, so each message that goes is the first of its subject. */
+/* Goes from the oldest message, so each one that it removes is the first of its subject. */
 static bool trim_subjects(Stream *stream, uint64_t *at) {
     const StreamState *state = &stream->state;
     for (unsigned looks = 0; *at && (*at = msg_index_next(stream->index, *at)); ++*at) {
@@ -123,7 +123,7 @@ void removal_add_rollup(Stream *stream, Slice filter, uint64_t seq) {
     add(stream, roll_up, 0)->walk = purge_walk_new(filter, seq, 0);
 }
 
-/* ---- what no consumer wants any more ---- */
+/* ---- messages that no consumer needs ---- */
 
 void removal_drop_unless_needed(Stream *stream, uint64_t seq) {
     Slice subject;
@@ -167,7 +167,7 @@ void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from)
     removal->lookup = filter_lookup_new(removal->filters, removal->filter_count);
 }
 
-/* ---- what one acknowledgement covers ---- */
+/* ---- messages that one ack covers ---- */
 
 static bool drop_acknowledged(Stream *stream, Removal *removal) {
     for (unsigned n = 0; n < STREAM_DROPS_PER_TURN && removal->at < removal->seq_count; n++)
@@ -187,7 +187,7 @@ void removal_add_acknowledged(Stream *stream, uint64_t *seqs, size_t count) {
     removal->seq_count = count;
 }
 
-/* ---- what was acknowledged before the stream got interest retention ---- */
+/* ---- messages acknowledged before the stream got interest retention ---- */
 
 static bool drop_consumed(Stream *stream, Removal *removal) {
     Slice subject;

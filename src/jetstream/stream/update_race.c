@@ -15,15 +15,16 @@ enum {
     WAITING_BYTES_MAX = 32 * 1024 * 1024,
 };
 
-/* In place of a subject's hash: of those who expect the last sequence of the whole stream. */
+/* The key of updates that expect the last sequence of the whole stream, in place of a subject's
+ * hash. */
 static const uint64_t whole_stream = 0;
 
 /* An update that waits for its answer. */
 typedef struct Waiting {
     Link link;
-    Record draft; /* in text, as the reply; empty: it has won */
+    Record draft; /* its bytes are in text, like the reply's; empty: this update has won */
     Slice reply;
-    uint64_t seq; /* that was stored, instead of it or by it; 0: not yet */
+    uint64_t seq; /* of the winning message; 0: not stored yet */
     char text[];
 } Waiting;
 
@@ -38,7 +39,7 @@ struct UpdateRace {
     Map64 certain;      /* hash of a subject, or whole_stream -> CertainUpdate */
     uint64_t since;     /* index of the newest entry before the race */
     uint64_t seen;      /* index of the newest entry that is known */
-    uint64_t disturbed; /* of the newest that can do more than store one message */
+    uint64_t disturbed; /* of the newest entry that may do more than store one message */
     UpdateLines lines;
     size_t waiting, waiting_bytes;
 };
@@ -47,9 +48,9 @@ static UpdateRace *race_of(const Stream *stream) {
     return stream->parts->race;
 }
 
-static void answer(Stream *stream, Link *who);
+static void answer(Stream *stream, Link *link);
 
-/* ---- what is in flight ---- */
+/* ---- messages in flight ---- */
 
 void update_race_on_flight(Stream *stream, const Record *record) {
     uint64_t hash = hash_slice(record->subject);
@@ -68,31 +69,31 @@ void update_race_on_completed(Stream *stream, const Record *record) {
         (void)map64_remove(&race_of(stream)->flying, hash);
 }
 
-/* Entries of others came in between. */
-static void look(UpdateRace *race, uint64_t index_last) {
+/* Entries that the race did not see being appended may change anything. */
+static void note_unseen_entries(UpdateRace *race, uint64_t index_last) {
     if (race->seen != index_last)
         race->disturbed = race->seen = index_last;
 }
 
 void update_race_on_appended(Stream *stream, const Record *draft, uint64_t index_before) {
     UpdateRace *race = race_of(stream);
-    look(race, index_before);
+    note_unseen_entries(race, index_before);
     race->seen = stream->group.index_last;
     if (draft->type != RECORD_PUBLISH)
         race->disturbed = race->seen;
 }
 
-/* ---- who is certain ---- */
+/* ---- updates that are certain to be stored ---- */
 
-/* Nothing that expires by the time of the draft. */
-static bool is_lasting(const Stream *stream, uint64_t seq, int64_t time_ns) {
+/* Message seq, if there is one, does not expire by time_ns. */
+static bool outlives(const Stream *stream, uint64_t seq, int64_t time_ns) {
     const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;
     int64_t max_age_ns = stream->config->max_age_ns;
     return !slot || (!(slot->size & MSG_HAS_TTL) &&
                      (max_age_ns <= 0 || slot->time_ns > time_ns - max_age_ns));
 }
 
-/* With all that is in flight. */
+/* The stream's limits admit the draft on top of all entries in flight. */
 static bool has_room(const Stream *stream, const Record *draft) {
     const StreamConfig *config = stream->config;
     if (config->discard != DISCARD_NEW)
@@ -111,13 +112,13 @@ static bool is_plain(const Stream *stream, const PubHeaders *ask) {
            !ask->schedule_next.len && !stream->config->allow_msg_counter;
 }
 
-/* What else is in flight changes nothing for the draft. */
-static bool is_apart(Stream *stream, const Record *draft, const PubHeaders *ask) {
+/* The draft will be stored, whatever becomes of the other entries in flight. */
+static bool is_independent(Stream *stream, const Record *draft, const PubHeaders *ask) {
     const UpdateRace *race = race_of(stream);
     PubVerdict verdict;
     if (ask->expected_last_seq.len || stream->group.index_applied < race->disturbed ||
         map64_get(&race->flying, hash_slice(draft->subject)) || !has_room(stream, draft) ||
-        !is_lasting(stream, stream_last_of(stream, draft->subject), draft->time_ns))
+        !outlives(stream, stream_last_of(stream, draft->subject), draft->time_ns))
         return false;
     stream_decide(&(PubCase){.stream = stream, .message = draft, .ask = ask}, &verdict);
     return !api_failed(verdict.error) && !verdict.is_duplicate && !verdict.is_unwanted;
@@ -133,8 +134,8 @@ bool update_race_is_certain(Stream *stream, const Record *draft, const PubHeader
         parts->race->lines = (UpdateLines){.stream = stream, .answer = answer};
         parts->race->seen = parts->race->disturbed = parts->race->since = group->index_last;
     }
-    look(parts->race, group->index_last);
-    return stream_decides_early(stream) || is_apart(stream, draft, ask);
+    note_unseen_entries(parts->race, group->index_last);
+    return stream_decides_early(stream) || is_independent(stream, draft, ask);
 }
 
 void update_race_follow(Stream *stream, const Record *draft, const PubHeaders *ask) {
@@ -152,7 +153,7 @@ void update_race_follow(Stream *stream, const Record *draft, const PubHeaders *a
         update_line_on_update(line);
 }
 
-/* ---- who loses ---- */
+/* ---- updates that are certain to be refused ---- */
 
 static Waiting *keep(UpdateRace *race, const Record *draft, Slice reply) {
     const Slice parts[] = {draft->subject, draft->headers, draft->payload, reply};
@@ -178,14 +179,14 @@ static bool is_full(const UpdateRace *race) {
     return race->waiting >= WAITING_MAX || race->waiting_bytes >= WAITING_BYTES_MAX;
 }
 
-/* What it competes for. */
+/* The subject or the stream whose last sequence the update expects. */
 static uint64_t key_of(const Record *draft, const PubHeaders *ask) {
     if (ask->expected_last_seq.len)
         return whole_stream;
     return hash_slice(ask->expected_subject.len ? ask->expected_subject : draft->subject);
 }
 
-/* The update that makes it wrong; NULL: none does for certain. */
+/* The update in flight that outdates the draft's expected sequence; NULL: none does for certain. */
 static CertainUpdate *winner_over(const Stream *stream, const Record *draft,
                                   const PubHeaders *ask) {
     Slice number = ask->expected_last_seq.len ? ask->expected_last_seq : ask->expected_subject_seq;
@@ -201,7 +202,7 @@ bool update_race_is_lost(Stream *stream, const Record *draft, const PubHeaders *
     if (!race || context->pointer || !context->data.len || stream->group.pause || is_full(race))
         return false;
     CertainUpdate *update = winner_over(stream, draft, ask);
-    look(race, stream->group.index_last);
+    note_unseen_entries(race, stream->group.index_last);
     if (!update || race->disturbed > update->index)
         return false;
     list_push_back(&update->losers, &keep(race, draft, context->data)->link);
@@ -229,7 +230,8 @@ static void waiting_free(UpdateRace *race, Waiting *waiting) {
     mem_free(waiting);
 }
 
-/* With what is there now. What has lost has lost, even if its subject was emptied meanwhile. */
+/* Replies with the current sequence. A loser is refused even if its subject was emptied meanwhile.
+ */
 static void refuse(Stream *stream, const Waiting *waiting) {
     Arena *texts = stream->group.home->turn;
     PubHeaders ask;
@@ -243,8 +245,8 @@ static void refuse(Stream *stream, const Waiting *waiting) {
     stream_refuse(stream, waiting->reply, &ask, &verdict);
 }
 
-static void answer(Stream *stream, Link *who) {
-    Waiting *waiting = CONTAINER_OF(who, Waiting, link);
+static void answer(Stream *stream, Link *link) {
+    Waiting *waiting = CONTAINER_OF(link, Waiting, link);
     if (waiting->draft.subject.len)
         refuse(stream, waiting);
     else
@@ -252,7 +254,7 @@ static void answer(Stream *stream, Link *who) {
     waiting_free(race_of(stream), waiting);
 }
 
-/* What should have made them wrong was refused itself. */
+/* The expected winner was refused, so its losers are proposed after all. */
 static void propose_all(Stream *stream, CertainUpdate *update) {
     for (Link *link; (link = list_pop_front(&update->losers));) {
         Waiting *waiting = CONTAINER_OF(link, Waiting, link);
@@ -273,7 +275,7 @@ static void free_if_over(Stream *stream) {
     update_race_free(race);
 }
 
-/* The key under which the update of that index stands; false: none does. */
+/* Finds the key of the certain update at that index; false: there is none. */
 static bool find(const UpdateRace *race, Slice subject, uint64_t index, uint64_t *out_key) {
     const uint64_t keys[] = {hash_slice(subject), whole_stream};
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
@@ -285,7 +287,7 @@ static bool find(const UpdateRace *race, Slice subject, uint64_t index, uint64_t
     return false;
 }
 
-/* True: the winner's answer is late. */
+/* True: the winner's PubAck waits in the line, behind the losers' replies. */
 static bool end_race(Stream *stream, uint64_t key, Slice reply, uint64_t seq) {
     UpdateRace *race = race_of(stream);
     CertainUpdate *update = map64_remove(&race->certain, key);

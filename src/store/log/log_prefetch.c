@@ -8,16 +8,17 @@
 #include "store/log/log_private.h"
 
 enum {
-    /* So many misses in a row, none later than the pause after the one before, begin a round. */
+    /* So many page cache misses in a row, each within the pause after the one before, begin a
+       round. */
     MISSES = 100,
     MISS_PAUSE_MS = 1000,
-    /* What was written since the last round is cold again. */
+    /* The least time between two rounds; segments written meanwhile are cold again. */
     ROUND_PAUSE_S = 60,
-    /* A log may take one part in so many of the machine's memory. */
+    /* Only a log that fits into one part in so many of the machine's memory is prefetched. */
     RAM_PARTS = 4,
-    /* Asked for at once, and waited for, so that the disk is not flooded with it. */
+    /* A step asks for so much and waits for it, so as not to flood the disk. */
     STEP_BYTES = 1024 * 1024,
-    /* Of a job, so that reads that somebody waits for come between. */
+    /* Steps of one offload job, so that clients' reads get their turn. */
     JOB_STEPS = 4,
 };
 
@@ -28,8 +29,8 @@ struct LogPrefetch {
     unsigned misses;
     uint64_t missed_ns, rest_until_ns;
     bool is_running;
-    /* While it runs, of the job. */
-    uint64_t segment, offset; /* what comes next */
+    /* While it runs, only the job touches these. */
+    uint64_t segment, offset; /* of the next step */
     DiskFile *file;           /* of segment; NULL = not opened */
     uint64_t bytes;           /* of file */
     bool is_over;
@@ -51,7 +52,7 @@ void log_prefetch_free(LogPrefetch *prefetch) {
     mem_free(prefetch);
 }
 
-/* The next segment that is written no more. False: there is none. */
+/* Opens the next closed segment that has live records. False: there is none. */
 static bool open_next(LogPrefetch *prefetch) {
     LogSegment segment;
     for (; log_segment_at(prefetch->log, prefetch->segment, &segment);
@@ -70,9 +71,9 @@ static bool open_next(LogPrefetch *prefetch) {
     return false;
 }
 
-/* The next step of the file; false at its end. What cannot be read is passed over: whoever needs it
- * will be told. */
-static bool bring(LogPrefetch *prefetch) {
+/* Prefetches the next step of the file; false at its end, or on an error, which the reader that
+ * needs those bytes reports. */
+static bool prefetch_step(LogPrefetch *prefetch) {
     if (prefetch->offset >= prefetch->bytes)
         return false;
     char last;
@@ -86,7 +87,7 @@ static void run(OffloadJob *job) {
     LogPrefetch *prefetch = (LogPrefetch *)job;
     prefetch->is_over = prefetch->file == NULL && !open_next(prefetch);
     for (unsigned i = 0; i < JOB_STEPS && prefetch->file; i++)
-        if (!bring(prefetch)) {
+        if (!prefetch_step(prefetch)) {
             disk_close(prefetch->file);
             prefetch->file = NULL;
             prefetch->segment++;
