@@ -1,6 +1,7 @@
 """What the disk of one server loses comes back from the others."""
 
 import contextlib
+import datetime
 import os
 import re
 import shutil
@@ -228,6 +229,28 @@ def a_server_from_a_backup_does_not_vote_on_what_it_forgot(context):
         subprocess.run([context.binary, "restore", backup + ".all", backup], check=True, capture_output=True)
 
     heals_a_backup(context, back_up, "the store is a copy")
+
+
+@test(only_ours=True)
+def a_server_is_restored_to_a_time_before_an_election(context):
+    with three(context, "") as cluster:
+        first, second, victim = cluster
+        store, backup = f"{victim.dir}/store", f"{victim.dir}/backup"
+        create(cluster, "S")
+        lead(first, "S")
+        with first.wire() as wire:
+            publish_many(wire, numbered(0, 50))
+        wanted = contents(victim, "S")
+        before = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        lead(second, "S")
+        lead(victim, "S")
+        victim.stop()
+        subprocess.run([context.binary, "backup", store, backup], check=True, capture_output=True)
+        shutil.rmtree(store)
+        subprocess.run([context.binary, "restore", backup, store, "--at", before], check=True, capture_output=True)
+        victim.start()
+        until(lambda: victim.log_text().count("replica is healed") >= 2, "catalog and stream")
+        check_healed(cluster, victim, wanted)
 
 
 @test(only_ours=True)

@@ -20,12 +20,13 @@ typedef struct Cut {
     uint32_t record_count;
 } Cut;
 
-typedef struct IndexFile { /* of blocks without a gap, up to the last one before the cut */
+/* Blocks without a gap, up to the last one before the cut. */
+typedef struct BlockRun {
     LogPosition start;
     uint64_t first_number, last_number;
     LogPosition end;
     BlockHead last;
-} IndexFile;
+} BlockRun;
 
 typedef struct Restoring {
     StoreScan scan;
@@ -33,7 +34,7 @@ typedef struct Restoring {
     const RestorePoint *point;
     RestoreReport *report;
     Cut cut;
-    IndexFile run;
+    BlockRun run;
     bool has_run;
     Map64 after; /* group -> first index at or behind the cut */
     uint64_t checkpoint;
@@ -41,10 +42,10 @@ typedef struct Restoring {
     uint64_t epoch;
     CipherHead cipher_head;         /* of the segment of the cut, when it is encrypted */
     int64_t cut_ns, transaction_ns; /* of the first entry, the first transaction left out */
-    bool has_transaction;
+    bool has_cut_time, has_transaction;
 } Restoring;
 
-/* No checkpoint takes longer to be made. */
+/* The longest time that a checkpoint is taken to need. */
 static const int64_t CHECKPOINT_NS_MAX = 60ll * 1000000000;
 
 static Status fail(Restoring *restoring, Status status, const char *why) {
@@ -54,17 +55,19 @@ static Status fail(Restoring *restoring, Status status, const char *why) {
 }
 
 static void note_after(Restoring *restoring, const Record *record) {
-    if (restoring->after.len == 0)
+    if (!restoring->has_cut_time)
         restoring->cut_ns = record->time_ns;
+    restoring->has_cut_time = true;
     if (record->type == RECORD_TRANSACTION && !restoring->has_transaction) {
         restoring->has_transaction = true;
         restoring->transaction_ns = record->time_ns;
     }
-    if (!map64_get(&restoring->after, record->group))
+    bool is_note = record->index == 0; /* of a replica: a vote, a moved record */
+    if (!is_note && !map64_get(&restoring->after, record->group))
         map64_put(&restoring->after, record->group, (void *)(uintptr_t)record->index);
 }
 
-/* Records before the cut are counted, those behind it tell what a checkpoint must not know. */
+/* Counts the records before the cut. Those behind it show which checkpoints are too new. */
 static Status walk_records(Restoring *restoring, const ScanBlock *block) {
     const RestorePoint *point = restoring->point;
     Slice rest, all;
@@ -103,7 +106,7 @@ static Status walk_records(Restoring *restoring, const ScanBlock *block) {
 }
 
 static void extend_run(Restoring *restoring, const ScanBlock *block) {
-    IndexFile *run = &restoring->run;
+    BlockRun *run = &restoring->run;
     const BlockHead *head = &block->head;
     if (!restoring->has_run || head->number != run->last_number + 1) {
         run->start = log_position_of(head->segment, head->offset);
@@ -167,8 +170,8 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
         suits->is_good = false;
 }
 
-/* No block is missing from floor on: where the next block went when the checkpoint was made, or it
- * began the next segment. */
+/* No block is missing from floor on. The first block after a checkpoint lies at its floor, or
+ * begins the next segment. */
 static bool reaches(const Restoring *restoring, LogPosition floor) {
     LogPosition start = restoring->run.start;
     return !restoring->has_run || start <= floor ||
@@ -184,7 +187,7 @@ static bool must_be_finished(const Restoring *restoring) {
            restoring->transaction_ns - restoring->cut_ns < CHECKPOINT_NS_MAX;
 }
 
-/* The newest one that knows of nothing behind the cut, and from which on the log has no gap. */
+/* Chooses the newest checkpoint that holds nothing behind the cut, and whose log has no gap. */
 static Status choose_checkpoint(Restoring *restoring) {
     const StoreScan *scan = &restoring->scan;
     LogPosition cut = log_position_of(restoring->cut.segment, restoring->cut.offset);
@@ -198,7 +201,8 @@ static Status choose_checkpoint(Restoring *restoring) {
             continue;
         bool was_finished = is_finished;
         is_finished |= floor <= cut;
-        if (!suits.is_good || !was_finished)
+        bool began_later = is_cut && floor > cut; /* it may hold notes, which have no index */
+        if (!suits.is_good || !was_finished || began_later)
             continue;
         if (reaches(restoring, floor)) {
             restoring->checkpoint = scan->checkpoints.at[i];
@@ -211,7 +215,7 @@ static Status choose_checkpoint(Restoring *restoring) {
     return fail(restoring, ERR_RANGE, "the backup's history does not reach back so far");
 }
 
-/* A store with nothing in it is not what anybody asks for. */
+/* Refuses a point before the first record, which would give an empty store. */
 static Status check_point(Restoring *restoring) {
     if (!restoring->cut.is_there || restoring->has_run)
         return OK;

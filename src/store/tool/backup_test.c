@@ -96,6 +96,20 @@ static void put(int64_t time_ns, Slice payload) {
     log_commit_now(rig.log);
 }
 
+/* A replica's vote or the like, in a block of its own. It has no index. */
+static void put_note(int64_t time_ns) {
+    WriteBatch *batch = mem_zalloc(sizeof *batch);
+    const Record record = {.type = RECORD_REPLICA, .group = 1, .time_ns = time_ns};
+    batch->home = rig.all[0];
+    batch->len = record_bytes(&record);
+    batch->bytes = shared_new(batch->len);
+    batch->record_count = 1;
+    batch->done = done;
+    record_write(&record, shared_bytes(batch->bytes));
+    log_submit(rig.log, batch);
+    log_commit_now(rig.log);
+}
+
 static void put_checkpoint(uint64_t generation) {
     LogPosition older_floor;
     CheckpointWriter *writer = checkpoint_begin(rig.store, generation);
@@ -201,6 +215,18 @@ static void a_checkpoint_that_knows_more_is_not_taken(void **state) {
     restore_at(2000, 3, 1);
     restore_at(1500, 2, 1);
     restore_at(1000, 1, 0);
+}
+
+static void a_members_store_is_cut_before_a_note(void **state) {
+    (void)state;
+    put(1000, LIT("a"));
+    put_checkpoint(1);
+    put_note(2000);
+    put_checkpoint(2);
+    put(3000, LIT("b"));
+    (void)back_up();
+    restore_at(2500, 3, 2);
+    restore_at(1500, 2, 1);
 }
 
 static void check_file(const char *dir, const char *name, Slice want) {
@@ -427,6 +453,7 @@ int main(void) {
         TEST(the_cut_goes_through_a_block),
         TEST(before_the_first_entry_there_is_nothing_to_restore),
         TEST(a_checkpoint_that_knows_more_is_not_taken),
+        TEST(a_members_store_is_cut_before_a_note),
         TEST(index_runs_are_taken_along_and_brought_back),
         TEST(an_index_file_that_is_cut_does_not_replace_its_copy),
         TEST(an_index_file_that_is_being_written_is_left_out),
