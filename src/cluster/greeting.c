@@ -115,7 +115,7 @@ static Slice tls_name_of(const ClusterOptions *options, const ClusterUrl *url) {
 
 /* Members gossip IP addresses. The certificate there has that address, or the name of any route. */
 static ConnCodec *connect_by_tls(const ClusterOptions *options, const ClusterUrl *url) {
-    ConnCodec *codec = tls_codec_connect(options->tls.context, tls_name_of(options, url), false);
+    ConnCodec *codec = tls_codec_connect(options->tls.context, tls_name_of(options, url));
     if (!tls_host_is_address(url->host))
         return codec;
     tls_codec_allow_host(codec, url->host);

@@ -20,7 +20,7 @@ static ConnCodec *first_codec(const LeafTarget *target) {
     const LeafUrl *url = &target->options.urls[0], *hop = leaf_target_first_hop(target);
     ConnCodec *codec = hop == url ? NULL : leaf_tunnel_new(hop, url);
     if (is_tls_first(&target->options) && tls->context)
-        codec = conn_codec_stack(tls_codec_connect(tls->context, target->tls_name, false), codec);
+        codec = conn_codec_stack(tls_codec_connect(tls->context, target->tls_name), codec);
     return url->is_websocket ? conn_codec_stack(leaf_websocket_new(&target->options), codec)
                              : codec;
 }
@@ -123,8 +123,8 @@ static void begin_tls(LeafConn *leaf, Slice info, Slice rest) {
     }
     leaf->first_info = keep(leaf, info);
     LEAF_LOG(leaf, LOG_DEBUG_LEVEL, "Starting TLS leafnode client handshake");
-    conn_push_codec(&leaf->conn,
-                    tls_codec_connect(target->options.tls.context, target->tls_name, false), rest);
+    conn_push_codec(&leaf->conn, tls_codec_connect(target->options.tls.context, target->tls_name),
+                    rest);
     timer_set(home, &leaf->timer, home->now_ns + tls_timeout_ns(&target->options));
 }
 

@@ -404,7 +404,7 @@ bool tls_expect_host(SSL *ssl, Slice host) {
     return is_set;
 }
 
-ConnCodec *tls_codec_connect(TlsContext *context, Slice host, bool is_later) {
+ConnCodec *tls_codec_connect(TlsContext *context, Slice host) {
     TlsCodec *tls = codec_new(context);
     SSL_set_connect_state(tls->ssl);
     (void)tls_expect_host(tls->ssl, host);
@@ -412,19 +412,14 @@ ConnCodec *tls_codec_connect(TlsContext *context, Slice host, bool is_later) {
         SSL_set_verify(tls->ssl, SSL_VERIFY_NONE, NULL);
     else
         SSL_set_verify(tls->ssl, SSL_VERIFY_PEER, on_verified);
-    if (!is_later)
-        tls_codec_begin(&tls->codec);
+    Status status = shake_hands(tls); /* only writes the ClientHello */
+    ASSERT(status == OK);
     return &tls->codec;
 }
 
 void tls_codec_allow_host(ConnCodec *codec, Slice host) {
     buf_append(&of(codec)->other_hosts, host);
     buf_append_char(&of(codec)->other_hosts, 0);
-}
-
-void tls_codec_begin(ConnCodec *codec) {
-    Status status = shake_hands(of(codec)); /* only says hello */
-    ASSERT(status == OK);
 }
 
 /* ---- what is known ---- */

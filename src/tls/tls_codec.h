@@ -16,9 +16,8 @@
  * and the codec goes. Takes a reference of context. */
 ConnCodec *tls_codec_accept(TlsContext *context, bool takes_plain);
 /* For the connecting side: to host, a name or an address, which the other side's certificate must
- * have. The handshake begins at once, or with tls_codec_begin when it is_later. */
-ConnCodec *tls_codec_connect(TlsContext *context, Slice host, bool is_later);
-void tls_codec_begin(ConnCodec *codec);
+ * have. The handshake begins at once. */
+ConnCodec *tls_codec_connect(TlsContext *context, Slice host);
 /* After tls_codec_connect to a name: a certificate for this name or address is good too. */
 void tls_codec_allow_host(ConnCodec *codec, Slice host);
 

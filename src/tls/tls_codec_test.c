@@ -63,7 +63,7 @@ static int close_all(void **state) {
 
 static void begin(TlsContext *of_server, TlsContext *of_client, const char *host) {
     server = tls_codec_accept(of_server, false);
-    client = tls_codec_connect(of_client, slice_of_text(host), false);
+    client = tls_codec_connect(of_client, slice_of_text(host));
 }
 
 static int tear_down(void **state) {
