@@ -20,7 +20,8 @@ bool callout_spares(const CalloutOptions *callout, Slice user) {
     return claim_list_has(&callout->users, user);
 }
 
-bool callout_may_sign(const CalloutOptions *callout, Slice key) {
+/* Whether it answers with that key. */
+static bool callout_may_sign(const CalloutOptions *callout, Slice key) {
     return slice_equal(callout->issuer, key) || claim_list_has(&callout->signing_keys, key);
 }
 

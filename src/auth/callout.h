@@ -57,8 +57,6 @@ MUST_CHECK Status callout_read(const CalloutOptions *callout, const ServerKeys *
 
 /* Whether that user logs in without the callout. */
 bool callout_spares(const CalloutOptions *callout, Slice user);
-/* Whether it answers with that key. */
-bool callout_may_sign(const CalloutOptions *callout, Slice key);
 /* Whether allowed_accounts name that one. */
 bool callout_may_assign(const CalloutOptions *callout, Slice account);
 

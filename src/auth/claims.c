@@ -14,7 +14,6 @@ typedef struct GrantParts {
     Slice sources; /* a list, or a text with commas */
     Slice *types;
     size_t type_count;
-    bool has_publish, has_subscribe;
 } GrantParts;
 
 #define GRANT(field) grant.permissions.field

@@ -15,7 +15,8 @@ enum { CACHE_LINE_BYTES = 64 };
 
 struct Mailbox {
     int wake_fd;
-    char pad_before[CACHE_LINE_BYTES]; /* what senders write shares no line with anything else */
+    char pad_before[CACHE_LINE_BYTES]; /* the fields that senders write have a cache line of their
+                                          own */
     _Atomic(Mail *) newest;            /* a stack; next leads to older mail */
     atomic_bool is_asleep;             /* the thread that clears it signals wake_fd */
     char pad_after[CACHE_LINE_BYTES];
@@ -44,8 +45,8 @@ void mailbox_post(Mailbox *box, Mail *mail) {
     mailbox_post_reversed(box, mail, mail);
 }
 
-/* Sequentially consistent on both sides: either the sender sees that the owner sleeps, or the
- * owner, which says so before it looks, sees the mail. */
+/* Sequentially consistent on both sides: either the sender sees is_asleep, or the owner, which sets
+ * that before it looks, sees the mail. */
 void mailbox_post_reversed(Mailbox *box, Mail *newest, Mail *oldest) {
     Mail *before = atomic_load_explicit(&box->newest, memory_order_relaxed);
     do {

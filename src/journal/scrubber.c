@@ -11,12 +11,12 @@
 #include "journal/journal_private.h"
 
 enum {
-    IDLE_SHARE = 10,      /* of the rate while the server is at work */
-    BUSY_PERCENT = 5,     /* of a CPU: then it is at work */
-    LOOK_MS = 1000,       /* how often that is looked at */
-    FIRST_DELAY_S = 60,   /* after the start */
-    SAVE_S = 60,          /* how often the position is kept, at most */
-    DAMAGES_KEPT = 10000, /* of one pass, for the stats and for whoever asks */
+    BUSY_RATE_DIVISOR = 10, /* under load the scrubber reads at the rate divided by this */
+    BUSY_PERCENT = 5,       /* of one CPU: from here on the server is under load */
+    LOOK_MS = 1000,         /* between two measurements of the load */
+    FIRST_DELAY_S = 60,     /* after the start */
+    SAVE_S = 60,            /* how often the position is kept, at most */
+    DAMAGES_KEPT = 10000,   /* of one pass, for the stats */
     STATE_BYTES_MAX = 256,
 };
 
@@ -51,7 +51,7 @@ struct Scrubber {
     Worker *home;
     Scrub *scrub;
     ScrubJob job;
-    bool is_job_out, is_asked_for, is_anew, is_on, is_slow;
+    bool is_job_out, is_asked_for, must_restart, is_on, is_slow;
     uint64_t interval_ns, rate;
     char *path;
     Timer timer;
@@ -63,7 +63,7 @@ struct Scrubber {
     uint64_t looked_ns, cpu_ns, saved_ns;
     ScrubStatus status;
     VEC(KnownDamage) known;
-    void (*told)(void *cookie, const ScrubDamage *damage);
+    void (*on_damage)(void *cookie, const ScrubDamage *damage);
     void *cookie;
 };
 
@@ -92,7 +92,7 @@ static void load_state(Scrubber *scrubber) {
     mem_free(text);
 }
 
-static void save_run(ScrubJob *job) {
+static void save_state(ScrubJob *job) {
     SavedState *saved = &job->saved;
     memcpy(saved->magic, "HWSCRUB1", sizeof saved->magic);
     saved->checksum = hash_checksum(saved, offsetof(SavedState, checksum));
@@ -103,8 +103,8 @@ static void save_run(ScrubJob *job) {
 
 /* ---- pace ---- */
 
-/* The process's own CPU time says whether there is work. */
-static void look_around(Scrubber *scrubber, uint64_t now_ns) {
+/* Measures the load by the process's own CPU time. */
+static void measure_load(Scrubber *scrubber, uint64_t now_ns) {
     if (now_ns - scrubber->looked_ns < (uint64_t)LOOK_MS * NS_PER_MS)
         return;
     uint64_t cpu_ns = process_cpu_ns();
@@ -114,7 +114,7 @@ static void look_around(Scrubber *scrubber, uint64_t now_ns) {
     scrubber->cpu_ns = cpu_ns;
 }
 
-/* What the rest of the pass needs to end in time. */
+/* The rate at which the pass ends within three quarters of the interval. */
 static uint64_t rate_in_time(const Scrubber *scrubber, uint64_t now_ns) {
     const Log *log = scrubber->store->log;
     uint64_t later = log_bytes_after(log, log_position_of(scrubber->segment_end, 0));
@@ -127,10 +127,10 @@ static uint64_t rate_in_time(const Scrubber *scrubber, uint64_t now_ns) {
 }
 
 static uint64_t rate_now(Scrubber *scrubber, uint64_t now_ns) {
-    look_around(scrubber, now_ns);
+    measure_load(scrubber, now_ns);
     if (scrubber->is_asked_for || !scrubber->is_slow)
         return scrubber->rate;
-    uint64_t rate = scrubber->rate / IDLE_SHARE, needed = rate_in_time(scrubber, now_ns);
+    uint64_t rate = scrubber->rate / BUSY_RATE_DIVISOR, needed = rate_in_time(scrubber, now_ns);
     rate = rate > needed ? rate : needed;
     return rate < scrubber->rate ? rate : scrubber->rate;
 }
@@ -167,7 +167,7 @@ static void sleep_until_next(Scrubber *scrubber) {
 
 static void begin_pass(Scrubber *scrubber, bool goes_on) {
     ScrubStatus *status = &scrubber->status;
-    scrubber->is_anew = false;
+    scrubber->must_restart = false;
     if (!goes_on)
         scrubber->segment_next = 0;
     if (!goes_on || status->began_ns == 0)
@@ -180,7 +180,7 @@ static void begin_pass(Scrubber *scrubber, bool goes_on) {
     submit(scrubber, JOB_LIST);
 }
 
-/* Damage that this pass did not find again is gone: with its file, or healed. */
+/* Forgets the damage that this pass did not find again: it was healed, or its file is gone. */
 static void forget_healed(Scrubber *scrubber) {
     size_t to = 0;
     scrubber->status.damages = scrubber->status.damaged_bytes = 0;
@@ -213,7 +213,7 @@ static void next_file(Scrubber *scrubber) {
     uint64_t now_ns = clock_mono_ns();
     ScrubFile segment;
     status->offset = 0;
-    if (scrubber->is_anew)
+    if (scrubber->must_restart)
         begin_pass(scrubber, false);
     else if (scrubber->file_at < scrubber->files.len) {
         status->position = scrubber->files.at[scrubber->file_at++];
@@ -262,25 +262,25 @@ static void remember(Scrubber *scrubber, const ScrubDamage *damage) {
                  ((KnownDamage){damage->file, damage->offset, damage->bytes, status->passes}));
 }
 
-static void tell(Scrubber *scrubber, const ScrubDamage *damage) {
+static void report(Scrubber *scrubber, const ScrubDamage *damage) {
     static const char *const kinds[] = {"SUPER", "checkpoint", "run", "segment"};
     remember(scrubber, damage);
     LOG_ERR("store damaged", "file=%s number=%llu group=%llu offset=%llu bytes=%llu what=\"%s\"",
             kinds[damage->file.kind], (unsigned long long)damage->file.number,
             (unsigned long long)damage->file.group, (unsigned long long)damage->offset,
             (unsigned long long)damage->bytes, damage->what);
-    if (damage->file.kind < SCRUB_INDEX_FILE || scrubber->told == NULL)
+    if (damage->file.kind < SCRUB_INDEX_FILE || scrubber->on_damage == NULL)
         journal_request_checkpoints(scrubber->store);
     else
-        scrubber->told(scrubber->cookie, damage);
+        scrubber->on_damage(scrubber->cookie, damage);
 }
 
-static void tell_all(Scrubber *scrubber) {
+static void report_all(Scrubber *scrubber) {
     ScrubDamages damages;
     scrub_take(scrubber->scrub, &damages);
     scrubber->status.healed = scrub_healed(scrubber->scrub);
     for (size_t i = 0; i < damages.len; i++)
-        tell(scrubber, &damages.at[i]);
+        report(scrubber, &damages.at[i]);
     scrub_damages_done(&damages);
 }
 
@@ -300,7 +300,7 @@ static void job_run(OffloadJob *offloaded) {
         job->is_done = scrub_step(scrubber->scrub, &job->bytes);
         break;
     case JOB_SAVE:
-        save_run(job);
+        save_state(job);
         break;
     }
 }
@@ -323,7 +323,7 @@ static void job_done(Worker *here, OffloadJob *offloaded) {
     Scrubber *scrubber = job->scrubber;
     ScrubStatus *status = &scrubber->status;
     scrubber->is_job_out = false;
-    tell_all(scrubber);
+    report_all(scrubber);
     switch (job->kind) {
     case JOB_LIST:
         next_file(scrubber);
@@ -334,7 +334,7 @@ static void job_done(Worker *here, OffloadJob *offloaded) {
     case JOB_STEP:
         status->bytes += job->bytes;
         status->offset += job->bytes;
-        if (scrubber->is_anew)
+        if (scrubber->must_restart)
             next_file(scrubber);
         else if (job->is_done)
             file_is_done(scrubber);
@@ -343,7 +343,7 @@ static void job_done(Worker *here, OffloadJob *offloaded) {
         break;
     case JOB_SAVE:
         scrubber->saved_ns = clock_mono_ns();
-        if (status->is_running || scrubber->is_anew)
+        if (status->is_running || scrubber->must_restart)
             next_file(scrubber);
         else
             sleep_until_next(scrubber);
@@ -367,7 +367,7 @@ static void on_timer(Timer *timer) {
     Scrubber *scrubber = CONTAINER_OF(timer, Scrubber, timer);
     if (scrubber->is_job_out)
         return;
-    if (scrubber->status.is_running && scrubber->is_anew)
+    if (scrubber->status.is_running && scrubber->must_restart)
         next_file(scrubber);
     else if (scrubber->status.is_running)
         submit(scrubber, JOB_STEP);
@@ -412,9 +412,9 @@ void scrubber_free(Scrubber *scrubber) {
     mem_free(scrubber);
 }
 
-void journal_on_damage(JournalStore *store, void (*told)(void *cookie, const ScrubDamage *damage),
-                       void *cookie) {
-    store->scrubber->told = told;
+void journal_on_damage(JournalStore *store,
+                       void (*on_damage)(void *cookie, const ScrubDamage *damage), void *cookie) {
+    store->scrubber->on_damage = on_damage;
     store->scrubber->cookie = cookie;
 }
 
@@ -425,7 +425,7 @@ bool journal_scrub_now(JournalStore *store) {
         return false;
     scrubber->is_asked_for = true;
     scrubber->next_read_ns = 0;
-    scrubber->is_anew = true;
+    scrubber->must_restart = true;
     if (scrubber->is_job_out)
         return true;
     if (scrubber->status.is_running)

@@ -213,7 +213,8 @@ void leaf_each_barred_sub(const LeafConn *leaf, void (*each)(void *cookie, Slice
         each(cookie, leaf_sub_subject(sub));
 }
 
-void leaf_stats_add(LeafStats *sum, const LeafStats *more) {
+/* Adds. */
+static void leaf_stats_add(LeafStats *sum, const LeafStats *more) {
     sum->open += more->open;
     sum->in_msgs += more->in_msgs;
     sum->in_bytes += more->in_bytes;

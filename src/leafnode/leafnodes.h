@@ -148,7 +148,5 @@ typedef struct LeafStats {
     uint64_t slow_consumers, stale_connections;
 } LeafStats;
 void leafnodes_stats(const Leafnodes *leafnodes, LeafStats *out);
-/* Adds. */
-void leaf_stats_add(LeafStats *sum, const LeafStats *more);
 /* The same for one account. */
 void leafnodes_account_stats(const Leafnodes *leafnodes, size_t account, LeafStats *out);

@@ -11,7 +11,7 @@
 #include "proto/json.h"
 #include "proto/json_members.h"
 
-/* Of streams that are not ready. */
+/* Streams that the answer names as not ready. */
 enum { NAMES_MAX = 16 };
 
 typedef struct Healthz {
@@ -19,13 +19,13 @@ typedef struct Healthz {
     Page *page;
     const MonitorFacts *facts;
     bool details;
-    /* Asked by whoever restarts a server that is not well: only what a restart could repair counts.
-     */
+    /* js-enabled-only is for liveness probes: only a fault that a restart could repair counts. */
     bool is_enabled_only;
     bool checks_meta, checks_replicas;
     const char *meta_trouble;
-    size_t late_count;          /* replicas that are not current */
-    Buf late_text, late_errors; /* of the first of them; of NAMES_MAX, as details show them */
+    size_t late_count; /* replicas that are not current */
+    Buf late_text,
+        late_errors; /* the error of the first of them; those of the first NAMES_MAX, for details */
     Buf account, stream, consumer;
     Buf waiting; /* streams that are not ready: "<account> <stream>\n" */
     bool has_stream, has_consumer;
@@ -76,7 +76,8 @@ static void check_cluster(Healthz *all, const JetStream *js, const Account *acco
             check_replica(all, stream);
 }
 
-/* All replicas keep a consumer. One that asks for fewer counts as being where its info says. */
+/* All replicas of a stream keep a consumer. One with fewer num_replicas counts as present only on
+ * the servers that its info names. */
 static bool is_shown_here(const Stream *stream, const Consumer *consumer) {
     GroupView view;
 
@@ -162,7 +163,8 @@ static void write_trouble(Healthz *all, unsigned status, const char *type, const
     buf_append_lit(out, "]}");
 }
 
-/* What a recovering store can say of the stream that is asked for; false: nothing yet. */
+/* Describes the recovery of the stream that was asked for. False: the store does not list it as
+ * waiting. */
 static bool write_waiting_stream(Healthz *all, Buf *text) {
     Slice account = buf_slice(&all->account), stream = buf_slice(&all->stream);
     Buf key = {0};
@@ -196,9 +198,8 @@ static void write_waiting(Healthz *all, Buf *text) {
         buf_printf(text, " and %zu more", count - shown);
 }
 
-/* all: what the workers found, or NULL. facts: asked for what else there is to warn of; NULL: not
- * wanted. */
-static void write_well(Page *page, const Healthz *all, const MonitorFacts *facts) {
+/* all: the workers' findings, or NULL. facts: the source of further warnings, or NULL. */
+static void write_healthy(Page *page, const Healthz *all, const MonitorFacts *facts) {
     Buf warning = {0};
     if (facts && facts->write_warning)
         facts->write_warning(facts->cookie, &warning);
@@ -225,11 +226,11 @@ static void healthz_free(Healthz *all) {
     mem_free(all);
 }
 
-/* Nothing of the workers is looked at: they are the recovery's. */
+/* Asks no worker: the recovery thread owns their state. */
 static void answer_recovering(Healthz *all) {
     Buf text = {0};
     if (all->is_enabled_only) {
-        write_well(all->page, NULL, NULL);
+        write_healthy(all->page, NULL, NULL);
         healthz_free(all);
         return;
     }
@@ -276,7 +277,7 @@ static void finish(Gather *gather) {
                    SLICE_ARG(consumer), SLICE_ARG(stream), SLICE_ARG(account));
         write_trouble(all, 404, "CONSUMER", "unavailable", buf_slice(&text));
     } else {
-        write_well(all->page, all, all->details ? all->facts : NULL);
+        write_healthy(all->page, all, all->details ? all->facts : NULL);
         buf_done(&text);
         healthz_free(all);
         return;
@@ -321,11 +322,12 @@ void healthz_page(Page *page, void *cookie) {
         return refuse(page, details, "\"account\" must not be empty when checking stream health");
     if (stream.len == 0 && consumer.len)
         return refuse(page, details, "\"stream\" must not be empty when checking consumer health");
-    /* Not ready, yet alive: nobody shall restart it before its clients have left. */
+    /* A lame duck is not ready, but alive: a liveness probe must not restart it before its clients
+     * have left. */
     if (facts->is_lame_duck && !values[ENABLED_ONLY] && !values[ENABLED])
         return fail(page, 500, "CONNECTION", details, "not ready for connections: lame duck mode");
-    if (facts->jetstream == NULL) { /* as configured: nothing of it can be unwell */
-        write_well(page, NULL, details ? facts : NULL);
+    if (facts->jetstream == NULL) { /* JetStream is off, so it cannot be unhealthy */
+        write_healthy(page, NULL, details ? facts : NULL);
         return;
     }
     Healthz *all = mem_zalloc(sizeof *all);

@@ -1,6 +1,6 @@
-/* AccountDirectory, the inside. account_request.c takes a request to the web server, the folder and
- * the other servers; account_directory.c sends what it has changed to the workers; account_search.c
- * makes the requests that nobody waits for. */
+/* What the files of AccountDirectory share. account_request.c asks the URL resolver, the folder and
+ * the other servers; account_directory.c sends the changes to the workers; account_search.c makes
+ * the background look-ups. */
 #pragma once
 
 #include "io/clock.h"
@@ -23,7 +23,7 @@ typedef struct ResolverRequest {
     Link link;      /* while it waits to be sought or fetched, or its job runs */
     ResolverRequestKind kind;
     bool is_lookup;    /* it began as REQUEST_FIND */
-    bool is_pushed;    /* else the web server or another server is behind the change */
+    bool is_pushed;    /* else the change comes from the URL resolver or another server */
     uint64_t version;  /* of the account in the book, when it began */
     int64_t removed_s; /* of the account in the book, when it got its file */
     AccountDirectory *directory;
@@ -51,7 +51,7 @@ struct AccountDirectory {
     AccountBook *book;
     AccountBook *before_reload;      /* a copy, while a reload may fail */
     VEC(ResolverRequest *) finished; /* wait for the settling */
-    size_t applied; /* the first of those: they only wait until the change has spread */
+    size_t applied; /* so many of them only wait until all workers have their change */
     size_t under_way, fetches, searches;
     List unfetched, unsought; /* oldest first */
     List submitted;           /* to offload; a server that stops does not take their results */
@@ -64,8 +64,8 @@ struct AccountDirectory {
     Timer search;    /* for exporters that are not known */
     Timer bootstrap; /* the same for the system account */
     Map sought;      /* key of an exporter, or a wanted one -> its Request */
-    Map wanted;      /* keys that others have named, or stale ones; each value owns its key */
-    Timer wanting;   /* for those */
+    Map wanted;    /* keys that other servers have named, or stale ones; each value owns its key */
+    Timer wanting; /* for those */
     uint64_t want_again_ns;
 };
 
@@ -83,7 +83,7 @@ ResolverRequest *account_request_new(AccountDirectory *directory, ResolverReques
 /* Takes request; account_directory_finish follows. */
 void account_request_send(ResolverRequest *request);
 void account_request_free(ResolverRequest *request);
-/* With those that wait for their files. */
+/* Also frees the requests that wait behind them for the same files. */
 void account_requests_free(List *requests);
 
 void account_search_init(AccountDirectory *directory);
@@ -93,5 +93,5 @@ void account_search_start(AccountDirectory *directory);
 /* Looks for the exporters of token that the book lacks. importer waits for them, or is NULL. */
 void account_search_exporters(AccountDirectory *directory, const AccountJwt *token,
                               ResolverRequest *importer);
-/* The search that has waited longest takes the place of the one that ends. */
+/* Ends the search for key, and starts the one that has waited longest. */
 void account_search_end(AccountDirectory *directory, Slice key);

@@ -27,7 +27,7 @@ struct OcspPeers {
     AtomicCount is_ending;
 };
 
-/* What is found out about one link. */
+/* The OCSP status of one link of a certificate chain. */
 typedef struct Lookup {
     OffloadJob job; /* first */
     OcspPeers *peers;
@@ -36,7 +36,7 @@ typedef struct Lookup {
     Buf fingerprint, subject;
     VEC(TlsPeerCheck *) checks;
     bool was_revoked; /* by a cached response, even an outdated one */
-    /* The job's while it runs. */
+    /* Only the job touches these while it runs. */
     Status status; /* of tls_ocsp_fetch, then of tls_ocsp_verify */
     TlsOcspResponse response;
     Buf der, why;
@@ -104,7 +104,7 @@ static bool is_usable(const Lookup *lookup, const OcspPeerOptions *options) {
            tls_ocsp_is_current(&lookup->response, options->skew_s, options->ttl_s);
 }
 
-/* Nothing when the link passes. */
+/* Writes why the link fails; nothing when it passes. */
 static void write_fault(Lookup *lookup, const OcspPeerOptions *options, Buf *out) {
     const TlsOcspStatus status = lookup->response.status;
     if (lookup->status == ERR_IO) {
@@ -174,7 +174,7 @@ static void on_fetched(Worker *here, OffloadJob *job) {
     lookup_free(lookup);
 }
 
-/* Of the link at the position of check, with what the cache knows. */
+/* A lookup for the link at the position of check, filled from the cache. */
 static Lookup *lookup_new(OcspPeers *peers, const TlsPeerCheck *check) {
     Lookup *lookup = mem_zalloc(sizeof *lookup);
     lookup->job = (OffloadJob){.run = fetch, .done = on_fetched, .home = peers->home};

@@ -17,8 +17,8 @@ enum {
     HTTP_PENDING_BYTES = 256 << 20,   /* of one connection */
 };
 
-/* Later: closed. A request has this long from its first byte to its last, the first one of a
- * connection from the start. */
+/* A request must arrive within this time of its first byte, and the first request within this time
+ * of the connect; else the server closes. */
 #define HTTP_REQUEST_NS (5 * (uint64_t)NS_PER_S)
 #define HTTP_IDLE_NS    (60 * (uint64_t)NS_PER_S) /* between two requests */
 #define HTTP_WRITE_NS   (30 * (uint64_t)NS_PER_S) /* the client takes nothing */
@@ -40,10 +40,10 @@ typedef struct HttpConn {
     HttpServer *server;
     Link link;
     HttpReader reader;
-    Timer deadline;       /* of the request that comes */
+    Timer deadline;       /* of the next request */
     Page *page;           /* being made */
     VEC(Shared *) pieces; /* of its body, as it is sent */
-    JsonIndent indent;    /* how far these reach */
+    JsonIndent indent;    /* how much of the body the pieces cover */
     Task piece_task;
     bool is_head, keep_alive, is_closed;
     bool has_begun; /* a request is awaited by its deadline */
@@ -114,7 +114,7 @@ static void on_deadline(Timer *deadline) {
         conn_close(&http->conn, CONN_END_OURS);
 }
 
-/* Whoever only holds connections open does not keep others out. */
+/* Closes the connection that is idle longest, so that idle clients cannot lock others out. */
 static void make_room(HttpServer *server) {
     LIST_FOR_EACH(link, &server->conns) {
         HttpConn *http = CONTAINER_OF(link, HttpConn, link);
@@ -341,7 +341,7 @@ static bool is_served(unsigned method) {
     return method == HTTP_GET || method == HTTP_HEAD || method == HTTP_OPTIONS;
 }
 
-/* Up to the end of a request, which is answered. Returns how many bytes were used. */
+/* Reads up to the end of one request, and answers it. Returns how many bytes it used. */
 static size_t take_request(HttpConn *http, const char *data, size_t len) {
     if (!http->has_begun)
         begin_request(http);

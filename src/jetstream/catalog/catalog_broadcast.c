@@ -1,4 +1,4 @@
-/* Tells all workers what changed in the catalog, each before anybody is answered. */
+/* Broadcasts the catalog's changes to the workers. */
 #include <string.h>
 
 #include "base/limits.h"
@@ -34,14 +34,13 @@ typedef struct Broadcast {
     Mail mail;
     BroadcastKind kind;
     uint32_t account, group;
-    unsigned code; /* dropped: why */
+    unsigned code; /* dropped: the API error code */
     int64_t created_ns;
-    StreamConfig *config; /* for the home: added, config */
-    ApiCall *call;        /* for the home; may be NULL */
-    const RemoteServer
-        *remote; /* added, led: the server that leads it; NULL: this one, or nobody */
+    StreamConfig *config;       /* for the home: added, config */
+    ApiCall *call;              /* for the home; may be NULL */
+    const RemoteServer *remote; /* added, led: its leader; NULL: this server, or none */
     bool is_led;
-    uint64_t term;    /* config: for whose leader the catalog is current; 0: unreplicated */
+    uint64_t term;    /* config: the term that the catalog is confirmed for; 0: R1 */
     uint64_t replica; /* added, for the home: its replica, when there are others */
     Assignment assignment;
     size_t name_len;
@@ -74,7 +73,7 @@ static void tell_home(Catalog *catalog, Broadcast *broadcast, ApiCall *call) {
     worker_post(here, jetstream_home_of(here, broadcast->group), &broadcast->mail);
 }
 
-/* but_home: that of the stream is told something else. */
+/* but_home: skips the stream's home, which gets its own broadcast. */
 static void tell_others(Catalog *catalog, BroadcastKind kind, const Asset *asset, bool but_home) {
     Worker *first = catalog->js->home;
     Worker *home = but_home ? jetstream_home_of(first, asset->group) : NULL;
@@ -87,7 +86,7 @@ static void tell_others(Catalog *catalog, BroadcastKind kind, const Asset *asset
         broadcast->is_led = catalog_is_led(catalog, asset);
         worker_post(first, first->all[i], &broadcast->mail);
     }
-    worker_fence(first); /* a client that the home answers finds it known everywhere */
+    worker_fence(first); /* all workers know the change before the home can answer */
 }
 
 typedef struct ServersBroadcast {
@@ -134,8 +133,8 @@ static bool is_parked(Catalog *catalog, const Asset *asset, ApiCall *call) {
     return true;
 }
 
-/* All workers hear of it, its home last, with a copy of the config when there is a replica of the
- * stream here. Takes call. */
+/* Broadcasts to all workers, the stream's home last. The home gets a copy of the config if it is to
+ * create a replica. Takes call. */
 static void tell_all(Catalog *catalog, BroadcastKind kind, const Asset *asset, ApiCall *call) {
     if (is_parked(catalog, asset, call))
         return;
@@ -285,7 +284,8 @@ static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
     if (broadcast->replica) {
         stream_assign(stream, &broadcast->assignment, broadcast->replica, NULL, false);
         if (broadcast->assignment.epoch == 0 &&
-            broadcast->replica == broadcast->assignment.replicas[0]) /* one replica tells for all */
+            broadcast->replica ==
+                broadcast->assignment.replicas[0]) /* only one replica sends the advisory */
             api_advise_stream(js, account, name, LIT("create"));
         return;
     }
@@ -369,7 +369,7 @@ static void on_led(JetStream *js, Account *account, const Broadcast *broadcast) 
 static void on_config(JetStream *js, Account *account, Broadcast *broadcast) {
     Stream *stream = map64_get(&js->streams, broadcast->group);
 
-    ASSERT(stream != NULL); /* the catalog's news comes in its order */
+    ASSERT(stream != NULL); /* broadcasts arrive in the catalog's order */
     if (broadcast->term && broadcast->term != journal_term(&stream->group)) {
         stream_config_free(broadcast->config);
         if (broadcast->call)
@@ -383,8 +383,8 @@ static void on_config(JetStream *js, Account *account, Broadcast *broadcast) {
         stream_config_free(broadcast->config);
         return;
     }
-    if (broadcast
-            ->call) /* in a cluster the news comes twice: with the entry, and with the request */
+    /* A cluster broadcasts a config twice: for the entry, and for the request. */
+    if (broadcast->call)
         api_advise_stream(js, account, slice_from(broadcast->name, broadcast->name_len),
                           LIT("modify"));
     stream_propose_config(stream, broadcast->config, broadcast->call);

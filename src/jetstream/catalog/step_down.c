@@ -8,10 +8,11 @@
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/stream_group.h"
 
-#define LOOK_NS      ((uint64_t)10 * NS_PER_MS)
+#define POLL_NS      ((uint64_t)10 * NS_PER_MS)
 #define HAND_OVER_NS ((uint64_t)2 * NS_PER_S)
 
-/* Of one worker of a server that leaves; its other groups go on serving until it is their turn. */
+/* Leader transfers that one worker of a leaving server runs at a time; its other groups serve until
+ * their turn. */
 enum { STEP_DOWNS_AT_ONCE = 256 };
 
 /* In JetStream.step_downs. */
@@ -62,7 +63,7 @@ static bool is_better(const PeerView *peer, const PeerView *than) {
     return peer->is_reluctant == than->is_reluctant ? peer->lag < than->lag : than->is_reluctant;
 }
 
-/* The voter on the preferred server, or one of those that lack least. 0: none is online. */
+/* Chooses the voter on the preferred server, or else one with the least lag. 0: none is online. */
 static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t preferred,
                        bool must_be_willing) {
     const PeerView *best = NULL;
@@ -83,9 +84,10 @@ static uint64_t choose(JetStream *js, const JournalGroup *group, uint32_t prefer
     return best && !(must_be_willing && best->is_reluctant) ? best->replica : 0;
 }
 
-static void replace_lost_heir(StepDown *down, JournalGroup *group) {
-    const RemoteServer *heir = jetstream_server(down->js, replica_server(down->to));
-    if (!down->may_choose_again || !heir || remote_server_is_online(heir, down->js->home->now_ns))
+static void replace_offline_target(StepDown *down, JournalGroup *group) {
+    const RemoteServer *target = jetstream_server(down->js, replica_server(down->to));
+    if (!down->may_choose_again || !target ||
+        remote_server_is_online(target, down->js->home->now_ns))
         return;
     uint64_t other = choose(down->js, group, 0, group->is_reluctant);
     if (!other || other == down->to)
@@ -103,8 +105,8 @@ static void on_timer(Timer *timer) {
     bool is_open = group && (journal_leader(group) == 0 || journal_leader(group) == down->from);
 
     if (is_open && (home->now_ns < down->until_ns || journal_is_transferring(group))) {
-        timer_set(home, timer, home->now_ns + LOOK_NS);
-        replace_lost_heir(down, group);
+        timer_set(home, timer, home->now_ns + POLL_NS);
+        replace_offline_target(down, group);
         if (!down->has_paused && !down->is_withdrawing && !journal_is_paused(group))
             pause_group(down, group);
         return;
@@ -122,14 +124,15 @@ static void on_timer(Timer *timer) {
     mem_free(down);
 }
 
-/* What the other servers sent before they knew is still on its way until the next look. */
+/* All servers know of the withdrawal. Publishes that they sent earlier get one more poll interval
+ * to arrive. */
 static void on_withdrawn(JetStream *js, uint32_t group) {
     StepDown *down = map64_get(&js->step_downs, group);
 
     if (!down || !down->is_withdrawing)
         return;
     down->is_withdrawing = false;
-    timer_set(js->home, &down->timer, js->home->now_ns + LOOK_NS);
+    timer_set(js->home, &down->timer, js->home->now_ns + POLL_NS);
 }
 
 /* The stream goes on storing the publishes that other servers have sent already. */
@@ -154,7 +157,7 @@ static Status begin(JetStream *js, JournalGroup *group, uint64_t to, bool is_pre
                        .until_ns = js->home->now_ns + HAND_OVER_NS};
     map64_put(&js->step_downs, group->id, down);
     timer_init(&down->timer, on_timer);
-    timer_set(js->home, &down->timer, js->home->now_ns + LOOK_NS);
+    timer_set(js->home, &down->timer, js->home->now_ns + POLL_NS);
     if (group->id == 0)
         pause_group(down, group);
     else
@@ -166,7 +169,7 @@ Status step_down(JetStream *js, JournalGroup *group, uint32_t preferred) {
     return begin(js, group, choose(js, group, preferred, false), preferred != 0);
 }
 
-/* If that fails, the others elect when this server is gone. */
+/* If the transfer fails, the followers hold an election once this server is gone. */
 static void step_down_if_leading(JetStream *js, JournalGroup *group, bool if_reluctant) {
     if ((group->is_reluctant || !if_reluctant) && journal_replica(group) &&
         journal_leader(group) == journal_replica(group))

@@ -10,8 +10,7 @@
 typedef struct StreamRequest {
     StreamConfig config; /* first: the rows' offsets are those of StreamConfig */
     bool is_pedantic;
-    Slice
-        template_owner; /* of nats-server before 2.12 and its clients, who always send it: empty */
+    Slice template_owner; /* empty; nats-server before 2.12 and its clients always send it */
 } StreamRequest;
 
 static const char *const retention_names[] = {"limits", "interest", "workqueue", NULL};

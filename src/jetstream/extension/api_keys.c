@@ -1,4 +1,5 @@
-/* Answers HW.KEYS: the keys of a bucket, page by page, and as of an earlier sequence. */
+/* Answers HW.KEYS: a stream's subjects in order, page by page, with their values if asked, now or
+ * as of an earlier point. */
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/call.h"
@@ -13,14 +14,11 @@
 #include "proto/subject.h"
 #include "proto/timefmt.h"
 
-/* HW.KEYS: the subjects of a stream in order, page by page; with what they hold, now or as of a
- * point of the past. */
-
 enum {
     KEYS_LIMIT_DEFAULT = 1000,
     KEYS_LIMIT_MAX = 10000,
 
-    /* What is looked at, and read, in one turn; the rest goes in the next one. */
+    /* Subjects that one turn visits, and values that it reads. */
     KEYS_PER_TURN = 4000,
     VALUES_PER_TURN = 256,
 
@@ -63,8 +61,8 @@ typedef struct KeysWalk {
     Arena *arena; /* of body's strings */
     KeysBody body;
     uint64_t upto; /* as of */
-    Slice literal; /* what every match begins with */
-    Buf after;     /* the last one that was dealt with */
+    Slice literal; /* the prefix of every match */
+    Buf after;     /* the last subject that was visited */
     Buf list;
     uint64_t count;
     unsigned tries;
@@ -110,7 +108,7 @@ static void finish(KeysWalk *walk) {
     api_finish(call, &out);
 }
 
-/* The message that stands for the subject; 0 = none. */
+/* The subject's last message as of the requested point; 0 = none. */
 static uint64_t seq_of(KeysWalk *walk, SubjectId id, const SubjectEntry *entry) {
     Stream *stream = walk->stream;
     uint64_t seq = entry->count ? entry->last : 0;
@@ -185,7 +183,7 @@ static Step list_one(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot 
     return STEP_NEXT;
 }
 
-/* The folder stands for all its keys: the walk goes on behind them. */
+/* Lists the folder in place of all its keys; the walk continues behind them. */
 static Step list_folder(KeysWalk *walk, Slice folder) {
     bool is_object = walk->body.values || walk->body.revisions;
     Buf *out = &walk->list;
@@ -306,7 +304,7 @@ static void on_waited(Wait *wait, WaitEnd end) {
     walk_free(walk);
 }
 
-/* What every subject that filter and prefix let through begins with. */
+/* The literal prefix of every subject that filter and prefix admit. */
 static Slice common_begin(const KeysBody *body) {
     Slice filter = body->filter;
     size_t len = 0;

@@ -38,8 +38,6 @@ MUST_CHECK Status source_entry_read(const Record *record, SourceEntry *out_entry
 bool stream_unwrap(Record *record, uint64_t *out_seq);
 
 typedef struct Stream Stream;
-/* What tells incarnations of a stream apart. */
-void copy_identity_write(const Stream *stream, char out[SOURCE_IDENTITY_LEN]);
 /* For a source that asked for that one: the identity that the stream had with nats-server, if it is
  * this. */
 void copy_identity_write_for(const Stream *stream, Slice asked, char out[SOURCE_IDENTITY_LEN]);

@@ -8,7 +8,8 @@
 
 static_assert((int)SOURCE_IDENTITY_LEN == (int)ACCOUNT_HASH_LEN, "one hash makes both");
 
-void copy_identity_write(const Stream *stream, char out[SOURCE_IDENTITY_LEN]) {
+/* What tells incarnations of a stream apart. */
+static void copy_identity_write(const Stream *stream, char out[SOURCE_IDENTITY_LEN]) {
     Buf text = {0};
     buf_printf(&text, "%.*s %.*s %lld", SLICE_ARG(account_name(stream->account)),
                SLICE_ARG(stream_name(stream)), (long long)stream->created_ns);

@@ -21,7 +21,7 @@ struct FrameCache {
     size_t len, bytes;
 };
 
-FrameCache *frame_cache_new(void) {
+static FrameCache *frame_cache_new(void) {
     return mem_zalloc(sizeof(FrameCache));
 }
 

@@ -10,7 +10,6 @@
 typedef struct Stream Stream;
 typedef struct FrameCache FrameCache;
 
-FrameCache *frame_cache_new(void);
 /* NULL-safe. */
 void frame_cache_free(FrameCache *cache);
 

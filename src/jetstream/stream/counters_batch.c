@@ -3,10 +3,10 @@
 #include "jetstream/stream/counters_private.h"
 #include "jetstream/stream/stream_batch.h"
 
-/* Of one subject of a batch. */
+/* The running total of one subject in a batch. */
 typedef struct Step {
-    Buf total, sources; /* what the next member adds to; a batch's own sources do not count in it */
-    Buf last_sources;   /* as the newest member says */
+    Buf total, sources; /* the next member adds to these; the batch's own sources do not count */
+    Buf last_sources;   /* of the newest member */
     uint64_t count;
 } Step;
 
@@ -29,7 +29,7 @@ static void chain_done(Chain *chain) {
     map_done(&chain->steps);
 }
 
-/* is_ahead: on top of what is in flight, else of the applied state. */
+/* is_ahead: builds on the increments in flight; else on the applied state. */
 static Status find_step(Stream *stream, Chain *chain, Slice subject, bool is_ahead,
                         Step **out_step) {
     Status status = OK;
@@ -59,7 +59,7 @@ static Status find_step(Stream *stream, Chain *chain, Slice subject, bool is_ahe
     return OK;
 }
 
-/* Makes member's headers and payload into the scratch, and steps on. */
+/* Computes member's headers and payload into the scratch, and advances the total. */
 static Status advance(Stream *stream, Chain *chain, const Record *member, bool is_ahead) {
     Counters *counters = counters_of(stream);
     Step *step;
@@ -83,7 +83,7 @@ static Status advance(Stream *stream, Chain *chain, const Record *member, bool i
     return OK;
 }
 
-/* What decides will refuse is left as it is. */
+/* A member that the stream will refuse is no increment, and stays as it is. */
 static bool is_increment(const Record *member) {
     PubHeaders ask;
     if (member->flags & RECORD_COUNTED)
@@ -103,7 +103,7 @@ static void write_member(Buf *out, const Record *member) {
 static Status count_member(Stream *stream, Chain *chain, Record *member, Buf *out) {
     const Counters *counters = counters_of(stream);
     Buf plain = {0};
-    if (member->flags & RECORD_COUNTED) { /* by a proposal that did not fit */
+    if (member->flags & RECORD_COUNTED) { /* by an earlier proposal, which was refused */
         counters_plain_headers(member->headers, &plain);
         member->headers = buf_slice(&plain);
         member->payload = (Slice){0};
@@ -120,8 +120,8 @@ static Status count_member(Stream *stream, Chain *chain, Record *member, Buf *ou
     return status;
 }
 
-/* All of it is about to be appended. */
-static void take_off(Stream *stream, const Chain *chain) {
+/* Records the batch's totals as in flight, just before it is appended. */
+static void note_in_flight(Stream *stream, const Chain *chain) {
     Counters *counters = counters_of(stream);
     Slice subject;
     void *at;
@@ -157,12 +157,13 @@ Status counters_propose_batch(Stream *stream, Slice members, int64_t time_ns, Bu
             status = ERR_FULL;
     }
     if (status == OK)
-        take_off(stream, &chain);
+        note_in_flight(stream, &chain);
     chain_done(&chain);
     return status;
 }
 
-/* The first one of its subject: others are checked against it. */
+/* Recovery: accepts the first increment of a subject whose total is missing; later ones are checked
+ * against it. */
 static bool take_as_is(Stream *stream, Chain *chain, const Record *member) {
     CounterValue value;
     if (map_get(&chain->steps, member->subject) || !counters_is_behind(stream, member->subject) ||

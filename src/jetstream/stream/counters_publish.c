@@ -15,8 +15,8 @@ typedef struct Waiting {
     Wait wait;
     Link link;
     Stream *stream;
-    ProposalContext
-        context;   /* data: in text; PROPOSED_BATCH: body are the members, else the headers */
+    /* Its data is in text. The body is the members for PROPOSED_BATCH, else the headers. */
+    ProposalContext context;
     uint8_t flags; /* of the draft */
     size_t subject_len, body_len;
     char text[]; /* subject whose total it is, body, reply */

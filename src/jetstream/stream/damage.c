@@ -1,5 +1,6 @@
-/* A walk carries one damage from worker to worker; on each, a task looks at the places of all
- * messages, a slice in each turn. Walks go one after the other. */
+/* Finds the messages that a damaged range of the log has hit. A walk takes one range from worker to
+ * worker; on each, a task checks the positions of all messages, a slice each turn. One walk runs at
+ * a time. */
 #include "jetstream/stream/damage.h"
 
 #include "base/log.h"
@@ -11,9 +12,9 @@
 
 enum {
     SLOTS_PER_TURN = 4096,
-    BYTES_PER_SLOT = 512, /* that are summed up in the time of a slot */
+    BYTES_PER_SLOT = 512, /* checksumming so many costs as much as checking one slot */
     SEQS_IN_ADVISORY = 100,
-    WALKS_MAX = 1000, /* that wait; what is found beyond them is found again in the next pass */
+    WALKS_MAX = 1000, /* that wait; the scrubber's next pass finds any further damage again */
 };
 
 typedef struct Walk {
@@ -28,7 +29,7 @@ typedef struct Walk {
     uint64_t hits;        /* in that stream */
     Buf seqs;             /* the first of them */
     uint64_t messages, streams;
-    LogPosition frame; /* that was looked at last, and what was found */
+    LogPosition frame; /* the frame that was checked last, and the result */
     bool is_frame_hit;
 } Walk;
 
@@ -91,7 +92,8 @@ static bool is_hit_at(const Walk *walk, LogPosition place, size_t bytes) {
            scrub_damage_hits(&walk->damage, place, bytes);
 }
 
-/* Either of the two records; of a blob all who refer to it shall know. */
+/* Checks the message's own record and its blob's. A damaged blob is marked, for all messages that
+ * refer to it. */
 static bool is_ref_hit(const Walk *walk, Stream *stream, uint64_t seq, const MsgSlot *slot,
                        Slice subject) {
     BlobMsg msg;
@@ -106,7 +108,7 @@ static bool is_ref_hit(const Walk *walk, Stream *stream, uint64_t seq, const Msg
     return true;
 }
 
-/* One that is hit is so for all of its records. */
+/* Damage to a frame hits all of its records. */
 static bool is_hit_in_frame(Walk *walk, LogPosition frame) {
     if (walk->frame != frame)
         walk->is_frame_hit = is_hit_at(walk, frame, 0);
@@ -127,15 +129,15 @@ static bool is_hit(Walk *walk, Stream *stream, uint64_t seq, const MsgSlot *slot
     return is_hit_at(walk, slot->place, stream_record_bytes(subject.len, slot->size));
 }
 
-/* In slots. A record of the segment may have to be summed up. */
+/* The cost in slots: a record in the damaged segment may need a checksum. */
 static unsigned cost_of(const Walk *walk, const MsgSlot *slot) {
     bool is_near = log_position_segment(slot->place & ~MSG_REF) == walk->damage.file.number;
     return is_near ? 1 + (slot->size & MSG_LEN_MASK) / BYTES_PER_SLOT : 1;
 }
 
-/* The index must not change while it is walked: what is hit is marked behind it. True: all of the
- * stream was looked at. */
-static bool look_at(Walk *walk, Stream *stream, unsigned *budget) {
+/* Marks the hits after the scan, as the index must not change during it. True: the stream is done.
+ */
+static bool check_stream(Walk *walk, Stream *stream, unsigned *budget) {
     VEC(uint64_t) hits = {0};
     MsgScan scan;
     const MsgSlot *slot;
@@ -164,7 +166,7 @@ static bool is_lost(Stream *stream, LogPosition place, size_t bytes, const LostB
         i++;
     if (i == count)
         return false;
-    /* Whole records of a damaged entry are read all the same. */
+    /* A record inside a damaged entry may still be whole. */
     Status status =
         log_reader_read(journal_reader(stream->js->journal), place, bytes, &record, &owner);
     if (status == OK)
@@ -218,7 +220,7 @@ static void end_stream(Walk *walk, Stream *stream) {
 
 static void arrive(Worker *here, Mail *mail);
 
-static void look_on(Task *task) {
+static void continue_walk(Task *task) {
     Walk *walk = CONTAINER_OF(task, Walk, task);
     Worker *here = walk->here;
     unsigned budget = SLOTS_PER_TURN;
@@ -229,7 +231,7 @@ static void look_on(Task *task) {
             budget -= budget > 0;
         }
         Stream *stream = map64_get(&here->jetstream->streams, walk->group);
-        bool is_done = !stream || stream->group.is_memory || look_at(walk, stream, &budget);
+        bool is_done = !stream || stream->group.is_memory || check_stream(walk, stream, &budget);
         if (is_done)
             end_stream(walk, stream);
         if (budget == 0) {
@@ -243,7 +245,7 @@ static void look_on(Task *task) {
     worker_post(here, next, &walk->mail);
 }
 
-/* Its stream writes it anew at the next checkpoint. */
+/* The stream writes a new index file at the next checkpoint. */
 static void take_index_file_damage(Walk *walk, Worker *here) {
     Stream *stream = map64_get(&here->jetstream->streams, walk->damage.file.group);
     if (stream && stream->group.index_file == walk->damage.file.number)
@@ -256,7 +258,7 @@ static void begin_here(Walk *walk, Worker *here) {
     walk->here = here;
     for (size_t at = 0; map64_next(&here->jetstream->streams, &at, &group, &value);)
         vec_push(&walk->groups, group);
-    task_init(&walk->task, look_on);
+    task_init(&walk->task, continue_walk);
     worker_run_next_turn(here, &walk->task);
 }
 
@@ -279,8 +281,8 @@ static void end_walk(Walk *walk) {
     JournalStore *store = watch->first->store;
     bool is_segment = damage->file.kind == SCRUB_SEGMENT;
     LogPosition end = log_position_of(damage->file.number, damage->offset + damage->bytes);
-    /* What is needed of the log that is no message, and what was marked just now, goes into
-     * checkpoints while it is known. */
+    /* Checkpoints save what memory still knows: the state that came from the damaged entries, and
+     * the new marks. */
     if (!is_segment || walk->messages || end > log_floor(journal_log(watch->first->journal)))
         journal_request_checkpoints(store);
     if (is_segment)
@@ -329,7 +331,7 @@ static void on_damage(void *cookie, const ScrubDamage *damage) {
     walk->damage = *damage;
     if (damage->content)
         (void)shared_ref(damage->content);
-    task_init(&walk->task, look_on);
+    task_init(&walk->task, continue_walk);
     link_init(&walk->link);
     list_push_back(&watch->waiting, &walk->link);
     if (!watch->under_way)

@@ -1,5 +1,5 @@
-/* Entries that the disk no longer gives, in recovery: their messages take their sequences all the
- * same, as damaged ones, so that what comes behind keeps its own. */
+/* Recovery of entries that the disk has lost. Their messages still take their sequences, as damaged
+ * ones, so that later messages keep theirs. */
 #include "base/log.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog.h"
@@ -7,8 +7,8 @@
 #include "jetstream/stream/stream_parts.h"
 #include "proto/subject.h"
 
-/* The subject is believed when the stream has it: then what it would have pushed out goes, and the
- * older value of a key is not taken for the newest. */
+/* Trusts the record's subject if the stream has that subject. The lost message then displaces older
+ * ones as it did before, so that an old value of a key does not pass for the newest. */
 static SubjectId known_subject(Stream *stream, const Record *record, LogPosition place) {
     if (!place || !record->subject.len || !subject_is_literal(record->subject) ||
         record->headers.len + record->payload.len > MSG_LEN_MASK)
@@ -57,7 +57,7 @@ void stream_add_lost(Stream *stream) {
     add_damaged(stream, &(Record){0}, 0);
 }
 
-/* The catalog has it, too. */
+/* Replaces a lost config entry with the catalog's config. */
 static void take_config(Stream *stream, const Record *record) {
     const JetStream *first = stream->js->home->all[0]->jetstream;
     const StreamConfig *config =
@@ -74,13 +74,13 @@ static void take_config(Stream *stream, const Record *record) {
     buf_done(&json);
 }
 
-/* Its time is believed when it is possible: what was due by then is due now in any case. */
+/* Trusts the entry's time if that is plausible: what had expired by then has expired by now. */
 static void expire(Stream *stream, const Record *record) {
     if (record->time_ns >= stream->clock_ns && record->time_ns <= clock_wall_ns())
         stream->group.ops->apply(&stream->group, record, 0, NULL, NULL);
 }
 
-static void tell(const Stream *stream, const Record *record, uint64_t first) {
+static void log_loss(const Stream *stream, const Record *record, uint64_t first) {
     LOG_ERR("entry lost by the disk", "stream=%.*s index=%llu type=%d first_seq=%llu messages=%llu",
             SLICE_ARG(stream_name(stream)), (unsigned long long)record->index, (int)record->type,
             (unsigned long long)first, (unsigned long long)(stream->state.last_seq + 1 - first));
@@ -98,7 +98,7 @@ void stream_lost_batch(Stream *stream, const Record *batch, LogPosition place) {
     if (stream->unseen)
         stream_settle_places(stream);
     add_members(stream, batch, place);
-    tell(stream, batch, first);
+    log_loss(stream, batch, first);
 }
 
 void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
@@ -111,7 +111,8 @@ void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
     case RECORD_BATCH:
         add_members(stream, record, place);
         break;
-    case RECORD_COPY: /* of mirrors and restored streams: what follows brings its own sequence */
+    case RECORD_COPY: /* in mirrors and restored streams, the next message brings its own sequence
+                       */
         if (record->flags & SOURCE_OF_SOURCE)
             add_damaged(stream, record, 0);
         break;
@@ -136,5 +137,5 @@ void stream_lost(JournalGroup *group, const Record *record, LogPosition place) {
         counters_on_lost_base(stream);
     stream->lost_index = record->index;
     consumer_set_on_lost(stream->consumers);
-    tell(stream, record, first);
+    log_loss(stream, record, first);
 }

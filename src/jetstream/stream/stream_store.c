@@ -24,7 +24,8 @@ void stream_remember_msg_id(Stream *stream, const PubHeaders *ask, uint64_t seq,
         dup_window_add(&parts->duplicates, ask->msg_id, seq, time_ns);
 }
 
-void stream_take_sequence(Stream *stream, int64_t time_ns) {
+/* The next sequence is taken and not stored. */
+static void stream_take_sequence(Stream *stream, int64_t time_ns) {
     StreamState *state = &stream->state;
     state->last_seq++;
     state->last_time_ns = time_ns;

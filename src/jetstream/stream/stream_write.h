@@ -127,8 +127,6 @@ bool stream_may_flag_rules(const Stream *stream);
 static inline bool stream_record_rolls_up(const Record *record) {
     return record->flags & (record->type == RECORD_COPY ? SOURCE_ROLLS_UP : RECORD_ROLLS_UP);
 }
-/* The next sequence is taken and not stored. */
-void stream_take_sequence(Stream *stream, int64_t time_ns);
 /* A message came in with that id (empty: none). */
 void stream_remember_msg_id(Stream *stream, const PubHeaders *ask, uint64_t seq, int64_t time_ns);
 

@@ -21,6 +21,16 @@ static void set_timer(UpdateLine *line, uint64_t after_ns) {
     timer_set(line->lines->stream->group.home, &line->timer, clock_mono_ns() + after_ns);
 }
 
+/* Answers all that wait. */
+static void update_line_end(UpdateLine *line) {
+    UpdateLines *lines = line->lines;
+    timer_cancel(lines->stream->group.home, &line->timer);
+    (void)map64_remove(&lines->lines, line->key);
+    for (Link *who; (who = list_pop_front(&line->waiting));)
+        lines->answer(lines->stream, who);
+    mem_free(line);
+}
+
 static void on_timer(Timer *timer) {
     update_line_end(CONTAINER_OF(timer, UpdateLine, timer));
 }
@@ -53,15 +63,6 @@ void update_line_next(UpdateLine *line) {
 
 void update_line_on_update(UpdateLine *line) {
     set_timer(line, rest_ns);
-}
-
-void update_line_end(UpdateLine *line) {
-    UpdateLines *lines = line->lines;
-    timer_cancel(lines->stream->group.home, &line->timer);
-    (void)map64_remove(&lines->lines, line->key);
-    for (Link *who; (who = list_pop_front(&line->waiting));)
-        lines->answer(lines->stream, who);
-    mem_free(line);
 }
 
 void update_lines_done(UpdateLines *lines) {

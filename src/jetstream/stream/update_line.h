@@ -34,6 +34,4 @@ void update_line_join(UpdateLine *line, Link *who);
 void update_line_next(UpdateLine *line);
 /* An update is on its way: the turn was used. */
 void update_line_on_update(UpdateLine *line);
-/* Answers all that wait. */
-void update_line_end(UpdateLine *line);
 void update_lines_done(UpdateLines *lines);

@@ -45,7 +45,7 @@ void reader_warn(OptionsReader *reader, const ConfValue *at, const char *format,
     va_end(args);
 }
 
-void reader_refuse(OptionsReader *reader, const ConfValue *at, Slice name) {
+static void reader_refuse(OptionsReader *reader, const ConfValue *at, Slice name) {
     reader_fail(reader, at, "option \"%.*s\" is not supported yet", SLICE_ARG(name));
 }
 
@@ -66,7 +66,8 @@ static const char *block_of(Slice name) {
     return NULL;
 }
 
-void reader_fail_unknown(OptionsReader *reader, const ConfValue *at, DirectiveTable table) {
+/* at has a key that table lacks. */
+static void reader_fail_unknown(OptionsReader *reader, const ConfValue *at, DirectiveTable table) {
     NearName near = near_name_of(at->key);
     Buf hint = {0};
 

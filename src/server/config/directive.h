@@ -74,9 +74,6 @@ void reader_fail(OptionsReader *reader, const ConfValue *at, const char *format,
     __attribute__((format(printf, 3, 4)));
 void reader_warn(OptionsReader *reader, const ConfValue *at, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void reader_refuse(OptionsReader *reader, const ConfValue *at, Slice name);
-/* at has a key that table lacks. */
-void reader_fail_unknown(OptionsReader *reader, const ConfValue *at, DirectiveTable table);
 
 /* odd_texts.c: of all values below parent. */
 void options_note_odd_texts(Options *options, const ConfValue *parent);
@@ -155,15 +152,7 @@ DirectiveHandler read_operator_again, read_trusted_keys, read_resolver, read_pre
 /* Before anything else is read: an operator may name the system account. */
 void reader_operators(OptionsReader *reader);
 
-/* The door that a tls block is for. */
-typedef enum TlsUse {
-    TLS_ACCEPTS,  /* a door: needs a certificate */
-    TLS_CONNECTS, /* to another server */
-    TLS_LINKS,    /* both, and both sides show theirs */
-} TlsUse;
-/* Reads the block and the files that it names. An empty block says nothing. */
-void options_read_tls(OptionsReader *reader, const ConfValue *value, TlsUse use, TlsOptions *out);
-/* The same as handlers, in the order of TlsUse. */
+/* Handlers of a tls block: for a listener, for connecting to another server, and for both. */
 DirectiveHandler read_tls, read_remote_tls, read_link_tls;
 /* Of options_ocsp.c. */
 DirectiveHandler read_ocsp, read_ocsp_peer, read_ocsp_cache;

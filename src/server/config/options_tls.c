@@ -5,6 +5,13 @@
 #include "server/config/directive.h"
 #include "tls/tls_context.h"
 
+/* Which side of a connection a tls block configures. */
+typedef enum TlsUse {
+    TLS_ACCEPTS,  /* a listener: needs a certificate */
+    TLS_CONNECTS, /* to another server */
+    TLS_LINKS,    /* both, with a certificate on each side */
+} TlsUse;
+
 #define FALLBACK_DEFAULT_NS INT64_C(50000000)
 enum { HASH_LEN = 64 };
 enum { OCSP_HANDSHAKE_S = 3 }; /* for a handshake, beside the wait for an OCSP responder */
@@ -296,7 +303,9 @@ static const char *find_mistake(const TlsBlock *block, TlsUse use) {
     return NULL;
 }
 
-void options_read_tls(OptionsReader *reader, const ConfValue *value, TlsUse use, TlsOptions *out) {
+/* Reads the block and the files that it names. An empty block says nothing. */
+static void options_read_tls(OptionsReader *reader, const ConfValue *value, TlsUse use,
+                             TlsOptions *out) {
     TlsBlock block = {0};
     Buf why = {0};
     size_t errors_before = reader->errors->len;

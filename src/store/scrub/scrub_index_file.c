@@ -1,4 +1,4 @@
-/* Index runs: the head, the body by its checksums, then the pieces of places by theirs. */
+/* Scrubs an index file: its head, its body, then each piece of places, all by their checksums. */
 #include "base/mem.h"
 #include "store/scrub/scrub_private.h"
 

@@ -27,7 +27,6 @@ typedef struct BackupReport {
  * ERR_EXISTS: the target holds something else; ERR_VERSION, ERR_IO, ERR_FULL. */
 MUST_CHECK Status backup_run(const char *dir, const char *target, BackupReport *out_report);
 
-enum { BACKUP_WHOLE = 0 };
 typedef struct RestorePoint {
     bool has_time;
     int64_t time_ns;     /* up to the first entry of the log with a later time, without it */
