@@ -17,7 +17,7 @@ typedef struct Entry {
     char key[NKEY_TEXT_LEN + 1];
     AccountJwt *token;              /* NULL: it was removed */
     size_t index;                   /* in the accounts of the options; SIZE_MAX until it is there */
-    size_t refused, refused_before; /* of its imports: the log tells when they become more */
+    size_t refused, refused_before; /* of its imports; only an increase is logged */
     unsigned age;                   /* calls of account_book_age since its token came */
     uint64_t put_number;            /* of the last account_book_put; 0: its file was evicted */
     uint64_t version;
@@ -72,7 +72,7 @@ void account_book_restore(AccountBook *book, AccountBook *copy) {
     account_book_free(copy);
 }
 
-/* ---- what may come in ---- */
+/* ---- checks of a JWT ---- */
 
 static bool is_listed(const TextList *list, Slice text) {
     for (size_t i = 0; i < list->count; i++)
@@ -277,7 +277,7 @@ void account_book_sum(const AccountBook *book, uint8_t out_sum[ACCOUNT_BOOK_SUM_
 
 /* ---- options ---- */
 
-/* Of these 0 is no limit either. */
+/* For these limits 0 means unlimited, like -1. */
 static int64_t unless_zero(int64_t limit) {
     return limit == 0 ? -1 : limit;
 }
@@ -308,7 +308,7 @@ static void fill_jetstream(AccountOptions *account, const AccountJwt *token) {
         account->tiers[i] = jetstream_of(&claims->tiers[i], dedup);
 }
 
-/* They stay the token's: the options hold it by their trust. */
+/* The mappings borrow from the token, which the options keep alive through their trust. */
 static void fill_mappings(MappingList *list, const AccountClaims *claims) {
     list->len = 0;
     for (size_t i = 0; i < claims->mapping_count; i++) {
@@ -317,7 +317,7 @@ static void fill_mappings(MappingList *list, const AccountClaims *claims) {
     }
 }
 
-/* True when JetStream may do something else than before. */
+/* True: the account's JetStream settings have changed. */
 static bool fill_account(AccountOptions *account, const AccountJwt *token, size_t index) {
     const AccountClaims *claims = &token->claims;
     const AccountOptions before = *account;
@@ -337,7 +337,7 @@ static bool fill_account(AccountOptions *account, const AccountJwt *token, size_
     return !options_keep_account_jetstream(&before, account);
 }
 
-/* Of an account that was removed: these lay in its token. */
+/* Clears what a removed account borrowed from its token. */
 static void empty_account(AccountOptions *account) {
     vec_clear(&account->mappings);
     account->trace_dest = (Slice){0};
@@ -365,7 +365,8 @@ int64_t account_book_due_s(const AccountBook *book) {
     return book->due_s;
 }
 
-/* Where its name already stands: the system account, those of an earlier configuration. */
+/* The account's index if the options have its name already: the system account, or one of an
+ * earlier configuration. Else the next free one. */
 static size_t find_index(const Options *options, size_t earlier, Slice key, bool *out_is_new) {
     size_t index = 0;
     while (index < earlier && !slice_equal(options->accounts.at[index].name, key))
@@ -390,7 +391,8 @@ bool account_book_apply(AccountBook *book, Options *options) {
 
     if (!operator_is_set(operators))
         return false;
-    options->accounts.at[ACCOUNT_GLOBAL].has_jetstream = false; /* nobody can be in it */
+    options->accounts.at[ACCOUNT_GLOBAL].has_jetstream =
+        false; /* with operators, no client is in it */
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
         Entry *entry = value;
         bool is_new = false;
@@ -411,8 +413,9 @@ bool account_book_apply(AccountBook *book, Options *options) {
     AccountJwt **tokens = mem_zalloc((options->accounts.len + 1) * sizeof *tokens);
     for (size_t i = 0; map_next(&book->by_key, &i, &key, &value);) {
         const Entry *entry = value;
-        tokens[entry->index] =
-            account_book_is_pinned_out(operators, key) ? NULL : entry->token; /* by a reload */
+        tokens[entry->index] = account_book_is_pinned_out(operators, key)
+                                   ? NULL
+                                   : entry->token; /* a reload may have pinned it out */
     }
     AccountJwt *stand_in = NULL;
     if (account_book_awaits_system(book, options))

@@ -1,7 +1,6 @@
-/* A large payload on its way to the journal: is it known? The fingerprint says what may be like it,
- * and then the bytes are compared. When the other blob has to be read first, or is on its way
- * itself, the draft waits here. It reserves its slot in the journal, so that all keep their order.
- */
+/* Deduplicates a large payload before it goes to the journal. Its fingerprint names the candidate
+ * blobs, whose bytes are then compared. When a candidate must be read first, or is still in flight,
+ * the draft waits here. It reserves its slot in the journal, so that entries keep their order. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -12,7 +11,8 @@
 enum {
     /* Compared in one turn, of the drafts that waited. */
     WAITED_BYTES_PER_TURN = 2 * 1024 * 1024,
-    /* What was read may be gone again when it is looked at; then the payload is written anew. */
+    /* The cache may evict a blob before it is compared; after so many reads the payload is written
+       anew. */
     FETCH_TRIES_MAX = 2,
 };
 
@@ -79,7 +79,7 @@ static void fetch(Stream *stream, Blob *blob, const BlobPart *part) {
 
 /* ---- the comparison ---- */
 
-/* ERR_NOT_FOUND: its bytes are others, or are not to be had; ERR_AGAIN: they are being read. */
+/* ERR_NOT_FOUND: the blob differs, or cannot be read. ERR_AGAIN: it is being read. */
 static Status compare(Stream *stream, Blob *blob, Slice payload) {
     StreamBlobs *blobs = stream->blobs;
     Slice bytes;
@@ -89,7 +89,7 @@ static Status compare(Stream *stream, Blob *blob, Slice payload) {
     while ((status = blob_read(stream, blob, &bytes, &owner, &part)) == ERR_AGAIN &&
            blobs->fetch_tries < FETCH_TRIES_MAX) {
         fetch(stream, blob, &part);
-        if (blobs->fetch) /* it may be back already */
+        if (blobs->fetch) /* else the read has completed already */
             return ERR_AGAIN;
     }
     if (status != OK)
@@ -99,8 +99,8 @@ static Status compare(Stream *stream, Blob *blob, Slice payload) {
     return is_equal ? OK : ERR_NOT_FOUND;
 }
 
-/* OK: *out_blob, a reference, has that content. ERR_NOT_FOUND: none has. ERR_AGAIN: it cannot be
- * told yet. */
+/* OK: *out_blob, a reference, has that content. ERR_NOT_FOUND: no blob has. ERR_AGAIN: a candidate
+ * is being read. */
 static Status find_equal(Stream *stream, const uint8_t *hash, Slice payload, Blob **out_blob) {
     BlobTable *table = table_of(stream);
     Blob *candidates[BLOB_CANDIDATES_MAX];
@@ -122,7 +122,7 @@ static Status find_equal(Stream *stream, const uint8_t *hash, Slice payload, Blo
 
 /* ---- the entries ---- */
 
-/* Behind a copy's prefix. */
+/* The payload, without the prefix that a RECORD_COPY has. */
 static Slice content_of(const Record *draft) {
     return draft->type == RECORD_COPY ? slice_from_at(draft->payload, COPY_PREFIX_BYTES)
                                       : draft->payload;
@@ -139,7 +139,7 @@ static void append_blob(Stream *stream, const Record *draft, const Blob *blob) {
                               &(ProposalContext){.kind = PROPOSED_BLOB}, false);
 }
 
-/* Consumers that wait for the message shall not have to read what is here now. */
+/* Keeps the message in memory, so that the consumers that wait for it need not read its blob. */
 static void keep(Stream *stream, uint64_t index, const Record *draft) {
     const Slice parts[] = {draft->subject, draft->headers, content_of(draft)};
     Shared *kept = shared_new(draft->subject.len + draft->headers.len + parts[2].len);
@@ -172,7 +172,7 @@ static void append_message(Stream *stream, const Record *draft, const ProposalCo
         keep(stream, before + 1, draft);
 }
 
-/* False: it cannot be told yet whether the content is known. */
+/* False: the draft must wait for a candidate. */
 static bool put(Stream *stream, const Record *draft, const ProposalContext *context) {
     StreamBlobs *blobs = stream->blobs;
     BlobTable *table = table_of(stream);

@@ -30,7 +30,7 @@ void log_scan_done(LogScan *scan) {
     *scan = (LogScan){.index = SIZE_MAX};
 }
 
-/* index does not change: others look at it meanwhile. */
+/* Leaves scan->index alone: recovery reads it while this runs on another thread. */
 static Status read_blocks(LogScan *scan) {
     const Segment *segment = &scan->log->segments.at[scan->index];
     buf_clear(&scan->text);
@@ -54,7 +54,7 @@ static void read_ahead(void *cookie) {
 
 void log_scan_begin(LogScan *scan, size_t index) {
     ASSERT(!scan->log->is_super_lost);
-    thread_join(scan->thread); /* what it reads is not wanted any more */
+    thread_join(scan->thread); /* an earlier read ahead that recovery did not use */
     scan->thread = NULL;
     scan->index = index;
     if (thread_start("recovery-read", read_ahead, scan, &scan->thread) != OK)
@@ -76,10 +76,9 @@ static Status read_segment(LogScan *scan, const Segment *segment) {
     Status status = disk_open(path, DISK_READ, &file);
     if (status != OK)
         return status;
-    /* What only the system's memory holds, as of a process that was killed before its sync, must
-     * not be taken for what is on the disk. */
+    /* After a kill the page cache may hold unsynced bytes, which must not pass for the disk's. */
     if (disk_sync(file) != OK || scan->log->options.sync_interval_ns)
-        disk_forget(file); /* the last sync of the life before may have failed */
+        disk_forget(file); /* the previous run's last sync may have failed */
     for (uint64_t at = 0; at < segment->bytes && status == OK; at += PIECE) {
         uint64_t len = segment->bytes - at < PIECE ? segment->bytes - at : PIECE;
         status = disk_read(file, scan->bytes + at, len, at);
@@ -95,7 +94,7 @@ static Status read_segment(LogScan *scan, const Segment *segment) {
         }
     }
     disk_close(file);
-    /* What was refused behind a seal is nobody's. */
+    /* Blocks behind a seal were refused, and do not count. */
     uint64_t sealed_at = super_sealed_at(&scan->log->super, segment->number);
     if (status == OK)
         scan->len = segment->bytes < sealed_at ? segment->bytes : sealed_at;
@@ -154,9 +153,8 @@ static bool find_next(LogScan *scan, const Segment *segment, uint64_t at, const 
     return false;
 }
 
-/* The seals went with SUPER: the first block of a later segment tells which numbers were given
- * anew.
- */
+/* Restores a seal that was lost with SUPER: blocks whose numbers a later segment uses again were
+ * refused. */
 static void drop_refused(LogScan *scan, const Segment *segment) {
     uint64_t number = log_number_after(scan->log, segment), sealed_at = UINT64_MAX;
     while (number && scan->found.len && scan->found.at[scan->found.len - 1].head.number >= number)

@@ -38,15 +38,15 @@ static Status look_for(const char *path) {
     return status;
 }
 
-/* ERR_NOT_FOUND also when the segment was recycled during the read: the bytes may then be those of
- * its next life. */
+/* ERR_NOT_FOUND also when the store recycled the segment during the read, as the bytes may be those
+ * of its next use. */
 static Status read_segment(StoreScan *scan, uint64_t number) {
     CLEANUP(path_free) char *path = store_scan_path(scan, number);
     Status status = store_scan_read(scan, number);
     return status == OK ? look_for(path) : status;
 }
 
-/* Replaces; by a temporary file. */
+/* Replaces the target's file atomically. */
 static Status copy_small(Backup *backup, const char *name) {
     CLEANUP(path_free) char *from = path_join(backup->scan.dir, name);
     CLEANUP(path_free) char *to = path_join(backup->target, name);
@@ -87,8 +87,8 @@ static Status copy_index_files(Backup *backup) {
     return status == OK ? OK : fail(backup, status, "index file not copied");
 }
 
-/* How many blocks before head have left no trace. The store gives up whole segments, so one that
- * does not follow the previous block's tells only whether it begins with a block. */
+/* How many blocks are missing before head. The store recycles whole segments, so after a gap in the
+ * segments only a missing first block shows. */
 static uint64_t count_missing(const BlockHead *previous, const BlockHead *head) {
     if (previous->number == 0 || head->segment > previous->segment + 1)
         return head->offset > 0;
@@ -125,8 +125,9 @@ static uint64_t end_of_blocks(Backup *backup, bool is_last) {
     return at;
 }
 
-/* The target's file is the beginning of ours: its last block is the same. */
-static uint64_t shared_bytes_of(const Backup *backup, DiskFile *to, uint64_t end) {
+/* The size of the target's file if it is a prefix of the store's, judged by its last block; else 0.
+ */
+static uint64_t common_prefix_bytes(const Backup *backup, DiskFile *to, uint64_t end) {
     char tail[BLOCK_HEAD_BYTES];
     uint64_t size = 0;
     if (disk_size(to, &size) != OK || size < BLOCK_ALIGN || size > end || size % BLOCK_ALIGN ||
@@ -153,7 +154,7 @@ static Status write_segment(Backup *backup, const char *path, uint64_t end) {
     Status status = disk_open(path, DISK_READ | DISK_WRITE | DISK_CREATE, &to);
     if (status != OK)
         return status;
-    uint64_t from = shared_bytes_of(backup, to, end);
+    uint64_t from = common_prefix_bytes(backup, to, end);
     status = disk_size(to, &size);
     if (status == OK && from == 0 && size)
         status = backup_recall_blocks(&backup->scan, backup->target, &end);
@@ -168,7 +169,7 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
     Status status = read_segment(&backup->scan, number);
     if (status == ERR_NOT_FOUND)
-        return OK; /* given up meanwhile: nothing needs it, or it is done again */
+        return OK; /* recycled meanwhile: is_consistent notices if it was needed */
     if (status != OK)
         return fail(backup, status, "log not read");
     backup_recall_pages(&backup->scan, path);
@@ -195,8 +196,8 @@ static Status copy_log(Backup *backup) {
     return OK;
 }
 
-/* Whether the newest checkpoint copied is still one of the store's: what it needs was there all the
- * time. */
+/* Whether the store still has the newest checkpoint that was copied. Then it has kept that
+ * checkpoint's segments all the time. */
 static bool is_consistent(Backup *backup) {
     if (store_scan_list(&backup->scan) != OK)
         return false;
@@ -319,7 +320,7 @@ static Status check_history(Backup *backup) {
                 "the target has entries that the store has lost: back up to a new directory");
 }
 
-/* A backup of this store, or nothing. */
+/* The target must be empty, or a backup of this store. */
 static Status check_target(Backup *backup) {
     CLEANUP(path_free) char *mark = path_join(backup->target, "BACKUP");
     CLEANUP(path_free) char *begun = path_join(backup->target, "BACKUP.lock");
