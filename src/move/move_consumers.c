@@ -60,24 +60,63 @@ bool consumers_pause(const Move *move) {
     return true;
 }
 
+/* The consumer of the new side goes on at seq. Returns how many messages it then has before it; -1:
+ * the reset failed. */
+static json_int_t reset(const Move *move, const json_t *info, json_int_t seq) {
+    json_int_t least = number_of(json_object_get(info, "config"), "opt_start_seq");
+    json_auto_t *answer =
+        side_call(move->to, json_pack("{sIsb}", "seq", seq < least ? least : seq, "hw_force", true),
+                  "CONSUMER.RESET.%s.%s", move->name, text_of(info, "name"));
+    return answer ? number_of(answer, "num_pending") : -1;
+}
+
+static json_int_t stream_seq_of(const json_t *info, const char *position) {
+    return number_of(json_object_get(info, position), "stream_seq");
+}
+
+/* A replicated consumer of nats-server has the ack floor 0 until its first message is acknowledged,
+ * wherever it began. A reset would make a last_per_subject consumer skip messages. */
+static bool hides_its_start(const json_t *info) {
+    const char *policy = text_of(json_object_get(info, "config"), "deliver_policy");
+    return number_of(info, "num_ack_pending") > 0 && stream_seq_of(info, "ack_floor") == 0 &&
+           strcmp(policy, "all") != 0 && strcmp(policy, "last_per_subject") != 0;
+}
+
+/* Goes back from the last delivered message by as many of the consumer's messages as it can have
+ * delivered. Only the server knows which messages those are, so a bisection asks it. */
+static bool find_start(const Move *move, const json_t *info) {
+    json_int_t delivered = number_of(json_object_get(info, "delivered"), "consumer_seq") -
+                           number_of(info, "num_redelivered");
+    json_int_t early = 1, late = stream_seq_of(info, "delivered") + 1;
+    json_int_t undelivered = reset(move, info, late);
+
+    while (undelivered >= 0 && late - early > 1) {
+        json_int_t middle = early + (late - early) / 2, pending = reset(move, info, middle);
+        if (pending < 0)
+            return false;
+        if (pending - undelivered >= delivered)
+            early = middle;
+        else
+            late = middle;
+    }
+    return undelivered >= 0 && reset(move, info, early) >= 0;
+}
+
 /* The config stays as it is, since clients compare it with theirs; a reset sets the position. */
 static bool copy_one(const Move *move, const json_t *info) {
-    const char *name = text_of(info, "name");
     const char *done = number_of(info, "num_ack_pending") > 0 ? "ack_floor" : "delivered";
-    json_int_t next = number_of(json_object_get(info, done), "stream_seq") + 1;
     json_t *config = json_deep_copy(json_object_get(info, "config"));
 
-    if (next < number_of(config, "opt_start_seq"))
-        next = number_of(config, "opt_start_seq");
     if (!json_is_true(json_object_get(info, "paused")))
         json_object_set_new(config, "pause_until", json_string(PAUSE_UNTIL));
     if (move->options->replicas)
         json_object_del(config, "num_replicas");
-    return succeeded(side_call(move->to,
-                               json_pack("{ssso}", "stream_name", move->name, "config", config),
-                               "CONSUMER.CREATE.%s.%s", move->name, name)) &&
-           succeeded(side_call(move->to, json_pack("{sIsb}", "seq", next, "hw_force", true),
-                               "CONSUMER.RESET.%s.%s", move->name, name));
+    if (!succeeded(side_call(move->to,
+                             json_pack("{ssso}", "stream_name", move->name, "config", config),
+                             "CONSUMER.CREATE.%s.%s", move->name, text_of(info, "name"))))
+        return false;
+    return hides_its_start(info) ? find_start(move, info)
+                                 : reset(move, info, stream_seq_of(info, done) + 1) >= 0;
 }
 
 /* A reset makes a last_per_subject consumer skip all but the last message of each subject again. */
@@ -115,6 +154,23 @@ bool consumers_check(const Move *move) {
                 move->from,
                 "consumer %s feeds a mirror or source, which must be removed for the move",
                 text_of(info, "name"));
+    }
+    return infos != NULL;
+}
+
+bool consumers_find_starts(const Move *move) {
+    json_auto_t *infos = infos_of(move, move->from);
+
+    for (size_t i = 0; i < json_array_size(infos); i++) {
+        const json_t *info = json_array_get(infos, i);
+        if (!is_durable(info) || !hides_its_start(info))
+            continue;
+        json_auto_t *restored =
+            side_call(move->to, NULL, "CONSUMER.INFO.%s.%s", move->name, text_of(info, "name"));
+        if (!restored && move->to->code != CODE_NO_CONSUMER)
+            return false;
+        if (restored && stream_seq_of(restored, "delivered") == 0 && !find_start(move, info))
+            return false;
     }
     return infos != NULL;
 }

@@ -81,6 +81,10 @@ static bool make_configs(Move *move, const json_t *from) {
     if (move->options->replicas)
         json_object_set_new(move->target, "num_replicas", json_integer(move->options->replicas));
     move->staged = fenced(move, move->target, UNFINISHED_KEY, text_of(from, "created"));
+    json_int_t limit = number_of(move->staged, "max_consumers");
+    json_int_t consumers = state_of(from, "consumer_count");
+    if (limit > 0 && limit < consumers) /* an update has lowered it */
+        json_object_set_new(move->staged, "max_consumers", json_integer(consumers));
     return true;
 }
 
@@ -138,7 +142,8 @@ static bool copy_fenced(const Move *move, bool is_mirrored) {
         return consumers_copy(move);
     if (is_mirrored)
         (void)printf("%s: %s; it goes as a snapshot\n", move->name, buf_text(move->to->error));
-    return discard(move) && copy_snapshot(move) && consumers_check(move) && await_replicas(move);
+    return discard(move) && copy_snapshot(move) && consumers_check(move) && await_replicas(move) &&
+           consumers_find_starts(move);
 }
 
 /* Keeps the error that led to it, and adds how it went. Returns false. */

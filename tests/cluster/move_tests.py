@@ -58,9 +58,9 @@ def pull(wire, stream, name="C"):
     return int(message.data)
 
 
-def until_pulls_arrive(wire, stream):
+def until_pulls_arrive(wire, stream, name="C"):
     """nats-server confirms a consumer before all servers know where its pulls go."""
-    subject = f"$JS.API.CONSUMER.MSG.NEXT.{stream}.C"
+    subject = f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}"
     until(lambda: (answer := wire.request(subject, "{", timeout=1)) and " 400 " in answer.headers)
 
 
@@ -96,13 +96,46 @@ def two_servers(context):
             yield old, new, Wire(old.port), Wire(new.port)
 
 
-@test(only_ours=True)
-def a_cluster_is_moved_while_its_clients_publish(context):
+def old_cluster(context):
+    """Not started; and the block of a leafnode of it."""
     old = Cluster(genuine(context), jetstream=True, conf=ACCOUNTS, domain="old", name="OLD")
-    held = [hold_port() for _ in old]
-    for member, port in zip(old, held, strict=True):
+    for member in old:
+        member.held.append(port := hold_port())
         hub, leaf = leafnodes(port.getsockname()[1])
         member.routes, member.more = [other.route for other in old], member.more + hub
+    return old, leaf
+
+
+@test(only_ours=True)
+def consumers_of_a_cluster_without_an_ack_go_on_where_they_began(context):
+    old, leaf = old_cluster(context)
+    with old, Server(context.binary, ACCOUNTS + leaf, jetstream="domain: new\n") as new:
+        old.until_healthy()
+        until_reached(new)
+        there, here = old["n1"].wire(), Wire(new.port)
+        for stream, storage in (("MIRRORED", "memory"), ("RESTORED", "file")):
+            config = {"subjects": [f"{stream}.*"], "num_replicas": 3, "storage": storage}
+            make(there, stream, **config)
+            for at in range(30):
+                if at == 20:
+                    make_consumer(there, stream, "LAST", deliver_policy="last", ack_wait=3600 * 10**9)
+                    make_consumer(there, stream, deliver_policy="new", filter_subject=f"{stream}.1", ack_wait=3600 * 10**9)
+                store(there, f"{stream}.{at % 2}", str(at))
+            for name in ("C", "LAST"):
+                until_pulls_arrive(there, stream, name)
+                there.pub(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}", "3", there.new_inbox())
+                ask(there, f"CONSUMER.INFO.{stream}.{name}", wanted=lambda info: info.get("num_ack_pending") == 3)
+            ask(there, f"STREAM.UPDATE.{stream}", {"name": stream, "max_consumers": 1, **config})
+        said = move(context, old["n1"], new, "--all", "--replicas", "1")
+        assert "by mirror" in said and "by snapshot" in said, said
+        for stream in ("MIRRORED", "RESTORED"):
+            assert (pull(here, stream), pull(here, stream, "LAST")) == (21, 19), stream
+            assert ask(here, f"STREAM.INFO.{stream}")["config"]["max_consumers"] == 1
+
+
+@test(only_ours=True)
+def a_cluster_is_moved_while_its_clients_publish(context):
+    old, leaf = old_cluster(context)
     is_over = threading.Event()
 
     def publish(subject):
