@@ -195,3 +195,29 @@ def a_stream_of_three_replicas_is_restored_with_one_on_a_single_server(context):
         answer = archive.restore(wire, "S", whole, config, response["state"])
         assert (answer["config"]["num_replicas"], answer["state"]["messages"]) == (1, 1), answer
         until(lambda: "replica" in server.log_text(), server.log_text)
+
+
+@test()
+def a_restore_is_refused_for_too_many_consumers_and_for_a_cycle(context):
+    limited = "accounts { A { jetstream: {max_consumers: 2}, users: [{user: a, password: a}] }\n"
+    limited += "B { jetstream: enabled, users: [{user: b, password: b}] } }\nno_auth_user: b\n"
+    for binary in (genuine(), context.binary):
+        with Server(binary, limited) as server, Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", CONFIG)
+            for name in "ABC":
+                config = {"durable_name": name, "deliver_subject": f"to.{name}"}
+                wire.api(f"CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": config})
+            response, whole, _ = archive.snapshot(wire, "S")
+            wire.api("STREAM.DELETE.S")
+
+            def why(to, whole=whole, response=response, **changes):
+                answer = archive.restore(to, "S", whole, response["config"] | changes)
+                until(lambda: "error" in to.api("STREAM.DELETE.S"))
+                return answer.get("error", {}).get("description", "")
+
+            assert "maximum consumers limit reached" in why(wire, max_consumers=2)
+            assert why(wire, max_consumers=3) == ""
+            cycle = 'failed to add consumer "B": consumer deliver subject forms a cycle (10081)'
+            assert why(wire, subjects=["s.>", "to.B"]) == f"restore failed: {cycle}"
+            with Wire(server.port, {"user": "a", "pass": "a"}) as other:
+                assert "maximum consumers limit reached" in why(other)

@@ -70,6 +70,16 @@ def messages_with_wildcards_or_over_a_lowered_size_limit_are_taken_over(context)
 
 
 @test()
+def a_takeover_has_the_consumers_that_the_genuine_server_would_start_with(context):
+    def prepare(wire):
+        config = stream(wire, "S", subjects=["s"])["config"]
+        consumer(wire, "S", "A"), consumer(wire, "S", "B"), consumer(wire, "S", "CYCLE", deliver_subject="out")
+        created(wire.api("STREAM.UPDATE.S", config | {"subjects": ["s", "out"], "max_consumers": 1}))
+
+    assert after_takeover(context, prepare, lambda wire: wire.api("CONSUMER.NAMES.S")["consumers"], False) == ["A", "B"]
+
+
+@test()
 def a_message_that_reached_max_deliver_stays_after_a_takeover(context):
     assert after_takeover(context, give_up, is_given_up_kept, False)
 

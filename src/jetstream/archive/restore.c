@@ -146,6 +146,10 @@ static void finish(Restore *restore) {
     }
     if (restore->refused)
         restore_fail(restore, LIT("write error on the log"));
+    /* An update may have lowered the limit. nats-server starts with such a stream, so a takeover
+     * takes it. */
+    if (!restore->local && consumer_set_exceeds_limit(restore->stream->consumers))
+        restore_fail(restore, api_error(JSMaximumConsumersLimitErr).text);
     restore->end_call = NULL;
     if (restore->is_failed)
         answer_failure(restore, call);

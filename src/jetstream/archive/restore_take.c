@@ -276,6 +276,24 @@ static ApiError check_consumer(Restore *restore, ConsumerConfig *config, Slice n
     return error;
 }
 
+/* An update may have given the stream the deliver subject of a consumer. nats-server then refuses a
+ * restore, but starts without that consumer: so does a takeover. */
+static void refuse_consumer(Restore *restore, Slice name, ApiError error) {
+    if (restore->local && error.code == JSConsumerDeliverCycleErr) {
+        LOG_WARNING("consumer is not taken over", "account=%.*s stream=%.*s consumer=%.*s why=%.*s",
+                    SLICE_ARG(account_name(restore->account)),
+                    SLICE_ARG(stream_name(restore->stream)), SLICE_ARG(name),
+                    SLICE_ARG(error.text));
+        return;
+    }
+    Buf why = {0};
+    buf_append_lit(&why, "failed to add consumer ");
+    json_write_string(&why, name);
+    buf_printf(&why, ": %.*s (%u)", SLICE_ARG(error.text), (unsigned)error.code);
+    restore_fail(restore, buf_slice(&why));
+    buf_done(&why);
+}
+
 /* False: the restore has failed. */
 static bool take_name(Restore *restore, Slice name) {
     if (map_get(&restore->names, name)) {
@@ -302,7 +320,7 @@ static void take_consumer(Restore *restore, const ArchiveItem *item) {
     }
     ApiError error = check_consumer(restore, config, item->name);
     if (api_failed(error)) {
-        restore_fail(restore, error.text);
+        refuse_consumer(restore, item->name, error);
         consumer_config_free(config);
         return;
     }

@@ -137,6 +137,18 @@ static int64_t consumers_left(const ConsumerSet *set, const ConsumerConfig *conf
     return own - all < account - in_tier ? own - all : account - in_tier;
 }
 
+bool consumer_set_exceeds_limit(const ConsumerSet *set) {
+    unsigned checked_tiers = 0;
+    for (size_t i = 0; i < set->all.len; i++) {
+        const ConsumerConfig config = consumer_whole_config(set->all.at[i]);
+        unsigned tier = 1u << consumer_tier(set->all.at[i]);
+        if (!(checked_tiers & tier) && consumers_left(set, &config) < 0)
+            return true;
+        checked_tiers |= tier;
+    }
+    return false;
+}
+
 static ApiError check_new(ConsumerSet *set, const ConsumerDraft *draft) {
     const StreamConfig *stream = set->stream->config;
     if (draft->action == CONSUMER_UPDATE)

@@ -13,6 +13,8 @@ ConsumerSet *consumer_set_new(Stream *stream);
 /* Frees all consumers, without effects but for those that consumer_set_stop has left. */
 void consumer_set_free(ConsumerSet *set);
 size_t consumer_set_count(const ConsumerSet *set);
+/* The set has more consumers than the stream or the account allows. O(consumers). */
+bool consumer_set_exceeds_limit(const ConsumerSet *set);
 /* Not counting direct (internal) ones. */
 size_t consumer_set_visible_count(const ConsumerSet *set);
 Consumer *consumer_set_find(const ConsumerSet *set, Slice name);
