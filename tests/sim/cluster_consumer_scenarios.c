@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "cluster_stage.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/stream/roster.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_repair.h"
 
@@ -100,6 +101,38 @@ static void push_consumer_is_created_during_a_start(void) {
     fault_isolate(a);
     restart(a, END_KILL);
     must(put_consumer("D", EXPLICIT ",\"deliver_subject\":\"push.0.0\""), "a consumer");
+    cluster_finish();
+}
+
+/* A fails at any moment while its memory stream becomes the first of three replicas. */
+static void memory_stream_keeps_consumers_while_it_is_scaled(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    book = client_new_book(BOOK_LOG, 1);
+    book->storage = "\"storage\":\"memory\"";
+    must(client_create(0, book), "a create");
+    a = watch_leader_of(book);
+    must(put_consumer("D", EXPLICIT), "a consumer");
+    if (pick(2))
+        checkpoint(a);
+    must(put_consumer("GONE", EXPLICIT), "a consumer");
+    (void)client_scale(a, book, 3);
+    world_run(pick(10));
+    const Request *late = put_consumer("LATE", EXPLICIT);
+    must(client_ask(a, book, "$JS.API.CONSUMER.DELETE.S0.GONE", ""), "a delete");
+    must(late, "a consumer");
+    world_run(pick(2) * pick(FAILOVER_MS));
+    bool is_saved = !roster_exists(server_stream(a, book->name));
+    server_end(a, pick(2) ? END_KILL : END_POWER_CUT);
+    if (!is_saved) /* it has its consumers back at a later index */
+        watch_forget();
+    server_start(a);
+    world_run(ELECTIONS_MS);
+    watch_until_settled(SETTLE_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (server_stream(n, book->name) &&
+            (!consumer_on(n, "D") || !consumer_on(n, "LATE") || consumer_on(n, "GONE")))
+            seed_fail("n%u has other consumers than before", n);
     cluster_finish();
 }
 
@@ -481,6 +514,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(acks_of_all_have_other_numbers),
     SCENARIO(leader_is_paused_in_a_step_down),
     SCENARIO(push_consumer_is_created_during_a_start),
+    SCENARIO(memory_stream_keeps_consumers_while_it_is_scaled),
     SCENARIO(consumer_update_is_taken_back),
     SCENARIO(creates_and_deletes_are_pipelined),
     SCENARIO(two_consumers_ask_for_one_subject_of_a_queue),

@@ -119,6 +119,28 @@ def make_clock(binary, folder, steps, look):
     return make(binary, folder, [with_a_step_back(step) for step in steps], look, cluster=cluster)
 
 
+def make_roster(binary, folder, steps, look):
+    """As make. A memory stream gets consumers in each step, and some of them change."""
+
+    def put(wire, name, **config):
+        body = {"stream_name": "MEM", "config": {"durable_name": name, **config}}
+        replicated.call(wire, f"CONSUMER.CREATE.MEM.{name}", body)
+
+    def with_consumers(step, prefix):
+        def run(wire):
+            step(wire)
+            create(wire, "MEM", ["mem.>"], 1, storage="memory")
+            for name in ("plain", "changed", "deleted"):
+                put(wire, prefix + name)
+            replicated.call(wire, f"CONSUMER.PAUSE.MEM.{prefix}changed", {"pause_until": "2200-01-01T00:00:00Z"})
+            put(wire, prefix + "changed", description="updated")
+            replicated.call(wire, f"CONSUMER.DELETE.MEM.{prefix}deleted")
+
+        return run
+
+    return make(binary, folder, [with_consumers(steps[0], "saved-"), with_consumers(steps[1], "logged-")], look)
+
+
 def make_filling(binary, folder, steps, look):
     """As make. n3 misses the second step, gets the catalog in parts, and is killed during a fill."""
     tiny = "checkpoint_bytes: 64KB, segment_bytes: 64KB"

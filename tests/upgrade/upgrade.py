@@ -12,7 +12,8 @@ logged-killed (a consumer came into the log when its stream got interest retenti
 sourced-killed (more than 1,024 positions of sources, in the checkpoint and in the log behind it),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
 cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies),
-cluster-clock (as killed; all clocks were ahead, before the checkpoints and behind them).
+cluster-clock (as killed; all clocks were ahead, before the checkpoints and behind them),
+cluster-roster (as killed; consumers of an empty memory stream, in the checkpoint and in the log behind it).
 Payloads are below the size from which they are stored as chunks."""
 import argparse, base64, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
 
@@ -313,7 +314,7 @@ def make_cluster(binary, name):
     with tempfile.TemporaryDirectory() as folder:
         os.mkdir(f"{folder}/store")
         steps = (lambda wire: cluster_store.fill(wire, ask, consumer, pull)), go_on
-        kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock}
+        kinds = {"filling": cluster_store.make_filling, "changed": cluster_store.make_changed, "clock": cluster_store.make_clock, "roster": cluster_store.make_roster}
         make_stores = kinds.get(name.rsplit("-", 1)[1], cluster_store.make)
         pack(name, folder, make_stores(binary, f"{folder}/store", steps, look))
 

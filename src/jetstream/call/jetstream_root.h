@@ -55,6 +55,7 @@ struct JetStream {
     JournalStore *store;
     Map directory;             /* key -> StreamRef */
     Map64 streams;             /* group -> Stream, those at home here */
+    Map64 rosters;             /* the same group -> Roster (stream/roster.h) */
     Catalog *catalog;          /* on worker 0 */
     AtomicCount leads_catalog; /* of worker 0, for all to read: this server is the meta leader */
     AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */

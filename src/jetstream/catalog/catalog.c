@@ -529,6 +529,7 @@ void catalog_start(Catalog *catalog) {
         catalog_forget_memory_streams(catalog);
         catalog_forget_hidden(catalog);
     }
+    catalog_forget_rosters(catalog);
     make_hidden_streams(catalog);
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
         start_stream(catalog, value);

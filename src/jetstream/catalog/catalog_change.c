@@ -7,14 +7,17 @@
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/catalog/tiers.h"
+#include "jetstream/stream/roster.h"
 #include "proto/timefmt.h"
 
 /* STREAM.CREATE, UPDATE and DELETE: checked against the applied state, proposed, decided in apply.
  */
 
 /* No number is given to two streams, and the store uses the highest one itself. After this one, a
- * create or restore gets 10023. */
-#define GROUP_MAX (UINT32_MAX - 1)
+ * create or restore gets 10023. In a cluster the upper half is for rosters. */
+static uint32_t group_max(const Catalog *catalog) {
+    return (catalog->members ? UINT32_MAX & ~ROSTER_GROUP_BIT : UINT32_MAX) - 1;
+}
 
 static Catalog *catalog_of(const ApiCall *call) {
     ASSERT_HOME(call);
@@ -93,7 +96,7 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
 
     if (api_failed(error))
         return error;
-    if (!old && call->js->catalog->group_last >= GROUP_MAX)
+    if (!old && call->js->catalog->group_last >= group_max(call->js->catalog))
         return api_error(JSInsufficientResourcesErr);
     if (is_counted || more > 0)
         account = sum_taken(call->js->catalog, call->account, config->storage);

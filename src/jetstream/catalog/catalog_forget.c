@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/stream/roster.h"
 
 typedef struct OwedDelete {
     uint32_t group;
@@ -33,6 +34,36 @@ void catalog_forget_memory_streams(Catalog *catalog) {
         catalog_erase(catalog, asset);
         asset_free(asset);
     }
+}
+
+/* A stream that became the first replica here needs its roster until a checkpoint has it. */
+static bool needs_roster(const Catalog *catalog, uint32_t group) {
+    const Asset *asset = map64_get(&catalog->by_group, group);
+
+    if (!asset)
+        asset = map64_get(&catalog->hidden, group);
+    if (!asset || !catalog_is_here(catalog, asset))
+        return false;
+    const Stream *stream = catalog_stream_of(catalog, group);
+    return !stream ||
+           (replica_life(catalog_own_replica(catalog, asset)) == 1 && !stream->group.index_loaded);
+}
+
+void catalog_forget_rosters(const Catalog *catalog) {
+    const Worker *first = catalog->js->home;
+    VEC(uint32_t) unneeded = {0};
+    uint64_t group;
+    void *roster;
+
+    for (unsigned i = 0; i < first->count; i++) {
+        JetStream *js = first->all[i]->jetstream;
+        for (size_t at = 0; map64_next(&js->rosters, &at, &group, &roster);)
+            if (!needs_roster(catalog, (uint32_t)group))
+                vec_push(&unneeded, (uint32_t)group);
+        while (unneeded.len)
+            roster_drop(js, vec_pop(&unneeded));
+    }
+    vec_done(&unneeded);
 }
 
 void catalog_owe_delete(Catalog *catalog, const Record *refused) {

@@ -164,6 +164,8 @@ MUST_CHECK Status catalog_take(JournalGroup *group, Slice state);
 
 /* catalog_forget.c. At the start of a server that is alone: deletes its memory streams. */
 void catalog_forget_memory_streams(Catalog *catalog);
+/* At any start: drops the rosters that recovery has found and that no stream needs. */
+void catalog_forget_rosters(const Catalog *catalog);
 /* The log has refused such an entry. It is appended again before the next change. */
 void catalog_owe_delete(Catalog *catalog, const Record *refused);
 void catalog_append_owed_deletes(Catalog *catalog);

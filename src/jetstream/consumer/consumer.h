@@ -4,7 +4,8 @@
  * All on the stream's home. Parts that most consumers lack are allocated when first needed: an idle
  * watcher stays below 1 KB. Deliveries act in memory at once and are logged at the end of the turn.
  * Acks of a logged consumer are logged too, and act when that entry is applied; an unlogged
- * consumer (memory stream, or mem_storage) acts at once and is gone after a restart. */
+ * consumer (memory stream, or mem_storage) acts at once. A restart ends it, unless its stream's
+ * roster has its definition. */
 #pragma once
 
 #include <stdbool.h>
@@ -442,6 +443,10 @@ void consumer_reply_pause(const Consumer *consumer, ApiCall *call);
 bool consumer_set_ensure(ConsumerSet *set, ConsumerConfig *config);
 /* Whether such a consumer is kept in the log. */
 bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config);
+/* Whether the stream's roster keeps the definition of such a consumer, which is not logged. */
+bool consumer_set_enrolls(const ConsumerSet *set, const ConsumerConfig *config);
+/* Whether an update, a pause or its deletion takes an entry. */
+bool consumer_changes_by_entry(const Consumer *consumer);
 /* The pause of that config, with its effects. */
 void consumer_take_pause(Consumer *consumer, const ConsumerConfig *with);
 void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *call,

@@ -170,7 +170,7 @@ static void remove_for_good(Consumer *consumer) {
 
 void consumer_propose_delete(Consumer *consumer, ApiCall *call) {
     consumer_log_flush(consumer);
-    if (!consumer->is_logged) {
+    if (!consumer_changes_by_entry(consumer)) {
         remove_for_good(consumer);
         if (call)
             api_reply_success(call);

@@ -62,16 +62,29 @@ static void draft_fail(ConsumerDraft *draft, ApiError error) {
     draft_free(draft);
 }
 
+/* In a cluster. Other consumers end with their leader, and clients create them again. */
+static bool outlives_its_server(const ConsumerConfig *config) {
+    return !config->direct &&
+           (!config->mem_storage || config->durable_name.len > 0 || config->num_replicas > 1);
+}
+
 /* Work queues and interest streams log all consumers, as their acks decide which messages stay. */
 bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config) {
     const Stream *stream = set->stream;
     if (stream->config->retention != RETENTION_LIMITS)
         return !stream->group.is_memory || stream->is_replicated;
-    if (stream->is_replicated) /* other consumers end with their leader, and clients create them
-                                  again */
-        return !config->direct &&
-               (!config->mem_storage || config->durable_name.len > 0 || config->num_replicas > 1);
+    if (stream->is_replicated)
+        return outlives_its_server(config);
     return !stream->group.is_memory && !config->direct && !config->mem_storage;
+}
+
+bool consumer_set_enrolls(const ConsumerSet *set, const ConsumerConfig *config) {
+    return stream_uses_roster(set->stream) && outlives_its_server(config);
+}
+
+bool consumer_changes_by_entry(const Consumer *consumer) {
+    return consumer->is_logged ||
+           stream_roster_has(consumer_stream(consumer), consumer_name(consumer));
 }
 
 /* The consumers of mirrors and sources count against no limit, and share a work queue with any
@@ -236,7 +249,7 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
     bool is_same = consumer_config_equal(config, &old);
     if (!is_same && set->stream->is_replicated && consumer_set_logs(set, config))
         consumer_enter_log(consumer); /* it may ask for replicas only now */
-    if (!is_same && consumer->is_logged) {
+    if (!is_same && (consumer_changes_by_entry(consumer) || consumer_set_enrolls(set, config))) {
         consumer_log_flush(consumer);
         note_creating(set, config, draft_name(draft))->is_reset = config->sourcing;
         if (config->sourcing)
@@ -259,7 +272,9 @@ static void begin_creation(ConsumerSet *set, const ConsumerConfig *config, Slice
                            InitialList *initial, ApiCall *call) {
     ConsumerCreation creation = {name, consumer_set_logs(set, config),
                                  jetstream_now_ns(set->stream->js), initial};
-    if (!creation.is_logged) {
+    /* The stream itself asks without a call, and its next entry must find the consumer. A roster
+     * would come too late for that, so it gets such a consumer with its first update. */
+    if (!creation.is_logged && !(call && consumer_set_enrolls(set, config))) {
         consumer_set_install(set, config, &creation, call);
         return;
     }
@@ -318,14 +333,16 @@ static void on_searched(void *set) {
 }
 
 /* Searches the stream in steps for what the consumer needs at its start. False: the search goes on.
- * A logged consumer searches when its entry is applied. */
+ * A consumer with an entry searches when that is applied. */
 static bool prepare(ConsumerSet *set, ConsumerDraft *draft, const Consumer *existing) {
-    bool is_logged = existing ? existing->is_logged : consumer_set_logs(set, draft->config);
+    bool has_entry = existing ? consumer_changes_by_entry(existing)
+                              : consumer_set_logs(set, draft->config) ||
+                                    consumer_set_enrolls(set, draft->config);
     if (!existing && !draft->initial && !draft->search)
         draft->initial = initial_list_begin(set, draft->config);
     if (draft->initial)
         return initial_list_is_whole(draft->initial);
-    if (!draft->search && !is_logged)
+    if (!draft->search && !has_entry)
         draft->search = start_search_begin(set, existing, draft->config, on_searched, set);
     return search_is_done(draft->search);
 }
@@ -469,7 +486,7 @@ void consumer_set_pause(ConsumerSet *set, Slice name, int64_t until_ns, ApiCall 
     ConsumerConfig config = consumer_whole_config(consumer);
     config.has_pause_until = until_ns != TIME_ZERO;
     config.pause_until_ns = until_ns;
-    if (consumer->is_logged) {
+    if (consumer_changes_by_entry(consumer)) {
         consumer_set_propose_put(set, PUT_PAUSE, name, &config, consumer->created_ns, call);
         return;
     }

@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_put.h"
 #include "jetstream/index/packed.h"
 
 enum { STATE_VERSION = 3, VERSION_TIMED = 3, VERSION_DELAYED = 2, VERSION_FIRST = 1 };
@@ -382,6 +383,8 @@ static Status load_one(ConsumerSet *set, Slice *rest, int version, bool is_resto
     }
     Consumer *consumer =
         consumer_new(set, config, &(ConsumerCreation){name, is_logged, (int64_t)created, NULL});
+    if (is_restore && consumer_set_enrolls(set, config))
+        consumer_set_propose_put(set, PUT_CREATE, name, config, (int64_t)created, NULL);
     consumer_config_free(config);
     status = load_numbers(consumer, rest, version);
     if (status != OK && is_restore)

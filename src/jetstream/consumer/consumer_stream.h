@@ -14,6 +14,9 @@ typedef struct ConsumerProposal {
 void stream_propose_consumer(Stream *stream, const ConsumerProposal *proposal);
 /* False: what is proposed now is refused for certain. */
 bool stream_log_works(const Stream *stream);
+/* The stream logs only the definitions of its consumers, in a roster (stream/roster.h). */
+bool stream_uses_roster(const Stream *stream);
+bool stream_roster_has(const Stream *stream, Slice name);
 
 /* A consumer has finished with seq (acked, termed, or delivered with ack none), from an applied
  * entry: on interest and work-queue streams the message goes when nobody else needs it. */

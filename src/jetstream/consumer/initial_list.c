@@ -55,7 +55,8 @@ InitialList *initial_list_begin(ConsumerSet *set, const ConsumerConfig *config) 
     const StreamState *state = &stream->state;
     if (config->deliver_policy != DELIVER_LAST_PER_SUBJECT ||
         stream->config->retention != RETENTION_LIMITS || consumer_set_logs(set, config) ||
-        state->num_subjects <= AT_ONCE_SUBJECTS || config->filter_count > FILTERS_MAX)
+        consumer_set_enrolls(set, config) || state->num_subjects <= AT_ONCE_SUBJECTS ||
+        config->filter_count > FILTERS_MAX)
         return NULL;
     const Filters filters = {config->filters, config->filter_count};
     if (stream->config->max_msgs_per_subject == 1 && stream_covers_all(stream, &filters))

@@ -16,6 +16,7 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/piece_sweep.h"
 #include "jetstream/stream/removal.h"
+#include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_repair.h"
 #include "jetstream/stream/usage.h"
@@ -116,6 +117,15 @@ static void log_first_config(Stream *stream) {
         stream_propose_config(stream, stream_config_copy(stream->config), NULL);
 }
 
+/* A replica has a roster only if it restarted before its first checkpoint. The next one ends it. */
+static void revive_consumers(Stream *stream) {
+    if (!roster_exists(stream))
+        return;
+    roster_revive(stream);
+    if (stream->assigned)
+        stream->assigned->needs_checkpoint = true;
+}
+
 void stream_start(Stream *stream) {
     ASSERT_HOME(&stream->group);
     ASSERT(!stream->is_started);
@@ -135,6 +145,7 @@ void stream_start(Stream *stream) {
     stream->led_ns = clock_wall_ns();
     if (stream->is_replicated)
         stream->serving = consumer_set_copy(stream->consumers);
+    revive_consumers(stream);
     consumer_set_start(stream->serving);
     sources_start(stream);
     mirror_direct_configure(stream);
@@ -259,6 +270,7 @@ void stream_free(Stream *stream) {
     if (stream->move)
         stream_move_leave(stream);
     stream_blob_refuse_waiting(stream);
+    roster_drop(stream->js, stream->group.id);
     journal_remove_group(stream->js->journal, &stream->group);
     map64_remove(&stream->js->streams, stream->group.id);
     stream_assignment_free(stream);

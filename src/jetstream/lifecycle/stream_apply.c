@@ -14,6 +14,7 @@
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/removal.h"
+#include "jetstream/stream/roster.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_batch.h"
 #include "jetstream/stream/stream_fast.h"
@@ -120,6 +121,8 @@ static void apply_consumer(Stream *stream, const Record *record, const ProposalC
     consumer_set_apply(stream->serving, record, call, ack_replies, !context);
     if (stream->serving != stream->consumers)
         consumer_set_apply(stream->consumers, record, NULL, (Slice){0}, true);
+    if (stream->assigned && record->type != RECORD_CONSUMER_STATE)
+        roster_follow(stream, record);
 }
 
 /* A server that runs does not stand still for one entry; a start reads on when all is done. */

@@ -7,6 +7,7 @@
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/message/messages.h"
+#include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_write.h"
 #include "jetstream/stream/usage.h"
 #include "journal/replica_renew.h"
@@ -116,6 +117,7 @@ static void await_checkpoint(Stream *stream) {
 
     if (assigned->checkpoint && journal_has_checkpoint(stream->js->journal, assigned->checkpoint)) {
         assigned->needs_checkpoint = false;
+        roster_drop(stream->js, stream->group.id);
     } else if (!assigned->checkpoint || now_ns - assigned->checkpoint_ns >= RETRY_NS) {
         uint64_t number = journal_want_checkpoint(stream->js->journal);
         assigned->checkpoint = assigned->checkpoint ? assigned->checkpoint : number;

@@ -21,6 +21,7 @@
 #include "jetstream/message/frame_read.h"
 #include "jetstream/stream/batch_counts.h"
 #include "jetstream/stream/damage.h"
+#include "jetstream/stream/roster.h"
 #include "jetstream/stream/usage.h"
 #include "journal/progress.h"
 #include "journal/replica.h"
@@ -52,9 +53,13 @@ static JournalGroup *find_group(void *cookie, uint32_t id) {
 
     if (id == 0)
         return catalog_group(first->catalog);
-    JetStream *js = jetstream_home_of(recovery->all[0], id)->jetstream;
-    Stream *stream = map64_get(&js->streams, id);
-    return stream ? &stream->group : NULL;
+    Stream *stream = map64_get(&jetstream_home_of(recovery->all[0], id)->jetstream->streams, id);
+    if (stream)
+        return &stream->group;
+    if (!(id & ROSTER_GROUP_BIT) || !catalog_has_members(first->catalog))
+        return NULL;
+    id &= ~ROSTER_GROUP_BIT; /* catalog_start drops the rosters that no stream needs */
+    return roster_group(jetstream_home_of(recovery->all[0], id)->jetstream, id);
 }
 
 static void on_damage(void *cookie, LogPosition at, uint64_t bytes) {
@@ -251,6 +256,7 @@ static void free_on_worker(Worker *worker) {
     while (js->streams.len) /* each leaves the map, so a pass may miss some */
         for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);)
             stream_free(value);
+    rosters_done(js);
     chores_abandon(worker, js);
     damage_watch_free(js->damage);
     catalog_free(js->catalog);

@@ -21,6 +21,7 @@ jetstream_sources += files(
   'purge_walk.c',
   'remains.c',
   'removal.c',
+  'roster.c',
   'schedules.c',
   'schedules_check.c',
   'schedules_fire.c',

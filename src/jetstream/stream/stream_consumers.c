@@ -1,6 +1,7 @@
 /* What consumers ask of their stream. */
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/stream/removal.h"
+#include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_write.h"
 
 void stream_propose_consumer(Stream *stream, const ConsumerProposal *proposal) {
@@ -11,7 +12,9 @@ void stream_propose_consumer(Stream *stream, const ConsumerProposal *proposal) {
                     .payload = proposal->payload};
     ProposalContext context = {
         .kind = PROPOSED_CONSUMER, .data = proposal->ack_replies, .pointer = proposal->call};
-    journal_append(stream->js->journal, &stream->group, &draft, &context, true);
+    JournalGroup *group =
+        stream_uses_roster(stream) ? roster_group(stream->js, stream->group.id) : &stream->group;
+    journal_append(stream->js->journal, group, &draft, &context, true);
 }
 
 bool stream_log_works(const Stream *stream) {

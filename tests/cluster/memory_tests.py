@@ -1,0 +1,164 @@
+"""Memory streams with one replica: a restart empties them, and their consumers begin anew."""
+
+import archive
+import replicated
+from move_tests import until_pulls_arrive
+from replicas import configure, until_on
+from rig import ask, healthy_cluster, store
+from run import test
+from server import until
+
+HOUR = 3600 * 10**9
+IN_MEMORY = {"storage": "memory"}
+
+
+def put(wire, name, **config):
+    body = {"stream_name": "S", "config": {"name": name, "ack_policy": "explicit", **config}}
+    return ask(wire, f"CONSUMER.CREATE.S.{name}", body)
+
+
+def add_consumers(wire):
+    """Of each kind, and with each change."""
+    put(wire, "named", inactive_threshold=HOUR)
+    put(wire, "memory", durable_name="memory", mem_storage=True)
+    put(wire, "new", durable_name="new", deliver_policy="new")
+    ask(wire, "CONSUMER.CREATE.S", {"stream_name": "S", "config": {"inactive_threshold": HOUR}})
+    for name in ("plain", "paused", "deleted"):
+        put(wire, name, durable_name=name)
+    ask(wire, "CONSUMER.PAUSE.S.paused", {"pause_until": "2100-01-01T00:00:00Z"})
+    put(wire, "plain", durable_name="plain", description="updated")
+    ask(wire, "CONSUMER.DELETE.S.deleted")
+
+
+def definitions(wire):
+    listed = ask(wire, "CONSUMER.LIST.S", wanted=lambda a: "consumers" in a and "missing" not in a)
+    return {c["name"]: (c["created"], c["config"], c.get("paused")) for c in listed["consumers"]}
+
+
+def consume(wire, consumer):
+    until_pulls_arrive(wire, "S", consumer)
+    message = replicated.fetch(wire, "S", consumer)
+    assert wire.request(message.reply, "+ACK")
+    return message.data.decode()
+
+
+def restart(cluster, end):
+    getattr(cluster["n1"], end)()
+    cluster["n1"].start()
+    cluster.until_healthy()
+
+
+@test()
+def consumers_of_a_memory_stream_begin_anew_after_a_restart(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        configure(wire, "CREATE", "S", 1, ["on:n1"], **IN_MEMORY)
+        store(wire, "S", "old")
+        add_consumers(wire)
+        assert consume(wire, "plain") == "old"
+        for end in ("kill", "stop", "kill"):
+            put(wire, "named", inactive_threshold=HOUR, description=end)
+            before = definitions(wire)
+            restart(cluster, end)
+            ask(wire, "STREAM.INFO.S", wanted=lambda a: a.get("state", {}).get("last_seq") == 0)
+            assert definitions(wire) == before
+            store(wire, "S", end)
+            assert (consume(wire, "plain"), consume(wire, "new")) == (end, end)
+
+
+@test()
+def a_memory_stream_that_keeps_by_interest_has_that_interest_after_a_restart(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        configure(wire, "CREATE", "S", 1, ["on:n1"], retention="interest", **IN_MEMORY)
+        put(wire, "C", durable_name="C")
+        restart(cluster, "kill")
+        ask(wire, "CONSUMER.INFO.S.C")
+        store(wire, "S", "kept")
+        assert consume(wire, "C") == "kept"
+        ask(wire, "STREAM.INFO.S", wanted=lambda a: a.get("state", {}).get("messages") == 0)
+
+
+@test(only_ours=True)
+def a_memory_stream_writes_only_the_definitions_of_its_consumers(context):
+    with replicated.three(context) as cluster, cluster["n1"].wire() as wire:
+        server = cluster[configure(wire, "CREATE", "S", 1, **IN_MEMORY)["cluster"]["leader"]]
+        put(wire, "C", durable_name="C", description="a durable")
+        put(wire, "W", mem_storage=True, inactive_threshold=HOUR, description="a watcher")
+        store(wire, "S", "a message")
+        consume(wire, "C")
+        put(wire, "D", durable_name="D")
+        log = b"".join(path.read_bytes() for path in replicated.store_of(server).glob("log/*.log"))
+        assert (b"a durable" in log, b"a watcher" in log, b"a message" in log) == (True, False, False)
+
+
+@test(only_ours=True)
+def consumers_of_a_memory_stream_outlive_the_log_that_had_them(context):
+    with replicated.three(context) as cluster:
+        replicated.create(cluster, "PAD", max_msgs=1)
+        with cluster["n1"].wire() as wire:
+            server = cluster[configure(wire, "CREATE", "S", 1, **IN_MEMORY)["cluster"]["leader"]]
+            add_consumers(wire)
+            before = definitions(wire)
+        for _ in range(2):
+            replicated.outrun_logs(cluster)
+            server.kill()
+            server.start()
+            with server.wire() as wire:
+                assert definitions(wire) == before
+
+
+@test(only_ours=True)
+def a_memory_stream_that_was_made_anew_while_its_server_was_down_has_no_consumers(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        configure(wire, "CREATE", "S", 1, ["on:n1"], **IN_MEMORY)
+        add_consumers(wire)
+        cluster["n1"].kill()
+
+        def is_deleted():
+            wire.api("STREAM.DELETE.S", timeout=2)
+            return not ask(wire, "STREAM.NAMES")["streams"]
+
+        until(is_deleted, "S is deleted")
+        cluster["n1"].start()
+        cluster.until_healthy()
+        configure(wire, "CREATE", "S", 1, ["on:n1"], **IN_MEMORY)
+        restart(cluster, "kill")
+        assert definitions(wire) == {}
+        assert cluster["n1"].get("/jsz")["consumers"] == 0
+
+
+@test(only_ours=True)
+def consumers_of_a_memory_stream_follow_it_through_scaling_and_moves(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        configure(wire, "CREATE", "S", 1, ["on:n1"], **IN_MEMORY)
+        add_consumers(wire)
+        before = definitions(wire)
+        configure(wire, "UPDATE", "S", 3, **IN_MEMORY)
+        ask(wire, "CONSUMER.DELETE.S.new")
+        del before["new"]
+        restart(cluster, "kill")  # mostly before a checkpoint has the stream
+        until_on(wire, "S", 3)
+        assert definitions(wire) == before
+        configure(wire, "UPDATE", "S", 1, **IN_MEMORY)
+        until_on(wire, "S", 1)
+        for server in ("n3", "n1"):
+            ask(wire, f"CONSUMER.DELETE.S.{before.popitem()[0]}")
+            configure(wire, "UPDATE", "S", 1, [f"on:{server}"], **IN_MEMORY)
+            until_on(wire, "S", server)
+            restart(cluster, "kill")
+            assert definitions(wire) == before
+
+
+@test(only_ours=True)
+def restored_consumers_of_a_memory_stream_outlive_a_restart(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as wire:
+            configure(wire, "CREATE", "S", 1, **IN_MEMORY)
+            add_consumers(wire)
+            response, whole, _ = archive.snapshot(wire, "S")
+            ask(wire, "STREAM.DELETE.S")
+            server = cluster[archive.restore(wire, "S", whole, response["config"])["cluster"]["leader"]]
+            before = definitions(wire)
+        server.kill()
+        server.start()
+        with server.wire() as wire:
+            assert before and definitions(wire) == before
