@@ -44,6 +44,23 @@ def store_of_the_genuine_server_is_taken_over(context, conf):
         assert files_of(one.dir) == files
 
 
+@test()
+def a_store_is_backed_up_while_the_files_of_nats_server_lie_beside_it(context):
+    with Server(genuine()) as one:
+        with Wire(one.port) as wire:
+            fill(wire)
+            before = view(wire)
+        one.stop()
+        store, backup = f"{one.dir}/store", f"{one.dir}/backup"
+        with Server(context.binary, directory=one.dir):
+            command(context, "check-store", store)
+            command(context, "backup", store, backup)
+        shutil.rmtree(store)
+        command(context, "restore", backup, store)
+        with Server(context.binary, directory=one.dir) as two, Wire(two.port) as wire:
+            same(before, view(wire))
+
+
 def after_takeover(context, prepare, look, is_killed):
     with Server(genuine()) as one:
         with Wire(one.port) as wire:

@@ -20,7 +20,7 @@ typedef struct Backup {
     ScanNumbers checkpoints; /* copied, or there already */
     BlockHead previous;      /* the last block that was seen; number 0: none */
     uint64_t durable;        /* the newest block that is known to have been synced */
-    bool has_strange_dir;
+    bool has_unknown_files;
 } Backup;
 
 static Status fail(Backup *backup, Status status, const char *why) {
@@ -210,11 +210,24 @@ static bool is_consistent(Backup *backup) {
     return false;
 }
 
-static void on_name(void *cookie, const char *name, bool is_dir) {
+static void note_unknown_file(void *cookie, const char *name, bool is_dir) {
     Backup *backup = cookie;
-    if (is_dir && strcmp(name, "log") != 0 && strcmp(name, "bad") != 0 &&
-        strcmp(name, "idx") != 0 && strcmp(name, "ocsp") != 0)
-        backup->has_strange_dir = true;
+    backup->has_unknown_files |= !is_dir;
+}
+
+/* A later version may keep data in a folder that this one would leave out. The accounts of
+ * nats-server, which stay beside the store after a takeover, hold only further folders. */
+static void check_folder(void *cookie, const char *name, bool is_dir) {
+    static const char *const known[] = {"log", "bad", "idx", "ocsp", "lost+found"};
+    Backup *backup = cookie;
+    if (!is_dir)
+        return;
+    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
+        if (strcmp(name, known[i]) == 0)
+            return;
+    CLEANUP(path_free) char *path = path_join(backup->scan.dir, name);
+    if (disk_list(path, note_unknown_file, backup) != OK)
+        backup->has_unknown_files = true;
 }
 
 static Status copy_all(Backup *backup) {
@@ -342,8 +355,8 @@ static Status check_target(Backup *backup) {
 
 static Status run(Backup *backup) {
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
-    Status status = disk_list(backup->scan.dir, on_name, backup);
-    if (status == OK && backup->has_strange_dir)
+    Status status = disk_list(backup->scan.dir, check_folder, backup);
+    if (status == OK && backup->has_unknown_files)
         return fail(backup, ERR_VERSION, "the store has a directory that is not known");
     if (status == OK)
         status = check_target(backup);

@@ -312,6 +312,25 @@ static void wrong_paths_are_refused(void **state) {
     assert_int_equal(backup_restore(rig.target, rig.store, &point, &restored), ERR_EXISTS);
 }
 
+static void make_dir(const char *name) {
+    CLEANUP(path_free) char *path = path_join(rig.store, name);
+    assert_int_equal(disk_make_dirs(path), OK);
+}
+
+static void only_an_unknown_folder_with_files_stops_a_backup(void **state) {
+    (void)state;
+    BackupReport report;
+    put(1000, LIT("a"));
+    make_dir("$G/streams/ORDERS");
+    make_dir("$SYS/_js_");
+    make_dir("lost+found");
+    (void)back_up();
+    make_dir("later");
+    CLEANUP(path_free) char *path = path_join(rig.store, "later/data");
+    assert_int_equal(disk_write_file(path, LIT("x"), 0600), OK);
+    assert_int_equal(backup_run(rig.store, rig.target, &report), ERR_VERSION);
+}
+
 static void damage_is_counted_and_named(void **state) {
     (void)state;
     BackupReport report;
@@ -459,6 +478,7 @@ int main(void) {
         TEST(an_index_file_that_is_being_written_is_left_out),
         TEST(an_index_file_that_does_not_open_fails_the_backup),
         TEST(wrong_paths_are_refused),
+        TEST(only_an_unknown_folder_with_files_stops_a_backup),
         TEST(damage_is_counted_and_named),
         TEST(rot_at_the_end_of_the_log_does_not_replace_a_good_copy),
         TEST(rot_at_the_end_of_a_closed_segment_does_not_replace_a_good_copy),
