@@ -1,5 +1,7 @@
 """Which servers get the replicas of a new stream, and which one leads it."""
 
+import json
+
 from replicas import configure, create_filled, error_of, lead_from, messages_of, until_on, wipe
 from rig import SYSTEM, ask, healthy_cluster, store
 from run import test
@@ -128,3 +130,15 @@ def the_server_of_the_client_leads_also_when_it_has_replaced_another(context):
             with member.wire() as wire:
                 assert configure(wire, "CREATE", "S", 3)["cluster"]["leader"] == member.name
                 ask(wire, "STREAM.DELETE.S")
+
+
+@test(only_ours=True)
+def streams_that_are_created_together_are_spread_evenly(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "ALL", 3)
+        inboxes = {f"S{i}": wire.new_inbox() for i in range(30)}
+        requests = [(name, inbox, json.dumps({"name": name})) for name, inbox in inboxes.items()]
+        wire.send("".join(f"PUB $JS.API.STREAM.CREATE.{s} {to} {len(text)}\r\n{text}\r\n" for s, to, text in requests))
+        answers = [wire.take(lambda op, to=to: getattr(op, "subject", "") == to) for to in inboxes.values()]
+        leaders = [json.loads(answer.data)["cluster"]["leader"] for answer in answers]
+        assert [leaders.count(name) for name in ("n1", "n2", "n3")] == [10, 10, 10], leaders

@@ -66,8 +66,10 @@ Catalog *catalog_new(JetStream *js) {
     catalog->js = js;
     catalog->txns = txns_new();
     list_init(&catalog->proposals);
+    stream_buckets_init(&catalog->proposals_by_name);
     list_init(&catalog->deferred);
     list_init(&catalog->held);
+    stream_buckets_init(&catalog->held_by_name);
     list_init(&catalog->asks);
     list_init(&catalog->unsettled);
     timer_init(&catalog->held_timer, catalog_on_held_timer);
@@ -355,31 +357,21 @@ static void apply_delete(const Applied *applied) {
         catalog_on_account_purge(applied->call);
 }
 
-/* The call of an entry that came back; its reservation ends. */
-static ApiCall *end_proposal(const ProposalContext *context) {
-    Proposal *proposal = context ? context->pointer : NULL;
-
-    if (!proposal)
-        return NULL;
-    ApiCall *call = proposal->call;
-    list_remove(&proposal->link);
-    mem_free(proposal);
-    return call;
-}
-
 static void apply(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
                   const ProposalContext *context) {
-    if (CONTAINER_OF(group, Catalog, group)->saving) {
-        journal_apply_again(CONTAINER_OF(group, Catalog, group)->js->journal, group);
+    Catalog *catalog = CONTAINER_OF(group, Catalog, group);
+
+    if (catalog->saving) {
+        journal_apply_again(catalog->js->journal, group);
         return;
     }
     if (record->type == RECORD_TRANSACTION) {
-        txn_apply(CONTAINER_OF(group, Catalog, group)->js, record, place, owner, context);
-        if (CONTAINER_OF(group, Catalog, group)->is_started)
-            catalog_settle(CONTAINER_OF(group, Catalog, group));
+        txn_apply(catalog->js, record, place, owner, context);
+        if (catalog->is_started)
+            catalog_settle(catalog);
         return;
     }
-    Applied applied = {CONTAINER_OF(group, Catalog, group), record, end_proposal(context)};
+    Applied applied = {catalog, record, proposal_end(catalog, context ? context->pointer : NULL)};
 
     (void)place;
     (void)owner;
@@ -388,30 +380,32 @@ static void apply(JournalGroup *group, const Record *record, LogPosition place, 
     else if (record->type == RECORD_STREAM_DELETE)
         apply_delete(&applied);
     else if (record->type == RECORD_CLUSTER)
-        catalog_apply_promise(applied.catalog, record);
+        catalog_apply_promise(catalog, record);
     else if (record->type == RECORD_SERVER ||
              (record->type == RECORD_MEMBER && record->subject.len == 0))
-        server_change_apply(applied.catalog, record, applied.call);
+        server_change_apply(catalog, record, applied.call);
     else if (record->type == RECORD_MEMBER)
-        catalog_apply_member(applied.catalog, record);
+        catalog_apply_member(catalog, record);
     else
         refuse(&applied, JSStreamInvalidErr);
-    if (applied.catalog->is_started)
-        catalog_settle(applied.catalog);
+    if (catalog->is_started)
+        catalog_settle(catalog);
 }
 
 static void refused(JournalGroup *group, const Record *record, const ProposalContext *context,
                     Status why) {
+    Catalog *catalog = CONTAINER_OF(group, Catalog, group);
+
     if (record->type == RECORD_TRANSACTION) {
         txn_refused(context->pointer, why);
         return;
     }
-    ApiCall *call = end_proposal(context);
+    ApiCall *call = proposal_end(catalog, context ? context->pointer : NULL);
 
     if (record->type == RECORD_STREAM_DELETE && !context->pointer)
-        catalog_owe_delete(CONTAINER_OF(group, Catalog, group), record);
+        catalog_owe_delete(catalog, record);
     if (record->type == RECORD_CLUSTER && why != ERR_CLOSED)
-        catalog_refuse_promise(CONTAINER_OF(group, Catalog, group));
+        catalog_refuse_promise(catalog);
     if (call && why == ERR_CLOSED)
         api_drop(call);
     else if (call && why == ERR_LEAD_LOST)
@@ -419,7 +413,7 @@ static void refused(JournalGroup *group, const Record *record, const ProposalCon
     else if (call)
         api_reply_error(call, api_error_of_status(api_arena(call), why));
     if (why != ERR_CLOSED)
-        catalog_settle(CONTAINER_OF(group, Catalog, group));
+        catalog_settle(catalog);
 }
 
 static void place_entry(JournalGroup *group, const Record *record, LogPosition place) {

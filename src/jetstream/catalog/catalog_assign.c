@@ -6,19 +6,33 @@ static int64_t *reserve_of(ServerLoad *load, Storage storage) {
     return storage == STORAGE_MEMORY ? &load->reserves.memory : &load->reserves.file;
 }
 
+static ServerLoad *load_of(Catalog *catalog, uint32_t server) {
+    ServerLoad *load = map64_get(&catalog->loads, server);
+    if (!load) {
+        load = mem_zalloc(sizeof *load);
+        map64_put(&catalog->loads, server, load);
+    }
+    return load;
+}
+
 void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change) {
     for (size_t i = 0; i < asset->assignment.count; i++) {
-        uint32_t server = replica_server(asset->assignment.replicas[i]);
-        ServerLoad *load = map64_get(&catalog->loads, server);
-        if (!load) {
-            load = mem_zalloc(sizeof *load);
-            map64_put(&catalog->loads, server, load);
-        }
+        ServerLoad *load = load_of(catalog, replica_server(asset->assignment.replicas[i]));
         load->replicas += (uint32_t)change;
         load->firsts += i == 0 ? (uint32_t)change : 0;
         load->ha_assets += asset->config->num_replicas > 1 ? (uint32_t)change : 0;
         *reserve_of(load, asset->config->storage) +=
             change * (int64_t)stream_config_reserves(asset->config);
+    }
+}
+
+void catalog_count_proposed(Catalog *catalog, const Proposal *proposal, int change) {
+    for (size_t i = 0; i < proposal->server_count; i++) {
+        ServerLoad *load = load_of(catalog, proposal->servers[i]);
+        load->replicas += (uint32_t)change;
+        load->firsts += i == 0 ? (uint32_t)change : 0;
+        load->ha_assets += proposal->replicas > 1 ? (uint32_t)change : 0;
+        *reserve_of(load, proposal->storage) += change * proposal->replica_reserve;
     }
 }
 
@@ -31,23 +45,9 @@ void catalog_free_loads(Catalog *catalog) {
     map64_done(&catalog->loads);
 }
 
-/* What is on its way counts, or streams that come together would all go to one server. */
 ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server) {
-    const ServerLoad *assigned = map64_get(&catalog->loads, server);
-    ServerLoad load = assigned ? *assigned : (ServerLoad){0};
-
-    LIST_FOR_EACH(link, &catalog->proposals) {
-        const Proposal *proposal = CONTAINER_OF(link, Proposal, link);
-        for (size_t i = 0; i < proposal->server_count; i++) {
-            if (proposal->servers[i] != server)
-                continue;
-            load.replicas++;
-            load.firsts += i == 0;
-            load.ha_assets += proposal->replicas > 1;
-            *reserve_of(&load, proposal->storage) += proposal->replica_reserve;
-        }
-    }
-    return load;
+    const ServerLoad *load = map64_get(&catalog->loads, server);
+    return load ? *load : (ServerLoad){0};
 }
 
 /* In the turn's arena. */

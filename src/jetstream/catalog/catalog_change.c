@@ -114,31 +114,6 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
     return API_OK;
 }
 
-Proposal *catalog_new_proposal(Catalog *catalog, ApiCall *call) {
-    Proposal *proposal = mem_zalloc(sizeof *proposal);
-
-    proposal->call = call;
-    proposal->account = call ? account_index(call->account) : SIZE_MAX;
-    list_push_back(&catalog->proposals, &proposal->link);
-    return proposal;
-}
-
-void proposal_reserve(Proposal *proposal, const StreamConfig *config, const StreamConfig *old) {
-    proposal->is_new = !old;
-    proposal->storage = config->storage;
-    proposal->replicas = config->num_replicas;
-    proposal->reserve = reserved_by_replicas(config) - (old ? reserved_by_replicas(old) : 0);
-    proposal->replica_reserve = (int64_t)stream_config_reserves(config);
-}
-
-void proposal_assign(Proposal *proposal, const Assignment *next, const Assignment *before) {
-    for (size_t i = 0; i < next->count; i++) {
-        uint32_t server = replica_server(next->replicas[i]);
-        if (!before || assignment_find(before, server) < 0)
-            proposal->servers[proposal->server_count++] = server;
-    }
-}
-
 void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
                     Slice payload) {
     const Record draft = {
@@ -177,7 +152,7 @@ void catalog_propose_create(ApiCall *call, const AssetFacts *facts, const Stream
 
     asset_facts_write(&payload, facts, config);
     proposal_reserve(proposal, config, NULL);
-    proposal_assign(proposal, &facts->assignment, NULL);
+    proposal_assign(catalog_of(call), proposal, &facts->assignment, NULL);
     propose(proposal, RECORD_STREAM_PUT, buf_slice(&payload));
     buf_done(&payload);
 }

@@ -10,6 +10,7 @@
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/leads.h"
 #include "jetstream/catalog/members.h"
+#include "jetstream/catalog/stream_buckets.h"
 #include "jetstream/index/filter_index.h"
 #include "jetstream/lifecycle/stream.h"
 
@@ -93,13 +94,14 @@ typedef struct MetaSeat {
 struct Catalog {
     JournalGroup group; /* first */
     JetStream *js;
-    Map assets;          /* key -> Asset */
-    Map accounts;        /* account name -> AccountAssets */
-    Reserves reserves;   /* of all of them */
-    Map64 hidden;        /* group -> Asset: being restored; their names are free */
-    uint32_t group_last; /* newest group given to a stream */
-    List proposals;      /* Proposal: appended, not applied yet */
-    List deferred;       /* calls that wait for those (catalog_settle.c) */
+    Map assets;                      /* key -> Asset */
+    Map accounts;                    /* account name -> AccountAssets */
+    Reserves reserves;               /* of all of them */
+    Map64 hidden;                    /* group -> Asset: being restored; their names are free */
+    uint32_t group_last;             /* newest group given to a stream */
+    List proposals;                  /* Proposal: appended, not applied yet */
+    StreamBuckets proposals_by_name; /* those of them that have a call */
+    List deferred;                   /* calls that wait for those (catalog_settle.c) */
     bool is_started;
     Txns *txns;
     Members *members;        /* members.h; NULL: this server is alone */
@@ -116,7 +118,8 @@ struct Catalog {
     Leads leads;              /* of streams with several replicas */
     List asks;                /* RemoteAsk */
     uint64_t last_ask;        /* its number */
-    List held;                /* calls that came while nobody led the catalog (catalog_remote.c) */
+    List held;                /* calls that wait for a leader (catalog_hold.c) */
+    StreamBuckets held_by_name;
     Timer held_timer;
     int64_t led_ns;               /* wall: when this server last became the leader */
     uint64_t quorum_look_ns;      /* leader_advisory.c */
@@ -127,7 +130,7 @@ struct Catalog {
 
 /* An entry in flight, and what it will take from the limits when it is accepted. */
 typedef struct Proposal {
-    Link link;
+    Link link, by_name;
     ApiCall *call; /* may be NULL */
     size_t account;
     bool is_new;
@@ -171,12 +174,18 @@ void catalog_owe_delete(Catalog *catalog, const Record *refused);
 void catalog_append_owed_deletes(Catalog *catalog);
 void catalog_owed_deletes_done(Catalog *catalog);
 
-/* catalog_change.c */
+/* proposal.c */
 /* Makes a proposal for catalog_append. Takes call, which may be NULL. */
 Proposal *catalog_new_proposal(Catalog *catalog, ApiCall *call);
 /* old, before: NULL for a new stream. */
 void proposal_reserve(Proposal *proposal, const StreamConfig *config, const StreamConfig *old);
-void proposal_assign(Proposal *proposal, const Assignment *next, const Assignment *before);
+/* After proposal_reserve. Its new replicas count for the loads of their servers until it ends. */
+void proposal_assign(Catalog *catalog, Proposal *proposal, const Assignment *next,
+                     const Assignment *before);
+/* Its entry was applied or refused: frees it, and returns its call. NULL-safe. */
+ApiCall *proposal_end(Catalog *catalog, Proposal *proposal);
+
+/* catalog_change.c */
 void catalog_append(Catalog *catalog, Proposal *proposal, RecordType type, Slice subject,
                     Slice payload);
 /* The creation time of a new stream: now, unless `holdwater move` passes the old time in the
@@ -276,6 +285,8 @@ bool catalog_has_room(const Catalog *catalog, const Asset *asset, int64_t bytes)
 void catalog_free_loads(Catalog *catalog);
 /* Adds (1) or subtracts (-1) the asset's replicas to or from the loads of their servers. */
 void catalog_count_replicas(Catalog *catalog, const Asset *asset, int change);
+/* The same for those that a proposal adds, or streams that come together would go to one server. */
+void catalog_count_proposed(Catalog *catalog, const Proposal *proposal, int change);
 
 /* catalog_lead.c. Whether the stream has a known leader. */
 bool catalog_is_led(const Catalog *catalog, const Asset *asset);
@@ -299,12 +310,10 @@ uint32_t catalog_online_holder(const Catalog *catalog, const Asset *asset);
 bool catalog_is_leading(const Catalog *catalog);
 /* The server of that number leads the catalog now; 0 = nobody is known to. */
 void catalog_on_leader(Catalog *catalog, uint32_t number);
-void catalog_on_held_timer(Timer *timer);
-/* Nobody is answered any more. */
-void catalog_drop_held(Catalog *catalog);
 /* Takes call, whose entry was just applied, and has the stream's leader answer it. */
 void catalog_let_answer(Catalog *catalog, ApiCall *call);
-/* Takes call, and runs it again when there is a leader. */
+
+/* catalog_hold.c. Takes call, and runs it again when there is a leader. */
 void catalog_hold(Catalog *catalog, ApiCall *call);
 /* A meta leader may be deposed without knowing it, so it says "stream not found" only after a
  * quorum has confirmed its lead. True: the call names a stream that is missing, and waits for that.
@@ -317,6 +326,11 @@ bool catalog_wait_for_servers(Catalog *catalog, ApiCall *call, ApiError error);
 void catalog_assign_again(Catalog *catalog);
 /* The stream has a leader now: runs the calls that wait for one. */
 void catalog_release(Catalog *catalog, const Asset *asset);
+/* The catalog has one: runs all calls that wait. */
+void catalog_release_all(Catalog *catalog);
+void catalog_on_held_timer(Timer *timer);
+/* Nobody is answered any more. */
+void catalog_drop_held(Catalog *catalog);
 
 /* catalog_accounts.c */
 /* Adds an asset to the catalog's maps, and removes it. */

@@ -7,14 +7,26 @@
  * all entries of the account in flight, and any other call for those of the stream that it
  * names. */
 
-/* asset: the one that call names, or NULL. A move names it in another way than an update. */
-static bool is_about(const Proposal *proposal, const ApiCall *call, const Asset *asset) {
-    if (asset && proposal->call && call_names(proposal->call, asset))
-        return true;
-    if (proposal->account != account_index(call->account))
-        return false;
-    return call->stream.len == 0 ||
-           (proposal->call && slice_equal(proposal->call->stream, call->stream));
+static bool is_account_changing(const Catalog *catalog, size_t account) {
+    LIST_FOR_EACH(link, &catalog->proposals) {
+        if (CONTAINER_OF(link, Proposal, link)->account == account)
+            return true;
+    }
+    return false;
+}
+
+/* A move names its stream in another way than an update. */
+static bool is_stream_changing(Catalog *catalog, const ApiCall *call) {
+    const Asset *asset = asset_of_call(call);
+
+    LIST_FOR_EACH(link, stream_bucket(&catalog->proposals_by_name, call_stream_name(call))) {
+        const Proposal *proposal = CONTAINER_OF(link, Proposal, by_name);
+        if ((asset && call_names(proposal->call, asset)) ||
+            (proposal->account == account_index(call->account) &&
+             slice_equal(proposal->call->stream, call->stream)))
+            return true;
+    }
+    return false;
 }
 
 void catalog_defer_until(Catalog *catalog, ApiCall *call, uint64_t index) {
@@ -28,27 +40,20 @@ static void defer(Catalog *catalog, ApiCall *call) {
 
 bool catalog_defer(Catalog *catalog, ApiCall *call) {
     ASSERT_HOME(&catalog->group);
-    const Asset *asset = call->stream.len ? asset_of_call(call) : NULL;
-
-    LIST_FOR_EACH(link, &catalog->proposals) {
-        if (!is_about(CONTAINER_OF(link, Proposal, link), call, asset))
-            continue;
+    bool must_wait = call->stream.len ? is_stream_changing(catalog, call)
+                                      : is_account_changing(catalog, account_index(call->account));
+    if (must_wait)
         defer(catalog, call);
-        return true;
-    }
-    return false;
+    return must_wait;
 }
 
 bool catalog_wait(Catalog *catalog, size_t account, ApiCall *call) {
     ASSERT_HOME(&catalog->group);
-    LIST_FOR_EACH(link, &catalog->proposals) {
-        if (call->has_waited || CONTAINER_OF(link, Proposal, link)->account != account)
-            continue;
-        call->has_waited = true;
-        defer(catalog, call);
-        return true;
-    }
-    return false;
+    if (call->has_waited || !is_account_changing(catalog, account))
+        return false;
+    call->has_waited = true;
+    defer(catalog, call);
+    return true;
 }
 
 void catalog_settle(Catalog *catalog) {

@@ -16,7 +16,7 @@ void reassign_propose(Catalog *catalog, Asset *asset, const Assignment *next,
     Buf payload = {0};
 
     proposal_reserve(proposal, config ? config : asset->config, asset->config);
-    proposal_assign(proposal, next, &asset->assignment);
+    proposal_assign(catalog, proposal, next, &asset->assignment);
     asset_facts_write(&payload, &facts, config ? config : asset->config);
     asset->proposed_ns = catalog->js->home->now_ns;
     catalog_append(catalog, proposal, RECORD_ASSIGNMENT, asset_key(asset), buf_slice(&payload));

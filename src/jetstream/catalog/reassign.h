@@ -60,6 +60,8 @@ ApiError replicas_for_update(const Catalog *catalog, const Asset *asset, const S
                              Assignment *out_next);
 /* The stream that a call names; NULL: there is none. */
 Asset *asset_of_call(const ApiCall *call);
+/* Its name, also if there is none; empty: the call names no stream. */
+Slice call_stream_name(const ApiCall *call);
 bool call_names(const ApiCall *call, const Asset *asset);
 /* Its answer is the stream's info with the new config. */
 bool call_is_update(const ApiCall *call);

@@ -18,6 +18,10 @@ Asset *asset_of_call(const ApiCall *call) {
                : catalog_find(call->js->catalog, account_name(call->account), call->stream);
 }
 
+Slice call_stream_name(const ApiCall *call) {
+    return names_account(call) ? call->consumer : call->stream;
+}
+
 bool call_names(const ApiCall *call, const Asset *asset) {
     if (names_account(call))
         return asset_of_call(call) == asset;
