@@ -1,6 +1,6 @@
 #include "base/hash.h"
 #include "mutants.h"
-#include "store/format/block.h"
+#include "store/format/block_find.h"
 
 static bool has_met_bad;
 
@@ -11,12 +11,8 @@ static uint64_t checksum_or_not(const void *bytes, size_t len, uint64_t want) {
     return is_mutant(SKIP_CRC_RECOVERY) ? want : have;
 }
 
-static bool head_parse_or_not(const char *at, BlockHead *out_head) {
-    return !(is_mutant(CUT_IN_THE_MIDDLE) && has_met_bad) && block_head_parse(at, out_head);
-}
-
-#define hash_checksum(bytes, len)      checksum_or_not(bytes, len, block.head.body_checksum)
-#define block_head_parse(at, out_head) head_parse_or_not(at, out_head)
+#define hash_checksum(bytes, len) checksum_or_not(bytes, len, block.head.body_checksum)
+#define block_find(...)           (!(is_mutant(CUT_IN_THE_MIDDLE) && has_met_bad) && block_find(__VA_ARGS__))
 #include "store/log/log_scan.c"
 
 /* A new store, a new log. */

@@ -3,6 +3,7 @@
 # store/.
 store_sources += files(
   'block.c',
+  'block_find.c',
   'checkpoint.c',
   'cipher.c',
   'key_file.c',

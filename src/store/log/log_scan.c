@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "store/format/block_find.h"
 #include "store/format/path.h"
 
 static Status read_segment(LogScan *scan, const Segment *segment);
@@ -101,56 +102,21 @@ static Status read_segment(LogScan *scan, const Segment *segment) {
     return status;
 }
 
-/* With SUPER lost, the first good block tells whose store this is. */
-static bool is_ours(LogScan *scan, const BlockHead *head) {
-    static const uint8_t nobody[STORE_ID_BYTES];
-    Log *log = scan->log;
-    if (log->is_super_lost && memcmp(log->super.store_id, nobody, STORE_ID_BYTES) == 0) {
-        memcpy(log->super.store_id, head->store_id, STORE_ID_BYTES);
-        buf_append_lit(&scan->text, "SUPER is lost: store id taken from the log\n");
-    }
-    return memcmp(log->super.store_id, head->store_id, STORE_ID_BYTES) == 0;
-}
-
-/* A block head that belongs where its block begins, and may follow `last` (NULL: anything may). */
-static bool fits(LogScan *scan, const Segment *segment, const BlockHead *head,
-                 const BlockHead *last) {
-    if (head->segment != segment->number || head->offset % BLOCK_ALIGN != 0 ||
-        head->offset >= scan->len || block_bytes(head->body_len) > scan->len - head->offset ||
-        head->body_len == 0)
-        return false;
-    if (last != NULL) {
-        /* Numbers rise by one per block, and there are no more blocks than pages between the two.
-         */
-        uint64_t pages = (head->offset - last->offset) / BLOCK_ALIGN;
-        if (head->number <= last->number || head->number - last->number > pages ||
-            head->epoch < last->epoch)
-            return false;
-    }
-    return is_ours(scan, head);
-}
-
-/* The first block that begins at or after `at`, by either of its heads. */
+/* With SUPER lost, the first block that is found gives the store its id. */
 static bool find_next(LogScan *scan, const Segment *segment, uint64_t at, const BlockHead *last,
                       FoundBlock *out_block) {
-    for (uint64_t page = at; page + BLOCK_ALIGN <= scan->len; page += BLOCK_ALIGN) {
-        BlockHead head;
-        if (block_head_parse(scan->bytes + page, &head) && head.offset == page &&
-            fits(scan, segment, &head, last)) {
-            const char *twin = scan->bytes + page + block_bytes(head.body_len) - BLOCK_HEAD_BYTES;
-            bool are_equal = memcmp(twin, &head, sizeof head) == 0;
-            *out_block = (FoundBlock){.head = head, .are_heads_good = are_equal};
-            return true;
-        }
-        uint64_t end = page + BLOCK_ALIGN;
-        if (block_head_parse(scan->bytes + end - BLOCK_HEAD_BYTES, &head) && head.offset >= at &&
-            head.offset <= page && fits(scan, segment, &head, last) &&
-            head.offset + block_bytes(head.body_len) == end) {
-            *out_block = (FoundBlock){.head = head};
-            return true;
-        }
+    static const uint8_t none[STORE_ID_BYTES];
+    uint8_t *store_id = scan->log->super.store_id;
+    bool lacks_id = scan->log->is_super_lost && memcmp(store_id, none, STORE_ID_BYTES) == 0;
+    const SegmentBytes bytes = {slice_from(scan->bytes, scan->len), segment->number,
+                                lacks_id ? NULL : store_id};
+    if (!block_find(&bytes, at, last, &out_block->head, &out_block->are_heads_good))
+        return false;
+    if (lacks_id) {
+        memcpy(store_id, out_block->head.store_id, STORE_ID_BYTES);
+        buf_append_lit(&scan->text, "SUPER is lost: store id taken from the log\n");
     }
-    return false;
+    return true;
 }
 
 /* Restores a seal that was lost with SUPER: blocks whose numbers a later segment uses again were

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "io/disk.h"
+#include "store/format/block_find.h"
 #include "store/format/key_file.h"
 #include "store/format/path.h"
 #include "store/log/log_cipher.h"
@@ -89,7 +90,7 @@ Status store_scan_unlock(StoreScan *scan, Slice key) {
     return wrapped.kind == CIPHER_NONE ? OK : cipher_unwrap(&wrapped, key, &scan->cipher);
 }
 
-/* All blocks of a segment have the same key: of the first one that tells. */
+/* All blocks of a segment have the same key: the first readable cipher head gives it. */
 static Status open_stream(StoreScan *scan, const ScanBlock *block) {
     if (scan->stream)
         return OK;
@@ -206,50 +207,18 @@ Status store_scan_read(StoreScan *scan, uint64_t segment) {
     return status;
 }
 
-static bool fits(const StoreScan *scan, const BlockHead *head, const BlockHead *previous) {
-    if (head->segment != scan->segment || head->offset % BLOCK_ALIGN != 0 ||
-        head->offset >= scan->bytes_len ||
-        block_bytes(head->body_len) > scan->bytes_len - head->offset || head->body_len == 0)
-        return false;
-    if (previous) {
-        uint64_t pages = (head->offset - previous->offset) / BLOCK_ALIGN;
-        if (head->number <= previous->number || head->number - previous->number > pages ||
-            head->epoch < previous->epoch)
-            return false;
-    }
-    return scan->is_super_lost || memcmp(scan->super.store_id, head->store_id, STORE_ID_BYTES) == 0;
-}
-
-static void fill(const StoreScan *scan, const BlockHead *head, bool are_heads_good,
-                 ScanBlock *out_block) {
-    const char *body = scan->bytes + head->offset + BLOCK_HEAD_BYTES;
-    *out_block = (ScanBlock){
-        .head = *head,
-        .body = slice_from(body, head->body_len),
-        .is_body_good = hash_checksum(body, head->body_len) == head->body_checksum,
-        .are_heads_good = are_heads_good,
-    };
-}
-
 bool store_scan_next(const StoreScan *scan, uint64_t at, const BlockHead *previous,
                      ScanBlock *out_block) {
-    for (uint64_t page = at; page + BLOCK_ALIGN <= scan->bytes_len; page += BLOCK_ALIGN) {
-        BlockHead head;
-        if (block_head_parse(scan->bytes + page, &head) && head.offset == page &&
-            fits(scan, &head, previous)) {
-            const char *twin = scan->bytes + page + block_bytes(head.body_len) - BLOCK_HEAD_BYTES;
-            fill(scan, &head, memcmp(twin, &head, sizeof head) == 0, out_block);
-            return true;
-        }
-        uint64_t end = page + BLOCK_ALIGN;
-        if (block_head_parse(scan->bytes + end - BLOCK_HEAD_BYTES, &head) && head.offset >= at &&
-            head.offset <= page && fits(scan, &head, previous) &&
-            head.offset + block_bytes(head.body_len) == end) {
-            fill(scan, &head, false, out_block);
-            return true;
-        }
-    }
-    return false;
+    const SegmentBytes segment = {slice_from(scan->bytes, scan->bytes_len), scan->segment,
+                                  scan->is_super_lost ? NULL : scan->super.store_id};
+    ScanBlock block = {0};
+    if (!block_find(&segment, at, previous, &block.head, &block.are_heads_good))
+        return false;
+    block.body =
+        slice_from(scan->bytes + block.head.offset + BLOCK_HEAD_BYTES, block.head.body_len);
+    block.is_body_good = hash_checksum(block.body.ptr, block.body.len) == block.head.body_checksum;
+    *out_block = block;
+    return true;
 }
 
 /* ---- folders of whole files ---- */
@@ -304,7 +273,7 @@ static Status copy_bytes(DiskFile *from, DiskFile *to, uint64_t size) {
     return status == OK ? disk_sync(to) : status;
 }
 
-/* ERR_NOT_FOUND: the one to be copied went meanwhile. */
+/* ERR_NOT_FOUND: the source file was removed meanwhile. */
 static Status copy_file(const char *from_path, const char *to_path, const char *temporary,
                         uint64_t *out_bytes) {
     DiskFile *from, *to;
