@@ -72,7 +72,7 @@ static void answer_arrives(Worker *here, Mail *mail) {
 }
 
 static void end_message(ClaimsCall *call) {
-    (void)buf_reserve(&call->answer, 1); /* that it has an address */
+    (void)buf_reserve(&call->answer, 1); /* so that an empty answer has an address too */
     vec_push(&call->ends, call->answer.len);
 }
 
@@ -120,7 +120,7 @@ static void on_updated(void *cookie, Slice account, Slice error) {
     buf_done(&text);
 }
 
-/* Without a folder only accounts that are there can change. */
+/* A resolver without a folder updates only accounts that it has already. */
 static void update_account(ClaimsCall *call) {
     const ClaimsService *service = call->service;
     Slice account = slice_of_text(call->account);
@@ -136,7 +136,7 @@ static void update_account(ClaimsCall *call) {
 
 /* ---- DELETE ---- */
 
-/* What an operator signs for himself to have accounts removed. */
+/* The self-signed JWT by which an operator deletes accounts. */
 typedef struct DeleteClaims {
     Slice *accounts;
     size_t count;
@@ -246,8 +246,8 @@ static void list_accounts(ClaimsCall *call) {
     send_answers(call);
 }
 
-/* All that the asker has not: it sends a hash of what it has, which does not depend on an order. An
- * empty message ends the answer. */
+/* Sends all account JWTs, unless the request has the same order-independent hash as this server's.
+ * An empty message ends the answer. */
 static void pack_accounts(ClaimsCall *call) {
     uint8_t sum[ACCOUNT_BOOK_SUM_BYTES];
     Tokens tokens = {0};

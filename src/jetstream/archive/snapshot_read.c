@@ -1,5 +1,5 @@
-/* What goes into a snapshot: state, consumers, and the messages in order, those that were removed
- * meanwhile included. */
+/* Writes a snapshot's content: state, consumers, and the messages in order, those that were removed
+ * since it began included. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
@@ -50,7 +50,7 @@ Status snapshot_read_next(Snapshot *snapshot) {
     if (status == OK) {
         write_message(snapshot, &msg);
         stored_msg_done(&msg);
-    } else { /* the disk does not give it: the archive shows it as deleted, and we say so */
+    } else { /* the archive shows an unreadable message as deleted; the snapshot reports it */
         if (snapshot->damaged++ == 0)
             snapshot->first_damaged = seq;
         LOG_ERR("damaged message left out of a snapshot", "stream=%.*s seq=%llu",
@@ -60,14 +60,13 @@ Status snapshot_read_next(Snapshot *snapshot) {
     return OK;
 }
 
-/* ---- what stands before them ---- */
+/* ---- state and consumers ---- */
 
-/* When the messages expire that HW.TOUCH gave another time: their headers still have the first one.
- * nats-server passes over this member. */
+/* Writes the expiry times that HW.TOUCH has changed, as the headers still have the old ones.
+ * nats-server ignores this member. */
 static void write_dues(Buf *out, const Stream *stream) {
-    enum {
-        DUES_MAX = 1500 * 1000
-    }; /* of 44 bytes at most: the state is one entry of the archive */
+    /* Each takes 44 bytes at most, and the state is one entry of the archive. */
+    enum { DUES_MAX = 1500 * 1000 };
     const Map64 *dues = stream_given_dues(stream);
     uint64_t seq;
     void *due_ns;

@@ -33,7 +33,7 @@ static void note(void *cookie, const char *name, bool is_dir) {
     vec_push(names, slice_to_text(slice_of_text(name)));
 }
 
-/* Of all that is in dir; the names go. */
+/* Visits all names in dir. It lists them first, as visit may remove them. */
 static Status each(const char *dir, Status (*visit)(const char *dir, const char *name)) {
     Names names = {0};
     Status status = disk_list(dir, note, &names);
@@ -60,7 +60,8 @@ static Status remove_tree(const char *dir, const char *name) {
 static Status move_up(const char *dir, const char *name) {
     CLEANUP(path_free) char *from = join(dir, name);
     Buf to = {0};
-    if (strcmp(name, "LOCK") == 0) /* dir has its own, which somebody may hold */
+    if (strcmp(name, "LOCK") ==
+        0) /* the store's folder has its own LOCK, which a process may hold */
         return disk_remove(from);
     buf_printf(&to, "%s/../%s", dir, name);
     Status status = disk_rename(from, buf_text(&to));
@@ -93,8 +94,11 @@ Status takeover_dir_look(const char *dir, bool *out_is_there, bool *out_was_take
     Status status = is_there(dir, whole_name) ? go_on(dir) : OK;
     if (status != OK)
         return status;
-    *out_is_there = is_there(dir, "SUPER.a") || is_there(dir, "SUPER.b") ||
-                    (is_there(dir, "log") && !is_there(dir, "log/streams")); /* an account's */
+    *out_is_there =
+        is_there(dir, "SUPER.a") || is_there(dir, "SUPER.b") ||
+        (is_there(dir, "log") &&
+         !is_there(dir,
+                   "log/streams")); /* log/streams: an account of nats-server is called "log" */
     *out_was_taken = is_there(dir, mark_name);
     return OK;
 }
@@ -114,7 +118,7 @@ static Status write_mark(const Takeover *takeover, const char *dir) {
     return status;
 }
 
-/* All of it is written once more. */
+/* A takeover writes all data a second time. */
 static bool has_room(const Takeover *takeover, const char *dir, uint64_t *out_needed) {
     enum { SHARE_MORE = 16, LEAST = 64 * 1024 * 1024 };
     uint64_t available, total;
@@ -122,14 +126,14 @@ static bool has_room(const Takeover *takeover, const char *dir, uint64_t *out_ne
     return disk_free_bytes(dir, &available, &total) != OK || available >= *out_needed;
 }
 
-/* An account of nats-server whose folder is called as one of ours. */
+/* An account of nats-server has the name of one of our folders. */
 static bool has_name_of_ours(const char *dir) {
     return is_there(dir, "log/streams") || is_there(dir, "idx/streams") ||
            is_there(dir, "bad/streams") || is_there(dir, "takeover/streams") ||
            is_there(dir, "takeover.whole/streams");
 }
 
-/* nats-server still writes there. */
+/* The old store has changed during the takeover, so nats-server still runs. */
 static bool has_changed(const Takeover *takeover) {
     NatsStore now;
     if (nats_store_scan(takeover->store.dir, &now) != OK)

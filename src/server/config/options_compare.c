@@ -77,7 +77,7 @@ static void copy_list(Arena *arena, TextList *to, const TextList *from) {
         to->at[i] = arena_copy(arena, from->at[i]);
 }
 
-/* What runs goes on. */
+/* Keeps the running value of an option that needs a restart. */
 static void keep(const Directive *row, const void *old, void *now, Arena *arena) {
     const void *from = field_of(row, old);
     void *to = (char *)now + row->offset;
@@ -198,8 +198,7 @@ bool options_keep_jetstream(const Options *old, const Options *now) {
     return is_same;
 }
 
-/* Another key takes the place of the one in use when that is named as the one before. No key is
- * shown. */
+/* A reload rotates the key when prev_key is the one in use. The texts never show a key. */
 static void compare_keys(const JetStreamServerOptions *old, JetStreamServerOptions *now,
                          Arena *arena, Buf *restart, Buf *changed) {
     if (slice_equal(old->key_mark, now->key_mark))
@@ -215,7 +214,7 @@ static void compare_keys(const JetStreamServerOptions *old, JetStreamServerOptio
     now->key_mark = arena_copy(arena, old->key_mark);
 }
 
-/* Switched off, JetStream's block says nothing of the store, which stays as it is. */
+/* When the reload switches JetStream off, the store keeps its options and none is reported. */
 static void compare_jetstream(const JetStreamServerOptions *old, JetStreamServerOptions *now,
                               Arena *arena, Buf *restart, Buf *changed) {
     Buf unsaid = {0};
