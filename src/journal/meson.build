@@ -23,6 +23,7 @@ journal_sources = files(
   'replica_notice.c',
   'replica_quiet.c',
   'replica_renew.c',
+  'replica_room.c',
   'replica_send.c',
   'replica_slow_disk.c',
   'replica_start.c',

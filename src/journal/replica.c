@@ -369,6 +369,8 @@ void replica_receive(Journal *journal, uint32_t group, const ConsensusMessage *m
                     (unsigned long long)message->index + 1);
         return;
     }
+    if (replica_lacks_room(replica, records.len))
+        return;
     replica_take_notice(replica, &whole);
     whole.entries = replica->received_entries.at;
     if (replica_is_contradicted(replica, &whole))

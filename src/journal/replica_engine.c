@@ -165,7 +165,9 @@ static void on_send(void *cookie, const ConsensusMessage *message) {
     if (sent.type == CONSENSUS_VOTE)
         replica_note_candidacy(replica, &sent);
     if (sent.type == CONSENSUS_HEARTBEAT_REPLY)
-        sent.hint = replica->group->is_reluctant ? HINT_RELUCTANT : HINT_WILLING;
+        sent.hint = replica->group->is_reluctant || replica_is_full_and_behind(replica)
+                        ? HINT_RELUCTANT
+                        : HINT_WILLING;
     /* A heartbeat's commit stops at what the follower has; this tells how far it is behind. */
     if (sent.type == CONSENSUS_HEARTBEAT)
         sent.hint = replica->committed;

@@ -3,7 +3,7 @@
 #include "io/clock.h"
 #include "journal/replica_private.h"
 
-enum { PATROL_MS = 1000 };
+enum { PATROL_MS = 1000, STALLED_PATROLS_MAX = 10 };
 
 /* --- messages --- */
 
@@ -81,6 +81,21 @@ void replica_fill_cancel(Replica *replica) {
     fill_senders_free(replica);
 }
 
+/* A fill that waits for this server's disk starts over. The leader lets go of the messages that
+ * only the snapshot has, and a newer snapshot may remove what fills the disk. */
+static void end_stalled_fill(Replica *replica) {
+    JournalGroup *group = replica->group;
+    ReplicaFills *fills = &replica->fills;
+    uint64_t position = group->ops->fill->position(group);
+    bool waits = group->in_flight > group->held || journal_health(replica->journal) != OK;
+    fills->stalled_patrols = waits && position == fills->position ? fills->stalled_patrols + 1 : 0;
+    fills->position = position;
+    if (fills->stalled_patrols < STALLED_PATROLS_MAX)
+        return;
+    fills->stalled_patrols = 0;
+    journal_fill_failed(group);
+}
+
 static void patrol(Replica *replica) {
     ReplicaFills *fills = &replica->fills;
     uint64_t applied = replica->group->index_applied;
@@ -91,6 +106,8 @@ static void patrol(Replica *replica) {
     if (applied == fills->patrolled_index && replica->quiet.is_quiet)
         list_remove(&fills->patrolled);
     fills->patrolled_index = applied;
+    if (replica->group->fill_index)
+        end_stalled_fill(replica);
     if (fills->is_retaining && !replica_retained_floor(replica)) {
         fills->is_retaining = false;
         (void)journal_want_checkpoint(replica->journal); /* it frees the segments */

@@ -72,7 +72,9 @@ typedef struct ReplicaFills {
     Digest digest;       /* its own newest */
     VEC(Digest) digests; /* the newest of each other member */
     uint64_t patrolled_index;
-    Link patrolled; /* in JournalFills.patrolled */
+    uint64_t position;        /* of its fill, at the last patrol */
+    unsigned stalled_patrols; /* for so many it has waited there for the disk */
+    Link patrolled;           /* in JournalFills.patrolled */
 } ReplicaFills;
 
 /* Part of a Journal. */

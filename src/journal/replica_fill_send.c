@@ -271,6 +271,13 @@ static uint64_t first_needed(const Replica *replica, const ConsensusProgress *me
     return member->durable ? member->durable + 1 : replica_tail_first(&replica->tail);
 }
 
+/* A follower without room cannot take the entries before a purge. A snapshot removes first. */
+static bool prefers_a_snapshot(const Replica *replica, uint64_t member) {
+    const ReplicaHeard *heard = replica_heard_of(replica, member);
+    return heard && heard->is_reluctant && !replica_is_away(replica, member) &&
+           !find(replica, member);
+}
+
 LogPosition replica_retained_floor(Replica *replica) {
     const JournalStore *store = replica->journal->store;
     ConsensusProgress members[REPLICA_MEMBERS_MAX];
@@ -283,6 +290,8 @@ LogPosition replica_retained_floor(Replica *replica) {
         uint64_t index = first_needed(replica, &members[i]);
         if (index < replica_tail_first(&replica->tail) || index > replica->index_saved)
             continue; /* too late, or the checkpoints keep it anyway */
+        if (prefers_a_snapshot(replica, members[i].replica))
+            continue;
         LogPosition place = replica_tail_find(&replica->tail, index);
         if (place && (!floor || place < floor) &&
             log_bytes_after(store->log, place) <= store->retained_bytes_max)

@@ -13,6 +13,7 @@
  * replica_send.c     messages to the others, with records
  * replica_urgency.c  which of these can wait
  * replica_slow_disk.c  a disk that is slow, or hangs
+ * replica_room.c     a disk that is full
  * replica_status.c   what monitoring sees of it
  * replica_state.c    a state that replaces its entries
  * replica_fill.h     large snapshots, and healing
@@ -149,6 +150,7 @@ typedef struct Replica {
     uint64_t leader, term;
     ReplicaContact contact;
     uint64_t readers_until_ns; /* journal_note_reader */
+    uint64_t full_since_ns;    /* a full disk has made it drop messages since then; or 0 */
     uint64_t proposed;         /* written, and not yet told to the engine */
 
     ReplicaTail tail;
@@ -406,6 +408,13 @@ void replica_note_candidacy(Replica *replica, const ConsensusMessage *request);
 bool replica_awaits_votes(Replica *replica);
 /* So many appends wait for its disk that it drops further ones. The leader sends them again. */
 bool replica_is_swamped(const Replica *replica);
+
+/* replica_room.c */
+/* It drops the append that is being received, with records of so many bytes. The leader sends it
+ * again. */
+bool replica_lacks_room(Replica *replica, size_t bytes);
+/* It counts as reluctant then, so its leader keeps no log for it (replica_retained_floor). */
+bool replica_is_full_and_behind(const Replica *replica);
 
 /* replica_renew.c */
 #define CREATION_NOT_DURABLE ((LogPosition)INT64_MAX) /* Replica.created_at */

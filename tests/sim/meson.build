@@ -68,6 +68,7 @@ if has_clusters
     'cluster_ledger.c',
     'cluster_loss_scenarios.c',
     'cluster_mutants.c',
+    'cluster_pair_scenarios.c',
     'cluster_scenarios.c',
     'cluster_sim.c',
     'cluster_state_scenarios.c',
