@@ -6,8 +6,10 @@ void sub_table_done(SubTable *table) {
     ref_table_done(table);
 }
 
+/* The bus takes the other half of the hash, and a sid may equal its subject. Subscriptions that
+ * leave in the order of the bus's table crowd the rest into one end of it when it shrinks. */
 static uint32_t hash_of(Slice sid) {
-    return ref_hash(hash_slice(sid));
+    return ref_hash(hash_slice(sid) << 32);
 }
 
 Sub *sub_table_get(const SubTable *table, Slice sid) {

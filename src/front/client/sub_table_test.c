@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/rand.h"
 
@@ -61,7 +62,24 @@ static void finds_what_is_in_and_nothing_else(void **state) {
     assert_null(table.slots);
 }
 
+/* The sid of an MQTT client is its subject, by whose hash the bus keeps the subscription. */
+static void a_walk_is_not_in_the_order_of_the_bus(void **state) {
+    enum { COUNT = 1000 };
+    SubTable table = {0};
+    unsigned low = 0, seen = 0;
+    Sub *sub;
+    for (unsigned i = 0; i < COUNT; i++)
+        sub_table_add(&table, make(i));
+    for (uint32_t at = 0; (sub = sub_table_next(&table, &at)); mem_free(sub))
+        low += seen++ < COUNT / 2 && ref_hash(hash_slice(sub_sid(sub))) < UINT32_MAX / 2;
+    assert_in_range(low, COUNT / 8, COUNT * 3 / 8);
+    sub_table_done(&table);
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(finds_what_is_in_and_nothing_else)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(finds_what_is_in_and_nothing_else),
+        cmocka_unit_test(a_walk_is_not_in_the_order_of_the_bus),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
