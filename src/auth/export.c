@@ -2,15 +2,36 @@
 
 #include "proto/subject.h"
 
+/* found may be NULL. */
+static const ExportOptions *narrower(const ExportOptions *found, const ExportOptions *one) {
+    return found == NULL || subject_is_subset(one->subject, found->subject) ? one : found;
+}
+
 const ExportOptions *exports_find(ExportList exports, bool is_service, Slice subject) {
     const ExportOptions *found = NULL;
-    for (size_t i = 0; i < exports.count; i++) {
-        const ExportOptions *one = &exports.at[i];
-        if (one->is_service == is_service && subject_is_subset(subject, one->subject) &&
-            (found == NULL || subject_is_subset(one->subject, found->subject)))
-            found = one;
-    }
+    for (size_t i = 0; i < exports.count; i++)
+        if (exports.at[i].is_service == is_service &&
+            subject_is_subset(subject, exports.at[i].subject))
+            found = narrower(found, &exports.at[i]);
     return found;
+}
+
+const ExportOptions *exports_find_indexed(ExportList exports, ExportIndex *index, bool is_service,
+                                          Slice subject) {
+    const ExportOptions *found = NULL;
+    for (; index->count < exports.count; index->count++)
+        subject_tree_add(&index->subjects, exports.at[index->count].subject, index->count);
+    Positions covering = subject_tree_covering(&index->subjects, subject);
+    for (size_t i = 0; i < covering.len; i++)
+        if (exports.at[covering.at[i]].is_service == is_service)
+            found = narrower(found, &exports.at[covering.at[i]]);
+    vec_done(&covering);
+    return found;
+}
+
+void export_index_done(ExportIndex *index) {
+    subject_tree_done(&index->subjects);
+    index->count = 0;
 }
 
 static bool is_activated(const ExportOptions *export, Slice importer, const Activation *activation,

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "bus/import.h"
+#include "proto/subject_tree.h"
 
 typedef struct Revocation {
     Slice key;       /* of a user, or of an importing account; "*": everybody */
@@ -54,6 +55,17 @@ typedef struct ImportList {
 /* The export that decides about an import: of those that cover its subject, the narrowest. NULL:
  * there is none. */
 const ExportOptions *exports_find(ExportList exports, bool is_service, Slice subject);
+
+/* Zero-initialised is empty; exports_find_indexed fills it. */
+typedef struct ExportIndex {
+    SubjectTree subjects;
+    size_t count;
+} ExportIndex;
+
+/* The same for many questions to one list, which may grow between them. */
+const ExportOptions *exports_find_indexed(ExportList exports, ExportIndex *index, bool is_service,
+                                          Slice subject);
+void export_index_done(ExportIndex *index);
 
 /* Whether the account of that name may have the import now. The caller knows the exporter's keys:
  * it checks the activation's issuer. */

@@ -58,6 +58,12 @@ static void put_all(Map *map, Import *const *imports, size_t count) {
         (void)map_put(map, buf_slice(&imports[i]->key), imports[i]);
 }
 
+static void add_stream(AccountImports *own, Import *import) {
+    subject_tree_add(&own->stream_patterns, renaming_local_pattern(import->renaming),
+                     own->streams.len);
+    vec_push(&own->streams, import);
+}
+
 /* New ones start before old ones stop, so that interest which both have is never gone. */
 void account_set_imports(Account *account, Import *const *imports, size_t count) {
     AccountImports *own = &account->imports;
@@ -69,6 +75,7 @@ void account_set_imports(Account *account, Import *const *imports, size_t count)
     put_all(&old, own->streams.at, own->streams.len);
     put_all(&old, own->services.at, own->services.len);
     vec_clear(&own->streams);
+    subject_tree_done(&own->stream_patterns);
     vec_clear(&own->services);
     for (size_t i = 0; i < count; i++) {
         Import *import = map_remove(&old, buf_slice(&imports[i]->key));
@@ -82,7 +89,7 @@ void account_set_imports(Account *account, Import *const *imports, size_t count)
         if (import->spec.is_service)
             vec_push(&own->services, import);
         else
-            vec_push(&own->streams, import);
+            add_stream(own, import);
     }
     if (streams_kept != streams_before || streams_kept != own->streams.len)
         shadows_renew_all(account);
@@ -158,6 +165,7 @@ static void account_imports_done(AccountImports *own) {
     for (size_t i = 0; map_next(&own->unrouted, &i, &key, &unrouted);)
         unrouted_free(unrouted);
     vec_done(&own->streams);
+    subject_tree_done(&own->stream_patterns);
     vec_done(&own->services);
     map_done(&own->unrouted);
 }

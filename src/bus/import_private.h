@@ -4,6 +4,7 @@
 #include "base/vec.h"
 #include "bus/import.h"
 #include "proto/renaming.h"
+#include "proto/subject_tree.h"
 
 /* Each worker has its own. Its account and its pending responses hold it. */
 struct Import {
@@ -26,6 +27,7 @@ void import_unref(Import *import);
 /* The part of an account. */
 typedef struct AccountImports {
     VEC(Import *) streams;
+    SubjectTree stream_patterns; /* their local ones */
     VEC(Import *) services;
     Map unrouted;      /* "subject queue" -> Unrouted */
     Sub *response_sub; /* for all responses to this worker; NULL until the first request */

@@ -14,6 +14,11 @@ bus_tests = [
 foreach name : bus_tests
   test(name, executable(name, name + '.c', dependencies: [bus_dep, cmocka]), suite: ['unit', 'threads'])
 endforeach
+test(
+  'shadow_test',
+  executable('shadow_test', 'shadow_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=subject_overlaps,--wrap=ref_table_add', dependencies: [bus_dep, cmocka]),
+  suite: 'unit',
+)
 
 # Prints a table: ninja src/bus/bus_bench
 executable('bus_bench', 'bus_bench.c', dependencies: [bus_dep], build_by_default: false)

@@ -74,8 +74,10 @@ void shadows_renew(Sub *original) {
     Sub *first = NULL;
     if (!may_have_shadows(original))
         return;
-    for (size_t i = 0; i < account->imports.streams.len; i++) {
-        Import *import = account->imports.streams.at[i];
+    Positions found =
+        subject_tree_overlapping(&account->imports.stream_patterns, sub_subject(original));
+    for (size_t i = 0; i < found.len; i++) {
+        Import *import = account->imports.streams.at[found.at[i]];
         Slice subject = remote_overlap(import, sub_subject(original));
         if (subject.len == 0 || subject.len > UINT16_MAX)
             continue;
@@ -83,6 +85,7 @@ void shadows_renew(Sub *original) {
         first = sub_add_linked(import->exporter, original->port, subject,
                                queue_name(sub_queue(original)), SUB_SHADOW | SUB_FILTERED, &link);
     }
+    vec_done(&found);
     if (original->flags & SUB_SHADOWED)
         shadows_remove(original);
     if (first) {
@@ -108,11 +111,16 @@ static void collect(void *cookie, Sub *sub) {
     vec_push((Subs *)cookie, sub);
 }
 
+/* The order is random. In that of the walk, which is by hash, the shadows would all come to one end
+ * of the exporter's table, and each would pass those before it. */
 void shadows_renew_all(Account *account) {
     Subs subs = {0};
     account_each_sub(account, collect, &subs);
-    for (size_t i = 0; i < subs.len; i++)
+    while (subs.len) {
+        const size_t i = (size_t)rand_below(&account->bus->home->rand, subs.len);
         shadows_renew(subs.at[i]);
+        vec_remove_unordered(&subs, i);
+    }
     vec_done(&subs);
 }
 

@@ -9,12 +9,22 @@ typedef struct Visit {
     bool is_on_path;
 } Visit;
 
+/* Of an account; each is filled when it is first asked. */
+typedef struct Indexes {
+    ExportIndex exports;
+    SubjectTree grants; /* by the subject that the search for cycles compares */
+    size_t grant_count;
+} Indexes;
+
 typedef struct Granting {
     Options *options;
     int64_t now_s;
     Map by_name;   /* -> AccountOptions */
     Visit *visits; /* by account */
     uint64_t search;
+    Indexes *indexes; /* by account */
+    Map granted;      /* grant_key -> ImportOptions */
+    Arena *keys;      /* of granted */
 } Granting;
 
 ExportList options_system_exports(void) {
@@ -31,7 +41,26 @@ void account_options_forget_grants(AccountOptions *account) {
     vec_done(&account->grants);
 }
 
+static const ExportOptions *export_of(Granting *granting, size_t account, bool is_service,
+                                      Slice subject) {
+    return exports_find_indexed(granting->options->accounts.at[account].exports,
+                                &granting->indexes[account].exports, is_service, subject);
+}
+
 /* ---- cycles ---- */
+
+static Positions grants_touching(Granting *granting, size_t at, Slice subject) {
+    const AccountOptions *account = &granting->options->accounts.at[at];
+    Indexes *indexes = &granting->indexes[at];
+    for (; indexes->grant_count < account->grants.len; indexes->grant_count++) {
+        const ImportGrant *grant = &account->grants.at[indexes->grant_count];
+        subject_tree_add(&indexes->grants,
+                         grant->spec.is_service ? grant->spec.remote
+                                                : renaming_local_pattern(grant->renaming),
+                         indexes->grant_count);
+    }
+    return subject_tree_overlapping(&indexes->grants, subject);
+}
 
 /* Follows the imports of that account that touch the subject, as nats-server does, so that the
  * same configurations are refused. NULL, or why this one is. A request that goes round all the same
@@ -42,15 +71,16 @@ static const char *follow(Granting *granting, size_t at, bool is_service, Slice 
     const char *reason = NULL;
     if (depth > IMPORT_CHAIN_MAX)
         return "search cycle depth exhausted";
-    if (!is_service && !exports_find(account->exports, false, subject))
+    if (!is_service && !export_of(granting, at, false, subject))
         return NULL;
     granting->visits[at] = (Visit){granting->search, true};
-    for (size_t i = 0; i < account->grants.len && !reason; i++) {
-        const ImportSpec *spec = &account->grants.at[i].spec;
+    Positions touching = grants_touching(granting, at, subject);
+    for (size_t i = 0; i < touching.len && !reason; i++) {
+        const ImportGrant *grant = &account->grants.at[touching.at[i]];
+        const ImportSpec *spec = &grant->spec;
         const Visit *next = &granting->visits[spec->exporter];
-        Slice local = renaming_local_pattern(account->grants.at[i].renaming);
-        if (spec->is_service != is_service || spec->exporter == at ||
-            !subject_overlaps(subject, is_service ? spec->remote : local))
+        Slice local = renaming_local_pattern(grant->renaming);
+        if (spec->is_service != is_service || spec->exporter == at)
             continue;
         if (next->search != granting->search)
             reason = follow(granting, spec->exporter, is_service,
@@ -58,6 +88,7 @@ static const char *follow(Granting *granting, size_t at, bool is_service, Slice 
         else if (next->is_on_path)
             reason = "import forms a cycle";
     }
+    vec_done(&touching);
     granting->visits[at].is_on_path = false;
     return reason;
 }
@@ -81,11 +112,10 @@ static bool is_key_of(const Options *options, Slice account, Slice key) {
 }
 
 /* NULL: none admits it. */
-static const ExportOptions *find_export(const Granting *granting, size_t exporter, Slice importer,
+static const ExportOptions *find_export(Granting *granting, size_t exporter, Slice importer,
                                         const ImportOptions *import) {
     const Options *options = granting->options;
-    const ExportOptions *export =
-        exports_find(options->accounts.at[exporter].exports, import->is_service, import->remote);
+    const ExportOptions *export = export_of(granting, exporter, import->is_service, import->remote);
     if (export == NULL && exporter == ACCOUNT_SYSTEM)
         export = exports_find(options_system_exports(), import->is_service, import->remote);
     ImportOptions shown = *import;
@@ -94,21 +124,32 @@ static const ExportOptions *find_export(const Granting *granting, size_t exporte
     return export && export_admits(export, importer, &shown, granting->now_s) ? export : NULL;
 }
 
-static void check_duplicate(const AccountOptions *account, const ImportGrant *grant, Buf *why) {
+/* An import repeats another if both have the same key. */
+static Slice grant_key(Granting *granting, size_t importer, const ImportSpec *spec) {
+    const size_t head[] = {importer, spec->exporter, spec->is_service};
+    const Slice subject = spec->is_service ? spec->local : spec->remote;
+    char *key = arena_alloc(granting->keys, sizeof head + subject.len);
+    memcpy(key, head, sizeof head);
+    memcpy(key + sizeof head, subject.ptr, subject.len);
+    return slice_from(key, sizeof head + subject.len);
+}
+
+/* The last check: it notes an import that passes. */
+static void check_duplicate(Granting *granting, size_t importer, const ImportGrant *grant,
+                            Buf *why) {
     const ImportSpec *spec = &grant->spec;
-    for (size_t i = 0; i < account->grants.len && why->len == 0; i++) {
-        const ImportSpec *other = &account->grants.at[i].spec;
-        if (other->exporter != spec->exporter || other->is_service != spec->is_service)
-            continue;
-        if (!spec->is_service && slice_equal(other->remote, spec->remote))
-            buf_append_lit(why, "stream import already exists");
-        else if (spec->is_service && slice_equal(other->local, spec->local))
-            buf_printf(why,
-                       "Duplicate service import subject \"%.*s\", previously used in import for "
-                       "account \"%.*s\", subject \"%.*s\"",
-                       SLICE_ARG(spec->local), SLICE_ARG(grant->import->account),
-                       SLICE_ARG(other->remote));
-    }
+    const Slice key = grant_key(granting, importer, spec);
+    const ImportOptions *other = map_get(&granting->granted, key);
+    if (other == NULL)
+        (void)map_put(&granting->granted, key, (void *)(uintptr_t)grant->import);
+    else if (!spec->is_service)
+        buf_append_lit(why, "stream import already exists");
+    else
+        buf_printf(why,
+                   "Duplicate service import subject \"%.*s\", previously used in import for "
+                   "account \"%.*s\", subject \"%.*s\"",
+                   SLICE_ARG(spec->local), SLICE_ARG(grant->import->account),
+                   SLICE_ARG(other->remote));
 }
 
 static void name_subjects(ImportGrant *grant, Buf *why) {
@@ -164,7 +205,8 @@ static void grant_import(Granting *granting, size_t importer, size_t exporter,
     name_subjects(&grant, why);
     if (why->len == 0)
         check_cycle(granting, importer, &grant, why);
-    check_duplicate(account, &grant, why);
+    if (why->len == 0)
+        check_duplicate(granting, importer, &grant, why);
     if (why->len == 0)
         vec_push(&account->grants, grant);
     else
@@ -177,12 +219,25 @@ static int64_t sooner(int64_t due_s, int64_t time_s, int64_t now_s) {
     return time_s > now_s && (due_s == 0 || time_s < due_s) ? time_s : due_s;
 }
 
+static void granting_done(Granting *granting) {
+    for (size_t i = 0; i < granting->options->accounts.len; i++) {
+        export_index_done(&granting->indexes[i].exports);
+        subject_tree_done(&granting->indexes[i].grants);
+    }
+    mem_free(granting->indexes);
+    mem_free(granting->visits);
+    map_done(&granting->by_name);
+    map_done(&granting->granted);
+    arena_free(granting->keys);
+}
+
 int64_t options_grant_imports(Options *options, int64_t now_s,
                               void (*refused)(void *cookie, const ImportRefusal *refusal),
                               void *cookie) {
     AccountOptions *accounts = options->accounts.at;
-    Granting granting = {options, now_s,
-                         .visits = mem_zalloc(options->accounts.len * sizeof(Visit))};
+    Granting granting = {
+        options, now_s, .visits = mem_zalloc(options->accounts.len * sizeof(Visit)),
+        .indexes = mem_zalloc(options->accounts.len * sizeof(Indexes)), .keys = arena_new_small()};
     int64_t due_s = 0;
     Buf why = {0};
     for (size_t i = 0; i < options->accounts.len; i++) {
@@ -204,7 +259,6 @@ int64_t options_grant_imports(Options *options, int64_t now_s,
         }
     }
     buf_done(&why);
-    map_done(&granting.by_name);
-    mem_free(granting.visits);
+    granting_done(&granting);
     return due_s;
 }

@@ -51,3 +51,8 @@ options_tests = [
 foreach name : options_tests
   test(name, executable(name, name + '.c', dependencies: [options_dep, cmocka]), suite: 'unit')
 endforeach
+test(
+  'import_grants_test',
+  executable('import_grants_test', 'import_grants_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=subject_is_subset,--wrap=subject_overlaps', dependencies: [options_dep, cmocka]),
+  suite: 'unit',
+)

@@ -166,12 +166,20 @@ static void refuse_terms(OptionsReader *reader, const ExportEntry *entry) {
 }
 
 /* Entries with the same subject are one export, for the accounts of them all. */
-static ExportOptions *export_of(ExportList *list, bool is_service, Slice subject) {
-    for (size_t i = 0; i < list->count; i++)
-        if (list->at[i].is_service == is_service && slice_equal(list->at[i].subject, subject))
-            return &list->at[i];
-    list->at[list->count] = (ExportOptions){.subject = subject, .is_service = is_service};
-    return &list->at[list->count++];
+typedef struct ExportsRead {
+    ExportList *list;
+    Map streams, services; /* subject -> ExportOptions */
+} ExportsRead;
+
+static ExportOptions *export_of(ExportsRead *read, bool is_service, Slice subject) {
+    Map *known = is_service ? &read->services : &read->streams;
+    ExportOptions *export = map_get(known, subject);
+    if (export == NULL) {
+        export = &read->list->at[read->list->count++];
+        *export = (ExportOptions){.subject = subject, .is_service = is_service};
+        (void)map_put(known, subject, export);
+    }
+    return export;
 }
 
 static void add_importers(ExportOptions *export, const TextList *names, Arena *arena) {
@@ -183,7 +191,7 @@ static void add_importers(ExportOptions *export, const TextList *names, Arena *a
     export->accounts = all;
 }
 
-static void read_export(OptionsReader *reader, const ConfValue *value, ExportList *list) {
+static void read_export(OptionsReader *reader, const ConfValue *value, ExportsRead *read) {
     ExportEntry entry = {0};
     directives_read(reader, DIRECTIVE_TABLE(export_rows), value, &entry);
     const ConfValue *name = entry.service ? entry.service : entry.stream;
@@ -197,7 +205,7 @@ static void read_export(OptionsReader *reader, const ConfValue *value, ExportLis
         reader_fail(reader, name, "Detected service \"%.*s\" but already saw a stream",
                     SLICE_ARG(subject));
     } else {
-        ExportOptions *export = export_of(list, entry.service, subject);
+        ExportOptions *export = export_of(read, entry.service, subject);
         note_origin(reader, export, name);
         add_importers(export, &entry.accounts, reader->options->arena);
         if (entry.position)
@@ -233,8 +241,11 @@ void read_exports(OptionsReader *reader, const ConfValue *value, void *target) {
         return;
     *list =
         (ExportList){arena_alloc(reader->options->arena, value->list.count * sizeof *list->at), 0};
+    ExportsRead read = {list};
     for (const ConfValue *one = value->list.first; one; one = one->next)
-        read_export(reader, one, list);
+        read_export(reader, one, &read);
+    map_done(&read.streams);
+    map_done(&read.services);
 }
 
 /* ---- imports ---- */
@@ -296,7 +307,8 @@ void read_imports(OptionsReader *reader, const ConfValue *value, void *target) {
 
 /* ---- when all accounts are read ---- */
 
-static void check_latency(OptionsReader *reader, ExportList all, const ExportOptions *export) {
+static void check_latency(OptionsReader *reader, ExportList all, ExportIndex *index,
+                          const ExportOptions *export) {
     static const char failed[] = "Error adding service latency sampling for";
     const ConfValue *at = origin_of(reader, export);
     Slice results = export->terms.latency_subject;
@@ -304,7 +316,7 @@ static void check_latency(OptionsReader *reader, ExportList all, const ExportOpt
     if (reader->options->no_system_account)
         reader_fail(reader, at, "%s \"%.*s\": system account not setup", failed,
                     SLICE_ARG(export->subject));
-    else if (!subject_is_literal(results) || exports_find(all, true, results))
+    else if (!subject_is_literal(results) || exports_find_indexed(all, index, true, results))
         reason = "invalid publish subject";
     else if (export->terms.response_type != RESPONSE_SINGLETON)
         reason = "bad service response type";
@@ -314,7 +326,8 @@ static void check_latency(OptionsReader *reader, ExportList all, const ExportOpt
 }
 
 /* so_far: its account's exports up to this one. */
-static void check_export(OptionsReader *reader, ExportList so_far, const ExportOptions *export) {
+static void check_export(OptionsReader *reader, ExportList so_far, ExportIndex *index,
+                         const ExportOptions *export) {
     const ConfValue *at = origin_of(reader, export);
     for (size_t i = 0; i < export->account_count; i++) {
         size_t known = (size_t)(uintptr_t)map_get(&reader->accounts, export->accounts[i]);
@@ -326,7 +339,7 @@ static void check_export(OptionsReader *reader, ExportList so_far, const ExportO
         reader_fail(reader, at, "Error adding %s export \"%.*s\": sublist: invalid subject",
                     kind_name(export->is_service), SLICE_ARG(export->subject));
     else if (export->terms.latency_subject.len)
-        check_latency(reader, so_far, export);
+        check_latency(reader, so_far, index, export);
 }
 
 static void on_refused(void *cookie, const ImportRefusal *refusal) {
@@ -347,8 +360,10 @@ static void on_refused(void *cookie, const ImportRefusal *refusal) {
 void check_exports(OptionsReader *reader) {
     for (size_t i = 0; i < reader->options->accounts.len; i++) {
         ExportList all = reader->options->accounts.at[i].exports;
+        ExportIndex index = {0};
         for (size_t k = 0; k < all.count; k++)
-            check_export(reader, (ExportList){all.at, k + 1}, &all.at[k]);
+            check_export(reader, (ExportList){all.at, k + 1}, &index, &all.at[k]);
+        export_index_done(&index);
     }
     (void)options_grant_imports(reader->options, 0, on_refused, reader);
 }
