@@ -26,10 +26,16 @@ crowd    a stream with n consumers is updated, purged, shown on monitoring pages
 leader   a stream with n consumers on three servers changes its leader, unheard and with its advisories heard
 subs     a client makes n subscriptions, is shown on monitoring pages, leaves; the same in queue groups
 wide     100 messages at once for n subscriptions of one client, then (up to 10,000) of a connection each
-leaving  clients with 500 subscriptions each, n in all, subscribe at once and close at once
+leaving  clients with 500 subscriptions each, n in all, subscribe at once, see a reload and close at once; the same in queue groups
 leaf     a leafnode connects to a server with n subscriptions, and shows them on monitoring pages
-flood    n messages that are sent without waiting for anything"""
-import argparse, os, re, resource, shutil, signal, socket, subprocess, tempfile, time, urllib.request
+flood    n messages that are sent without waiting for anything, and a new mirror of them
+configs  n wildcards of a consumer, n / 10 of two on a work queue; n subjects or n / 2 sources are set, replaced, listed, deleted
+imports  a reload with n imports from n exports, at most 10,000: new ones, the same ones, and beside n subscriptions
+mqtt     a SUBSCRIBE with n filters, the return of its session, an UNSUBSCRIBE
+costly   3,000 at once: increments of a counter with n digits (60,000 at most), pulls among n priority groups
+large    an ack for all of n messages, deleted_details of as many, a message of 8 MB, /connz of n / 100 closed connections
+checkpoints  of n messages that await an ack, of n consumers, of n streams (at most 10,000)"""
+import argparse, os, pathlib, re, resource, shutil, signal, socket, subprocess, tempfile, time, urllib.request
 
 WINDOW = 256
 
@@ -79,6 +85,17 @@ class Server:
         while self.cpu_us() - before > 1000:
             before = self.cpu_us()
             time.sleep(0.2)
+    def reload(self):
+        self.process.send_signal(signal.SIGHUP)
+        self.until_idle()
+    def at_once(self, run):
+        """The server finds all that run has sent in one turn."""
+        self.until_idle()
+        self.process.send_signal(signal.SIGSTOP)
+        try:
+            run()
+        finally:
+            self.process.send_signal(signal.SIGCONT)
     def rss(self):
         with open(f"/proc/{self.process.pid}/smaps_rollup") as f:
             return next(int(line.split()[1]) * 1024 for line in f if line.startswith("Rss:"))
@@ -594,10 +611,13 @@ def wide(server, n):
     table.show()
 
 def leaving(server, n):
-    table, clients = Table("leaving", server, n), [Client(server.port) for _ in range(max(n // 500, 1))]
-    lines = [b"".join(b"SUB s.%d.%d %d\r\n" % (k, i, i + 10) for i in range(500)) for k in range(len(clients))]
-    table.measure("subscribe", n, lambda: ([client.send(text) for client, text in zip(clients, lines)], [settle(client) for client in clients]))
-    table.measure("close", n, lambda: ([client.close() for client in clients], server.until_idle()))
+    table = Table("leaving", server, n)
+    for what, queue in (("", b""), (", queue", b" q")):
+        clients = [Client(server.port) for _ in range(max(n // 500, 1))]
+        lines = [b"".join(b"SUB s.%d.%d%s %d\r\n" % (k, i, queue, i + 10) for i in range(500)) for k in range(len(clients))]
+        table.measure(f"subscribe{what}", n, lambda: ([client.send(text) for client, text in zip(clients, lines)], [settle(client) for client in clients]))
+        table.measure(f"reload{what}", n, server.reload)
+        table.measure(f"close{what}", n, lambda: (server.at_once(lambda: [client.close() for client in clients]), server.until_idle()))
     table.show()
 
 def leaf(server, n):
@@ -628,7 +648,156 @@ def flood(server, n):
         ask(client, "$JS.API.STREAM.CREATE.F", name="F", subjects=["f.>"], storage=storage)
         messages = b"".join(b"PUB f.%d 1\r\nv\r\n" % i for i in range(n))
         table.measure(storage, n, lambda: (client.send(messages), client.many([("f.end", b"v")]), server.until_idle()))
+        table.measure(f"mirror, {storage}", n, lambda: (ask(client, "$JS.API.STREAM.CREATE.M", name="M", mirror=dict(name="F"), storage=storage), server.until_idle()))
+        ask(client, "$JS.API.STREAM.DELETE.M")
         ask(client, "$JS.API.STREAM.DELETE.F")
+    table.show()
+
+def configs(server, n):
+    client, table = Client(server.port), Table("configs", server, n)
+    def measure(what, subject, **body):
+        rest = (lambda: None) if "sources" in body else server.until_idle  # sources ask for their origins for ever
+        table.measure(what, n, lambda: (ask(client, f"$JS.API.{subject}", **body), rest()))
+    ask(client, "$JS.API.STREAM.CREATE.W", name="W", subjects=["w.>"])
+    measure("consumer", "CONSUMER.CREATE.W.c", stream_name="W", config=dict(name="c", durable_name="c", filter_subjects=[f"w.{i}.*" for i in range(n)]))
+    measure("delete it", "CONSUMER.DELETE.W.c")
+    ask(client, "$JS.API.STREAM.CREATE.Q", name="Q", subjects=["q.>"], retention="workqueue")
+    for name, pattern in (("a", "q.%d.*.a"), ("b", "q.*.%d.b")):
+        measure(f"work queue's {name}", f"CONSUMER.CREATE.Q.{name}", stream_name="Q", config=dict(durable_name=name, ack_policy="explicit", filter_subjects=[pattern % i for i in range(n // 10)]))
+    ask(client, "$JS.API.STREAM.DELETE.Q")
+    for what, tail in (("subjects", "x"), ("wildcards", "*")):
+        measure(what, "STREAM.CREATE.S", name="S", subjects=[f"s.{i}.{tail}" for i in range(n)])
+        measure(f"other {what}", "STREAM.UPDATE.S", name="S", subjects=[f"t.{i}.{tail}" for i in range(n)])
+        measure(f"list {what}", "STREAM.LIST")
+        measure(f"delete {what}", "STREAM.DELETE.S")
+    measure("sources", "STREAM.CREATE.S", name="S", sources=[dict(name=f"a{i}") for i in range(n // 2)])
+    measure("other sources", "STREAM.UPDATE.S", name="S", sources=[dict(name=f"b{i}") for i in range(n // 2)])
+    measure("delete sources", "STREAM.DELETE.S")
+    table.show()
+
+def imports(server, n):
+    if n > 10000:
+        return
+    client, table = Client(server.port), Table("imports", server, n)
+    with open(path := f"{server.folder}/server.conf") as f:
+        base = f.read()
+    def reload(kind, prefix):
+        exports = ", ".join(f'{{ {kind}: "{prefix}.{i}.*" }}' for i in range(n))
+        wanted = ", ".join(f'{{ {kind}: {{ account: E, subject: "{prefix}.{i}.x" }} }}' for i in range(n))
+        with open(path, "w") as f:
+            f.write(f"{base}no_auth_user: i\naccounts {{ E {{ exports: [{exports}] }}\nI {{ users: [{{ user: i, password: i }}], imports: [{wanted}] }} }}\n")
+        before = re.search(rb'"config_load_time": *"[^"]*"', server.page("varz"))[0]
+        server.reload()
+        assert before not in server.page("varz")
+    for kind in ("service", "stream"):
+        table.measure(f"{kind}s", n, lambda: reload(kind, "a"))
+        table.measure(f"the same {kind}s", n, lambda: reload(kind, "a"))
+    client = Client(server.port)
+    table.measure("subscribe", n, lambda: (client.send(b"".join(b"SUB b.%d.x %d\r\n" % (i, i + 10) for i in range(n))), settle(client)))
+    table.measure("other streams", n, lambda: reload("stream", "b"))
+    table.show()
+
+def mqtt_packet(kind, body):
+    size, head = len(body), bytes([kind])
+    while size > 127:
+        head, size = head + bytes([size & 127 | 128]), size >> 7
+    return head + bytes([size]) + body
+
+def mqtt(server, n):
+    with socket.socket() as s:
+        s.bind(("127.0.0.1", 0))
+        port = s.getsockname()[1]
+    os.mkdir(folder := f"{server.folder}/mqtt")
+    broker = Server(server.binary, folder, f'server_name: m\nmqtt {{ listen: "127.0.0.1:{port}" }}\n')
+    table, topics = Table("mqtt", broker, n), [b"\0\7t/%05x" % i for i in range(n)]
+    def exchange(kind, body, answer):
+        table.socket.sendall(mqtt_packet(kind, body))
+        assert len(table.reader.read(len(answer))) == len(answer)
+        broker.until_idle()
+    def connect():
+        table.socket = socket.create_connection(("127.0.0.1", port), 60)
+        table.reader = table.socket.makefile("rb")
+        exchange(0x10, b"\0\4MQTT\4\0\0\0\0\1c", mqtt_packet(0x20, bytes(2)))
+    try:
+        broker.until_idle()
+        connect()
+        table.measure("subscribe", n, lambda: exchange(0x82, b"\0\1" + b"\0".join(topics) + b"\0", mqtt_packet(0x90, bytes(2 + n))))
+        table.measure("leave", n, lambda: (table.reader.close(), table.socket.close(), broker.until_idle()))
+        table.measure("return", n, connect)
+        table.measure("unsubscribe", n, lambda: exchange(0xa2, b"\0\2" + b"".join(topics), mqtt_packet(0xb0, bytes(2))))
+        table.show()
+    finally:
+        broker.process.kill(); broker.process.wait()
+
+def costly(server, n):
+    client, table = Client(server.port), Table("costly", server, n)
+    def burst(request, answers):
+        server.at_once(lambda: client.send(request * 500))  # what the socket takes
+        client.send(request * 2500)
+        for _ in range(answers):
+            client.next()
+        server.until_idle()
+    def increment(by):
+        headers = b"NATS/1.0\r\nNats-Incr: %s\r\n\r\n" % by
+        return b"HPUB n %d %d\r\n%s\r\n" % (len(headers), len(headers), headers)
+    ask(client, "$JS.API.STREAM.CREATE.N", name="N", subjects=["n"], allow_msg_counter=True, max_msgs=10, storage="memory")
+    client.send(increment(b"1" * min(n, 60000)))
+    for i, client in enumerate((client, Client(server.port))):  # on two workers
+        table.measure(f"increments, publisher {i}", 3000, lambda: burst(increment(b"1"), 0))
+    ask(client, "$JS.API.STREAM.CREATE.G", name="G")
+    for policy in ("overflow", "pinned_client"):
+        client.many([create("G", policy, ack_policy="explicit", priority_policy=policy, priority_groups=[f"g{i}" for i in range(n)])])
+        for what, group in (("known", min(n, 30000) - 1), ("unknown", n)):
+            body = b'{"no_wait":true,"group":"g%d"}' % group
+            pull = b"PUB $JS.API.CONSUMER.MSG.NEXT.G.%s %s.r %d\r\n%s\r\n" % (policy.encode(), client.inbox.encode(), len(body), body)
+            table.measure(f"{policy}, {what}", 3000, lambda: burst(pull, 3000))
+    table.show()
+
+def leave_unacked(client, n):
+    """Returns the subject that acknowledges the last of n messages."""
+    fill(client, "U", n)
+    client.many([create("U", "c", durable_name="c", ack_policy="all", max_ack_pending=-1, ack_wait=3600_000_000_000)])
+    client.send(b"PUB $JS.API.CONSUMER.MSG.NEXT.U.c %s.m %d\r\n%d\r\n" % (client.inbox.encode(), len(str(n)), n))
+    return [client.next()[0] for _ in range(n)][-1].decode()
+
+def large(server, n):
+    client, table = Client(server.port), Table("large", server, n)
+    last = leave_unacked(client, n)
+    table.measure("ack for all", n, lambda: client.request(last, b"+ACK"))
+    ask(client, "$JS.API.STREAM.CREATE.D", name="D", subjects=["d.*"], max_msgs_per_subject=1)
+    client.many((("d.again" if i else "d.first", b"v") for i in range(n)), 20000)
+    table.measure("deleted_details", n, lambda: ask(client, "$JS.API.STREAM.INFO.D", deleted_details=True))
+    table.measure("8 MB", 1, lambda: client.check(client.request("d.large", bytes(8_000_000))))
+    for _ in range(n // 100):
+        settle(other := Client(server.port, 4096))
+        other.close()
+    for page in ("connz?state=closed&limit=10000", "connz?state=closed&limit=10000&subs=1"):
+        table.measure(page, 1, lambda: server.page(page))
+    table.show()
+
+def checkpoints(server, n):
+    table, path = Table("checkpoints", server, n), pathlib.Path(server.folder, "server.conf")
+    usual = path.read_text()
+    def restart(conf):
+        server.stop()
+        path.write_text(conf)
+        server.start()
+        server.until_idle()
+        return Client(server.port)
+    def consumers(client):
+        fill(client, "U", 1)
+        client.many(create("U", f"c{i}", durable_name=f"c{i}", ack_policy="explicit") for i in range(n))
+    def streams(client):
+        fill(client, "U", 1)
+        client.many((f"$JS.API.STREAM.CREATE.S{i}", b'{"name":"S%d"}' % i) for i in range(min(n, 10000)))
+    client = Client(server.port)
+    ask(client, "$JS.API.STREAM.CREATE.B", name="B", subjects=["ballast"])
+    for what, make in (("unacked", lambda client: leave_unacked(client, n)), ("consumers", consumers), ("streams", streams)):
+        make(client)
+        client = restart(usual.replace("jetstream {", "jetstream { checkpoint_bytes: 1MB,"))
+        table.measure(what, n, lambda: (client.many([("ballast", bytes(4096))] * 400, 16), server.until_idle()))
+        client = restart(usual)
+        ask(client, "$JS.API.STREAM.DELETE.U")
     table.show()
 
 def main():
@@ -639,7 +808,7 @@ def main():
     parser.add_argument("--only", default="")
     args = parser.parse_args()
     for run in (watch, fanout, durable, queue, shared, interest, pulls, waiting, keys, bounded, streams, purges, pages_of_subjects, lists,
-                removals, reads, crowd, leader, subs, wide, leaving, leaf, flood):
+                removals, reads, crowd, leader, subs, wide, leaving, leaf, flood, configs, imports, mqtt, costly, large, checkpoints):
         if args.only and run.__name__.split("_")[0] not in args.only.split(","):
             continue
         n = args.start
