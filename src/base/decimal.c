@@ -7,10 +7,21 @@ typedef struct Number {
     bool is_negative;
 } Number;
 
+/* Whether each byte is 0x30 to 0x3f, and still is with 6 added. */
+static bool are_digits(uint64_t word) {
+    const uint64_t ones = UINT64_MAX / 0xff;
+    return (word & ones * 0xf0) == ones * '0' && ((word + ones * 6) & ones * 0xf0) == ones * '0';
+}
+
 bool decimal_is_valid(Slice text) {
     size_t at = text.len && (text.ptr[0] == '-' || text.ptr[0] == '+');
     if (at == text.len)
         return false;
+    for (uint64_t word; text.len - at >= sizeof word; at += sizeof word) {
+        memcpy(&word, text.ptr + at, sizeof word);
+        if (!are_digits(word))
+            return false;
+    }
     for (; at < text.len; at++)
         if (text.ptr[at] < '0' || text.ptr[at] > '9')
             return false;

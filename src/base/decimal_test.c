@@ -21,6 +21,16 @@ static void decimals_are_an_optional_sign_and_digits(void **state) {
         assert_int_equal(decimal_is_valid(cases[i].text), cases[i].want);
 }
 
+static void any_other_byte_anywhere_spoils_a_long_decimal(void **state) {
+    (void)state;
+    for (unsigned i = 0; i < 19 * 256; i++) {
+        char text[] = "19999999990000000009";
+        const unsigned byte = i % 256;
+        text[1 + i / 256] = (char)byte;
+        assert_int_equal(decimal_is_valid(slice_from(text, 20)), byte >= '0' && byte <= '9');
+    }
+}
+
 static void sums_and_differences_are_exact(void **state) {
     (void)state;
     static const struct {
@@ -79,6 +89,7 @@ static void decimals_agree_with_the_machine(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(decimals_are_an_optional_sign_and_digits),
+        cmocka_unit_test(any_other_byte_anywhere_spoils_a_long_decimal),
         cmocka_unit_test(sums_and_differences_are_exact),
         cmocka_unit_test(decimals_agree_with_the_machine),
     };

@@ -9,6 +9,7 @@ enum { SOURCE_STREAM = 0, SOURCE_SUBJECT = 4 }; /* fields of Nats-Stream-Source 
 
 static const Slice increment_name = LIT("Nats-Incr"), sources_name = LIT("Nats-Counter-Sources"),
                    origin_name = LIT("Nats-Stream-Source");
+static const Slice before_total = LIT("{\"val\":\""), after_total = LIT("\"}");
 
 static bool is_object(Slice json) {
     return json.len >= 2 && json.ptr[0] == '{';
@@ -22,9 +23,25 @@ static bool string_of(Slice value, Slice *out_text) {
     return true;
 }
 
+/* Nearly every payload is as append_payload wrote it. */
+static bool read_own_total(Slice payload, Slice *out_total) {
+    if (!slice_starts_with(payload, before_total))
+        return false;
+    Slice rest = slice_from_at(payload, before_total.len);
+    if (!slice_ends_with(rest, after_total))
+        return false;
+    rest.len -= after_total.len;
+    if (!decimal_is_valid(rest))
+        return false;
+    *out_total = rest;
+    return true;
+}
+
 static Status read_total(Slice payload, Slice *out_total) {
     size_t at = 0, i = 0;
     Slice key, value, total = {0}, json = slice_trim(payload);
+    if (read_own_total(payload, out_total))
+        return OK;
     if (json_check(json, &at, false, NULL) || at != json.len || !is_object(json))
         return ERR_SYNTAX;
     while (json_next_member(json, &i, &key, &value))
@@ -100,9 +117,9 @@ static void set_header(Buf *out, Slice block, Slice name, Slice value) {
 }
 
 static void append_payload(Buf *out, CounterValue base, Slice increment) {
-    buf_append_lit(out, "{\"val\":\"");
+    buf_append(out, before_total);
     decimal_add(out, base.total.len ? base.total : LIT("0"), increment);
-    buf_append_lit(out, "\"}");
+    buf_append(out, after_total);
 }
 
 static void append_key(Buf *out, Slice raw) {

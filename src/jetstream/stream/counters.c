@@ -9,6 +9,10 @@
 #include "jetstream/stream/counters_private.h"
 #include "proto/headers.h"
 
+/* A short increment copies a total and its sources, which may be long. So many bytes of them cost
+ * the budget of a turn as much as one delivery. */
+enum { DIGITS_PER_DELIVERY = 32, SOURCE_BYTES_PER_DELIVERY = 4 };
+
 /* Of a subject that has messages. */
 typedef struct Total {
     uint64_t seq; /* of the message that it is of; COUNTER_UNKNOWN, COUNTER_LOST: ask the index */
@@ -249,6 +253,8 @@ Flight *counters_flight(Counters *counters, Slice subject) {
 Status counters_make(Stream *stream, const Record *draft, CounterValue base, Slice origin_total) {
     Counters *counters = counters_of(stream);
     PubHeaders ask;
+    worker_spend(stream->group.home, base.total.len / DIGITS_PER_DELIVERY +
+                                         base.sources.len / SOURCE_BYTES_PER_DELIVERY);
     buf_clear(&counters->headers);
     buf_clear(&counters->payload);
     if (origin_total.len)

@@ -81,6 +81,23 @@ static void increments_in_flight_follow_the_same_rules(void **state) {
     stream_free(stream);
 }
 
+static void increments_of_a_long_total_spend_the_budget_of_the_turn(void **state) {
+    (void)state;
+    Stream *stream = world_stream(COUNTED);
+    Buf long_one = {0};
+    buf_printf(&long_one, "Nats-Incr: 1%060000d\n", 0);
+    world_publish(stream, "s.long", buf_text(&long_one), (Slice){0}, NULL);
+    for (unsigned is_long = 0; is_long < 2; is_long++) {
+        for (unsigned i = 0; i < 50; i++)
+            world_publish(stream, is_long ? "s.long" : "s.a", "Nats-Incr: 1\n", (Slice){0}, NULL);
+        assert_int_equal(worker_is_spent(stream->group.home), is_long);
+    }
+    world_flush(stream);
+    assert_int_equal(stream->state.last_seq, 101);
+    buf_done(&long_one);
+    stream_free(stream);
+}
+
 static void an_ordinary_stream_takes_no_increments(void **state) {
     (void)state;
     Stream *stream = world_stream("{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
@@ -544,6 +561,8 @@ int main(void) {
                                         script_teardown),
         cmocka_unit_test_setup_teardown(what_is_refused_leaves_the_total_alone, script_setup,
                                         script_teardown),
+        cmocka_unit_test_setup_teardown(increments_of_a_long_total_spend_the_budget_of_the_turn,
+                                        script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(recovery_finds_the_same_totals, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(a_checkpoint_keeps_that_a_total_is_unknown, script_setup,
