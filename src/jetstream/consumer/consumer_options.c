@@ -78,6 +78,11 @@ static ConsumerOptions *options_new(const ConsumerConfig *config, uint64_t hash)
     size_t skip = (_Alignof(Slice) - (uintptr_t)options->text % _Alignof(Slice)) % _Alignof(Slice);
     packer = (Packer){options->text + skip, 0};
     pack_config(&packer, config, &options->config);
+    if (config->priority_group_count)
+        subject_table_init(&options->groups, options->config.priority_groups,
+                           config->priority_group_count);
+    for (size_t i = 0; i < config->priority_group_count; i++)
+        (void)subject_table_add(&options->groups, i);
     options->hash = hash;
     options->refs = 1;
     options->sample_percent = sample_percent(config->sample_freq);
@@ -127,6 +132,7 @@ void consumer_options_release(Map64 *table, ConsumerOptions *options) {
         return;
     if (options->is_listed)
         map64_remove(table, options->hash);
+    subject_table_done(&options->groups);
     mem_free(options);
 }
 

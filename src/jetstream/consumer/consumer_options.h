@@ -5,10 +5,12 @@
 
 #include "base/map.h"
 #include "jetstream/config/consumer_config.h"
+#include "jetstream/index/subject_table.h"
 #include "jetstream/message/stream_read.h"
 
 typedef struct ConsumerOptions {
     ConsumerConfig config; /* arena, durable_name, name, deliver_subject and filters are empty */
+    SubjectTable groups;   /* of config.priority_groups, if there are any */
     uint64_t hash;
     uint32_t refs;
     uint8_t sample_percent;

@@ -26,18 +26,15 @@ static Pin *pin_of(const Consumer *consumer, int16_t group) {
                                                                      : NULL;
 }
 
-static bool is_any_pinned(const Consumer *consumer) {
-    for (size_t i = 0; consumer->priority && i < consumer->priority->count; i++)
-        if (consumer->priority->pins[i].is_set)
-            return true;
-    return false;
+static size_t pinned_count(const Consumer *consumer) {
+    return consumer->priority ? consumer->priority->set_count : 0;
 }
 
-static int16_t find_group(const ConsumerConfig *config, Slice name) {
-    for (size_t i = 0; i < config->priority_group_count && i < INT16_MAX; i++)
-        if (slice_equal(config->priority_groups[i], name))
-            return (int16_t)i;
-    return GROUP_NONE;
+static int16_t find_group(const Consumer *consumer, Slice name) {
+    if (consumer_config(consumer)->priority_group_count == 0)
+        return GROUP_NONE;
+    const size_t at = subject_table_find(&consumer->options->groups, name);
+    return (int16_t)(at < INT16_MAX ? (int)at : GROUP_NONE);
 }
 
 static void renew(Consumer *consumer, Pin *pin) {
@@ -49,7 +46,7 @@ bool priority_on_request(Consumer *consumer, Slice inbox, const PullBody *body,
                          int16_t *out_group) {
     const ConsumerConfig *config = consumer_config(consumer);
     Slice refusal = {0};
-    int16_t group = find_group(config, body->group);
+    int16_t group = find_group(consumer, body->group);
     Pin *pin = pin_of(consumer, group);
     if ((body->min_pending > 0 || body->min_ack_pending > 0) &&
         config->priority_policy != PRIORITY_OVERFLOW)
@@ -101,7 +98,7 @@ bool priority_admits(const Consumer *consumer, const PullRequest *request) {
     }
     const Pin *pin = pin_of(consumer, request->group);
     if (pin == NULL) /* names no group: served while nobody is pinned */
-        return !is_any_pinned(consumer);
+        return pinned_count(consumer) == 0;
     return pin->is_set ? holds(request, pin) : !request->has_pin;
 }
 
@@ -121,6 +118,7 @@ bool priority_on_serve(Consumer *consumer, PullRequest *request, Slice *out_pin)
     if (!pin->is_set) {
         nuid_write(&consumer->home->rand, pin->id, PIN_BYTES);
         pin->is_set = true;
+        consumer->priority->set_count++;
         pin->since_ns = consumer->set->wall_ns;
         renew(consumer, pin);
         memcpy(request->pin, pin->id, PIN_BYTES);
@@ -132,18 +130,21 @@ bool priority_on_serve(Consumer *consumer, PullRequest *request, Slice *out_pin)
     return true;
 }
 
-static void unset(Pin *pin) {
+static void unset(Consumer *consumer, Pin *pin) {
+    consumer->priority->set_count -= pin->is_set;
     *pin = (Pin){0};
 }
 
 uint64_t priority_tick(Consumer *consumer, uint64_t now_ns) {
     uint64_t next_ns = 0;
-    for (size_t i = 0; consumer->priority && i < consumer->priority->count; i++) {
+    for (size_t i = 0, left = pinned_count(consumer);
+         left > 0 && consumer->priority && i < consumer->priority->count; i++) {
         Pin *pin = &consumer->priority->pins[i];
         if (!pin->is_set)
             continue;
+        left--;
         if (pin->due_ns <= now_ns) {
-            unset(pin);
+            unset(consumer, pin);
             consumer_advise_unpinned(consumer, consumer_config(consumer)->priority_groups[i],
                                      LIT("timeout"));
         } else if (next_ns == 0 || pin->due_ns < next_ns) {
@@ -154,12 +155,12 @@ uint64_t priority_tick(Consumer *consumer, uint64_t now_ns) {
 }
 
 bool priority_unpin(Consumer *consumer, Slice group) {
-    int16_t at = find_group(consumer_config(consumer), group);
+    int16_t at = find_group(consumer, group);
     if (at == GROUP_NONE)
         return false;
     Pin *pin = pin_of(consumer, at);
     if (pin)
-        unset(pin);
+        unset(consumer, pin);
     consumer_advise_unpinned(consumer, group, LIT("admin"));
     consumer_pump_soon(consumer);
     return true;

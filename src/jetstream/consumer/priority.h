@@ -13,7 +13,7 @@ typedef struct Pin {
 } Pin;
 
 struct Priority {
-    size_t count;
+    size_t count, set_count;
     Pin pins[]; /* by group */
 };
 

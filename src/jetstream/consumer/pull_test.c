@@ -403,6 +403,35 @@ static void a_lost_pin_ends_a_request_and_a_timeout_pins_the_next(void **state) 
     }
 }
 
+static void each_of_many_groups_has_its_own_pin(void **state) {
+    (void)state;
+    Buf config = {0};
+    buf_append_lit(&config, "{\"ack_policy\":\"none\",\"priority_policy\":\"pinned_client\","
+                            "\"priority_timeout\":1000000000,\"priority_groups\":[\"g7\"");
+    for (unsigned i = 0; i < 100; i++)
+        buf_printf(&config, ",\"g%u\"", i);
+    buf_append_lit(&config, "]}");
+    FOR_EACH_STORAGE(RETENTION_LIMITS) {
+        rig_sub(rig, "A");
+        create("C", buf_text(&config));
+        store("abc");
+        rig_pull(rig, "C", "A", "{\"group\":\"g100\"}");
+        sent("A 400 Bad Request - Invalid Priority Group\n");
+        rig_pull(rig, "C", "A", "{\"group\":\"g7\"}");
+        rig_pull(rig, "C", "A", "{\"group\":\"g99\"}");
+        assert_string_equal(without_pin(rig_trace(rig)), "A s.a 1.1.1.2 x {Nats-Pin-Id: PIN}\n"
+                                                         "A s.b 1.2.2.1 x {Nats-Pin-Id: PIN}\n");
+        rig_pull(rig, "C", "A", "1"); /* names no group, and waits while any is pinned */
+        rig_unpin(rig, "C", "g7");
+        rig_unpin(rig, "C", "g7");
+        rig_advance_ms(rig, 999);
+        sent("");
+        rig_advance_ms(rig, 1);
+        sent("A s.c 1.3.3.0 x {Nats-Pin-Id: }\n");
+    }
+    buf_done(&config);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_pull_request_gets_what_it_asks_for_and_its_status),
@@ -420,6 +449,7 @@ int main(void) {
         cmocka_unit_test(prioritized_serves_the_lowest_first),
         cmocka_unit_test(a_pinned_client_is_served_alone),
         cmocka_unit_test(a_lost_pin_ends_a_request_and_a_timeout_pins_the_next),
+        cmocka_unit_test(each_of_many_groups_has_its_own_pin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
