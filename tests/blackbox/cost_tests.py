@@ -2,6 +2,7 @@
 
 import json
 
+import mqtt_wire as mq
 from run import test
 from server import Server
 from wire import Wire
@@ -147,3 +148,26 @@ def a_transaction_goes_by_the_subjects_of_the_latest_config(context):
         ask(wire, "STREAM.UPDATE.S", name="S", storage="memory", subjects=[f"b.{i}.*" for i in range(100)])
         assert "no subject of the stream" in ask(wire, "HW.TXN", ops=ops)["error"]["description"]
         assert "error" not in ask(wire, "HW.TXN", ops=[{"stream": "S", "subject": "b.99.k"}])
+
+
+@test()
+def an_mqtt_packet_with_thousands_of_filters_is_answered_whole_and_in_order(context):
+    filters = [(f"t/{i}" if i % 700 else "no blanks", int(i % 600 == 1)) for i in range(3000)]
+    with Server(context.binary, conf=mq.mqtt_block('ack_wait: "1h"'), monitor=True) as server:
+        sender, reader = mq.device(server, "sender"), mq.device(server, "reader", clean=False)
+        sender.publish("t/2999", b"kept", 1, retain=True)
+        assert reader.subscribe(*filters) == [0x80 if " " in topic else qos for topic, qos in filters]
+        assert reader.receive().payload == b"kept"
+        reader.unsubscribe(*(topic for topic, _ in filters[:2401]))
+        reader.disconnect()
+        for topic in ("t/1801", "t/2401"):
+            sender.publish(topic, topic.encode(), 1)
+        reader = mq.device(server, "reader", clean=False, present=True)
+        assert reader.receive().payload == b"t/2401"
+
+        # A client may be replaced between the turns that take its filters.
+        for _ in range(3):
+            gone = mq.device(server, "gone")
+            gone.send(mq.packet(mq.SUBSCRIBE, mq.number(1) + b"".join(mq.string(f"u/{i}") + b"\0" for i in range(20_000))))
+            gone.drop()
+        assert mq.device(server, "gone").subscribe(("u/1", 1)) == [1]

@@ -137,7 +137,10 @@ static Slice config_of(const void *durable) {
     return durable ? ((const Durable *)durable)->config : (Slice){0};
 }
 
-/* An object with sorted keys, without the empty key; nothing when it has no members. */
+/* nats-server sorts the keys. No reader needs that, and each SUBSCRIBE writes them all again. */
+enum { SORTED_KEYS_MAX = 1024 };
+
+/* An object without the empty key; nothing when it has no members. */
 static void write_map(const Map *map, Slice (*json_of)(const void *), Arena *arena, Buf *out) {
     JsonPair *pairs = arena_alloc(arena, (map->len + 1) * sizeof *pairs);
     size_t count = 0;
@@ -147,7 +150,8 @@ static void write_map(const Map *map, Slice (*json_of)(const void *), Arena *are
     for (size_t i = 0; map_next(map, &i, &key, &value);)
         if (key.len)
             pairs[count++] = (JsonPair){key, json_of(value)};
-    sort_array(pairs, count, compare_pairs);
+    if (count <= SORTED_KEYS_MAX)
+        sort_array(pairs, count, compare_pairs);
     for (size_t i = 0; i < count; i++) {
         buf_append_char(out, i ? ',' : '{');
         json_write_string(out, pairs[i].key);

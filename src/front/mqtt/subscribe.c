@@ -13,6 +13,9 @@
  * client reads. */
 enum { RETAINED_BYTES_AHEAD = 256 * 1024 };
 
+/* Of a packet with more, the next ones are taken in the next turn. */
+enum { FILTERS_PER_TURN = 512 };
+
 /* One filter of the packet. */
 typedef struct FilterRequest {
     Slice subject;
@@ -21,8 +24,9 @@ typedef struct FilterRequest {
 } FilterRequest;
 
 struct Subscribing {
-    MqttType type;
-    uint16_t id;
+    MqttPacket packet; /* with the filters that are not taken yet, which lie in arena */
+    Session *session;
+    Task next_turn; /* holds the session's job while it is due */
     Arena *arena;
     VEC(FilterRequest) filters;
     size_t scanned; /* filters times FILTER_PARTS_MAX, plus parts */
@@ -35,6 +39,7 @@ struct Subscribing {
 void subscribing_free(Subscribing *subscribing) {
     if (!subscribing)
         return;
+    task_cancel(&subscribing->next_turn);
     arena_free(subscribing->arena);
     vec_done(&subscribing->filters);
     scan_done(&subscribing->scan);
@@ -98,8 +103,8 @@ static void flush(Subscribing *subscribing, Client *client) {
         Buf codes = {0}, packet = {0};
         for (size_t i = 0; i < subscribing->filters.len; i++)
             buf_append_char(&codes, (char)subscribing->filters.at[i].code);
-        mqtt_write_suback(&packet, subscribing->id, buf_slice(&codes));
-        CLIENT_LOG(client, LOG_TRACE_LEVEL, "->> [SUBACK pi=%u]", subscribing->id);
+        mqtt_write_suback(&packet, subscribing->packet.id, buf_slice(&codes));
+        CLIENT_LOG(client, LOG_TRACE_LEVEL, "->> [SUBACK pi=%u]", subscribing->packet.id);
         conn_append(client_conn(client), buf_slice(&packet));
         buf_done(&codes);
         buf_done(&packet);
@@ -167,7 +172,7 @@ static void create_durables(Session *session) {
 
 static void send_unsuback(Session *session) {
     if (session->client)
-        mqtt_client_send_ack(session->client, MQTT_UNSUBACK, session->subscribing->id);
+        mqtt_client_send_ack(session->client, MQTT_UNSUBACK, session->subscribing->packet.id);
     end(session);
 }
 
@@ -175,8 +180,8 @@ static void save(Session *session) {
     if (is_abandoned(session))
         return;
     session_save(session);
-    session_then(session,
-                 session->subscribing->type == MQTT_SUBSCRIBE ? create_durables : send_unsuback);
+    session_then(session, session->subscribing->packet.type == MQTT_SUBSCRIBE ? create_durables
+                                                                              : send_unsuback);
 }
 
 static void add(Session *session, Slice subject, uint8_t qos) {
@@ -191,16 +196,17 @@ static void add(Session *session, Slice subject, uint8_t qos) {
     vec_push(&subscribing->filters, request);
 }
 
-void subscribe_begin(Session *session, MqttPacket *packet) {
-    Subscribing *subscribing = session->subscribing = mem_alloc(sizeof *subscribing);
+static void take_filters(Session *session) {
+    if (is_abandoned(session))
+        return;
+    Subscribing *subscribing = session->subscribing;
+    MqttPacket *packet = &subscribing->packet;
     Buf subject = {0};
     Slice topic;
     uint8_t qos;
 
-    *subscribing =
-        (Subscribing){.type = packet->type, .id = packet->id, .arena = arena_new_small()};
-    session->client->holds_output = packet->type == MQTT_SUBSCRIBE;
-    for (; mqtt_cut_filter(packet, &topic, &qos); buf_clear(&subject)) {
+    for (unsigned i = 0; i < FILTERS_PER_TURN && mqtt_cut_filter(packet, &topic, &qos); i++) {
+        buf_clear(&subject);
         CLIENT_LOG(session->client->base, LOG_TRACE_LEVEL, "<<- [FILTER %.*s QoS=%u]",
                    SLICE_ARG(topic), qos);
         if (mqtt_topic_to_subject(topic, true, &subject) != OK) {
@@ -215,5 +221,23 @@ void subscribe_begin(Session *session, MqttPacket *packet) {
         }
     }
     buf_done(&subject);
-    session_then(session, save);
+    if (packet->filters.len) {
+        job_hold(&session->job);
+        worker_run_next_turn(session_worker(session), &subscribing->next_turn);
+    }
+    session_then(session, packet->filters.len ? take_filters : save);
+}
+
+static void on_next_turn(Task *task) {
+    job_release(&CONTAINER_OF(task, Subscribing, next_turn)->session->job);
+}
+
+void subscribe_begin(Session *session, MqttPacket *packet) {
+    Subscribing *subscribing = session->subscribing = mem_alloc(sizeof *subscribing);
+
+    *subscribing = (Subscribing){.packet = *packet, .session = session, .arena = arena_new_small()};
+    subscribing->packet.filters = arena_copy(subscribing->arena, packet->filters);
+    task_init(&subscribing->next_turn, on_next_turn);
+    session->client->holds_output = packet->type == MQTT_SUBSCRIBE;
+    take_filters(session);
 }
