@@ -2,7 +2,7 @@
  * splits a join by the next token into smaller ones, until one side is short. */
 #include "jetstream/config/pattern_clash.h"
 
-#include "base/map.h"
+#include "base/mem.h"
 #include "base/vec.h"
 #include "jetstream/index/subject_table.h"
 #include "proto/subject.h"
@@ -39,15 +39,18 @@ static void note_clash(PatternClash *found, size_t a, size_t b) {
         found->with_earlier = later;
 }
 
+/* a is the position of the wide pattern. */
+static void compare(Joiner *joiner, size_t a, size_t b) {
+    Slice wide = joiner->patterns[a], other = joiner->patterns[b];
+    if (a != b &&
+        (joiner->may_cross ? subject_is_subset(other, wide) : subject_overlaps(wide, other)))
+        note_clash(&joiner->found, a, b);
+}
+
 static void compare_each(Joiner *joiner, const Join *join) {
     for (size_t i = 0; i < join->wide.len; i++)
-        for (size_t k = 0; k < join->other.len; k++) {
-            size_t a = join->wide.at[i].position, b = join->other.at[k].position;
-            Slice wide = joiner->patterns[a], other = joiner->patterns[b];
-            if (a != b && (joiner->may_cross ? subject_is_subset(other, wide)
-                                             : subject_overlaps(wide, other)))
-                note_clash(&joiner->found, a, b);
-        }
+        for (size_t k = 0; k < join->other.len; k++)
+            compare(joiner, join->wide.at[i].position, join->other.at[k].position);
 }
 
 /* For a join in which all pairs clash: only the first patterns of each side matter. */
@@ -56,17 +59,43 @@ static void add_if_early(Items *items, Item item) {
         vec_push(items, item);
 }
 
-/* The joins that one becomes, beside one for each literal token. */
+/* The wide patterns that have the same literal token. Most have it alone, and need no join. */
+typedef struct Group {
+    Item first;
+    size_t place; /* of their join in Joiner.due, plus one; 0 = first is alone */
+} Group;
+
+/* The joins that one becomes, beside those of its groups. */
 typedef struct Split {
     Join ended;       /* neither has the token */
     Join below_tail;  /* the wide pattern has ">" */
     Join below_star;  /* it has "*" */
     Join across_star; /* it has a literal, the other has "*" */
-    Map by_literal;   /* token -> its place in Joiner.due, plus one */
+    Group *groups;
+    Slice *tokens; /* by group */
+    size_t group_count;
+    SubjectTable by_token;
 } Split;
 
 static bool is_tail(Slice token, const Item *behind) {
     return behind->rest.ptr == NULL && slice_equal(token, LIT(">"));
+}
+
+static void add_to_group(Joiner *joiner, Split *split, Slice token, Item item) {
+    split->tokens[split->group_count] = token;
+    const size_t at = subject_table_add(&split->by_token, split->group_count);
+    Group *group = &split->groups[at];
+    if (at == split->group_count) {
+        *group = (Group){item};
+        split->group_count++;
+        return;
+    }
+    if (!group->place) {
+        vec_push(&joiner->due, (Join){0});
+        group->place = joiner->due.len;
+        vec_push(&joiner->due.at[group->place - 1].wide, group->first);
+    }
+    vec_push(&joiner->due.at[group->place - 1].wide, item);
 }
 
 static void split_wide(Joiner *joiner, Split *split, Item item) {
@@ -78,13 +107,7 @@ static void split_wide(Joiner *joiner, Split *split, Item item) {
     } else if (slice_equal(token, LIT("*"))) {
         vec_push(&split->below_star.wide, item);
     } else {
-        uintptr_t place = (uintptr_t)map_get(&split->by_literal, token);
-        if (!place) {
-            vec_push(&joiner->due, (Join){0});
-            place = joiner->due.len;
-            (void)map_put(&split->by_literal, token, (void *)place);
-        }
-        vec_push(&joiner->due.at[place - 1].wide, item);
+        add_to_group(joiner, split, token, item);
         if (!joiner->may_cross)
             vec_push(&split->across_star.wide, item);
     }
@@ -102,20 +125,27 @@ static void split_other(Joiner *joiner, Split *split, Item item) {
         return;
     if (split->below_star.wide.len)
         vec_push(&split->below_star.other, item);
-    uintptr_t place = (uintptr_t)map_get(&split->by_literal, token);
-    if (place)
-        vec_push(&joiner->due.at[place - 1].other, item);
+    const size_t at = subject_table_find(&split->by_token, token);
+    const Group *group = at < split->group_count ? &split->groups[at] : NULL;
+    if (group && group->place)
+        vec_push(&joiner->due.at[group->place - 1].other, item);
+    else if (group)
+        compare(joiner, group->first.position, item.position);
     else if (slice_equal(token, LIT("*")))
         vec_push(&split->across_star.other, item);
 }
 
 static void split_join(Joiner *joiner, const Join *join) {
-    Split split = {0};
+    Split split = {.groups = mem_alloc(join->wide.len * sizeof *split.groups),
+                   .tokens = mem_alloc(join->wide.len * sizeof *split.tokens)};
+    subject_table_init(&split.by_token, split.tokens, join->wide.len);
     for (size_t i = 0; i < join->wide.len; i++)
         split_wide(joiner, &split, join->wide.at[i]);
     for (size_t i = 0; i < join->other.len; i++)
         split_other(joiner, &split, join->other.at[i]);
-    map_done(&split.by_literal);
+    subject_table_done(&split.by_token);
+    mem_free(split.tokens);
+    mem_free(split.groups);
     vec_push(&joiner->due, split.ended);
     vec_push(&joiner->due, split.below_tail);
     vec_push(&joiner->due, split.below_star);

@@ -27,8 +27,16 @@ typedef struct Branch {
 
 typedef VEC(Branch) Branches;
 
+/* Most filters have one owner, whose slot lies in the same block, before the node. */
+static FilterSlot *first_slot(FilterNode *node) {
+    return (FilterSlot *)node - 1;
+}
+
 static FilterNode *node_new(Slice filter) {
-    FilterNode *node = mem_zalloc(sizeof *node + filter.len);
+    FilterSlot *block = mem_zalloc(sizeof *block + sizeof(FilterNode) + filter.len);
+    FilterNode *node = (FilterNode *)(block + 1);
+    node->slots.at = block;
+    node->slots.cap = 1;
     node->text_len = (uint32_t)filter.len;
     if (filter.len)
         memcpy(node->text, filter.ptr, filter.len);
@@ -41,8 +49,9 @@ static void node_free(FilterNode *node) {
     for (size_t i = 0; i < node->slots.len; i++)
         if (node->slots.at[i].owner)
             node->slots.at[i].link->node = NULL;
-    vec_done(&node->slots);
-    mem_free(node);
+    if (node->slots.at != first_slot(node))
+        vec_done(&node->slots);
+    mem_free(first_slot(node));
 }
 
 static FilterLevel *level_new(FilterLevel *parent, Slice token) {
@@ -138,9 +147,10 @@ void filter_index_add(FilterIndex *index, Slice filter, void *owner, FilterLink 
     ASSERT(link->node == NULL);
     FilterNode *node = node_of(index, filter);
     FilterSlot slot = {owner, link};
-    if (node->slots.cap == 0) { /* most filters have one consumer */
-        node->slots.at = mem_alloc(sizeof *node->slots.at);
-        node->slots.cap = 1;
+    if (node->slots.at == first_slot(node) && node->slots.len == 1) {
+        node->slots.at = mem_alloc(2 * sizeof slot);
+        node->slots.at[0] = *first_slot(node);
+        node->slots.cap = 2;
     }
     link->node = node;
     link->at = (uint32_t)node->slots.len;

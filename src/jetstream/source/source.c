@@ -34,13 +34,14 @@ static bool has_same_consumer(const SourceConfig *a, const SourceConfig *b) {
 }
 
 static void put(Sources *sources, Map64 *old, const SourceConfig *config, bool is_mirror) {
-    SourceOrigin *source = take(old, source_key(config), is_mirror);
+    const uint64_t key = source_key(config);
+    SourceOrigin *source = take(old, key, is_mirror);
     if (source && !has_same_consumer(source->config, config))
         source_origin_stop(source); /* a consumer that it leaves behind would hold a work queue */
     if (source)
         source->config = config;
     else
-        source = source_origin_new(sources, config, is_mirror);
+        source = source_origin_new(sources, config, key, is_mirror);
     sources->at[sources->len++] = source;
 }
 

@@ -151,16 +151,17 @@ static void write_name(SourceOrigin *source) {
     buf_done(&text);
 }
 
-SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, bool is_mirror) {
+SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, uint64_t key,
+                                bool is_mirror) {
     SourceOrigin *source = mem_zalloc(sizeof *source);
     source->port = (Port){.ops = &port_ops, .home = sources->stream->group.home};
     source->sources = sources;
     source->config = config;
     source->is_mirror = is_mirror;
     write_parts(config, &source->origin, &source->filters, &source->dests);
-    source->key = source_key(config);
-    write_name(source);
-    source->transforms = mem_zalloc((config->transform_count + 1) * sizeof(Transform *));
+    source->key = key;
+    if (config->transform_count)
+        source->transforms = mem_zalloc(config->transform_count * sizeof(Transform *));
     for (size_t i = 0; i < config->transform_count; i++)
         if (transform_new(config->transforms[i].src, config->transforms[i].dest, false, NULL,
                           &source->transforms[source->transform_count]) == OK)
@@ -199,10 +200,13 @@ uint64_t source_position(const SourceOrigin *source) {
 }
 
 void source_origin_start(SourceOrigin *source, size_t ahead) {
+    /* Very many sources make a long turn. Counted from its start, thousands would be due at its
+     * end. */
+    const uint64_t wait_ns = ahead / SOURCE_STARTS_PER_MS * NS_PER_MS,
+                   now_ns = wait_ns ? clock_mono_ns() : source_home(source)->now_ns;
     write_name(source); /* a stream that was parked has another account by now */
     source->state = SOURCE_WAITING;
-    timer_set(source_home(source), &source->timer,
-              source_home(source)->now_ns + ahead / SOURCE_STARTS_PER_MS * NS_PER_MS);
+    timer_set(source_home(source), &source->timer, now_ns + wait_ns);
 }
 
 /* A stream may be made at any time, and a server of this cluster is ready soon after its start. */

@@ -104,7 +104,8 @@ static inline uint8_t source_entry_flags(const SourceOrigin *source, uint64_t be
 }
 
 /* source_origin.c */
-SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, bool is_mirror);
+SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, uint64_t key,
+                                bool is_mirror);
 /* After source_origin_stop, or when the bus goes too. */
 void source_origin_free(SourceOrigin *source);
 uint64_t source_key(const SourceConfig *config);
