@@ -153,7 +153,7 @@ def a_transaction_goes_by_the_subjects_of_the_latest_config(context):
 @test()
 def an_mqtt_packet_with_thousands_of_filters_is_answered_whole_and_in_order(context):
     filters = [(f"t/{i}" if i % 700 else "no blanks", int(i % 600 == 1)) for i in range(3000)]
-    with Server(context.binary, conf=mq.mqtt_block('ack_wait: "1h"'), monitor=True) as server:
+    with Server(context.binary, conf="workers: 1\n" + mq.mqtt_block('ack_wait: "1h"'), monitor=True) as server:
         sender, reader = mq.device(server, "sender"), mq.device(server, "reader", clean=False)
         sender.publish("t/2999", b"kept", 1, retain=True)
         assert reader.subscribe(*filters) == [0x80 if " " in topic else qos for topic, qos in filters]
@@ -166,8 +166,6 @@ def an_mqtt_packet_with_thousands_of_filters_is_answered_whole_and_in_order(cont
         assert reader.receive().payload == b"t/2401"
 
         # A client may be replaced between the turns that take its filters.
-        for _ in range(3):
-            gone = mq.device(server, "gone")
-            gone.send(mq.packet(mq.SUBSCRIBE, mq.number(1) + b"".join(mq.string(f"u/{i}") + b"\0" for i in range(20_000))))
-            gone.drop()
-        assert mq.device(server, "gone").subscribe(("u/1", 1)) == [1]
+        first, second = mq.device(server, "twice"), mq.MqttWire(mq.mqtt_port(server))
+        first.send(mq.packet(mq.SUBSCRIBE, mq.number(1) + b"".join(mq.string(f"u/{i}") + b"\0" for i in range(20_000))))
+        assert second.connect("twice")[1] == 0 and second.subscribe(("u/1", 1)) == [1]

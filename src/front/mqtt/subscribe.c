@@ -16,6 +16,10 @@ enum { RETAINED_BYTES_AHEAD = 256 * 1024 };
 /* Of a packet with more, the next ones are taken in the next turn. */
 enum { FILTERS_PER_TURN = 512 };
 
+/* What the search for retained messages spends of a turn's budget. When their stream lives on this
+ * worker, each answer comes in the turn that asked. */
+enum { UNITS_PER_REQUEST = WORKER_BUDGET / 256, UNITS_PER_RETAINED = WORKER_BUDGET / 1024 };
+
 /* One filter of the packet. */
 typedef struct FilterRequest {
     Slice subject;
@@ -60,6 +64,15 @@ static bool is_abandoned(Session *session) {
     return !session->client;
 }
 
+static void on_next_turn(Task *task) {
+    job_release(&CONTAINER_OF(task, Subscribing, next_turn)->session->job);
+}
+
+static void wait_for_next_turn(Session *session) {
+    job_hold(&session->job);
+    worker_run_next_turn(session_worker(session), &session->subscribing->next_turn);
+}
+
 static void on_retained(void *cookie, const Answer *answer) {
     Session *session = cookie;
     Subscribing *subscribing = session->subscribing;
@@ -67,6 +80,7 @@ static void on_retained(void *cookie, const Answer *answer) {
 
     if (!session->client)
         return;
+    worker_spend(session_worker(session), UNITS_PER_RETAINED);
     if (answer->error.len)
         session_fail(session, "unable to load retained messages", answer->error);
     else if (retained_read(&session->job, answer, &retained))
@@ -132,6 +146,9 @@ static void send_retained(Session *session) {
         end(session);
         return;
     }
+    worker_spend(session_worker(session), UNITS_PER_REQUEST);
+    if (worker_is_spent(session_worker(session)))
+        wait_for_next_turn(session);
     session_then(session, send_retained);
 }
 
@@ -221,15 +238,9 @@ static void take_filters(Session *session) {
         }
     }
     buf_done(&subject);
-    if (packet->filters.len) {
-        job_hold(&session->job);
-        worker_run_next_turn(session_worker(session), &subscribing->next_turn);
-    }
+    if (packet->filters.len)
+        wait_for_next_turn(session);
     session_then(session, packet->filters.len ? take_filters : save);
-}
-
-static void on_next_turn(Task *task) {
-    job_release(&CONTAINER_OF(task, Subscribing, next_turn)->session->job);
 }
 
 void subscribe_begin(Session *session, MqttPacket *packet) {
