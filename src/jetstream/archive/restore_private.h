@@ -59,8 +59,6 @@ struct Restore {
 void restore_fail(Restore *restore, Slice why);
 /* Proposes what the item says. */
 void restore_take(Restore *restore, const ArchiveItem *item);
-/* All was taken: what the state says of the end. */
-void restore_take_end(Restore *restore);
 /* All is applied. A key whose newest value has expired loses its older values, as in a running
  * stream: proposes the next removals. True: none is left. */
 bool restore_drop_history(Restore *restore);

@@ -353,6 +353,14 @@ static void take_consumer(Restore *restore, const ArchiveItem *item) {
     consumer_config_free(config);
 }
 
+/* The archive has ended: proposes the last sequence that its state names. */
+static void take_end(Restore *restore) {
+    restore->is_whole = true;
+    sources_propose_noted(restore->stream);
+    if (restore->state_last_seq > restore->seq_last && restore->state_last_seq < UINT64_MAX)
+        stream_propose_skip(restore->stream, restore->state_last_seq, restore->state_last_ns);
+}
+
 void restore_take(Restore *restore, const ArchiveItem *item) {
     switch (item->kind) {
     case ARCHIVE_STATE:
@@ -379,14 +387,7 @@ void restore_take(Restore *restore, const ArchiveItem *item) {
         sources_note_position(restore->stream, item->name, item->seq, item->subject);
         break;
     case ARCHIVE_END:
-        restore_take_end(restore);
+        take_end(restore);
         break;
     }
-}
-
-void restore_take_end(Restore *restore) {
-    restore->is_whole = true;
-    sources_propose_noted(restore->stream);
-    if (restore->state_last_seq > restore->seq_last && restore->state_last_seq < UINT64_MAX)
-        stream_propose_skip(restore->stream, restore->state_last_seq, restore->state_last_ns);
 }

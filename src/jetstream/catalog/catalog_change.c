@@ -146,7 +146,9 @@ void catalog_propose(ApiCall *call, RecordType type, Slice payload, const Stream
     propose(proposal, type, payload);
 }
 
-void catalog_propose_create(ApiCall *call, const AssetFacts *facts, const StreamConfig *config) {
+/* Proposes a new stream. Takes call. */
+static void catalog_propose_create(ApiCall *call, const AssetFacts *facts,
+                                   const StreamConfig *config) {
     Proposal *proposal = catalog_new_proposal(catalog_of(call), call);
     Buf payload = {0};
 

@@ -156,6 +156,16 @@ Stream *catalog_make_stream(Catalog *catalog, const Asset *asset);
 /* The stream of a group, in set-up. */
 Stream *catalog_stream_of(const Catalog *catalog, uint32_t group);
 
+/* Recovery: the stream of an asset, so that the journal finds its group. An asset whose account is
+ * not configured gets one too, or its bytes would count as dead. That stream is parked in the
+ * system account, and is not served until its own account comes. */
+Stream *catalog_make_empty_stream(const Catalog *catalog, const Asset *asset);
+
+/* catalog_apply.c: GroupOps.apply and .refused, for all entries but transactions. */
+void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalContext *context);
+void catalog_refuse_entry(Catalog *catalog, const Record *record, const ProposalContext *context,
+                          Status why);
+
 /* catalog_save.c: GroupOps.save, .freeze, .load, .give, .take. */
 void catalog_save(JournalGroup *group, Buf *out);
 bool catalog_freeze(JournalGroup *group, GroupFreeze *freeze);
@@ -202,8 +212,6 @@ bool catalog_purge_goes_on(const Asset *asset, const ApiCall *call);
 /* Takes call. */
 void catalog_propose(ApiCall *call, RecordType type, Slice payload, const StreamConfig *config,
                      const StreamConfig *old);
-/* The same for a new stream. */
-void catalog_propose_create(ApiCall *call, const AssetFacts *facts, const StreamConfig *config);
 
 /* catalog_restore.c: streams that are being restored. The applied entries take config; call may
  * be NULL. */

@@ -1,0 +1,182 @@
+/* Applies the entries of group 0. Each decision follows from the assets alone, so that a replay
+ * makes the same one. That includes memory streams: after a restart the server deletes them with an
+ * entry, before any other. */
+#include <string.h>
+
+#include "base/log.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/meta_members.h"
+#include "jetstream/catalog/reassign.h"
+
+enum { DELETE_BYTES = 4 };
+
+static void remove_asset(Catalog *catalog, Asset *asset) {
+    catalog_erase(catalog, asset);
+    asset_free(asset);
+}
+
+typedef struct Applied {
+    Catalog *catalog;
+    const Record *record;
+    ApiCall *call; /* NULL in recovery */
+} Applied;
+
+static void refuse(const Applied *applied, unsigned code) {
+    if (applied->call)
+        api_reply_error(applied->call, api_error(code));
+}
+
+static void apply_create(const Applied *applied, Asset *asset, const AssetFacts *facts,
+                         StreamConfig *config) {
+    Catalog *catalog = applied->catalog;
+    Slice key = applied->record->subject;
+
+    if (asset &&
+        stream_config_equal(asset->config, config)) { /* two equal creates were in flight */
+        stream_config_free(config);
+        if (applied->call)
+            catalog_tell_shown(catalog, asset, applied->call);
+        return;
+    }
+    unsigned refusal = 0;
+    if (asset)
+        refusal = JSStreamNameExistErr;
+    else if (catalog_overlaps(catalog, slice_first(key, key.len - config->name.len - 1), config))
+        refusal = JSStreamSubjectOverlapErr;
+    if (refusal) {
+        stream_config_free(config);
+        refuse(applied, refusal);
+        return;
+    }
+    asset = catalog_add_asset(catalog, key, facts, config);
+    if (catalog->is_started)
+        catalog_tell_added(catalog, asset, applied->call);
+    else
+        (void)catalog_make_stream(catalog, asset);
+}
+
+static void apply_update(const Applied *applied, Asset *asset, const AssetFacts *facts,
+                         StreamConfig *config) {
+    Catalog *catalog = applied->catalog;
+    unsigned refusal = 0;
+
+    if (!asset || asset->group != facts->group)
+        refusal = JSStreamNotFoundErr;
+    else if (catalog_overlaps(catalog, asset_account(asset), config))
+        refusal = JSStreamSubjectOverlapErr;
+    if (refusal) {
+        stream_config_free(config);
+        refuse(applied, refusal);
+        return;
+    }
+    catalog_change_config(catalog, asset, config);
+    if (catalog->is_started)
+        catalog_tell_config(catalog, asset, applied->call);
+}
+
+/* Takes config. */
+static void apply_restore(const Applied *applied, const AssetFacts *facts, StreamConfig *config) {
+    Catalog *catalog = applied->catalog;
+    Slice key = applied->record->subject;
+
+    if (facts->is_hidden) {
+        catalog_apply_hidden(catalog, key, facts, config, applied->call);
+        return;
+    }
+    stream_config_free(config);
+    catalog_apply_reveal(catalog, key, facts, applied->call);
+}
+
+static void apply_put(const Applied *applied) {
+    Arena *arena = arena_new();
+    AssetFacts facts;
+    StreamConfig *config = NULL;
+    Status status = asset_facts_read(applied->record->payload, arena, &facts);
+
+    if (status == OK)
+        status = stream_config_parse_stored(facts.config, &config);
+    if (status == OK && !asset_key_fits(applied->record->subject, config)) {
+        stream_config_free(config);
+        status = ERR_CORRUPT;
+    }
+    if (status != OK) {
+        LOG_ERR("catalog entry not understood", "index=%llu",
+                (unsigned long long)applied->record->index);
+        refuse(applied, JSStreamInvalidErr);
+    } else {
+        Asset *asset = map_get(&applied->catalog->assets, applied->record->subject);
+        /* The id of a refused stream is not used again either. */
+        if (facts.group > applied->catalog->group_last)
+            applied->catalog->group_last = (uint32_t)facts.group;
+        if (applied->record->type == RECORD_ASSIGNMENT)
+            reassign_apply(applied->catalog, &facts, config, applied->call);
+        else if (facts.is_hidden || facts.is_reveal)
+            apply_restore(applied, &facts, config);
+        else if (facts.is_update)
+            apply_update(applied, asset, &facts, config);
+        else
+            apply_create(applied, asset, &facts, config);
+    }
+    arena_free(arena);
+}
+
+static void apply_delete(const Applied *applied) {
+    Catalog *catalog = applied->catalog;
+    Asset *asset = map_get(&catalog->assets, applied->record->subject);
+    uint32_t group = 0;
+
+    if (applied->record->payload.len == DELETE_BYTES)
+        memcpy(&group, applied->record->payload.ptr, sizeof group);
+    if (!asset || asset->group != group) {
+        if (!catalog_apply_drop_hidden(catalog, group, applied->call))
+            refuse(applied, JSStreamNotFoundErr);
+        return;
+    }
+    bool goes_on = catalog_purge_goes_on(asset, applied->call);
+    if (catalog->is_started) {
+        catalog_tell_removed(catalog, asset, goes_on ? NULL : applied->call);
+    } else {
+        Stream *stream = catalog_stream_of(catalog, group);
+        if (stream)
+            stream_delete(stream);
+    }
+    remove_asset(catalog, asset);
+    if (goes_on)
+        catalog_on_account_purge(applied->call);
+}
+
+void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalContext *context) {
+    Applied applied = {catalog, record, proposal_end(catalog, context ? context->pointer : NULL)};
+
+    if (record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT)
+        apply_put(&applied);
+    else if (record->type == RECORD_STREAM_DELETE)
+        apply_delete(&applied);
+    else if (record->type == RECORD_CLUSTER)
+        catalog_apply_promise(catalog, record);
+    else if (record->type == RECORD_SERVER ||
+             (record->type == RECORD_MEMBER && record->subject.len == 0))
+        server_change_apply(catalog, record, applied.call);
+    else if (record->type == RECORD_MEMBER)
+        catalog_apply_member(catalog, record);
+    else
+        refuse(&applied, JSStreamInvalidErr);
+}
+
+void catalog_refuse_entry(Catalog *catalog, const Record *record, const ProposalContext *context,
+                          Status why) {
+    ApiCall *call = proposal_end(catalog, context ? context->pointer : NULL);
+
+    if (record->type == RECORD_STREAM_DELETE && !context->pointer)
+        catalog_owe_delete(catalog, record);
+    if (record->type == RECORD_CLUSTER && why != ERR_CLOSED)
+        catalog_refuse_promise(catalog);
+    if (call && why == ERR_CLOSED)
+        api_drop(call);
+    else if (call && why == ERR_LEAD_LOST)
+        api_on_lead_lost(call, record);
+    else if (call)
+        api_reply_error(call, api_error_of_status(api_arena(call), why));
+    if (why != ERR_CLOSED)
+        catalog_settle(catalog);
+}

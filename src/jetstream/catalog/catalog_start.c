@@ -1,0 +1,104 @@
+/* Starts the streams of the catalog: all at the start of the server, and parked ones when their
+ * account gets JetStream. */
+#include <string.h>
+
+#include "base/log.h"
+#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/lifecycle/stream_assignment.h"
+
+static void start_stream(Catalog *catalog, const Asset *asset) {
+    Worker *first = catalog->js->home;
+    Stream *stream = catalog_stream_of(catalog, asset->group);
+
+    if (!asset->account) {
+        LOG_WARNING("stream of an account without JetStream is kept and not served",
+                    "account=%.*s name=%.*s", SLICE_ARG(asset_account(asset)),
+                    SLICE_ARG(asset->config->name));
+        return;
+    }
+    for (unsigned i = 0; i < first->count; i++) {
+        JetStream *js = first->all[i]->jetstream;
+        jetstream_add_ref(js, bus_account(js->home->bus, account_index(asset->account)),
+                          asset->config->name, asset->group, catalog_remote_of(catalog, asset));
+        jetstream_find(js, bus_account(js->home->bus, account_index(asset->account)),
+                       asset->config->name)
+            ->is_unled = !catalog_is_led(catalog, asset);
+    }
+    if (!catalog_is_here(catalog, asset))
+        return;
+    if (!stream) /* a memory stream begins empty */
+        stream = catalog_make_empty_stream(catalog, asset);
+    jetstream_find(stream->js, stream->account, asset->config->name)->stream = stream;
+    uint64_t own = catalog_own_replica(catalog, asset);
+    if (own)
+        stream_assign(stream, &asset->assignment, own, asset->origin, true);
+    if (catalog->js->options->archives || stream->group.replica) /* it starts when it leads */
+        return;
+    stream_start(stream);
+    if (!stream_config_equal(stream->config, asset->config))
+        stream_propose_config(stream, stream_config_copy(asset->config), NULL);
+}
+
+bool catalog_has_stuck(const Catalog *catalog, Slice account) {
+    Slice key;
+    void *value;
+
+    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
+        const Asset *asset = value;
+        if (asset->account || !slice_equal(asset_account(asset), account))
+            continue;
+        const Stream *stream = catalog_stream_of(catalog, asset->group);
+        if (stream && !stream_may_unpark(stream))
+            return true;
+    }
+    return false;
+}
+
+void catalog_on_accounts(Catalog *catalog) {
+    Slice key;
+    void *value;
+
+    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
+        Asset *asset = value;
+        if (asset->account)
+            continue;
+        asset->account = jetstream_enabled_account(catalog->js, asset_account(asset));
+        if (!asset->account)
+            continue;
+        Stream *parked = catalog_stream_of(catalog, asset->group);
+        if (parked && catalog_is_here(catalog, asset)) /* else its home is about to delete it */
+            stream_unpark(parked,
+                          bus_account(parked->js->home->bus, account_index(asset->account)));
+        start_stream(catalog, asset);
+    }
+}
+
+/* The meta leader decides what becomes of an unfinished restore. A memory stream is empty until
+ * then. */
+static void make_hidden_streams(const Catalog *catalog) {
+    uint64_t group;
+    void *asset;
+
+    for (size_t at = 0; map64_next(&catalog->hidden, &at, &group, &asset);)
+        if (catalog_is_here(catalog, asset) && !catalog_stream_of(catalog, (uint32_t)group))
+            stream_hide(catalog_make_empty_stream(catalog, asset));
+}
+
+void catalog_start(Catalog *catalog) {
+    Slice key;
+    void *value;
+
+    if (!catalog->members) { /* in a cluster the meta leader decides that */
+        catalog_forget_memory_streams(catalog);
+        catalog_forget_hidden(catalog);
+    }
+    catalog_forget_rosters(catalog);
+    make_hidden_streams(catalog);
+    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
+        start_stream(catalog, value);
+        catalog_note_ready(catalog, value);
+    }
+    catalog->is_started = true;
+    if (catalog->js->remote_ops != NULL)
+        catalog_join_cluster(catalog);
+}
