@@ -242,6 +242,10 @@ bool bus_has_interest(Account *account, Slice literal);
 /* The same without the plain subscriptions of that port. Not cached. */
 bool bus_has_other_interest(Account *account, Slice literal, const Port *port);
 
+/* The same without subscriptions that begin with a wildcard. Those listen to everything, and are no
+ * sign that a stream or a service is there. */
+bool bus_has_named_interest(Account *account, Slice literal);
+
 /* Whether one of the local receivers of `literal`, or one that another worker has reported, is
  * congested. */
 bool bus_is_congested(Account *account, Slice literal);

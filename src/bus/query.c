@@ -24,6 +24,22 @@ bool bus_has_interest(Account *account, Slice literal) {
     return has_any;
 }
 
+static bool begins_with_wildcard(Slice subject) {
+    const Slice first = slice_first(subject, slice_find(subject, '.'));
+    return slice_equal(first, LIT("*")) || slice_equal(first, LIT(">"));
+}
+
+bool bus_has_named_interest(Account *account, Slice literal) {
+    ASSERT_HOME(account->bus);
+    Matched matched;
+    bool has_any = false;
+    interest_match(&account->interest, literal, &matched);
+    for (size_t i = 0; i < matched.len && !has_any; i++)
+        has_any = !begins_with_wildcard(ref_subject(matched.at[i])) && has_receivers(matched.at[i]);
+    matched_done(&matched);
+    return has_any;
+}
+
 static bool has_other_receivers(Ref ref, const Port *port) {
     Receivers receivers;
     for (uint32_t i = 0; ref_next_receivers(ref, &i, &receivers);) {

@@ -526,6 +526,21 @@ def mqtt_clients_cannot_write_to_the_streams_of_mqtt(context):
 
 
 @test()
+def mqtt_waits_for_its_stream_although_somebody_subscribes_to_everything(context):
+    """A stream between two leaders has no subscription either."""
+    with broker(context, 'js_api_timeout: "1h"\n') as server, Wire(server.port) as wire:
+        watcher, one = device(server), device(server, "one")
+        watcher.subscribe(("#", 0))
+        config = wire.api("STREAM.INFO.$MQTT_msgs")["config"]
+        wire.api("STREAM.DELETE.$MQTT_msgs")
+        one.send(publish_packet("a", b"late", 1))
+        while watcher.next().payload != b"late":
+            pass
+        wire.api("STREAM.CREATE.$MQTT_msgs", config)
+        one.answer(mq.PUBACK)
+
+
+@test()
 def mqtt_takes_no_new_message_for_a_duplicate_after_a_stream_was_deleted(context):
     with broker(context) as server, Wire(server.port) as wire:
         reader, one = device(server), device(server, "one")

@@ -123,10 +123,18 @@ Slice turn_printf(Worker *home, const char *format, ...) {
     return copy;
 }
 
+/* A subscriber of `#` does not stand in for JetStream. But where JetStream lies behind an import of
+ * `>`, it never shows under its own subjects, and every request goes out. */
+static bool is_jetstream_away(Requests *requests, Slice subject) {
+    const bool is_there = bus_has_named_interest(requests->account, subject);
+    requests->has_seen_jetstream |= is_there;
+    return !is_there && requests->has_seen_jetstream;
+}
+
 /* False: nobody listens. The account's mappings apply, which may send the API elsewhere. */
 static bool publish(Requests *requests, Message message) {
     Slice mapped = account_map_subject(requests->account, message.subject);
-    if (mapped.len == 0)
+    if (mapped.len == 0 || (message.reply.len && is_jetstream_away(requests, mapped)))
         return false;
     if (mapped.ptr != message.subject.ptr)
         message.subject = arena_copy(requests->port.home->turn, mapped);

@@ -38,7 +38,7 @@ typedef struct Requests {
     Timer timer;
     Task task;
     Buf reply;
-    bool is_sending;
+    bool is_sending, has_seen_jetstream;
 } Requests;
 
 /* Work in steps: task runs whenever the job has nothing more to wait for. */
