@@ -287,6 +287,8 @@ void consumer_free(Consumer *consumer) {
 void consumer_tell_deleted(Consumer *consumer) {
     if (consumer->pull)
         pull_end_all(consumer, LIT("409 Consumer Deleted"));
+    else if (consumer->push && consumer_config(consumer)->sourcing)
+        push_show_gap(consumer);
     consumer_advise_action(consumer, false);
 }
 

@@ -250,6 +250,8 @@ void consumer_set_stop(ConsumerSet *set) {
             consumer_tell_deleted(consumer);
         else if (consumer->pull)
             pull_end_all(consumer, LIT("409 Consumer Deleted"));
+        else if (consumer->push && consumer_config(consumer)->sourcing)
+            push_show_gap(consumer);
     }
     consumer_set_drop_drafts(set, true);
     set->is_started = false;

@@ -22,8 +22,8 @@ void push_new(Consumer *consumer, Slice subject, Slice queue);
 void push_free(Consumer *consumer);
 /* No more interest, no more waiting. */
 void push_stop(Consumer *consumer);
-/* The consumer ends with this server's lead. A last heartbeat shows a gap, at which ordered
- * consumers, watchers and mirrors begin anew without waiting for heartbeats to fail. */
+/* The consumer ends with this server's lead, or is deleted. A last heartbeat shows a gap, at which
+ * ordered consumers, watchers and mirrors begin anew without waiting for heartbeats to fail. */
 void push_show_gap(Consumer *consumer);
 /* Watches interest, starts heartbeats. */
 void push_start(Consumer *consumer);

@@ -285,6 +285,7 @@ static const JsonField answer_rows[] = {
 static const JsonSchema answer_schema = JSON_SCHEMA("JSApiConsumerCreateResponse", answer_rows);
 
 static void on_error(SourceOrigin *source, const Answer *answer) {
+    const bool had_forgotten = source->has_forgotten;
     if (answer->code == JSConsumerStreamIdentityMismatchF)
         source->has_forgotten = true;
     else
@@ -293,6 +294,8 @@ static void on_error(SourceOrigin *source, const Answer *answer) {
               SLICE_ARG(stream_name(source_stream(source))), SLICE_ARG(source->config->name),
               SLICE_ARG(answer->text));
     source_origin_restart(source);
+    if (source->has_forgotten && !had_forgotten) /* the origin is there, and takes the next try */
+        source_origin_start(source, 0);
 }
 
 /* The origin, or what answers in its place, says nothing of use. */

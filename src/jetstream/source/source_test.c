@@ -231,6 +231,17 @@ static void another_incarnation_of_the_origin_is_refused(void **state) {
     assert_non_null(strstr(got, "\"err_code\":10225"));
 }
 
+/* Nothing else tells a source in another account, or behind a leafnode. */
+static void an_origin_that_is_deleted_shows_its_sources_a_gap(void **state) {
+    make("O", ORIGIN);
+    world_subscribe("$JS.S.x");
+    world_ask(API "CONSUMER.CREATE.O",
+              "{\"stream_name\":\"O\",\"config\":{\"name\":\"JS_SRC_x\",\"deliver_subject\":"
+              "\"$JS.S.x\",\"direct\":true,\"sourcing\":true,\"idle_heartbeat\":1000000000}}");
+    world_tell(API "STREAM.DELETE.O", "_INBOX.deleted", "");
+    assert_non_null(strstr(world_next(), "100 Idle Heartbeat|Nats-Last-Consumer: 1|"));
+}
+
 /* Whoever answers for the origin says a name, and whom to ask: both become subjects. */
 static void what_an_origin_says_is_no_other_subject(void **state) {
     (void)state;
@@ -398,6 +409,7 @@ int main(void) {
         WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
         WORLD_TEST(a_counter_waits_at_a_message_that_is_no_total),
         WORLD_TEST(another_incarnation_of_the_origin_is_refused),
+        WORLD_TEST(an_origin_that_is_deleted_shows_its_sources_a_gap),
         WORLD_TEST(a_stream_keeps_the_positions_of_very_many_sources),
         WORLD_TEST(a_source_keeps_its_position_while_others_come_and_go),
         WORLD_TEST(a_rotten_entry_costs_a_mirror_only_its_own_message),

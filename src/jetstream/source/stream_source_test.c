@@ -222,6 +222,20 @@ static void a_mirror_notices_a_short_loss_of_its_link(void **state) {
     stream_free(stream);
 }
 
+static void a_source_asks_a_new_incarnation_of_its_origin_at_once(void **state) {
+    const Message mismatch = {.payload = LIT("{\"error\":{\"code\":400,\"err_code\":10225}}")};
+    (void)world_listen(LIT("$JS.hub.API.>"), (Slice){0});
+    Stream *stream = world_stream(
+        "{\"name\":\"S\",\"sources\":[{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}]}");
+    SourceOrigin *source = origin_of(stream);
+    assert_true(asks_at_once(source));
+    source_on_answer(source, &mismatch);
+    assert_true(asks_at_once(source));
+    source_on_answer(source, &mismatch); /* an origin that refuses every request is not flooded */
+    assert_false(asks_at_once(source));
+    stream_free(stream);
+}
+
 static void many_sources_ask_a_few_at_a_time(void **state) {
     enum { SOURCES = 1000 };
     Buf json = {0};
@@ -275,6 +289,7 @@ int main(void) {
         TEST(a_mirror_asks_the_next_leader_of_its_origin_at_once),
         TEST(a_mirror_notices_at_once_that_its_origin_is_deleted),
         TEST(a_mirror_notices_a_short_loss_of_its_link),
+        TEST(a_source_asks_a_new_incarnation_of_its_origin_at_once),
         TEST(many_sources_ask_a_few_at_a_time),
         TEST(an_origin_that_is_not_there_is_not_asked),
         TEST(what_an_archive_says_is_deleted_goes_though_clients_may_not),
