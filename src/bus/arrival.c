@@ -72,7 +72,7 @@ static void deliver_arrived_pick(Arrival *arrival, const Matched *matched, Slice
     if (sub)
         deliver_arrived(arrival, sub);
     else
-        bus_reroute(arrival->account, arrival->to, arrival->message, queue_name(queue), NULL);
+        bus_reroute(arrival->account, arrival->to, arrival->message, queue_name(queue));
     parts_done(&parts);
 }
 

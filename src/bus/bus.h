@@ -121,6 +121,9 @@ typedef struct PortOps {
     /* Optional, with forward: the leafnode cluster from which the port's current message comes, and
      * which must not get it back; empty = none. */
     Slice (*origin)(const Port *port);
+    /* Optional, of PORT_PEER. The servers of a cluster form a ring, the same for all of them: how
+     * far that server lies ahead of this one. */
+    uint64_t (*ring_distance)(const Port *port);
     bool is_unrouted; /* the other servers of the cluster are not told of its subscriptions */
 } PortOps;
 

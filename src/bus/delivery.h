@@ -12,11 +12,10 @@ enum { RECEIVERS_MANY = 6 }; /* from here on, receivers share one encoding of a 
 typedef struct Directions {
     const Slice *queues;
     size_t count;
-    const Port *avoided; /* a server that is not chosen, or NULL */
 } Directions;
 
-/* Publishes a rerouted message, which only those groups get. False: no member was chosen. */
-bool bus_publish_to_groups(Account *account, Slice to, const Message *message, Port *from,
+/* Publishes a rerouted message, which only those groups get. */
+void bus_publish_to_groups(Account *account, Slice to, const Message *message, Port *from,
                            const Directions *directions);
 
 /* delivery_make for a subscription of another server or another account. */

@@ -162,8 +162,14 @@ Sub *parts_choose_member(const Part *parts, size_t count, uint64_t total, uint64
     return NULL;
 }
 
+static uint64_t ring_distance(const Sub *sub) {
+    const Port *port = sub->port;
+    return port->ops->ring_distance ? port->ops->ring_distance(port) : 0;
+}
+
 Sub *parts_choose_server(const Part *parts, size_t count, const GroupChoice *choice, Rand *rand,
                          uint64_t *out_weight) {
+    const bool is_rerouted = message_reroutes(choice->message) > 0;
     Sub *chosen = NULL;
     uint64_t total = 0;
     for (size_t i = 0; i < count; i++) {
@@ -175,7 +181,8 @@ Sub *parts_choose_server(const Part *parts, size_t count, const GroupChoice *cho
                 !sub_may_have(sub, choice->to, choice->message, choice->from))
                 continue;
             total += sub->max;
-            if (total == sub->max || rand_below(rand, total) < sub->max)
+            if (!chosen || (is_rerouted ? ring_distance(sub) < ring_distance(chosen)
+                                        : rand_below(rand, total) < sub->max))
                 chosen = sub;
         }
     }

@@ -57,7 +57,8 @@ unsigned part_worker(const Part *part, uint64_t i, const GroupChoice *choice);
  * around; or NULL. */
 Sub *parts_choose_member(const Part *parts, size_t count, uint64_t total, uint64_t start,
                          const GroupChoice *choice);
-/* Chooses by weight a subscription of another server that may have the message; or NULL.
+/* Chooses by weight a subscription of another server that may have the message; or NULL. A rerouted
+ * message goes to the next server of the ring instead, and so tries no server twice.
  * out_weight: of all that may. */
 Sub *parts_choose_server(const Part *parts, size_t count, const GroupChoice *choice, Rand *rand,
                          uint64_t *out_weight);

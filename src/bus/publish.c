@@ -118,11 +118,12 @@ size_t bus_publish_directed(Account *account, Slice to, const Message *message, 
     return route(account, mapped, &arrived, from, is_mapped && !queue_count ? NULL : &directions);
 }
 
-bool bus_publish_to_groups(Account *account, Slice to, const Message *message, Port *from,
+void bus_publish_to_groups(Account *account, Slice to, const Message *message, Port *from,
                            const Directions *directions) {
     Matched matched;
     interest_match(&account->interest, to, &matched);
-    return matched.len && fan_out(account, to, message, from, directions, &matched) > 0;
+    if (matched.len)
+        (void)fan_out(account, to, message, from, directions, &matched);
 }
 
 static inline void deliver_here(Fanout *fanout, Sub *sub) {
@@ -282,7 +283,7 @@ static void deliver_group(Fanout *fanout, const Part *parts, size_t count) {
         deliver_side(fanout, parts + near, count - near, NULL))
         return;
     if (fanout->from && fanout->from->ops->kind == PORT_PEER && near > 0)
-        bus_reroute(fanout->account, fanout->to, fanout->message, parts->name, fanout->from);
+        bus_reroute(fanout->account, fanout->to, fanout->message, parts->name);
 }
 
 static void deliver_groups(Fanout *fanout, const Matched *matched, size_t refs_with_groups) {
@@ -326,7 +327,7 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
     Fanout fanout;
     fanout.account = account;
     fanout.message = message;
-    fanout.no_echo = from && from->no_echo ? from : directions ? directions->avoided : NULL;
+    fanout.no_echo = from && from->no_echo ? from : NULL;
     fanout.from = from;
     fanout.to = to;
     fanout.is_directed = directions != NULL;

@@ -9,11 +9,10 @@ void bus_publish_rerouted(Account *account, Slice to, const Message *message, Po
     ASSERT_HOME(account->bus);
     Message arrived = *message;
     arrived.via = VIA_PEER | reroutes * VIA_REROUTE;
-    (void)bus_publish_to_groups(account, to, &arrived, from, &(Directions){queues, queue_count});
+    bus_publish_to_groups(account, to, &arrived, from, &(Directions){queues, queue_count});
 }
 
-void bus_reroute(Account *account, Slice to, const Message *message, Slice queue,
-                 const Port *sender) {
+void bus_reroute(Account *account, Slice to, const Message *message, Slice queue) {
     if (message->trace || message_reroutes(message) >= REROUTES_MAX)
         return;
     Message again = *message;
@@ -21,8 +20,5 @@ void bus_reroute(Account *account, Slice to, const Message *message, Slice queue
     again.via += VIA_REROUTE;
     if (!(again.via & VIA_SERVICE)) /* else each server has imported it for its own members */
         again.via &= ~(uint32_t)VIA_PEER;
-    if (sender && message_reroutes(message) > 0 &&
-        bus_publish_to_groups(account, to, &again, NULL, &(Directions){&queue, 1, sender}))
-        return;
-    (void)bus_publish_to_groups(account, to, &again, NULL, &(Directions){&queue, 1});
+    bus_publish_to_groups(account, to, &again, NULL, &(Directions){&queue, 1});
 }

@@ -23,8 +23,6 @@ static inline unsigned message_reroutes(const Message *message) {
 void bus_publish_rerouted(Account *account, Slice to, const Message *message, Port *from,
                           const Slice *queues, size_t queue_count, unsigned reroutes);
 
-/* Chooses another member of queue, as none here can take the message. sender: the server that it
- * came from, or NULL. A sender that has rerouted the message may have no member either, and is
- * chosen last. */
-void bus_reroute(Account *account, Slice to, const Message *message, Slice queue,
-                 const Port *sender);
+/* Chooses another member of queue, as none here can take the message. The message goes round
+ * the ring of servers that have members (PortOps.ring_distance), so it tries up to five. */
+void bus_reroute(Account *account, Slice to, const Message *message, Slice queue);

@@ -1,5 +1,6 @@
 /* Messages, both ways. */
 #include "auth/reads.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "bus/reroute.h"
 #include "bus/trace_report.h"
@@ -15,6 +16,7 @@ static bool is_congested(Port *port);
 static void describe(Port *port, Buf *out);
 static void identify(Port *port, Buf *out);
 static Slice origin_of(const Port *port);
+static uint64_t ring_distance(const Port *port);
 
 const PortOps PEER_PORT_OPS = {.kind = PORT_PEER,
                                .is_congested = is_congested,
@@ -23,7 +25,8 @@ const PortOps PEER_PORT_OPS = {.kind = PORT_PEER,
                                .identify = identify,
                                .forward = forward,
                                .objection = objection,
-                               .origin = origin_of};
+                               .origin = origin_of,
+                               .ring_distance = ring_distance};
 
 static PeerPort *peer_of(Port *port) {
     return CONTAINER_OF(port, PeerPort, port);
@@ -43,6 +46,13 @@ static bool is_congested(Port *port) {
 
 static Slice name_of(const PeerPort *peer) {
     return peer->lane ? peer_name(link_peer(peer->lane->link)) : (Slice){0};
+}
+
+/* A server's place in the ring is the checksum of its name. The difference wraps around. */
+static uint64_t ring_distance(const Port *port) {
+    const PeerPort *peer = CONTAINER_OF(port, PeerPort, port);
+    const Slice own = peer->account->ports->facts->server_name, other = name_of(peer);
+    return hash_checksum(other.ptr, other.len) - hash_checksum(own.ptr, own.len);
 }
 
 static void describe(Port *port, Buf *out) {

@@ -16,6 +16,7 @@ typedef struct PeerPorts PeerPorts;
 
 /* Live as long as the server. */
 typedef struct PeerFacts {
+    Slice server_name;
     /* cluster.permissions: publish has what is imported, subscribe what is exported. NULL: all. */
     const PermissionsOptions *permissions;
     /* A resolver may load an account that a peer has named. On here. NULL: there is none. */

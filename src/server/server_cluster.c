@@ -137,6 +137,7 @@ static void write_server(Worker *here, Buf *out) {
 static void open_peer_ports(Server *server) {
     const PermissionsOptions *permissions = &server->options->cluster.permissions;
     server->peer_facts = (PeerFacts){
+        .server_name = server->facts.name,
         .permissions = permissions->is_set ? permissions : NULL,
         .want_account = operator_is_set(&server->options->operators) ? server_want_account : NULL,
         .cookie = server,

@@ -135,6 +135,22 @@ def members_that_are_denied_on_two_servers_leave_all_to_the_third(context):
         assert sorted(int(take(wires[0])[0].data) for _ in range(500)) == list(range(500))
 
 
+@test(only_ours=True)
+def members_that_are_denied_on_four_servers_leave_all_to_the_fifth(context):
+    users = """authorization { users: [ { user: all, password: p }
+      { user: some, password: p, permissions: { subscribe: { deny: "work.secret" } } } ] }\n"""
+    with Cluster(context.binary, 5, conf=users) as cluster:
+        cluster.until_whole()
+        names = ("all", "some", "some", "some", "some")
+        wires = [m.wire(user=name, **{"pass": "p"}) for m, name in zip(cluster, names)]
+        for wire in wires:
+            wire.sub("work.*", "q")
+        settle(*wires)
+        for sender in wires[:2]:
+            sender.send("".join(f"PUB work.secret 3\r\n{i:03}\r\n" for i in range(200)))
+            assert sorted(int(take(wires[0])[0].data) for _ in range(200)) == list(range(200))
+
+
 @test()
 def a_request_is_answered_from_wherever(context):
     with joined(context) as (_, wires):
