@@ -6,21 +6,93 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/mem.h"
+
 static_assert(sizeof(struct sockaddr_in6) <= sizeof((DialAddress){0}.bytes), "an address fits");
+
+/* Nothing interrupts getaddrinfo, so it gets a thread that the process may leave behind. */
+typedef struct Lookup {
+    char *host, service[8];
+    struct addrinfo *found;
+    int failed;
+    bool is_done, is_abandoned; /* under lookups_lock; the thread frees one that is abandoned */
+} Lookup;
+
+static pthread_mutex_t lookups_lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_cond_t lookups_news = PTHREAD_COND_INITIALIZER;
+static bool are_lookups_given_up;
+
+static void lookup_free(Lookup *lookup) {
+    mem_free(lookup->host);
+    mem_free(lookup);
+}
+
+static void *lookup_run(void *cookie) {
+    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+    Lookup *lookup = cookie;
+    lookup->failed = getaddrinfo(lookup->host, lookup->service, &hints, &lookup->found);
+    (void)pthread_mutex_lock(&lookups_lock);
+    lookup->is_done = true;
+    if (lookup->is_abandoned) {
+        if (lookup->failed == 0)
+            freeaddrinfo(lookup->found);
+        lookup_free(lookup);
+    }
+    (void)pthread_cond_broadcast(&lookups_news);
+    (void)pthread_mutex_unlock(&lookups_lock);
+    return NULL;
+}
+
+/* As getaddrinfo. The new thread inherits the blocked signals of this one. */
+static int look_up(const char *host, const char *service, struct addrinfo **out_found) {
+    Lookup *lookup = mem_zalloc(sizeof *lookup);
+    pthread_t thread;
+    lookup->host = slice_to_text(slice_of_text(host));
+    (void)snprintf(lookup->service, sizeof lookup->service, "%s", service);
+    (void)pthread_mutex_lock(&lookups_lock);
+    if (are_lookups_given_up || pthread_create(&thread, NULL, lookup_run, lookup) != 0) {
+        (void)pthread_mutex_unlock(&lookups_lock);
+        lookup_free(lookup);
+        return EAI_AGAIN;
+    }
+    (void)pthread_detach(thread);
+    while (!lookup->is_done && !are_lookups_given_up)
+        (void)pthread_cond_wait(&lookups_news, &lookups_lock);
+    const bool is_done = lookup->is_done;
+    lookup->is_abandoned = !is_done;
+    (void)pthread_mutex_unlock(&lookups_lock);
+    if (!is_done)
+        return EAI_AGAIN;
+    const int failed = lookup->failed;
+    *out_found = lookup->found;
+    lookup_free(lookup);
+    return failed;
+}
+
+void dial_give_up_lookups(void) {
+    (void)pthread_mutex_lock(&lookups_lock);
+    are_lookups_given_up = true;
+    (void)pthread_cond_broadcast(&lookups_news);
+    (void)pthread_mutex_unlock(&lookups_lock);
+}
 
 Status dial_resolve(const char *host, uint16_t port, DialAddress *out_addresses, size_t *out_count,
                     const char **out_reason) {
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM}, *found = NULL;
+    const struct addrinfo numeric = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM};
+    struct addrinfo *found = NULL;
     char service[8];
     size_t count = 0;
 
     (void)snprintf(service, sizeof service, "%u", port);
-    int failed = getaddrinfo(host, service, &hints, &found);
+    int failed = getaddrinfo(host, service, &numeric, &found);
+    if (failed == EAI_NONAME)
+        failed = look_up(host, service, &found);
     if (failed != 0) {
         if (out_reason)
             *out_reason = gai_strerror(failed);

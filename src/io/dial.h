@@ -23,6 +23,8 @@ bool dial_parse_address(Slice text, Slice *out_host, uint16_t *out_port);
  * ERR_NOT_FOUND: no such host; text of getaddrinfo in out_reason (may be NULL). */
 MUST_CHECK Status dial_resolve(const char *host, uint16_t port, DialAddress *out_addresses,
                                size_t *out_count, const char **out_reason);
+/* The server stops: look-ups of names fail from now on, also those that wait for a DNS server. */
+void dial_give_up_lookups(void);
 
 /* Starts to connect. The socket is non-blocking, without delay, closed on exec: conn_open takes it
  * at once. Whether it came about shows when it can be read or written. ERR_IO: errno. */

@@ -6,7 +6,7 @@ io_lib = static_library('io', io_sources, include_directories: inc, dependencies
 io_dep = declare_dependency(link_with: io_lib, include_directories: inc, dependencies: [base_dep, threads])
 
 io_tests = [
-  'broadcast_test', 'chain_test', 'conn_coded_test', 'conn_test', 'conn_wide_test', 'disk_test', 'io_pool_test', 'listener_test', 'mailbox_test', 'offload_test', 'page_guard_test', 'process_test', 'send_ring_test', 'timer_test',
+  'broadcast_test', 'chain_test', 'conn_coded_test', 'conn_test', 'conn_wide_test', 'dial_test', 'disk_test', 'io_pool_test', 'listener_test', 'mailbox_test', 'offload_test', 'page_guard_test', 'process_test', 'send_ring_test', 'timer_test',
   'worker_test',
 ]
 foreach name : io_tests

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/dial.h"
 #include "io/process.h"
 #include "io/service_manager.h"
 #include "server/log_sink.h"
@@ -233,6 +234,7 @@ static void stop(Server *server) {
     server_end_store(server);
     if (server->workers_run)
         workers_join(server->all);
+    dial_give_up_lookups();
     offload_stop(server->lookups);
     if (server->all != NULL) /* mail for workers that had ended, or that never ran */
         workers_drain(server->all);
