@@ -7,6 +7,7 @@
 #include "server/config/options.h"
 #include "server/import_command.h"
 #include "server/server.h"
+#include "server/server_check.h"
 #include "server/signal_command.h"
 #include "server/store_command.h"
 
@@ -38,10 +39,13 @@ static int complain(const CommandLine *line, Status status, const Buf *error) {
     return line->is_nats_server ? 0 : 2;
 }
 
-static int check(const CommandLine *line, const Options *options, const Buf *warnings) {
+static int check(const CommandLine *line, const Options *options, const Buf *warnings,
+                 Buf *errors) {
     if (warnings->len > 0)
         return die(line, warnings);
     print(stderr, &options->oddities);
+    if (server_check_all(options, errors) != OK)
+        return die(line, errors);
     (void)fprintf(stderr, "%s: configuration file %.*s is valid (%s)\n", line->program,
                   SLICE_ARG(line->config_file), options->digest);
     return 0;
@@ -60,9 +64,9 @@ static int load_and_run(const CommandLine *line) {
         buf_append(&errors, buf_slice(&warnings));
         code = die(line, &errors);
     } else if (line->is_check) {
-        code = check(line, options, &warnings);
+        code = check(line, options, &warnings, &errors);
     } else if (print(stderr, &warnings), print(stderr, &options->oddities),
-               options_check_start(options, &errors) != OK) {
+               server_check_start(options, &errors) != OK) {
         code = die(line, &errors);
     } else {
         code = server_run(line, options);

@@ -36,6 +36,7 @@ server_sources = files(
   'main.c',
   'server.c',
   'server_accounts.c',
+  'server_check.c',
   'server_cluster.c',
   'server_console.c',
   'server_files.c',

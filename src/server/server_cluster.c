@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "journal/consensus.h"
 #include "server/config/version.h"
+#include "server/server_check.h"
 #include "server/server_private.h"
 
 /* Streams of a cluster need the engine that orders them. */
@@ -155,14 +156,18 @@ void server_add_cluster_accounts(const Server *server) {
         peer_ports_add_accounts(server->peer_ports[i]);
 }
 
+Status server_check_cluster(const Options *options, Buf *out_error) {
+    if (!has_cluster(options) || !is_bound_to_be_alone(options) ||
+        options->cluster.route_count == 0)
+        return OK;
+    buf_append_lit(out_error, "Can't start JetStream together with cluster routes: " NO_ENGINE);
+    return ERR_UNSUPPORTED;
+}
+
 Status server_open_cluster(Server *server) {
     const Options *options = server->options;
     if (!has_cluster(options))
         return OK;
-    if (is_bound_to_be_alone(options) && options->cluster.route_count > 0) {
-        FATAL("Can't start JetStream together with cluster routes:", "%s", NO_ENGINE);
-        return ERR_UNSUPPORTED;
-    }
     Status status = open_listener(server);
     if (status != OK)
         return status;

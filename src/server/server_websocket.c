@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "front/websocket/origin.h"
 #include "io/clock.h"
+#include "server/server_check.h"
 #include "server/server_private.h"
 
 #define HANDSHAKE_TIMEOUT_NS (2 * (uint64_t)NS_PER_S)
@@ -28,15 +29,16 @@ static const Slice *keep_texts(Server *server, const TextList *list) {
     return kept;
 }
 
-static bool are_origins_sound(const WebSocketServerOptions *options) {
+Status server_check_websocket(const Options *options, Buf *out_error) {
+    const TextList *origins = &options->websocket.allowed_origins;
     Origin origin;
-    for (size_t i = 0; i < options->allowed_origins.count; i++)
-        if (origin_parse(options->allowed_origins.at[i], &origin) != OK) {
-            LOG_AT(LOG_FATAL, "unable to parse allowed origin:", "\"%.*s\"",
-                   SLICE_ARG(options->allowed_origins.at[i]));
-            return false;
+    for (size_t i = 0; options->websocket.port != 0 && i < origins->count; i++)
+        if (origin_parse(origins->at[i], &origin) != OK) {
+            buf_printf(out_error, "unable to parse allowed origin: \"%.*s\"",
+                       SLICE_ARG(origins->at[i]));
+            return ERR_SYNTAX;
         }
-    return true;
+    return OK;
 }
 
 Status server_open_websocket(Server *server) {
@@ -44,8 +46,6 @@ Status server_open_websocket(Server *server) {
     char reason[128];
     if (options->port == 0)
         return OK;
-    if (!are_origins_sound(options))
-        return ERR_SYNTAX;
     WebSocketDoorOptions door = {
         .host = arena_copy(server->arena, options->host).ptr,
         .port = (int)options->port,

@@ -1,5 +1,6 @@
 """Command line, files, signals, store directories."""
 import glob, json, os, shutil, signal, subprocess, tempfile
+from identity import Key
 from run import test
 from server import HANG_S, Server, free_port, until
 from wire import Msg, Wire
@@ -56,6 +57,20 @@ def a_good_file_is_valid_and_a_bad_one_says_where(context):
     ):
         code, text = checked(context, line + "\n")
         assert code == 1 and "FILE:1:1: " in text and cause in text, (line, text)
+
+
+@test()
+def a_check_refuses_what_a_start_refuses(context):
+    trust = f"operator: {Key('O').operator()}\nresolver: MEMORY\n"
+    for text, cause in (
+        ("max_payload: 2MB\nmax_pending: 1MB", "cannot be higher than max_pending"),
+        ("websocket { port: -1 }", "websocket requires TLS configuration"),
+        ('websocket { port: -1, no_tls: true, allowed_origins: ["http://a:b:c/%"] }', "unable to parse allowed origin"),
+        ("authorization { users: [{user: a, password: a}] }\nno_auth_user: b", "not present as user"),
+        (trust + f"system_account: {Key('A').public}", "error resolving system account"),
+    ):
+        code, said = checked(context, text + "\n")
+        assert code == 1 and cause in said, (text, said)
 
 
 @test()

@@ -1,0 +1,13 @@
+/* What a start refuses without a port, the store or the network. */
+#pragma once
+
+#include "server/config/options.h"
+
+/* A start begins with it. */
+MUST_CHECK Status server_check_start(const Options *options, Buf *out_error);
+/* For -t: also builds the logins and accounts, as a start does later, and throws them away. */
+MUST_CHECK Status server_check_all(const Options *options, Buf *out_error);
+
+/* Parts of server_check_start, in server_websocket.c and server_cluster.c. */
+MUST_CHECK Status server_check_websocket(const Options *options, Buf *out_error);
+MUST_CHECK Status server_check_cluster(const Options *options, Buf *out_error);
