@@ -362,6 +362,10 @@ static bool ends_early(Jsz *all) {
         page_fail(all->page, 400, "filtered response: not leader");
         return true;
     }
+    if (all->meta.is_removed) {
+        write_disabled(all->page, all->facts);
+        return true;
+    }
     return false;
 }
 

@@ -84,7 +84,7 @@ static void write_labels(const MonitorFacts *facts, const MetaView *meta, Buf *o
 static void write_server(Metrics *all, Slice labels, Buf *out) {
     const JetStreamOptions *js = all->facts->monitor->jetstream;
     metric_one(out, "jetstream_server_jetstream_disabled", METRIC_GAUGE,
-               "JetStream disabled or not", labels, js == NULL);
+               "JetStream disabled or not", labels, js == NULL || all->replication.meta.is_removed);
     if (js == NULL)
         return;
     metric_family(out, "jetstream_server_max_memory", METRIC_GAUGE, "JetStream Max Memory");

@@ -22,6 +22,7 @@ typedef enum AnswerKind {
     ANSWER_ID,      /* name, host and id: no page */
     ANSWER_HEALTH,  /* with the status code */
     ANSWER_ACCOUNT, /* the detail of one account */
+    ANSWER_USED,    /* as ANSWER_DATA, but only if an account on the page has connections */
     ANSWER_COUNT,   /* the event that tells how many connections an account has, if any */
     ANSWER_DONE,    /* nothing but the server; not asked of all servers */
 } AnswerKind;
@@ -55,7 +56,7 @@ static const Endpoint endpoints[] = {
     {LIT("KICK"), LIT("/kick"), ANSWER_DONE, true, false},
     {LIT("LDM"), LIT("/ldm"), ANSWER_DONE, true, false},
     {LIT("RELOAD"), LIT("/reload"), ANSWER_DONE, true, false},
-    {LIT("STATZ"), LIT("/accstatz"), ANSWER_DATA, false, true, true},
+    {LIT("STATZ"), LIT("/accstatz"), ANSWER_USED, false, true, true},
     {LIT("INFO"), LIT("/accountz"), ANSWER_ACCOUNT, false, true},
     {LIT("CONNS"), LIT("/accstatz"), ANSWER_COUNT, false, true},
 };
@@ -80,6 +81,7 @@ typedef struct ServiceCall {
     Account *asker;                          /* on worker 0 */
     Buf account, reply, body, query, answer; /* account: empty = all */
     size_t weight;                           /* in the backlog */
+    bool includes_unused;
 } ServiceCall;
 
 static void on_request(Port *port, Sub *sub, const Message *message);
@@ -305,15 +307,27 @@ static void write_account(Buf *out, Slice page, Slice name) {
     buf_done(&why);
 }
 
-/* Servers where the account has no connections do not answer. */
+static Slice member_of(Slice object, Slice name) {
+    Slice key, value;
+    for (size_t at = 0; json_next_member(object, &at, &key, &value);)
+        if (slice_equal(key, name))
+            return value;
+    return (Slice){0};
+}
+
+/* The first row of /accstatz; empty: there is none, or its count of that name is 0. */
+static Slice used_row(Slice page, Slice count) {
+    Slice rows = member_of(page, LIT("account_statz")), row;
+    size_t first = 0;
+    bool is_used = rows.len && json_next_element(rows, &first, &row) &&
+                   !slice_equal(member_of(row, count), LIT("0"));
+    return is_used ? row : (Slice){0};
+}
+
+/* Servers where the account has no clients do not answer. */
 static void write_count(ServiceCall *call, Slice page) {
-    Slice key, value, row = {0};
-    for (size_t at = 0; json_next_member(page, &at, &key, &value);) {
-        size_t first = 0;
-        if (slice_equal(key, LIT("account_statz")) && !json_next_element(value, &first, &row))
-            return;
-    }
-    if (call->account.len == 0 || row.len < 2)
+    Slice row = used_row(page, LIT("conns"));
+    if (call->account.len == 0 || row.len == 0)
         return;
     services_begin_event(call->services, "account_connections", clock_wall_ns(), &call->answer);
     buf_append_char(&call->answer, ',');
@@ -342,7 +356,9 @@ static void on_page(Page *page) {
     Slice body = buf_slice(&page->body);
     Buf *out = &call->answer;
 
-    if (page->is_for_leader) {
+    if (page->is_for_leader ||
+        (call->endpoint->answer == ANSWER_USED && !page->is_failed && !call->includes_unused &&
+         !used_row(body, LIT("total_conns")).len)) {
         send_answer(call);
         return;
     }
@@ -401,6 +417,7 @@ static void request_arrives(Worker *main, Mail *mail) {
     } else {
         put_text(&call->query, "acc", buf_slice(&call->account));
         write_query(&call->query, &body);
+        call->includes_unused = body.include_unused;
         call->page.query = slice_from_at(buf_slice(&call->query), 1);
         AnswerKind answer = call->endpoint->answer;
         bool is_own = answer == ANSWER_STATSZ || answer == ANSWER_ACTION || answer == ANSWER_DONE;

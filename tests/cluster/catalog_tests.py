@@ -214,6 +214,7 @@ def a_removed_server_does_not_serve_the_stream_that_began_anew_without_it(contex
         administer(cluster["n1"], "SERVER.REMOVE", {"peer": "n3"})
         until_on(wire, "S", 1)
         gone.start().until_logged("this server was removed")
+        assert gone.get("/jsz")["disabled"]
         add_account(gone)
         with gone.wire() as near:
             ask(near, "STREAM.INFO.S", wanted=lambda info: "error" in info)

@@ -39,6 +39,18 @@ def counts_of_connections_of_an_account(trial):
         trial.note(account, reply and shape(json.loads(reply.data)))
 
 
+@scenario(conf=CONF)
+def an_account_without_connections_here_is_not_told_of(trial):
+    """Answers come in order: the one to the last request shows which were left out."""
+    wire = trial.wire({"user": "sys", "pass": "sys"})
+    wire.sub("answer.*")
+    asked = (("B.CONNS", ""), ("B.STATZ", ""), ("Z.STATZ", ""), ("B.STATZ", '{"include_unused":true}'))
+    for at, (subject, body) in enumerate(asked):
+        wire.pub(f"$SYS.REQ.ACCOUNT.{subject}", body, reply=f"answer.{at}")
+    answer = wire.take(lambda op: hasattr(op, "subject"))
+    trial.note(answer.subject, [row["acc"] for row in json.loads(answer.data).get("data", {}).get("account_statz", [])])
+
+
 @scenario()
 def connections_of_the_global_account(trial):
     trial.note(shape(json.loads(trial.main.request("$SYS.REQ.SERVER.PING.CONNZ", '{"auth":true}').data)))

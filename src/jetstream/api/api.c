@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "bus/import.h"
 #include "jetstream/api/api_private.h"
@@ -14,6 +15,7 @@
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/call_route.h"
+#include "proto/json_members.h"
 #include "proto/subject.h"
 
 /* Sub.cookie: which of the four prefixes. */
@@ -248,6 +250,24 @@ static void set_call_bytes(ApiCall *call, const Message *message, Slice client, 
     }
 }
 
+/* At most once a second. What is dropped meanwhile is told with a later request. */
+static void tell_dropped(Api *api) {
+    JetStream *js = api->js;
+    Buf fields = {0};
+
+    if (js->home->now_ns < api->next_advisory_ns)
+        return;
+    api->next_advisory_ns = js->home->now_ns + NS_PER_S;
+    LOG_WARNING("JetStream API queue limit reached,", "dropping %llu requests",
+                (unsigned long long)api->dropped);
+    json_add_text(&fields, "server", js->options->server_name);
+    json_add_u64(&fields, "dropped", api->dropped);
+    api->dropped = 0;
+    api_advisory(js, js->system, LIT("ADVISORY.API.LIMIT_REACHED"), LIT("api_limit_reached"),
+                 buf_slice(&fields));
+    buf_done(&fields);
+}
+
 /* client, presence: as in ApiCall. */
 static ApiCall *new_call(ApiPort *port, const Message *message, Slice client, Slice presence) {
     size_t len = message->subject.len + message->reply.len + message->headers.len +
@@ -258,7 +278,11 @@ static ApiCall *new_call(ApiPort *port, const Message *message, Slice client, Sl
         *call = (ApiCall){.home = port->port.home, .js = port->api->js, .account = port->account};
         set_call_bytes(call, message, client, presence);
         port->api->calls++;
+    } else {
+        port->api->dropped++;
     }
+    if (__builtin_expect(port->api->dropped > 0, 0))
+        tell_dropped(port->api);
     return call;
 }
 

@@ -16,7 +16,7 @@
 
 enum {
     /* Requests that one worker has taken and not answered: over it, the next ones are dropped, as
-     * nats-server drops them when its queue is full; the client's timeout tells. */
+     * nats-server drops them when its queue is full; an advisory tells of it. */
     API_CALLS_MAX = 10000,
 };
 
@@ -25,6 +25,8 @@ typedef struct Api Api;
 struct Api {
     JetStream *js;
     size_t calls;              /* taken here and not answered */
+    uint64_t dropped;          /* beyond API_CALLS_MAX, since the last advisory */
+    uint64_t next_advisory_ns; /* mono: none before */
     bool is_closing;           /* nothing is sent any more */
     Buf domain;                /* "$JS.<domain>.API." or empty */
     Buf headers;               /* of the reply being made */

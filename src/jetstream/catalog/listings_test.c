@@ -9,6 +9,7 @@
 
 #include "io/chore.h"
 #include "jetstream/call/call.h"
+#include "jetstream/call/jetstream_root.h"
 #include "rig/world.h"
 
 enum { ASSETS = 300, REQUESTS = 200, STEPS_MAX = 1000 };
@@ -222,6 +223,20 @@ static void a_flood_of_lists_leaves_room_for_other_requests(void **state) {
     assert_non_null(strstr(world_ask("$JS.API.STREAM.NAMES", ""), "\"err_code\":10008"));
 }
 
+static void requests_beyond_the_limit_are_told_of(void **state) {
+    static const char subject[] = "$JS.EVENT.ADVISORY.API.LIMIT_REACHED";
+    JetStream *js = world.all[0]->jetstream;
+    (void)sub_add(js->system, &world.port, slice_of_text(subject), (Slice){0}, (Slice){0}, false);
+    js->api->calls += API_CALLS_MAX;
+    for (unsigned i = 0; i < 3; i++)
+        world_tell("$JS.API.INFO", "_INBOX.x", "");
+    js->api->calls -= API_CALLS_MAX;
+    assert_non_null(strstr(world_next(), "\"dropped\":1"));
+    world_step(1000);
+    world_tell("$JS.API.INFO", "", "");
+    assert_non_null(strstr(world_next(), "\"dropped\":2"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -231,6 +246,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(the_info_of_a_long_config_is_a_list, world_setup,
                                         world_teardown),
         TEST(a_turn_answers_few_gets_that_scan),
+        TEST(requests_beyond_the_limit_are_told_of),
         TEST(many_narrow_filters_take_no_search),
         TEST(each_kind_of_list_leaves_room_for_others),
         TEST(a_flood_of_lists_leaves_room_for_other_requests),

@@ -49,6 +49,7 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     if (!out_view->is_clustered)
         return;
     out_view->cluster = catalog->js->options->cluster_name;
+    out_view->is_removed = catalog->seat.is_removed;
     out_view->holds_streams = reconciler_holds_streams(catalog);
     out_view->led_ns = catalog->led_ns;
     if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns)

@@ -5,6 +5,7 @@
 
 typedef struct MetaView {
     bool is_clustered;    /* else the rest is zero: the server decides alone */
+    bool is_removed;      /* from the cluster: its JetStream is disabled */
     bool is_replacing;    /* it has a new store, and not yet the replicas of the old one */
     bool holds_streams;   /* it has just started: reconciler_holds_streams */
     size_t rescue_quorum; /* of a META.RESCUE that waits; 0: none */
