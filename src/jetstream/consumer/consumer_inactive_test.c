@@ -27,6 +27,7 @@ static void the_inactive_go(void **state) {
         assert_null(consumer_set_find(rig->set, LIT("P")));
         rig_advance_ms(rig, 3000);
         rig_pull(rig, "E", "in", "{\"expires\":4000000000}");
+        rig_advance_ms(rig, 4000); /* the threshold counts from the end of the request */
         rig_advance_ms(rig, 4990);
         assert_non_null(consumer_set_find(rig->set, LIT("E")));
         rig_advance_ms(rig, 1100);

@@ -87,6 +87,7 @@ void pull_end(Consumer *consumer, PullRequest *request, Slice status, bool has_l
         header_append_u64(&lines, LIT("Nats-Pending-Bytes"), (uint64_t)request->bytes_left);
     }
     leave_queue(consumer->pull, request);
+    consumer_note_work(consumer, consumer->home->now_ns); /* its client gets time to ask again */
     consumer_send_status(consumer, pull_request_inbox(request), (Slice){0}, status,
                          buf_slice(&lines));
     buf_done(&lines);
