@@ -1,5 +1,6 @@
 """Servers lose their stores, or die for good: one of three, and most of them."""
 
+import json
 import os
 import shutil
 
@@ -266,3 +267,16 @@ def a_store_of_another_cluster_stays_apart(context):
             lead_from(wire, "S", "n2")
             assert messages_of(wire, "S") == messages
         assert not any("is damaged" in member.log_text() for member in ours)
+
+
+@test(only_ours=True)  # the genuine servers may have yet to learn who answers
+def each_server_of_a_new_cluster_answers_a_rescue(context):
+    with healthy_cluster(context.binary) as cluster:
+        cluster.until_whole()
+        until(lambda: all(member.get("/routez")["num_routes"] == 16 for member in cluster), "all lanes are up")
+        for member in cluster:
+            with member.wire(**SYSTEM) as wire:
+                inbox = wire.new_inbox()
+                wire.pub("$JS.API.META.RESCUE", "", inbox)
+                answers = [wire.take(lambda op, to=inbox: getattr(op, "subject", "") == to) for _ in cluster]
+                assert {json.loads(answer.data)["server"] for answer in answers} == {"n1", "n2", "n3"}

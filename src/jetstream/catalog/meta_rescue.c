@@ -185,6 +185,11 @@ static void answer(ApiCall *call) {
     buf_done(&fields);
 }
 
+/* After a start a server has links before it has the reports of the others. */
+static bool may_hear(const RemoteServer *server, uint64_t now_ns) {
+    return atomic_count_get(&server->reported_ns) == 0 || remote_server_is_online(server, now_ns);
+}
+
 static void pass_to_all(ApiCall *call) {
     const RemoteRequest request = {.subject = call->subject,
                                    .reply = call->reply,
@@ -196,7 +201,7 @@ static void pass_to_all(ApiCall *call) {
     void *server;
 
     for (size_t at = 0; call->hops == 0 && map64_next(&call->js->servers, &at, &number, &server);)
-        if (remote_server_is_online(server, call->home->now_ns))
+        if (may_hear(server, call->home->now_ns))
             (void)remote_request_send(call->js, call->account, server, &request);
     api_continue(call, call->home->all[0], answer);
 }
