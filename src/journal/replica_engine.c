@@ -382,12 +382,13 @@ static bool can_go_on(const Replica *replica) {
     return !replica->is_gone && !replica->is_damaged && !replica->has_failed;
 }
 
-/* Stands for election, as if a leader had transferred its lead. */
+/* Stands for election, as if a leader had transferred its lead. An only member does so before the
+ * engine has told it a term. */
 static void stand(Replica *replica) {
     const ConsensusMessage message = {.type = CONSENSUS_TIMEOUT_NOW,
                                       .from = replica->members.at[0].replica,
                                       .to = replica->id,
-                                      .term = replica->term};
+                                      .term = replica->noted.term};
     replica->stand_ticks = 0;
     (void)replica_called(replica, consensus_receive(replica->engine, &message));
 }

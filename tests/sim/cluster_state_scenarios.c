@@ -4,6 +4,8 @@
 #include "cluster_stage.h"
 
 enum { TEXT_BYTES = 128, FOLLOW_MS = 15 * 1000 };
+/* Less than the shortest election time-out. */
+enum { AT_ONCE_MS = 900 };
 
 /* ---- clocks ---- */
 
@@ -282,7 +284,21 @@ static void counter_is_sourced_under_faults(void) {
     cluster_finish();
 }
 
-/* ---- restores ---- */
+/* ---- restores, and scaling from one replica ---- */
+
+/* The only replica of a stream that gets more needs no election time-out. */
+static void first_replica_leads_at_once(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    book = cluster_make_book(BOOK_LOG, 1);
+    a = watch_leader_of(book);
+    uint64_t until_ms = world.now_ms + AT_ONCE_MS;
+    must(client_scale(a, book, 3), "an update");
+    publish(a, book, 1);
+    if (world.now_ms > until_ms)
+        seed_fail("%s pauses", book->name);
+    cluster_finish();
+}
 
 /* A leads the catalog, and so restores the stream. */
 static void begin_restore(const char *storage, unsigned replicas) {
@@ -478,6 +494,7 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(calls_wait_on_a_deleted_stream),
     SCENARIO(origin_was_an_hour_ahead),
     SCENARIO(counter_is_sourced_under_faults),
+    SCENARIO(first_replica_leads_at_once),
     SCENARIO(server_misses_the_end_of_a_restore),
     SCENARIO(restore_of_a_memory_stream_is_killed),
     SCENARIO(restored_stream_loses_its_first_replica),
