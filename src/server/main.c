@@ -44,8 +44,11 @@ static int check(const CommandLine *line, const Options *options, const Buf *war
     if (warnings->len > 0)
         return die(line, warnings);
     print(stderr, &options->oddities);
+    /* nats-server calls such a file valid too, and a start may have other flags or another build.
+     */
     if (server_check_all(options, errors) != OK)
-        return die(line, errors);
+        (void)fprintf(stderr, "%s: warning: a start would fail: %.*s\n", line->program,
+                      SLICE_ARG(slice_trim(buf_slice(errors))));
     (void)fprintf(stderr, "%s: configuration file %.*s is valid (%s)\n", line->program,
                   SLICE_ARG(line->config_file), options->digest);
     return 0;

@@ -60,7 +60,7 @@ def a_good_file_is_valid_and_a_bad_one_says_where(context):
 
 
 @test()
-def a_check_refuses_what_a_start_refuses(context):
+def a_check_warns_of_what_a_start_refuses(context):
     trust = f"operator: {Key('O').operator()}\nresolver: MEMORY\n"
     for text, cause in (
         ("max_payload: 2MB\nmax_pending: 1MB", "cannot be higher than max_pending"),
@@ -70,7 +70,7 @@ def a_check_refuses_what_a_start_refuses(context):
         (trust + f"system_account: {Key('A').public}", "error resolving system account"),
     ):
         code, said = checked(context, text + "\n")
-        assert code == 1 and cause in said, (text, said)
+        assert code == 0 and cause in said.partition("a start would fail")[2], (text, said)
 
 
 @test()

@@ -6,7 +6,6 @@ import subprocess
 import tempfile
 
 from certs import Certs
-from identity import Key
 from run import test
 from server import Server
 from wire import Wire
@@ -37,13 +36,11 @@ def every_promised_option_is_taken(context):
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, "all.conf")
         Certs(folder).make("server")
-        sentinel = "default_sentinel: " + Key("A").user(Key("U"), bearer_token=True)
-        for shown in blocks(page("CONFIGURATION.md") + page("ACCOUNTS.md"), "conf"):
-            text = re.sub(r"default_sentinel: \S+", sentinel, shown)
+        for text in blocks(page("CONFIGURATION.md") + page("ACCOUNTS.md"), "conf"):
             with open(path, "w", encoding="utf-8") as file:
                 file.write(text.replace("/etc/holdwater", folder))
             done = ended(context, "-t", "-c", path)
-            assert done.returncode == 0 or "built without the consensus engine" in done.stdout, done.stdout
+            assert done.returncode == 0, done.stdout
 
 
 @test()
