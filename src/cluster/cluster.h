@@ -112,3 +112,5 @@ typedef struct ClusterStats {
     uint64_t slow_consumers, stale_connections;
 } ClusterStats;
 void cluster_stats(const Cluster *cluster, ClusterStats *out);
+/* Adds the messages of the account with that index. NULL-safe. */
+void cluster_account_stats(const Cluster *cluster, size_t account, LinkCounts *out);

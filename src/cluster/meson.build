@@ -1,4 +1,5 @@
 cluster_sources = files(
+  'account_stats.c',
   'cluster.c',
   'connection_counts.c',
   'remote_calls.c',

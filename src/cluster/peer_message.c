@@ -139,6 +139,8 @@ static void send(PeerPort *peer, const Forwarding *forwarding, const Message *me
         mem_free(queues);
     lane->counts->out_msgs++;
     lane->counts->out_bytes += headers.len + payload.len;
+    peer->account->counts.out_msgs++;
+    peer->account->counts.out_bytes += headers.len + payload.len;
 }
 
 static void forward(Port *port, const Forwarding *forwarding) {
@@ -239,6 +241,8 @@ static bool take_message(PeerLane *lane, Slice body, Shared *owner, unsigned rer
     Permissions *permissions = lane->ports->permissions;
     lane->counts->in_msgs++;
     lane->counts->in_bytes += frame.headers.len + frame.payload.len;
+    peer->account->counts.in_msgs++;
+    peer->account->counts.in_bytes += frame.headers.len + frame.payload.len;
     if (__builtin_expect(permissions == NULL, 1) || permissions_may_publish(permissions, frame.to))
         publish(peer, &frame, owner, reroutes);
     lane->unchecked_bytes += body.len + PEER_CHECK_BYTES_PER_MESSAGE;

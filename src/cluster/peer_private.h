@@ -71,6 +71,7 @@ struct PeerAccount {
     PeerPorts *ports;
     Account *account;
     VEC(PeerPort *) peers;
+    LinkCounts counts; /* of its messages, since the start */
 };
 
 struct PeerPorts {

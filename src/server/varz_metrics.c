@@ -12,6 +12,7 @@ enum { ACCOUNTS_MAX = 1000 };
 
 typedef struct AccountStats {
     ClientsStats clients;
+    LinkCounts routes;
     LeafStats leafs;
 } AccountStats;
 
@@ -42,6 +43,7 @@ static void visit(void *state, Worker *here) {
         ClientsStats clients;
         clients_account_stats(here->clients, i, &clients);
         clients_stats_add(&all->accounts.at[i].clients, &clients);
+        cluster_account_stats(here->cluster, i, &all->accounts.at[i].routes);
         if (here->leafnodes)
             leafnodes_account_stats(here->leafnodes, i, &all->accounts.at[i].leafs);
     }
@@ -113,16 +115,17 @@ static void write_accounts(const VarzMetrics *all, Bus *bus, Slice common, Buf *
         metric_family(out, names[f], METRIC_GAUGE, names[f] + sizeof "gnatsd_accstatz_" - 1);
         for (size_t i = 0; i < all->accounts.len; i++) {
             const ClientsStats *clients = &all->accounts.at[i].clients;
+            const LinkCounts *routes = &all->accounts.at[i].routes;
             const LeafStats *leafs = &all->accounts.at[i].leafs;
             const uint64_t values[] = {
                 clients->open,
                 clients->total,
                 leafs->open,
                 clients->subscriptions,
-                clients->out_msgs + leafs->out_msgs,
-                clients->out_bytes + leafs->out_bytes,
-                clients->in_msgs + leafs->in_msgs,
-                clients->in_bytes + leafs->in_bytes,
+                clients->out_msgs + routes->out_msgs + leafs->out_msgs,
+                clients->out_bytes + routes->out_bytes + leafs->out_bytes,
+                clients->in_msgs + routes->in_msgs + leafs->in_msgs,
+                clients->in_bytes + routes->in_bytes + leafs->in_bytes,
                 clients->slow_consumers + leafs->slow_consumers,
             };
             Slice name = account_name(bus_account(bus, i));

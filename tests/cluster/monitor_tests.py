@@ -6,7 +6,7 @@ import signal
 import urllib.request
 from pathlib import Path
 
-from rig import SYSTEM, ask, healthy_cluster, store
+from rig import ACCOUNTS, SYSTEM, Cluster, ask, healthy_cluster, store
 from run import test
 from server import until
 from wire import Msg
@@ -208,3 +208,19 @@ def the_dashboard_asks_for_cluster_metrics_that_exist(context):
     asked = set(re.findall(r"holdwater_cluster_(\w+)", dashboard.read_text()))
     with healthy_cluster(context.binary) as cluster:
         assert asked and not asked - set(gauges(cluster["n1"]))
+
+
+@test()
+def an_account_counts_what_crosses_routes(context):
+    def flows(member, way):
+        row = next(row for row in member.get("/accstatz?unused=1")["account_statz"] if row["acc"] == "A")
+        return row[way]["routes"]["msgs"], row[way]["routes"]["bytes"], row[way]["msgs"]
+
+    with Cluster(context.binary, 2, conf=ACCOUNTS) as cluster, cluster["n1"].wire() as to, cluster["n2"].wire() as at:
+        at.sub("far")
+        until(lambda: any("far" in r.get("subscriptions_list", []) for r in cluster["n1"].get("/routez?subs=1")["routes"]))
+        for _ in range(10):
+            to.pub("far", "hello")
+            assert at.take(lambda op: isinstance(op, Msg))
+        until(lambda: flows(cluster["n1"], "sent") == (10, 50, 10), lambda: flows(cluster["n1"], "sent"))
+        until(lambda: flows(cluster["n2"], "received") == (10, 50, 10), lambda: flows(cluster["n2"], "received"))

@@ -1,6 +1,7 @@
 #include "front/client/accstatz.h"
 
 #include "base/mem.h"
+#include "cluster/cluster.h"
 #include "front/client/clients.h"
 #include "leafnode/leafnodes.h"
 #include "monitor/gather.h"
@@ -14,7 +15,8 @@ typedef struct Accstatz {
     Buf only; /* one account; empty = all */
     size_t count;
     ClientsStats *by_account;
-    LeafStats *leafs; /* by account */
+    LinkCounts *routes; /* by account */
+    LeafStats *leafs;   /* by account */
 } Accstatz;
 
 static void visit(Gather *gather, Worker *here) {
@@ -23,22 +25,27 @@ static void visit(Gather *gather, Worker *here) {
         ClientsStats stats;
         clients_account_stats(here->clients, i, &stats);
         clients_stats_add(&all->by_account[i], &stats);
+        cluster_account_stats(here->cluster, i, &all->routes[i]);
         if (here->leafnodes)
             leafnodes_account_stats(here->leafnodes, i, &all->leafs[i]);
     }
 }
 
-static void write_flow(Buf *out, const char *name, uint64_t msgs, uint64_t bytes,
-                       uint64_t leaf_msgs, uint64_t leaf_bytes) {
-    buf_printf(out,
-               ",\"%s\":{\"msgs\":%llu,\"bytes\":%llu,\"gateways\":{\"msgs\":0,\"bytes\":0},"
-               "\"routes\":{\"msgs\":0,\"bytes\":0},\"leafs\":{\"msgs\":%llu,\"bytes\":%llu}}",
-               name, (unsigned long long)(msgs + leaf_msgs),
-               (unsigned long long)(bytes + leaf_bytes), (unsigned long long)leaf_msgs,
-               (unsigned long long)leaf_bytes);
+typedef struct Flow {
+    unsigned long long msgs, bytes;
+} Flow;
+
+static void write_flow(Buf *out, const char *name, Flow clients, Flow routes, Flow leafs) {
+    buf_printf(
+        out,
+        ",\"%s\":{\"msgs\":%llu,\"bytes\":%llu,\"gateways\":{\"msgs\":0,\"bytes\":0},"
+        "\"routes\":{\"msgs\":%llu,\"bytes\":%llu},\"leafs\":{\"msgs\":%llu,\"bytes\":%llu}}",
+        name, clients.msgs + routes.msgs + leafs.msgs, clients.bytes + routes.bytes + leafs.bytes,
+        routes.msgs, routes.bytes, leafs.msgs, leafs.bytes);
 }
 
-static void write_account(Buf *out, Slice name, const ClientsStats *stats, const LeafStats *leafs) {
+static void write_account(Buf *out, Slice name, const ClientsStats *stats, const LinkCounts *routes,
+                          const LeafStats *leafs) {
     buf_append_char(out, '{');
     json_add_text(out, "acc", name);
     json_add_text(out, "name", name);
@@ -46,8 +53,11 @@ static void write_account(Buf *out, Slice name, const ClientsStats *stats, const
         out, ",\"conns\":%llu,\"leafnodes\":%llu,\"total_conns\":%llu,\"num_subscriptions\":%llu",
         (unsigned long long)stats->open, (unsigned long long)leafs->open,
         (unsigned long long)(stats->open + leafs->open), (unsigned long long)stats->subscriptions);
-    write_flow(out, "sent", stats->out_msgs, stats->out_bytes, leafs->out_msgs, leafs->out_bytes);
-    write_flow(out, "received", stats->in_msgs, stats->in_bytes, leafs->in_msgs, leafs->in_bytes);
+    write_flow(out, "sent", (Flow){stats->out_msgs, stats->out_bytes},
+               (Flow){routes->out_msgs, routes->out_bytes},
+               (Flow){leafs->out_msgs, leafs->out_bytes});
+    write_flow(out, "received", (Flow){stats->in_msgs, stats->in_bytes},
+               (Flow){routes->in_msgs, routes->in_bytes}, (Flow){leafs->in_msgs, leafs->in_bytes});
     buf_printf(out, ",\"slow_consumers\":%llu}", (unsigned long long)stats->slow_consumers);
 }
 
@@ -67,12 +77,13 @@ static void finish(Gather *gather) {
         if (!is_first)
             buf_append_char(out, ',');
         is_first = false;
-        write_account(out, name, &all->by_account[i], &all->leafs[i]);
+        write_account(out, name, &all->by_account[i], &all->routes[i], &all->leafs[i]);
     }
     buf_append_lit(out, "]}");
     page_finish(all->page);
     buf_done(&all->only);
     mem_free(all->by_account);
+    mem_free(all->routes);
     mem_free(all->leafs);
     mem_free(all);
 }
@@ -91,6 +102,7 @@ static void accstatz_page(Page *page, void *cookie) {
     if (page_text(page, LIT("acc"), &only))
         buf_append(&all->only, only);
     all->by_account = mem_zalloc(all->count * sizeof *all->by_account);
+    all->routes = mem_zalloc(all->count * sizeof *all->routes);
     all->leafs = mem_zalloc(all->count * sizeof *all->leafs);
     gather_start(&all->gather, page->home);
 }
