@@ -2,8 +2,10 @@
 
 import base64
 import contextlib
+import hashlib
 import itertools
 import json
+import string
 
 from replicas import lead_from
 from rig import ACCOUNTS, Cluster, ask, healthy_cluster, hold_port, store
@@ -203,3 +205,34 @@ def a_source_that_changes_to_a_named_consumer_deletes_its_own(context):
         ask(wire, "CONSUMER.NAMES.Q", wanted=lambda names: names.get("consumers") == ["C"])
         fill(wire, "q", 3, 6), until_copied(wire, "S", 6)
         ask(wire, "STREAM.INFO.Q", wanted=lambda info: info.get("state", {}).get("messages") == 0)
+
+
+def short_hash(text):
+    digits = string.digits + string.ascii_uppercase + string.ascii_lowercase
+    return "".join(digits[byte % 62] for byte in hashlib.sha256(text.encode()).digest()[:8])
+
+
+@test()
+def consumers_under_former_names_of_a_copy_keep_no_messages(context):
+    """As after a takeover or an upgrade. That the genuine servers pass shows that these are their names."""
+    former = {
+        "ONE": ["JS_SRC_" + short_hash(short_hash("S A three")), "JS_MIRROR_" + short_hash("M A three")],
+        "TWO": ["JS_SRC_" + short_hash(short_hash("S A three") + f" TWO TWO.{part} >") for part in "ab"],
+    }
+    if context.is_ours:
+        former["ONE"] += ["JS_SRC_" + short_hash("S A ONE > >"), "JS_MIRROR_" + short_hash("M A")]
+    with healthy_cluster(context.binary, domain="three") as cluster, cluster["n1"].wire() as wire:
+        for origin, names in former.items():
+            make(wire, origin, subjects=[f"{origin}.*"], retention="interest")
+            for name in names:
+                config = {"name": name, "deliver_subject": name, "ack_policy": "none", "flow_control": True}
+                config |= {"idle_heartbeat": 10**9, "direct": True, "sourcing": True}
+                ask(wire, f"CONSUMER.CREATE.{origin}", {"stream_name": origin, "config": config})
+        store(wire, "ONE.a", "0"), store(wire, "TWO.a", "1"), store(wire, "TWO.b", "2")
+        make(wire, "M", mirror={"name": "ONE"})
+        make(wire, "S", sources=[{"name": "ONE"}] + [{"name": "TWO", "filter_subject": f"TWO.{part}"} for part in "ab"])
+        for stream, count in (("S", 3), ("M", 1), ("ONE", 0), ("TWO", 0)):
+            ask(wire, f"STREAM.INFO.{stream}", wanted=lambda info, n=count: info.get("state", {}).get("messages") == n)
+        for origin in former:
+            ask(wire, f"CONSUMER.NAMES.{origin}", wanted=lambda names: names.get("total") == 2)
+        assert former["ONE"][1] in ask(wire, "CONSUMER.NAMES.ONE")["consumers"], "the name has the domain"

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/account_hash.h"
+#include "jetstream/stream/stream_group.h"
 
 static const uint64_t retry_ns = 2000ull * NS_PER_MS, retry_max_ns = 10000ull * NS_PER_MS,
                       retry_soon_ns = 20ull * NS_PER_MS, answer_ns = 5000ull * NS_PER_MS,
@@ -89,6 +90,7 @@ static void on_timer(Timer *timer) {
         source_origin_restart(source);
         break;
     case SOURCE_RUNNING:
+        source_delete_former_consumers(source);
         watch_consumer(source);
         break;
     }
@@ -131,24 +133,6 @@ uint64_t source_key(const SourceConfig *config) {
     buf_done(&filters);
     buf_done(&dests);
     return key;
-}
-
-/* The same for the same source of the same stream. */
-static void write_name(SourceOrigin *source) {
-    const Stream *stream = source_stream(source);
-    static const Slice mirror = LIT("JS_MIRROR_"), other = LIT("JS_SRC_");
-    Slice start = source->is_mirror ? mirror : other;
-    Buf text = {0};
-    buf_append(&text, stream_name(stream));
-    buf_append_char(&text, ' ');
-    buf_append(&text, account_name(stream->account));
-    if (!source->is_mirror)
-        buf_printf(&text, " %.*s %.*s %.*s", SLICE_ARG(buf_slice(&source->origin)),
-                   SLICE_ARG(buf_slice(&source->filters)), SLICE_ARG(buf_slice(&source->dests)));
-    memcpy(source->name, start.ptr, start.len);
-    account_hash_write(buf_slice(&text), source->name + start.len);
-    source->name[start.len + ACCOUNT_HASH_LEN] = 0;
-    buf_done(&text);
 }
 
 SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, uint64_t key,
@@ -204,7 +188,7 @@ void source_origin_start(SourceOrigin *source, size_t ahead) {
      * end. */
     const uint64_t wait_ns = ahead / SOURCE_STARTS_PER_MS * NS_PER_MS,
                    now_ns = wait_ns ? clock_mono_ns() : source_home(source)->now_ns;
-    write_name(source); /* a stream that was parked has another account by now */
+    source_write_name(source); /* a stream that was parked has another account by now */
     source->state = SOURCE_WAITING;
     timer_set(source_home(source), &source->timer, now_ns + wait_ns);
 }

@@ -48,6 +48,7 @@ struct SourceOrigin {
     Buf consumer; /* as the origin has named it; given up with the next try, as that is no moment
                      in which it may be sending */
     bool acks_by_flow;
+    bool has_deleted_former;
     bool has_missed;    /* a message came before the answer */
     bool has_forgotten; /* the origin is another incarnation: from its beginning */
     uint64_t tried_ns;  /* mono; 0 = never */
@@ -129,6 +130,16 @@ void source_on_answer(SourceOrigin *source, const Message *message);
 void source_unsubscribe(SourceOrigin *source);
 /* Tells the origin that its consumer is not needed any more. */
 void source_give_up_consumer(SourceOrigin *source);
+/* Asks the origin once, and ignores the answer. */
+void source_delete_consumer(SourceOrigin *source, Slice name);
+/* What the stream's info shows. code 0: nothing. */
+void source_note_error(SourceOrigin *source, uint16_t http, uint16_t code, Slice text);
+
+/* source_name.c */
+/* The same for the same source of the same stream. */
+void source_write_name(SourceOrigin *source);
+/* Call it when the origin has made the consumer, which keeps the messages from then on. */
+void source_delete_former_consumers(SourceOrigin *source);
 
 /* source_restore.c */
 /* The origin told its identity for the first time: the position is one of that incarnation. */

@@ -164,7 +164,7 @@ static size_t publish(SourceOrigin *source, Buf *subject, Slice reply, Buf *head
     return bus_publish(source_stream(source)->account, message.subject, &message, NULL);
 }
 
-static void note_error(SourceOrigin *source, uint16_t http, uint16_t code, Slice text) {
+void source_note_error(SourceOrigin *source, uint16_t http, uint16_t code, Slice text) {
     source->error_http = http;
     source->error_code = code;
     buf_clear(&source->error);
@@ -211,7 +211,7 @@ void source_ask(SourceOrigin *source) {
     if (!subject_is_literal(config->name) || source_config_is_too_long(config)) {
         ApiError error =
             api_error(source->is_mirror ? JSMirrorInvalidStreamName : JSSourceInvalidStreamName);
-        note_error(source, error.http, error.code, error.text);
+        source_note_error(source, error.http, error.code, error.text);
         return;
     }
     /* The last one; a durable one keeps what is not acknowledged. */
@@ -241,15 +241,18 @@ void source_ask(SourceOrigin *source) {
     buf_done(&body);
 }
 
-void source_give_up_consumer(SourceOrigin *source) {
+void source_delete_consumer(SourceOrigin *source, Slice name) {
     Buf subject = {0}, reply = {0};
-    if (!source->config->has_consumer) {
-        write_subject(source, LIT(".CONSUMER.DELETE."), buf_slice(&source->consumer), &subject);
-        write_reply(source, &reply);
-        (void)publish(source, &subject, buf_slice(&reply), NULL, NULL);
-    }
+    write_subject(source, LIT(".CONSUMER.DELETE."), name, &subject);
+    write_reply(source, &reply);
+    (void)publish(source, &subject, buf_slice(&reply), NULL, NULL);
     buf_done(&subject);
     buf_done(&reply);
+}
+
+void source_give_up_consumer(SourceOrigin *source) {
+    if (!source->config->has_consumer)
+        source_delete_consumer(source, buf_slice(&source->consumer));
 }
 
 /* What an answer says; the rest of consumer info is passed over. */
@@ -289,7 +292,7 @@ static void on_error(SourceOrigin *source, const Answer *answer) {
     if (answer->code == JSConsumerStreamIdentityMismatchF)
         source->has_forgotten = true;
     else
-        note_error(source, (uint16_t)answer->http, (uint16_t)answer->code, answer->text);
+        source_note_error(source, (uint16_t)answer->http, (uint16_t)answer->code, answer->text);
     LOG_DEBUG("source consumer refused", "stream=%.*s origin=%.*s error=%.*s",
               SLICE_ARG(stream_name(source_stream(source))), SLICE_ARG(source->config->name),
               SLICE_ARG(answer->text));
@@ -304,7 +307,7 @@ static void on_bad_answer(SourceOrigin *source, const char *what) {
     unsigned code =
         source->is_mirror ? JSMirrorConsumerSetupFailedErrF : JSSourceConsumerSetupFailedErrF;
     ApiError error = api_error_with(turn, code, slice_of_text(what));
-    note_error(source, error.http, error.code, error.text);
+    source_note_error(source, error.http, error.code, error.text);
     source_origin_restart(source);
 }
 
@@ -312,7 +315,7 @@ static void on_bad_answer(SourceOrigin *source, const char *what) {
 static void on_nonsense(SourceOrigin *source) {
     ApiError error = api_error(JSInvalidJSONErr);
     if (source->is_mirror)
-        note_error(source, error.http, error.code, error.text);
+        source_note_error(source, error.http, error.code, error.text);
     source_origin_restart(source);
 }
 
@@ -342,7 +345,7 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
     if (source->config->has_consumer && !source->acks_by_flow) {
         ApiError error = api_error(source->is_mirror ? JSMirrorConsumerRequiresAckFCErr
                                                      : JSSourceConsumerRequiresAckFCErr);
-        note_error(source, error.http, error.code, error.text);
+        source_note_error(source, error.http, error.code, error.text);
         source_origin_restart(source);
         return;
     }
@@ -355,7 +358,7 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
     mirror_direct_offer(source_stream(source));
     buf_clear(&source->consumer);
     buf_append(&source->consumer, answer.name);
-    note_error(source, 0, 0, (Slice){0});
+    source_note_error(source, 0, 0, (Slice){0});
     source->dseq = source->acks_by_flow ? 0 : answer.delivered_dseq; /* a durable one was reset */
     source->lag = answer.num_pending;
     source->failures = 0;
