@@ -284,6 +284,19 @@ static void counter_is_sourced_under_faults(void) {
     cluster_finish();
 }
 
+/* The follower's first leader logs its config, and may not acknowledge messages meanwhile. */
+static void new_follower_of_a_queue_copies_at_once(void) {
+    begin_with(BOOK_QUEUE, "\"storage\":\"file\"");
+    book->purge_asked = VALUES_MAX;
+    publish(a, book, 2);
+    must(client_create(a, follower = client_new_follower(book, 3)), "a create");
+    world_run(AT_ONCE_MS);
+    c = watch_leader_of(follower);
+    if (server_stream(c, follower->name)->state.messages != 2)
+        seed_fail("%s pauses", follower->name);
+    finish_following();
+}
+
 /* ---- restores, and scaling from one replica ---- */
 
 /* The only replica of a stream that gets more needs no election time-out. */
@@ -494,6 +507,7 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(calls_wait_on_a_deleted_stream),
     SCENARIO(origin_was_an_hour_ahead),
     SCENARIO(counter_is_sourced_under_faults),
+    SCENARIO(new_follower_of_a_queue_copies_at_once),
     SCENARIO(first_replica_leads_at_once),
     SCENARIO(server_misses_the_end_of_a_restore),
     SCENARIO(restore_of_a_memory_stream_is_killed),

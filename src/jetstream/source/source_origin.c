@@ -70,11 +70,17 @@ static void watch_consumer(SourceOrigin *source) {
 
 static void on_timer(Timer *timer) {
     SourceOrigin *source = CONTAINER_OF(timer, SourceOrigin, timer);
+    const Stream *stream = source_stream(source);
     uint64_t now_ns = source_home(source)->now_ns;
     switch (source->state) {
     case SOURCE_STOPPED:
         break;
     case SOURCE_WAITING:
+        if (stream_awaits_config(stream)) { /* it would have to refuse what it acknowledges */
+            timer_set(source_home(source), timer,
+                      now_ns + (stream_log_works(stream) ? retry_soon_ns : look_ns));
+            break;
+        }
         if (source->in_flight == 0 && !source_may_ask(source)) {
             timer_set(source_home(source), timer, now_ns + look_ns);
             break;
