@@ -207,6 +207,28 @@ def a_source_that_changes_to_a_named_consumer_deletes_its_own(context):
         ask(wire, "STREAM.INFO.Q", wanted=lambda info: info.get("state", {}).get("messages") == 0)
 
 
+@test()
+def a_mirror_shows_that_its_answers_do_not_reach_the_origin(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        wire.sub("far.API.>")
+        mirror = {"name": "O", "external": {"api": "far.API", "deliver": "near"}}
+        make(wire, "M", 1, mirror=mirror, placement={"tags": ["on:n1"]})
+        deliver = []
+
+        def error_after(lines):
+            """This client plays the origin, and sends a heartbeat."""
+            while create := wire.take(lambda op: "CONSUMER.CREATE" in getattr(op, "subject", ""), 0.01):
+                config = json.loads(create.data)["config"]
+                wire.pub(create.reply, json.dumps({"name": config["name"], "config": config}))
+                deliver[:] = [config["deliver_subject"]]
+            for subject in deliver:
+                wire.pub(subject, headers=f"NATS/1.0 100 Idle Heartbeat\r\n{lines}\r\n")
+            return ask(wire, "STREAM.INFO.M")["mirror"].get("error", {}).get("err_code")
+
+        until(lambda: error_after("Nats-Consumer-Stalled: $JS.FC.O.C.abcd\r\n") == 10228, "the stall is shown")
+        until(lambda: error_after("") is None, "its end is shown")
+
+
 def short_hash(text):
     digits = string.digits + string.ascii_uppercase + string.ascii_lowercase
     return "".join(digits[byte % 62] for byte in hashlib.sha256(text.encode()).digest()[:8])

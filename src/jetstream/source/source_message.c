@@ -1,4 +1,5 @@
 /* What comes from an origin's consumer: messages, heartbeats, questions of flow control. */
+#include "base/hash.h"
 #include "base/log.h"
 #include "jetstream/source/source_origin.h"
 #include "jetstream/stream/stream_group.h"
@@ -11,6 +12,8 @@ typedef struct Delivered {
     int64_t time_ns;
 } Delivered;
 
+/* So many heartbeats that repeat an answered question show that the answers get lost. */
+enum { STALLS_MAX = 3 };
 enum { ACK_TOKENS = 9, ACK_TOKENS_LONG = 11, ACK_TOKENS_MAX = 12 };
 
 /* $JS.ACK.<stream>.<consumer>.<deliveries>.<sseq>.<dseq>.<time>.<pending>, or with domain and
@@ -191,6 +194,29 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
     stream_submit(stream, &draft, &context);
 }
 
+static void end_stall(SourceOrigin *source) {
+    if (source->flow.stalls >= STALLS_MAX)
+        source_note_error(source, 0, 0, (Slice){0});
+    source->flow.stalls = 0;
+}
+
+/* The usual cause is an origin in another account whose $JS.FC subjects are not imported. */
+static void count_stall(SourceOrigin *source, Slice question) {
+    SourceFlow *flow = &source->flow;
+    uint64_t hash = hash_slice(question);
+    if (hash != flow->stalled_on)
+        end_stall(source);
+    flow->stalled_on = hash;
+    if (++flow->stalls != STALLS_MAX)
+        return;
+    ApiError error = api_error(JSSourceConsumerFlowControlStalledErr);
+    source_note_error(source, error.http, error.code, error.text);
+    LOG_WARNING("mirror or source stalls, as its flow control replies do not reach the origin",
+                "account=%.*s stream=%.*s origin=%.*s",
+                SLICE_ARG(account_name(source_stream(source)->account)),
+                SLICE_ARG(stream_name(source_stream(source))), SLICE_ARG(source->config->name));
+}
+
 static void on_data(SourceOrigin *source, const Message *message) {
     Delivered delivered;
     if (source->state == SOURCE_ASKING)
@@ -198,6 +224,7 @@ static void on_data(SourceOrigin *source, const Message *message) {
     if (source->state != SOURCE_RUNNING || !parse_ack(message->reply, &delivered))
         return;
     source->heard_ns = source_home(source)->now_ns;
+    end_stall(source);
     /* An origin that has lost its last deliveries in a crash repeats them. If it has removed a
      * message meanwhile, a known number comes with a new message. */
     if (delivered.dseq <= source->dseq && delivered.sseq <= source->taken_seq)
@@ -264,9 +291,12 @@ static void on_heartbeat(SourceOrigin *source, const Message *message) {
         source_origin_restart(source);
         return;
     }
-    if (header_get(message->headers, LIT("Nats-Consumer-Stalled"), &text) &&
-        subject_is_literal(text) && !source->flow.reply.len)
+    if (!header_get(message->headers, LIT("Nats-Consumer-Stalled"), &text)) {
+        end_stall(source);
+    } else if (subject_is_literal(text) && !source->flow.reply.len) {
+        count_stall(source, text);
         on_question(source, text);
+    }
 }
 
 void source_on_message(SourceOrigin *source, const Message *message) {

@@ -28,6 +28,8 @@ typedef struct SourceFlow {
     Buf reply; /* empty = none waits */
     uint64_t appended_at;
     uint64_t dseq, sseq;
+    uint64_t stalled_on; /* hash of the question that heartbeats repeat */
+    unsigned stalls;     /* how often they have */
 } SourceFlow;
 
 struct SourceOrigin {
