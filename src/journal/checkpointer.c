@@ -24,6 +24,7 @@ struct Checkpointer {
     uint64_t log_bytes;             /* of log between two checkpoints */
     uint64_t records_last, records; /* in the log before those heads; 0 after a start */
     LogPosition considered;         /* the log's head at the last checkpointer_consider */
+    uint64_t state_bytes;
     bool is_due;
     unsigned requested; /* checkpoints that shall follow at once */
     CheckpointWriter *writer;
@@ -149,6 +150,10 @@ LogPosition checkpointer_own_floor(const Checkpointer *checkpointer) {
     return checkpointer->own_floor > floor ? checkpointer->own_floor : floor;
 }
 
+uint64_t checkpointer_state_bytes(const Checkpointer *checkpointer) {
+    return checkpointer->state_bytes;
+}
+
 uint64_t checkpointer_generation(const Checkpointer *checkpointer) {
     return checkpointer->generation;
 }
@@ -246,11 +251,19 @@ static void begin(Checkpointer *checkpointer) {
 static void on_saved(Worker *here, Mail *mail);
 static void begin_writing(Checkpointer *checkpointer, States states, Status saved);
 
+/* An erasure does not wait for a late follower, which is filled instead. It does wait for a fill,
+ * which would otherwise start over after each pass. */
+static LogPosition retained_floor(Replica *replica) {
+    LogPosition floor = replica_retained_floor(replica);
+    uint64_t erased = atomic_count_get(&replica->journal->store->erased_segment);
+    return log_position_segment(floor) <= erased && replica->fills.senders.len == 0 ? 0 : floor;
+}
+
 /* Saves the Raft state of a group, beside the group's own. */
 static void save_replica(Saving *saving, const JournalGroup *group, State *state) {
     if (group->replica == NULL)
         return;
-    LogPosition retained = replica_retained_floor(group->replica);
+    LogPosition retained = retained_floor(group->replica);
     group->replica->fills.is_retaining = retained != 0;
     if (retained && (!saving->retained || retained < saving->retained))
         saving->retained = retained;
@@ -391,6 +404,11 @@ static void on_saved(Worker *here, Mail *mail) {
                      ((IndexFileName){state->group, state->index_file}));
     }
     checkpointer->retained = saving->retained;
+    checkpointer->state_bytes = saving->bytes;
+    State traces = {.group = CHECKPOINT_TRACES};
+    log_traces_save(checkpointer->store->log, &traces.bytes);
+    if (traces.bytes.len)
+        vec_push(&states, traces);
     if (saving->replicas.len)
         vec_push(&states, ((State){.group = CHECKPOINT_REPLICAS, .bytes = saving->replicas}));
     else

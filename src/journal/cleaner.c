@@ -6,7 +6,8 @@
  * until what is dead is given up, then the emptiest segments are cleaned until the log is little
  * larger than what is live in it; at last the log goes on in a smaller segment. When much of the
  * store is removed, checkpoints follow at once, and spare segments go without the usual wait. When
- * space is low, whatever yields most goes first, as far as there is room for it. */
+ * space is low, whatever yields most goes first, as far as there is room for it. Otherwise erasures
+ * go first (clean_erase.c). */
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -67,6 +68,7 @@ struct Cleaner {
     CleanRound *round;
     CleanOrder order;
     Packer packer;
+    Eraser eraser;
     uint64_t shrunk; /* number of the segment that the log shall leave for a smaller one */
     unsigned shrink_tries;
     uint64_t tidied_used, tidied_live; /* when segments were chosen last while clients were idle */
@@ -99,6 +101,7 @@ void cleaner_free(Cleaner *cleaner) {
     timer_cancel(cleaner->store->all[0], &cleaner->timer);
     clean_round_free(cleaner->round);
     shared_unref(cleaner->filler.bytes);
+    eraser_done(&cleaner->eraser);
     vec_done(&cleaner->tried);
     mem_free(cleaner);
 }
@@ -394,6 +397,14 @@ static bool pack(Cleaner *cleaner, const Look *seen) {
     return false;
 }
 
+static bool erase(Cleaner *cleaner) {
+    EraseStep step =
+        eraser_step(&cleaner->eraser, cleaner->store, cleaner->interval_ns, &cleaner->order);
+    if (step == ERASE_FILLER)
+        append_filler(cleaner);
+    return step == ERASE_ROUND ? begin(cleaner) : step != ERASE_NOTHING;
+}
+
 /* What the rounds of an idle store waste themselves (parts of pages, ends of segments) is not given
  * up by more of them. */
 static bool was_in_vain(const Cleaner *cleaner, const Look *seen, uint64_t little) {
@@ -435,6 +446,8 @@ static bool decide(Cleaner *cleaner) {
         return true;
     if (log_is_tight(log))
         return make_room(cleaner, &seen);
+    if (erase(cleaner))
+        return true;
     if (follows_removal(cleaner))
         (void)trim(cleaner);
     if (generation != cleaner->generation) {
@@ -480,8 +493,9 @@ static void on_timer(Timer *timer) {
         cleaner->head = log_head(store->log);
     } else {
         cleaner->has_news = cleaner->round || watch(cleaner, now_ns);
-        is_caught_up =
-            !decide(cleaner) && !cleaner->has_news && cleaner->idle_looks > CLEAN_IDLE_LOOKS;
+        is_caught_up = !decide(cleaner) && !cleaner->has_news &&
+                       cleaner->idle_looks > CLEAN_IDLE_LOOKS &&
+                       !eraser_has_work(&cleaner->eraser, store);
     }
     if (is_caught_up) {
         interval_ns = (interval_ns * CLEAN_QUIET_FACTOR) << cleaner->quiet_doublings;
@@ -499,7 +513,8 @@ static void on_timer(Timer *timer) {
 static bool has_changed(const Cleaner *cleaner) {
     const JournalStore *store = cleaner->store;
     return log_head(store->log) != cleaner->head ||
-           checkpointer_generation(store->checkpointer) != cleaner->looked_generation;
+           checkpointer_generation(store->checkpointer) != cleaner->looked_generation ||
+           eraser_has_work(&cleaner->eraser, store);
 }
 
 void cleaner_consider(Cleaner *cleaner) {

@@ -592,10 +592,10 @@ static void on_nudged(Worker *here, Mail *mail) {
 static void nudge_when_grown(Journal *journal) {
     LogPosition head = log_head(journal->store->log);
     if (journal->is_nudge_out ||
-        (!journal->wants_checkpoint &&
+        (!journal->wants_nudge &&
          head - journal->nudged_at < checkpointer_step(journal->store->checkpointer)))
         return;
-    journal->wants_checkpoint = false;
+    journal->wants_nudge = false;
     journal->nudged_at = head;
     journal->is_nudge_out = true;
     journal->nudge.arrive = on_nudged;
@@ -604,7 +604,7 @@ static void nudge_when_grown(Journal *journal) {
 
 uint64_t journal_want_checkpoint(Journal *journal) {
     uint64_t number = atomic_count_observe(&journal->store->checkpoint_begun) + 1;
-    journal->wants_checkpoint |= atomic_count_raise(&journal->store->checkpoint_wanted, number);
+    journal->wants_nudge |= atomic_count_raise(&journal->store->checkpoint_wanted, number);
     return number;
 }
 

@@ -10,6 +10,7 @@
 #include "journal/replica_fill.h"
 #include "journal/replica_quiet.h"
 #include "store/format/checkpoint.h"
+#include "store/log/log_traces.h"
 
 enum {
     /* A worker's batch is handed over when it has grown to this, even within a turn. */
@@ -96,7 +97,7 @@ struct Journal {
     List unused;
     Mail nudge; /* to all[0], which may sleep while others fill the log */
     LogPosition nudged_at;
-    bool is_nudge_out, wants_checkpoint;
+    bool is_nudge_out, wants_nudge;
     CleanRound *round; /* that is at work here; NULL = none */
 
     /* replica_private.h */
@@ -135,8 +136,9 @@ struct JournalStore {
     AtomicCount moved_records, moved_bytes, index_bytes;
     AtomicCount packed_bytes, frame_bytes; /* records that were compressed; what they take */
     AtomicCount pack_asks;                 /* groups want compression that did not before */
-    AtomicCount rest_head; /* of the log, when nothing was left to do; 0 = something is */
-    Mail copied;           /* to all[0]: an index file was copied to memory (io/page_guard.h) */
+    AtomicCount erased_segment; /* the last one that the eraser is to give up; 0 = none */
+    AtomicCount rest_head;      /* of the log, when nothing was left to do; 0 = something is */
+    Mail copied; /* to all[0]: an index file was copied to memory (io/page_guard.h) */
     AtomicCount is_copied_out;
     bool is_started;
     bool is_index_file_lost; /* recovery: see journal_note_index_file_lost */
@@ -181,6 +183,8 @@ bool checkpointer_is_disabled(const Checkpointer *checkpointer);
 LogPosition checkpointer_own_floor(const Checkpointer *checkpointer);
 /* Of the newest one. */
 uint64_t checkpointer_generation(const Checkpointer *checkpointer);
+/* What the states of the last one in this run took. */
+uint64_t checkpointer_state_bytes(const Checkpointer *checkpointer);
 
 /* Cleaner: has the groups move their records out of segments with little live data, so that the log
  * can recycle those. Lives on all[0]. interval_ns: between two looks. */
@@ -230,6 +234,41 @@ PackStep packer_choose(Packer *packer, const JournalStore *store, uint64_t worth
 void packer_note(Packer *packer, const CleanOrder *order, const GroupMove *move, uint64_t worth);
 /* PACK_ROLL could not be: the head is small. */
 void packer_note_unrolled(Packer *packer);
+
+/* clean_erase.c: gives up the segments that hold erased messages. On all[0]; part of the cleaner.
+ */
+typedef enum EraseStage {
+    ERASE_IDLE,
+    ERASE_LEAVING,  /* the log leaves the head */
+    ERASE_PASSING,  /* the floor passes the segments */
+    ERASE_MOVING,   /* their live records move out */
+    ERASE_DROPPING, /* the log gives them up */
+    ERASE_WIPING,
+} EraseStage;
+typedef struct Eraser {
+    EraseStage stage;
+    unsigned looks;   /* in this stage */
+    uint64_t erasure; /* the last one that the pass covers */
+    SegmentNumbers due;
+    size_t next, left; /* of these: the next one to be emptied; how many have stayed */
+    uint64_t wipe;
+    uint64_t written, wiped_before; /* bytes of the pass; of the log before it */
+    uint64_t pause_end_ns, retry_ns;
+    unsigned failures; /* passes in a row after which segments stayed */
+} Eraser;
+typedef enum EraseStep {
+    ERASE_NOTHING, /* the cleaner may do something else */
+    ERASE_WAIT,
+    ERASE_FILLER, /* the log needs a block to go on */
+    ERASE_ROUND,  /* *out_order */
+    ERASE_AGAIN,  /* private */
+} EraseStep;
+/* At each look at which no round and no checkpoint is under way. */
+EraseStep eraser_step(Eraser *eraser, JournalStore *store, uint64_t interval_ns,
+                      CleanOrder *out_order);
+/* A pass is under way, or a new erasure waits for one; and the disk allows it. */
+bool eraser_has_work(const Eraser *eraser, const JournalStore *store);
+void eraser_done(Eraser *eraser);
 
 /* Room for count records of a replicated group in the open batch of the log, to be filled at once,
  * and where in the batch it begins. replica_on_written tells of them. Several records together must

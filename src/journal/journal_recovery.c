@@ -41,6 +41,10 @@ static void on_state(void *cookie, uint32_t id, uint64_t index, Slice state) {
     Replay *replay = cookie;
     if (replay->status != OK || (!replay->is_whole && log_is_complete(replay->store->log)))
         return;
+    if (id == CHECKPOINT_TRACES) {
+        replay->status = log_traces_load(replay->store->log, state);
+        return;
+    }
     if (id == CHECKPOINT_REPLICAS) {
         replay->has_replicas = true;
         replay->status = replicas_load(replay->store, replay->recovery, state);

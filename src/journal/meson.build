@@ -1,5 +1,6 @@
 journal_sources = files(
   'checkpointer.c',
+  'clean_erase.c',
   'clean_pack.c',
   'clean_round.c',
   'cleaner.c',

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "journal/erase.h"
 #include "journal/replica_private.h"
 
 enum {
@@ -288,6 +289,22 @@ void fill_receiver_on_chunk(Replica *replica, const ConsensusMessage *message,
         grant(receiver, ACK_RESEND);
 }
 
+/* The snapshot brings the messages of the unapplied entries again. */
+static void note_copies(Replica *replica) {
+    Log *log = replica->journal->store->log;
+    LogPosition floor = replica_floor(replica, replica->group->index_applied);
+    LogSegment segment;
+    for (uint64_t n = log_position_segment(floor); floor && log_segment_at(log, n, &segment);
+         n = segment.number + 1)
+        log_note_copy(log, log_position_of(segment.number, 0), LOG_TRACE_ANY);
+}
+
+/* They lie in the segments that note_copies has named, which overlap a message of any time. */
+void journal_erase_unapplied(JournalGroup *group) {
+    journal_erase(group, log_head(journal_log(group->home->journal)),
+                  log_trace_of(clock_wall_ns()));
+}
+
 static Status begin(FillReceiver *receiver) {
     Replica *replica = receiver->replica;
     JournalGroup *group = replica->group;
@@ -295,6 +312,7 @@ static Status begin(FillReceiver *receiver) {
         Status status = group->ops->fill->begin(group, receiver->position);
         if (status != OK)
             return status;
+        note_copies(replica);
         group->fill_index = receiver->index;
         group->fill_term = receiver->index_term;
     }

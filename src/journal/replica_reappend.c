@@ -50,6 +50,8 @@ void replica_continue_reappend(Replica *replica) {
             replica_damage(replica, "an entry cannot be read");
         if (status != OK)
             return;
+        log_note_copy(replica->journal->store->log, replica_place_of(replica, index)->place,
+                      LOG_TRACE_ANY);
         replica_write_raw(replica, record_raw(&record));
         shared_unref(owner);
         bytes += record_bytes(&record);

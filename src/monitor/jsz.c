@@ -6,6 +6,7 @@
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
+#include "journal/erase.h"
 #include "journal/progress.h"
 #include "journal/scrubber.h"
 #include "monitor/gather.h"
@@ -288,13 +289,14 @@ static void write_store(Jsz *all, Buf *out) {
     buf_printf(out,
                ",\"hw_store\":{\"log_bytes\":%llu,\"spare_bytes\":%llu,\"live_bytes\":%llu,"
                "\"dead_bytes\":%llu,\"index_bytes\":%llu,\"moved_records\":%llu,"
-               "\"moved_bytes\":%llu,\"packed_bytes\":%llu,\"frame_bytes\":%llu},"
+               "\"moved_bytes\":%llu,\"packed_bytes\":%llu,\"frame_bytes\":%llu,\"erasing\":%s},"
                "\"hw_at_rest\":%s",
                (unsigned long long)space.log_bytes, (unsigned long long)space.spare_bytes,
                (unsigned long long)space.live_bytes, (unsigned long long)space.dead_bytes,
                (unsigned long long)space.index_bytes, (unsigned long long)space.moved_records,
                (unsigned long long)space.moved_bytes, (unsigned long long)space.packed_bytes,
                (unsigned long long)space.frame_bytes,
+               journal_store_is_erasing(js->store) ? "true" : "false",
                journal_store_is_at_rest(js->store) ? "true" : "false");
 }
 

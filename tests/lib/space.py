@@ -18,3 +18,20 @@ def log_bytes(server):
 
 def until_below(server, most):
     until(lambda: log_bytes(server) <= most, lambda: (log_bytes(server), most, server.get("/jsz")["hw_store"]))
+
+
+def files_with(server, secret):
+    """Names of the store's files that hold these bytes."""
+    found = []
+    for path in glob.glob(f"{server.dir}/store/**", recursive=True):
+        try:
+            with open(path, "rb") as file:
+                if secret in file.read():
+                    found.append(os.path.basename(path))
+        except (FileNotFoundError, IsADirectoryError):
+            pass
+    return found
+
+
+def until_erased(server):
+    until(lambda: not server.get("/jsz")["hw_store"]["erasing"], server.log_text)

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "rig/world_stream.h"
 #include "rig/wrap.h"
+#include "store/log/log_traces.h"
 
 enum { ENTRY_OFFSET = 64 };
 
@@ -160,6 +161,22 @@ COUNTED(log_drop_live, -1, 0)
 COUNTED(log_add_dead, 0, 1)
 COUNTED(log_revive, 0, -1)
 COUNTED(log_drop_dead, -1, -1)
+
+/* The real cleaner would make checkpoints behind the script's back. */
+WRAP(void, log_erase, Log *log, uint32_t group, LogPosition place, LogTrace what) {
+    if (!script.worker)
+        __real_log_erase(log, group, place, what);
+}
+
+WRAP(void, log_note_copy, Log *log, LogPosition place, LogTrace what) {
+    if (!script.worker)
+        __real_log_note_copy(log, place, what);
+}
+
+WRAP(void, log_note_late_copy, Log *log, LogPosition from, LogPosition to) {
+    if (!script.worker)
+        __real_log_note_late_copy(log, from, to);
+}
 
 WRAP(uint64_t, journal_move_pause_ns, Journal *journal, GroupMove *move) {
     return script.worker ? 0 : __real_journal_move_pause_ns(journal, move);

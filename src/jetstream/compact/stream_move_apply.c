@@ -2,6 +2,7 @@
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/message/messages.h"
+#include "store/log/log_traces.h"
 
 /* Whether the record is that of the message. */
 static bool is_record_of(const Stream *stream, const MsgSlot *slot, Slice subject,
@@ -17,9 +18,20 @@ static void take_new_place(Stream *stream, uint64_t seq, const MsgSlot *slot, si
                            uint64_t to) {
     const uint64_t bytes_from = stream_live_bytes(subject_len, slot->place, slot->size);
     const uint64_t bytes_to = stream_live_bytes(subject_len, to, slot->size);
+    log_note_copy(journal_log(stream->js->journal), slot->place, log_trace_of(slot->time_ns));
     msg_index_move(stream->index, seq, to, bytes_from, bytes_to);
     stream_note_drop(stream, slot->place & ~MSG_REF, bytes_from);
     log_add_live(journal_log(stream->js->journal), to & ~MSG_REF, bytes_to);
+}
+
+/* The message was removed or repaired while its record was on its way from there. Or a start
+ * applies a replica's note again, and the copy is the message itself. */
+static void leave_copy(Stream *stream, const MsgSlot *slot, LogPosition from, LogPosition copy) {
+    Log *log = journal_log(stream->js->journal);
+    if (slot && log_position_segment(slot->place) != log_position_segment(copy))
+        log_note_copy(log, copy, log_trace_of(slot->time_ns));
+    else if (!slot && from)
+        log_note_late_copy(log, from, copy);
 }
 
 static void move(Stream *stream, const MsgSlot *slot, Slice subject, const MovedMember *member) {
@@ -33,8 +45,10 @@ void stream_apply_moved(Stream *stream, const Record *record, LogPosition place)
     moved_scan(&scan, record, place);
     while (moved_next(&scan, false, &member)) {
         const MsgSlot *found = msg_index_get(stream->index, member.seq);
-        if (!found || (found->place & ~MSG_REF) != member.from || found->size & MSG_UNSEEN)
+        if (!found || (found->place & ~MSG_REF) != member.from || found->size & MSG_UNSEEN) {
+            leave_copy(stream, found, member.from, place);
             continue;
+        }
         const MsgSlot slot = *found; /* which may be a copy that goes */
         Slice subject = stream_slot_subject(stream, &slot);
         if (is_record_of(stream, &slot, subject, &member))
@@ -49,8 +63,10 @@ void stream_apply_frame(Stream *stream, const Record *record, LogPosition place)
         return;
     while (frame_next(&scan, &member)) {
         const MsgSlot *found = msg_index_get(stream->index, member.seq);
-        if (!found || found->place != member.from || found->size & MSG_UNSEEN)
+        if (!found || found->place != member.from || found->size & MSG_UNSEEN) {
+            leave_copy(stream, found, member.from, place);
             continue; /* as above; one that refers to a blob is in no frame */
+        }
         const MsgSlot slot = *found;
         size_t subject_len = stream_slot_subject(stream, &slot).len;
         if (member.bytes == stream_record_bytes(subject_len, slot.size))

@@ -33,6 +33,7 @@ jetstream_sources += files(
   'stream_cursor.c',
   'stream_decide.c',
   'stream_due.c',
+  'stream_erase.c',
   'stream_expiry.c',
   'stream_fast.c',
   'stream_fill_read.c',

@@ -3,7 +3,8 @@
  *
  * Chunks:
  *   RECORD_DELETE  payload: ranges to remove, each its first sequence and its length (packed.h).
- *                  subject: u64 sequence of the newest message that stays, or 0; time: its time
+ *                  subject: u64 sequence of the newest message that stays, or 0; time: its time.
+ *                  With FILL_ERASES the follower erases what it removes.
  *   RECORD_MOVED   messages (moved_entry.h), from place 0, so that recovery passes over the note.
  *                  subject: u64 sequence of the message before them, or the position.
  * A message is a plain RECORD_PUBLISH, however the leader stores it. One that the leader cannot
@@ -13,6 +14,10 @@
 #include "jetstream/message/moved_entry.h"
 #include "jetstream/message/stream_read.h"
 #include "journal/fill.h"
+
+/* A flag of removals: the stream has erased messages, and the leader does not know which ones the
+ * follower has missed. Earlier releases ignore it. */
+enum { FILL_ERASES = 0x01 };
 
 /* stream_fill_read.c: FillOps.open, .read, .close. */
 FillReader *stream_fill_open(JournalGroup *group, uint64_t position, Task *wake);

@@ -5,6 +5,7 @@
 #include "jetstream/stream/stream_cursor.h"
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_repair.h"
+#include "store/log/log_traces.h"
 
 enum {
     /* When more are removed before they are sent, the fill resumes with a newer snapshot. */
@@ -18,6 +19,7 @@ struct FillReader {
     uint64_t position;
     uint64_t kept_dues; /* stream_repair_keep_dues, as of the snapshot */
     bool has_gaps;
+    bool has_erased, has_sent_removals;
     char newest_kept[8]; /* sequence of the last message that the follower keeps; 0: unknown */
     int64_t newest_kept_ns;
     uint64_t sent; /* the chunks so far cover the sequences up to this one */
@@ -34,6 +36,7 @@ FillReader *stream_fill_open(JournalGroup *group, uint64_t position, Task *wake)
     stream_cursor_init(&reader->cursor, stream, wake, REMOVED_MAX);
     reader->position = position < state->last_seq ? position : state->last_seq;
     reader->kept_dues = stream_repair_keep_dues(stream);
+    reader->has_erased = log_may_have_erased(journal_log(stream->js->journal), group->id);
     reader->has_gaps = state->messages != state->last_seq + 1 - state->first_seq;
     uint64_t seq = reader->position ? msg_index_prev(stream->index, reader->position) : 0;
     const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;
@@ -64,7 +67,9 @@ static Record read_removals(FillReader *reader) {
         reader->sent = reader->has_gaps && kept < reader->position ? kept : reader->position;
         stream_cursor_pass(&reader->cursor, reader->sent);
     }
+    reader->has_sent_removals = true;
     return (Record){.type = RECORD_DELETE,
+                    .flags = reader->has_erased ? FILL_ERASES : 0,
                     .time_ns = reader->newest_kept_ns,
                     .subject = slice_from(reader->newest_kept, sizeof reader->newest_kept),
                     .payload = buf_slice(&reader->ranges)};
@@ -128,7 +133,7 @@ static Status add_messages(FillReader *reader) {
 Status stream_fill_read(FillReader *reader, Record *out_chunk) {
     if (reader->cursor.is_overrun)
         return ERR_FULL;
-    if (reader->sent < reader->position) {
+    if (reader->sent < reader->position || (reader->has_erased && !reader->has_sent_removals)) {
         *out_chunk = read_removals(reader);
         return OK;
     }

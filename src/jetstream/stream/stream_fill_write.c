@@ -2,8 +2,10 @@
 #include "base/bytes.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/lease_ops.h"
+#include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
+#include "journal/erase.h"
 
 enum { DROPS_PER_TURN = 4 * STREAM_DROPS_PER_TURN };
 
@@ -32,18 +34,25 @@ void stream_fill_settle(Stream *stream) {
 
 /* --- chunks --- */
 
-static Status remove_ranges(Stream *stream, Slice ranges) {
+static Status remove_ranges(Stream *stream, const Record *chunk) {
+    const bool erases = chunk->flags & FILL_ERASES;
+    Slice ranges = chunk->payload;
     const StreamState *state = &stream->state;
     unsigned left = DROPS_PER_TURN;
     uint64_t first, count, seq;
+    if (erases)
+        journal_erase_unapplied(&stream->group);
     while (ranges.len) {
         if (!packed_read_u64(&ranges, &first) || !packed_read_u64(&ranges, &count))
             return ERR_CORRUPT;
-        if (state->messages && first <= state->first_seq && count > state->last_seq - first)
+        if (!erases && state->messages && first <= state->first_seq &&
+            count > state->last_seq - first)
             stream_drop_all(stream, state->last_seq + 1);
         while ((seq = msg_index_next(stream->index, first)) && seq - first < count) {
             if (left-- == 0)
                 return ERR_AGAIN;
+            if (erases)
+                stream_erase_bytes(stream, seq);
             stream_drop(stream, seq, false);
         }
     }
@@ -63,8 +72,7 @@ static bool has_same_history(const Stream *stream, const Record *chunk) {
 Status stream_fill_write(JournalGroup *group, const Record *chunk) {
     Stream *stream = (Stream *)group;
     if (chunk->type == RECORD_DELETE)
-        return has_same_history(stream, chunk) ? remove_ranges(stream, chunk->payload)
-                                               : ERR_CORRUPT;
+        return has_same_history(stream, chunk) ? remove_ranges(stream, chunk) : ERR_CORRUPT;
     if (chunk->type != RECORD_MOVED || chunk->subject.len != sizeof(uint64_t))
         return ERR_CORRUPT;
     /* A note that is held back would come after the rest of the snapshot. */

@@ -2,6 +2,7 @@
 #include "base/bytes.h"
 #include "jetstream/call/call.h"
 #include "jetstream/stream/purge_walk.h"
+#include "jetstream/stream/stream_erase.h"
 #include "jetstream/stream/stream_parts.h"
 
 enum { DELETE_BYTES = 9, PURGE_BYTES = 16 };
@@ -72,7 +73,7 @@ void stream_propose_purge(Stream *stream, Slice filter, uint64_t below_seq, uint
            call);
 }
 
-static ApiError delete_one(Stream *stream, uint64_t seq) {
+static ApiError delete_one(Stream *stream, uint64_t seq, bool erase) {
     ApiError error = check_delete(stream);
     if (api_failed(error))
         return error;
@@ -83,14 +84,17 @@ static ApiError delete_one(Stream *stream, uint64_t seq) {
         return error_with(stream, JSStreamMsgDeleteFailedF, LIT("no message found"));
     if (!msg_index_get(stream->index, seq))
         return api_error_with_u64(stream->group.home->turn, JSSequenceNotFoundErrF, seq);
+    if (erase)
+        stream_erase_bytes(stream, seq);
     stream_drop(stream, seq, true);
     return API_OK;
 }
 
 void stream_apply_delete(Stream *stream, const Record *record, ApiCall *call) {
-    ApiError error = record->payload.len == DELETE_BYTES
-                         ? delete_one(stream, bytes_get_u64(record->payload.ptr))
-                         : api_error(JSBadRequestErr);
+    ApiError error =
+        record->payload.len == DELETE_BYTES
+            ? delete_one(stream, bytes_get_u64(record->payload.ptr), record->payload.ptr[8])
+            : api_error(JSBadRequestErr);
     if (!call)
         return;
     if (api_failed(error))

@@ -9,6 +9,7 @@
 #include "base/vec.h"
 #include "io/lock.h"
 #include "store/format/sha256.h"
+#include "store/log/log_traces.h"
 
 /* While one is made, streams may have been saved before a blob moved. It is needed until two newer
  * ones are there, which is known when the third begins. */
@@ -315,6 +316,11 @@ void blob_offer(BlobTable *table, Blob *blob, BlobSpot spot, bool instead) {
     bool is_taken = !before.place || is_better;
     if (is_taken && before.place)
         replace(table, blob);
+    if (before.place && before.place != spot.place) {
+        log_note_copy(table->log, is_taken ? before.place : spot.place, LOG_TRACE_BLOB);
+        if (blob->refs == blob->retired + 1) /* only the caller needs it */
+            log_note_late_copy(table->log, before.place, spot.place);
+    }
     if (is_taken)
         put_at(table, blob, spot);
     if (is_taken || spot.place == before.place) {

@@ -11,6 +11,7 @@
 #include "io/thread.h"
 #include "sim/mutants.h"
 #include "store/log/blob_table.h"
+#include "store/log/log_traces.h"
 
 /* The log's live bytes, by segment. */
 enum { SEGMENTS = 8, LEN = 1000, THREADS = 4, ROUNDS = 20000, CONTENTS = 6 };
@@ -23,6 +24,12 @@ void log_add_live(Log *log, LogPosition place, uint64_t bytes) {
 void log_drop_live(Log *log, LogPosition place, uint64_t bytes) {
     (void)log;
     (void)atomic_count_sub(&live[log_position_segment(place)], bytes);
+}
+void log_note_copy(Log *log, LogPosition place, LogTrace what) {
+    (void)log, (void)place, (void)what;
+}
+void log_note_late_copy(Log *log, LogPosition from, LogPosition to) {
+    (void)log, (void)from, (void)to;
 }
 void log_add_dead(Log *log, LogPosition place, uint64_t bytes) {
     (void)log;

@@ -32,6 +32,8 @@ Status log_open_dir(const LogOptions *options, Log **out_log) {
     log->dead = atomic_count_table_new();
     log->sizes = atomic_count_table_new();
     log->ranges = atomic_count_table_new();
+    log->traces = log_traces_new();
+    log->wipe.dirty_end = UINT64_MAX; /* nobody knows what the head was before */
     Status status = open_files(log);
     if (status != OK) {
         log_close(log);
@@ -104,6 +106,8 @@ void log_close(Log *log) {
     try_lock_free(log->try_lock);
     vec_done(&log->segments);
     vec_done(&log->spares);
+    vec_done(&log->wipe.queue);
+    log_traces_free(log->traces);
     atomic_count_table_free(log->live);
     atomic_count_table_free(log->dead);
     atomic_count_table_free(log->sizes);
@@ -369,7 +373,7 @@ static Status add_spare(Log *log, uint64_t number) {
         return status;
     if (number > log->spare_number_last)
         log->spare_number_last = number;
-    Segment spare = {number, bytes & ~(uint64_t)(BLOCK_ALIGN - 1)};
+    Segment spare = {number, bytes & ~(uint64_t)(BLOCK_ALIGN - 1), .is_dirty = true};
     vec_push(&log->spares, spare);
     return OK;
 }

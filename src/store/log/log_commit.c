@@ -31,6 +31,7 @@ void log_commit_now(Log *log) {
     log_take_mail(log);
     log_cipher_consider(log);
     log_consider_resume(log);
+    log_wipe_some(log);
     while (log->pending_first)
         log_commit_block(log);
     if (log->sync_due_ns && !log_is_failed(log) && clock_mono_ns() >= log->sync_due_ns)
@@ -38,10 +39,12 @@ void log_commit_now(Log *log) {
     log_check_space(log);
 }
 
-static uint64_t wait_until(const Log *log) {
+static uint64_t wait_until(Log *log) {
     uint64_t until = 0;
     if (log_is_failed(log))
         return log->is_resuming ? 0 : log->resume_at_ns;
+    if (log_is_wiping_head(log))
+        return clock_mono_ns();
     if (log_is_full(log))
         until = clock_mono_ns() + (uint64_t)LOG_SPACE_CHECK_MS * NS_PER_MS;
     if (log->sync_due_ns && !log->is_sync_running && (until == 0 || log->sync_due_ns < until))
@@ -68,12 +71,15 @@ static uint64_t run_once(Log *log) {
         log_commit_block(log);
         log_check_space(log);
         log_take_mail(log);
+        if (log->pending_first)
+            log_wipe_some(log);
     }
     if (log_is_full(log) || log->options.sync_interval_ns)
         log_check_space(log);
     if (log->sync_due_ns && !log->is_sync_running && !log_is_failed(log) &&
         clock_mono_ns() >= log->sync_due_ns)
         log_begin_sync(log);
+    log_wipe_some(log);
     return wait_until(log);
 }
 

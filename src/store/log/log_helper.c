@@ -4,14 +4,14 @@
 #include "store/format/path.h"
 #include "store/log/log_private.h"
 
-typedef enum JobKind { JOB_MAKE, JOB_REMOVE, JOB_SYNC, JOB_RESUME, JOB_STOP } JobKind;
+typedef enum JobKind { JOB_MAKE, JOB_REMOVE, JOB_WIPE, JOB_SYNC, JOB_RESUME, JOB_STOP } JobKind;
 
 typedef struct HelperJob {
     Mail mail;
     Log *log;
     JobKind kind;
-    char *path;       /* JOB_MAKE, JOB_REMOVE */
-    Segment spare;    /* JOB_MAKE */
+    char *path;       /* JOB_MAKE, JOB_REMOVE, JOB_WIPE */
+    Segment spare;    /* JOB_MAKE, JOB_WIPE */
     DiskZeros zeros;  /* JOB_MAKE */
     DiskFile *file;   /* JOB_SYNC */
     bool is_last_use; /* JOB_SYNC: close the file */
@@ -42,6 +42,9 @@ static void job_run(HelperJob *job) {
     case JOB_REMOVE:
         job->status = remove_file(job->log, job->path);
         break;
+    case JOB_WIPE:
+        job->status = log_wipe_file(job->log, job->path, job->spare.bytes);
+        break;
     case JOB_SYNC:
         job->status = log_sync_file(job->log, job->file);
         if (job->is_last_use)
@@ -64,6 +67,10 @@ static void job_done(Worker *here, Mail *mail) {
     log->jobs_out--;
     if (job->kind == JOB_MAKE)
         log_on_spare_made(log, job->spare, job->status);
+    if (job->kind == JOB_REMOVE || job->kind == JOB_WIPE)
+        log->wipe.jobs_out--;
+    if (job->kind == JOB_WIPE)
+        log_on_spare_wiped(log, job->spare, job->status);
     if (job->kind == JOB_RESUME)
         log_tried_resume(log, job->status);
     if (job->kind == JOB_SYNC) {
@@ -178,9 +185,19 @@ void log_submit_make(Log *log, Segment spare, DiskZeros zeros) {
     job_submit(log, job);
 }
 
-void log_submit_remove(Log *log, Segment spare) {
+static void submit_clearing(Log *log, JobKind kind, Segment spare) {
     HelperJob *job = mem_zalloc(sizeof *job);
-    job->kind = JOB_REMOVE;
+    job->kind = kind;
+    job->spare = spare;
     job->path = path_numbered(log->log_dir, "spare.", spare.number, "");
+    log->wipe.jobs_out++;
     job_submit(log, job);
+}
+
+void log_submit_remove(Log *log, Segment spare) {
+    submit_clearing(log, JOB_REMOVE, spare);
+}
+
+void log_submit_wipe(Log *log, Segment spare) {
+    submit_clearing(log, JOB_WIPE, spare);
 }

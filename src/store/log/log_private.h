@@ -18,6 +18,7 @@
 #include "store/log/log.h"
 #include "store/log/log_cipher.h"
 #include "store/log/log_stats.h"
+#include "store/log/log_traces.h"
 #include "store/log/log_zeros.h"
 
 enum {
@@ -50,7 +51,16 @@ enum {
 
 typedef struct Segment {
     uint64_t number, bytes;
+    bool is_dirty; /* of a spare: log_wipe.h */
 } Segment;
+
+typedef struct LogWipe {
+    VEC(Segment) queue; /* spares that wait for the helper, and are not in Log.spares */
+    unsigned jobs_out;  /* that wipe or remove a file */
+    uint64_t dirty_end; /* in the head: from here on it holds no old bytes */
+    uint64_t taken;     /* of asked, what the log thread has seen */
+    AtomicCount asked, done, bytes, left_segment; /* any thread */
+} LogWipe;
 
 /* Why nothing is written: the value of Log.is_failed. */
 typedef enum LogFailure {
@@ -90,6 +100,7 @@ struct Log {
     uint64_t number_next, previous, durable;
     LogCipher cipher;
     LogZeros zeros;
+    LogWipe wipe;
 
     Mail *pending_first, *pending_last; /* batches waiting for a block */
     char *block;
@@ -121,6 +132,7 @@ struct Log {
     AtomicCount submitted_bytes; /* of batches that are not given back yet */
     AtomicCount small_wait_ns;
     LogCounts counts;
+    LogTraces *traces;
     AtomicCount wakes;                     /* wake mails on their way: one is enough */
     AtomicCountTable *live, *dead, *sizes; /* by segment number - base */
     AtomicCountTable *ranges; /* by that / LOG_RANGE_SEGMENTS: how many segments exist */
@@ -165,6 +177,7 @@ void log_helper_run(void *cookie);
 void log_helper_stop(Log *log);
 void log_submit_make(Log *log, Segment spare, DiskZeros zeros);
 void log_submit_remove(Log *log, Segment spare);
+void log_submit_wipe(Log *log, Segment spare);
 void log_submit_resume(Log *log);
 /* sync_interval: starts a sync of everything written so far. */
 void log_begin_sync(Log *log);
@@ -177,6 +190,17 @@ void log_run(void *cookie);
 void log_take_mail(Log *log);
 void log_wake(Log *log);
 void log_publish_head(Log *log);
+
+/* log_wipe.c: begins to wipe the next spare, and wipes a piece of the head if that is asked for. */
+void log_wipe_some(Log *log);
+/* More pieces follow. */
+bool log_is_wiping_head(Log *log);
+/* log_leave_segment has named the head, and the head has a block. */
+bool log_is_leaving_head(const Log *log);
+/* Before the log goes on in the next segment. */
+MUST_CHECK Status log_wipe_rest_of_head(Log *log);
+MUST_CHECK Status log_wipe_file(Log *log, const char *path, uint64_t bytes);
+void log_on_spare_wiped(Log *log, Segment spare, Status status);
 
 /* log_wait.c: the log is sealed; it is closed. */
 void log_end_waits(Log *log);

@@ -75,13 +75,17 @@ static uint64_t next_number(const Log *log) {
 /* Its old blocks carry their old number, so nothing has to be cleared. When this fails, a file of
  * the new name may be there: it holds nothing, and the next try takes its place. */
 static Status roll(Log *log, size_t spare_index) {
+    bool is_cut = log->shrink_bytes || log_is_leaving_head(log);
+    Status status = is_cut ? OK : log_wipe_rest_of_head(log);
+    if (status != OK)
+        return status;
     Segment spare = log->spares.at[spare_index];
     vec_remove_unordered(&log->spares, spare_index);
     uint64_t number = next_number(log);
     CLEANUP(path_free) char *from = path_numbered(log->log_dir, "spare.", spare.number, "");
     CLEANUP(path_free) char *to = path_numbered(log->log_dir, "", number, ".log");
     DiskFile *file;
-    Status status = disk_rename(from, to);
+    status = disk_rename(from, to);
     if (status == OK)
         status = disk_sync_dir(log->log_dir);
     if (status == OK)
@@ -95,7 +99,7 @@ static Status roll(Log *log, size_t spare_index) {
     }
 
     /* Before the new head is told: a thread that reads the size after it reads no further. */
-    if (log->file && log->shrink_bytes)
+    if (log->file && is_cut)
         log_cut_head(log, log->offset);
     if (log->segments.len)
         log->closed_bytes += log_head_segment(log)->bytes;
@@ -106,6 +110,7 @@ static Status roll(Log *log, size_t spare_index) {
     log_add_segment(log, number, spare.bytes);
     log->offset = 0;
     log->shrink_bytes = 0;
+    log->wipe.dirty_end = spare.is_dirty ? spare.bytes : 0;
     return OK;
 }
 
@@ -149,15 +154,18 @@ static int wait_for_spare(Log *log, uint64_t need) {
     return find_spare(log, need);
 }
 
-/* The smaller segment is there. One without blocks is not left: a start would miss them. */
-static bool is_shrink_due(const Log *log, uint64_t need) {
+/* The next segment is there, and is smaller if that was asked for. One without blocks is not left:
+ * a start would miss them. */
+static bool is_early_roll_due(const Log *log, uint64_t need) {
+    if (log_is_leaving_head(log))
+        return find_spare(log, need) >= 0;
     int spare = log->shrink_bytes && log->offset ? find_spare(log, need) : -1;
     return spare >= 0 && log->spares.at[spare].bytes <= log->shrink_bytes;
 }
 
 Status log_make_room(Log *log, uint64_t need) {
     if (log->segments.len && log->offset + need <= log_head_segment(log)->bytes &&
-        log_cipher_may_write(log) && !is_shrink_due(log, need))
+        log_cipher_may_write(log) && !is_early_roll_due(log, need))
         return OK;
     if (need > log->options.segment_bytes)
         return ERR_FULL;
@@ -183,7 +191,7 @@ Status log_make_room(Log *log, uint64_t need) {
 Status log_retire_empty(Log *log, size_t keep) {
     while (log->segments.len > keep) {
         Segment segment = vec_pop(&log->segments);
-        Segment spare = {++log->spare_number_last, segment.bytes};
+        Segment spare = {++log->spare_number_last, segment.bytes, .is_dirty = true};
         CLEANUP(path_free) char *from = path_numbered(log->log_dir, "", segment.number, ".log");
         CLEANUP(path_free) char *to = path_numbered(log->log_dir, "spare.", spare.number, "");
         Status status = disk_rename(from, to);
@@ -252,7 +260,12 @@ static bool recycle_one(Log *log, size_t i) {
     if (disk_rename(from, to) != OK)
         return false;
     vec_remove_ordered(&log->segments, i);
-    vec_push(&log->spares, spare);
+    SegmentRemains remains = log_traces_give_up(log, segment.number);
+    spare.is_dirty = remains != REMAINS_NONE;
+    if (remains == REMAINS_ERASED)
+        vec_push(&log->wipe.queue, spare);
+    else
+        vec_push(&log->spares, spare);
     atomic_count_set(atomic_count_table_find(log->sizes, segment.number - log->base), 0);
     atomic_count_set(atomic_count_table_find(log->dead, segment.number - log->base), 0);
     count_in_range(log, segment.number, -1);

@@ -21,10 +21,13 @@ store_sources += files(
   'log_segment.c',
   'log_space.c',
   'log_stats.c',
+  'log_traces.c',
   'log_wait.c',
+  'log_wipe.c',
   'log_zeros.c',
 )
 store_tests += files(
   'log_cipher_test.c',
   'log_test.c',
+  'log_wipe_test.c',
 )

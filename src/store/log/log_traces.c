@@ -1,0 +1,243 @@
+#include "store/log/log_traces.h"
+
+#include "base/bytes.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/sort.h"
+#include "io/lock.h"
+#include "store/log/log_private.h"
+
+enum {
+    GROUP_BITS = 64,
+    /* The saved form (docs/storage/format.md). */
+    SAVED_HEAD_BYTES = 16,
+    SAVED_TRACE_BYTES = 24,
+    SAVED_SEGMENT_BYTES = 16 + 2 * SAVED_TRACE_BYTES,
+    SAVED_MESSAGES = 1,
+    SAVED_BLOBS = 2,
+};
+
+typedef struct SegmentTraces {
+    LogTrace copies;
+    LogTrace erased; /* since log_begin_erasing; outlives the segment, as its copies may */
+    bool is_due;
+} SegmentTraces;
+
+struct LogTraces {
+    Lock lock;
+    Map64 segments;  /* number -> SegmentTraces */
+    uint64_t groups; /* that have erased: bit id % GROUP_BITS */
+    AtomicCount asked, done;
+};
+
+LogTraces *log_traces_new(void) {
+    LogTraces *traces = mem_zalloc(sizeof *traces);
+    lock_init(&traces->lock);
+    return traces;
+}
+
+void log_traces_free(LogTraces *traces) {
+    uint64_t number;
+    void *segment;
+    for (size_t at = 0; map64_next(&traces->segments, &at, &number, &segment);)
+        mem_free(segment);
+    map64_done(&traces->segments);
+    lock_done(&traces->lock);
+    mem_free(traces);
+}
+
+/* --- ranges --- */
+
+static bool is_empty(LogTrace trace) {
+    return !trace.has_messages && !trace.has_blobs;
+}
+
+static void widen(LogTrace *trace, LogTrace by) {
+    trace->has_blobs |= by.has_blobs;
+    if (!by.has_messages)
+        return;
+    if (!trace->has_messages || by.first_ns < trace->first_ns)
+        trace->first_ns = by.first_ns;
+    if (!trace->has_messages || by.last_ns > trace->last_ns)
+        trace->last_ns = by.last_ns;
+    trace->has_messages = true;
+}
+
+static bool overlap(LogTrace a, LogTrace b) {
+    return (a.has_blobs && b.has_blobs) ||
+           (a.has_messages && b.has_messages && a.first_ns <= b.last_ns && b.first_ns <= a.last_ns);
+}
+
+/* --- noting --- */
+
+static SegmentTraces *find_or_add(LogTraces *traces, uint64_t number) {
+    SegmentTraces *segment = map64_get(&traces->segments, number);
+    if (segment == NULL) {
+        segment = mem_zalloc(sizeof *segment);
+        map64_put(&traces->segments, number, segment);
+    }
+    return segment;
+}
+
+void log_note_copy(Log *log, LogPosition place, LogTrace what) {
+    LogTraces *traces = log->traces;
+    lock_take(&traces->lock);
+    widen(&find_or_add(traces, log_position_segment(place))->copies, what);
+    lock_give(&traces->lock);
+}
+
+void log_note_late_copy(Log *log, LogPosition from, LogPosition to) {
+    LogTraces *traces = log->traces;
+    lock_take(&traces->lock);
+    const SegmentTraces *source = map64_get(&traces->segments, log_position_segment(from));
+    if (source && !is_empty(source->erased))
+        widen(&find_or_add(traces, log_position_segment(to))->erased, source->erased);
+    lock_give(&traces->lock);
+}
+
+static uint64_t group_bit(uint32_t group) {
+    return UINT64_C(1) << group % GROUP_BITS;
+}
+
+void log_erase(Log *log, uint32_t group, LogPosition place, LogTrace what) {
+    LogTraces *traces = log->traces;
+    lock_take(&traces->lock);
+    widen(&find_or_add(traces, log_position_segment(place))->erased, what);
+    traces->groups |= group_bit(group);
+    (void)atomic_count_add(&traces->asked, 1);
+    lock_give(&traces->lock);
+}
+
+bool log_may_have_erased(Log *log, uint32_t group) {
+    lock_take(&log->traces->lock);
+    bool may = log->traces->groups & group_bit(group);
+    lock_give(&log->traces->lock);
+    return may;
+}
+
+SegmentRemains log_traces_give_up(Log *log, uint64_t number) {
+    LogTraces *traces = log->traces;
+    SegmentRemains remains = REMAINS_NONE;
+    lock_take(&traces->lock);
+    const SegmentTraces *segment = map64_get(&traces->segments, number);
+    if (segment) {
+        remains = segment->is_due || !is_empty(segment->erased) ? REMAINS_ERASED : REMAINS_COPIES;
+        if (is_empty(segment->erased))
+            mem_free(map64_remove(&traces->segments, number));
+    }
+    lock_give(&traces->lock);
+    return remains;
+}
+
+/* --- erasing --- */
+
+uint64_t log_erasures_asked(const Log *log) {
+    return atomic_count_get(&log->traces->asked);
+}
+
+bool log_has_pending_erasures(const Log *log) {
+    uint64_t done = atomic_count_observe(&log->traces->done);
+    return log_erasures_asked(log) != done;
+}
+
+/* Segment holds erased messages: it becomes due, and so does each one that may hold a copy. */
+static void make_due(LogTraces *traces, SegmentTraces *segment) {
+    uint64_t number;
+    void *value;
+    for (size_t at = 0; map64_next(&traces->segments, &at, &number, &value);) {
+        SegmentTraces *other = value;
+        other->is_due |= overlap(other->copies, segment->erased);
+    }
+    segment->is_due = true;
+    segment->erased = (LogTrace){0};
+}
+
+uint64_t log_begin_erasing(Log *log, SegmentNumbers *out_due) {
+    LogTraces *traces = log->traces;
+    SegmentNumbers gone = {0};
+    uint64_t number;
+    void *value;
+    vec_clear(out_due);
+    lock_take(&traces->lock);
+    for (size_t at = 0; map64_next(&traces->segments, &at, &number, &value);)
+        if (!is_empty(((SegmentTraces *)value)->erased))
+            make_due(traces, value);
+    for (size_t at = 0; map64_next(&traces->segments, &at, &number, &value);) {
+        if (log_size_of(log, number) == 0)
+            vec_push(&gone, number);
+        else if (((SegmentTraces *)value)->is_due)
+            vec_push(out_due, number);
+    }
+    for (size_t i = 0; i < gone.len; i++)
+        mem_free(map64_remove(&traces->segments, gone.at[i]));
+    uint64_t asked = log_erasures_asked(log);
+    lock_give(&traces->lock);
+    vec_done(&gone);
+    sort_vec(out_due, compare_u64);
+    return asked;
+}
+
+void log_end_erasing(Log *log, uint64_t erasure) {
+    atomic_count_publish(&log->traces->done, erasure);
+}
+
+/* --- checkpoints --- */
+
+static void write_u64(Buf *out, uint64_t value) {
+    char bytes[sizeof value];
+    bytes_put_u64(bytes, value);
+    buf_append(out, slice_from(bytes, sizeof bytes));
+}
+
+static void write_trace(Buf *out, LogTrace trace) {
+    write_u64(out, (trace.has_messages ? SAVED_MESSAGES : 0) | (trace.has_blobs ? SAVED_BLOBS : 0));
+    write_u64(out, (uint64_t)trace.first_ns);
+    write_u64(out, (uint64_t)trace.last_ns);
+}
+
+static LogTrace parse_trace(const char *bytes) {
+    uint64_t kinds = bytes_get_u64(bytes);
+    return (LogTrace){.first_ns = (int64_t)bytes_get_u64(bytes + 8),
+                      .last_ns = (int64_t)bytes_get_u64(bytes + 16),
+                      .has_messages = kinds & SAVED_MESSAGES,
+                      .has_blobs = kinds & SAVED_BLOBS};
+}
+
+void log_traces_save(Log *log, Buf *out) {
+    LogTraces *traces = log->traces;
+    uint64_t number;
+    void *value;
+    lock_take(&traces->lock);
+    if (traces->groups || traces->segments.len) {
+        write_u64(out, traces->groups);
+        write_u64(out, log_has_pending_erasures(log));
+    }
+    for (size_t at = 0; map64_next(&traces->segments, &at, &number, &value);) {
+        const SegmentTraces *segment = value;
+        write_u64(out, number);
+        write_u64(out, segment->is_due);
+        write_trace(out, segment->copies);
+        write_trace(out, segment->erased);
+    }
+    lock_give(&traces->lock);
+}
+
+Status log_traces_load(Log *log, Slice saved) {
+    LogTraces *traces = log->traces;
+    if (saved.len % SAVED_SEGMENT_BYTES != SAVED_HEAD_BYTES)
+        return ERR_CORRUPT;
+    lock_take(&traces->lock);
+    traces->groups = bytes_get_u64(saved.ptr);
+    atomic_count_set(&traces->asked, bytes_get_u64(saved.ptr + 8) != 0);
+    for (size_t at = SAVED_HEAD_BYTES; at < saved.len; at += SAVED_SEGMENT_BYTES) {
+        const char *bytes = saved.ptr + at;
+        uint64_t number = bytes_get_u64(bytes);
+        SegmentTraces segment = {.is_due = bytes_get_u64(bytes + 8) != 0,
+                                 .copies = parse_trace(bytes + 16),
+                                 .erased = parse_trace(bytes + 16 + SAVED_TRACE_BYTES)};
+        if (log_size_of(log, number) != 0 || !is_empty(segment.erased))
+            *find_or_add(traces, number) = segment;
+    }
+    lock_give(&traces->lock);
+    return OK;
+}

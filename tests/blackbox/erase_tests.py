@@ -1,0 +1,177 @@
+"""A message that is deleted without no_erase leaves no bytes in the store's files."""
+
+import base64
+import json
+import os
+import subprocess
+import time
+
+from run import test
+from server import Server, until
+from space import SMALL, files_with, until_erased
+from wire import Wire
+
+DONE = "erased messages are gone from the disk"
+
+
+def create(wire, name, **config):
+    answer = wire.api(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.>"], **config})
+    assert "error" not in answer, answer
+
+
+def store(wire, subject, data, headers=None):
+    return json.loads(wire.request(subject, data, headers).data)["seq"]
+
+
+def erase(wire, stream, seq):
+    assert wire.api(f"STREAM.MSG.DELETE.{stream}", {"seq": seq})["success"]
+
+
+def data_of(wire, stream, seq):
+    return base64.b64decode(wire.api(f"STREAM.MSG.GET.{stream}", {"seq": seq})["message"]["data"])
+
+
+def value(n):
+    return b"%04d" % n * 250
+
+
+def fill(wire, first, last):
+    for n in range(first, last + 1):
+        wire.pub("S.x", value(n))
+    assert wire.api("STREAM.INFO.S")["state"]
+
+
+def check_after_crash(server, wanted):
+    """wanted: the data of all messages of S, by sequence."""
+    server.kill()
+    checked = subprocess.run(
+        [server.binary, "check-store", f"{server.dir}/store"], capture_output=True, check=False
+    )
+    assert checked.returncode == 0, checked
+    server.start()
+    with Wire(server.port) as wire:
+        assert wire.api("STREAM.INFO.S")["state"]["messages"] == len(wanted)
+        for seq, data in wanted.items():
+            assert data_of(wire, "S", seq) == data, seq
+
+
+def erase_among_others(context, conf, jetstream, interrupt=lambda server: None):
+    secret, header = os.urandom(40), os.urandom(20).hex()
+    with Server(context.binary, conf, monitor=True, jetstream=jetstream) as server:
+        with Wire(server.port) as wire:
+            create(wire, "S")
+            fill(wire, 1, 500)
+            assert store(wire, "S.x", secret, {"Token": header}) == 501
+            fill(wire, 502, 1500)
+            assert store(wire, "S.x", secret) == 1501
+            assert files_with(server, header.encode())
+            erase(wire, "S", 501)
+            erase(wire, "S", 1501)
+        interrupt(server)
+        until_erased(server)
+        assert files_with(server, secret) + files_with(server, header.encode()) == []
+        check_after_crash(server, {n: value(n) for n in range(1, 1501) if n != 501})
+
+
+@test(workers=(1, 2))
+def an_erased_message_leaves_no_bytes(context, conf=""):
+    erase_among_others(context, conf, SMALL)
+
+
+@test()
+def an_erased_message_leaves_no_bytes_with_a_sync_interval(context):
+    erase_among_others(context, "", ' sync_interval: "1s"\n')
+
+
+@test()
+def an_erasure_goes_on_after_a_kill(context):
+    erase_among_others(context, "", SMALL, lambda server: (server.kill(), server.start()))
+
+
+@test()
+def an_erasure_goes_on_when_a_checkpoint_covers_its_entry(context):
+    erase_among_others(context, "", SMALL, lambda server: (server.stop(), server.start()))
+
+
+@test()
+def an_erasure_goes_on_after_a_kill_while_records_are_moved(context):
+    def interrupt(server):
+        until(lambda: server.get("/jsz")["hw_store"]["moved_records"], "a move")
+        server.kill()
+        server.start()
+
+    erase_among_others(context, "", SMALL, interrupt)
+
+
+@test()
+def an_erasure_reaches_the_copy_in_a_recycled_segment(context):
+    secret = os.urandom(40)
+    with Server(context.binary, monitor=True, jetstream=SMALL) as server, Wire(server.port) as wire:
+        create(wire, "S", max_msgs_per_subject=1)
+        seq = store(wire, "S.secret", secret)
+        fill(wire, 2, 1300)
+        assert server.until_at_rest()["moved_records"]
+        erase(wire, "S", seq)
+        until_erased(server)
+        assert files_with(server, secret) == []
+        check_after_crash(server, {1300: value(1300)})
+
+
+@test()
+def an_erasure_reaches_the_frame_and_the_record_that_it_was_made_of(context):
+    secret = os.urandom(40)
+    with Server(context.binary, monitor=True, jetstream=SMALL) as server:
+        with Wire(server.port) as wire:
+            create(wire, "S", compression="s2")
+            create(wire, "PLAIN")
+            for n in range(1, 41):  # PLAIN keeps the segments from being cleaned
+                store(wire, "S.x", value(n) + (secret + value(n) if n == 5 else b""))
+                for _ in range(4):
+                    store(wire, "PLAIN.x", os.urandom(30_000))
+            # Half of the secret, as its first or last bytes may belong to a match in the frame.
+            until(lambda: len(files_with(server, secret[10:30])) > 1, "the message is packed")
+        server.stop()
+        server.start()
+        with Wire(server.port) as wire:
+            erase(wire, "S", 5)
+        until_erased(server)
+        assert files_with(server, secret[10:30]) == []
+        check_after_crash(server, {n: value(n) for n in range(1, 41) if n != 5})
+
+
+@test()
+def an_erasure_takes_a_blob_unless_another_message_refers_to_it(context):
+    alone, shared = os.urandom(100_000), os.urandom(100_000)
+    with Server(context.binary, monitor=True, jetstream=SMALL) as server, Wire(server.port) as wire:
+        create(wire, "S")
+        for data in alone, shared:
+            store(wire, "S.x", data)
+        fill(wire, 3, 1200)
+        assert store(wire, "S.x", alone) == 1201
+        assert store(wire, "S.x", shared) == 1202
+        assert wire.api("STREAM.MSG.DELETE.S", {"seq": 1, "no_erase": True})["success"]
+        assert not server.get("/jsz")["hw_store"]["erasing"]
+        erase(wire, "S", 1201)
+        erase(wire, "S", 1202)
+        until_erased(server)
+        assert files_with(server, alone[:40]) == []
+        check_after_crash(server, {2: shared} | {n: value(n) for n in range(3, 1201)})
+
+
+@test()
+def erasures_in_a_loop_share_their_passes(context):
+    secret, began = os.urandom(40), time.monotonic()
+    with Server(context.binary, monitor=True, jetstream=SMALL) as server, Wire(server.port) as wire:
+        create(wire, "S")
+        fill(wire, 1, 100)
+
+        def erase_some():
+            for _ in range(5):
+                erase(wire, "S", store(wire, "S.x", secret))
+            return DONE in server.log_text()
+
+        until(erase_some, "a pass ends while the client goes on")
+        until_erased(server)
+        assert files_with(server, secret) == []
+        assert server.log_text().count(DONE) <= 1 + (time.monotonic() - began) / 10
+        check_after_crash(server, {n: value(n) for n in range(1, 101)})
