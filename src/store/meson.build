@@ -22,3 +22,8 @@ test(
   executable('backup_race_test', 'tool/backup_race_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=disk_read,--wrap=disk_open', dependencies: [store_dep, cmocka]),
   suite: 'unit',
 )
+test(
+  'log_recycle_test',
+  executable('log_recycle_test', 'log/log_recycle_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=super_write', dependencies: [store_dep, cmocka]),
+  suite: 'unit',
+)

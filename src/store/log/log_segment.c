@@ -226,18 +226,16 @@ uint64_t log_number_after(const Log *log, const Segment *segment) {
 
 /* --- recycling --- */
 
-static bool is_recyclable(const Log *log, size_t i) {
+static bool is_recyclable(const Log *log, size_t i, LogPosition floor) {
     const Segment *segment = &log->segments.at[i];
-    if (i + 1 == log->segments.len ||
-        segment->number >= log_position_segment(atomic_count_get(&log->floor)))
+    if (i + 1 == log->segments.len || segment->number >= log_position_segment(floor))
         return false;
     const AtomicCount *live = atomic_count_table_find(log->live, segment->number - log->base);
     return live != NULL && atomic_count_observe(live) == 0;
 }
 
 /* The floor goes to disk first: recovery must know which segments may be missing. */
-static bool save_floor(Log *log) {
-    LogPosition floor = atomic_count_get(&log->floor);
+static bool save_floor(Log *log, LogPosition floor) {
     if (log->floor_saved == floor)
         return true;
     log->super.floor = floor;
@@ -276,13 +274,14 @@ static bool recycle_one(Log *log, size_t i) {
 void log_recycle(Log *log) {
     if (!log->is_recovered || log->is_keeping_all || log_is_failed(log))
         return;
+    LogPosition floor = atomic_count_get(&log->floor); /* once: it may rise while it is saved */
     bool is_any = false;
     for (size_t i = 0; i < log->segments.len && !is_any; i++)
-        is_any = is_recyclable(log, i);
-    if (!is_any || !save_floor(log))
+        is_any = is_recyclable(log, i, floor);
+    if (!is_any || !save_floor(log, floor))
         return;
     for (size_t i = 0; i < log->segments.len;)
-        if (!is_recyclable(log, i) || !recycle_one(log, i))
+        if (!is_recyclable(log, i, floor) || !recycle_one(log, i))
             i++;
     log_remove_spares(log, LOG_SPARES_MAX);
     atomic_count_set(&log->bytes_used, log->closed_bytes + log->offset);
