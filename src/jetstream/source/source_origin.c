@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/account_hash.h"
+#include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/stream/stream_group.h"
 
 static const uint64_t retry_ns = 2000ull * NS_PER_MS, retry_max_ns = 10000ull * NS_PER_MS,
