@@ -45,8 +45,9 @@ MUST_CHECK Status journal_replicate(Journal *journal, JournalGroup *group,
 uint64_t journal_leader(const JournalGroup *group);
 /* The term of the leader, or of the last election that is known here; 0 when unreplicated. */
 uint64_t journal_term(const JournalGroup *group);
-/* Its leader has announced commits that are not applied here. */
-bool journal_is_behind(const JournalGroup *group);
+/* It may lack commits of the leader, which the caller knows to be on that server: the leader has
+ * announced some that are not applied here, or is there and this replica cannot hear it. */
+bool journal_is_behind(const JournalGroup *group, uint32_t leader_server);
 /* A client reads from this replica: for a while its leader keeps it as fresh as it can. */
 void journal_note_reader(JournalGroup *group);
 /* The replicated groups of this worker that are not quiet; all that are damaged or have no leader

@@ -43,8 +43,18 @@ void replica_take_notice(Replica *replica, ConsensusMessage *message) {
         message->commit = index;
 }
 
-bool journal_is_behind(const JournalGroup *group) {
+/* Its disk has failed, or it has heard no leader since its start. One that has lost its leader is
+ * not meant: that server may be back without the lead, and have less than this one. */
+static bool misses_notices(const Replica *replica) {
+    return replica->has_failed || !replica->engine ||
+           (!replica->leader && replica->contact.commit == 0);
+}
+
+bool journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
     const Replica *replica = group->replica;
-    return replica && (replica->is_damaged ||
-                       (replica->leader && replica->contact.commit > group->index_applied));
+    if (!replica)
+        return false;
+    if (replica->is_damaged || (replica->leader && replica->contact.commit > group->index_applied))
+        return true;
+    return misses_notices(replica) && !replica_is_away(replica, (uint64_t)leader_server << 32);
 }

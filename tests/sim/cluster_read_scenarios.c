@@ -240,6 +240,27 @@ static void get_meets_a_hanging_disk(void) {
     cluster_finish();
 }
 
+/* C's replica knows no leader: its log has failed, or it waits for a witness after a start. */
+static void put_then_get_without_a_local_leader(void) {
+    begin(5);
+    if (pick(2)) {
+        machine_enter(c);
+        disk_sim_fail_for(1, UINT32_MAX);
+    } else {
+        unsigned outsider = 0;
+        while (server_stream(outsider, book->name))
+            outsider++;
+        server_end(outsider, END_KILL);
+        restart(c, END_KILL);
+    }
+    for (unsigned i = 0; i < 10; i++) {
+        world_run(3 * RETRY_MS);
+        if (client_wait(client_publish(c, book)))
+            must(client_get(c, book, book->at[book->last_seq]->key), "a get");
+    }
+    cluster_finish();
+}
+
 const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(get_comes_between_two_leaders),
     SCENARIO(leader_dies_with_reads_on_their_way),
@@ -254,5 +275,6 @@ const ClusterScenario cluster_read_scenarios[] = {
     SCENARIO(many_gets_wait_for_a_server_that_is_down),
     SCENARIO(put_then_get_after_a_reconnect),
     SCENARIO(get_meets_a_hanging_disk),
+    SCENARIO(put_then_get_without_a_local_leader),
     {0},
 };

@@ -124,7 +124,8 @@ static Stream *stream_here(const DirectGet *get) {
         journal_note_reader(&stream->group);
         /* The leader answers for a replica that may lack what this client has just written, or
          * whose disk hangs. */
-        if (journal_is_behind(&stream->group) || stream_has_slow_fetch(stream))
+        if (journal_is_behind(&stream->group, get->ref->remote->number) ||
+            stream_has_slow_fetch(stream))
             return NULL;
     }
     return stream && stream->config->allow_direct && !stream->group.fill_index ? stream : NULL;
