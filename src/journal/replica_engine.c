@@ -494,7 +494,7 @@ uint64_t replicas_run(Journal *journal) {
 }
 
 void replicas_end_turn(Journal *journal) {
-    replicas_send(journal);
     fills_end_turn(journal);
+    replicas_send(journal);
     replicas_plan_tick(journal);
 }

@@ -48,7 +48,8 @@ struct Witness {
     bool is_loss_known;     /* to the next start as well */
     bool is_damage_unsaved; /* no checkpoint has it: meanwhile the file marks the store as a copy */
     uint64_t checkpoint;    /* which will have it */
-    bool is_saving;         /* the rest belongs to the job meanwhile */
+    bool has_told_recovery;
+    bool is_saving; /* the rest belongs to the job meanwhile */
     OffloadJob job;
     WitnessFile file;
     Status status;
@@ -132,6 +133,10 @@ void witness_check(Journal *journal) {
 
 /* --- messages --- */
 
+static bool has_recovered(const Witness *witness) {
+    return atomic_count_observe(&witness->has_forgotten) && !witness_is_catalog_damaged(witness);
+}
+
 ConsensusMessage witness_message(const Replica *replica, uint64_t to) {
     const JournalStore *store = replica->journal->store;
     Witness *witness = store->witness;
@@ -142,8 +147,7 @@ ConsensusMessage witness_message(const Replica *replica, uint64_t to) {
                               .request = witness->run,
                               .commit = witness->start_block,
                               .index = log_last_block(store->log),
-                              .is_forced = atomic_count_observe(&witness->has_forgotten) &&
-                                           !witness_is_catalog_damaged(witness),
+                              .is_forced = has_recovered(witness),
                               .asker = peer.last.run,
                               .hint = peer.last.block,
                               .is_rejected = !peer.is_heard};
@@ -238,8 +242,6 @@ static void on_written(Worker *here, OffloadJob *job) {
 }
 
 static void save(Witness *witness, Journal *journal) {
-    if (witness->checkpoint && journal_has_checkpoint(journal, witness->checkpoint))
-        witness->is_damage_unsaved = false;
     if (witness->is_damage_unsaved && !witness->checkpoint)
         witness->checkpoint = journal_want_checkpoint(journal);
     if (witness->is_saving || !prepare_file(witness))
@@ -273,11 +275,27 @@ static void save_loss(Witness *witness, Journal *journal) {
     save(witness, journal);
 }
 
+/* At once: a restart would find a healed store damaged, by its file or by its peers. */
+static void end_loss(Witness *witness, Journal *journal) {
+    Replica *catalog;
+    if (witness->is_damage_unsaved && witness->checkpoint && !witness->is_saving &&
+        journal_has_checkpoint(journal, witness->checkpoint)) {
+        witness->is_damage_unsaved = false;
+        save(witness, journal);
+    }
+    if (!witness->has_told_recovery && has_recovered(witness) &&
+        (catalog = catalog_of(witness->store)) != NULL) {
+        witness->has_told_recovery = true;
+        replica_send_aside(catalog, MESSAGE_WITNESS, (ConsensusMessage){0}, NULL);
+    }
+}
+
 void witness_end_turn(Journal *journal) {
     Witness *witness = journal->store->witness;
     if (journal != journal->store->journals)
         return;
     save_loss(witness, journal);
+    end_loss(witness, journal);
     if (!timer_is_set(&witness->timer) && catalog_of(journal->store))
         timer_set(journal->home, &witness->timer, clock_mono_ns());
 }

@@ -309,6 +309,32 @@ static void store_forgets_before_its_witness_file(void) {
     forget_twice(true);
 }
 
+static bool has_healed(unsigned n) {
+    const Stream *stream = server_stream(n, book->name);
+    const JournalGroup *catalog = catalog_group(world.servers[n].all[0]->jetstream->catalog);
+    return !catalog->replica->fills.receiver && !stream->group.replica->fills.receiver;
+}
+
+/* Neither its WITNESS file nor a peer may take B for damaged then: C needs its vote. */
+static void healed_store_restarts_at_once(void) {
+    begin(3);
+    back_up(b);
+    publish(a, book, 20);
+    world_run(FAILOVER_MS);
+    server_end(b, END_KILL);
+    (pick(2) ? fault_restore : fault_roll_back)(b);
+    server_start(b);
+    while (has_healed(b))
+        world_step(1);
+    while (!has_healed(b))
+        world_step(1);
+    world_run(RETRY_MS);
+    server_end(a, END_KILL);
+    restart(b, END_KILL);
+    publish_within(c, book, SETTLE_MS);
+    cluster_finish();
+}
+
 static void power_cuts_with_sync_interval(void) {
     world.sync_interval_ns = 1000ull * 1000 * 1000;
     world.has_damage = true;
@@ -498,6 +524,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(store_loses_its_last_write),
     SCENARIO(store_forgets_before_its_checkpoint),
     SCENARIO(store_forgets_before_its_witness_file),
+    SCENARIO(healed_store_restarts_at_once),
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),
