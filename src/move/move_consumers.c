@@ -82,24 +82,63 @@ static bool hides_its_start(const json_t *info) {
            strcmp(policy, "all") != 0 && strcmp(policy, "last_per_subject") != 0;
 }
 
-/* Goes back from the last delivered message by as many of the consumer's messages as it can have
- * delivered. Only the server knows which messages those are, so a bisection asks it. */
-static bool find_start(const Move *move, const json_t *info) {
+/* Returns the sequence from which the consumer has as many messages up to its last delivery as it
+ * can have delivered, or -1. Only the server knows which messages match, so a bisection asks it. */
+static json_int_t count_back(const Move *move, const json_t *info) {
+    const json_int_t next = stream_seq_of(info, "delivered") + 1;
     json_int_t delivered = number_of(json_object_get(info, "delivered"), "consumer_seq") -
                            number_of(info, "num_redelivered");
-    json_int_t early = 1, late = stream_seq_of(info, "delivered") + 1;
-    json_int_t undelivered = reset(move, info, late);
+    json_int_t early = 1, late = next, undelivered = reset(move, info, next);
 
     while (undelivered >= 0 && late - early > 1) {
         json_int_t middle = early + (late - early) / 2, pending = reset(move, info, middle);
-        if (pending < 0)
-            return false;
+        json_int_t again = pending < 0 ? -1 : reset(move, info, next);
+        if (again < 0 || again > undelivered) /* a mirror or source goes on storing */
+            undelivered = again;
         if (pending - undelivered >= delivered)
             early = middle;
         else
             late = middle;
     }
-    return undelivered >= 0 && reset(move, info, early) >= 0;
+    return undelivered < 0 ? -1 : early;
+}
+
+/* Returns a sequence before which the consumer cannot have begun, whatever filter it had; or -1.
+ * The times of a mirror's messages do not tell when they came. */
+static json_int_t start_by_policy(const Move *move, const json_t *info) {
+    const json_t *config = json_object_get(info, "config");
+    bool is_new = strcmp(text_of(config, "deliver_policy"), "new") == 0 &&
+                  !json_is_object(json_object_get(move->original, "mirror"));
+    const char *since = is_new ? text_of(info, "created") : text_of(config, "opt_start_time");
+
+    if (!since[0])
+        return 1;
+    json_auto_t *first = side_call(move->to, json_pack("{ss}", "start_time", since),
+                                   "STREAM.MSG.GET.%s", move->name);
+    if (first)
+        return number_of(json_object_get(first, "message"), "seq");
+    return move->to->code == CODE_NO_MESSAGE ? INT64_MAX : -1;
+}
+
+/* An update may have widened a filter that matches several subjects, and no info tells of it. */
+static bool has_one_subject(const Move *move, const json_t *info) {
+    const char *filter = text_of(json_object_get(info, "config"), "filter_subject");
+    if (filter[0] && !strpbrk(filter, "*>"))
+        return true;
+    json_auto_t *stream = move_info(move, move->to);
+    return stream && state_of(stream, "num_subjects") <= 1;
+}
+
+/* Counting back stops too soon behind a widened filter, and the policy relies on the clocks of two
+ * servers. So the earlier one counts. */
+static bool find_start(const Move *move, const json_t *info) {
+    json_int_t start = count_back(move, info);
+
+    if (start > 1 && !has_one_subject(move, info)) {
+        json_int_t by_policy = start_by_policy(move, info);
+        start = by_policy < start ? by_policy : start;
+    }
+    return start >= 0 && reset(move, info, start) >= 0;
 }
 
 /* The config stays as it is, since clients compare it with theirs; a reset sets the position. */

@@ -17,6 +17,7 @@ enum {
 enum {
     CODE_UNAVAILABLE = 10008,
     CODE_NO_CONSUMER = 10014,
+    CODE_NO_MESSAGE = 10037,
     CODE_NO_STREAM = 10059,
 };
 

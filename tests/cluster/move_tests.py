@@ -108,6 +108,7 @@ def old_cluster(context):
 
 @test(only_ours=True)
 def consumers_of_a_cluster_without_an_ack_go_on_where_they_began(context):
+    policies = {"NEW": "new", "LAST": "last", "WIDENED_NEW": "new", "WIDENED_LAST": "last"}
     old, leaf = old_cluster(context)
     with old, Server(context.binary, ACCOUNTS + leaf, jetstream="domain: new\n") as new:
         old.until_healthy()
@@ -116,20 +117,24 @@ def consumers_of_a_cluster_without_an_ack_go_on_where_they_began(context):
         for stream, storage in (("MIRRORED", "memory"), ("RESTORED", "file")):
             config = {"subjects": [f"{stream}.*"], "num_replicas": 3, "storage": storage}
             make(there, stream, **config)
+            narrow = {"filter_subject": f"{stream}.1", "ack_wait": 3600 * 10**9}
             for at in range(30):
                 if at == 20:
-                    make_consumer(there, stream, "LAST", deliver_policy="last", ack_wait=3600 * 10**9)
-                    make_consumer(there, stream, deliver_policy="new", filter_subject=f"{stream}.1", ack_wait=3600 * 10**9)
+                    for name, policy in policies.items():
+                        make_consumer(there, stream, name, deliver_policy=policy, **narrow)
                 store(there, f"{stream}.{at % 2}", str(at))
-            for name in ("C", "LAST"):
+            for name, policy in policies.items():
                 until_pulls_arrive(there, stream, name)
                 there.pub(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}", "3", there.new_inbox())
                 ask(there, f"CONSUMER.INFO.{stream}.{name}", wanted=lambda info: info.get("num_ack_pending") == 3)
+                if name.startswith("WIDENED"):
+                    make_consumer(there, stream, name, deliver_policy=policy, **narrow | {"filter_subject": f"{stream}.*"})
             ask(there, f"STREAM.UPDATE.{stream}", {"name": stream, "max_consumers": 1, **config})
         said = move(context, old["n1"], new, "--all", "--replicas", "1")
         assert "by mirror" in said and "by snapshot" in said, said
         for stream in ("MIRRORED", "RESTORED"):
-            assert (pull(here, stream), pull(here, stream, "LAST")) == (21, 19), stream
+            firsts = [pull(here, stream, name) for name in policies]
+            assert firsts == [21, 19, 20, 0], (stream, firsts)
             assert ask(here, f"STREAM.INFO.{stream}")["config"]["max_consumers"] == 1
 
 
