@@ -216,6 +216,7 @@ def a_restore_is_refused_for_too_many_consumers_and_for_a_cycle(context):
                 return answer.get("error", {}).get("description", "")
 
             assert "maximum consumers limit reached" in why(wire, max_consumers=2)
+            assert binary != context.binary or "3 consumers; raise max_consumers" in why(wire, max_consumers=2)
             assert why(wire, max_consumers=3) == ""
             cycle = 'failed to add consumer "B": consumer deliver subject forms a cycle (10081)'
             assert why(wire, subjects=["s.>", "to.B"]) == f"restore failed: {cycle}"

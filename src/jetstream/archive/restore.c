@@ -132,6 +132,18 @@ static bool take_items(Restore *restore) {
     return true;
 }
 
+static void refuse_consumer_count(Restore *restore) {
+    Buf why = {0};
+
+    buf_printf(&why,
+               "%.*s: the archive has %zu consumers; raise max_consumers in the config that the "
+               "restore sends (backup.json), or that of the account",
+               SLICE_ARG(api_error(JSMaximumConsumersLimitErr).text),
+               consumer_set_visible_count(restore->stream->consumers));
+    restore_fail(restore, buf_slice(&why));
+    buf_done(&why);
+}
+
 /* The end was asked for and all is taken. */
 static void finish(Restore *restore) {
     ApiCall *call = restore->end_call;
@@ -149,7 +161,7 @@ static void finish(Restore *restore) {
     /* An update may have lowered the limit. nats-server starts with such a stream, so a takeover
      * takes it. */
     if (!restore->local && consumer_set_exceeds_limit(restore->stream->consumers))
-        restore_fail(restore, api_error(JSMaximumConsumersLimitErr).text);
+        refuse_consumer_count(restore);
     restore->end_call = NULL;
     if (restore->is_failed)
         answer_failure(restore, call);
