@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_group.h"
 #include "proto/json.h"
 #include "store/tool/store_check.h"
@@ -79,6 +80,8 @@ static void names_done(Names *names) {
 /* "catalog", "<account> <stream>", or the number. */
 static void write_group(Buf *out, const Names *names, uint64_t group) {
     const char *name = map64_get(&names->by_group, group);
+    if (!name) /* a roster has the name of its stream */
+        name = map64_get(&names->by_group, group & ~(uint64_t)ROSTER_GROUP_BIT);
     if (group == 0)
         buf_append_lit(out, "catalogue");
     else if (name)

@@ -1,11 +1,17 @@
 """Memory streams with one replica: a restart empties them, and their consumers begin anew."""
 
+import errno
+import json
+import subprocess
+
 import archive
 import replicated
+from clocks import HEAD, RULE, give_clock
+from layer import ERROR, FOREVER, SYNC, WRITE
 from move_tests import until_pulls_arrive
 from replicas import configure, until_on
-from rig import ask, healthy_cluster, store
-from run import test
+from rig import Cluster, ask, healthy_cluster, store
+from run import Skip, test
 from server import until
 
 HOUR = 3600 * 10**9
@@ -162,3 +168,59 @@ def restored_consumers_of_a_memory_stream_outlive_a_restart(context):
         server.start()
         with server.wire() as wire:
             assert before and definitions(wire) == before
+
+
+def set_failing(member, operations):
+    """The member was started with the layer of faults."""
+    with open(f"{member.dir}/control", "r+b") as file:
+        file.seek(HEAD.size)
+        file.write(RULE.pack(operations, ERROR, errno.EIO, 0, 0, FOREVER, 0, b""))
+
+
+@test(only_ours=True)
+def a_memory_stream_serves_and_ends_inactive_consumers_while_the_disk_fails(context):
+    if not context.layer:
+        raise Skip("needs --layer")
+    cluster = Cluster(context.binary, jetstream=True)
+    give_clock(cluster["n1"], context.layer)
+    cluster["n1"].more += '\nserver_tags: ["on:n1"]\n'
+    with cluster, cluster["n1"].wire() as wire:
+        cluster.until_healthy()
+        configure(wire, "CREATE", "S", 1, ["on:n1"], **IN_MEMORY)
+        listening = wire.sub("to")
+        put(wire, "C", durable_name="C")
+        put(wire, "IDLE", deliver_subject="to", inactive_threshold=10**8)
+        set_failing(cluster["n1"], WRITE | SYNC)
+        wire.pub("$JS.API.CONSUMER.PAUSE.S.C", "")  # the entry that meets the fault gets no answer
+        until(lambda: cluster["n1"].health("?js-enabled-only=true")[0] != 200, "the log has failed")
+        creation = {"stream_name": "S", "config": {"durable_name": "D"}}
+        assert wire.api("CONSUMER.CREATE.S.D", creation)["error"]["err_code"] == 10023
+        assert wire.api("CONSUMER.DELETE.S.C")["error"]["err_code"] == 10023
+        put(wire, "W", mem_storage=True, inactive_threshold=HOUR)
+        wire.send(f"UNSUB {listening}\r\n")
+        ask(wire, "CONSUMER.NAMES.S", wanted=lambda answer: answer.get("consumers") == ["C", "W"])
+        store(wire, "S", "kept")
+        assert consume(wire, "C") == "kept"
+        set_failing(cluster["n1"], 0)
+        ask(wire, "CONSUMER.DELETE.S.C")
+
+
+@test(only_ours=True)
+def a_damaged_definition_costs_a_memory_stream_one_consumer(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        configure(wire, "CREATE", "S", 1, ["on:n1"], **IN_MEMORY)
+        for name in "ABC":
+            put(wire, name, durable_name=name, description=f"the consumer {name}")
+        cluster["n1"].kill()
+        folder = replicated.store_of(cluster["n1"])
+        path = next(path for path in folder.glob("log/*.log") if b"the consumer B" in path.read_bytes())
+        with path.open("r+b") as file:
+            file.seek(file.read().index(b"the consumer B"))
+            file.write(b"no longer that")
+        checked = subprocess.run([context.binary, "check-store", folder, "--json"], capture_output=True)
+        assert [damage["streams"] for damage in json.loads(checked.stdout)["damages"]] == [["A S"]]
+        cluster["n1"].start()
+        cluster.until_healthy()
+        put(wire, "D", durable_name="D")
+        restart(cluster, "kill")
+        assert sorted(definitions(wire)) == ["A", "C", "D"]

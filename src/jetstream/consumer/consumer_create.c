@@ -379,7 +379,7 @@ void consumer_set_run_drafts(ConsumerSet *set) {
 }
 
 void consumer_set_end_put(ConsumerSet *set, const Record *record) {
-    if (slice_starts_with(record->payload, LIT("{\"op\":\"pause\"")))
+    if (consumer_put_is(record->payload, PUT_PAUSE))
         return;
     Creating *creating = map_remove(&set->creating, record->subject);
     Consumer *consumer = consumer_set_find(set, record->subject);

@@ -84,6 +84,29 @@ static Status parse_kind(Slice value, PutKind *out_kind) {
     return ERR_CORRUPT;
 }
 
+/* The JSON value of "op", within payload. Empty: there is none. */
+static Slice op_of(Slice payload) {
+    Slice key, value;
+    bool is_json = json_check(payload, &(size_t){0}, false, NULL) == OK;
+    for (size_t at = 0; is_json && json_next_member(payload, &at, &key, &value);)
+        if (slice_equal(key, LIT("op")))
+            return value;
+    return slice_first(payload, 0);
+}
+
+bool consumer_put_is(Slice payload, PutKind kind) {
+    PutKind found;
+    return parse_kind(op_of(payload), &found) == OK && found == kind;
+}
+
+void consumer_put_write_as(Buf *out, Slice payload, PutKind kind) {
+    Slice op = op_of(payload);
+    size_t at = (size_t)(op.ptr - payload.ptr);
+    buf_append(out, slice_first(payload, at));
+    buf_printf(out, "\"%.*s\"", SLICE_ARG(put_words[kind]));
+    buf_append(out, slice_from_at(payload, at + op.len));
+}
+
 static Status parse_put(Slice payload, Put *out_put) {
     Put put = {0};
     Slice key, value;

@@ -8,6 +8,11 @@
 
 typedef enum PutKind { PUT_CREATE, PUT_UPDATE, PUT_PAUSE } PutKind;
 
+/* False also for a payload that is not understood. */
+bool consumer_put_is(Slice payload, PutKind kind);
+/* Writes the payload with another kind. Each kind has the whole config. */
+void consumer_put_write_as(Buf *out, Slice payload, PutKind kind);
+
 /* Appends the entry. Takes call, which may be NULL. */
 void consumer_set_propose_put(ConsumerSet *set, PutKind kind, Slice name,
                               const ConsumerConfig *config, int64_t created_ns, ApiCall *call);

@@ -4,13 +4,12 @@
 #include "jetstream/stream/roster.h"
 
 #include "base/mem.h"
+#include "jetstream/consumer/consumer_put.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/stream_write.h"
 
 enum { ROSTER_VERSION = 1 };
-
-static const Slice op_create = LIT("{\"op\":\"create\""), op_pause = LIT("{\"op\":\"pause\"");
 
 /* Payloads of RECORD_CONSUMER_PUT. They stay apart, because an update and a pause that are in
  * flight together each carry the other's old value. */
@@ -61,8 +60,8 @@ static void change(Roster *roster, const Record *record) {
         mem_free(map_remove(&roster->definitions, record->subject));
     } else if (record->type != RECORD_CONSUMER_PUT) {
         return;
-    } else if (!slice_starts_with(record->payload, op_pause)) {
-        bool keeps_pause = old && !slice_starts_with(record->payload, op_create);
+    } else if (!consumer_put_is(record->payload, PUT_PAUSE)) {
+        bool keeps_pause = old && !consumer_put_is(record->payload, PUT_CREATE);
         define(roster, record->subject, record->payload, keeps_pause ? old->pause : (Slice){0});
     } else if (old) {
         define(roster, record->subject, old->put, record->payload);
@@ -85,9 +84,15 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
     journal_append(stream->js->journal, &stream->group, &draft, context, true);
 }
 
+/* An inactive consumer goes although the log refuses that, or it would hold its messages for as
+ * long as the disk fails. If a restart brings it back, it is inactive again. */
 static void on_refused(JournalGroup *group, const Record *record, const ProposalContext *context,
                        Status why) {
     Stream *stream = stream_of((Roster *)group);
+    if (record->type == RECORD_CONSUMER_DELETE && !context->pointer && why != ERR_CLOSED) {
+        on_apply(group, record, 0, NULL, context);
+        return;
+    }
     Record refused = *record;
     refused.index = 0; /* the stream has indexes of its own */
     stream->group.ops->refused(&stream->group, &refused, context, why);
@@ -184,9 +189,7 @@ void roster_revive(Stream *stream) {
         if (consumer_set_find(stream->serving, name))
             continue;
         buf_clear(&creation);
-        buf_append(&creation, op_create); /* an update has the whole config too */
-        buf_append(&creation,
-                   slice_from_at(definition->put, slice_find_slice(definition->put, LIT(","))));
+        consumer_put_write_as(&creation, definition->put, PUT_CREATE);
         put_again(stream, name, buf_slice(&creation));
         if (definition->pause.len)
             put_again(stream, name, definition->pause);
