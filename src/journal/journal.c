@@ -101,7 +101,7 @@ void journal_add_group(Journal *journal, JournalGroup *group) {
 
 /* --- appending --- */
 
-/* About what the last one took, so that a busy worker's batches need not grow. */
+/* Sizes a batch by the previous one, so that a busy worker's batches need not grow. */
 static size_t first_bytes(const Journal *journal, BatchKind kind) {
     size_t like_last = journal->len_last[kind] + journal->len_last[kind] / 8;
     if (like_last > JOURNAL_BATCH_BYTES_MAX)
@@ -131,8 +131,8 @@ static JournalBatch *open_batch(Journal *journal, BatchKind kind) {
     return batch;
 }
 
-/* Where one record is large others follow: then it is made as large as it may become at once, which
- * costs no memory before it is written to. */
+/* More large records usually follow the first, so the batch then grows to its maximum at once.
+ * Untouched pages cost no memory. */
 static void grow(JournalBatch *batch, size_t more) {
     size_t cap = shared_len(batch->log.bytes) * 2;
     if (more >= LARGE_BYTES && cap < JOURNAL_BATCH_BYTES_MAX && batch->kind == BATCH_LOG)
@@ -291,8 +291,8 @@ char *journal_reserve(Journal *journal, JournalGroup *group, size_t bytes, uint3
 
 /* --- handing over --- */
 
-/* Batches live long, in caches and as held messages: a buffer with much room left is cut, or, when
- * little is in it, copied to size and used again. */
+/* A batch lives long, in caches and as held messages. So a large buffer is shrunk to size; a small
+ * batch is copied, and its buffer reused. */
 static void trim(Journal *journal, JournalBatch *batch) {
     WriteBatch *log = &batch->log;
     if (log->len * 4 >= shared_len(log->bytes) * 3)
@@ -310,7 +310,7 @@ static void trim(Journal *journal, JournalBatch *batch) {
     log->bytes = exact;
 }
 
-/* From now on its bytes stay where they are. */
+/* After this the batch's bytes do not move. */
 static void close_batch(Journal *journal, JournalBatch *batch) {
     journal->len_last[batch->kind] = batch->log.len;
     trim(journal, batch);
@@ -322,7 +322,7 @@ static void on_committed(Worker *home, WriteBatch *write_batch) {
     (void)home;
     JournalBatch *batch = (JournalBatch *)write_batch;
     batch->journal->submitted--;
-    if (batch->is_void) { /* its entries were refused when the refusal before it came */
+    if (batch->is_void) { /* deliver_refusal has refused its entries already */
         ASSERT(write_batch->status != OK);
         recycle(batch);
         return;
@@ -350,9 +350,9 @@ void journal_hand_over(Journal *journal) {
     hand_over(journal, BATCH_LOG);
 }
 
-/* Writes the open batch in this very turn, where the log takes that, and delivers it; else hands it
- * over. Returns the entries written. Only in the submit step: between the write and on_written no
- * mail may be taken. */
+/* Writes and delivers the open batch on this worker if the log allows it; else hands it to the log
+ * thread. Returns the entries written. Only in the submit step: the worker must take no mail
+ * between the write and on_written. */
 static uint64_t write_or_hand_over(Journal *journal) {
     JournalBatch *batch = journal->open[BATCH_LOG];
     if (batch == NULL)
@@ -414,8 +414,8 @@ static uint64_t deliver_run(JournalBatch *batch, Replica *replica, const Record 
     return count;
 }
 
-/* The callbacks may append, and may remove groups, even the one that is called. why: of all entries
- * of a batch for the log. Returns what is left of max. */
+/* The callbacks may append, and may remove groups, even their own. why_all: the status of a batch
+ * for the log. Returns what is left of max. */
 static uint64_t deliver_entries(JournalBatch *batch, Status why_all, uint64_t max) {
     Record record;
     ProposalHead *head;
@@ -453,7 +453,7 @@ static Status why_refused(const JournalBatch *batch, Status why) {
     return batch->log.is_unsure ? ERR_UNSURE : why;
 }
 
-static JournalBatch *first_untold(Journal *journal) {
+static JournalBatch *first_unreported(Journal *journal) {
     LIST_FOR_EACH(link, &journal->in_flight) {
         JournalBatch *batch = CONTAINER_OF(link, JournalBatch, link);
         if (batch->is_void && batch->record_at < batch->log.len)
@@ -462,8 +462,8 @@ static JournalBatch *first_untold(Journal *journal) {
     return NULL;
 }
 
-/* What was made before the refusal was known will be refused by the log: said now, so that the
- * groups know of all of it before they make anything new. */
+/* The log will refuse every batch that was built before its refusal was known. The groups hear of
+ * all of them now, before they append anything new. */
 static void deliver_refusal(JournalBatch *batch) {
     Journal *journal = batch->journal;
     Status why = batch->log.status;
@@ -475,7 +475,7 @@ static void deliver_refusal(JournalBatch *batch) {
         later->is_void = later != batch && later->kind == BATCH_LOG;
     }
     (void)deliver_entries(batch, why_refused(batch, why), UINT64_MAX);
-    for (JournalBatch *later; (later = first_untold(journal)) != NULL;)
+    for (JournalBatch *later; (later = first_unreported(journal)) != NULL;)
         (void)deliver_entries(later, why_refused(later, why), UINT64_MAX);
     journal->is_refusing = false;
 }
@@ -557,8 +557,8 @@ void journal_remove_group(Journal *journal, JournalGroup *group) {
         replica_leave(group);
     if (group->in_flight == 0 && !was_replicated)
         return;
-    /* What is open is closed first, so that callbacks which append do not change what we walk over.
-     */
+    /* Closes the open batches first, so that a callback that appends does not change the lists
+     * below. */
     for (int kind = 0; kind < BATCH_KINDS; kind++)
         hand_over(journal, (BatchKind)kind);
     refuse_in_list(&journal->in_flight, group);
@@ -582,7 +582,7 @@ static void on_nudge_back(Worker *here, Mail *mail) {
     CONTAINER_OF(mail, Journal, nudge)->is_nudge_out = false;
 }
 
-/* Its turn considers a checkpoint. */
+/* On all[0], whose submit step then considers a checkpoint. */
 static void on_nudged(Worker *here, Mail *mail) {
     Journal *journal = CONTAINER_OF(mail, Journal, nudge);
     mail->arrive = on_nudge_back;
@@ -616,7 +616,7 @@ static void on_turn(TurnHook *hook) {
     Journal *journal = CONTAINER_OF(hook, Journal, hook);
     uint64_t delivered = 0, count = 1;
     deliver_durable(journal, journal->deliver_upto);
-    /* What is applied here may append again. */
+    /* An entry that is applied here may append more. */
     while (delivered < JOURNAL_ENTRIES_PER_TURN && count != 0) {
         if (!list_is_empty(&journal->due))
             delivered += replicas_run(journal);
@@ -647,5 +647,5 @@ static void on_turn(TurnHook *hook) {
 }
 
 static void on_more(Task *task) {
-    (void)task; /* its turn has a submit step */
+    (void)task; /* the submit step of this turn does the work */
 }

@@ -12,6 +12,7 @@ journal_sources = files(
   'journal_store.c',
   'progress.c',
   'replica.c',
+  'replica_apply.c',
   'replica_reappend.c',
   'replica_digest.c',
   'replica_engine.c',

@@ -1,16 +1,11 @@
-/* Entries of a replica: written into the journal's batches like all others, and applied when they
- * are durable here and committed. */
+/* A replica's entries: written into the journal's batches like all others, and kept until
+ * replica_apply.c has applied them. */
 #include <string.h>
 
-#include "base/bytes.h"
 #include "base/mem.h"
 #include "io/clock.h"
 #include "journal/replica_private.h"
 
-/* So many applied entries are dropped from the front at once. */
-enum { ENTRIES_GONE_MIN = 64 };
-/* A group prefetches for so many entries at once. */
-enum { PREVIEW_ENTRIES = 32 };
 /* A follower copies received records in runs. Short ones fill a batch well. */
 enum { RUNS_PER_BATCH = 64 };
 /* The data of a small proposal holds a client's usual reply subject. */
@@ -87,7 +82,7 @@ void replica_write_void(Replica *replica) {
 static char *add_entries(Replica *replica, const ConsensusEntry *entry, uint32_t count,
                          size_t bytes, uint32_t *out_at) {
     uint64_t last = replica_tail_last(&replica->tail);
-    if (last < replica->log_last) /* others stand there */
+    if (last < replica->log_last) /* the log has older entries at these indexes */
         replica_write_void(replica);
     char *to = journal_reserve(replica->journal, replica->group, bytes, count, out_at);
     if (entry->kind != ENTRY_PLAIN || replica->group->id == 0)
@@ -143,8 +138,7 @@ static Proposal *proposal_new(Journal *journal, size_t data_len) {
                                         : mem_alloc(sizeof(Proposal) + PROPOSAL_SMALL_BYTES);
 }
 
-/* NULL-safe. */
-static void proposal_free(Journal *journal, Proposal *proposal) {
+void replica_proposal_free(Journal *journal, Proposal *proposal) {
     if (proposal == NULL)
         return;
     if (proposal->context.data.len <= PROPOSAL_SMALL_BYTES &&
@@ -192,8 +186,7 @@ void replicas_on_batch_closed(Journal *journal, Shared *bytes) {
     }
 }
 
-/* Nobody waits for it. */
-static void entry_done(ReplicaEntry *entry) {
+void replica_entry_done(ReplicaEntry *entry) {
     ASSERT(entry->proposal == NULL);
     shared_unref(entry->owner);
     entry->owner = NULL;
@@ -201,7 +194,7 @@ static void entry_done(ReplicaEntry *entry) {
 
 void replica_drop_entries(Replica *replica, uint64_t index) {
     while (replica->entries.len && replica->entries_from + replica->entries.len > index)
-        entry_done(&vec_pop(&replica->entries));
+        replica_entry_done(&vec_pop(&replica->entries));
     if (replica->places.len > index - replica_tail_first(&replica->tail))
         replica->places.len = index - replica_tail_first(&replica->tail);
     replica->group->index_last = index - 1;
@@ -227,7 +220,7 @@ void replica_tell_places(Replica *replica) {
     replica->run.count = 0;
 }
 
-static bool goes_on(const Replica *replica, const Record *record, LogPosition place) {
+static bool continues_run(const Replica *replica, const Record *record, LogPosition place) {
     return replica->run.count && record->index == replica->run.first + replica->run.count &&
            record->term == replica->run.term && place > replica->run.last &&
            log_position_segment(place) == log_position_segment(replica->run.place) &&
@@ -249,7 +242,7 @@ static void on_durable(Replica *replica, const Record *record, LogPosition place
         return;
     }
     known->place = place;
-    if (!goes_on(replica, record, place)) {
+    if (!continues_run(replica, record, place)) {
         replica_tell_places(replica);
         replica->run.first = record->index;
         replica->run.term = record->term;
@@ -389,160 +382,7 @@ Status replica_read(const Replica *replica, uint64_t index, Record *out_record,
     return status;
 }
 
-/* --- applying --- */
-
-static void forget_applied(Replica *replica) {
-    size_t gone = replica->group->index_applied + 1 - replica->entries_from;
-    if (gone < ENTRIES_GONE_MIN || gone * 2 < replica->entries.len)
-        return;
-    replica->entries.len -= gone;
-    memmove(replica->entries.at, replica->entries.at + gone,
-            replica->entries.len * sizeof *replica->entries.at);
-    replica->entries_from += gone;
-}
-
-/* A leader's first entry: all earlier ones are applied now. Further ones are barriers. */
-static void apply_first(Replica *replica, const Record *record) {
-    if (!list_is_empty(&replica->reads)) { /* a leader drops those that come before this entry */
-        replica->has_new_reads = true;
-        replica_schedule(replica);
-    }
-    if (!replica->is_leading || replica->leads || record->term != replica->term)
-        return;
-    replica->leads = true;
-    if (replica->group->ops->lead)
-        replica->group->ops->lead(replica->group, true);
-}
-
-static void apply_members(Replica *replica, const Record *record) {
-    const ConsensusEntry entry = replica_entry_said(record);
-    vec_push(&replica->changes, ((ConsensusChange){record->index, entry}));
-    if (replica->group->ops->members)
-        replica->group->ops->members(replica->group);
-}
-
-static void on_apply_fetched(Replica *replica, Status status) {
-    if (status == ERR_CORRUPT)
-        replica_damage(replica, "an entry cannot be read");
-    else if (status == OK)
-        replica_schedule(replica); /* else with the next tick */
-}
-
-static void give(Replica *replica, const Record *record, LogPosition place, Shared *owner,
-                 const Proposal *proposal) {
-    if (record->type == RECORD_FIRST)
-        apply_first(replica, record);
-    else if (record->type == RECORD_MEMBERS)
-        apply_members(replica, record);
-    else
-        replica->group->ops->apply(replica->group, record, place, owner,
-                                   proposal ? &proposal->context : NULL);
-}
-
-static void on_step(Task *task) {
-    replica_schedule(CONTAINER_OF(task, Replica, step));
-}
-
-/* The same once more, in the next turn. */
-static void step_back(Replica *replica, uint64_t index, Proposal *proposal) {
-    JournalGroup *group = replica->group;
-    replica->journal->again = NULL;
-    replica->is_in_steps = true;
-    group->index_applied = index - 1;
-    group->in_flight += proposal != NULL;
-    replica_entry_of(replica, index)->proposal = proposal;
-    task_init(&replica->step, on_step);
-    worker_run_next_turn(group->home, &replica->step);
-}
-
-/* False: it must be read first, or cannot be, or is applied in steps. */
-static bool apply_next(Replica *replica) {
-    JournalGroup *group = replica->group;
-    uint64_t index = group->index_applied + 1;
-    Record record;
-    Shared *owner;
-    Status status = replica_read(replica, index, &record, &owner);
-    if (status == ERR_AGAIN)
-        replica_fetch(replica, index, &replica->fetch, on_apply_fetched);
-    else if (status != OK)
-        replica_damage(replica, "an entry cannot be read");
-    if (status != OK)
-        return false;
-    uint32_t checksum = bytes_get_u32(record_raw(&record).ptr + sizeof(uint32_t));
-    ReplicaEntry *entry = replica_entry_of(replica, index);
-    Proposal *proposal = entry->proposal;
-    entry->proposal = NULL;
-    group->in_flight -= proposal != NULL;
-    group->index_applied = index;
-    replica->journal->again = NULL;
-    give(replica, &record, replica_place_of(replica, index)->place, owner, proposal);
-    bool is_again = !replica->is_gone && replica->journal->again == group;
-    if (is_again)
-        step_back(replica, index, proposal);
-    else
-        proposal_free(replica->journal, proposal);
-    shared_unref(owner);
-    if (is_again || replica->is_gone)
-        return false;
-    replica->is_in_steps = false;
-    replica->applied_term = record.term;
-    entry_chain_add(&replica->fills.chain, index, checksum);
-    entry_done(&replica->entries.at[index - replica->entries_from]);
-    forget_applied(replica);
-    if (replica->late_notes.len)
-        replica_end_late_notes(replica, OK);
-    if (index % DIGEST_ENTRIES == 0 && !replica->is_gone)
-        replica_send_digest(replica);
-    return true;
-}
-
-bool replica_is_in_steps(const Replica *replica) {
-    return replica->is_in_steps;
-}
-
-/* An entry that is applied in part is always finished. */
-static bool may_apply(const Replica *replica) {
-    return replica->is_in_steps || (!replica->is_damaged && (!replica->fills.receiver ||
-                                                             !replica_is_being_filled(replica)));
-}
-
-/* Lets the group prefetch what the entries up to `to` will need, if they are in memory. When a
- * subject comes twice in a row the stream has few, and these are in the processor's cache. */
-static void preview(const Replica *replica, uint64_t to) {
-    const JournalGroup *group = replica->group;
-    uint64_t index = group->index_applied + 1;
-    Slice before = {0};
-    for (uint64_t last = index + PREVIEW_ENTRIES; index <= to && index < last; index++) {
-        Record record;
-        size_t used;
-        if (!replica_entry_of(replica, index)->owner ||
-            record_parse_trusted(replica_entry_bytes(replica, index), &record, &used) != OK ||
-            (before.len && slice_equal(record.subject, before)))
-            return;
-        group->ops->soon(group, &record, 0);
-        before = record.subject;
-    }
-}
-
-uint64_t replica_apply(Replica *replica, uint64_t max) {
-    const JournalGroup *group = replica->group;
-    uint64_t count = 0, to = replica->committed;
-    if (replica->notes_commits && to > replica->durable.commit)
-        to = replica->durable.commit;
-    while (count < max && !replica->is_gone && may_apply(replica) && !replica->fetch &&
-           !task_is_listed(&replica->step) && group->index_applied < to) {
-        if (count % PREVIEW_ENTRIES == 0 && group->ops->soon && group->index_applied + 1 < to)
-            preview(replica, to);
-        if (!apply_next(replica))
-            break;
-        count++;
-    }
-    if (count == max && !replica->is_gone)
-        replica_schedule(replica);
-    return count;
-}
-
-/* --- letting go --- */
+/* --- releasing entries --- */
 
 void replica_refuse_all(Replica *replica, Status why) {
     JournalGroup *group = replica->group;

@@ -1,9 +1,10 @@
 /* Replica: this server's member of a replicated group. What replica*.c, journal.c and
- * journal_store.c share.
+ * journal_recovery.c share.
  *
  * replica.c          its life, and the calls of replica.h
  * replica_engine.c   what the consensus engine asks and says, and when it runs
- * replica_entries.c  its entries: written, durable, applied
+ * replica_entries.c  its entries: written, durable, read
+ * replica_apply.c    committed entries go to the group
  * replica_fetch.c    entries that are read back from the disk
  * replica_reappend.c    entries that hold the log's floor back are appended again
  * replica_greet.c    the founders of a group meet
@@ -303,10 +304,6 @@ uint64_t replica_on_run_written(Replica *replica, const Record *record, const Sh
 /* The open batch of the log is closed: its bytes stay where they are. */
 void replicas_on_batch_closed(Journal *journal, Shared *bytes);
 void replica_tell_places(Replica *replica);
-/* Applies what is committed, up to max entries; returns how many. The replica may be gone then. */
-uint64_t replica_apply(Replica *replica, uint64_t max);
-/* An entry is applied in part. */
-bool replica_is_in_steps(const Replica *replica);
 /* Notes of the group that waited: applied, or refused. */
 void replica_end_late_notes(Replica *replica, Status why);
 /* The lead is lost: refuses all proposals in flight. */
@@ -317,6 +314,10 @@ EntryPlace *replica_place_of(const Replica *replica, uint64_t index);
 ReplicaEntry *replica_entry_of(const Replica *replica, uint64_t index);
 /* The record of an entry that has an owner. */
 Slice replica_entry_bytes(const Replica *replica, uint64_t index);
+/* Releases the record of an entry whose proposal was taken. */
+void replica_entry_done(ReplicaEntry *entry);
+/* NULL-safe. */
+void replica_proposal_free(Journal *journal, Proposal *proposal);
 /* ERR_AGAIN: it is to be fetched. The caller unrefs. */
 Status replica_read(const Replica *replica, uint64_t index, Record *out_record, Shared **out_owner);
 void replica_fetch(Replica *replica, uint64_t index, ReplicaFetch **slot,
@@ -325,6 +326,12 @@ void replica_drop_fetch(ReplicaFetch **slot);
 
 /* Writes a record that is encoded already. */
 void replica_write_raw(Replica *replica, Slice raw);
+
+/* replica_apply.c */
+/* Applies what is committed, up to max entries; returns how many. The replica may be gone then. */
+uint64_t replica_apply(Replica *replica, uint64_t max);
+/* An entry is applied in part. */
+bool replica_is_in_steps(const Replica *replica);
 
 /* replica_greet.c */
 void replica_greet_founders(Replica *replica);
