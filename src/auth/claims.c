@@ -4,6 +4,7 @@
 
 #include "auth/auth.h"
 #include "auth/claims_exports.h"
+#include "base/slice_list.h"
 #include "proto/json.h"
 #include "proto/subject.h"
 
@@ -487,10 +488,7 @@ bool claim_list_has(const ClaimList *list, Slice text) {
 }
 
 ClaimList claim_list_copy(Arena *arena, const Slice *from, size_t count) {
-    ClaimList to = {arena_alloc(arena, (count + 1) * sizeof *to.at), count};
-    for (size_t i = 0; i < count; i++)
-        to.at[i] = arena_copy(arena, from[i]);
-    return to;
+    return (ClaimList){slice_list_copy(arena, from, count), count};
 }
 
 /* ---- operators ---- */

@@ -1,6 +1,7 @@
 /* Arrays of slices. */
 #pragma once
 
+#include "base/arena.h"
 #include "base/slice.h"
 
 /* The same slices in the same order. */
@@ -12,4 +13,12 @@ static inline bool slice_list_equal(const Slice *a, size_t a_count, const Slice 
         if (!slice_equal(a[i], b[i]))
             return false;
     return true;
+}
+
+/* Copies the array and its texts into arena. Never NULL. */
+static inline Slice *slice_list_copy(Arena *arena, const Slice *from, size_t count) {
+    Slice *to = arena_alloc(arena, (count + 1) * sizeof *to);
+    for (size_t i = 0; i < count; i++)
+        to[i] = arena_copy(arena, from[i]);
+    return to;
 }

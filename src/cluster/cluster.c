@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/nuid.h"
+#include "base/slice_list.h"
 #include "cluster/cluster_private.h"
 
 static void on_news_timer(Timer *timer);
@@ -56,16 +57,9 @@ void cluster_free(Cluster *cluster) {
 
 /* ---- options ---- */
 
-static const Slice *copy_list(Arena *arena, const Slice *from, size_t count) {
-    Slice *to = arena_alloc(arena, (count + 1) * sizeof *to);
-    for (size_t i = 0; i < count; i++)
-        to[i] = arena_copy(arena, from[i]);
-    return to;
-}
-
 static void copy_rules(Arena *arena, SubjectRules *rules) {
-    rules->allow = copy_list(arena, rules->allow, rules->allow_count);
-    rules->deny = copy_list(arena, rules->deny, rules->deny_count);
+    rules->allow = slice_list_copy(arena, rules->allow, rules->allow_count);
+    rules->deny = slice_list_copy(arena, rules->deny, rules->deny_count);
 }
 
 static ClusterOptions copy_options(Arena *arena, const ClusterOptions *from) {
@@ -169,7 +163,7 @@ void cluster_set_urls(Cluster *main, const UrlLists *urls) {
     ASSERT_HOME(main);
     own->urls = *urls;
     for (unsigned kind = 0; kind < URL_KINDS; kind++)
-        own->urls.at[kind] = copy_list(arena, urls->at[kind], urls->count[kind]);
+        own->urls.at[kind] = slice_list_copy(arena, urls->at[kind], urls->count[kind]);
     if (own->urls_arena)
         arena_free(own->urls_arena);
     own->urls_arena = arena;

@@ -241,8 +241,8 @@ void leaf_guests_set_urls(LeafGuests *guests, const LeafUrls *urls) {
     arena_free(guests->url_arena);
     Arena *arena = guests->url_arena = arena_new_small();
     guests->of_cluster = *urls;
-    guests->of_cluster.tcp = leaf_copy_list(arena, urls->tcp, urls->tcp_count);
-    guests->of_cluster.websocket = leaf_copy_list(arena, urls->websocket, urls->websocket_count);
+    guests->of_cluster.tcp = slice_list_copy(arena, urls->tcp, urls->tcp_count);
+    guests->of_cluster.websocket = slice_list_copy(arena, urls->websocket, urls->websocket_count);
     parts.urls = leaf_guests_urls(guests);
     for (size_t i = 0; map64_next(&guests->admitted, &i, &parts.id, &admitted);) {
         InfoMail *info = mem_alloc(sizeof *info);

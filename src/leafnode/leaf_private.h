@@ -324,7 +324,6 @@ void leaf_remotes_free(LeafRemotes *remotes);
 void leaf_remotes_configure(LeafRemotes *remotes, const LeafOptions *options);
 void leaf_remotes_start(LeafRemotes *remotes);
 void leaf_remotes_stop(LeafRemotes *remotes);
-const Slice *leaf_copy_list(Arena *arena, const Slice *from, size_t count);
 /* From a home: the connection of that remote has ended. */
 void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, LeafReach reach);
 /* From a home: the URLs that the remote has gossiped. */

@@ -1,4 +1,5 @@
 /* The servers that this one connects to, as the configuration and its reloads name them. */
+#include "base/slice_list.h"
 #include "leafnode/leaf_remote.h"
 
 LeafRemotes *leaf_remotes_new(Leafnodes *main) {
@@ -23,13 +24,6 @@ void leaf_remotes_free(LeafRemotes *remotes) {
     vec_done(&remotes->all);
     tls_context_unref(remotes->usual_tls);
     mem_free(remotes);
-}
-
-const Slice *leaf_copy_list(Arena *arena, const Slice *from, size_t count) {
-    Slice *to = arena_alloc(arena, (count + 1) * sizeof *to);
-    for (size_t i = 0; i < count; i++)
-        to[i] = arena_copy(arena, from[i]);
-    return to;
 }
 
 static LeafUrl copy_url(Arena *arena, const LeafUrl *url) {
@@ -60,8 +54,8 @@ LeafRemoteOptions leaf_remote_copy_options(Arena *arena, const LeafRemoteOptions
     to.account_name = arena_copy(arena, from->account_name);
     to.seed = arena_copy(arena, from->seed);
     to.credentials = arena_copy(arena, from->credentials);
-    to.deny_imports = leaf_copy_list(arena, from->deny_imports, from->deny_import_count);
-    to.deny_exports = leaf_copy_list(arena, from->deny_exports, from->deny_export_count);
+    to.deny_imports = slice_list_copy(arena, from->deny_imports, from->deny_import_count);
+    to.deny_exports = slice_list_copy(arena, from->deny_exports, from->deny_export_count);
     to.proxy = copy_url(arena, &from->proxy);
     to.tls = copy_tls(&from->tls);
     return to;

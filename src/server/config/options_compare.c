@@ -70,13 +70,6 @@ static void write_held(Buf *out, const Directive *row, const void *base) {
     }
 }
 
-static void copy_list(Arena *arena, TextList *to, const TextList *from) {
-    to->at = arena_alloc(arena, (from->count + 1) * sizeof *to->at);
-    to->count = from->count;
-    for (size_t i = 0; i < from->count; i++)
-        to->at[i] = arena_copy(arena, from->at[i]);
-}
-
 /* Keeps the running value of an option that needs a restart. */
 static void keep(const Directive *row, const void *old, void *now, Arena *arena) {
     const void *from = field_of(row, old);
@@ -88,9 +81,12 @@ static void keep(const Directive *row, const void *old, void *now, Arena *arena)
     case DIRECTIVE_TEXT:
         *(Slice *)to = arena_copy(arena, *(const Slice *)from);
         break;
-    case DIRECTIVE_TEXTS:
-        copy_list(arena, to, from);
+    case DIRECTIVE_TEXTS: {
+        const TextList *list = from;
+        *(TextList *)to =
+            (TextList){.at = slice_list_copy(arena, list->at, list->count), .count = list->count};
         break;
+    }
     default:
         *(int64_t *)to = *(const int64_t *)from;
         break;
