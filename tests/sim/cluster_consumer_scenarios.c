@@ -170,6 +170,23 @@ static void creates_and_deletes_are_pipelined(void) {
     cluster_finish();
 }
 
+/* The meta leader has a slow disk, so A applies the delete of the stream before it does. */
+static void updates_wait_while_their_stream_is_deleted(void) {
+    const Request *last = NULL;
+    begin(3);
+    if (leads_catalog(a)) {
+        give_lead_to(b);
+        a = b;
+    }
+    for (unsigned n = 0; n < world.count; n++)
+        world.servers[n].disk_ms = leads_catalog(n) ? 50 : 5;
+    for (unsigned i = 0; i < 60; i++)
+        last = put_consumer("D", i % 2 ? EXPLICIT : EXPLICIT ",\"description\":\"other\"");
+    must(client_delete(a, book), "a delete");
+    if (client_wait(last) || client_error_of(last) != JSStreamNotFoundErr)
+        seed_fail("an update that waited does not hear that its stream is gone");
+}
+
 static void two_consumers_ask_for_one_subject_of_a_queue(void) {
     static const char wanted[] = EXPLICIT ",\"filter_subject\":\"s0.0\"";
     begin_with(BOOK_QUEUE, "\"storage\":\"file\"");
@@ -517,6 +534,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(memory_stream_keeps_consumers_while_it_is_scaled),
     SCENARIO(consumer_update_is_taken_back),
     SCENARIO(creates_and_deletes_are_pipelined),
+    SCENARIO(updates_wait_while_their_stream_is_deleted),
     SCENARIO(two_consumers_ask_for_one_subject_of_a_queue),
     SCENARIO(delivery_precedes_the_return_of_a_source),
     SCENARIO(delivery_precedes_new_filters),

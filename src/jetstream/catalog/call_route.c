@@ -55,11 +55,16 @@ static bool is_for_remote(ApiCall *call) {
 static void answer_orphaned(ApiCall *call) {
     Catalog *catalog = call->js->catalog;
 
-    if (!catalog)
+    if (!catalog) {
         api_move(call, call->home->all[0]);
-    else if (catalog_route(catalog, call) || catalog_confirm_absence(catalog, call))
         return;
-    else if (asset_of_call(call))
+    }
+    /* The meta leader may apply the delete later than this server did. */
+    if (call->catalog_index < catalog->group.index_applied)
+        call->catalog_index = catalog->group.index_applied;
+    if (catalog_route(catalog, call) || catalog_confirm_absence(catalog, call))
+        return;
+    if (asset_of_call(call))
         api_drop(call);
     else
         api_reply_error(call, api_error(JSStreamNotFoundErr));
