@@ -91,6 +91,32 @@ def every_answer_says_where_the_replicas_are(context):
 
 
 @test()
+def all_servers_name_the_same_leader_of_a_consumer_with_fewer_replicas(context):
+    def servers(info):
+        seen = info["cluster"]
+        return seen.get("leader"), {seen.get("leader"), *(peer["name"] for peer in seen.get("replicas", []))}
+
+    def in_pages(name):
+        streams = (member.get("/jsz?consumers=1")["account_details"] for member in cluster)
+        details = [stream for accounts in streams for each in accounts for stream in each.get("stream_detail", [])]
+        return [servers(info) for stream in details for info in stream.get("consumer_detail", []) if info["name"] == name]
+
+    def agree(name):
+        leader, named = servers(ask(wire, f"CONSUMER.INFO.S.{name}"))
+        pages = in_pages(name)
+        return pages and all(seen == leader and shown <= named for seen, shown in pages)
+
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        make_stream(wire)
+        for name, replicas in (("ONE", 1), ("TWO", 2)):
+            config = {"durable_name": name, "num_replicas": replicas}
+            ask(wire, f"CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": config})
+        if context.is_ours:  # all replicas of the stream keep them
+            until(lambda: all(member.get("/jsz")["consumers"] == 2 for member in cluster))
+        until(lambda: agree("ONE") and agree("TWO"), lambda: (in_pages("ONE"), in_pages("TWO")))
+
+
+@test()
 def step_downs_choose_the_leader_and_advisories_tell(context):
     with (
         healthy_cluster(context.binary) as cluster,

@@ -86,9 +86,12 @@ static void write_members(Buf *out, const Stream *stream, size_t replicas) {
 
     if (jetstream_is_clustered(js))
         json_add_text(out, "name", js->options->cluster_name);
-    if (replicas == 1 || !group_view_take(js, &stream->group, &view) ||
-        (view.status.peer_count == 1 && !change)) {
+    if (!group_view_take(js, &stream->group, &view) || (view.status.peer_count == 1 && !change)) {
         json_add_text(out, "leader", js->options->server_name);
+        return;
+    }
+    if (replicas == 1) {
+        json_add_text_unless_empty(out, "leader", view.leader);
         return;
     }
     stream_add_group_name(out, "raft_group", stream);
@@ -100,7 +103,7 @@ static void write_members(Buf *out, const Stream *stream, size_t replicas) {
     for (size_t i = 0; change && i < change->count; i++)
         if (!(change->marks[i] & MARK_LEAVING))
             group_view_add_pending(js, &view, change->replicas[i]);
-    group_view_narrow(&view, js->options->server_name, replicas);
+    group_view_narrow(&view, view.leader.len ? view.leader : js->options->server_name, replicas);
     group_view_write_peers(out, &view, view.leader.len == 0);
 }
 
