@@ -68,7 +68,9 @@ def the_last_server_is_rescued_and_those_that_were_removed_stay_out(context):
             until_meta(n3, 3, 1)
             wire.sub("$JS.EVENT.ADVISORY.STREAM.RESCUED.S")
             for name in ("n1", "n2"):
+                until(lambda: n3.get("/jsz")["meta_cluster"].get("rescue"), "the rescue is shown")
                 administer(n3, "SERVER.REMOVE", {"peer": name})
+            assert "rescue" not in n3.get("/jsz")["meta_cluster"]
             assert wire.take(lambda op: "RESCUED" in getattr(op, "subject", ""))
             store(wire, "S", "after")
         n3.kill()

@@ -39,8 +39,11 @@ static void add_members(const Catalog *catalog, MetaView *view) {
     for (size_t i = 0; catalog->members && (member = members_at(catalog->members, i)) != NULL;
          i++) {
         view->is_replacing = view->is_replacing || is_replacing(catalog, &view->group, member);
-        if (member->state == MEMBER_UNSEATED) /* tools remove only servers that are listed */
-            group_view_add_pending(catalog->js, &view->group, member_replica(member));
+        if (member->state != MEMBER_UNSEATED)
+            continue;
+        view->is_rescued = view->is_rescued || member->is_given_up;
+        /* Tools remove only servers that are listed. */
+        group_view_add_pending(catalog->js, &view->group, member_replica(member));
     }
 }
 
@@ -97,7 +100,7 @@ static void write_group(Buf *out, const char *member, const MetaView *view, bool
     json_add_u64(out, "cluster_size", group->count);
     json_add_u64(out, "quorum_needed",
                  view->rescue_quorum ? view->rescue_quorum : group_view_quorum(group));
-    json_add_true_if(out, "rescue", view->rescue_quorum > 0);
+    json_add_true_if(out, "rescue", view->rescue_quorum > 0 || view->is_rescued);
     json_add_u64(out, "pending", view->pending);
     json_add_u64(out, "pending_requests", view->pending);
     buf_append_lit(out, ",\"pending_infos\":0,\"snapshot\":{");

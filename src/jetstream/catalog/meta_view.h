@@ -8,6 +8,7 @@ typedef struct MetaView {
     bool is_removed;      /* from the cluster: its JetStream is disabled */
     bool is_replacing;    /* it has a new store, and not yet the replicas of the old one */
     bool holds_streams;   /* it has just started: reconciler_holds_streams */
+    bool is_rescued;      /* without servers that have neither come back nor been removed */
     size_t rescue_quorum; /* of a META.RESCUE that waits; 0: none */
     Slice cluster;
     int64_t led_ns;                       /* wall: since when this server leads, if it does */
