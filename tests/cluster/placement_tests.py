@@ -35,7 +35,8 @@ def a_stream_is_scaled_up_while_a_server_is_offline(context):
         messages = create_filled(wire, "S", 1, ["!on:n3", "!on:n2"])
         cluster["n3"].stop()
         ask(wire, "STREAM.INFO.BEFORE", wanted=has_offline_peer)
-        configure(wire, "UPDATE", "S", 3)
+        wanted = configure(wire, "UPDATE", "S", 3)["cluster"]["desired"]["replicas"]
+        assert [peer["name"] for peer in wanted if peer.get("offline")] == ["n3"], wanted
         store(wire, "S", "meanwhile")
         cluster["n3"].start()
         until_on(wire, "S", 3)

@@ -66,9 +66,12 @@ static void write_desired(Buf *out, const Stream *stream, const Assignment *chan
     json_add_time(out, "created", change->since_ns);
     json_add_text(out, "name", stream->js->options->cluster_name);
     for (size_t i = 0; i < count; i++) {
+        const RemoteServer *remote = jetstream_server(stream->js, servers[i]);
         Slice name = replica_server_name(stream->js, replica_of(servers[i], 1));
         buf_append(out, i ? LIT(",{") : LIT(",\"replicas\":[{"));
         json_add_text(out, "name", name);
+        json_add_true_if(out, "offline",
+                         remote && !remote_server_is_online(remote, stream->js->home->now_ns));
         json_add_peer_id(out, "peer", name);
         buf_append(out, i + 1 < count ? LIT("}") : LIT("}]"));
     }
