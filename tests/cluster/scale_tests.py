@@ -15,6 +15,7 @@ from replicas import (
 )
 from rig import SYSTEM, Cluster, ask, healthy_cluster, store
 from run import test
+from server import until
 
 
 def consume(wire, name):
@@ -176,6 +177,24 @@ def a_server_that_is_removed_hands_its_streams_over_and_a_new_one_fills_the_gap(
         assert messages_of(wire, "ALL") == messages_of(wire, "ONE") == messages
         assert administer(cluster["n4"], "ACCOUNT.PURGE.A")["initiated"]
         assert ask(wire, "STREAM.NAMES")["total"] == 0
+
+
+@test()
+def clients_of_a_server_that_was_removed_still_reach_the_api(context):
+    with healthy_cluster(context.binary, 4) as cluster, cluster["n4"].wire() as wire:
+        removed = cluster["n4"]
+        messages = create_filled(wire, "S", 3, ["!on:n4"])
+        add_consumer(wire, "S")
+        administer(cluster["n1"], "SERVER.REMOVE", {"peer": "n4"})
+        until(lambda: removed.get("/jsz").get("disabled"), "n4 has heard of it")
+        status, health = removed.health()
+        assert status == 503 and "meta leader" not in health["error"], health
+        assert ask(wire, "INFO")["streams"] == 1
+        assert consume(wire, "S") == messages[0]
+        create_filled(wire, "LATER", 3)
+        assert messages_of(wire, "LATER") == messages
+        assert ask(wire, "STREAM.NAMES")["streams"] == ["LATER", "S"]
+        assert administer(removed, "SERVER.EVACUATE", {"peer": "n3"})["success"]
 
 
 @test(only_ours=True)

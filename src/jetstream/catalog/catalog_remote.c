@@ -72,6 +72,21 @@ static void answer_decided(Catalog *catalog, ApiCall *call) {
         catalog_tell_shown(catalog, asset, call);
 }
 
+/* The meta leader. A server that was removed does not learn who that is, and takes a member that
+ * knows. NULL: there is none. */
+static const RemoteServer *way_to_leader(const Catalog *catalog) {
+    const Member *member;
+
+    if (!catalog->seat.is_removed)
+        return members_remote(catalog->members, members_leader(catalog->members));
+    for (size_t i = 0; (member = members_at(catalog->members, i)) != NULL; i++) {
+        const RemoteServer *remote = members_remote(catalog->members, member->server->number);
+        if (remote && member->status.has_leader && catalog_is_online(catalog, remote->number))
+            return remote;
+    }
+    return NULL;
+}
+
 bool catalog_route(Catalog *catalog, ApiCall *call) {
     if (!catalog->members) {
         if (!catalog_is_founding(catalog))
@@ -89,9 +104,9 @@ bool catalog_route(Catalog *catalog, ApiCall *call) {
     }
     if (call->stage == API_IN_QUESTION || catalog_is_leading(catalog))
         return false;
-    const RemoteServer *leader = members_remote(catalog->members, members_leader(catalog->members));
-    if (leader)
-        api_pass_on(call, leader);
+    const RemoteServer *next = way_to_leader(catalog);
+    if (next)
+        api_pass_on(call, next);
     else
         catalog_hold(catalog, call);
     return true;

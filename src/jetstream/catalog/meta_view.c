@@ -70,6 +70,8 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
 const char *meta_view_trouble(const MetaView *view) {
     if (!view->is_clustered)
         return NULL;
+    if (view->is_removed)
+        return "JetStream is disabled: this server was removed from the cluster";
     if (!view->group.status.leader)
         return "JetStream has not established contact with a meta leader";
     if (view->is_replacing)
