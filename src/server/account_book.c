@@ -318,7 +318,8 @@ static void fill_mappings(MappingList *list, const AccountClaims *claims) {
 }
 
 /* True: the account's JetStream settings have changed. */
-static bool fill_account(AccountOptions *account, const AccountJwt *token, size_t index) {
+static bool fill_account(Options *options, const AccountJwt *token, size_t index) {
+    AccountOptions *account = &options->accounts.at[index];
     const AccountClaims *claims = &token->claims;
     const AccountOptions before = *account;
 
@@ -332,6 +333,7 @@ static bool fill_account(AccountOptions *account, const AccountJwt *token, size_
     fill_jetstream(account, token);
     account->has_jetstream &= index != ACCOUNT_SYSTEM;
     fill_mappings(&account->mappings, claims);
+    options_map_domain(options, account);
     account->exports = claims->exports;
     account->imports = claims->imports;
     return !options_keep_account_jetstream(&before, account);
@@ -403,8 +405,7 @@ bool account_book_apply(AccountBook *book, Options *options) {
                      account_options_unlimited(arena_copy(options->arena, key)));
         is_rearranged |= is_new;
         if (entry->token)
-            is_rearranged |=
-                fill_account(&options->accounts.at[entry->index], entry->token, entry->index);
+            is_rearranged |= fill_account(options, entry->token, entry->index);
         else
             empty_account(&options->accounts.at[entry->index]);
         entry->refused_before = entry->refused;

@@ -347,3 +347,21 @@ def an_account_that_the_web_server_has_dropped_comes_in_at_no_start(context):
             web.close()
             restart(server)
             assert not lets_in(world, world.app)
+
+
+@test()
+def the_default_domain_serves_an_account_while_its_token_has_no_jetstream(context):
+    late = Key("A")
+    world = Operated(context, resolver="{ type: full, dir: $HW_ACCOUNTS }", more=f"default_js_domain {{ {late.public}: hub }}\n")
+    world.server.env["HW_ACCOUNTS"] = f"{world.server.dir}/accounts"
+
+    def answerer(**limits):
+        assert b"updated" in world.ask("$SYS.REQ.CLAIMS.UPDATE", world.operator.account(late, "late", limits=limits)).data
+        with world.enter(late) as wire:
+            wire.send("SUB $JS.hub.API.INFO 1\r\nSUB answer 2\r\nPUB $JS.API.INFO answer 0\r\n\r\n")
+            return wire.take(lambda op: isinstance(op, Msg)).subject
+
+    with world.server:
+        assert answerer() == "$JS.hub.API.INFO"
+        assert answerer(disk_storage=-1) == "answer"
+        assert answerer(disk_storage=0) == "$JS.hub.API.INFO"

@@ -277,7 +277,8 @@ typedef struct Options {
     Slice no_auth_user, system_account;
     bool no_system_account;   /* without JetStream, which needs it */
     TextPairs default_domain; /* account, domain: where JetStream of accounts without any is */
-    bool has_accounts;        /* the file configures accounts beyond the global one's mappings */
+    const MappingOptions *domain_mappings; /* those that lead there, for each pair in turn */
+    bool has_accounts; /* the file configures accounts beyond the global one's mappings */
     bool has_plain_passwords;
 
     JetStreamServerOptions jetstream;
@@ -327,6 +328,8 @@ void options_resolve_callout(Options *options);
 
 /* Part of building, and of options_check_start: default_js_domain. */
 void options_map_domains(Options *options);
+/* Adds the account's mappings to its default domain, unless it has JetStream here. */
+void options_map_domain(const Options *options, AccountOptions *account);
 /* Then the account's JetStream requests cross leafnode connections as they are. */
 bool options_has_empty_domain(const Options *options, Slice account);
 MUST_CHECK Status options_check_domains(const Options *options, Buf *out_error);
