@@ -29,13 +29,15 @@ uint32_t port_origin_hash(const Port *port) {
     return origin.len ? queue_hash(origin) | 1 : 0;
 }
 
-/* The same of a message that has changed its account; and a hub or peer sends to each of our
- * servers itself. */
+/* A hub or peer sends to each of our servers itself. A message that has changed its account may go
+ * back to the leafnode that sent it, which has not seen it in this account. It does not go back to
+ * a hub: imports on both sides would pass it to and fro. */
 static bool is_known_there(const Sub *sub, const Message *message) {
-    if (sub->port->ops->kind != PORT_PEER)
-        return message->origin && message->origin == port_origin_hash(sub->port);
-    return (message->via & (VIA_HUB | VIA_PEER)) ||
-           (sub->sid_len > 0 && message->origin == (queue_hash(sub_sid(sub)) | 1));
+    const PortKind kind = sub->port->ops->kind;
+    if (kind == PORT_PEER)
+        return message->via & (VIA_HUB | VIA_PEER);
+    return message->origin && (kind == PORT_HUB || (message->via & VIA_HUB)) &&
+           message->origin == port_origin_hash(sub->port);
 }
 
 const char *forward_objection(const Sub *sub, Slice to, const Message *message, const Port *from) {

@@ -119,6 +119,56 @@ def a_hub_gets_once_what_a_cluster_of_its_leafnodes_imports(context):
         check_service(exporters[0], [above])
 
 
+def leafnode_of_both(context, urls, accounts):
+    remotes = ", ".join(
+        f'{{ url: "nats://{user}:p@{url}", account: {user.upper()} }}'
+        for user, url in zip("ab", urls, strict=True)
+    )
+    conf = f"server_name: edge\nleafnodes {{ remotes: [{remotes}] }}\n{accounts}"
+    return Server(context.binary, conf, jetstream=False)
+
+
+def edge_accounts(of_a="", of_b=""):
+    return f"""accounts {{ A {{ users: [{{user: a, password: p}}]\n{of_a} }}
+                           B {{ users: [{{user: b, password: p}}]\n{of_b} }} }}"""
+
+
+@test()
+def imports_of_a_hub_join_two_accounts_of_one_leafnode(context):
+    cluster = Cluster(context.binary, 2, conf=ACCOUNTS)
+    urls = add_leafnode_ports(cluster)
+    with cluster:
+        cluster.until_whole()
+        for hubs in (urls[:1] * 2, urls):
+            with leafnode_of_both(context, hubs, edge_accounts()) as leaf:
+                exporter, importer = login(leaf, "a"), login(leaf, "b")
+                check_stream([exporter], [importer])
+                importer.send("UNSUB 2\r\n")
+                exporter.sub("help", "group")
+                settle(exporter, *(login(member, "a") for member in cluster))
+                check_service(exporter, [importer])
+
+
+@test(only_ours=True)
+def imports_of_a_hub_and_its_leafnode_do_not_loop(context):
+    """The hub passes a request from B to A, and the leafnode from A to B."""
+    accounts = edge_accounts(
+        'imports: [{service: {account: B, subject: "s.>"}}]', 'exports: [{service: "s.>"}]'
+    )
+    for name in ("C1", ""):
+        cluster = Cluster(context.binary, 2, conf=ACCOUNTS, name=name)
+        urls = add_leafnode_ports(cluster)
+        with cluster, leafnode_of_both(context, urls, accounts) as leaf:
+            cluster.until_whole()
+            wire, in_a = login(leaf, "b"), login(leaf, "a")
+            wire.sub("s.*"), wire.flush()
+            settle(in_a, *(login(member, "a") for member in cluster))
+            settle(wire, *(login(member, "b") for member in cluster))
+            for subject in ("s.one", "s.two", "s.three"):  # a copy would come in the next one's place
+                wire.pub(subject)
+                assert [op.subject for op in take(wire, 2)] == [subject] * 2
+
+
 @test()
 def latency_names_a_responder_at_another_server(context):
     with Cluster(context.binary, 2, conf=ACCOUNTS) as cluster:
