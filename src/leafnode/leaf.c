@@ -121,6 +121,7 @@ void leaf_open_admitted(Leafnodes *leafnodes, LeafAdmission *admission) {
     leaf->start_ns = admission->start_ns;
     leaf_set_spoke(leaf, admission->is_spoke);
     leaf->is_isolated = admission->is_isolated;
+    leaf->is_websocket = admission->is_websocket;
     leaf->has_headers = admission->has_headers;
     leaf->has_traces = admission->has_traces;
     uint64_t id = leaf->id;

@@ -141,6 +141,7 @@ static LeafAdmission *make_admission(LeafGuest *guest, const AuthUser *user) {
     admission->start_ns = guest->start_ns;
     admission->is_spoke = hello->is_hub;
     admission->is_isolated = guests->is_isolated || hello->isolate;
+    admission->is_websocket = guest->way == AUTH_LEAFNODE_WEBSOCKET;
     admission->has_headers = hello->headers && !guests->main->facts->no_header_support;
     admission->has_traces = hello->protocol >= LEAF_PROTO_TRACES;
     admission->write_deadline_ns = guests->write_deadline_ns;

@@ -117,7 +117,7 @@ typedef struct LeafAdmission {
     Slice name, cluster, domain, remote_account, user, version, proxy;
     LeafCompression compression; /* as agreed */
     int64_t start_ns;
-    bool is_spoke, is_isolated, has_headers, has_traces;
+    bool is_spoke, is_isolated, is_websocket, has_headers, has_traces;
     uint64_t write_deadline_ns;
     bool retries_writes;
     Slice info;  /* the INFO line that confirms the login */
@@ -185,7 +185,7 @@ struct LeafConn {
     int64_t start_ns; /* wall */
     LeafPhase phase;
     LeafReach reach;
-    bool is_spoke, is_isolated, has_headers;
+    bool is_spoke, is_isolated, is_websocket, has_headers;
     bool has_traces;    /* the other side sends its own trace events */
     bool has_jetstream; /* the other side has; only a solicited connection learns it */
     bool is_listed;     /* in account->leafs */

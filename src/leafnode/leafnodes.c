@@ -179,6 +179,7 @@ void leaf_info(const LeafConn *leaf, LeafInfo *out) {
         .is_spoke = leaf->is_spoke,
         .is_isolated = leaf->is_isolated,
         .is_dialled = leaf->target != NULL,
+        .is_websocket = leaf->is_websocket,
         .start_ns = leaf->start_ns,
         .rtt_ns = leaf->rtt_ns,
         .in_msgs = leaf->in_msgs,

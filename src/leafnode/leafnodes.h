@@ -115,7 +115,7 @@ typedef struct LeafInfo {
     Slice proxy; /* key of the trusted proxy that it came through; empty = none */
     size_t account_index;
     uint16_t port;
-    bool is_spoke, is_isolated, is_dialled;
+    bool is_spoke, is_isolated, is_dialled, is_websocket;
     int64_t start_ns; /* wall */
     uint64_t rtt_ns;  /* 0 = not known yet */
     uint64_t in_msgs, out_msgs, in_bytes, out_bytes;

@@ -60,6 +60,8 @@ static void write_leaf(void *cookie, const LeafInfo *info, const LeafConn *leaf)
         buf_append_char(out, ']');
     }
     json_add_text(out, "compression", info->compression);
+    if (info->is_websocket)
+        buf_append_lit(out, ",\"websocket\":true");
     if (info->proxy.len)
         json_add_map(out, "proxy", (Slice[]){LIT("key"), info->proxy}, 2);
     buf_append_char(out, '}');

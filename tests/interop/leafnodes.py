@@ -580,6 +580,7 @@ async def websockets_carry_leafnodes_through_an_http_proxy(pair):
         proxy = f'proxy {{ url: "http://127.0.0.1:{await relay.start()}", username: u, password: p }}'
         leaf = start_node(pair, "leaf", f'remotes: [ {{ url: "{scheme}://127.0.0.1:{relay.port}", compression: s2_fast, {proxy}, {more} }} ]')
         assert await exchange_text(pair, hub, leaf) == [agreed] * 2
+        assert [node.page("/leafz")["leafs"][0].get("websocket") for node in (hub, leaf)] == [True] * 2
         assert 0 < relay.bytes < len(TEXT)
         assert relay.request.startswith(b"CONNECT 127.0.0.1:%d HTTP/1.1\r\n" % relay.port) and b"Proxy-Authorization: Basic dTpw\r\n" in relay.request
 
