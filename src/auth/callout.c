@@ -17,7 +17,7 @@ Status server_keys_new(ServerKeys *out) {
 }
 
 bool callout_spares(const CalloutOptions *callout, Slice user) {
-    return claim_list_has(&callout->users, user);
+    return user.len > 0 && claim_list_has(&callout->users, user); /* a token has no user */
 }
 
 /* Whether it answers with that key. */

@@ -127,6 +127,20 @@ def a_callout_is_not_asked_about_users_of_other_accounts(trial):
     desk.decide("a stranger", in_app())
 
 
+def with_an_empty_callout_user():
+    return """websocket { listen: "127.0.0.1:-1", no_tls: true, authorization { token: t } }
+authorization { user: auth, password: p, auth_callout { issuer: %s, auth_users: [ auth, "" ] } }
+""" % key("issuer", "A").public
+
+
+@scenario(conf=with_an_empty_callout_user, jetstream=False, monitor=True, fresh=True)
+def an_empty_name_spares_no_token_the_callout(trial):
+    desk = Desk(trial)
+    comer = WebWire(web_port(trial.server), {"auth_token": "t"})
+    trial.wires.append(comer)
+    trial.note("asked", next_message(desk.wire) is not None)
+
+
 @scenario(conf=called_out(), jetstream=False, fresh=True)
 def the_account_of_a_callout_hears_why_it_refused(trial):
     desk, ear = Desk(trial), trial.wire({"user": "auth", "pass": "p"})
