@@ -1,6 +1,7 @@
 #include "bus/trace.h"
 
 #include "base/mem.h"
+#include "bus/bus_private.h"
 #include "bus/subject_interest.h"
 #include "io/clock.h"
 #include "proto/headers.h"
@@ -48,11 +49,8 @@ bool trace_port(Trace *trace, const Sub *sub, const Message *message, const char
     case PORT_API:
         if (is_served_here(message->subject))
             break;
-        out = trace_event(trace, "si");
-        json_add_text(out, "acc", LIT("$SYS"));
-        json_add_text(out, "from", message->subject);
-        json_add_text(out, "to", message->subject);
-        buf_append_char(out, '}');
+        trace_service_import(trace, bus_account(sub->port->home->bus, BUS_SYSTEM_ACCOUNT),
+                             message->subject, message->subject);
         break;
     case PORT_CLIENT:
         out = trace_event(trace, "eg");

@@ -105,6 +105,11 @@ def trace_of_an_api_call(trial):
     traced(trial, "$JS.API.INFO", "")
 
 
+@scenario(conf="accounts { A { jetstream: enabled, users [{user: a, password: a}] }, OPS {} }\nsystem_account: OPS\nno_auth_user: a\n")
+def trace_of_an_api_call_names_the_system_account(trial):
+    traced(trial, "$JS.API.INFO", "")
+
+
 PERMITTED = """
 accounts { A { jetstream: enabled, users [{user: a, password: a}, {user: b, password: b, permissions: {publish: {allow: ["ok.>", "trace.>"], deny: "trace.no"}}}, {user: c, password: c, permissions: {publish: "trace.>", allow_responses: true}}] } }
 no_auth_user: a
