@@ -107,6 +107,10 @@ void cluster_configure(Cluster *cluster, const ClusterOptions *options) {
     members_tell_news(cluster);
 }
 
+const PermissionsOptions *cluster_permissions(const Cluster *main) {
+    return &main->main->options.permissions;
+}
+
 /* ---- name ---- */
 
 Slice cluster_name(const Cluster *main) {

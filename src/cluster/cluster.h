@@ -75,6 +75,8 @@ void cluster_restart_lanes(Cluster *cluster, const char *reason);
 Slice cluster_name(const Cluster *main);
 /* The name is generated, so the server adopts that of its peers. */
 bool cluster_name_is_dynamic(const Cluster *main);
+/* publish has what is imported, subscribe what is exported. Borrowed until the next turn. */
+const PermissionsOptions *cluster_permissions(const Cluster *main);
 /* Other servers that this one has a link to. */
 size_t cluster_member_count(const Cluster *main);
 /* How many servers the configuration names, this one included, unless they are known to lack

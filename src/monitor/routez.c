@@ -100,13 +100,30 @@ static void visit(Gather *gather, Worker *here) {
     server_subs_clear(&all->subs);
 }
 
+static void write_rules(Buf *out, const char *name, const SubjectRules *rules) {
+    if (rules->allow_count + rules->deny_count == 0)
+        return;
+    json_add_name(out, name);
+    buf_append_char(out, '{');
+    if (rules->allow_count)
+        json_add_list(out, "allow", rules->allow, rules->allow_count);
+    if (rules->deny_count)
+        json_add_list(out, "deny", rules->deny, rules->deny_count);
+    buf_append_char(out, '}');
+}
+
 static void finish(Gather *gather) {
     Routez *all = CONTAINER_OF(gather, Routez, gather);
+    const Cluster *cluster = all->page->home->cluster;
     Buf *out = &all->page->body;
     buf_append_char(out, '{');
     json_add_text(out, "server_id", all->facts->server_id);
     json_add_text(out, "server_name", all->facts->server_name);
     json_add_time(out, "now", clock_wall_ns());
+    if (cluster) {
+        write_rules(out, "import", &cluster_permissions(cluster)->publish);
+        write_rules(out, "export", &cluster_permissions(cluster)->subscribe);
+    }
     json_add_u64(out, "num_routes", all->count);
     buf_append_lit(out, ",\"routes\":[");
     buf_append(out, buf_slice(&all->routes));

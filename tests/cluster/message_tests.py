@@ -355,7 +355,10 @@ def a_trace_tells_of_each_server(context):
 @test()
 def permissions_of_routes_hold_both_ways(context):
     rules = 'permissions { import: { allow: ["in.>", "known.*"] }, export: { deny: "secret.*" } }'
-    with joined(context, size=2, block=rules) as (_, (one, two)):
+    with joined(context, size=2, block=rules) as (cluster, (one, two)):
+        shown = cluster["n1"].get("/routez")
+        assert shown["import"] == {"allow": ["in.>", "known.*"]}
+        assert shown["export"] == {"deny": ["secret.*"]}
         for subject in ("in.a", "in.>", "other", ">", "secret.*"):
             two.sub(subject)
         settle(one, two)
