@@ -13,11 +13,19 @@
 
 enum { ATTEMPTS = 5, SMALL_FILE_BYTES_MAX = 1 << 30 };
 
+/* The counts of a Backup before it read that segment. */
+typedef struct LogProgress {
+    uint64_t segment, segments, damaged_blocks;
+    BlockHead previous;
+} LogProgress;
+
 typedef struct Backup {
     StoreScan scan;
     const char *target;
     BackupReport *report;
     ScanNumbers checkpoints; /* copied, or there already */
+    ScanNumbers added;       /* of these, what this attempt has copied */
+    LogProgress resume;      /* the last segment with blocks: earlier ones cannot grow */
     BlockHead previous;      /* the last block that was seen; number 0: none */
     uint64_t durable;        /* the newest block that is known to have been synced */
     bool has_unknown_files;
@@ -64,6 +72,7 @@ static Status copy_small(Backup *backup, const char *name) {
 
 static Status copy_checkpoints(Backup *backup) {
     vec_clear(&backup->checkpoints);
+    vec_clear(&backup->added);
     for (size_t i = 0; i < backup->scan.checkpoints.len; i++) {
         char name[40];
         uint64_t generation = backup->scan.checkpoints.at[i];
@@ -77,6 +86,20 @@ static Status copy_checkpoints(Backup *backup) {
         if (status != OK)
             return fail(backup, status, "checkpoint not copied");
         vec_push(&backup->checkpoints, generation);
+        if (!is_there)
+            vec_push(&backup->added, generation);
+    }
+    return OK;
+}
+
+/* The target may lack segments that they need. */
+static Status remove_added_checkpoints(Backup *backup) {
+    for (size_t i = 0; i < backup->added.len; i++) {
+        CLEANUP(path_free)
+        char *path = path_numbered(backup->target, "checkpoint.", backup->added.at[i], "");
+        Status status = disk_remove(path);
+        if (status != OK)
+            return fail(backup, status, "outdated checkpoint not removed");
     }
     return OK;
 }
@@ -173,19 +196,28 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     if (status != OK)
         return fail(backup, status, "log not read");
     backup_recall_pages(&backup->scan, path);
+    const LogProgress before = {number, backup->report->segments, backup->report->damaged_blocks,
+                                backup->previous};
     uint64_t end = end_of_blocks(backup, is_last);
     if (end == 0)
         return OK;
+    backup->resume = before;
     backup->report->segments++;
     status = write_segment(backup, path, end);
     return status == OK ? OK : fail(backup, status, "log not written");
 }
 
+/* A further attempt reads only what is new, so that it ends before two more checkpoints do. */
 static Status copy_log(Backup *backup) {
     BackupReport *report = backup->report;
-    backup->previous = (BlockHead){0};
+    const LogProgress from = backup->resume;
+    report->segments = from.segments;
+    report->damaged_blocks = from.damaged_blocks;
+    backup->previous = from.previous;
     backup->durable = backup->scan.super.durable;
     for (size_t i = 0; i < backup->scan.segments.len; i++) {
+        if (backup->scan.segments.at[i] < from.segment)
+            continue;
         bool is_last = i + 1 == backup->scan.segments.len;
         Status status = copy_segment(backup, backup->scan.segments.at[i], is_last);
         if (status != OK)
@@ -232,8 +264,6 @@ static void check_folder(void *cookie, const char *name, bool is_dir) {
 
 static Status copy_all(Backup *backup) {
     for (int i = 0; i < ATTEMPTS; i++) {
-        BackupReport *report = backup->report;
-        report->segments = report->damaged_blocks = 0;
         Status status = copy_checkpoints(backup);
         if (status == OK)
             status = copy_index_files(backup);
@@ -242,9 +272,12 @@ static Status copy_all(Backup *backup) {
         if (status != OK)
             return status;
         if (is_consistent(backup)) {
-            report->checkpoints = (unsigned)backup->checkpoints.len;
+            backup->report->checkpoints = (unsigned)backup->checkpoints.len;
             return OK;
         }
+        status = remove_added_checkpoints(backup);
+        if (status != OK)
+            return status;
     }
     return fail(backup, ERR_BUSY, "the store changes too fast");
 }
@@ -395,5 +428,6 @@ Status backup_run(const char *dir, const char *target, BackupReport *out_report)
                  : run(&backup);
     store_scan_done(&backup.scan);
     vec_done(&backup.checkpoints);
+    vec_done(&backup.added);
     return status;
 }

@@ -7,7 +7,7 @@
  *
  * The store may be in use. Checkpoints are copied first, then the log, which only grows; if the
  * checkpoints that were copied are not the store's any more at the end, a segment that they need
- * may have been given up meanwhile, and it is done again. */
+ * may have been given up meanwhile, so newer ones are copied, and the log that is new. */
 #pragma once
 
 #include <stdbool.h>

@@ -5,12 +5,14 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "io/disk.h"
 #include "rig/wrap.h"
+#include "store/format/checkpoint.h"
 #include "store/log/log.h"
 #include "store/tool/backup.h"
 
@@ -22,6 +24,15 @@ static uint64_t failing_at; /* the page of the store's segments that no read giv
 
 static unsigned opens;        /* of files, so far */
 static unsigned failing_open; /* the one that fails; 0: none */
+
+static bool is_slow; /* the store makes two checkpoints whenever its first segment is opened */
+static uint64_t generation;
+
+static void write_checkpoint(void) {
+    LogPosition older_floor;
+    CheckpointWriter *writer = checkpoint_begin("./store", ++generation);
+    assert_int_equal(checkpoint_finish(writer, log_head(served), &older_floor), OK);
+}
 
 static void on_done(Worker *home, WriteBatch *batch) {
     assert_int_equal(batch->status, OK);
@@ -55,6 +66,8 @@ WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
 }
 
 WRAP(Status, disk_open, const char *path, int flags, DiskFile **out_file) {
+    for (int i = 0; i < 2 && is_slow && strstr(path, "store/") && strstr(path, "/1.log"); i++)
+        write_checkpoint();
     return ++opens == failing_open ? ERR_IO : __real_disk_open(path, flags, out_file);
 }
 
@@ -194,6 +207,26 @@ static void a_file_that_does_not_open_leaves_a_target_of_other_entries_refused(v
     assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
 }
 
+static void a_backup_ends_though_its_log_takes_longer_than_two_checkpoints(void **state) {
+    enum { BLOCKS = 40 }; /* three segments */
+    char dir[] = "/tmp/backup_race_XXXXXX";
+    BackupReport report;
+    assert_int_equal(chdir(mkdtemp(dir)), 0);
+    write_store("./store", BLOCKS);
+    served = open_log("./store", &(unsigned){0});
+    write_checkpoint();
+    is_slow = true;
+    Status status = backup_run("./store", "./backup", &report);
+    is_slow = false;
+    log_close(served);
+    assert_int_equal(status, OK);
+    assert_int_equal(report.segments, 3);
+    assert_int_equal(report.damaged_blocks, 0);
+    assert_int_equal(count_records("./backup"), BLOCKS);
+    assert_int_not_equal(access("./backup/checkpoint.1", F_OK), 0);
+    assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_writer_that_overtakes_the_reader_leaves_no_hole),
@@ -201,6 +234,7 @@ int main(void) {
         cmocka_unit_test(a_backup_keeps_a_block_that_the_disk_no_longer_gives),
         cmocka_unit_test(a_file_that_does_not_open_is_not_taken_for_recycled),
         cmocka_unit_test(a_file_that_does_not_open_leaves_a_target_of_other_entries_refused),
+        cmocka_unit_test(a_backup_ends_though_its_log_takes_longer_than_two_checkpoints),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

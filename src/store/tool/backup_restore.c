@@ -170,13 +170,14 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
         suits->is_good = false;
 }
 
-/* No block is missing from floor on. The first block after a checkpoint lies at its floor, or
- * begins the next segment. */
+/* No block is missing from floor on. The newest state is also taken where damage has cost the end
+ * of the floor's segment. An earlier one is not: the store may have recycled that segment before
+ * its end was copied. */
 static bool reaches(const Restoring *restoring, LogPosition floor) {
     LogPosition start = restoring->run.start;
     return !restoring->has_run || start <= floor ||
-           (log_position_segment(start) == log_position_segment(floor) + 1 &&
-            log_position_offset(start) == 0);
+           (!restoring->cut.is_there &&
+            start == log_position_of(log_position_segment(floor) + 1, 0));
 }
 
 /* A transaction is an entry of the catalog, and no index of a stream tells whether the stream's

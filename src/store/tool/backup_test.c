@@ -1,3 +1,4 @@
+#include "store/log/log_wipe.h"
 #include "store/tool/backup.h"
 
 #include <setjmp.h>
@@ -215,6 +216,27 @@ static void a_checkpoint_that_knows_more_is_not_taken(void **state) {
     restore_at(2000, 3, 1);
     restore_at(1500, 2, 1);
     restore_at(1000, 1, 0);
+}
+
+static void no_point_is_restored_across_blocks_that_were_never_copied(void **state) {
+    (void)state;
+    RestoreReport report;
+    put(1000, LIT("a"));
+    put_checkpoint(1);
+    (void)back_up();
+    put(2000, LIT("never copied"));
+    log_leave_segment(rig.log, 1);
+    put(3000, LIT("c"));
+    put(4000, LIT("d"));
+    put_checkpoint(2);
+    put_checkpoint(3);
+    log_set_floor(rig.log, log_head(rig.log));
+    log_commit_now(rig.log);
+    (void)back_up();
+    const RestorePoint point = {.has_time = true, .time_ns = 3500, .key = LIT("key")};
+    assert_int_equal(backup_restore(rig.target, rig.copy, &point, &report), ERR_RANGE);
+    assert_int_equal(backup_restore(rig.target, rig.copy, &(RestorePoint){0}, &report), OK);
+    assert_int_equal(report.checkpoint, 3);
 }
 
 static void a_members_store_is_cut_before_a_note(void **state) {
@@ -472,6 +494,7 @@ int main(void) {
         TEST(the_cut_goes_through_a_block),
         TEST(before_the_first_entry_there_is_nothing_to_restore),
         TEST(a_checkpoint_that_knows_more_is_not_taken),
+        TEST(no_point_is_restored_across_blocks_that_were_never_copied),
         TEST(a_members_store_is_cut_before_a_note),
         TEST(index_runs_are_taken_along_and_brought_back),
         TEST(an_index_file_that_is_cut_does_not_replace_its_copy),
