@@ -251,19 +251,11 @@ static void begin(Checkpointer *checkpointer) {
 static void on_saved(Worker *here, Mail *mail);
 static void begin_writing(Checkpointer *checkpointer, States states, Status saved);
 
-/* An erasure does not wait for a late follower, which is filled instead. It does wait for a fill,
- * which would otherwise start over after each pass. */
-static LogPosition retained_floor(Replica *replica) {
-    LogPosition floor = replica_retained_floor(replica);
-    uint64_t erased = atomic_count_get(&replica->journal->store->erased_segment);
-    return log_position_segment(floor) <= erased && replica->fills.senders.len == 0 ? 0 : floor;
-}
-
 /* Saves the Raft state of a group, beside the group's own. */
 static void save_replica(Saving *saving, const JournalGroup *group, State *state) {
     if (group->replica == NULL)
         return;
-    LogPosition retained = retained_floor(group->replica);
+    LogPosition retained = replica_retained_floor(group->replica);
     group->replica->fills.is_retaining = retained != 0;
     if (retained && (!saving->retained || retained < saving->retained))
         saving->retained = retained;

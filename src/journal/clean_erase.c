@@ -12,8 +12,7 @@
 #include "store/log/log_wipe.h"
 
 enum {
-    /* Looks that a stage waits for the log. Then the pass goes on without the segments that stay.
-     */
+    /* Looks that a stage waits for the log. Then the pass goes on without what stays. */
     STAGE_LOOKS = 4,
     /* The floor is that of the older one of two. */
     FLOOR_CHECKPOINTS = 2,
@@ -29,7 +28,9 @@ enum {
 
 void journal_erase(JournalGroup *group, LogPosition place, LogTrace what) {
     Journal *journal = group->home->journal;
-    log_erase(journal->store->log, group->id, place, what);
+    log_erase(journal->store->log, place, what);
+    if (group->replica)
+        log_note_eraser(journal->store->log, group->id, group->ops->fill->position(group));
     journal->wants_nudge = true;
 }
 
@@ -76,7 +77,6 @@ static EraseStep begin(Eraser *eraser, JournalStore *store) {
     eraser->next = 0;
     eraser->written = atomic_count_get(&store->index_bytes); /* moves have them written anew */
     eraser->wiped_before = log_wiped_bytes(store->log);
-    atomic_count_set(&store->erased_segment, last_due(eraser));
     return enter(eraser, ERASE_LEAVING);
 }
 
@@ -103,8 +103,7 @@ static EraseStep pass_with_floor(Eraser *eraser, JournalStore *store) {
     return make_checkpoints(eraser, store, eraser->looks == 1 ? FLOOR_CHECKPOINTS : 1);
 }
 
-/* After each round the cleaner may do one of its own, so that a long pass does not fill the disk.
- */
+/* After each round the cleaner may do its own, so that a long pass does not fill the disk. */
 static EraseStep move_out(Eraser *eraser, const JournalStore *store, CleanOrder *out_order) {
     uint64_t floor = log_position_segment(log_floor(store->log));
     CleanOrder order = {.kind = MOVE_OUT, .bytes_max = UINT64_MAX};
@@ -142,7 +141,6 @@ static EraseStep end(Eraser *eraser, JournalStore *store, uint64_t interval_ns) 
         (intervals > PAUSE_INTERVALS_MIN ? intervals : PAUSE_INTERVALS_MIN) * interval_ns;
     eraser->pause_end_ns = now_ns + pause_ns;
     eraser->retry_ns = now_ns + (pause_ns << eraser->failures);
-    atomic_count_set(&store->erased_segment, 0);
     if (eraser->left) {
         eraser->failures += eraser->failures < RETRY_DOUBLINGS_MAX;
         LOG_WARNING("erasure is not complete: log segments cannot be given up yet",

@@ -136,9 +136,8 @@ struct JournalStore {
     AtomicCount moved_records, moved_bytes, index_bytes;
     AtomicCount packed_bytes, frame_bytes; /* records that were compressed; what they take */
     AtomicCount pack_asks;                 /* groups want compression that did not before */
-    AtomicCount erased_segment; /* the last one that the eraser is to give up; 0 = none */
-    AtomicCount rest_head;      /* of the log, when nothing was left to do; 0 = something is */
-    Mail copied; /* to all[0]: an index file was copied to memory (io/page_guard.h) */
+    AtomicCount rest_head; /* of the log, when nothing was left to do; 0 = something is */
+    Mail copied;           /* to all[0]: an index file was copied to memory (io/page_guard.h) */
     AtomicCount is_copied_out;
     bool is_started;
     bool is_index_file_lost; /* recovery: see journal_note_index_file_lost */

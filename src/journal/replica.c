@@ -95,6 +95,7 @@ void replica_leave(JournalGroup *group) {
     for (Link *link; (link = list_pop_front(&replica->reads)) != NULL;)
         continue;
     (void)map64_remove(&journal->replicas_by_group, group->id);
+    log_forget_eraser(journal->store->log, group->id);
     list_remove(&replica->due);
     list_remove(&replica->writing);
     list_remove(&replica->link);

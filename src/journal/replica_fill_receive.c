@@ -358,6 +358,14 @@ static void close_engine(FillReceiver *receiver) {
         replica_cut(replica, receiver->index);
 }
 
+/* If the fill has erased, nobody here knows at which position the leader did. */
+static void raise_erased_position(const Replica *replica) {
+    const JournalGroup *group = replica->group;
+    Log *log = replica->journal->store->log;
+    if (log_has_erased_since(log, group->id, 0))
+        log_note_eraser(log, group->id, group->ops->fill->position(group));
+}
+
 static Status install(FillReceiver *receiver) {
     Replica *replica = receiver->replica;
     if (replica->written != replica->returned || replica->has_failed ||
@@ -379,6 +387,7 @@ static Status install(FillReceiver *receiver) {
     replica->noted = replica->durable;
     replica->is_damaged = replica->has_forgotten = false;
     replica->group->fill_index = 0;
+    raise_erased_position(replica);
     if (!replica->group->ops->fill) /* the catalog: a start must know the streams that it made */
         replica_write_state(replica, replica->durable, buf_slice(&receiver->state));
     buf_done(&receiver->state);

@@ -175,3 +175,26 @@ def erasures_in_a_loop_share_their_passes(context):
         assert files_with(server, secret) == []
         assert server.log_text().count(DONE) <= 1 + (time.monotonic() - began) / 10
         check_after_crash(server, {n: value(n) for n in range(1, 101)})
+
+
+@test()
+def an_erasure_waits_for_a_damaged_message_and_is_tried_again(context):
+    secret, rotten = os.urandom(40), os.urandom(400)
+    with Server(context.binary, monitor=True, jetstream=SMALL) as server:
+        with Wire(server.port) as wire:
+            create(wire, "S")
+            assert [store(wire, "S.x", data) for data in (secret, rotten)] == [1, 2]
+            fill(wire, 3, 1500)
+        server.stop()
+        with open(f"{server.dir}/store/jetstream/log/1.log", "r+b") as file:
+            file.seek(file.read().index(rotten))
+            file.write(bytes(len(rotten)))
+        server.start()
+        with Wire(server.port) as wire:
+            erase(wire, "S", 1)
+            until(lambda: "erasure is not complete" in server.log_text(), server.log_text)
+            assert server.get("/jsz")["hw_store"]["erasing"]
+            assert wire.api("STREAM.MSG.DELETE.S", {"seq": 2, "no_erase": True})["success"]
+        until_erased(server)
+        assert files_with(server, secret) == []
+        check_after_crash(server, {n: value(n) for n in range(3, 1501)})

@@ -2,12 +2,13 @@
 
 import os
 
-from replicated import call, contents, create, publish, publish_many, three
+from replicated import call, contents, create, lead, outrun_logs, publish, publish_many, three
 from run import test
 from server import until
 from space import files_with, until_erased
 
 STORE = "segment_bytes: 1MB"
+DONE = "erased messages are gone from the disk"
 
 
 def store_secret(cluster, wire):
@@ -22,7 +23,7 @@ def store_secret(cluster, wire):
 
 
 def until_gone(member, secret):
-    member.until_logged("erased messages are gone from the disk")
+    member.until_logged(DONE)
     until_erased(member)
     assert files_with(member, secret) == []
 
@@ -37,17 +38,37 @@ def every_replica_erases(context):
         assert len(contents(cluster["n2"], "S")[1]) == 201
 
 
+@test(only_ours=True)
+def an_erasure_on_the_leader_waits_for_a_follower_that_restarts(context):
+    with three(context, STORE) as cluster, cluster["n1"].wire() as wire:
+        late = cluster["n3"]
+        secret, seq = store_secret(cluster, wire)
+        late.stop()
+        call(wire, "STREAM.MSG.DELETE.S", {"seq": seq})
+        until(lambda: "erasure is not complete" in (log := cluster["n1"].log_text()) or DONE in log)
+        late.start()
+        for member in cluster:
+            until_gone(member, secret)
+        assert "replica is being filled" not in late.log_text()
+
+
+def fill_from_a_follower(cluster, late, secret):
+    """n2 has kept no log for the late one, as it did not lead."""
+    until_gone(cluster["n2"], secret)
+    lead(cluster["n2"], "S")
+    late.start()
+    late.until_logged("replica is filled")
+
+
 def erase_while_away(context, leave):
     with three(context, STORE) as cluster, cluster["n1"].wire() as wire:
         late = cluster["n3"]
         secret, seq = store_secret(cluster, wire)
         leave(late)
         call(wire, "STREAM.MSG.DELETE.S", {"seq": seq})
-        for member in cluster.running():
+        fill_from_a_follower(cluster, late, secret)
+        for member in cluster:
             until_gone(member, secret)
-        late.start()
-        late.until_logged("replica is filled")
-        until_gone(late, secret)
         assert contents(late, "S") == contents(cluster["n1"], "S")
 
 
@@ -59,3 +80,24 @@ def a_replica_that_was_stopped_erases_when_it_is_filled(context):
 @test(only_ours=True)
 def a_replica_erases_entries_that_it_never_applied(context):
     erase_while_away(context, lambda member: member.kill())
+
+
+@test(only_ours=True)
+def a_replica_that_missed_no_erasure_erases_nothing_when_it_is_filled(context):
+    with three(context) as cluster, cluster["n1"].wire() as wire:
+        late = cluster["n3"]
+        create(cluster, "PAD")
+        secret, seq = store_secret(cluster, wire)
+        call(wire, "STREAM.MSG.DELETE.S", {"seq": seq})
+        for member in cluster:
+            until_gone(member, secret)
+        last = publish(wire, "S.removed", b"later")["seq"]
+        publish(wire, "S.kept", kept := os.urandom(40))
+        until(lambda: files_with(late, kept), "the late one knows that the first is committed")
+        late.stop()
+        call(wire, "STREAM.MSG.DELETE.S", {"seq": last, "no_erase": True})
+        outrun_logs(cluster)
+        late.start()
+        late.until_logged("replica is filled")
+        assert contents(late, "S") == contents(cluster["n1"], "S")
+        assert not late.get("/jsz")["hw_store"]["erasing"]

@@ -163,9 +163,9 @@ COUNTED(log_revive, 0, -1)
 COUNTED(log_drop_dead, -1, -1)
 
 /* The real cleaner would make checkpoints behind the script's back. */
-WRAP(void, log_erase, Log *log, uint32_t group, LogPosition place, LogTrace what) {
+WRAP(void, log_erase, Log *log, LogPosition place, LogTrace what) {
     if (!script.worker)
-        __real_log_erase(log, group, place, what);
+        __real_log_erase(log, place, what);
 }
 
 WRAP(void, log_note_copy, Log *log, LogPosition place, LogTrace what) {

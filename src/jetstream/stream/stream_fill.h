@@ -15,8 +15,8 @@
 #include "jetstream/message/stream_read.h"
 #include "journal/fill.h"
 
-/* A flag of removals: the stream has erased messages, and the leader does not know which ones the
- * follower has missed. Earlier releases ignore it. */
+/* A flag of removals: the stream has erased messages since the follower stored its last one, and
+ * the leader does not know which. Earlier releases ignore it. */
 enum { FILL_ERASES = 0x01 };
 
 /* stream_fill_read.c: FillOps.open, .read, .close. */

@@ -36,7 +36,8 @@ FillReader *stream_fill_open(JournalGroup *group, uint64_t position, Task *wake)
     stream_cursor_init(&reader->cursor, stream, wake, REMOVED_MAX);
     reader->position = position < state->last_seq ? position : state->last_seq;
     reader->kept_dues = stream_repair_keep_dues(stream);
-    reader->has_erased = log_may_have_erased(journal_log(stream->js->journal), group->id);
+    reader->has_erased =
+        log_has_erased_since(journal_log(stream->js->journal), group->id, reader->position);
     reader->has_gaps = state->messages != state->last_seq + 1 - state->first_seq;
     uint64_t seq = reader->position ? msg_index_prev(stream->index, reader->position) : 0;
     const MsgSlot *slot = seq ? msg_index_get(stream->index, seq) : NULL;

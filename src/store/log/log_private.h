@@ -59,6 +59,7 @@ typedef struct LogWipe {
     unsigned jobs_out;  /* that wipe or remove a file */
     uint64_t dirty_end; /* in the head: from here on it holds no old bytes */
     uint64_t taken;     /* of asked, what the log thread has seen */
+    bool is_head_early; /* the segment before the head was left for an erasure */
     AtomicCount asked, done, bytes, left_segment; /* any thread */
 } LogWipe;
 

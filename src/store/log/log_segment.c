@@ -75,7 +75,7 @@ static uint64_t next_number(const Log *log) {
 /* Its old blocks carry their old number, so nothing has to be cleared. When this fails, a file of
  * the new name may be there: it holds nothing, and the next try takes its place. */
 static Status roll(Log *log, size_t spare_index) {
-    bool is_cut = log->shrink_bytes || log_is_leaving_head(log);
+    bool is_leaving = log_is_leaving_head(log), is_cut = log->shrink_bytes || is_leaving;
     Status status = is_cut ? OK : log_wipe_rest_of_head(log);
     if (status != OK)
         return status;
@@ -110,6 +110,7 @@ static Status roll(Log *log, size_t spare_index) {
     log_add_segment(log, number, spare.bytes);
     log->offset = 0;
     log->shrink_bytes = 0;
+    log->wipe.is_head_early = is_leaving;
     log->wipe.dirty_end = spare.is_dirty ? spare.bytes : 0;
     return OK;
 }
@@ -163,6 +164,15 @@ static bool is_early_roll_due(const Log *log, uint64_t need) {
     return spare >= 0 && log->spares.at[spare].bytes <= log->shrink_bytes;
 }
 
+/* Segments grow only when they are full. Else each erasure would make a larger one. */
+static void cut_to_size_of_head(Log *log, Segment *spare, uint64_t need) {
+    uint64_t bytes = log_head_segment(log)->bytes;
+    if (bytes < LOG_SEGMENT_BYTES_FIRST)
+        bytes = LOG_SEGMENT_BYTES_FIRST;
+    if (need <= bytes && bytes < spare->bytes)
+        log_cut_spare(log, spare, bytes);
+}
+
 Status log_make_room(Log *log, uint64_t need) {
     if (log->segments.len && log->offset + need <= log_head_segment(log)->bytes &&
         log_cipher_may_write(log) && !is_early_roll_due(log, need))
@@ -176,6 +186,8 @@ Status log_make_room(Log *log, uint64_t need) {
         set_full(log, true);
         return ERR_FULL;
     }
+    if (log_is_leaving_head(log))
+        cut_to_size_of_head(log, &log->spares.at[spare], need);
     Status status = roll(log, (size_t)spare);
     if (status != OK) {
         log_fail(log, LOG_FAILURE_SEGMENT);
@@ -260,7 +272,7 @@ static bool recycle_one(Log *log, size_t i) {
     vec_remove_ordered(&log->segments, i);
     SegmentRemains remains = log_traces_give_up(log, segment.number);
     spare.is_dirty = remains != REMAINS_NONE;
-    if (remains == REMAINS_ERASED)
+    if (remains == REMAINS_DUE)
         vec_push(&log->wipe.queue, spare);
     else
         vec_push(&log->spares, spare);
@@ -332,8 +344,9 @@ uint64_t log_next_bytes(const Log *log) {
     if (log->shrink_bytes)
         return log->shrink_bytes < max ? log->shrink_bytes : max;
     uint64_t last = log->segments.len ? log->segments.at[log->segments.len - 1].bytes : 0;
-    /* The last one may have been cut at a start. */
-    uint64_t next = last * 4 < LOG_SEGMENT_BYTES_FIRST ? LOG_SEGMENT_BYTES_FIRST : last * 4;
+    uint64_t next = log->wipe.is_head_early ? last : last * 4;
+    if (next < LOG_SEGMENT_BYTES_FIRST) /* the last one may have been cut at a start */
+        next = LOG_SEGMENT_BYTES_FIRST;
     return next < max ? next : max;
 }
 

@@ -8,9 +8,9 @@
 #include "store/log/log_private.h"
 
 enum {
-    GROUP_BITS = 64,
     /* The saved form (docs/storage/format.md). */
     SAVED_HEAD_BYTES = 16,
+    SAVED_ERASER_BYTES = 16,
     SAVED_TRACE_BYTES = 24,
     SAVED_SEGMENT_BYTES = 16 + 2 * SAVED_TRACE_BYTES,
     SAVED_MESSAGES = 1,
@@ -25,8 +25,8 @@ typedef struct SegmentTraces {
 
 struct LogTraces {
     Lock lock;
-    Map64 segments;  /* number -> SegmentTraces */
-    uint64_t groups; /* that have erased: bit id % GROUP_BITS */
+    Map64 segments; /* number -> SegmentTraces */
+    Map64 erasers;  /* group -> position of its last erasure, plus 1 */
     AtomicCount asked, done;
 };
 
@@ -42,6 +42,7 @@ void log_traces_free(LogTraces *traces) {
     for (size_t at = 0; map64_next(&traces->segments, &at, &number, &segment);)
         mem_free(segment);
     map64_done(&traces->segments);
+    map64_done(&traces->erasers);
     lock_done(&traces->lock);
     mem_free(traces);
 }
@@ -95,24 +96,31 @@ void log_note_late_copy(Log *log, LogPosition from, LogPosition to) {
     lock_give(&traces->lock);
 }
 
-static uint64_t group_bit(uint32_t group) {
-    return UINT64_C(1) << group % GROUP_BITS;
-}
-
-void log_erase(Log *log, uint32_t group, LogPosition place, LogTrace what) {
+void log_erase(Log *log, LogPosition place, LogTrace what) {
     LogTraces *traces = log->traces;
     lock_take(&traces->lock);
     widen(&find_or_add(traces, log_position_segment(place))->erased, what);
-    traces->groups |= group_bit(group);
     (void)atomic_count_add(&traces->asked, 1);
     lock_give(&traces->lock);
 }
 
-bool log_may_have_erased(Log *log, uint32_t group) {
+void log_note_eraser(Log *log, uint32_t group, uint64_t position) {
     lock_take(&log->traces->lock);
-    bool may = log->traces->groups & group_bit(group);
+    map64_put(&log->traces->erasers, group, (void *)(uintptr_t)(position + 1));
     lock_give(&log->traces->lock);
-    return may;
+}
+
+void log_forget_eraser(Log *log, uint32_t group) {
+    lock_take(&log->traces->lock);
+    (void)map64_remove(&log->traces->erasers, group);
+    lock_give(&log->traces->lock);
+}
+
+bool log_has_erased_since(Log *log, uint32_t group, uint64_t position) {
+    lock_take(&log->traces->lock);
+    bool has_erased = (uintptr_t)map64_get(&log->traces->erasers, group) > position;
+    lock_give(&log->traces->lock);
+    return has_erased;
 }
 
 SegmentRemains log_traces_give_up(Log *log, uint64_t number) {
@@ -121,7 +129,7 @@ SegmentRemains log_traces_give_up(Log *log, uint64_t number) {
     lock_take(&traces->lock);
     const SegmentTraces *segment = map64_get(&traces->segments, number);
     if (segment) {
-        remains = segment->is_due || !is_empty(segment->erased) ? REMAINS_ERASED : REMAINS_COPIES;
+        remains = segment->is_due ? REMAINS_DUE : REMAINS_DIRTY;
         if (is_empty(segment->erased))
             mem_free(map64_remove(&traces->segments, number));
     }
@@ -208,9 +216,13 @@ void log_traces_save(Log *log, Buf *out) {
     uint64_t number;
     void *value;
     lock_take(&traces->lock);
-    if (traces->groups || traces->segments.len) {
-        write_u64(out, traces->groups);
+    if (traces->erasers.len || traces->segments.len || log_has_pending_erasures(log)) {
+        write_u64(out, traces->erasers.len);
         write_u64(out, log_has_pending_erasures(log));
+    }
+    for (size_t at = 0; map64_next(&traces->erasers, &at, &number, &value);) {
+        write_u64(out, number);
+        write_u64(out, (uintptr_t)value - 1);
     }
     for (size_t at = 0; map64_next(&traces->segments, &at, &number, &value);) {
         const SegmentTraces *segment = value;
@@ -224,12 +236,17 @@ void log_traces_save(Log *log, Buf *out) {
 
 Status log_traces_load(Log *log, Slice saved) {
     LogTraces *traces = log->traces;
-    if (saved.len % SAVED_SEGMENT_BYTES != SAVED_HEAD_BYTES)
+    if (saved.len < SAVED_HEAD_BYTES || bytes_get_u64(saved.ptr) > saved.len)
         return ERR_CORRUPT;
+    size_t segments_at = SAVED_HEAD_BYTES + bytes_get_u64(saved.ptr) * SAVED_ERASER_BYTES;
+    if (segments_at > saved.len || (saved.len - segments_at) % SAVED_SEGMENT_BYTES)
+        return ERR_CORRUPT;
+    for (size_t at = SAVED_HEAD_BYTES; at < segments_at; at += SAVED_ERASER_BYTES)
+        log_note_eraser(log, (uint32_t)bytes_get_u64(saved.ptr + at),
+                        bytes_get_u64(saved.ptr + at + 8));
     lock_take(&traces->lock);
-    traces->groups = bytes_get_u64(saved.ptr);
     atomic_count_set(&traces->asked, bytes_get_u64(saved.ptr + 8) != 0);
-    for (size_t at = SAVED_HEAD_BYTES; at < saved.len; at += SAVED_SEGMENT_BYTES) {
+    for (size_t at = segments_at; at < saved.len; at += SAVED_SEGMENT_BYTES) {
         const char *bytes = saved.ptr + at;
         uint64_t number = bytes_get_u64(bytes);
         SegmentTraces segment = {.is_due = bytes_get_u64(bytes + 8) != 0,

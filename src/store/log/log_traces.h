@@ -3,8 +3,8 @@
  * A message lies in one segment, and cleaning may have left dead copies of it in others. For each
  * segment the log keeps the range of the times of such copies, and that of the messages that were
  * erased there. A segment is due when a message was erased in it, or when its copies overlap the
- * erased messages of any segment. The log never reuses the file of a due segment before it has
- * wiped it (log_wipe.h).
+ * erased messages of any segment. Once a pass has picked it, the log wipes its file before it
+ * reuses or removes it (log_wipe.h).
  *
  * Any thread may call, from log_open_dir on. A lock is held for the call. */
 #pragma once
@@ -29,9 +29,13 @@ void log_note_copy(Log *log, LogPosition place, LogTrace what);
 /* A record was copied while its message was removed. If that was an erasure, it covers the copy. */
 void log_note_late_copy(Log *log, LogPosition from, LogPosition to);
 /* Asks for the erasure of what lies at place, and of its copies. */
-void log_erase(Log *log, uint32_t group, LogPosition place, LogTrace what);
-/* False: the group has never erased anything in this store. */
-bool log_may_have_erased(Log *log, uint32_t group);
+void log_erase(Log *log, LogPosition place, LogTrace what);
+
+/* A replicated group has erased at that position of its data (journal/fill.h). */
+void log_note_eraser(Log *log, uint32_t group, uint64_t position);
+void log_forget_eraser(Log *log, uint32_t group);
+/* A follower at that position may have missed an erasure. */
+bool log_has_erased_since(Log *log, uint32_t group, uint64_t position);
 
 /* Erasures are numbered from 1 in each run. Those that a checkpoint has as pending are number 1. */
 uint64_t log_erasures_asked(const Log *log);
@@ -54,6 +58,6 @@ typedef struct LogTraces LogTraces;
 LogTraces *log_traces_new(void);
 void log_traces_free(LogTraces *traces);
 
-typedef enum SegmentRemains { REMAINS_NONE, REMAINS_COPIES, REMAINS_ERASED } SegmentRemains;
+typedef enum SegmentRemains { REMAINS_NONE, REMAINS_DIRTY, REMAINS_DUE } SegmentRemains;
 /* The log gives the segment up. Returns what its file still holds. */
 SegmentRemains log_traces_give_up(Log *log, uint64_t segment);

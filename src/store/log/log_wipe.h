@@ -1,9 +1,10 @@
 /* Wiping: the log writes zeros over what its files hold outside the blocks of its segments.
  *
- * A spare is dirty when it was a segment with dead copies of live messages (log_traces.h), or when
- * a start found it. The log reuses such a spare as it is, and wipes what its new blocks have not
- * covered when it goes on to the next segment. So old bytes lie only in dirty spares and behind the
- * last block of the head. No block that a start may read is ever written to. */
+ * A spare is dirty when it was a segment with dead copies of live messages or with erased ones that
+ * no pass has picked (log_traces.h), or when a start found it. The log reuses such a spare as it
+ * is, and wipes what its new blocks have not covered when it goes on to the next segment. So old
+ * bytes lie only in dirty spares and behind the last block of the head. No block that a start may
+ * read is ever written to. */
 #pragma once
 
 #include "store/log/log.h"

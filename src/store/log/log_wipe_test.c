@@ -22,11 +22,15 @@ static void visit(void *cookie, const Record *record, LogPosition at, uint64_t d
     assert_int_equal(damaged_bytes, 0);
 }
 
-static void open_log(void) {
+static void open_log_with(uint64_t segment_bytes) {
     LogReport report;
-    const LogOptions options = {.dir = dir, .segment_bytes = SEGMENT_BYTES};
+    const LogOptions options = {.dir = dir, .segment_bytes = segment_bytes};
     assert_int_equal(log_open(&options, visit, NULL, &report, &store), OK);
     log_report_done(&report);
+}
+
+static void open_log(void) {
+    open_log_with(SEGMENT_BYTES);
 }
 
 static int set_up(void **state) {
@@ -106,9 +110,18 @@ static void a_wipe_clears_the_rest_of_the_head_also_after_a_start(void **state) 
     assert_int_equal(log_records(store), 2);
 }
 
-static void an_erased_segment_is_wiped_before_it_is_a_spare(void **state) {
+static void expect_due(const uint64_t *wanted, size_t count) {
+    SegmentNumbers due = {0};
+    (void)log_begin_erasing(store, &due);
+    assert_int_equal(due.len, count);
+    assert_memory_equal(due.at, wanted, count * sizeof *wanted);
+    vec_done(&due);
+}
+
+static void a_due_segment_is_wiped_before_it_is_a_spare(void **state) {
     LogPosition place = append(100, secret);
-    log_erase(store, 1, place, log_trace_of(1));
+    log_erase(store, place, log_trace_of(1));
+    expect_due((uint64_t[]){1}, 1);
     log_leave_segment(store, log_position_segment(place));
     assert_int_equal(log_position_segment(append(100, "")), log_position_segment(place) + 1);
     assert_true(has_secret());
@@ -116,12 +129,25 @@ static void an_erased_segment_is_wiped_before_it_is_a_spare(void **state) {
     assert_false(has_secret());
 }
 
-static void expect_due(const uint64_t *wanted, size_t count) {
-    SegmentNumbers due = {0};
-    (void)log_begin_erasing(store, &due);
-    assert_int_equal(due.len, count);
-    assert_memory_equal(due.at, wanted, count * sizeof *wanted);
-    vec_done(&due);
+static void no_segment_is_wiped_between_two_passes(void **state) {
+    log_erase(store, append(LARGE_BYTES, secret), log_trace_of(1));
+    (void)append(LARGE_BYTES, "");
+    give_up_all_but_the_head();
+    assert_int_equal(log_wiped_bytes(store), 0);
+    wipe();
+    assert_false(has_secret());
+}
+
+static void segments_grow_only_when_they_are_full(void **state) {
+    log_close(store);
+    open_log_with(64 * SEGMENT_BYTES);
+    for (int i = 0; i < 3; i++) {
+        log_leave_segment(store, log_position_segment(append(100, "")));
+        assert_true(log_size_of(store, log_position_segment(append(100, ""))) <= 4 * SEGMENT_BYTES);
+    }
+    for (int i = 0; i < 16; i++)
+        (void)append(LARGE_BYTES, "");
+    assert_int_equal(log_size_of(store, log_position_segment(log_head(store))), 16 * SEGMENT_BYTES);
 }
 
 static void an_erasure_takes_the_segments_that_may_hold_a_copy(void **state) {
@@ -134,7 +160,8 @@ static void an_erasure_takes_the_segments_that_may_hold_a_copy(void **state) {
     log_note_copy(store, places[1], log_trace_of(21));
     log_note_copy(store, places[2], LOG_TRACE_BLOB);
     log_note_late_copy(store, places[3], places[4]); /* nothing was erased there yet */
-    log_erase(store, 7, places[3], log_trace_of(20));
+    log_erase(store, places[3], log_trace_of(20));
+    log_note_eraser(store, 7, 100);
     log_note_late_copy(store, places[3], places[5]);
 
     log_traces_save(store, &saved);
@@ -145,11 +172,12 @@ static void an_erasure_takes_the_segments_that_may_hold_a_copy(void **state) {
     assert_int_equal(log_traces_load(store, buf_slice(&saved)), OK);
     buf_done(&saved);
     assert_true(log_has_pending_erasures(store));
-    assert_true(log_may_have_erased(store, 7));
-    assert_false(log_may_have_erased(store, 8));
+    assert_true(log_has_erased_since(store, 7, 100));
+    assert_false(log_has_erased_since(store, 7, 101));
+    assert_false(log_has_erased_since(store, 7 + 64, 0));
 
     expect_due((uint64_t[]){1, 4, 6}, 3);
-    log_erase(store, 7, places[3], LOG_TRACE_BLOB);
+    log_erase(store, places[3], LOG_TRACE_BLOB);
     expect_due((uint64_t[]){1, 3, 4, 6}, 4);
 }
 
@@ -159,7 +187,9 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_reused_segment_keeps_no_copy_behind_its_last_block),
         TEST(a_wipe_clears_the_rest_of_the_head_also_after_a_start),
-        TEST(an_erased_segment_is_wiped_before_it_is_a_spare),
+        TEST(a_due_segment_is_wiped_before_it_is_a_spare),
+        TEST(no_segment_is_wiped_between_two_passes),
+        TEST(segments_grow_only_when_they_are_full),
         TEST(an_erasure_takes_the_segments_that_may_hold_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
