@@ -10,10 +10,12 @@ plain-stopped (all in the checkpoint), key-killed (encrypted), clock-stopped (th
 unflagged-killed, flagged-killed (rollups and a change of retention, before and since their entries have flags),
 logged-killed (a consumer came into the log when its stream got interest retention), restored-killed (a touch and a lease came from an archive),
 sourced-killed (more than 1,024 positions of sources, in the checkpoint and in the log behind it),
+erasing-stopped (only the checkpoint tells of a pending erasure),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
 cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies),
 cluster-clock (as killed; all clocks were ahead, before the checkpoints and behind them),
-cluster-roster (as killed; consumers of an empty memory stream, in the checkpoint and in the log behind it).
+cluster-roster (as killed; consumers of an empty memory stream, in the checkpoint and in the log behind it),
+cluster-erased (as killed; the checkpoint names a replicated stream that has erased).
 Payloads are below the size from which they are stored as chunks."""
 import argparse, base64, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
 
@@ -24,6 +26,7 @@ import archive  # noqa: E402
 import cluster_store  # noqa: E402
 from results import Results, add_options  # noqa: E402
 from server import Server, until  # noqa: E402
+from space import files_with, until_erased  # noqa: E402
 from wire import Msg, Wire  # noqa: E402
 
 FIXTURES = os.path.join(HERE, "fixtures")
@@ -31,6 +34,7 @@ S = 1_000_000_000
 YEARS = 20 * 365 * 24 * 3600 * S
 LINES = " segment_bytes: 1M\n checkpoint_bytes: 1000000\n"
 KEY = ' key: "upgrade"\n cipher: aes\n'
+SECRET = b"a message that is to be erased"
 
 
 def lines_of(name):
@@ -258,6 +262,24 @@ def copy_once_more(wire):
     assert base64.b64decode(copied.get("data", "")) == b"newest", "a source has lost its position"
 
 
+def erase_without_cleaning(server):
+    """Cleaning has moved the message before. Without it the erasure stays pending, and each stop writes a checkpoint."""
+    with Wire(server.port) as wire:
+        create(wire, "ERASED", ["erased.>"], max_msgs_per_subject=1)
+        seq = ask(wire, "erased.secret", SECRET)["seq"]
+        for _ in range(300):
+            wire.pub("erased.pad", bytes(7500))
+        wire.flush()
+    assert server.until_at_rest()["moved_records"]
+    server.jetstream += " clean: false\n"
+    server.stop()
+    server.start()
+    with Wire(server.port) as wire:
+        assert wire.api("STREAM.MSG.DELETE.ERASED", {"seq": seq})["success"]
+    server.stop()
+    server.start()
+
+
 def settle(wire):
     """Copies have caught up."""
     until(lambda: wire.api("STREAM.INFO.MIR")["state"]["last_seq"] >= wire.api("STREAM.INFO.DUP")["state"]["last_seq"], "the mirror")
@@ -275,10 +297,12 @@ def make(binary, name):
             server.start()
             if "-sourced-" in name:
                 outnumber_sources(server)
+            if "-erasing-" in name:
+                erase_without_cleaning(server)
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if "-key-" in name or "flagged-" in name or "-logged-" in name or "-restored-" in name or "-sourced-" in name else 5)
+                fill(wire, 1 if "-key-" in name or "flagged-" in name or "-logged-" in name or "-restored-" in name or "-sourced-" in name or "-erasing-" in name else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:
@@ -370,13 +394,18 @@ def check(binary, name):
         done = subprocess.run([binary, "check-store", store], capture_output=True, text=True, env=env)
         if done.returncode:
             yield f"check-store: {done.stdout} {done.stderr}"
-        server = Server(binary, jetstream=lines_of(name), directory=folder)
+        server = Server(binary, jetstream=lines_of(name), directory=folder, monitor=True)
+        if "-erasing-" in name and not files_with(server, SECRET):
+            yield "the fixture has nothing to erase"
         for when, end in (("at once", "kill"), ("after a kill", "stop"), ("after a stop", "more"), ("after more was written", "stop")):
             server.start()
             with Wire(server.port) as wire:
                 have = json.loads(json.dumps(look(wire)))
                 for line in list(differences(want, have))[:10]:
                     yield f"{when}: {line}"
+                if end == "more" and "-erasing-" in name:
+                    until_erased(server)
+                    yield from (f"{file} has an erased message" for file in files_with(server, SECRET))
                 if end == "more":
                     go_on(wire)
                     if "-sourced-" in name:
