@@ -5,6 +5,7 @@ import json
 from replicas import configure, lead_from
 from rig import ask, healthy_cluster, store
 from run import test
+from server import until
 
 
 def create(wire, stream, name, action="", **config):
@@ -46,6 +47,38 @@ def an_update_keeps_the_open_request_of_flow_control(context):
         create(wire, "Q", "C", **config, description="changed")
         wire.pub(request.reply, headers={"Nats-Last-Consumer": "1", "Nats-Last-Stream": "1"})
         ask(wire, "STREAM.INFO.Q", wanted=lambda info: info.get("state", {}).get("messages") == 0)
+
+
+def until_all_hold(cluster, count):
+    def counts():
+        pages = (member.get("/jsz?streams=true") for member in cluster)
+        return [page["account_details"][0]["stream_detail"][0]["state"]["messages"] for page in pages]
+
+    until(lambda: counts() == [count] * 3, counts)
+
+
+@test()
+def every_replica_removes_what_a_reset_skips_by_interest(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3, retention="interest")
+        create(wire, "S", "C", durable_name="C", ack_policy="explicit")
+        for data in "12345":
+            store(wire, "S", data)
+        ask(wire, "CONSUMER.RESET.S.C", {"seq": 4})
+        until_all_hold(cluster, 2)
+
+
+@test(only_ours=True)  # nats-server looks for these messages every few minutes
+def a_work_queue_removes_what_a_mirror_stored_and_did_not_acknowledge(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "Q", 3, retention="workqueue")
+        create(wire, "Q", "C", durable_name="C", deliver_subject="to", ack_policy="flow_control")
+        for data in "12345":
+            store(wire, "Q", data)
+        wire.sub("to")
+        ask(wire, "CONSUMER.INFO.Q.C", wanted=lambda info: info.get("num_ack_pending") == 5)
+        ask(wire, "CONSUMER.RESET.Q.C", {"seq": 4})  # as a mirror does that starts with three
+        until_all_hold(cluster, 2)
 
 
 @test()

@@ -239,6 +239,16 @@ def reset(trial):
 
 
 @scenario()
+def reset_removes_what_it_skips_by_interest(trial):
+    trial.stream(retention="interest"), trial.consumer(), trial.consumer(name="B", filter_subject="s.b")
+    for subject in "abaaa":
+        trial.publish(f"s.{subject}", "x")
+    pull(trial, "1")
+    for seq in (4, 1, 100):
+        trial.api("CONSUMER.RESET.S.C", {"seq": seq}, keep=["reset_seq"]), trial.state()
+
+
+@scenario()
 def consumer_info_delete_and_lists(trial):
     trial.stream(), trial.consumer(), trial.consumer(name="A")
     trial.api("CONSUMER.INFO.S.C"), trial.api("CONSUMER.INFO.S.X"), trial.api("CONSUMER.INFO.S.C", {"x": 1}), trial.api("CONSUMER.NAMES.S"), trial.api("CONSUMER.LIST.S"), trial.api("CONSUMER.LIST.S", {"offset": 1})

@@ -12,7 +12,8 @@ enum {
     RULE_FLAGS_LEVEL = 3,      /* streams apply RECORD_ROLLS_UP and RECORD_DROPS_CONSUMED */
     KEEPS_TIMES_LEVEL = 4,     /* and RECORD_KEEPS_TIMES */
     KEEPS_POSITIONS_LEVEL = 5, /* and SOURCE_KEEPS_POSITIONS */
-    OWN_LEVEL = KEEPS_POSITIONS_LEVEL,
+    RESET_CONSUMES_LEVEL = 6,  /* and the count of DELTA_RESET */
+    OWN_LEVEL = RESET_CONSUMES_LEVEL,
 };
 
 /* Another member of the cluster. The catalog owns it until it is freed itself, so any worker may

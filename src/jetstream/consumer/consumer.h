@@ -386,8 +386,8 @@ void consumer_delta_free(Consumer *consumer);
 Delta *consumer_need_delta(Consumer *consumer);
 /* Proposes (or, unlogged, does) its end. call may be NULL. */
 void consumer_propose_delete(Consumer *consumer, ApiCall *call);
-/* seq: the next one to deliver. */
-void consumer_propose_reset(Consumer *consumer, uint64_t seq, ApiCall *call);
+/* seq: the next one to deliver. consumes: what it skips counts as acknowledged. */
+void consumer_propose_reset(Consumer *consumer, uint64_t seq, bool consumes, ApiCall *call);
 
 /* consumer_set.c */
 /* By name. */

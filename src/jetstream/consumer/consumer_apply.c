@@ -182,6 +182,14 @@ void consumer_propose_delete(Consumer *consumer, ApiCall *call) {
     stream_propose_consumer(consumer_stream(consumer), &proposal);
 }
 
+static void take_reset(Consumer *consumer, uint64_t seq, bool consumes) {
+    uint64_t from = consumer_first_needed(consumer);
+    consumer_reset(consumer, seq);
+    Filters filters = consumer_filters(consumer);
+    if (consumes && from < seq && consumer_set_decides(consumer->set))
+        stream_on_skipped(consumer_stream(consumer), &filters, from, seq);
+}
+
 /* The answer to the reset of a consumer that is not logged waits for its new count. */
 typedef struct ResetWait {
     Wait wait;
@@ -209,8 +217,8 @@ static void answer_when_counted(Wait *wait, WaitEnd end) {
     mem_free(reset);
 }
 
-static void reset_unlogged(Consumer *consumer, uint64_t seq, ApiCall *call) {
-    consumer_reset(consumer, seq);
+static void reset_unlogged(Consumer *consumer, uint64_t seq, bool consumes, ApiCall *call) {
+    take_reset(consumer, seq, consumes);
     if (!consumer_hurry_count(consumer)) {
         consumer_reply_reset(consumer, call);
         return;
@@ -222,14 +230,14 @@ static void reset_unlogged(Consumer *consumer, uint64_t seq, ApiCall *call) {
     stream_wait_for_turn(reset->stream, &reset->wait);
 }
 
-void consumer_propose_reset(Consumer *consumer, uint64_t seq, ApiCall *call) {
+void consumer_propose_reset(Consumer *consumer, uint64_t seq, bool consumes, ApiCall *call) {
     consumer_log_flush(consumer);
     if (!consumer->is_logged) {
-        reset_unlogged(consumer, seq, call);
+        reset_unlogged(consumer, seq, consumes, call);
         return;
     }
     DeltaWriter writer = {0};
-    delta_add(&writer, &(DeltaOp){DELTA_RESET, 0, seq, 0});
+    delta_add(&writer, &(DeltaOp){DELTA_RESET, 0, seq, consumes});
     consumer_need_delta(consumer)->resets++;
     ConsumerProposal proposal = {
         .type = RECORD_CONSUMER_STATE,
@@ -376,7 +384,7 @@ static void apply_op(Consumer *consumer, const DeltaOp *op, int64_t time_ns, boo
     case DELTA_RESET:
         end_reset(consumer);
         if (op->sseq > 0)
-            consumer_reset(consumer, op->sseq);
+            take_reset(consumer, op->sseq, op->count == 1);
         break;
     }
 }

@@ -21,14 +21,14 @@ typedef enum DeltaKind {
     DELTA_ACK_ALL = 4,
     DELTA_MAX_DELIVERED = 5,
     DELTA_POSITION = 6, /* ack none: delivered up to here */
-    DELTA_RESET = 7,    /* sseq: the next one to deliver */
+    DELTA_RESET = 7,    /* sseq: the next one to deliver; count 1: what it skips is consumed */
     DELTA_DELAY = 8,    /* count: when it is to be redelivered, wall time in ns */
 } DeltaKind;
 
 typedef struct DeltaOp {
     DeltaKind kind;
     uint64_t dseq, sseq;
-    uint64_t count; /* of deliveries: REDELIVERED; DELAY */
+    uint64_t count; /* of deliveries: REDELIVERED; DELAY; RESET */
 } DeltaOp;
 
 /* Zero-initialised is empty. */

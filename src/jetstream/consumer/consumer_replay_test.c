@@ -362,6 +362,24 @@ static void a_new_filter_lets_messages_go_in_a_replay_too(void **state) {
     rig_free(rig);
 }
 
+static void a_reset_lets_messages_go_in_a_replay_too_unless_it_was_forced(void **state) {
+    (void)state;
+    for (unsigned is_forced = 0; is_forced < 2; is_forced++) {
+        (void)rig_new(STORAGE_FILE, RETENTION_INTEREST);
+        create("A", "{" EXPLICIT "}");
+        store("aaaaa");
+        consumer_set_reset(rig->set, LIT("A"), 4, is_forced, world_call());
+        rig_run(rig);
+        assert_int_equal(rig->stream->state.messages, is_forced ? 5 : 2);
+
+        ConsumerSet *replayed = rig_other_set(rig, 0);
+        rig_replay(rig, replayed, 0);
+        assert_int_equal(replayed->stream->state.messages, is_forced ? 5 : 2);
+        rig_other_free(replayed);
+        rig_free(rig);
+    }
+}
+
 /* As on the server that leads a replicated stream. */
 static void who_serves_changes_nothing_before_the_others_are_told(void **state) {
     (void)state;
@@ -398,6 +416,7 @@ int main(void) {
         cmocka_unit_test(who_is_pushed_elsewhere_gets_everything_again_after_a_restart),
         cmocka_unit_test(a_checkpoint_of_version_2_lets_deadlines_begin_anew),
         cmocka_unit_test(a_new_filter_lets_messages_go_in_a_replay_too),
+        cmocka_unit_test(a_reset_lets_messages_go_in_a_replay_too_unless_it_was_forced),
         cmocka_unit_test(who_serves_changes_nothing_before_the_others_are_told),
         cmocka_unit_test(deliveries_whose_entry_is_damaged_are_pending_after_a_restart),
         cmocka_unit_test(a_consumer_whose_state_was_refused_enters_the_log_with_the_config),

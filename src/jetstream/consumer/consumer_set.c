@@ -518,6 +518,18 @@ static uint64_t reset_target(const Consumer *consumer, uint64_t seq, Slice *out_
     return seq < least ? 0 : seq;
 }
 
+/* Whether the stream lets go of what a reset to seq skips. In a work queue only a mirror or source
+ * may do that: it resets its consumer behind what it has stored, and never acknowledges the rest. A
+ * position beyond the end is one in another stream, such as an origin that was made anew. */
+static bool reset_consumes(const Consumer *consumer, uint64_t seq) {
+    const Stream *stream = consumer_stream(consumer);
+    Retention retention = stream->config->retention;
+    return seq - 1 <= stream->state.last_seq &&
+           jetstream_has_level(stream->js, RESET_CONSUMES_LEVEL) &&
+           (retention == RETENTION_INTEREST ||
+            (retention == RETENTION_WORKQUEUE && consumer->ack_policy == ACK_FLOW_CONTROL));
+}
+
 void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, bool is_forced, ApiCall *call) {
     ASSERT_HOME(set);
     Consumer *consumer = consumer_set_find(set, name);
@@ -536,5 +548,5 @@ void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, bool is_forc
         api_reply_error(call, api_error_with(set->home->turn, JSConsumerInvalidResetErr, why));
         return;
     }
-    consumer_propose_reset(consumer, target, call);
+    consumer_propose_reset(consumer, target, !is_forced && reset_consumes(consumer, target), call);
 }

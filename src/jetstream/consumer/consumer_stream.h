@@ -26,3 +26,6 @@ void stream_on_many_consumed(Stream *stream, uint64_t *seqs, size_t count);
 /* A consumer is gone, or its filters changed, and what they cover from that sequence on it needed:
  * interest streams drop what nobody needs any more. */
 void stream_on_consumer_gone(Stream *stream, const Filters *filters, uint64_t from);
+/* A reset has taken a consumer from one sequence forward to end: as stream_on_consumed, for each
+ * message between that its filters cover. */
+void stream_on_skipped(Stream *stream, const Filters *filters, uint64_t from, uint64_t end);

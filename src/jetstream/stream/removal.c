@@ -11,6 +11,7 @@ struct Removal {
     Link link;
     bool (*step)(Stream *stream, Removal *removal); /* true: it is over */
     uint64_t at;     /* the next sequence to look at; 0 = none is left */
+    uint64_t end;    /* unwanted messages are below it */
     int64_t now_ns;  /* of a trim */
     PurgeWalk *walk; /* of a rollup */
     uint64_t *seqs;  /* that were acknowledged; at is a position in them */
@@ -133,23 +134,24 @@ void removal_drop_unless_needed(Stream *stream, uint64_t seq) {
 }
 
 /* Returns where to go on; 0 at the end. */
-static uint64_t drop_some_unwanted(Stream *stream, const Filters *filters, uint64_t from) {
+static uint64_t drop_some_unwanted(Stream *stream, const Filters *filters, uint64_t from,
+                                   uint64_t end) {
     uint64_t seq = stream_next(stream, filters, from);
-    for (unsigned looks = 0; seq && looks < STREAM_DROPS_PER_TURN; looks++) {
+    for (unsigned looks = 0; seq && seq < end && looks < STREAM_DROPS_PER_TURN; looks++) {
         removal_drop_unless_needed(stream, seq);
         seq = stream_next(stream, filters, seq + 1);
     }
-    return seq;
+    return seq < end ? seq : 0;
 }
 
 static bool drop_unwanted(Stream *stream, Removal *removal) {
     const Filters filters = {removal->filters, removal->filter_count, removal->lookup};
-    removal->at = drop_some_unwanted(stream, &filters, removal->at);
+    removal->at = drop_some_unwanted(stream, &filters, removal->at, removal->end);
     return removal->at == 0;
 }
 
-void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from) {
-    uint64_t at = drop_some_unwanted(stream, filters, from);
+void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from, uint64_t end) {
+    uint64_t at = drop_some_unwanted(stream, filters, from, end);
     size_t bytes = filters->count * sizeof(Slice);
     if (!at)
         return;
@@ -158,6 +160,7 @@ void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from)
     Removal *removal = add(stream, drop_unwanted, bytes);
     char *text = (char *)&removal->filters[filters->count];
     removal->at = at;
+    removal->end = end;
     removal->filter_count = filters->count;
     for (size_t i = 0; i < filters->count; i++) {
         Slice pattern = filters->patterns[i];

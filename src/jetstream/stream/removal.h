@@ -8,8 +8,9 @@
 void removal_add_trim(Stream *stream, const StreamConfig *before, int64_t now_ns);
 /* What filter covers (empty: all) below seq. */
 void removal_add_rollup(Stream *stream, Slice filter, uint64_t seq);
-/* What filters cover from that sequence on, unless a consumer needs it. Few go at once. */
-void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from);
+/* What filters cover at from and above, and below end, unless a consumer needs it. Few go at once.
+ */
+void removal_add_unwanted(Stream *stream, const Filters *filters, uint64_t from, uint64_t end);
 /* What the filter of a consumer covers, unless a consumer needs it. */
 void removal_add_consumed(Stream *stream);
 /* Each of seqs, unless a consumer needs it. It takes seqs (mem_free). Few go at once. */

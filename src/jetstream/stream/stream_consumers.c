@@ -33,5 +33,10 @@ void stream_on_many_consumed(Stream *stream, uint64_t *seqs, size_t count) {
 
 void stream_on_consumer_gone(Stream *stream, const Filters *filters, uint64_t from) {
     if (stream->config->retention == RETENTION_INTEREST)
-        removal_add_unwanted(stream, filters, from);
+        removal_add_unwanted(stream, filters, from, UINT64_MAX);
+}
+
+void stream_on_skipped(Stream *stream, const Filters *filters, uint64_t from, uint64_t end) {
+    if (stream->config->retention != RETENTION_LIMITS)
+        removal_add_unwanted(stream, filters, from, end);
 }
