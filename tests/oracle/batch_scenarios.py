@@ -313,6 +313,15 @@ table("fast at once", [
 ], fast_at_once)
 
 
+@scenario(jetstream=" limits { batch { max_inflight_per_stream: 2, max_inflight_total: 3, timeout: 1h } }\n", fresh=True)
+def fast_limits_of_the_server(trial):
+    trial.stream(allow_batched=True)
+    trial.stream("T", allow_batched=True)
+    for batch in ("s0", "s1", "s2", "t0", "t1"):
+        fast(trial, 10, "fail", 1, 0, batch=batch, subject=f"{batch[0]}.a", answers=None)
+        trial.note(trial.main.take(lambda op, batch=batch: getattr(op, "subject", "").startswith(f"FI.{batch}.")))
+
+
 @scenario()
 def fast_short_replies(trial):
     trial.stream(allow_batched=True)

@@ -25,7 +25,7 @@ typedef struct JetStreamAccountLimits {
 
 /* Of batches; 0 = the default. */
 typedef struct BatchLimits {
-    int64_t max_inflight_per_stream, max_inflight_total; /* atomic ones open: 50, 1000 */
+    int64_t max_inflight_per_stream, max_inflight_total; /* open ones, of each kind */
     int64_t max_msgs;                                    /* of an atomic one: 1000 */
     int64_t timeout_ns;                                  /* without a message: 10 s */
 } BatchLimits;
