@@ -48,6 +48,9 @@ uint64_t journal_term(const JournalGroup *group);
 /* It may lack commits of the leader, which the caller knows to be on that server: the leader has
  * announced some that are not applied here, or is there and this replica cannot hear it. */
 bool journal_is_behind(const JournalGroup *group, uint32_t leader_server);
+/* It has yet to apply entries that the start found in the log. The log does not say which of them
+ * were committed, so the state may be older than the one that clients saw before a crash. */
+bool journal_is_reapplying(const JournalGroup *group);
 /* A client reads from this replica: for a while its leader keeps it as fresh as it can. */
 void journal_note_reader(JournalGroup *group);
 /* The replicated groups of this worker that are not quiet; all that are damaged or have no leader

@@ -58,3 +58,9 @@ bool journal_is_behind(const JournalGroup *group, uint32_t leader_server) {
         return true;
     return misses_notices(replica) && !replica_is_away(replica, (uint64_t)leader_server << 32);
 }
+
+bool journal_is_reapplying(const JournalGroup *group) {
+    const Replica *replica = group->replica;
+    return replica && group->index_applied < replica->recovered &&
+           group->index_applied < replica_tail_last(&replica->tail); /* a leader may have cut it */
+}

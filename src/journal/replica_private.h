@@ -175,6 +175,7 @@ typedef struct Replica {
     bool has_failed; /* the log refused some */
 
     uint64_t committed; /* may be applied */
+    uint64_t recovered; /* the last entry that the start found in the log */
     bool notes_commits; /* they are noted first: a start must know what was applied */
     bool is_in_steps;   /* the next entry is applied in part (journal_apply_again) */
     Task step;

@@ -183,6 +183,7 @@ void replicas_check(Journal *journal, bool has_damage) {
             replica->fills.is_worthless = true;
             replica_forgot(replica, "its index file is lost");
         }
+        replica->recovered = replica_tail_last(&replica->tail);
         list_old(replica);
         vec_done(&replica->old);
     }

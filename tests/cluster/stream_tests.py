@@ -281,3 +281,26 @@ def an_answer_too_large_for_a_route_is_dropped_with_a_warning(context):
         far.pub("$JS.API.STREAM.INFO.S", '{"subjects_filter":">"}', far.new_inbox())
         cluster["n1"].until_logged("too large for a route")
         assert ask(far, "STREAM.INFO.S")["state"]["messages"] == 3001
+
+
+@test(only_ours=True)
+def a_replica_that_crashed_does_not_deny_what_it_has_shown(context):
+    def get(member):
+        with member.wire() as wire:
+            answer = wire.request("$JS.API.DIRECT.GET.S.S", timeout=3)
+        return answer and (answer.data or answer.headers.split()[1])
+
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as wire:
+            configure(wire, "CREATE", "S", 3, allow_direct=True)
+            store(wire, "S", "kept")
+        until(lambda: all(get(member) == b"kept" for member in cluster))
+        for member in cluster:
+            member.kill()
+        for member in cluster:
+            member.start()
+            assert get(member) in (b"kept", "503", None)
+            member.kill()
+        for member in cluster:
+            member.start()
+        assert until(lambda: (got := get(cluster["n1"])) != "503" and got) == b"kept"

@@ -116,10 +116,17 @@ static bool is_behind_its_origin(const Stream *stream) {
            !stream_has_state(stream, (StateWanted){.is_settling = true});
 }
 
+/* After a crash it may lack messages that it has shown, until a leader commits them again. */
+static bool has_gone_back(const Stream *stream) {
+    return stream && !stream->is_started && journal_is_reapplying(&stream->group);
+}
+
 /* NULL unless it lives here and may be asked. */
 static Stream *stream_here(const DirectGet *get) {
     Stream *stream = get->ref ? get->ref->stream : NULL;
 
+    if (has_gone_back(stream))
+        return NULL;
     if (stream && get->ref->remote) {
         journal_note_reader(&stream->group);
         /* The leader answers for a replica that may lack what this client has just written, or
@@ -200,8 +207,10 @@ static void pass_to_server(ApiPort *port, const RemoteServer *server, Slice name
 static bool await_stream(ApiPort *port, const StreamRef *ref, Slice name, const Message *message) {
     const ApiEndpoint *endpoint = endpoint_of(port, message);
 
-    return ref ? ref->is_unled && plain_call_to_leader(port, endpoint, name, message)
-               : plain_call_after_catalog(port, endpoint, message);
+    if (!ref)
+        return plain_call_after_catalog(port, endpoint, message);
+    return (ref->is_unled || has_gone_back(ref->stream)) &&
+           plain_call_to_leader(port, endpoint, name, message);
 }
 
 /* No replica on this server can answer. */
