@@ -304,3 +304,19 @@ def a_replica_that_crashed_does_not_deny_what_it_has_shown(context):
         for member in cluster:
             member.start()
         assert until(lambda: (got := get(cluster["n1"])) != "503" and got) == b"kept"
+
+
+@test(only_ours=True)
+def a_replica_that_starts_alone_says_that_it_has_no_leader(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as wire:
+            configure(wire, "CREATE", "S", 3, allow_direct=True)
+            lead_from(wire, "S", "n2")
+            store(wire, "S", "kept")
+            until(lambda: "NATS/1.0\r" in wire.request("$JS.API.DIRECT.GET.S.S").headers)
+        for member in cluster:
+            member.stop()
+        cluster["n1"].start()
+        with cluster["n1"].wire() as wire:
+            answer = wire.request("$JS.API.DIRECT.GET.S.S")
+        assert not answer.data or "HW-No-Leader-Since: " in answer.headers, answer

@@ -167,6 +167,8 @@ void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
         stream_replicate(stream);
         begin_replica(stream, assignment, own, is_start);
     }
+    if (is_start && stream->group.replica && !journal_leader(&stream->group))
+        stream->unled_ns = clock_wall_ns();
     stream_assignment_tick(stream);
 }
 
