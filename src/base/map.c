@@ -33,6 +33,14 @@ void map_done(Map *map) {
     *map = (Map){0};
 }
 
+void map_done_with_values(Map *map) {
+    Slice key;
+    void *value;
+    for (size_t at = 0; map_next(map, &at, &key, &value);)
+        mem_free(value);
+    map_done(map);
+}
+
 static uint64_t key_hash(Slice key) {
     uint64_t hash = hash_slice(key);
     return hash > REMOVED ? hash : hash + 2;
@@ -168,6 +176,14 @@ void map64_done(Map64 *map) {
     old_done(map);
     mem_free(map->slots);
     *map = (Map64){0};
+}
+
+void map64_done_with_values(Map64 *map) {
+    uint64_t key;
+    void *value;
+    for (size_t at = 0; map64_next(map, &at, &key, &value);)
+        mem_free(value);
+    map64_done(map);
 }
 
 /* The slot of key, or the free one where it would be. */

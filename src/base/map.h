@@ -23,6 +23,8 @@ typedef struct Map {
 } Map;
 
 void map_done(Map *map);
+/* The same, after mem_free of each value. */
+void map_done_with_values(Map *map);
 
 /* NULL when there is none. */
 void *map_get(const Map *map, Slice key);
@@ -50,6 +52,7 @@ typedef struct Map64 {
 } Map64;
 
 void map64_done(Map64 *map);
+void map64_done_with_values(Map64 *map);
 void *map64_get(const Map64 *map, uint64_t key);
 void *map64_put(Map64 *map, uint64_t key, void *value);
 void *map64_remove(Map64 *map, uint64_t key);

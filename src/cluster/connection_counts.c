@@ -95,9 +95,5 @@ bool connection_counts_take(Member *member, Slice body) {
 }
 
 void connection_counts_done(Map *counts) {
-    Slice account;
-    void *count;
-    for (size_t i = 0; map_next(counts, &i, &account, &count);)
-        mem_free(count);
-    map_done(counts);
+    map_done_with_values(counts);
 }

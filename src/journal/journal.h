@@ -150,11 +150,9 @@ struct JournalGroup {
     uint64_t index_loaded;   /* recovery: entries up to here are in the loaded checkpoint */
     uint64_t index_read;     /* recovery: of the newest entry that was read, loaded or not */
     uint64_t damages_seen;   /* recovery: pieces of damage before its newest entry */
-    uint64_t index_file;     /* set by save, freeze and load: generation of the file that the state
-                         needs     beside the checkpoint; 0 = none */
+    uint64_t index_file;     /* its generation, set by save, freeze and load; 0 = none */
     bool is_index_file_lost; /* recovery: journal_note_index_file_lost */
-    bool wants_index_file; /* set by the group: its next freeze writes a file anew, whatever changed
-                            */
+    bool wants_index_file;   /* set by the group: its next freeze must write a file */
     bool needs_log; /* set by ops->load: place wants the records up to index_loaded, from wherever
                        they lie in the log */
     struct Replica *replica; /* NULL: not replicated */
@@ -328,7 +326,7 @@ typedef struct JournalSpace {
     uint64_t moved_records, moved_bytes; /* by cleaning, since the start */
     uint64_t packed_bytes, frame_bytes;  /* of records that were compressed, since the start; what
                                             they took */
-    uint64_t index_bytes;                /* files of index files, as of the newest checkpoint */
+    uint64_t index_bytes;                /* of the index files, as of the newest checkpoint */
 } JournalSpace;
 void journal_store_space(const JournalStore *store, JournalSpace *out_space);
 /* No checkpoint is due or being made, and cleaning has nothing to move. Clients have been idle for

@@ -53,11 +53,7 @@ void journal_progress_drop(JournalProgress *progress, Slice name) {
 void journal_progress_forget(JournalProgress *progress) {
     if (!begin(progress))
         return;
-    Slice key;
-    void *name;
-    for (size_t at = 0; map_next(&progress->waiting, &at, &key, &name);)
-        mem_free(name);
-    map_done(&progress->waiting);
+    map_done_with_values(&progress->waiting);
     progress->waiting = (Map){0};
     end(progress);
 }

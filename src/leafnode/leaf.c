@@ -224,16 +224,12 @@ void leaf_free(LeafConn *leaf) {
 }
 
 void leaf_discard(LeafConn *leaf) {
-    Slice key;
-    void *sub;
     timer_cancel(leaf->leafnodes->home, &leaf->timer);
     bus_cancel_wait(&leaf->stream_wait);
     leaf_stop_telling(leaf);
     leaf_forget_ways(leaf);
     conn_done(&leaf->conn);
-    for (size_t i = 0; map_next(&leaf->subs, &i, &key, &sub);)
-        mem_free(sub); /* the bus frees its own */
-    map_done(&leaf->subs);
+    map_done_with_values(&leaf->subs); /* the bus frees its own */
     map_done(&leaf->barred);
     leaf_free(leaf);
 }

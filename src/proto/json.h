@@ -130,9 +130,6 @@ MUST_CHECK Status json_read(Slice text, const JsonSchema *schema, JsonMode mode,
 
 /* Appends the object. */
 void json_write(Buf *out, const JsonSchema *schema, const void *from);
-/* Appends the fields of the object without braces; each preceded by a comma when is_first is false.
- * Returns whether none was written and is_first was true. */
-bool json_write_fields(Buf *out, const JsonSchema *schema, const void *from, bool is_first);
 
 /* Replaces every slice and list that the table's fields refer to by a copy in arena. */
 void json_own(const JsonSchema *schema, Arena *arena, void *thing);

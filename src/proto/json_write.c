@@ -287,7 +287,9 @@ static void write_name(Buf *out, Slice name, bool is_first) {
     out->len = (size_t)(to - out->ptr);
 }
 
-bool json_write_fields(Buf *out, const JsonSchema *schema, const void *from, bool is_first) {
+void json_write(Buf *out, const JsonSchema *schema, const void *from) {
+    bool is_first = true;
+    buf_append_char(out, '{');
     for (size_t i = 0; i < schema->field_count; i++) {
         const JsonField *field = &schema->fields[i];
         if ((field->flags & JSON_READ_ONLY) ||
@@ -297,11 +299,5 @@ bool json_write_fields(Buf *out, const JsonSchema *schema, const void *from, boo
         write_value(out, field, from);
         is_first = false;
     }
-    return is_first;
-}
-
-void json_write(Buf *out, const JsonSchema *schema, const void *from) {
-    buf_append_char(out, '{');
-    (void)json_write_fields(out, schema, from, true);
     buf_append_char(out, '}');
 }

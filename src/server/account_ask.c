@@ -115,13 +115,9 @@ AccountAsk *account_ask_new(Worker *main, size_t system_account) {
 }
 
 void account_ask_free(AccountAsk *ask) {
-    uint64_t number;
-    void *question;
     if (!ask)
         return;
-    for (size_t i = 0; map64_next(&ask->waiting, &i, &number, &question);)
-        mem_free(question);
-    map64_done(&ask->waiting);
+    map64_done_with_values(&ask->waiting);
     mem_free(ask);
 }
 

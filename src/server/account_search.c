@@ -127,11 +127,7 @@ void account_search_start(AccountDirectory *directory) {
 }
 
 void account_search_done(AccountDirectory *directory) {
-    Slice key;
-    void *wanted;
-    for (size_t at = 0; map_next(&directory->wanted, &at, &key, &wanted);)
-        mem_free(wanted);
-    map_done(&directory->wanted);
+    map_done_with_values(&directory->wanted);
     account_requests_free(&directory->unsought);
     map_done(&directory->sought);
 }

@@ -69,11 +69,7 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
 }
 
 static void names_done(Names *names) {
-    uint64_t group;
-    void *text;
-    for (size_t at = 0; map64_next(&names->by_group, &at, &group, &text);)
-        mem_free(text);
-    map64_done(&names->by_group);
+    map64_done_with_values(&names->by_group);
     vec_done(&names->needed);
 }
 

@@ -67,9 +67,5 @@ void client_end_presence(const Client *client) {
 }
 
 void client_forget_presences(Clients *clients) {
-    uint64_t cid;
-    void *presence;
-    for (size_t i = 0; map64_next(&clients->presences, &i, &cid, &presence);)
-        mem_free(presence);
-    map64_done(&clients->presences);
+    map64_done_with_values(&clients->presences);
 }

@@ -30,17 +30,9 @@ static const JsonField DURABLE_FIELDS[] = {
 static const JsonSchema STORED_SCHEMA = JSON_SCHEMA("Session", STORED_FIELDS),
                         DURABLE_SCHEMA = JSON_SCHEMA("ConsumerConfig", DURABLE_FIELDS);
 
-static void free_values(Map *map) {
-    Slice key;
-    void *value;
-    for (size_t i = 0; map_next(map, &i, &key, &value);)
-        mem_free(value);
-    map_done(map);
-}
-
 void session_record_done(SessionRecord *record) {
-    free_values(&record->filters);
-    free_values(&record->durables);
+    map_done_with_values(&record->filters);
+    map_done_with_values(&record->durables);
     *record = (SessionRecord){0};
 }
 

@@ -324,15 +324,6 @@ void restore_drop(Stream *stream, unsigned code, ApiCall *call) {
     restore_free(stream->restore);
 }
 
-static void free_names(Map *names) {
-    Slice key;
-    void *name;
-
-    for (size_t at = 0; map_next(names, &at, &key, &name);)
-        mem_free(name);
-    map_done(names);
-}
-
 void restore_free(Restore *restore) {
     if (!restore)
         return;
@@ -346,7 +337,7 @@ void restore_free(Restore *restore) {
         sub_remove(restore->sub);
     archive_reader_free(restore->reader);
     map64_done(&restore->dues);
-    free_names(&restore->names);
+    map_done_with_values(&restore->names);
     vec_done(&restore->expired);
     buf_done(&restore->expired_subjects);
     buf_done(&restore->replies);

@@ -281,9 +281,7 @@ void stream_blobs_free(Stream *stream) {
     stream_blob_put_done(stream);
     stream->usage->blob_messages -= stream->blob_uses.len;
     stream->usage->blob_bytes -= blobs->bytes;
-    for (size_t at = 0; map64_next(&stream->blob_uses, &at, &seq, &use);)
-        mem_free(use);
-    map64_done(&stream->blob_uses);
+    map64_done_with_values(&stream->blob_uses);
     for (size_t at = 0; map64_next(&blobs->kept, &at, &seq, &use);)
         shared_unref(use);
     map64_done(&blobs->kept);

@@ -47,14 +47,9 @@ void remote_pulls_end(JetStream *js, StreamRef *ref, const RemoteServer *before)
 }
 
 void remote_pulls_forget(StreamRef *ref) {
-    uint64_t key;
-    void *inbox;
-
     if (!ref->remote_pulls)
         return;
-    for (size_t at = 0; map64_next(ref->remote_pulls, &at, &key, &inbox);)
-        mem_free(inbox);
-    map64_done(ref->remote_pulls);
+    map64_done_with_values(ref->remote_pulls);
     mem_free(ref->remote_pulls);
     ref->remote_pulls = NULL;
 }

@@ -98,14 +98,10 @@ void remote_reads_keep(ApiCall *call) {
 
 void remote_reads_done(JetStream *js) {
     RemoteReads *reads = js->remote_reads;
-    uint64_t key;
-    void *call;
 
     if (!reads)
         return;
-    for (size_t at = 0; map64_next(&reads->calls, &at, &key, &call);)
-        mem_free(call);
-    map64_done(&reads->calls);
+    map64_done_with_values(&reads->calls);
     timer_cancel(js->home, &reads->timer);
     mem_free(reads);
     js->remote_reads = NULL;

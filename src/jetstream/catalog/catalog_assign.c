@@ -37,12 +37,7 @@ void catalog_count_proposed(Catalog *catalog, const Proposal *proposal, int chan
 }
 
 void catalog_free_loads(Catalog *catalog) {
-    uint64_t server;
-    void *load;
-
-    for (size_t at = 0; map64_next(&catalog->loads, &at, &server, &load);)
-        mem_free(load);
-    map64_done(&catalog->loads);
+    map64_done_with_values(&catalog->loads);
 }
 
 ServerLoad catalog_load_of(const Catalog *catalog, uint32_t server) {

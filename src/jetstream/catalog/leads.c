@@ -44,9 +44,5 @@ void leads_forget(Leads *leads, uint32_t group) {
 }
 
 void leads_done(Leads *leads) {
-    uint64_t group;
-    void *lead;
-    for (size_t at = 0; map64_next(&leads->all, &at, &group, &lead);)
-        mem_free(lead);
-    map64_done(&leads->all);
+    map64_done_with_values(&leads->all);
 }

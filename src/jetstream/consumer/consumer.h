@@ -367,8 +367,6 @@ void consumer_queue(Consumer *consumer, PendingEntry *entry);
 /* All that is pending is due again, in the order of the stream. O(pending). */
 void consumer_queue_all(Consumer *consumer);
 void consumer_give_up(Consumer *consumer, PendingEntry *entry);
-/* Removes an entry for good; keeps the counters. */
-void consumer_forget(Consumer *consumer, PendingEntry *entry);
 /* The message is gone from the stream: as if acknowledged, but nothing is consumed. Whether it was
  * pending or given up. */
 bool consumer_drop_removed(Consumer *consumer, uint64_t sseq);
@@ -400,7 +398,6 @@ Slice consumer_prepare_sourcing(ConsumerSet *set, ConsumerConfig *config, Slice 
 /* consumer_state.c */
 /* A stream that is being restored: not started yet. */
 void consumer_set_apply_restore(ConsumerSet *set, const Record *record, bool is_recovery);
-void consumer_save(const Consumer *consumer, Buf *out);
 /* Adds a copy of original, if that is logged. */
 void consumer_copy_into(ConsumerSet *copy, Consumer *original, Buf *scratch);
 /* Proposes its state, unless the log keeps it already. From now on it does. */

@@ -33,7 +33,8 @@ static void unqueue(Acks *acks, PendingEntry *entry) {
     entry->flags &= ~(uint32_t)PENDING_QUEUED;
 }
 
-void consumer_forget(Consumer *consumer, PendingEntry *entry) {
+/* Removes an entry for good; keeps the counters. */
+static void consumer_forget(Consumer *consumer, PendingEntry *entry) {
     Acks *acks = consumer->acks;
     unqueue(acks, entry);
     if (entry->flags & PENDING_ACKING)

@@ -92,7 +92,7 @@ static void save_numbers(const Consumer *consumer, Buf *out) {
     save_delayed(consumer, wall_ns, out);
 }
 
-void consumer_save(const Consumer *consumer, Buf *out) {
+static void consumer_save(const Consumer *consumer, Buf *out) {
     ConsumerConfig config = consumer_whole_config(consumer);
     Buf json = {0};
     consumer_config_write(&json, &config, false);

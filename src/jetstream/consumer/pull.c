@@ -79,7 +79,8 @@ static bool has_interest(const Consumer *consumer, const PullRequest *request) {
            bus_has_interest(consumer_stream(consumer)->account, pull_request_inbox(request));
 }
 
-void pull_end(Consumer *consumer, PullRequest *request, Slice status, bool has_left) {
+/* A request ends with status and what was left of it. Takes request, which may be in the queue. */
+static void pull_end(Consumer *consumer, PullRequest *request, Slice status, bool has_left) {
     Buf lines = {0};
     if (has_left) {
         header_append_u64(&lines, LIT("Nats-Pending-Messages"),

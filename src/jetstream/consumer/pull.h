@@ -41,5 +41,3 @@ void pull_end_all(Consumer *consumer, Slice status);
 void pull_end_everywhere(ConsumerSet *set, Slice status);
 /* Requests whose inbox still has interest; drops the others. */
 size_t pull_count(Consumer *consumer);
-/* A request ends with status and what was left of it. Takes request, which may be in the queue. */
-void pull_end(Consumer *consumer, PullRequest *request, Slice status, bool has_left);

@@ -26,13 +26,9 @@ MsgBase *msg_base_new(IndexFile *file, const SubjectIndex *subjects) {
 }
 
 void msg_base_free(MsgBase *base) {
-    uint64_t seq;
-    void *slot;
     if (!base)
         return;
-    for (size_t at = 0; map64_next(&base->edits, &at, &seq, &slot);)
-        mem_free(slot);
-    map64_done(&base->edits);
+    map64_done_with_values(&base->edits);
     map64_done(&base->moved);
     map64_done(&base->frozen);
     mem_free(base->segments);

@@ -231,11 +231,9 @@ static void node_list_push(SubjectIndex *index, SubjectNode *node, uint32_t id) 
         memcpy(list, node->few, sizeof node->few);
         node->list = list;
         node->cap = 2 * NODE_INLINE_IDS;
-        index->list_bytes += list_bytes(node->cap);
     } else if (node->cap && node->count == node->cap) {
         uint32_t cap = node->cap + node->cap / 4 + 4;
         node->list = mem_realloc(node->list, list_bytes(cap));
-        index->list_bytes += list_bytes(cap - node->cap);
         node->cap = cap;
     }
     subject_index_entry(index, id)->at = node->count;
@@ -248,12 +246,10 @@ static void node_list_remove(SubjectIndex *index, SubjectNode *node, uint32_t at
     list[at] = last;
     subject_index_entry(index, last)->at = at;
     if (node->cap && node->count <= NODE_INLINE_IDS) {
-        index->list_bytes -= list_bytes(node->cap);
         memcpy(node->few, list, node->count * sizeof *list);
         mem_free(list);
         node->cap = 0;
     } else if (node->cap > 64 && node->count < node->cap / 4) {
-        index->list_bytes -= list_bytes(node->cap - node->cap / 2);
         node->cap /= 2;
         node->list = mem_realloc(node->list, list_bytes(node->cap));
     }
@@ -619,12 +615,4 @@ void subject_index_emptied(SubjectIndex *index, SubjectId id) {
     old->parent &= ~IN_RING;
     if (old->count == 0)
         remove_entry(index, oldest);
-}
-
-size_t subject_index_bytes(const SubjectIndex *index) {
-    size_t buckets = index->subjects.table.count + index->subjects.old.count +
-                     index->nodes.table.count + index->nodes.old.count;
-    size_t units = slab_units_held(index);
-    size_t below = index->below ? subject_index_bytes(index->below) : 0;
-    return buckets * sizeof(IdBucket) + units * SLAB_UNIT + index->list_bytes + below;
 }

@@ -69,9 +69,8 @@ typedef struct SubjectIndex {
                                    token: the next one is often its neighbour */
     uint32_t ring[SUBJECT_RING];
     unsigned ring_at;
-    uint64_t entry_count; /* with those in the ring */
-    uint64_t changes;     /* entries that were made or removed */
-    size_t list_bytes;
+    uint64_t entry_count;       /* with those in the ring */
+    uint64_t changes;           /* entries that were made or removed */
     struct SubjectOrder *order; /* subject_order.h; NULL = nobody asked for it */
     SubjectBase *base;          /* owned; NULL = none */
     struct SubjectIndex *below; /* NULL, or what was set aside (subject_index_set_aside) */
@@ -175,16 +174,10 @@ void subject_index_each_list(const SubjectIndex *index,
                              void (*each)(void *cookie, const SubjectId *ids, size_t count),
                              void *cookie);
 
-/* The two halves of that: those that are known from the index file alone, the others. */
-void subject_index_each_of_base(const SubjectIndex *index,
-                                void (*each)(void *cookie, const SubjectId *ids, size_t count),
-                                void *cookie);
+/* The same without the subjects that only the index file has. */
 void subject_index_each_of_heap(const SubjectIndex *index,
                                 void (*each)(void *cookie, const SubjectId *ids, size_t count),
                                 void *cookie);
 
-/* The index file it stands on; NULL = none. */
+/* The index file of its base; NULL = none. */
 const struct IndexFile *subject_index_file(const SubjectIndex *index);
-
-/* Memory it holds. */
-size_t subject_index_bytes(const SubjectIndex *index);

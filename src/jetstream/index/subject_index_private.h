@@ -62,7 +62,6 @@ uint32_t slab_alloc(SubjectIndex *index, size_t bytes);
 void slab_free(SubjectIndex *index, uint32_t id, size_t bytes);
 /* Whether what was set aside has a page of that number. */
 bool slab_is_below(const SubjectIndex *index, uint32_t page);
-size_t slab_units_held(const SubjectIndex *index);
 
 /* subject_index.c: on the heap alone; 0 when there is none. */
 uint32_t subject_index_find_node(const SubjectIndex *index, uint32_t parent, Slice token);

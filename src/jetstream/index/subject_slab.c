@@ -95,10 +95,3 @@ void slab_free(SubjectIndex *index, uint32_t id, size_t bytes) {
     memcpy(slab_at(index, id), &index->free_lists[list], sizeof id);
     index->free_lists[list] = id;
 }
-
-size_t slab_units_held(const SubjectIndex *index) {
-    size_t units = index->units_cap;
-    for (size_t i = 0; i < index->page_count; i++)
-        units += index->pages[i] && i != index->page_at ? SLAB_PAGE_UNITS : 0;
-    return units;
-}

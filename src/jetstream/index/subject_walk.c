@@ -30,9 +30,9 @@ const IndexFile *subject_index_file(const SubjectIndex *index) {
     return index->base ? index->base->file : NULL;
 }
 
-void subject_index_each_of_base(const SubjectIndex *index,
-                                void (*each)(void *cookie, const SubjectId *ids, size_t count),
-                                void *cookie) {
+static void each_of_base(const SubjectIndex *index,
+                         void (*each)(void *cookie, const SubjectId *ids, size_t count),
+                         void *cookie) {
     enum { AT_ONCE = 1024 };
     SubjectId ids[AT_ONCE];
     size_t len = 0;
@@ -67,7 +67,7 @@ static void each_there(void *cookie, const SubjectId *ids, size_t count) {
 void subject_index_each_list(const SubjectIndex *index,
                              void (*each)(void *cookie, const SubjectId *ids, size_t count),
                              void *cookie) {
-    subject_index_each_of_base(index, each, cookie);
+    each_of_base(index, each, cookie);
     subject_index_each_of_heap(index, each, cookie);
 }
 

@@ -159,11 +159,7 @@ void counters_on_removed(Stream *stream, uint32_t id, Slice subject, uint64_t se
 }
 
 static void free_totals(Counters *counters) {
-    Slice subject;
-    void *total;
-    for (size_t i = 0; map_next(&counters->totals, &i, &subject, &total);)
-        mem_free(total);
-    map_done(&counters->totals);
+    map_done_with_values(&counters->totals);
     buf_done(&counters->unsettled);
 }
 

@@ -149,14 +149,10 @@ bool roster_exists(const Stream *stream) {
 
 void roster_drop(JetStream *js, uint32_t stream_id) {
     Roster *roster = map64_remove(&js->rosters, stream_id);
-    Slice name;
-    void *definition;
     if (!roster)
         return;
     journal_remove_group(js->journal, &roster->group);
-    for (size_t at = 0; map_next(&roster->definitions, &at, &name, &definition);)
-        mem_free(definition);
-    map_done(&roster->definitions);
+    map_done_with_values(&roster->definitions);
     mem_free(roster);
 }
 

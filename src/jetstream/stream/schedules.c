@@ -124,13 +124,9 @@ void schedules_on_removed(Stream *stream, Slice subject, uint64_t seq) {
 
 void schedules_on_removed_all(Stream *stream) {
     Schedules *schedules = stream->parts->schedules;
-    Slice subject;
-    void *active;
     if (!schedules)
         return;
-    for (size_t i = 0; map_next(&schedules->active, &i, &subject, &active);)
-        mem_free(active);
-    map_done(&schedules->active);
+    map_done_with_values(&schedules->active);
     buf_done(&schedules->unsettled);
     buf_done(&schedules->unsettled_recurring);
     ttl_queue_done(&schedules->queue);

@@ -101,9 +101,5 @@ ApiError upload_check(Stream *stream, const Record *draft) {
 }
 
 void uploads_done(Uploads *uploads) {
-    uint64_t key;
-    void *pieces;
-    for (size_t at = 0; map64_next(&uploads->flying, &at, &key, &pieces);)
-        mem_free(pieces);
-    map64_done(&uploads->flying);
+    map64_done_with_values(&uploads->flying);
 }

@@ -170,8 +170,6 @@ void log_cut_head(Log *log, uint64_t bytes);
 void log_cut_spare(Log *log, Segment *spare, uint64_t bytes);
 /* max: how many stay at most. */
 void log_remove_spares(Log *log, size_t max);
-/* Size of the segment after the head. */
-uint64_t log_next_bytes(const Log *log);
 
 /* log_helper.c */
 void log_helper_run(void *cookie);

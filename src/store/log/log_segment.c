@@ -305,6 +305,18 @@ static void remove_spare(Log *log, size_t i) {
     log_submit_remove(log, spare);
 }
 
+/* Size of the segment after the head. */
+static uint64_t log_next_bytes(const Log *log) {
+    uint64_t max = log->options.segment_bytes;
+    if (log->shrink_bytes)
+        return log->shrink_bytes < max ? log->shrink_bytes : max;
+    uint64_t last = log->segments.len ? log->segments.at[log->segments.len - 1].bytes : 0;
+    uint64_t next = log->wipe.is_head_early ? last : last * 4;
+    if (next < LOG_SEGMENT_BYTES_FIRST) /* the last one may have been cut at a start */
+        next = LOG_SEGMENT_BYTES_FIRST;
+    return next < max ? next : max;
+}
+
 /* Those go first that are larger than the next segment, then small ones. While segments are small,
  * one is enough. */
 void log_remove_spares(Log *log, size_t max) {
@@ -337,17 +349,6 @@ static void set_full(Log *log, bool is_full) {
         LOG_WARNING("no space for more log: publishes are refused", "dir=%s", log->dir);
     else
         LOG_INFO("space is back: publishes are accepted", "dir=%s", log->dir);
-}
-
-uint64_t log_next_bytes(const Log *log) {
-    uint64_t max = log->options.segment_bytes;
-    if (log->shrink_bytes)
-        return log->shrink_bytes < max ? log->shrink_bytes : max;
-    uint64_t last = log->segments.len ? log->segments.at[log->segments.len - 1].bytes : 0;
-    uint64_t next = log->wipe.is_head_early ? last : last * 4;
-    if (next < LOG_SEGMENT_BYTES_FIRST) /* the last one may have been cut at a start */
-        next = LOG_SEGMENT_BYTES_FIRST;
-    return next < max ? next : max;
 }
 
 /* On a disk that is nearly full, a smaller one is better than none. 0: not even that. */

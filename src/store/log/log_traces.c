@@ -37,11 +37,7 @@ LogTraces *log_traces_new(void) {
 }
 
 void log_traces_free(LogTraces *traces) {
-    uint64_t number;
-    void *segment;
-    for (size_t at = 0; map64_next(&traces->segments, &at, &number, &segment);)
-        mem_free(segment);
-    map64_done(&traces->segments);
+    map64_done_with_values(&traces->segments);
     map64_done(&traces->erasers);
     lock_done(&traces->lock);
     mem_free(traces);
