@@ -11,6 +11,7 @@ unflagged-killed, flagged-killed (rollups and a change of retention, before and 
 logged-killed (a consumer came into the log when its stream got interest retention), restored-killed (a touch and a lease came from an archive),
 sourced-killed (more than 1,024 positions of sources, in the checkpoint and in the log behind it),
 erasing-stopped (only the checkpoint tells of a pending erasure),
+reset-keeps-killed, reset-removes-killed (a reset skipped messages of an interest stream, before and since its entry removes them),
 cluster-killed (three servers, checkpoints and logs behind them), cluster-filling (one of them was being filled),
 cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies),
 cluster-clock (as killed; all clocks were ahead, before the checkpoints and behind them),
@@ -280,6 +281,14 @@ def erase_without_cleaning(server):
     server.start()
 
 
+def skip_by_reset(wire):
+    create(wire, "SKIPPED", ["skipped"], retention="interest")
+    consumer(wire, "SKIPPED", "D")
+    for i in range(10):
+        ask(wire, "skipped", str(i))
+    ask(wire, "$JS.API.CONSUMER.RESET.SKIPPED.D", json.dumps({"seq": 7}))
+
+
 def settle(wire):
     """Copies have caught up."""
     until(lambda: wire.api("STREAM.INFO.MIR")["state"]["last_seq"] >= wire.api("STREAM.INFO.DUP")["state"]["last_seq"], "the mirror")
@@ -302,7 +311,7 @@ def make(binary, name):
             with Wire(server.port) as wire:
                 given_up = "$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.TTL.GIVEN"
                 wire.sub(given_up)
-                fill(wire, 1 if "-key-" in name or "flagged-" in name or "-logged-" in name or "-restored-" in name or "-sourced-" in name or "-erasing-" in name else 5)
+                fill(wire, 1 if any(kind in name for kind in ("-key-", "flagged-", "-logged-", "-restored-", "-sourced-", "-erasing-", "-reset-")) else 5)
                 if "-repeat-" in name:
                     ask(wire, "sch.again", "later", {"Nats-Schedule": "@every 90000h", "Nats-Schedule-Target": "sch.target"})
                 if "-plain-" in name:
@@ -317,6 +326,8 @@ def make(binary, name):
                     get_interest(wire)
                 if "-restored-" in name:
                     restore_ends(wire)
+                if "-reset-" in name:
+                    skip_by_reset(wire)
                 for seconds in (30 * 86400, 0) if is_clock_wrong else ():
                     server.shift_clock(seconds)
                     assert "seq" in ask(wire, "$KV.big.clock", f"{seconds} s ahead")
