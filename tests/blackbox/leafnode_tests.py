@@ -1,5 +1,5 @@
 """Leafnodes, from the wire."""
-import contextlib, fcntl, select, socket, ssl, struct, termios
+import contextlib, fcntl, json, select, socket, ssl, struct, termios
 from backup_tests import genuine
 from run import test
 from server import HANG_S, Server, free_port, until
@@ -285,3 +285,17 @@ def subjects_in_permission_errors_of_a_leafnode_are_escaped(context):
                 while b"'\r\n" not in leaf.bytes:
                     leaf.read()
             assert b"Violation for " + verb + rb' to "a\"\xff"' in leaf.bytes, leaf.bytes
+
+
+@test()
+def a_mirror_skips_nothing_when_its_origin_only_updates_an_earlier_consumer(context):
+    """A client stands in for nats-server 2.10, which keeps the name that it is asked for."""
+    with Server(context.binary) as server, Wire(server.port) as wire, Wire(server.port) as origin:
+        origin.sub("old.api.>"), origin.flush()
+        wire.api("STREAM.CREATE.M", {"name": "M", "mirror": {"name": "O", "external": {"api": "old.api"}}})
+        asked = origin.take(lambda op: isinstance(op, Msg))
+        config = json.loads(asked.data)["config"]
+        origin.pub(asked.reply, json.dumps({"name": config["name"], "config": {"ack_policy": "none"}, "delivered": {"consumer_seq": 3}}))
+        origin.pub(config["deliver_subject"], headers="NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: 3\r\n\r\n")
+        assert origin.take(lambda op: isinstance(op, Msg)).subject == f"old.api.CONSUMER.DELETE.O.{config['name']}"
+        assert json.loads(origin.take(lambda op: isinstance(op, Msg)).data)["config"]["deliver_policy"] == "all"

@@ -1,5 +1,6 @@
 """Mirrors and sources: what they copy, from where, and how they show it."""
 import base64
+import json
 import re
 from oracle import scenario, table
 
@@ -294,6 +295,33 @@ def answered_badly(trial, name, answer):
 table("bad origin", [("no json", b"nonsense"), ("an error", b'{"error":{"code":503,"err_code":10008,"description":"not now"}}'), ("nothing in it", b"{}"), ("nothing", b""),
                      ("a bad name", b'{"type":"io.nats.jetstream.api.v1.consumer_create_response","stream_name":"O","name":"a b","config":{"name":"a b"}}'),
                      ("no consumer", b'{"type":"io.nats.jetstream.api.v1.consumer_create_response"}')], answered_badly)
+
+
+def of_an_older_server(trial, name, config, level, code):
+    """A client stands in for a server with that API level, which refuses higher ones with that code."""
+    other = trial.wire()
+    other.sub("old.api.CONSUMER.CREATE.>"), other.flush()
+    trial.main.api("STREAM.CREATE.M", {"name": "M", **config})
+    for _ in range(3):
+        asked = other.take(lambda op: getattr(op, "reply", None))
+        wanted = json.loads(asked.data)["config"]
+        demanded = re.search(r"Level: (\d)", trial.show(asked))
+        trial.note([demanded and demanded[1], "Identity" in trial.show(asked), wanted.get("sourcing"), len(wanted["name"]), asked.subject.replace(wanted["name"], "<name>")])
+        if not demanded or int(demanded[1]) <= level:
+            break
+        other.pub(asked.reply, json.dumps({"error": {"code": 400, "err_code": code, "description": "too new"}}).encode())
+    other.pub(asked.reply, json.dumps({"stream_name": "O", "name": wanted["name"], "config": wanted}).encode())
+
+    def is_active():
+        info = trial.main.api("STREAM.INFO.M")
+        other.pub(wanted["deliver_subject"], headers="NATS/1.0 100 Idle Heartbeat\r\n\r\n")
+        return (info.get("mirror") or info["sources"][0])["active"] >= 0
+    trial.until(is_active)
+
+
+OLD = {"name": "O", "filter_subject": "o.a", "external": {"api": "old.api", "deliver": "old.deliver"}}
+table("older origin", [("source at level 4", {"sources": [OLD]}, 4, 10185), ("source at level 2", {"sources": [OLD]}, 2, 10185), ("mirror at level 2", {"mirror": OLD}, 2, 10185),
+                       ("source without levels", {"sources": [OLD]}, 0, 10025), ("mirror without levels", {"mirror": OLD}, 0, 10025)], of_an_older_server)
 
 
 @scenario()

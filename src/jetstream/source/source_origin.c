@@ -230,6 +230,7 @@ void source_origin_stop(SourceOrigin *source) {
         source_give_up_consumer(source);
     buf_clear(&source->consumer);
     source->has_forgotten = false; /* another leader may copy from the new incarnation meanwhile */
+    source->is_level_refused = false;
     source->state = SOURCE_STOPPED;
 }
 

@@ -23,6 +23,14 @@ typedef enum SourceState {
     SOURCE_RUNNING,
 } SourceState;
 
+/* The API level that a request demands of the origin. An older nats-server refuses it, and is asked
+ * again with the next lower one. */
+typedef enum SourceLevel {
+    SOURCE_LEVEL_ANY = 0,      /* an ephemeral consumer, under a new name each time */
+    SOURCE_LEVEL_SOURCING = 4, /* the origin names the consumer, and may make it durable */
+    SOURCE_LEVEL_IDENTITY = 5, /* it also tells its incarnations apart, which sources need */
+} SourceLevel;
+
 /* Entries are applied first, then the origin's question is answered. */
 typedef struct SourceFlow {
     Buf reply; /* empty = none waits */
@@ -45,10 +53,12 @@ struct SourceOrigin {
     char name[SOURCE_NAME_MAX]; /* of the consumer that is asked for */
 
     SourceState state;
+    SourceLevel level; /* of the last request */
     Timer timer;
     Sub *reply_sub, *deliver_sub;
     Buf consumer; /* as the origin has named it; given up with the next try, as that is no moment
                      in which it may be sending */
+    bool is_level_refused;
     bool acks_by_flow;
     bool has_deleted_former;
     bool has_missed;    /* a message came before the answer */

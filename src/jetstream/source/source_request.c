@@ -28,7 +28,7 @@ static void write_inbox(SourceOrigin *source, Buf *out, Slice prefix) {
 
 /* Where the origin answers. With its names a user of another server may be allowed this alone; the
  * domain is that of its API, "$JS.<domain>.API". */
-static void write_reply(SourceOrigin *source, Buf *out) {
+static void write_reply(SourceOrigin *source, Slice consumer, Buf *out) {
     const SourceConfig *config = source->config;
     Buf prefix = {0};
     buf_append_lit(&prefix, "$JSC.R");
@@ -38,19 +38,19 @@ static void write_reply(SourceOrigin *source, Buf *out) {
                              account_name(source_stream(source)->account));
         buf_append(&prefix, config->name);
         buf_append_char(&prefix, '.');
-        buf_append(&prefix, config->has_consumer ? config->consumer_name : source_name(source));
+        buf_append(&prefix, consumer);
     }
     write_inbox(source, out, buf_slice(&prefix));
     buf_done(&prefix);
 }
 
-static void subscribe(SourceOrigin *source, Buf *reply, Buf *deliver) {
+static void subscribe(SourceOrigin *source, Slice name, Buf *reply, Buf *deliver) {
     const SourceConfig *config = source->config;
     Account *account = source_stream(source)->account;
     Slice prefix = source->is_mirror ? LIT("$JS.M") : LIT("$JS.S");
     if (config->has_external && config->external_deliver.len)
         prefix = config->external_deliver;
-    write_reply(source, reply);
+    write_reply(source, config->has_consumer ? config->consumer_name : name, reply);
     if (config->has_consumer)
         buf_append(deliver, config->consumer_deliver);
     else
@@ -109,11 +109,11 @@ static void write_metadata(const SourceOrigin *source, Buf *out) {
     buf_append_char(out, '}');
 }
 
-static void write_create(const SourceOrigin *source, Slice deliver, Buf *out) {
+static void write_create(const SourceOrigin *source, Slice name, Slice deliver, Buf *out) {
     buf_append_lit(out, "{\"stream_name\":");
     json_write_string(out, source->config->name);
     buf_append_lit(out, ",\"config\":{\"name\":");
-    json_write_string(out, source_name(source));
+    json_write_string(out, name);
     write_start(source, out);
     buf_append_lit(out, ",\"ack_policy\":\"none\",\"ack_wait\":79200000000000,\"max_deliver\":1");
     write_filter(source->config, out);
@@ -121,7 +121,9 @@ static void write_create(const SourceOrigin *source, Slice deliver, Buf *out) {
                    ",\"replay_policy\":\"instant\",\"flow_control\":true,\"deliver_subject\":");
     json_write_string(out, deliver);
     buf_append_lit(out, ",\"idle_heartbeat\":1000000000,\"inactive_threshold\":10000000000,"
-                        "\"num_replicas\":0,\"direct\":true,\"sourcing\":true");
+                        "\"num_replicas\":0,\"direct\":true");
+    if (source->level >= SOURCE_LEVEL_SOURCING)
+        buf_append_lit(out, ",\"sourcing\":true");
     write_metadata(source, out);
     buf_append_lit(out, "},\"action\":\"\"}");
 }
@@ -139,18 +141,16 @@ static void write_subject(const SourceOrigin *source, Slice verb, Slice consumer
 }
 
 static void write_headers(const SourceOrigin *source, Buf *out) {
-    if (source->is_mirror && source->config->has_consumer)
+    if (source->level == SOURCE_LEVEL_ANY || (source->is_mirror && source->config->has_consumer))
         return;
     header_begin(out, (Slice){0});
-    if (source->is_mirror) {
-        header_append_u64(out, LIT("Nats-Required-Api-Level"), 4);
-    } else {
+    header_append_u64(out, LIT("Nats-Required-Api-Level"), source->level);
+    if (source->level >= SOURCE_LEVEL_IDENTITY) {
         const SourcePosition *position =
             source_positions_find(&source->sources->positions, source->key);
         Slice identity = {0};
         if (position && !source->has_forgotten && position->identity[0])
             identity = slice_from(position->identity, SOURCE_IDENTITY_LEN);
-        header_append_u64(out, LIT("Nats-Required-Api-Level"), 5);
         header_append(out, LIT("Nats-Stream-Identity"), identity);
     }
     header_end(out);
@@ -172,7 +172,7 @@ void source_note_error(SourceOrigin *source, uint16_t http, uint16_t code, Slice
 }
 
 /* Where the consumer is asked for. */
-static void write_question(const SourceOrigin *source, Buf *out) {
+static void write_question(const SourceOrigin *source, Slice name, Buf *out) {
     const SourceConfig *config = source->config;
     if (config->has_consumer) {
         write_subject(source, LIT(".CONSUMER.RESET."), config->consumer_name, out);
@@ -182,7 +182,7 @@ static void write_question(const SourceOrigin *source, Buf *out) {
         config->transform_count == 1 ? config->transforms[0].src : config->filter_subject;
     Buf tail = {0};
     if (filter.len)
-        buf_printf(&tail, "%s.%.*s", source->name, SLICE_ARG(filter));
+        buf_printf(&tail, "%.*s.%.*s", SLICE_ARG(name), SLICE_ARG(filter));
     write_subject(source, LIT(".CONSUMER.CREATE."), buf_slice(&tail), out);
     buf_done(&tail);
 }
@@ -196,15 +196,34 @@ bool source_may_ask(const SourceOrigin *source) {
         return source->error_code != JSStreamNotFoundErr ||
                jetstream_find(stream->js, stream->account, config->name);
     Buf subject = {0};
-    write_question(source, &subject);
+    write_question(source, source_name(source), &subject);
     bool has_interest = bus_has_interest(stream->account, buf_slice(&subject));
     buf_done(&subject);
     return has_interest;
 }
 
+/* Each try begins at the top, as the origin may have been upgraded. */
+static SourceLevel take_level(SourceOrigin *source) {
+    const bool was_refused = source->is_level_refused;
+    source->is_level_refused = false;
+    if (was_refused)
+        return source->level == SOURCE_LEVEL_IDENTITY ? SOURCE_LEVEL_SOURCING : SOURCE_LEVEL_ANY;
+    return source->is_mirror ? SOURCE_LEVEL_SOURCING : SOURCE_LEVEL_IDENTITY;
+}
+
+static void write_name(SourceOrigin *source, Buf *out) {
+    char token[SOURCE_TOKEN_LEN];
+    buf_append(out, source_name(source));
+    if (source->level >= SOURCE_LEVEL_SOURCING)
+        return;
+    nuid_write(&source_home(source)->rand, token, sizeof token);
+    buf_append_char(out, '_');
+    buf_append_bytes(out, token, sizeof token);
+}
+
 void source_ask(SourceOrigin *source) {
     const SourceConfig *config = source->config;
-    Buf subject = {0}, reply = {0}, deliver = {0}, headers = {0}, body = {0};
+    Buf name = {0}, subject = {0}, reply = {0}, deliver = {0}, headers = {0}, body = {0};
 
     source_unsubscribe(source);
     /* Nobody checks the name of a stream of another server; a stored config may be too long. */
@@ -215,25 +234,29 @@ void source_ask(SourceOrigin *source) {
         return;
     }
     /* The last one; a durable one keeps what is not acknowledged. */
-    if (source->consumer.len && !slice_equal(buf_slice(&source->consumer), source_name(source)))
+    if (source->consumer.len &&
+        (!source->acks_by_flow || !slice_equal(buf_slice(&source->consumer), source_name(source))))
         source_give_up_consumer(source);
     buf_clear(&source->consumer);
-    subscribe(source, &reply, &deliver);
+    source->level = take_level(source);
+    write_name(source, &name);
+    subscribe(source, buf_slice(&name), &reply, &deliver);
     source->tried_ns = source_home(source)->now_ns;
     source->state = SOURCE_ASKING;
     source->has_missed = false;
     source->taken_seq = source_position(source);
     write_headers(source, &headers);
-    write_question(source, &subject);
+    write_question(source, buf_slice(&name), &subject);
     if (config->has_consumer) {
         if (source->taken_seq || config->opt_start_seq)
             buf_printf(&body, "{\"seq\":%llu}",
                        (unsigned long long)(source->taken_seq ? source->taken_seq + 1
                                                               : config->opt_start_seq));
     } else {
-        write_create(source, buf_slice(&deliver), &body);
+        write_create(source, buf_slice(&name), buf_slice(&deliver), &body);
     }
     (void)publish(source, &subject, buf_slice(&reply), &headers, &body);
+    buf_done(&name);
     buf_done(&subject);
     buf_done(&reply);
     buf_done(&deliver);
@@ -244,7 +267,7 @@ void source_ask(SourceOrigin *source) {
 void source_delete_consumer(SourceOrigin *source, Slice name) {
     Buf subject = {0}, reply = {0};
     write_subject(source, LIT(".CONSUMER.DELETE."), name, &subject);
-    write_reply(source, &reply);
+    write_reply(source, source_name(source), &reply);
     (void)publish(source, &subject, buf_slice(&reply), NULL, NULL);
     buf_done(&subject);
     buf_done(&reply);
@@ -287,8 +310,23 @@ static const JsonField answer_rows[] = {
 };
 static const JsonSchema answer_schema = JSON_SCHEMA("JSApiConsumerCreateResponse", answer_rows);
 
+/* A server that knows no levels refuses the field "sourcing". Only SOURCE_LEVEL_SOURCING can reset
+ * a consumer that the config names. */
+static bool may_ask_lower(const SourceOrigin *source, const Answer *answer) {
+    const SourceLevel lowest =
+        source->config->has_consumer ? SOURCE_LEVEL_SOURCING : SOURCE_LEVEL_ANY;
+    return (answer->code == JSRequiredApiLevelErr || answer->code == JSInvalidJSONErr) &&
+           source->level > lowest;
+}
+
 static void on_error(SourceOrigin *source, const Answer *answer) {
     const bool had_forgotten = source->has_forgotten;
+    if (may_ask_lower(source, answer)) {
+        source->is_level_refused = true;
+        source_unsubscribe(source);
+        source_origin_start(source, 0);
+        return;
+    }
     if (answer->code == JSConsumerStreamIdentityMismatchF)
         source->has_forgotten = true;
     else
@@ -359,7 +397,10 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
     buf_clear(&source->consumer);
     buf_append(&source->consumer, answer.name);
     source_note_error(source, 0, 0, (Slice){0});
-    source->dseq = source->acks_by_flow ? 0 : answer.delivered_dseq; /* a durable one was reset */
+    /* A durable one was reset. An origin that ignores "sourcing" keeps the name, and may only have
+     * updated an earlier consumer: then a gap shows. */
+    const bool is_same_name = slice_equal(answer.name, source_name(source));
+    source->dseq = source->acks_by_flow || is_same_name ? 0 : answer.delivered_dseq;
     source->lag = answer.num_pending;
     source->failures = 0;
     source->state = SOURCE_RUNNING;
