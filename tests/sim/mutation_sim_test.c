@@ -14,7 +14,8 @@
 #include "timed_sim.h"
 #include "whole_sim.h"
 
-enum { SEEDS_MAX = 2000, SEED_SECONDS_MAX = 20 /* of CPU */, CAUGHT = 1, MISSED = 0 };
+/* A forgotten blob takes 700 seeds on average. The check runs twice SEEDS_MAX of whole_sim_test. */
+enum { SEEDS_MAX = 10000, SEED_SECONDS_MAX = 20 /* of CPU */, CAUGHT = 1, MISSED = 0 };
 
 static const char *const names[MUTATIONS] = {
     [MUTATION_NONE] = "none",
