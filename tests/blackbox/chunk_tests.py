@@ -110,6 +110,7 @@ def mirrors_sources_and_restored_streams_share_what_they_have(context, conf):
         nats = [cli(), "-s", server.url]
         subprocess.run([*nats, "stream", "backup", "OBJ_a", folder + "/archive"], check=True, capture_output=True)
         with Wire(server.port) as wire:
+            assert "error" not in wire.api("STREAM.UPDATE.N", {"name": "N", "allow_direct": True})  # it would copy the new origin too
             assert wire.api("STREAM.DELETE.OBJ_a")["success"]
         before = chunks(server)
         subprocess.run([*nats, "stream", "restore", folder + "/archive"], check=True, capture_output=True)

@@ -98,7 +98,7 @@ def a_repeated_conditional_publish_to_replicas_is_a_duplicate(context):
             assert json.loads(other.data)["error"]["err_code"] == 10071, other
 
 
-@test()
+@test(only_ours=True)  # nats-server may never answer a create that meets the start of that mode
 def a_server_in_lame_duck_mode_gets_no_new_stream(context):
     conf = 'lame_duck_duration: "2h"\nlame_duck_grace_period: "1h"\n'
     with healthy_cluster(context.binary, conf=conf) as cluster, cluster["n1"].wire() as wire:
