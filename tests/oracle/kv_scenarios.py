@@ -82,6 +82,18 @@ def marker_ttl_bucket(trial):
 
 
 @scenario()
+def a_consumer_with_acks_tells_an_expiry_from_a_purge(trial):
+    bucket(trial, allow_msg_ttl=True, subject_delete_marker_ttl=1_000_000_000)
+    trial.main.sub("w.k")
+    trial.main.flush()
+    trial.consumer("KV_b", deliver_subject="w.k")
+    trial.publish("$KV.b.purged", "", headers={"KV-Operation": "PURGE", "Nats-Rollup": "sub"})
+    trial.expect()
+    trial.publish("$KV.b.expired", "x", headers={"Nats-TTL": "1s"})
+    trial.expect(count=2)
+
+
+@scenario()
 def rollup_of_a_subject_with_wildcards(trial):
     trial.stream(allow_rollup_hdrs=True)
     trial.publish("s.a", "1", "2")

@@ -62,18 +62,40 @@ static Slice with_line(Worker *home, Slice block, Slice name, Slice value) {
     return slice_from(text, len);
 }
 
+/* The marker of an expired key ends with a line for the KV clients that know no markers. They read
+ * by gets and by consumers without acks, and mirrors and sources copy the line for them. An
+ * application's own consumer gets the marker without it, as from nats-server: it may take
+ * KV-Operation for the sign of a client's purge. */
+static Slice headers_for(const Consumer *consumer, const StoredMsg *msg) {
+    static const Slice start = LIT("NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\n"),
+                       end = LIT("\r\nKV-Operation: PURGE\r\n\r\n"), blank = LIT("\r\n\r\n");
+    if (msg->payload.len || !slice_starts_with(msg->headers, start) ||
+        !slice_ends_with(msg->headers, end))
+        return msg->headers;
+    AckPolicy policy = consumer_config(consumer)->ack_policy;
+    if (policy == ACK_NONE || policy == ACK_FLOW_CONTROL)
+        return msg->headers;
+
+    size_t kept = msg->headers.len - end.len;
+    char *text = arena_alloc(consumer->home->turn, kept + blank.len);
+    memcpy(text, msg->headers.ptr, kept);
+    memcpy(text + kept, blank.ptr, blank.len);
+    return slice_from(text, kept + blank.len);
+}
+
 void delivery_prepare(Delivery *delivery, const Consumer *consumer, const StoredMsg *msg,
                       uint32_t deliveries, uint64_t num_pending) {
     delivery->msg = msg;
     delivery->deliveries = deliveries;
     delivery->num_pending = num_pending;
     delivery->dseq = consumer->delivered.dseq + 1;
-    delivery->headers = msg->headers;
+    delivery->headers = headers_for(consumer, msg);
     delivery->payload = msg->payload;
     if (consumer_config(consumer)->headers_only) {
         char digits[DECIMAL_MAX];
         Slice size = slice_from(digits, u64_to_decimal(msg->payload.len, digits));
-        delivery->headers = with_line(consumer->home, msg->headers, LIT("Nats-Msg-Size"), size);
+        delivery->headers =
+            with_line(consumer->home, delivery->headers, LIT("Nats-Msg-Size"), size);
         delivery->payload = (Slice){0};
     }
     write_ack_subject(delivery, consumer);

@@ -208,6 +208,22 @@ static void headers_only_tells_the_size_last(void **state) {
     rig_free(rig);
 }
 
+static void only_watchers_and_copies_see_a_marker_as_a_purge(void **state) {
+    (void)state;
+    start(STORAGE_MEMORY, RETENTION_LIMITS);
+    rig_sub(rig, "d");
+    rig_store_with(rig, "s.a",
+                   "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nKV-Operation: PURGE\r\n\r\n", "");
+    rig_store_with(rig, "s.b", "NATS/1.0\r\nKV-Operation: PURGE\r\n\r\n", "");
+    create("W", "{\"deliver_subject\":\"d\",\"ack_policy\":\"none\",\"headers_only\":true}");
+    sent("d s.a 1.1.1.1 {Nats-Marker-Reason: MaxAge|KV-Operation: PURGE|Nats-Msg-Size: 0}\n"
+         "d s.b 1.2.2.0 {KV-Operation: PURGE|Nats-Msg-Size: 0}\n");
+    create("C", "{\"deliver_subject\":\"d\",\"ack_policy\":\"all\",\"headers_only\":true}");
+    sent("d s.a 1.1.1.1 {Nats-Marker-Reason: MaxAge|Nats-Msg-Size: 0}\n"
+         "d s.b 1.2.2.0 {KV-Operation: PURGE|Nats-Msg-Size: 0}\n");
+    rig_free(rig);
+}
+
 static void a_congested_receiver_is_waited_for(void **state) {
     (void)state;
     FOR_EACH_STORAGE(RETENTION_LIMITS) {
@@ -290,6 +306,7 @@ int main(void) {
         cmocka_unit_test(a_rate_limit_paces_after_the_burst),
         cmocka_unit_test(replay_keeps_the_gaps),
         cmocka_unit_test(headers_only_tells_the_size_last),
+        cmocka_unit_test(only_watchers_and_copies_see_a_marker_as_a_purge),
         cmocka_unit_test(a_congested_receiver_is_waited_for),
         cmocka_unit_test(cold_messages_are_fetched_and_damaged_ones_skipped),
         cmocka_unit_test(nobody_waits_for_damaged_messages_at_the_end),
