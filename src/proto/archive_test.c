@@ -264,6 +264,19 @@ static void version_1_checks_its_sums(void **state) {
     buf_done(&packed);
 }
 
+static void a_path_that_leads_out_of_the_archive_is_refused(void **state) {
+    static const char *const paths[] = {"../../outside", "msgs/../../1.blk", "obs/../meta.inf"};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        Buf tar = {0}, packed = {0};
+        put_member(&tar, "obs/a..b/other", '0', LIT("passed over"));
+        put_member(&tar, "meta.inf", '0', LIT("{}"));
+        put_member(&tar, paths[i], '0', LIT("{}"));
+        pack(&tar, &packed);
+        check(buf_slice(&packed), "config {}\nunexpected content: a path leads out of the archive");
+        buf_done(&packed);
+    }
+}
+
 static void what_must_come_first_is_missed(void **state) {
     (void)state;
     Buf plain = {0}, packed = {0};
@@ -306,6 +319,7 @@ int main(void) {
         cmocka_unit_test(an_archive_without_its_end_is_told_apart),
         cmocka_unit_test(version_1_is_read_in_the_same_words),
         cmocka_unit_test(version_1_checks_its_sums),
+        cmocka_unit_test(a_path_that_leads_out_of_the_archive_is_refused),
         cmocka_unit_test(what_must_come_first_is_missed),
         cmocka_unit_test(what_is_passed_over_is_decoded_in_steps),
     };

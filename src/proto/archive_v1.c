@@ -256,6 +256,14 @@ static Status read_member(ArchiveReader *reader, Slice path, uint64_t size, Arch
     return OK;
 }
 
+/* No server writes such a path. Unpacked, the member would lie outside the stream's folder. */
+static bool leaves_its_folder(Slice path) {
+    for (Slice part; slice_cut(&path, '/', &part);)
+        if (slice_equal(part, LIT("..")))
+            return true;
+    return false;
+}
+
 static Status next_member(ArchiveReader *reader, ArchiveItem *item, bool *out_is_item) {
     Slice block;
     TarHead head;
@@ -284,6 +292,8 @@ static Status next_member(ArchiveReader *reader, ArchiveItem *item, bool *out_is
     uint64_t size = reader->has_long_size ? reader->long_size : head.size;
     if (size > INT64_MAX)
         return archive_fail(reader, "archive/tar: invalid tar header");
+    if (leaves_its_folder(path))
+        return archive_fail(reader, "unexpected content: a path leads out of the archive");
     reader->is_head_kept = false;
     if (head.kind == TAR_OTHER)
         skip_member(reader, size);
