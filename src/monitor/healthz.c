@@ -262,6 +262,10 @@ static void finish(Gather *gather) {
         write_trouble(all, 503, "CONN", "unavailable", buf_slice(&text));
     } else if (all->meta_trouble) {
         write_trouble(all, 503, "JETSTREAM", "unavailable", slice_of_text(all->meta_trouble));
+    } else if (account.len && all->facts->is_expired &&
+               all->facts->is_expired(all->facts->cookie, account)) {
+        buf_printf(&text, "JetStream account '%.*s' is expired", SLICE_ARG(account));
+        write_trouble(all, 503, "ACCOUNT", "unavailable", buf_slice(&text));
     } else if (all->late_count) {
         write_trouble(all, 503, NULL, "unavailable", buf_slice(&all->late_text));
     } else if (account.len && bus_account_by_name(all->page->home->all[0]->bus, account) == NULL) {

@@ -15,6 +15,8 @@ typedef struct MonitorFacts { /* a reload changes jetstream and config_load_ns, 
     struct JournalProgress *recovery; /* of the start */
     /* What /healthz?details warns of besides; on the main worker. NULL: nothing. */
     void (*write_warning)(void *cookie, Buf *out);
+    /* Whether the JWT of that account has expired; on the main worker. May be NULL. */
+    bool (*is_expired)(void *cookie, Slice account);
     void *cookie;
 } MonitorFacts;
 

@@ -75,7 +75,9 @@ static void write_token(Buf *out, const AccountJwt *token) {
     accountz_write_revocations(out, "revoked_user", claims->revocations, claims->revocation_count);
 }
 
-static bool is_expired(const AccountJwt *token) {
+bool accountz_is_expired(const Options *options, Slice name) {
+    const AccountJwt *token =
+        options->trust ? trust_find_account(options->trust, name, &(size_t){0}) : NULL;
     int64_t expires_s = token ? token->claims.jwt.expires_s : 0;
     return expires_s != 0 && expires_s <= clock_wall_ns() / NS_PER_S;
 }
@@ -96,7 +98,7 @@ static void finish(Gather *gather) {
     json_add_text(out, "account_name", name);
     json_add_time(out, "update_time", token ? token->read_ns : facts->config_load_ns);
     json_add_true_if(out, "is_system", slice_equal(name, facts->system_account));
-    json_add_bool(out, "expired", is_expired(token));
+    json_add_bool(out, "expired", accountz_is_expired(options, name));
     json_add_bool(out, "complete", account->grants.len == account->imports.count);
     bool has_jetstream = js && js->account_is_enabled[index];
     json_add_bool(out, "jetstream_enabled", has_jetstream);

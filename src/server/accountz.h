@@ -5,3 +5,5 @@
 
 /* facts must live on. */
 void accountz_add_page(Pages *pages, const VarzFacts *facts);
+/* Whether the account has a JWT, and that has expired. */
+bool accountz_is_expired(const Options *options, Slice name);

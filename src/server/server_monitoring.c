@@ -27,6 +27,11 @@ static void write_warning(void *cookie, Buf *out) {
     certificates_write_warning(server->options, out);
 }
 
+static bool is_expired(void *cookie, Slice account) {
+    const Server *server = cookie;
+    return accountz_is_expired(server->options, account);
+}
+
 Status server_open_monitoring(Server *server) {
     const Options *options = server->options;
     char reason[128];
@@ -42,6 +47,7 @@ Status server_open_monitoring(Server *server) {
         .config_load_ns = clock_wall_ns(),
         .recovery = &server->recovery,
         .write_warning = write_warning,
+        .is_expired = is_expired,
         .cookie = server};
     server->pages = pages_new();
     server->varz = (VarzFacts){.monitor = &server->monitor,

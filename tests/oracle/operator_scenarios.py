@@ -3,6 +3,8 @@
 import functools
 import json
 import time
+import urllib.error
+import urllib.request
 
 from identity import answer, body
 from identity_scenarios import (
@@ -11,6 +13,7 @@ from identity_scenarios import (
     app_claims,
     called_out,
     come_and_note,
+    enter,
     in_app,
     key,
     noted,
@@ -21,6 +24,7 @@ from identity_scenarios import (
     user_info,
 )
 from oracle import scenario
+from server import until
 from wire import Wire
 
 FULL = "{ type: full, dir: $HW_TEST_DIR }"
@@ -156,3 +160,29 @@ def a_callout_decides_about_a_client_without_connect(trial):
         desk.wire.pub(asked.reply, make(request))
         first = comer.take(lambda op: op == "PONG" or op.startswith("-ERR"))
         trial.note(request["nats"]["connect_opts"]["user"], first)
+
+
+def health(trial, query):
+    try:
+        with urllib.request.urlopen(f"{trial.server.monitor}/healthz{query}") as response:
+            return response.status, json.load(response)
+    except urllib.error.HTTPError as error:
+        return error.code, json.load(error)
+
+
+@scenario(conf=lambda: operated(FULL), fresh=True, monitor=True)
+def health_names_an_expired_account_only_when_asked_for_it(trial):
+    root, asked = system_user(trial), f"?account={app().public}"
+    with enter(trial.server.port, key("ann"), app().user(key("ann"))) as wire:
+        assert "error" not in wire.api("STREAM.CREATE.S", {"name": "S"})
+    trial.note(health(trial, asked))
+
+    def is_pushed():
+        token = operator().account(app(), "APP", {"exp": int(time.time()) + 2}, **app_claims())
+        return "error" not in json.loads(root.request("$SYS.REQ.CLAIMS.UPDATE", token).data)
+
+    until(is_pushed, "a token is taken before it expires")
+    until(lambda: health(trial, asked)[0] != 200, "the account expires")
+    trial.note(health(trial, ""), health(trial, asked))
+    status, page = health(trial, f"{asked}&stream=S&details=true")
+    trial.note(status, [error["type"] for error in page["errors"]])
