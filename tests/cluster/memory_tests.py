@@ -84,6 +84,26 @@ def a_memory_stream_that_keeps_by_interest_has_that_interest_after_a_restart(con
 
 
 @test(only_ours=True)
+def a_client_that_does_not_wait_sees_what_it_did_to_the_consumers_of_a_memory_stream(context):
+    def ask_at_once(*requests):
+        inboxes = [wire.new_inbox() for _ in requests]
+        wire.send("".join(
+            f"PUB $JS.API.{subject} {inbox} {len(body)}\r\n{body}\r\n"
+            for (subject, body), inbox in zip(requests, inboxes, strict=True)
+        ))
+        return [json.loads(wire.take(lambda op, to=to: getattr(op, "subject", "") == to).data) for to in inboxes]
+
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 1, ["on:n1"], **IN_MEMORY)
+        for description in ("made", "updated"):
+            body = json.dumps({"stream_name": "S", "config": {"durable_name": "C", "description": description}})
+            _, info, names = ask_at_once(("CONSUMER.CREATE.S.C", body), ("CONSUMER.INFO.S.C", ""), ("CONSUMER.NAMES.S", ""))
+            assert info.get("config", {}).get("description") == description and names["consumers"] == ["C"], (info, names)
+        _, info = ask_at_once(("CONSUMER.DELETE.S.C", ""), ("STREAM.INFO.S", ""))
+        assert info["state"]["consumer_count"] == 0, info
+
+
+@test(only_ours=True)
 def a_memory_stream_writes_only_the_definitions_of_its_consumers(context):
     with replicated.three(context) as cluster, cluster["n1"].wire() as wire:
         server = cluster[configure(wire, "CREATE", "S", 1, **IN_MEMORY)["cluster"]["leader"]]

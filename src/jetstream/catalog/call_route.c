@@ -2,6 +2,7 @@
 
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/lifecycle/stream.h"
+#include "jetstream/stream/roster.h"
 
 /* On the catalog's home: calls for what is on its way, streams that have just come included.
  * True: call was taken. */
@@ -89,6 +90,12 @@ static bool waits_for_start(const Stream *stream, ApiCall *call) {
     return true;
 }
 
+/* Reads of messages do not wait for the disk of a memory stream's roster; infos and lists do. */
+static void run_settled(Stream *stream, ApiCall *call) {
+    if (call->endpoint->flags & API_QUIET || !roster_delays(stream, call))
+        stream_run_settled(stream, call);
+}
+
 void api_run(ApiCall *call) {
     if (call->stage == API_ORPHANED) {
         answer_orphaned(call);
@@ -106,7 +113,7 @@ void api_run(ApiCall *call) {
     else if (stream && waits_for_start(stream, call))
         return;
     else if (stream && call->endpoint->flags & API_SETTLED)
-        stream_run_settled(stream, call);
+        run_settled(stream, call);
     else
         call->endpoint->run(call);
 }

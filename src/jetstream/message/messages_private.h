@@ -19,6 +19,7 @@ typedef enum WaitEvent {
     FOR_TURN,
     FOR_END,
     FOR_CALL_INDEX, /* calls, which end with the lead */
+    FOR_CALL_ROSTER,
     FOR_END_OF_INPUT,
     FOR_CALL_TURN,
     FOR_INDEX,

@@ -81,6 +81,21 @@ void stream_run_settled(Stream *stream, ApiCall *call) {
     worker_run_this_turn(stream->group.home, &stream->messages->input_task);
 }
 
+void stream_run_after_roster(Stream *stream, ApiCall *call, uint64_t index) {
+    call->wait.done = on_call_settled;
+    wait_add_until(waits_for(stream, FOR_CALL_ROSTER), &call->wait, index);
+}
+
+void stream_wake_for_roster(Stream *stream, uint64_t index) {
+    LIST_FOR_EACH(link, waits_for(stream, FOR_CALL_ROSTER)) {
+        ApiCall *call = CONTAINER_OF(link, ApiCall, wait.link);
+        if (call->wait.mark > index)
+            return;
+        wait_cancel(&call->wait);
+        stream_run_settled(stream, call);
+    }
+}
+
 void stream_run_next_turn(Stream *stream, ApiCall *call) {
     call->wait.done = on_call_settled;
     wait_add(waits_for(stream, FOR_CALL_TURN), &call->wait);
@@ -89,6 +104,7 @@ void stream_run_next_turn(Stream *stream, ApiCall *call) {
 
 void stream_abandon_calls(Stream *stream) {
     waits_end(waits_for(stream, FOR_CALL_INDEX), WAIT_ABANDONED);
+    waits_end(waits_for(stream, FOR_CALL_ROSTER), WAIT_ABANDONED);
     waits_end(waits_for(stream, FOR_END_OF_INPUT), WAIT_ABANDONED);
     waits_end(waits_for(stream, FOR_CALL_TURN), WAIT_ABANDONED);
 }

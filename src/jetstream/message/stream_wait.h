@@ -18,6 +18,9 @@ void stream_wait_for_end(Stream *stream, Wait *wait);
 
 /* Takes call, and runs it again in the next turn. */
 void stream_run_next_turn(Stream *stream, ApiCall *call);
+/* Takes call, and passes it to stream_run_settled when the stream's roster has reached index. */
+void stream_run_after_roster(Stream *stream, ApiCall *call, uint64_t index);
+void stream_wake_for_roster(Stream *stream, uint64_t index);
 /* Takes call, whose wait has ended with WAIT_GONE or WAIT_ABANDONED. */
 void stream_end_call(ApiCall *call, WaitEnd end);
 

@@ -7,6 +7,7 @@
 #include "jetstream/consumer/consumer_put.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_write.h"
 
 enum { ROSTER_VERSION = 1 };
@@ -75,6 +76,8 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
     (void)place;
     (void)owner;
     change(roster, record);
+    if (stream) /* the calls go on at the end of the turn's input, behind the entry below */
+        stream_wake_for_roster(stream, record->index);
     if (!context || stream->is_hidden) /* a restore has made its consumers already */
         return;
     const Record draft = {.type = record->type,
@@ -89,6 +92,7 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
 static void on_refused(JournalGroup *group, const Record *record, const ProposalContext *context,
                        Status why) {
     Stream *stream = stream_of((Roster *)group);
+    stream_wake_for_roster(stream, UINT64_MAX);
     if (record->type == RECORD_CONSUMER_DELETE && !context->pointer && why != ERR_CLOSED) {
         on_apply(group, record, 0, NULL, context);
         return;
@@ -145,6 +149,14 @@ JournalGroup *roster_group(JetStream *js, uint32_t stream_id) {
 
 bool roster_exists(const Stream *stream) {
     return roster_of(stream) != NULL;
+}
+
+bool roster_delays(Stream *stream, ApiCall *call) {
+    const Roster *roster = roster_of(stream);
+    if (!roster || roster->group.in_flight == 0)
+        return false;
+    stream_run_after_roster(stream, call, roster->group.index_last);
+    return true;
 }
 
 void roster_drop(JetStream *js, uint32_t stream_id) {

@@ -14,6 +14,9 @@
 /* The group of the roster of the stream with that id. Creates the roster if there is none. */
 JournalGroup *roster_group(JetStream *js, uint32_t stream_id);
 bool roster_exists(const Stream *stream);
+/* For a call that shows consumers. True: entries are in flight, so the roster has taken call, and
+ * runs it when the stream has applied them. */
+bool roster_delays(Stream *stream, ApiCall *call);
 /* Frees the roster, if there is one, and refuses its entries in flight. Later checkpoints lack it.
  */
 void roster_drop(JetStream *js, uint32_t stream_id);
