@@ -47,5 +47,5 @@ void meta_seat_on_message(Catalog *catalog, Slice body);
 /* GroupOps.accepts */
 bool meta_seat_accepts(const JournalGroup *group, uint64_t from);
 
-/* meta_rescue.c */
-void meta_rescue_tick(Catalog *catalog);
+/* meta_rescue.c. True: a rescue is asked for, or due soon. */
+bool meta_rescue_tick(Catalog *catalog);

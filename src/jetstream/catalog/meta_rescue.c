@@ -5,13 +5,17 @@
 #include "base/log.h"
 #include "io/clock.h"
 #include "jetstream/call/advisory.h"
+#include "jetstream/catalog/catalog_cluster.h"
 #include "jetstream/catalog/meta_members.h"
+#include "jetstream/catalog/reassign.h"
 #include "proto/json_members.h"
 
 /* So long an operator's request holds. */
 #define REQUEST_NS ((uint64_t)300 * NS_PER_S)
 /* So long the need must last: reports are up to a second old, and an election may be under way. */
 #define STEADY_NS ((uint64_t)3 * NS_PER_S)
+/* The same after an operator's request, which finds no leader and makes each server report. */
+#define REQUESTED_STEADY_NS ((uint64_t)1500 * NS_PER_MS)
 
 typedef struct Voters {
     size_t all;
@@ -111,13 +115,13 @@ static void rescue(Catalog *catalog, bool is_requested) {
             "servers=%zu left_out=%zu", forced.kept.count + 1, forced.draft_count);
 }
 
-void meta_rescue_tick(Catalog *catalog) {
+bool meta_rescue_tick(Catalog *catalog) {
     MetaSeat *seat = &catalog->seat;
     uint64_t now_ns = catalog->js->home->now_ns;
 
     if (journal_leader(&catalog->group)) {
         seat->rescue_until_ns = seat->rescue_due_ns = 0;
-        return;
+        return false;
     }
     Voters voters = count_voters(catalog);
     bool is_requested = now_ns < seat->rescue_until_ns && voters.present >= seat->rescue_quorum;
@@ -126,9 +130,10 @@ void meta_rescue_tick(Catalog *catalog) {
     if (voters.healthy * 2 > voters.all || !(is_requested || is_safe) || !is_rescuer(catalog))
         seat->rescue_due_ns = 0;
     else if (!seat->rescue_due_ns)
-        seat->rescue_due_ns = now_ns + STEADY_NS;
+        seat->rescue_due_ns = now_ns + (is_requested ? REQUESTED_STEADY_NS : STEADY_NS);
     else if (now_ns >= seat->rescue_due_ns)
         rescue(catalog, is_requested);
+    return now_ns < seat->rescue_until_ns || seat->rescue_due_ns != 0;
 }
 
 /* ---- META.RESCUE: every server answers ---- */
@@ -173,6 +178,9 @@ static void answer(ApiCall *call) {
     } else {
         seat->rescue_quorum = (size_t)request.quorum;
         seat->rescue_until_ns = js->home->now_ns + REQUEST_NS;
+        if (js->catalog->cluster) /* the last report may still show a leader */
+            neighbours_tell_report(js->catalog->cluster);
+        reconciler_wake(js->catalog, NULL);
         json_add_u64(&fields, "prev_quorum", quorum);
         json_add_u64(&fields, "new_quorum", seat->rescue_quorum);
         api_begin(call, &out);

@@ -209,7 +209,7 @@ static void on_timer(Timer *timer) {
     reconciler->is_busy = false;
     if (catalog->group.replica && !catalog->seat.is_removed) {
         reconciler->is_busy = catalog_is_leading(catalog) && meta_members_tick(catalog);
-        meta_rescue_tick(catalog);
+        reconciler->is_busy |= meta_rescue_tick(catalog);
         visit_some(reconciler);
         confirm_new_leads(reconciler); /* a replica that was renewed has dropped the read */
         if (home->now_ns - reconciler->swept_ns >= SWEEP_NS) {
