@@ -148,6 +148,19 @@ uint64_t account_unrouted(const Account *account, Slice subject, Slice queue) {
            (queue.len ? 0 : account_mapping_at(account, subject));
 }
 
+uint64_t account_local_interest(Account *account, Slice subject) {
+    Receivers receivers;
+    uint64_t count = 0;
+
+    if (!interest_receivers(&account->interest, subject, (Slice){0}, &receivers))
+        return 0;
+    for (uint32_t i = receivers.own_servers; i < receivers.own_len; i++) {
+        const Sub *sub = receivers.own[i];
+        count += sub && (sub->flags & (SUB_LOCAL | SUB_LINKED)) == SUB_LOCAL;
+    }
+    return count;
+}
+
 /* ---- with the bus ---- */
 
 void imports_init(Bus *bus) {

@@ -50,6 +50,9 @@ bool account_imports_service(Account *account, Slice literal);
 /* How much of account_interest the other servers of the cluster are not told: mappings, service
  * imports and what hubs want of imported streams, which each server serves for its own clients. */
 uint64_t account_unrouted(const Account *account, Slice subject, Slice queue);
+/* How much of the plain interest in subject is this worker's with is_local (sub_add). A tap still
+ * finds one that it is told is going. O(subscriptions of that subject on this worker). */
+uint64_t account_local_interest(Account *account, Slice subject);
 
 /* A request from this worker that the account may still answer. */
 typedef struct PendingResponse {

@@ -2,19 +2,17 @@
  * numbers are absolute, so a repeated frame does no harm. */
 #include "bus/import.h"
 #include "cluster/peer_private.h"
-#include "proto/subject.h"
 
-/* JetStream requests and acks are routed by stream, not by interest. Only those for a leafnode's
- * domain, and those from a server without JetStream, go by interest. */
-static bool is_kept_here(Slice subject) {
-    static const Slice kept[] = {LIT("$JS.API.>"), LIT("$JS.*.API.>"), LIT("$JS.ACK.>"),
-                                 LIT("$JS.FC.>")};
-    if (!slice_starts_with(subject, LIT("$JS.")))
-        return false;
-    for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++)
-        if (subject_matches(kept[i], subject) && slice_ends_with(subject, LIT(".>")))
-            return true;
-    return false;
+/* How much of an interest is JetStream's own, and hidden from that server: requests and acks are
+ * routed by stream. Only a server without JetStream sends them by interest. */
+static uint64_t hidden_from(const PeerPort *peer, Slice subject, Slice queue) {
+    if (peer->lane->relays || queue.len || !slice_starts_with(subject, LIT("$JS.")))
+        return 0;
+    return account_local_interest(peer->account->account, subject);
+}
+
+static uint64_t without(uint64_t count, uint64_t part) {
+    return count > part ? count - part : 0;
 }
 
 /* Sends a pattern if the import permissions allow it as written; peer_message.c drops the denied
@@ -25,11 +23,8 @@ static bool may_be_imported(const PeerPort *peer, Slice subject) {
 }
 
 static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t members) {
-    bool is_kept = origin.len == 0 && !peer->lane->relays && is_kept_here(subject);
-    if ((is_kept && !peer->lane->has_relayed) || !may_be_imported(peer, subject))
+    if (!may_be_imported(peer, subject))
         return;
-    if (is_kept) /* a reload has given that server JetStream */
-        members = 0;
     const InterestFrame frame = {.account = peer->number,
                                  .members = members > UINT32_MAX ? UINT32_MAX : (uint32_t)members,
                                  .subject = subject,
@@ -39,28 +34,30 @@ static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint6
     link_commit(peer->lane->link, (size_t)(interest_frame_write(to, &frame) - to));
 }
 
-static void tell_change(const PeerAccount *account, Slice subject, Slice queue, Slice origin,
-                        uint64_t before, uint64_t after) {
-    if (before == after || (queue.len == 0 && (before > 0) == (after > 0)))
-        return;
-    for (size_t i = 0; i < account->peers.len; i++)
-        tell(account->peers.at[i], subject, queue, origin, queue.len ? after : after > 0);
+static void tell_change(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t before,
+                        uint64_t after) {
+    if (queue.len ? before != after : (before > 0) != (after > 0))
+        tell(peer, subject, queue, origin, queue.len ? after : after > 0);
 }
 
 /* ---- interest of local clients ---- */
 
 /* Mappings and service imports act on the publisher's server, so their interest is not sent. */
 static uint64_t routed(Account *account, Slice subject, Slice queue, uint64_t count) {
-    uint64_t unrouted = account_unrouted(account, subject, queue);
-    return count > unrouted ? count - unrouted : 0;
+    return without(count, account_unrouted(account, subject, queue));
 }
 
 static void on_changed(InterestTap *tap, Slice subject, Slice queue, uint64_t before,
                        uint64_t after) {
     const PeerAccount *account = CONTAINER_OF(tap, PeerAccount, tap);
-    tell_change(account, subject, queue, (Slice){0},
-                routed(account->account, subject, queue, before),
-                routed(account->account, subject, queue, after));
+    before = routed(account->account, subject, queue, before);
+    after = routed(account->account, subject, queue, after);
+    for (size_t i = 0; i < account->peers.len; i++) {
+        PeerPort *peer = account->peers.at[i];
+        uint64_t hidden = hidden_from(peer, subject, queue);
+        tell_change(peer, subject, queue, (Slice){0}, without(before, hidden),
+                    without(after, hidden));
+    }
 }
 
 /* A stream takes only what was sent after its lead began (stream_on_publish). A server answers the
@@ -109,7 +106,8 @@ static void on_server_changed(InterestTap *tap, const Sub *sub, uint32_t before,
         return;
     Slice subject = sub_subject(sub), queue = queue_name(sub_queue(sub)), origin = origin_of(sub);
     uint64_t others = wanted_by_leafnodes(account->account, subject, queue, origin, sub);
-    tell_change(account, subject, queue, origin, others + before, others + after);
+    for (size_t i = 0; i < account->peers.len; i++)
+        tell_change(account->peers.at[i], subject, queue, origin, others + before, others + after);
 }
 
 void peer_account_init(PeerAccount *account, PeerPorts *ports, Account *bus_account) {
@@ -128,8 +126,12 @@ static void tell_count(PeerPort *peer, Slice subject, Slice queue, Slice origin,
 
 static void tell_local(void *cookie, Slice subject, Slice queue, uint64_t count) {
     PeerPort *peer = cookie;
-    tell_count(peer, subject, queue, (Slice){0},
-               routed(peer->account->account, subject, queue, count));
+    uint64_t hidden = hidden_from(peer, subject, queue);
+
+    count = without(routed(peer->account->account, subject, queue, count), hidden);
+    if (count == 0 && hidden && peer->lane->has_relayed) /* a reload has given it JetStream */
+        tell(peer, subject, queue, (Slice){0}, 0);
+    tell_count(peer, subject, queue, (Slice){0}, count);
 }
 
 static void tell_of_leafnode(void *cookie, Sub *sub) {
