@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/catalog_cluster.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
 static void start_stream(Catalog *catalog, const Asset *asset) {
@@ -58,6 +58,8 @@ void catalog_on_accounts(Catalog *catalog) {
     Slice key;
     void *value;
 
+    if (catalog->cluster) /* the meta leader places streams by this server's tags and limits */
+        neighbours_tell_report(catalog->cluster);
     for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
         Asset *asset = value;
         if (asset->account)
