@@ -116,3 +116,44 @@ def a_server_in_lame_duck_mode_gets_no_new_stream(context):
             until(spares_n3, "a stream on another server than the emptiest")
             assert {configure(wire, "CREATE", f"S{i}", 1)["cluster"]["leader"] for i in range(4)} <= {"n1", "n2"}
             cluster["n3"].kill()
+
+
+@test()
+def a_subscriber_of_the_api_sees_the_requests_of_clients_on_other_servers(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        for name, pattern in (("n2", "$JS.API.STREAM.>"), ("n3", "$JS.API.>")):
+            with cluster[name].wire() as watcher:
+                watcher.sub(pattern)
+
+                def is_seen(watcher=watcher):
+                    ask(wire, "STREAM.INFO.S")
+                    return any(getattr(op, "subject", "") == "$JS.API.STREAM.INFO.S" for op in watcher.flush())
+
+                until(is_seen, f"a request reaches {pattern}")
+
+
+@test(only_ours=True)
+def the_meta_leader_places_by_the_tags_that_it_has_just_reloaded(context):
+    with healthy_cluster(context.binary) as cluster:
+        leader = cluster[until(lambda: cluster["n1"].get("/jsz")["meta_cluster"].get("leader"), "a meta leader")]
+        for tag in ("a", "b", "c"):
+            leader.reload(more=f"{cluster.conf}\nserver_tags: [{tag}]\n")
+            until(lambda tag=tag: leader.get("/varz")["tags"] == [tag], "the reload")
+            with leader.wire() as wire:
+                made = wire.api(f"STREAM.CREATE.{tag}", {"name": tag, "placement": {"tags": [tag]}})
+                is_deposed = leader.get("/jsz")["meta_cluster"].get("leader") != leader.name
+                assert "error" not in made or is_deposed, made
+
+
+@test(only_ours=True)
+def an_update_is_answered_although_the_leader_loses_its_quorum_over_it(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as wire:
+            configure(wire, "CREATE", "S", 2)
+            shown = ask(wire, "STREAM.INFO.S", wanted=lambda a: a.get("cluster", {}).get("leader"))["cluster"]
+        cluster[shown["replicas"][0]["name"]].kill()
+        cluster.until_whole()
+        with cluster[shown["leader"]].wire() as wire:
+            answer = wire.api("STREAM.UPDATE.S", {"name": "S", "num_replicas": 2, "max_msgs": 5})
+            assert answer and answer["error"]["err_code"] == 10008, answer

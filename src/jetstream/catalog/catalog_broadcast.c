@@ -187,12 +187,13 @@ void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call) {
         return;
     }
     bool is_replicated = assignment_is_replicated(&asset->assignment);
+    if (is_replicated && call) { /* it may have to go on to another leader */
+        call->stage = API_DECIDED;
+        call->catalog_index = catalog->group.index_applied;
+    }
     if (is_replicated && !leads_is_current(&catalog->leads, asset->group)) {
-        if (call) { /* reconciler.c tells the config later, and releases the call */
-            call->stage = API_DECIDED;
-            call->catalog_index = catalog->group.index_applied;
+        if (call) /* reconciler.c tells the config later, and releases the call */
             catalog_hold(catalog, call);
-        }
         return;
     }
     Broadcast *broadcast = new_broadcast(BROADCAST_CONFIG, asset);

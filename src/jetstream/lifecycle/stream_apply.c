@@ -346,8 +346,11 @@ static bool is_told(Status why) {
 }
 
 static void refuse_call(Stream *stream, const Record *record, ApiCall *call, Status why) {
+    /* The catalog has decided an update, so the next leader may store its config and answer. */
+    bool is_repeatable = record->type == RECORD_STREAM_CONFIG && stream->js->api;
+
     if (why == ERR_LEAD_LOST)
-        api_on_lead_lost(call, record);
+        api_on_lead_lost(call, is_repeatable ? &(Record){0} : record);
     else if (why == ERR_CLOSED)
         api_on_stream_gone(call);
     else
