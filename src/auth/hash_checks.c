@@ -45,7 +45,9 @@ typedef struct AskerQueue {
 
 struct HashChecks {
     Worker *home; /* the main one */
-    Offload *offload;
+    /* A thread cannot take back the priority that it gave up, so there are two pools. */
+    Offload *yielding, *prompt;
+    const HashCheck *on_prompt; /* what the one prompt thread runs, or NULL */
     unsigned threads, running;
     List on_threads; /* HashCheck: as many as are running */
     size_t waiting;
@@ -127,8 +129,11 @@ static void answers_add(Answers *answers, const uint8_t *digest, uint64_t now_ns
 
 Status hash_checks_start(Worker *main, unsigned threads, HashChecks **out_checks) {
     HashChecks *checks = mem_zalloc(sizeof *checks);
-    Status status = offload_start(threads, &checks->offload);
+    Status status = offload_start(threads, &checks->yielding);
+    if (status == OK)
+        status = offload_start(1, &checks->prompt);
     if (status != OK) {
+        offload_stop(checks->yielding);
         mem_free(checks);
         return status;
     }
@@ -147,7 +152,8 @@ void hash_checks_stop(HashChecks *checks) {
     if (checks == NULL)
         return;
     checks->is_stopped = true;
-    offload_stop(checks->offload);
+    offload_stop(checks->yielding);
+    offload_stop(checks->prompt);
 }
 
 static void check_free(HashCheck *check) {
@@ -282,8 +288,12 @@ static bool answer_at_once(HashChecks *checks, HashCheck *check) {
 
 static void run(OffloadJob *job) {
     HashCheck *check = CONTAINER_OF(job, HashCheck, job);
-    thread_give_way();
     check->matches = auth_hash_matches(check->question.hash, check->question.secret);
+}
+
+static void run_yielding(OffloadJob *job) {
+    thread_give_way();
+    run(job);
 }
 
 static void pump(HashChecks *checks);
@@ -293,12 +303,26 @@ static void on_checked(Worker *here, OffloadJob *job) {
     HashChecks *checks = check->checks;
     AskerQueue *queue = queue_of(checks, check->who);
     list_remove(&check->link);
+    if (checks->on_prompt == check)
+        checks->on_prompt = NULL;
     checks->running--;
     queue->running--;
     queue_settle(checks, queue);
     answers_add(check->matches ? &checks->good : &checks->bad, check->digest, here->now_ns);
     answer(check, check->matches);
     pump(checks);
+}
+
+/* answer_at_once has just evicted the wrong passwords that are older than a minute. */
+static void start(HashChecks *checks, HashCheck *check) {
+    bool is_prompt = !checks->on_prompt && checks->bad.by_digest.len < HASH_CHECKS_WRONG_MAX;
+    if (is_prompt)
+        checks->on_prompt = check;
+    checks->running++;
+    list_push_back(&checks->on_threads, &check->link);
+    check->job = (OffloadJob){
+        .run = is_prompt ? run : run_yielding, .done = on_checked, .home = checks->home};
+    offload_submit(is_prompt ? checks->prompt : checks->yielding, &check->job);
 }
 
 /* Starts waiting checks. One may be in the cache by now, or its client may be gone. */
@@ -313,12 +337,8 @@ static void pump(HashChecks *checks) {
         bool is_answered = answer_at_once(checks, check);
         queue->running += !is_answered;
         queue_settle(checks, queue);
-        if (is_answered)
-            continue;
-        checks->running++;
-        list_push_back(&checks->on_threads, &check->link);
-        check->job = (OffloadJob){.run = run, .done = on_checked, .home = checks->home};
-        offload_submit(checks->offload, &check->job);
+        if (!is_answered)
+            start(checks, check);
     }
 }
 

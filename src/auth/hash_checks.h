@@ -2,9 +2,13 @@
  * each. One for the process.
  *
  * Questions wait on the main worker, without a limit of their own: an asker has one at a time. A
- * few threads of low priority answer them. One address and user never gets all these threads, and
+ * few threads answer them. One address and user never gets all these threads, and
  * takes turns with the others. Answers are cached for some minutes under a keyed hash, so a client
- * that reconnects, or a thousand with one password, cost one check. */
+ * that reconnects, or a thousand with one password, cost one check.
+ *
+ * The threads have a low priority, so that guesses take no time from clients. On a busy machine
+ * such a thread needs longer than a client waits. So one check at a time runs at the server's own
+ * priority, unless somebody guesses. */
 #pragma once
 
 #include <stdbool.h>
@@ -14,6 +18,9 @@
 #include "base/assert.h"
 #include "base/slice.h"
 #include "io/worker.h"
+
+/* So many different wrong passwords, each tried within the last minute, count as guessing. */
+enum { HASH_CHECKS_WRONG_MAX = 8 };
 
 typedef struct HashChecks HashChecks;
 typedef struct HashCheck HashCheck;

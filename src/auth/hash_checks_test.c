@@ -5,6 +5,7 @@
 #include <stddef.h>
 
 #include <cmocka.h>
+#include <sys/resource.h>
 
 #include "auth/auth.h"
 #include "io/atomic_count.h"
@@ -24,12 +25,15 @@ static struct Rig {
     Asker askers[ASKERS_MAX];
     AtomicCount runs, is_gate_open;
     char order[ASKERS_MAX + 1]; /* first letters of the secrets that were checked */
+    int nice[ASKERS_MAX];       /* of the threads that checked them */
 } rig;
 
 /* In place of the one that takes so long: a secret fits the hash that says the same. It waits until
  * the test opens the gate. */
 bool auth_hash_matches(Slice hash, Slice secret) {
-    rig.order[atomic_count_add(&rig.runs, 1) - 1] = secret.ptr[0];
+    uint64_t run = atomic_count_add(&rig.runs, 1) - 1;
+    rig.order[run] = secret.ptr[0];
+    rig.nice[run] = getpriority(PRIO_PROCESS, 0);
     while (!atomic_count_observe(&rig.is_gate_open))
         thread_sleep(NS_PER_MS / 10);
     return slice_equal(hash, secret);
@@ -147,6 +151,33 @@ static void nobody_has_all_threads(void **state) {
         wait_for(&rig.askers[i]);
 }
 
+static void a_login_has_the_priority_of_the_server_until_somebody_guesses(void **state) {
+    int own = getpriority(PRIO_PROCESS, 0);
+    char guess[] = "a";
+    if (own > 0)
+        skip(); /* the priority may be too low to be lowered */
+    atomic_count_publish(&rig.is_gate_open, 1);
+    wait_for(ask(0, "ann", "right", "right"));
+    for (unsigned i = 0; i <= HASH_CHECKS_WRONG_MAX; i++, guess[0]++)
+        wait_for(ask(0, "mallory", "right", guess));
+    for (unsigned i = 0; i <= HASH_CHECKS_WRONG_MAX; i++)
+        assert_int_equal(rig.nice[i], own);
+    assert_true(rig.nice[HASH_CHECKS_WRONG_MAX + 1] > own);
+}
+
+static void only_one_check_at_a_time_has_the_priority_of_the_server(void **state) {
+    int own = getpriority(PRIO_PROCESS, 0);
+    if (own > 0)
+        skip(); /* the priority may be too low to be lowered */
+    Asker *ann = ask(0, "ann", "a", "a"), *bob = ask(1, "bob", "b", "b");
+    step();
+    step();
+    atomic_count_publish(&rig.is_gate_open, 1);
+    wait_for(ann);
+    wait_for(bob);
+    assert_int_equal((rig.nice[0] == own) + (rig.nice[1] == own), 1);
+}
+
 static void nothing_is_checked_for_who_has_left(void **state) {
     Asker *first = ask(0, "ann", "right", "a");
     Asker *gone = ask(1, "ann", "right", "b"), *hung_up = ask(2, "ann", "right", "c");
@@ -183,6 +214,9 @@ int main(void) {
         RIG_TEST(a_thousand_with_one_password_cost_one_check),
         RIG_TEST(many_questions_of_one_do_not_hold_up_others),
         cmocka_unit_test_setup_teardown(nobody_has_all_threads, open_rig_of_two, close_rig),
+        RIG_TEST(a_login_has_the_priority_of_the_server_until_somebody_guesses),
+        cmocka_unit_test_setup_teardown(only_one_check_at_a_time_has_the_priority_of_the_server,
+                                        open_rig_of_two, close_rig),
         RIG_TEST(nothing_is_checked_for_who_has_left),
         cmocka_unit_test_setup(what_still_runs_at_the_end_is_freed, open_rig),
     };
