@@ -347,6 +347,28 @@ static void names_are_read_as_rfc_4514_has_them(void **state) {
     arena_free(arena);
 }
 
+static void the_systems_authorities_are_read_only_to_check_a_peer(void **state) {
+    static const struct {
+        TlsOptions options;
+        int authorities;
+    } cases[] = {{{.only_accepts = true}, 0},
+                 {{.only_accepts = true, .verify = true}, 1},
+                 {{.only_accepts = false}, 1}};
+    char ca[128];
+    (void)state;
+    tls_rig_path(&rig, "ca.pem", ca);
+    assert_int_equal(setenv("SSL_CERT_FILE", ca, 1), 0);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        TlsContext *context;
+        Buf error = {0};
+        assert_int_equal(tls_context_new(&cases[i].options, &error, &context), OK);
+        X509_STORE *store = SSL_CTX_get_cert_store(tls_context_ssl(context));
+        assert_int_equal(sk_X509_OBJECT_num(X509_STORE_get0_objects(store)), cases[i].authorities);
+        tls_context_unref(context);
+    }
+    assert_int_equal(unsetenv("SSL_CERT_FILE"), 0);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
     const struct CMUnitTest tests[] = {
@@ -359,6 +381,7 @@ int main(void) {
         TEST(a_wildcard_stands_for_a_whole_label_only),
         TEST(who_need_not_may_speak_plainly),
         TEST(a_certificate_names_its_owner),
+        TEST(the_systems_authorities_are_read_only_to_check_a_peer),
         TEST(renegotiation_is_refused),
         TEST(names_are_read_as_rfc_4514_has_them),
     };

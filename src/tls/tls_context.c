@@ -96,7 +96,12 @@ static SSL_CTX *new_ssl(const TlsOptions *options) {
 
 static Status set_authorities(SSL_CTX *ssl, const TlsOptions *options, Buf *error) {
     if (options->ca_file.len == 0) {
-        (void)SSL_CTX_set_default_verify_paths(ssl);
+        /* OpenSSL parses the system's whole file at once, which takes 80 ms. A listener that checks
+         * nobody needs one issuer at most, and the system's folder gives that on demand. */
+        if (options->only_accepts && !options->verify)
+            (void)SSL_CTX_set_default_verify_dir(ssl);
+        else
+            (void)SSL_CTX_set_default_verify_paths(ssl);
         return OK;
     }
     /* Whoever is named in the file is trusted, also one in the middle of a chain. */

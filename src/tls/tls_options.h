@@ -30,6 +30,7 @@ typedef struct TlsOptions {
     const Slice *pinned;   /* SHA-256 of public keys, in small hex; none = all may come */
     size_t pinned_count;
     int min_version;     /* 13; else 1.2 */
+    bool only_accepts;   /* of a listener: no connection is made with it */
     bool verify;         /* clients must show a certificate */
     bool map;            /* and are the user that it names */
     bool checks_urls;    /* of a cluster: and name the host of one of its routes */

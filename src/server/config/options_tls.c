@@ -336,6 +336,7 @@ static void options_read_tls(OptionsReader *reader, const ConfValue *value, TlsU
     if (block.options.ocsp_peer.verify && block.options.timeout_s == 0)
         block.options.timeout_s = block.options.ocsp_peer.timeout_s + OCSP_HANDSHAKE_S;
     block.options.is_set = true;
+    block.options.only_accepts = use == TLS_ACCEPTS;
     tls_context_unref(out->context);
     *out = block.options;
     if (tls_context_new(out, &why, &out->context) != OK)
@@ -378,6 +379,7 @@ Status options_apply_tls_flags(Options *options, Buf *errors) {
                                 .pairs = &flags->pair,
                                 .pair_count = 1,
                                 .ca_file = flags->ca_file,
+                                .only_accepts = true,
                                 .verify = flags->verify};
     Status status = tls_context_new(&options->tls, &why, &options->tls.context);
     if (status != OK)
