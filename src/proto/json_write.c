@@ -8,7 +8,9 @@
 #include "proto/timefmt.h"
 
 static bool is_plain(unsigned char c) {
-    return c >= ' ' && c < 0x80 && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&';
+    static const bool is_escaped[128] = {
+        ['"'] = true, ['\\'] = true, ['<'] = true, ['>'] = true, ['&'] = true};
+    return c >= ' ' && c < 0x80 && !is_escaped[c];
 }
 
 static void write_escape(Buf *out, uint32_t rune) {
@@ -26,10 +28,11 @@ static void write_escape(Buf *out, uint32_t rune) {
 void json_write_string(Buf *out, Slice text) {
     buf_append_char(out, '"');
     while (text.len) {
+        char *to = buf_reserve(out, text.len);
         size_t plain = 0;
-        while (plain < text.len && is_plain((unsigned char)text.ptr[plain]))
-            plain++;
-        buf_append_bytes(out, text.ptr, plain);
+        for (; plain < text.len && is_plain((unsigned char)text.ptr[plain]); plain++)
+            to[plain] = text.ptr[plain];
+        out->len += plain;
         text = slice_from_at(text, plain);
         if (text.len == 0)
             break;
@@ -141,6 +144,8 @@ static size_t read_unicode(Slice raw, uint32_t *out_rune) {
 }
 
 Slice json_unescape(Slice raw, Arena *arena) {
+    if (json_plain_len(raw) == raw.len)
+        return arena_copy(arena, raw);
     char *start = arena_alloc(arena, raw.len * 3 + 1), *to = start; /* a bad byte becomes three */
     static const char from_names[] = "b\bf\fn\nr\rt\t";
 

@@ -166,12 +166,17 @@ ApiError stream_config_parse(Slice json, const ConfigLimits *limits, Arena *erro
 }
 
 Status stream_config_parse_stored(Slice json, StreamConfig **out_config) {
+    enum { COMPACTED_BYTES_MAX = 64 * 1024 }; /* a copy of more would lengthen the turn */
     Arena *arena = arena_new_small();
     StreamConfig config = {0};
 
     if (json_read(json, &stored_schema, JSON_LOOSE, arena, &config, NULL) != OK) {
         arena_free(arena);
         return ERR_CORRUPT;
+    }
+    if (json.len > COMPACTED_BYTES_MAX) {
+        *out_config = config_of(&config, arena);
+        return OK;
     }
     /* It stays as long as its stream: without what reading left beside it. */
     config.arena = arena;
