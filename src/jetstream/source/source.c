@@ -33,15 +33,17 @@ static bool has_same_consumer(const SourceConfig *a, const SourceConfig *b) {
            slice_equal(a->consumer_deliver, b->consumer_deliver);
 }
 
-static void put(Sources *sources, Map64 *old, const SourceConfig *config, bool is_mirror) {
-    const uint64_t key = source_key(config);
-    SourceOrigin *source = take(old, key, is_mirror);
+static void put(Sources *sources, Map64 *old, const SourceConfig *config, bool is_mirror,
+                Buf *label) {
+    buf_clear(label);
+    const size_t origin_len = source_write_label(config, label);
+    SourceOrigin *source = take(old, source_key(buf_slice(label)), is_mirror);
     if (source && !has_same_consumer(source->config, config))
         source_origin_stop(source); /* a consumer that it leaves behind would hold a work queue */
     if (source)
         source->config = config;
     else
-        source = source_origin_new(sources, config, key, is_mirror);
+        source = source_origin_new(sources, config, buf_slice(label), origin_len, is_mirror);
     sources->at[sources->len++] = source;
 }
 
@@ -56,15 +58,17 @@ void sources_configure(Stream *stream) {
         sources->stream = stream;
         sources->is_started = stream->is_started;
     }
+    Buf label = {0};
     Map64 old = sources->by_key;
     sources->by_key = (Map64){0};
     mem_free(sources->at);
     sources->at = mem_zalloc((config->source_count + 1) * sizeof(SourceOrigin *));
     sources->len = 0;
     if (config->has_mirror)
-        put(sources, &old, &config->mirror, true);
+        put(sources, &old, &config->mirror, true, &label);
     for (size_t i = 0; i < config->source_count; i++)
-        put(sources, &old, &config->sources[i], false);
+        put(sources, &old, &config->sources[i], false, &label);
+    buf_done(&label);
     for (size_t i = sources->len; i-- > 0;)
         sources->at[i]->twin = map64_put(&sources->by_key, sources->at[i]->key, sources->at[i]);
     give_up_all(&old);
@@ -164,7 +168,8 @@ static void write_source(const SourceOrigin *source, Buf *out) {
     json_write_string(out, config->name);
     if (config->has_external)
         write_external(config, out);
-    buf_printf(out, ",\"lag\":%llu", (unsigned long long)source->lag);
+    buf_append_lit(out, ",\"lag\":");
+    buf_append_u64(out, source->lag);
     if (position)
         buf_printf(out, ",\"seq\":%llu", (unsigned long long)position);
     buf_append_lit(out, ",\"active\":");

@@ -53,13 +53,10 @@ static bool has_dropped(Slice headers) {
 static void write_source_header(const SourceOrigin *source, const Message *message, uint64_t sseq,
                                 Buf *out) {
     buf_append_lit(out, "Nats-Stream-Source: ");
-    buf_append(out, buf_slice(&source->origin));
+    buf_append(out, source_origin_text(source));
     buf_append_char(out, ' ');
     buf_append_u64(out, sseq);
-    buf_append_char(out, ' ');
-    buf_append(out, buf_slice(&source->filters));
-    buf_append_char(out, ' ');
-    buf_append(out, buf_slice(&source->dests));
+    buf_append(out, slice_from_at(source->label, source->origin_len));
     buf_append_char(out, ' ');
     buf_append(out, message->subject);
     if (source->identity[0]) {

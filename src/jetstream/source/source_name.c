@@ -15,8 +15,7 @@ static void write_stream(const Stream *stream, Slice domain, Buf *out) {
 }
 
 static void write_source(const SourceOrigin *source, Buf *out) {
-    buf_printf(out, " %.*s %.*s %.*s", SLICE_ARG(buf_slice(&source->origin)),
-               SLICE_ARG(buf_slice(&source->filters)), SLICE_ARG(buf_slice(&source->dests)));
+    buf_printf(out, " %.*s", SLICE_ARG(source->label));
 }
 
 /* Takes text. */

@@ -82,6 +82,8 @@ static void on_timer(Timer *timer) {
                       now_ns + (stream_log_works(stream) ? retry_soon_ns : look_ns));
             break;
         }
+        if (!source->name[0]) /* here, as it takes too long for very many in one turn */
+            source_write_name(source);
         if (source->in_flight == 0 && !source_may_ask(source)) {
             timer_set(source_home(source), timer, now_ns + look_ns);
             break;
@@ -104,53 +106,45 @@ static void on_timer(Timer *timer) {
 }
 
 static void join(Buf *out, Slice text, bool is_first) {
-    if (!is_first)
-        buf_append_char(out, '\f');
+    buf_append_char(out, is_first ? ' ' : '\f');
     buf_append(out, text.len ? text : LIT(">"));
 }
 
-/* As Nats-Stream-Source names the source. */
-static void write_parts(const SourceConfig *config, Buf *origin, Buf *filters, Buf *dests) {
-    buf_append(origin, config->name);
+size_t source_write_label(const SourceConfig *config, Buf *out) {
+    const size_t start = out->len;
+    buf_append(out, config->name);
     if (config->has_external && config->external_api.len) {
         char hash[ACCOUNT_HASH_LEN];
         account_hash_write(config->external_api, hash);
-        buf_append_char(origin, ':');
-        buf_append_bytes(origin, hash, sizeof hash);
+        buf_append_char(out, ':');
+        buf_append_bytes(out, hash, sizeof hash);
     }
+    const size_t origin_len = out->len - start;
     if (config->transform_count == 0) {
-        join(filters, config->filter_subject, true);
-        join(dests, (Slice){0}, true);
+        join(out, config->filter_subject, true);
+        join(out, (Slice){0}, true);
     }
-    for (size_t i = 0; i < config->transform_count; i++) {
-        join(filters, config->transforms[i].src, i == 0);
-        join(dests, config->transforms[i].dest, i == 0);
-    }
+    for (size_t i = 0; i < config->transform_count; i++)
+        join(out, config->transforms[i].src, i == 0);
+    for (size_t i = 0; i < config->transform_count; i++)
+        join(out, config->transforms[i].dest, i == 0);
+    return origin_len;
 }
 
-uint64_t source_key(const SourceConfig *config) {
-    Buf text = {0}, filters = {0}, dests = {0};
-    write_parts(config, &text, &filters, &dests);
-    buf_append_char(&text, ' ');
-    buf_append(&text, buf_slice(&filters));
-    buf_append_char(&text, ' ');
-    buf_append(&text, buf_slice(&dests));
-    uint64_t key = hash_checksum(text.ptr, text.len);
-    buf_done(&text);
-    buf_done(&filters);
-    buf_done(&dests);
-    return key;
+uint64_t source_key(Slice label) {
+    return hash_checksum(label.ptr, label.len);
 }
 
-SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, uint64_t key,
-                                bool is_mirror) {
-    SourceOrigin *source = mem_zalloc(sizeof *source);
+SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, Slice label,
+                                size_t origin_len, bool is_mirror) {
+    SourceOrigin *source = mem_zalloc(sizeof *source + label.len);
     source->port = (Port){.ops = &port_ops, .home = sources->stream->group.home};
     source->sources = sources;
     source->config = config;
     source->is_mirror = is_mirror;
-    write_parts(config, &source->origin, &source->filters, &source->dests);
-    source->key = key;
+    source->label = slice_from(memcpy(source + 1, label.ptr, label.len), label.len);
+    source->origin_len = origin_len;
+    source->key = source_key(label);
     if (config->transform_count)
         source->transforms = mem_zalloc(config->transform_count * sizeof(Transform *));
     for (size_t i = 0; i < config->transform_count; i++)
@@ -173,9 +167,6 @@ void source_origin_free(SourceOrigin *source) {
     for (size_t i = 0; i < source->transform_count; i++)
         transform_free(source->transforms[i]);
     mem_free(source->transforms);
-    buf_done(&source->origin);
-    buf_done(&source->filters);
-    buf_done(&source->dests);
     buf_done(&source->consumer);
     buf_done(&source->flow.reply);
     buf_done(&source->error);
@@ -195,7 +186,8 @@ void source_origin_start(SourceOrigin *source, size_t ahead) {
      * end. */
     const uint64_t wait_ns = ahead / SOURCE_STARTS_PER_MS * NS_PER_MS,
                    now_ns = wait_ns ? clock_mono_ns() : source_home(source)->now_ns;
-    source_write_name(source); /* a stream that was parked has another account by now */
+    if (source->name[0]) /* a stream that was parked has another account by now */
+        source_write_name(source);
     source->state = SOURCE_WAITING;
     timer_set(source_home(source), &source->timer, now_ns + wait_ns);
 }

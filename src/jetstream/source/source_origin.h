@@ -45,8 +45,10 @@ struct SourceOrigin {
     Sources *sources;
     const SourceConfig *config; /* in the stream's config */
     bool is_mirror;
-    Buf origin; /* as the header names it: the stream, and the API when that is another one's */
-    Buf filters, dests; /* as the header shows them */
+    /* "<origin> <filters> <destinations>" as the header shows them. The origin is the stream, and
+     * the API when that is another one's. */
+    Slice label;
+    size_t origin_len;
     uint64_t key;
     Transform **transforms;
     size_t transform_count;
@@ -94,6 +96,9 @@ struct Sources {
     Buf subject, headers, payload; /* of the entry being made */
 };
 
+static inline Slice source_origin_text(const SourceOrigin *source) {
+    return slice_first(source->label, source->origin_len);
+}
 static inline Slice source_name(const SourceOrigin *source) {
     return slice_of_text(source->name);
 }
@@ -117,11 +122,14 @@ static inline uint8_t source_entry_flags(const SourceOrigin *source, uint64_t be
 }
 
 /* source_origin.c */
-SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, uint64_t key,
-                                bool is_mirror);
+/* Appends SourceOrigin.label, and returns origin_len. */
+size_t source_write_label(const SourceConfig *config, Buf *out);
+uint64_t source_key(Slice label);
+/* Copies label. */
+SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, Slice label,
+                                size_t origin_len, bool is_mirror);
 /* After source_origin_stop, or when the bus goes too. */
 void source_origin_free(SourceOrigin *source);
-uint64_t source_key(const SourceConfig *config);
 /* First try: now, unless many others that start with it are ahead. */
 void source_origin_start(SourceOrigin *source, size_t ahead);
 /* No more from this consumer; the next try keeps a distance to the last, as a rule two seconds. */

@@ -2,7 +2,6 @@
  * before the origin told its identity. */
 #include <string.h>
 
-#include "base/hash.h"
 #include "jetstream/source/source_origin.h"
 
 /* The position becomes seq, if there was none or none of an origin with identity. */
@@ -43,13 +42,13 @@ void sources_note_position(Stream *stream, Slice name, uint64_t seq, Slice ident
     const Sources *sources = stream->sources;
     if (!sources)
         return;
-    SourceOrigin *source = map64_get(&sources->by_key, hash_checksum(name.ptr, name.len));
+    SourceOrigin *source = map64_get(&sources->by_key, source_key(name));
     for (; source; source = source->twin)
         if (!source->is_mirror)
             note(source, seq, identity);
     const bool is_origin_alone = slice_find(name, ' ') == name.len;
     for (size_t i = 0; is_origin_alone && i < sources->len; i++)
-        if (!sources->at[i]->is_mirror && slice_equal(buf_slice(&sources->at[i]->origin), name))
+        if (!sources->at[i]->is_mirror && slice_equal(source_origin_text(sources->at[i]), name))
             note(sources->at[i], seq, identity);
 }
 
