@@ -15,6 +15,18 @@ static inline bool slice_list_equal(const Slice *a, size_t a_count, const Slice 
     return true;
 }
 
+/* The bytes that all of them begin with. */
+static inline Slice slice_list_common_start(const Slice *list, size_t count) {
+    Slice start = count ? list[0] : (Slice){0};
+    for (size_t i = 1; i < count && start.len; i++) {
+        size_t len = 0;
+        while (len < start.len && len < list[i].len && start.ptr[len] == list[i].ptr[len])
+            len++;
+        start.len = len;
+    }
+    return start;
+}
+
 /* Copies the array and its texts into arena. Never NULL. */
 static inline Slice *slice_list_copy(Arena *arena, const Slice *from, size_t count) {
     Slice *to = arena_alloc(arena, (count + 1) * sizeof *to);

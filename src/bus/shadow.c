@@ -31,11 +31,9 @@ static bool may_have_shadows(const Sub *sub) {
 }
 
 /* The exporter's name for what both the import and a pattern of the importer cover, in the turn's
- * arena; empty: nothing. */
+ * arena; empty: nothing. The two overlap. */
 static Slice remote_overlap(const Import *import, Slice pattern) {
     Slice local = renaming_local_pattern(import->renaming);
-    if (!subject_overlaps(pattern, local))
-        return (Slice){0};
     Bus *bus = import->importer->bus;
     Buf both = scratch_take(&bus->imports), room = scratch_take(&bus->imports);
     subject_write_overlap(&both, pattern, local);
@@ -53,6 +51,8 @@ typedef struct Translation {
 
 static void translate(void *cookie, Denial denial) {
     Translation *translation = cookie;
+    if (!subject_overlaps(denial.subject, renaming_local_pattern(translation->import->renaming)))
+        return;
     denial.subject = remote_overlap(translation->import, denial.subject);
     if (denial.subject.len)
         vec_push(&translation->denials, denial);

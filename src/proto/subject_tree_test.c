@@ -3,9 +3,11 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
+#include "base/arena.h"
 #include "base/rand.h"
 #include "proto/subject.h"
 
@@ -44,6 +46,14 @@ static void the_tree_finds_what_comparing_each_finds(void **state) {
             expect(subject_tree_covering(&tree, asked), patterns, count, asked, subject_is_subset);
             expect(subject_tree_overlapping(&tree, asked), patterns, count, asked,
                    subject_overlaps);
+            size_t end = rand_below(&rand, count + 1);
+            bool overlaps = false, matches = false;
+            for (size_t k = 0; k < count; k++) {
+                overlaps |= subject_overlaps(asked, patterns[k]);
+                matches |= k < end && subject_matches(patterns[k], asked);
+            }
+            assert_int_equal(subject_tree_overlaps(&tree, asked), overlaps);
+            assert_int_equal(subject_tree_matches(&tree, end, asked), matches);
         }
         patterns[count] = random_pattern(&rand, arena);
         subject_tree_add(&tree, patterns[count], count);
@@ -52,7 +62,28 @@ static void the_tree_finds_what_comparing_each_finds(void **state) {
     arena_free(arena);
 }
 
+/* Among so many tokens some share the 32 bits of a hash. */
+static void tokens_with_equal_hashes_stay_apart(void **state) {
+    enum { TOKENS = 300000, TEXT_BYTES = 12 };
+    char(*texts)[TEXT_BYTES] = mem_alloc((size_t)TOKENS * TEXT_BYTES);
+    SubjectTree tree = {0};
+    for (unsigned i = 0; i < TOKENS; i++) {
+        (void)snprintf(texts[i], TEXT_BYTES, "a.%u.*", i);
+        subject_tree_add(&tree, slice_of_text(texts[i]), i);
+    }
+    for (unsigned i = 0; i < TOKENS; i++) {
+        Positions found = subject_tree_covering(&tree, slice_of_text(texts[i]));
+        assert_true(found.len == 1 && found.at[0] == i);
+        vec_done(&found);
+    }
+    subject_tree_done(&tree);
+    mem_free(texts);
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_tree_finds_what_comparing_each_finds)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_tree_finds_what_comparing_each_finds),
+        cmocka_unit_test(tokens_with_equal_hashes_stay_apart),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

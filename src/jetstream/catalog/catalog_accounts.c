@@ -129,22 +129,18 @@ static void reserve(Reserves *reserves, const StreamConfig *config, int64_t sign
 
 static void index_subjects(Catalog *catalog, Asset *asset) {
     const StreamConfig *config = asset->config;
-    asset->links = mem_zalloc((config->subject_count + 1) * sizeof *asset->links);
-    for (size_t i = 0; i < config->subject_count; i++) {
-        filter_index_add(&asset->account_assets->subjects, config->subjects[i], asset,
-                         &asset->links[i]);
-        prefix_filter_add(catalog->js->subjects, asset_account(asset), config->subjects[i]);
-    }
+    asset->links = filter_index_add_list(&asset->account_assets->subjects, config->subjects,
+                                         config->subject_count, NULL, asset);
+    prefix_filter_add(catalog->js->subjects, asset_account(asset), config->subjects,
+                      config->subject_count);
 }
 
 static void unindex_subjects(Catalog *catalog, Asset *asset) {
-    for (size_t i = 0; i < asset->config->subject_count; i++) {
-        filter_index_remove(&asset->account_assets->subjects, &asset->links[i]);
-        prefix_filter_remove(catalog->js->subjects, asset_account(asset),
-                             asset->config->subjects[i]);
-    }
-    mem_free(asset->links);
+    const StreamConfig *config = asset->config;
+    filter_index_remove_list(&asset->account_assets->subjects, asset->links);
     asset->links = NULL;
+    prefix_filter_remove(catalog->js->subjects, asset_account(asset), config->subjects,
+                         config->subject_count);
 }
 
 /* Adds (sign 1) or takes back (-1) what the limits and other streams know of a config. */

@@ -56,7 +56,7 @@ typedef struct Asset {
     Account *account; /* of worker 0; NULL: an account that is not configured now, or has no
                          JetStream: its stream is kept and not served */
     AccountAssets *account_assets; /* NULL while it is hidden */
-    FilterLink *links;             /* in account_assets->subjects, one for each of config's */
+    FilterLinks *links;            /* in account_assets->subjects */
     uint32_t group;
     int64_t created_ns;
     StreamConfig *config; /* the catalog's own copy */

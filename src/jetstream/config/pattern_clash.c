@@ -3,6 +3,7 @@
 #include "jetstream/config/pattern_clash.h"
 
 #include "base/mem.h"
+#include "base/slice_list.h"
 #include "base/vec.h"
 #include "jetstream/index/subject_table.h"
 #include "proto/subject.h"
@@ -14,8 +15,8 @@ enum {
 };
 
 typedef struct Item {
-    size_t position;
-    Slice rest; /* the tokens that are not looked at yet; ptr NULL: none */
+    uint32_t position;
+    uint32_t rest_at; /* where the tokens begin that are not looked at yet; beyond the end: none */
 } Item;
 typedef VEC(Item) Items; /* ascending by position */
 
@@ -62,7 +63,7 @@ static void add_if_early(Items *items, Item item) {
 /* The wide patterns that have the same literal token. Most have it alone, and need no join. */
 typedef struct Group {
     Item first;
-    size_t place; /* of their join in Joiner.due, plus one; 0 = first is alone */
+    uint32_t place; /* of their join in Joiner.due, plus one; 0 = first is alone */
 } Group;
 
 /* The joins that one becomes, beside those of its groups. */
@@ -77,8 +78,18 @@ typedef struct Split {
     SubjectTable by_token;
 } Split;
 
-static bool is_tail(Slice token, const Item *behind) {
-    return behind->rest.ptr == NULL && slice_equal(token, LIT(">"));
+typedef enum TokenKind { TOKEN_NONE, TOKEN_TAIL, TOKEN_STAR, TOKEN_LITERAL } TokenKind;
+
+static TokenKind cut_token(const Joiner *joiner, Item *item, Slice *out_token) {
+    const Slice pattern = joiner->patterns[item->position];
+    if (item->rest_at > pattern.len)
+        return TOKEN_NONE;
+    const Slice rest = slice_from_at(pattern, item->rest_at);
+    *out_token = slice_first(rest, slice_find(rest, '.'));
+    item->rest_at += (uint32_t)out_token->len + 1;
+    if (slice_equal(rest, LIT(">")))
+        return TOKEN_TAIL;
+    return slice_equal(*out_token, LIT("*")) ? TOKEN_STAR : TOKEN_LITERAL;
 }
 
 static void add_to_group(Joiner *joiner, Split *split, Slice token, Item item) {
@@ -92,7 +103,7 @@ static void add_to_group(Joiner *joiner, Split *split, Slice token, Item item) {
     }
     if (!group->place) {
         vec_push(&joiner->due, (Join){0});
-        group->place = joiner->due.len;
+        group->place = (uint32_t)joiner->due.len;
         vec_push(&joiner->due.at[group->place - 1].wide, group->first);
     }
     vec_push(&joiner->due.at[group->place - 1].wide, item);
@@ -100,11 +111,12 @@ static void add_to_group(Joiner *joiner, Split *split, Slice token, Item item) {
 
 static void split_wide(Joiner *joiner, Split *split, Item item) {
     Slice token;
-    if (!slice_cut(&item.rest, '.', &token)) {
+    const TokenKind kind = cut_token(joiner, &item, &token);
+    if (kind == TOKEN_NONE) {
         add_if_early(&split->ended.wide, item);
-    } else if (is_tail(token, &item)) {
+    } else if (kind == TOKEN_TAIL) {
         add_if_early(&split->below_tail.wide, item);
-    } else if (slice_equal(token, LIT("*"))) {
+    } else if (kind == TOKEN_STAR) {
         vec_push(&split->below_star.wide, item);
     } else {
         add_to_group(joiner, split, token, item);
@@ -116,12 +128,13 @@ static void split_wide(Joiner *joiner, Split *split, Item item) {
 /* A pattern with ">" here meets the others where it is the wide one. */
 static void split_other(Joiner *joiner, Split *split, Item item) {
     Slice token;
-    if (!slice_cut(&item.rest, '.', &token)) {
+    const TokenKind kind = cut_token(joiner, &item, &token);
+    if (kind == TOKEN_NONE) {
         add_if_early(&split->ended.other, item);
         return;
     }
     add_if_early(&split->below_tail.other, item);
-    if (is_tail(token, &item))
+    if (kind == TOKEN_TAIL)
         return;
     if (split->below_star.wide.len)
         vec_push(&split->below_star.other, item);
@@ -131,7 +144,7 @@ static void split_other(Joiner *joiner, Split *split, Item item) {
         vec_push(&joiner->due.at[group->place - 1].other, item);
     else if (group)
         compare(joiner, group->first.position, item.position);
-    else if (slice_equal(token, LIT("*")))
+    else if (kind == TOKEN_STAR)
         vec_push(&split->across_star.other, item);
 }
 
@@ -167,17 +180,23 @@ static PatternClash finish(Joiner *joiner) {
     return joiner->found;
 }
 
+/* The tokens that all patterns begin with need no split. */
+static uint32_t shared_len(const Slice *patterns, size_t count) {
+    return (uint32_t)subject_literal_begin(slice_list_common_start(patterns, count)).len;
+}
+
 /* Finds the literals that come twice, and returns the join of everything else. */
 static Join begin(Joiner *joiner, size_t count) {
     const Slice *patterns = joiner->patterns;
     SubjectTable literals;
     Join all = {0};
+    const uint32_t rest_at = shared_len(patterns, count);
     subject_table_init(&literals, patterns, count);
-    for (size_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         if (patterns[i].len == 0)
             continue;
         if (subject_has_wildcard(patterns[i])) {
-            vec_push(&all.wide, ((Item){i, patterns[i]}));
+            vec_push(&all.wide, ((Item){i, rest_at}));
             continue;
         }
         size_t first = subject_table_add(&literals, i);
@@ -185,9 +204,9 @@ static Join begin(Joiner *joiner, size_t count) {
             note_clash(&joiner->found, first, i);
     }
     subject_table_done(&literals);
-    for (size_t i = 0; all.wide.len && i < count; i++)
+    for (uint32_t i = 0; all.wide.len && i < count; i++)
         if (patterns[i].len)
-            vec_push(&all.other, ((Item){i, patterns[i]}));
+            vec_push(&all.other, ((Item){i, rest_at}));
     return all;
 }
 
@@ -204,8 +223,9 @@ PatternClash patterns_find_clash(const Slice *patterns, size_t count, bool may_c
 bool patterns_overlap_the_rest(const Slice *patterns, size_t own_count, size_t count) {
     Joiner joiner = {.patterns = patterns, .found = {SIZE_MAX, SIZE_MAX}};
     Join of_own = {0}, of_tails = {0};
-    for (size_t i = 0; i < count; i++) {
-        Item item = {i, patterns[i]};
+    const uint32_t rest_at = shared_len(patterns, count);
+    for (uint32_t i = 0; i < count; i++) {
+        Item item = {i, rest_at};
         if (i < own_count) {
             vec_push(&of_own.wide, item);
             vec_push(&of_tails.other, item);
@@ -220,36 +240,20 @@ bool patterns_overlap_the_rest(const Slice *patterns, size_t own_count, size_t c
     return finish(&joiner).with_later != SIZE_MAX;
 }
 
-typedef struct Gathered {
-    FilterVisit *counts;
-    void *cookie;
-    VEC(Slice) patterns;
-} Gathered;
-
-static void gather(Gathered *gathered, Slice pattern) {
-    vec_push(&gathered->patterns, pattern.len ? pattern : LIT(">"));
-}
-
-static bool gather_node(void *cookie, FilterNode *node) {
-    Gathered *gathered = cookie;
-    if (gathered->counts(gathered->cookie, node))
-        gather(gathered, slice_from(node->text, node->text_len));
-    return false;
-}
-
 bool patterns_overlap_index(const Slice *patterns, size_t count, FilterIndex *index,
                             FilterVisit *counts, void *cookie) {
     size_t wildcards = 0;
     for (size_t i = 0; i < count; i++)
         wildcards += subject_has_wildcard(patterns[i]);
     if (wildcards <= WILDCARDS_LOOKED_UP_MAX)
-        return filter_index_visit_overlaps_of(index, patterns, count, counts, cookie);
+        return filter_index_overlaps(index, patterns, count, counts, cookie);
 
-    Gathered gathered = {counts, cookie};
-    for (size_t i = 0; i < count; i++)
-        gather(&gathered, patterns[i]);
-    (void)filter_index_visit_overlaps(index, LIT(">"), gather_node, &gathered);
-    bool overlaps = patterns_overlap_the_rest(gathered.patterns.at, count, gathered.patterns.len);
-    vec_done(&gathered.patterns);
+    FilterTexts all = {0};
+    filter_index_gather(index, counts, cookie, &all);
+    const size_t gathered = all.len;
+    for (size_t i = 0; gathered && i < count; i++)
+        vec_push(&all, patterns[i].len ? patterns[i] : LIT(">"));
+    bool overlaps = gathered && patterns_overlap_the_rest(all.at, gathered, all.len);
+    vec_done(&all);
     return overlaps;
 }

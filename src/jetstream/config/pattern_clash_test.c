@@ -96,7 +96,7 @@ static void the_join_with_an_index_finds_what_its_lookups_find(void **state) {
         }
         for (size_t i = 0; i < FILLERS; i++)
             own[count++] = LIT("f.i.l.l.e.*");
-        bool wanted = filter_index_visit_overlaps_of(&index, own, count, counts_all, NULL);
+        bool wanted = filter_index_overlaps(&index, own, count, counts_all, NULL);
         assert_int_equal(patterns_overlap_index(own, count, &index, counts_all, NULL), wanted);
         overlaps += wanted;
         filter_index_done(&index);

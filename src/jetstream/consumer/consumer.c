@@ -48,16 +48,13 @@ static void index_filters(Consumer *consumer) {
         filter_index_add(index, filter, consumer, &consumer->link);
         return;
     }
-    consumer->links = mem_zalloc(filters->count * sizeof *consumer->links);
-    for (size_t i = 0; i < filters->count; i++)
-        filter_index_add(index, filters->patterns[i], consumer, &consumer->links[i]);
+    consumer->links =
+        filter_index_add_list(index, filters->patterns, filters->count, filters->lookup, consumer);
 }
 
 static void unindex_filters(Consumer *consumer) {
     filter_index_remove(&consumer->set->index, &consumer->link);
-    for (size_t i = 0; consumer->links && i < consumer->filters->count; i++)
-        filter_index_remove(&consumer->set->index, &consumer->links[i]);
-    mem_free(consumer->links);
+    filter_index_remove_list(&consumer->set->index, consumer->links);
     consumer->links = NULL;
 }
 

@@ -113,12 +113,12 @@ struct Consumer {
     bool has_pending_outside_filters : 1; /* something may be pending that its filters do not cover
                                            */
     uint16_t name_at, name_len;
-    uint32_t set_at;   /* in set->all */
-    uint32_t saved_in; /* set->save_round: is in the state that is being saved */
-    FilterLink link;   /* of the only filter, or of none */
-    FilterLink *links; /* of several */
-    Link behind;       /* in set->behind unless quiet */
-    Delta *delta;      /* NULL when nothing need be applied later */
+    uint32_t set_at;    /* in set->all */
+    uint32_t saved_in;  /* set->save_round: is in the state that is being saved */
+    FilterLink link;    /* of the only filter, or of none */
+    FilterLinks *links; /* of several */
+    Link behind;        /* in set->behind unless quiet */
+    Delta *delta;       /* NULL when nothing need be applied later */
     Pacing *pacing;
     Priority *priority;
     Initial *initial;

@@ -29,9 +29,8 @@ typedef struct ConsumerDraft {
 
 /* A name whose creation or update is in flight: key and value of set->creating. */
 typedef struct Creating {
-    ConsumerFilters *filters; /* NULL = everything */
-    FilterLink *links;        /* in set->in_flight, on a work queue */
-    bool is_reset;            /* the update resets a sourcing consumer: it counts in Delta.resets */
+    FilterLinks *links; /* in set->in_flight, on a work queue */
+    bool is_reset;      /* the update resets a sourcing consumer: it counts in Delta.resets */
     uint16_t name_len;
     char name[];
 } Creating;
@@ -201,20 +200,16 @@ static void set_default_threshold(ConsumerConfig *config, bool is_durable) {
         config->inactive_threshold_ns = CONSUMER_EPHEMERAL_THRESHOLD_NS;
 }
 
-static size_t creating_links(const Creating *creating) {
-    return creating->filters ? creating->filters->count : 1;
-}
-
 static Creating *note_creating(ConsumerSet *set, const ConsumerConfig *config, Slice name) {
     Creating *creating = mem_zalloc(sizeof *creating + name.len);
     creating->name_len = (uint16_t)name.len;
     memcpy(creating->name, name.ptr, name.len);
     if (set->stream->config->retention == RETENTION_WORKQUEUE) {
-        ConsumerFilters *filters = creating->filters = consumer_filters_new(config);
-        creating->links = mem_zalloc(creating_links(creating) * sizeof(FilterLink));
-        for (size_t i = 0; i < creating_links(creating); i++)
-            filter_index_add(&set->in_flight, filters ? filters->patterns[i] : (Slice){0}, creating,
-                             &creating->links[i]);
+        const Slice everything = {0},
+                    *filters = config->filter_count ? config->filters : &everything;
+        creating->links =
+            filter_index_add_list(&set->in_flight, filters,
+                                  config->filter_count ? config->filter_count : 1, NULL, creating);
     }
     map_put(&set->creating, slice_from(creating->name, creating->name_len), creating);
     return creating;
@@ -223,10 +218,7 @@ static Creating *note_creating(ConsumerSet *set, const ConsumerConfig *config, S
 static void creating_free(ConsumerSet *set, Creating *creating) {
     if (creating == NULL)
         return;
-    for (size_t i = 0; creating->links && i < creating_links(creating); i++)
-        filter_index_remove(&set->in_flight, &creating->links[i]);
-    mem_free(creating->links);
-    consumer_filters_free(creating->filters);
+    filter_index_remove_list(&set->in_flight, creating->links);
     mem_free(creating);
 }
 

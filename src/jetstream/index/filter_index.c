@@ -2,10 +2,21 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "jetstream/index/subject_table.h"
+#include "base/slice_list.h"
 #include "proto/subject.h"
 
-enum { FEW_FILTERS = 8 };
+enum {
+    LIST_FILTERS_MIN = 2048, /* fewer go into the trie in a millisecond or two */
+    LISTS_MAX = 16,          /* each costs every subject a lookup; further ones go into the trie */
+};
+
+typedef struct FilterList {
+    FilterNode *node;
+    const Slice *filters;
+    size_t count;
+    FilterLookup *lookup;
+    Arena *arena; /* holds the filters, and the lookup is owned; NULL: both are borrowed */
+} FilterList;
 
 /* One level of the trie: what may follow the tokens that lead here. */
 struct FilterLevel {
@@ -80,6 +91,17 @@ static void levels_free(FilterLevel *root) {
     vec_done(&due);
 }
 
+static void list_done(FilterList *list) {
+    if (list->arena)
+        filter_lookup_free(list->lookup);
+    arena_free(list->arena);
+}
+
+/* An owner that left during a visit may have freed what the list borrows. */
+static bool has_owner(const FilterList *list) {
+    return list->node->slots.at[0].owner != NULL;
+}
+
 void filter_index_done(FilterIndex *index) {
     Slice key;
     void *node;
@@ -88,6 +110,11 @@ void filter_index_done(FilterIndex *index) {
     map_done(&index->literals);
     levels_free(index->wildcards);
     node_free(index->everything);
+    for (size_t i = 0; i < index->lists.len; i++) {
+        list_done(&index->lists.at[i]);
+        node_free(index->lists.at[i].node);
+    }
+    vec_done(&index->lists);
     vec_done(&index->dirty);
     *index = (FilterIndex){0};
 }
@@ -143,9 +170,21 @@ static FilterNode *node_of(FilterIndex *index, Slice filter) {
     return node;
 }
 
-void filter_index_add(FilterIndex *index, Slice filter, void *owner, FilterLink *link) {
+static FilterNode *list_node(FilterIndex *index, const Slice *filters, size_t count,
+                             FilterLookup *lookup) {
+    FilterList list = {node_new((Slice){0}), filters, count, lookup};
+    list.node->is_list = true;
+    if (lookup == NULL) {
+        list.arena = arena_new();
+        list.filters = slice_list_copy(list.arena, filters, count);
+        list.lookup = filter_lookup_new(list.filters, count);
+    }
+    vec_push(&index->lists, list);
+    return list.node;
+}
+
+static void add_slot(FilterIndex *index, FilterNode *node, void *owner, FilterLink *link) {
     ASSERT(link->node == NULL);
-    FilterNode *node = node_of(index, filter);
     FilterSlot slot = {owner, link};
     if (node->slots.at == first_slot(node) && node->slots.len == 1) {
         node->slots.at = mem_alloc(2 * sizeof slot);
@@ -156,6 +195,23 @@ void filter_index_add(FilterIndex *index, Slice filter, void *owner, FilterLink 
     link->at = (uint32_t)node->slots.len;
     vec_push(&node->slots, slot);
     index->links++;
+}
+
+void filter_index_add(FilterIndex *index, Slice filter, void *owner, FilterLink *link) {
+    add_slot(index, node_of(index, filter), owner, link);
+}
+
+FilterLinks *filter_index_add_list(FilterIndex *index, const Slice *filters, size_t count,
+                                   FilterLookup *lookup, void *owner) {
+    const bool is_whole = count >= LIST_FILTERS_MIN && index->lists.len < LISTS_MAX;
+    const size_t link_count = is_whole ? 1 : count;
+    FilterLinks *links = mem_zalloc(sizeof *links + link_count * sizeof *links->at);
+    links->count = link_count;
+    for (size_t i = 0; i < link_count; i++)
+        add_slot(index,
+                 is_whole ? list_node(index, filters, count, lookup) : node_of(index, filters[i]),
+                 owner, &links->at[i]);
+    return links;
 }
 
 /* Frees levels that hold nothing any more, upwards. */
@@ -177,6 +233,12 @@ static void level_trim(FilterIndex *index, FilterLevel *level) {
 static void node_drop(FilterIndex *index, FilterNode *node) {
     if (node == index->everything) {
         index->everything = NULL;
+    } else if (node->is_list) {
+        size_t at = 0;
+        while (index->lists.at[at].node != node)
+            at++;
+        list_done(&index->lists.at[at]);
+        vec_remove_ordered(&index->lists, at);
     } else if (node->level == NULL) {
         map_remove(&index->literals, slice_from(node->text, node->text_len));
     } else {
@@ -210,6 +272,12 @@ void filter_index_remove(FilterIndex *index, FilterLink *link) {
     remove_slot(node, link->at);
     if (node->slots.len == 0)
         node_drop(index, node);
+}
+
+void filter_index_remove_list(FilterIndex *index, FilterLinks *links) {
+    for (size_t i = 0; links && i < links->count; i++)
+        filter_index_remove(index, &links->at[i]);
+    mem_free(links);
 }
 
 static void clean(FilterIndex *index) {
@@ -268,7 +336,13 @@ static bool end_visit(FilterIndex *index, bool is_found) {
 
 bool filter_index_visit(FilterIndex *index, Slice subject, FilterVisit *visit, void *cookie) {
     index->visits++;
-    return end_visit(index, visit_all(index, subject, visit, cookie));
+    bool is_found = visit_all(index, subject, visit, cookie);
+    for (size_t i = 0; i < index->lists.len && !is_found; i++) {
+        const FilterList *list = &index->lists.at[i];
+        is_found = has_owner(list) && filter_lookup_covers(list->lookup, list->count, subject) &&
+                   visit(cookie, list->node);
+    }
+    return end_visit(index, is_found);
 }
 
 /* Visits what overlaps a filter at one level, and leaves the levels that follow in later. */
@@ -304,7 +378,8 @@ static bool overlaps_trie(const FilterLevel *root, Slice filter, FilterVisit *vi
     return is_found;
 }
 
-/* Without with_literals it passes over the literal filters that a wildcard covers. */
+/* Of all but the long lists. Without with_literals it passes over the literal filters that a
+ * wildcard covers. */
 static bool overlaps_all(const FilterIndex *index, Slice filter, bool with_literals,
                          FilterVisit *visit, void *cookie) {
     Slice literal;
@@ -324,7 +399,13 @@ static bool overlaps_all(const FilterIndex *index, Slice filter, bool with_liter
 bool filter_index_visit_overlaps(FilterIndex *index, Slice filter, FilterVisit *visit,
                                  void *cookie) {
     index->visits++;
-    return end_visit(index, overlaps_all(index, filter, true, visit, cookie));
+    bool is_found = overlaps_all(index, filter, true, visit, cookie);
+    for (size_t i = 0; i < index->lists.len && !is_found; i++) {
+        const FilterList *list = &index->lists.at[i];
+        is_found = has_owner(list) && filter_lookup_overlaps(list->lookup, &filter, 1) &&
+                   visit(cookie, list->node);
+    }
+    return end_visit(index, is_found);
 }
 
 static bool visit_covered_literals(const FilterIndex *index, const Slice *filters, size_t count,
@@ -339,55 +420,48 @@ static bool visit_covered_literals(const FilterIndex *index, const Slice *filter
     return is_found;
 }
 
-bool filter_index_visit_overlaps_of(FilterIndex *index, const Slice *filters, size_t count,
-                                    FilterVisit *visit, void *cookie) {
+bool filter_index_overlaps(const FilterIndex *index, const Slice *filters, size_t count,
+                           FilterVisit *counts, void *cookie) {
     size_t wildcards = 0;
     for (size_t i = 0; i < count; i++)
         wildcards += subject_has_wildcard(filters[i]);
-    bool are_few = wildcards <= FEW_FILTERS || index->literals.len <= FEW_FILTERS;
-    index->visits++;
-    bool is_found = !are_few && visit_covered_literals(index, filters, count, visit, cookie);
+    bool are_few = wildcards <= FILTERS_FEW || index->literals.len <= FILTERS_FEW;
+    bool is_found = !are_few && visit_covered_literals(index, filters, count, counts, cookie);
     for (size_t i = 0; i < count && !is_found; i++)
-        is_found = overlaps_all(index, filters[i], are_few, visit, cookie);
-    return end_visit(index, is_found);
-}
-
-/* ---- FilterLookup ---- */
-
-struct FilterLookup {
-    SubjectTable literals;
-    FilterIndex index;  /* of the other filters */
-    FilterLink links[]; /* in the order of the filters */
-};
-
-FilterLookup *filter_lookup_new(const Slice *filters, size_t count) {
-    if (count <= FEW_FILTERS)
-        return NULL;
-    FilterLookup *lookup = mem_zalloc(sizeof *lookup + count * sizeof *lookup->links);
-    subject_table_init(&lookup->literals, filters, count);
-    for (size_t i = 0; i < count; i++) {
-        if (filters[i].len == 0 || subject_has_wildcard(filters[i]))
-            filter_index_add(&lookup->index, filters[i], lookup, &lookup->links[i]);
-        else
-            (void)subject_table_add(&lookup->literals, i);
+        is_found = overlaps_all(index, filters[i], are_few, counts, cookie);
+    for (size_t i = 0; i < index->lists.len && !is_found; i++) {
+        const FilterList *list = &index->lists.at[i];
+        is_found = has_owner(list) && counts(cookie, list->node) &&
+                   filter_lookup_overlaps(list->lookup, filters, count);
     }
-    return lookup;
+    return is_found;
 }
 
-void filter_lookup_free(FilterLookup *lookup) {
-    if (lookup == NULL)
-        return;
-    filter_index_done(&lookup->index);
-    subject_table_done(&lookup->literals);
-    mem_free(lookup);
+typedef struct Gathering {
+    FilterVisit *counts;
+    void *cookie;
+    FilterTexts *texts;
+} Gathering;
+
+static void gather(FilterTexts *texts, Slice filter) {
+    vec_push(texts, filter.len ? filter : LIT(">"));
 }
 
-/* Equal filters share a node, in their order. */
-static bool is_before(void *end, FilterNode *node) {
-    return node->slots.at[0].link < (FilterLink *)end;
+static bool gather_node(void *cookie, FilterNode *node) {
+    const Gathering *gathering = cookie;
+    if (gathering->counts(gathering->cookie, node))
+        gather(gathering->texts, slice_from(node->text, node->text_len));
+    return false;
 }
 
-bool filter_lookup_covers(FilterLookup *lookup, size_t count, Slice subject) {
-    return subject_table_find(&lookup->literals, subject) < count ||
-           visit_all(&lookup->index, subject, is_before, lookup->links + count);
+void filter_index_gather(const FilterIndex *index, FilterVisit *counts, void *cookie,
+                         FilterTexts *out) {
+    (void)overlaps_all(index, LIT(">"), true, gather_node, &(Gathering){counts, cookie, out});
+    for (size_t i = 0; i < index->lists.len; i++) {
+        const FilterList *list = &index->lists.at[i];
+        if (!has_owner(list) || !counts(cookie, list->node))
+            continue;
+        for (size_t k = 0; k < list->count; k++)
+            gather(out, list->filters[k]);
+    }
 }

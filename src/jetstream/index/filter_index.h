@@ -1,7 +1,8 @@
 /* FilterIndex: which consumers of a stream want a subject, or which streams of an account have it:
  * owners of filters. Owners with the same filter share one node; literal filters lie in a hash,
  * wildcards in a trie of tokens, those without a filter in one node. Finding visits only what
- * matches. */
+ * matches. A very long list of one owner has a single node, and is asked through its FilterLookup:
+ * so it comes and goes at once. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,6 +12,7 @@
 #include "base/map.h"
 #include "base/slice.h"
 #include "base/vec.h"
+#include "jetstream/index/filter_lookup.h"
 
 typedef struct FilterNode FilterNode;
 typedef struct FilterLevel FilterLevel;
@@ -21,6 +23,12 @@ typedef struct FilterLink {
     uint32_t at;
 } FilterLink;
 
+/* The same for a list of filters. */
+typedef struct FilterLinks {
+    size_t count;
+    FilterLink at[];
+} FilterLinks;
+
 typedef struct FilterSlot {
     void *owner; /* NULL: left during a visit */
     FilterLink *link;
@@ -28,8 +36,9 @@ typedef struct FilterSlot {
 
 struct FilterNode {
     VEC(FilterSlot) slots;
-    FilterLevel *level; /* that holds it; NULL for the literal ones and for everything */
+    FilterLevel *level; /* that holds it; NULL outside the trie */
     bool is_rest;       /* ends with ">" */
+    bool is_list;       /* stands for a long list, and has no text */
     bool is_dirty;
     uint32_t text_len;
     uint32_t last_at; /* the callers': where a search through slots ended */
@@ -40,6 +49,7 @@ typedef struct FilterIndex {
     Map literals;           /* filter -> FilterNode */
     FilterLevel *wildcards; /* NULL when there are none */
     FilterNode *everything; /* NULL when nobody is without a filter */
+    VEC(struct FilterList) lists;
     size_t links;
     unsigned visits;         /* under way: nodes and slots stay where they are */
     VEC(FilterNode *) dirty; /* nodes with slots that were emptied meanwhile */
@@ -53,6 +63,14 @@ void filter_index_add(FilterIndex *index, Slice filter, void *owner, FilterLink 
 /* Harmless for a link in no node. */
 void filter_index_remove(FilterIndex *index, FilterLink *link);
 
+/* Adds each of the filters. lookup may be NULL; otherwise it is
+ * that of filters, and the index may borrow both. The caller owns the links: it frees them with
+ * filter_index_remove_list, or after filter_index_done with mem_free. */
+FilterLinks *filter_index_add_list(FilterIndex *index, const Slice *filters, size_t count,
+                                   FilterLookup *lookup, void *owner);
+/* NULL-safe. */
+void filter_index_remove_list(FilterIndex *index, FilterLinks *links);
+
 typedef bool FilterVisit(void *cookie, FilterNode *node);
 /* Calls visit for each node that covers subject until it returns true; then returns true. Owners
  * may come and go meanwhile: new slots may be seen or not, node->slots.at may move. */
@@ -61,17 +79,13 @@ bool filter_index_visit(FilterIndex *index, Slice subject, FilterVisit *visit, v
  * filter has wildcards and there are any. */
 bool filter_index_visit_overlaps(FilterIndex *index, Slice filter, FilterVisit *visit,
                                  void *cookie);
-/* The same for several filters. It looks at the literal ones a few times at most, and may visit a
- * node more than once. */
-bool filter_index_visit_overlaps_of(FilterIndex *index, const Slice *filters, size_t count,
-                                    FilterVisit *visit, void *cookie);
+/* Whether one of several filters overlaps a node for which counts returns true. It looks at the
+ * literal ones a few times at most. counts must not change the index. */
+bool filter_index_overlaps(const FilterIndex *index, const Slice *filters, size_t count,
+                           FilterVisit *counts, void *cookie);
 
-/* FilterLookup: tells which filters of a long list cover a subject, without comparing each. */
-typedef struct FilterLookup FilterLookup;
-/* NULL: the list is so short that comparing each is as quick. The filters are valid, and outlive
- * the lookup. */
-FilterLookup *filter_lookup_new(const Slice *filters, size_t count);
-/* NULL-safe. */
-void filter_lookup_free(FilterLookup *lookup);
-/* Whether one of the first count filters covers subject. */
-bool filter_lookup_covers(FilterLookup *lookup, size_t count, Slice subject);
+typedef VEC(Slice) FilterTexts;
+/* Appends the filters of the nodes for which counts returns true; ">" stands for everything. counts
+ * must not change the index. */
+void filter_index_gather(const FilterIndex *index, FilterVisit *counts, void *cookie,
+                         FilterTexts *out);

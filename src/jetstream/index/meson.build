@@ -5,6 +5,7 @@ jetstream_sources += files(
   'base_order.c',
   'dup_window.c',
   'filter_index.c',
+  'filter_lookup.c',
   'msg_base.c',
   'msg_index.c',
   'prefix_filter.c',

@@ -13,9 +13,9 @@ PrefixFilter *prefix_filter_new(void);
 /* NULL-safe. */
 void prefix_filter_free(PrefixFilter *filter);
 
-/* subject may have wildcards. A caller removes only what it has added. */
-void prefix_filter_add(PrefixFilter *filter, Slice account, Slice subject);
-void prefix_filter_remove(PrefixFilter *filter, Slice account, Slice subject);
+/* subjects may have wildcards. A caller removes only a list that it has added. */
+void prefix_filter_add(PrefixFilter *filter, Slice account, const Slice *subjects, size_t count);
+void prefix_filter_remove(PrefixFilter *filter, Slice account, const Slice *subjects, size_t count);
 
 /* False: no subject in the filter covers that literal one. O(tokens). */
 bool prefix_filter_may_match(const PrefixFilter *filter, Slice account, Slice literal);

@@ -13,6 +13,7 @@ jetstream_sources += files(
 world_tests += files(
   'crowd_test.c',
   'failed_checkpoints_test.c',
+  'long_lists_test.c',
   'stream_lead_test.c',
   'stream_replica_test.c',
   'stream_space_test.c',

@@ -1,0 +1,130 @@
+/* A very long list of filters or subjects is indexed as a whole. The tests count blocks of memory
+ * and entries of maps, so the speed of the machine does not matter. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/map.h"
+#include "base/mem.h"
+#include "rig/world.h"
+#include "rig/wrap.h"
+
+enum { LISTED = 10000, WORK_MAX = LISTED / 5 };
+
+static uint64_t frees, puts_in_maps;
+
+WRAP(void, mem_free, void *ptr) {
+    frees += ptr != NULL;
+    __real_mem_free(ptr);
+}
+
+WRAP(void *, map_put, Map *map, Slice key, void *value) {
+    puts_in_maps++;
+    return __real_map_put(map, key, value);
+}
+
+/* The body is before, then LISTED subjects with their numbers between left and right, then after.
+ */
+static const char *ask_long(const char *subject, const char *before, const char *left,
+                            const char *right, const char *after) {
+    Buf body = {0};
+    buf_printf(&body, "%s", before);
+    for (unsigned i = 0; i < LISTED; i++)
+        buf_printf(&body, "%s\"%s%u%s\"", i ? "," : "", left, i, right);
+    buf_printf(&body, "%s", after);
+    const char *answer = world_ask(subject, buf_text(&body));
+    buf_done(&body);
+    return answer;
+}
+
+static void expect(const char *answer, const char *part) {
+    if (!strstr(answer, part))
+        fail_msg("no %s in %.300s", part, answer);
+}
+
+static void expect_success(const char *answer) {
+    if (answer[0] != '{' || strstr(answer, "\"error\""))
+        fail_msg("%.300s", answer);
+}
+
+#define FILTERS                                                                                    \
+    "{\"stream_name\":\"S\",\"config\":{\"ack_policy\":\"explicit\",\"inactive_threshold\":"       \
+    "3600000000000,\"filter_subjects\":["
+
+static void create_stream(const char *body) {
+    expect_success(world_ask("$JS.API.STREAM.CREATE.S", body));
+    frees = puts_in_maps = 0;
+}
+
+static void expect_pending(const char *pending) {
+    expect(world_ask("$JS.API.CONSUMER.INFO.S.a", ""), pending);
+}
+
+static void a_consumer_with_very_many_filters_comes_and_goes_as_a_whole(void **state) {
+    create_stream("{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    expect_success(world_ask("s.1.before", "x"));
+    expect_success(ask_long("$JS.API.CONSUMER.CREATE.S.a", FILTERS, "s.", ".*", ",\"s.one\"]}}"));
+    static const char *const subjects[] = {"s.7.x", "s.one", "s.7", "s.7.x.y", "s.x.x", "s.t.7"};
+    for (size_t i = 0; i < sizeof subjects / sizeof *subjects; i++)
+        expect_success(world_ask(subjects[i], "x"));
+    expect_pending("\"num_pending\":3,");
+    expect_success(world_ask("$JS.API.STREAM.PURGE.S", "{\"filter\":\"s.*.before\"}"));
+    expect_pending("\"num_pending\":2,");
+    expect_success(ask_long("$JS.API.CONSUMER.CREATE.S.a", FILTERS, "s.t.", "", "]}}"));
+    expect_success(world_ask("s.8.x", "x"));
+    expect_pending("\"num_pending\":1,");
+    expect_success(world_ask("$JS.API.CONSUMER.DELETE.S.a", ""));
+    world_step(5);
+    assert_in_range(frees + puts_in_maps, 0, WORK_MAX);
+}
+
+static void very_many_filters_keep_others_out_of_a_work_queue(void **state) {
+    create_stream("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"workqueue\"}");
+    expect_success(ask_long("$JS.API.CONSUMER.CREATE.S.a", FILTERS, "s.", ".*.a", "]}}"));
+    expect_success(ask_long("$JS.API.CONSUMER.CREATE.S.b", FILTERS, "s.*.", ".b", "]}}"));
+    expect_success(ask_long("$JS.API.CONSUMER.CREATE.S.a", FILTERS, "s.", ".*.a", ",\"s.x\"]}}"));
+    assert_in_range(puts_in_maps, 0, WORK_MAX);
+    expect(ask_long("$JS.API.CONSUMER.CREATE.S.c", FILTERS, "s.*.", ".a", "]}}"), "10100");
+    expect(world_ask("$JS.API.CONSUMER.CREATE.S.c", FILTERS "\"s.x.7.b\"]}}"), "10100");
+    expect(world_ask("$JS.API.CONSUMER.CREATE.S.c", FILTERS "\"s.*\"]}}"), "10100");
+    expect_success(world_ask("$JS.API.CONSUMER.CREATE.S.c", FILTERS "\"s.*.*.c\"]}}"));
+}
+
+static void a_get_of_very_many_patterns_frees_them_at_once(void **state) {
+    create_stream("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_direct\":true}");
+    expect_success(world_ask("s.7.x", "found"));
+    expect(ask_long("$JS.API.DIRECT.GET.S", "{\"multi_last\":[", "s.", ".*", "]}"), "found");
+    assert_in_range(frees + puts_in_maps, 0, WORK_MAX);
+}
+
+static void the_catalog_indexes_very_many_subjects_as_a_whole(void **state) {
+    static const char subjects[] = "{\"name\":\"S\",\"subjects\":[";
+    static const char other[] = "{\"name\":\"T\",\"subjects\":[\"s.7.>\"]}";
+    puts_in_maps = 0;
+    expect_success(ask_long("$JS.API.STREAM.CREATE.S", subjects, "s.", ".*", "]}"));
+    expect_success(ask_long("$JS.API.STREAM.UPDATE.S", subjects, "s.", ".*", "],\"max_msgs\":9}"));
+    world_close();
+    world_open();
+    expect(world_ask("$JS.API.STREAM.CREATE.T", other), "10065");
+    expect(world_ask("$JS.API.STREAM.NAMES", "{\"subject\":\"s.9.x\"}"), "[\"S\"]");
+    expect_success(ask_long("$JS.API.STREAM.UPDATE.S", subjects, "t.", "", "]}"));
+    expect(world_ask("$JS.API.STREAM.NAMES", "{\"subject\":\"*.9\"}"), "[\"S\"]");
+    expect_success(world_ask("$JS.API.STREAM.CREATE.T", other));
+    expect(ask_long("$JS.API.STREAM.UPDATE.S", subjects, "s.", ".*", "]}"), "10065");
+    assert_in_range(puts_in_maps, 0, WORK_MAX);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_consumer_with_very_many_filters_comes_and_goes_as_a_whole),
+        TEST(very_many_filters_keep_others_out_of_a_work_queue),
+        TEST(a_get_of_very_many_patterns_frees_them_at_once),
+        TEST(the_catalog_indexes_very_many_subjects_as_a_whole),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
