@@ -141,10 +141,14 @@ static EraseStep end(Eraser *eraser, JournalStore *store, uint64_t interval_ns) 
         (intervals > PAUSE_INTERVALS_MIN ? intervals : PAUSE_INTERVALS_MIN) * interval_ns;
     eraser->pause_end_ns = now_ns + pause_ns;
     eraser->retry_ns = now_ns + (pause_ns << eraser->failures);
+    eraser->failures += eraser->failures < RETRY_DOUBLINGS_MAX;
     if (eraser->left) {
-        eraser->failures += eraser->failures < RETRY_DOUBLINGS_MAX;
         LOG_WARNING("erasure is not complete: log segments cannot be given up yet",
                     "dir=%s segments=%zu", store->dir, eraser->left);
+    } else if (log_unwiped_files(store->log)) {
+        LOG_WARNING(
+            "erasure is not complete: spare segments can be neither overwritten nor removed",
+            "dir=%s spares=%llu", store->dir, (unsigned long long)log_unwiped_files(store->log));
     } else {
         eraser->failures = 0;
         log_end_erasing(store->log, eraser->erasure);

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "marks_sim.h"
+
 Ledger ledger;
 
 static unsigned number_of(const Value *value) {
@@ -26,6 +28,10 @@ const char *ledger_payload(const Value *value, char text[PAYLOAD_BYTES_MAX]) {
     enum { LARGE_BYTES = PAYLOAD_BYTES_MAX - 16 };
     unsigned number = number_of(value), more = number % 13 == 0 ? LARGE_BYTES : number % 40;
     int len = snprintf(text, PAYLOAD_BYTES_MAX, "%u.", number);
+    if (ledger.has_marks) {
+        mark_write(number, text + len);
+        len += MARK_BYTES;
+    }
     memset(text + len, 'a' + (int)(number % 26), more);
     text[len + more] = '\0';
     return text;

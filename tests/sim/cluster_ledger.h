@@ -54,6 +54,7 @@ typedef struct Ledger {
     Book books[BOOKS_MAX];
     Value values[VALUES_MAX];
     unsigned book_count, value_count;
+    bool has_marks; /* in its payloads: marks_sim.h */
 } Ledger;
 
 extern Ledger ledger;

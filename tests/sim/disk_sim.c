@@ -41,6 +41,7 @@ typedef struct Disk {
     Rand rand;
     uint64_t capacity, stop_after, fail_after, fail_count, life;
     uint64_t reads_good, reads_bad; /* before reads fail, that fail */
+    const char *frozen;
     bool is_stopped, is_lying;
     bool is_set_aside; /* no file can be made until a directory is */
     Entries now, safe;
@@ -255,6 +256,7 @@ void disk_sim_reset(uint64_t seed, uint64_t capacity_bytes) {
     rand_init(&disk->rand, seed);
     disk->capacity = capacity_bytes;
     disk->stop_after = disk->fail_after = disk->reads_bad = 0;
+    disk->frozen = NULL;
     disk->is_stopped = false;
     disk->life++;
 }
@@ -266,6 +268,10 @@ void disk_sim_stop_now(void) {
 void disk_sim_fail_reads(uint64_t after, uint64_t times) {
     disk->reads_good = after ? after - 1 : 0;
     disk->reads_bad = after ? times : 0;
+}
+
+void disk_sim_freeze(const char *text) {
+    disk->frozen = text;
 }
 
 void disk_sim_lie(bool is_lying) {
@@ -386,8 +392,12 @@ static bool is_stale(const DiskFile *file) {
     return disk->is_stopped || file->life != disk->life;
 }
 
+static bool is_frozen(const char *path) {
+    return disk->frozen && strstr(path, disk->frozen);
+}
+
 Status disk_open(const char *path, int flags, DiskFile **out_file) {
-    if (disk->is_stopped)
+    if (disk->is_stopped || (flags & DISK_WRITE && is_frozen(path)))
         return ERR_IO;
     Entry *entry = find(&disk->now, path);
     if (entry && flags & DISK_EXCLUSIVE)
@@ -612,7 +622,7 @@ Status disk_rename(const char *from, const char *to) {
 }
 
 Status disk_remove(const char *path) {
-    if (disk->is_stopped)
+    if (disk->is_stopped || is_frozen(path))
         return ERR_IO;
     Entry *entry = find(&disk->now, path);
     if (entry == NULL)

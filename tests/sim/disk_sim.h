@@ -37,6 +37,9 @@ void disk_sim_stop_now(void);
 
 /* The n-th read from now fails, with ERR_IO, and so do the next ones, `times` in all. 0 = never. */
 void disk_sim_fail_reads(uint64_t after, uint64_t times);
+/* Files whose path has that text can be made and renamed, but neither opened for writing nor
+ * removed. NULL: all can. */
+void disk_sim_freeze(const char *text);
 /* A mutation: syncs say that all is well and do nothing. */
 void disk_sim_lie(bool is_lying);
 

@@ -10,6 +10,7 @@
 #include "io/clock.h"
 #include "jetstream/message/stream_read.h"
 #include "jetstream/start/jetstream.h"
+#include "journal/erase.h"
 #include "lead_sim.h"
 #include "machine_sim.h"
 #include "offload_sim.h"
@@ -228,6 +229,10 @@ void sim_close(void) {
 
 bool sim_is_failed(void) {
     return log_is_failed(journal_log(sim->all[0]->journal));
+}
+
+bool sim_is_erasing(void) {
+    return journal_store_is_erasing(sim->store);
 }
 
 static void run(bool is_to_the_end) {

@@ -52,6 +52,8 @@ void sim_lead_again(void);
 void sim_each_stream(void (*each)(struct Stream *stream, void *cookie), void *cookie);
 /* A write or sync failed: nothing is accepted until the store is opened again. */
 bool sim_is_failed(void);
+/* The files may still hold an erased message. */
+bool sim_is_erasing(void);
 
 /* Publishes in the account from worker 0. headers: "Name: value\r\n" lines or "". */
 void sim_tell(const char *subject, const char *reply, const char *headers, const char *payload);

@@ -107,6 +107,7 @@ void log_close(Log *log) {
     vec_done(&log->segments);
     vec_done(&log->spares);
     vec_done(&log->wipe.queue);
+    vec_done(&log->wipe.strays);
     log_traces_free(log->traces);
     atomic_count_table_free(log->live);
     atomic_count_table_free(log->dead);

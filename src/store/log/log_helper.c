@@ -20,7 +20,8 @@ typedef struct HelperJob {
 } HelperJob;
 
 /* Readers may have it open: only what is cut off comes back at once. Before, its name as a segment
- * must be gone for good: after a power cut it would stand there again, and hold nothing. */
+ * must be gone for good: after a power cut it would stand there again, and hold nothing. An erasure
+ * counts on the removal, so that is synced too. */
 static Status remove_file(const Log *log, const char *path) {
     DiskFile *file;
     if (disk_sync_dir(log->log_dir) == OK && disk_open(path, DISK_WRITE, &file) == OK) {
@@ -28,7 +29,8 @@ static Status remove_file(const Log *log, const char *path) {
             LOG_DEBUG("segment not cut before it is removed", "path=%s", path);
         disk_close(file);
     }
-    return disk_remove(path);
+    Status status = disk_remove(path);
+    return status == OK || status == ERR_NOT_FOUND ? disk_sync_dir(log->log_dir) : status;
 }
 
 static void job_run(HelperJob *job) {
@@ -69,6 +71,8 @@ static void job_done(Worker *here, Mail *mail) {
         log_on_spare_made(log, job->spare, job->status);
     if (job->kind == JOB_REMOVE || job->kind == JOB_WIPE)
         log->wipe.jobs_out--;
+    if (job->kind == JOB_REMOVE && job->status != OK)
+        log_on_spare_not_removed(log, job->spare, job->status);
     if (job->kind == JOB_WIPE)
         log_on_spare_wiped(log, job->spare, job->status);
     if (job->kind == JOB_RESUME)

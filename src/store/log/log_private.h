@@ -55,12 +55,13 @@ typedef struct Segment {
 } Segment;
 
 typedef struct LogWipe {
-    VEC(Segment) queue; /* spares that wait for the helper, and are not in Log.spares */
-    unsigned jobs_out;  /* that wipe or remove a file */
-    uint64_t dirty_end; /* in the head: from here on it holds no old bytes */
-    uint64_t taken;     /* of asked, what the log thread has seen */
-    bool is_head_early; /* the segment before the head was left for an erasure */
-    AtomicCount asked, done, bytes, left_segment; /* any thread */
+    VEC(Segment) queue;  /* spares that wait for the helper, and are not in Log.spares */
+    VEC(Segment) strays; /* dirty spares that failed, and may still exist: for the next wipe */
+    unsigned jobs_out;   /* that wipe or remove a file */
+    uint64_t dirty_end;  /* in the head: from here on it holds no old bytes */
+    uint64_t taken;      /* of asked, what the log thread has seen */
+    bool is_head_early;  /* the segment before the head was left for an erasure */
+    AtomicCount asked, done, bytes, left_segment, stray_count; /* any thread */
 } LogWipe;
 
 /* Why nothing is written: the value of Log.is_failed. */
@@ -149,6 +150,8 @@ void log_count_commit(Log *log, const BlockHead *head, uint64_t bytes);
 /* Where a new block may go: rolls to the next segment when need does not fit. ERR_FULL: no space
  * for one; ERR_IO: the log has failed. */
 MUST_CHECK Status log_make_room(Log *log, uint64_t need);
+/* Removes the file that a failed roll may have left: it may hold old bytes (log_wipe.h). */
+MUST_CHECK Status log_undo_roll(Log *log);
 /* Puts segment files that hold nothing needed any more among the spares. */
 void log_recycle(Log *log);
 /* Looks at the free space when it is time to. */
@@ -200,6 +203,9 @@ bool log_is_leaving_head(const Log *log);
 MUST_CHECK Status log_wipe_rest_of_head(Log *log);
 MUST_CHECK Status log_wipe_file(Log *log, const char *path, uint64_t bytes);
 void log_on_spare_wiped(Log *log, Segment spare, Status status);
+void log_on_spare_not_removed(Log *log, Segment spare, Status status);
+/* The spare is not in Log.spares any more, but its file may still exist. */
+void log_note_stray(Log *log, Segment spare);
 
 /* log_wait.c: the log is sealed; it is closed. */
 void log_end_waits(Log *log);

@@ -471,6 +471,21 @@ static bool is_sealed_empty(Recovery *r, const Segment *segment) {
     return super_sealed_at(super, segment->number) == 0;
 }
 
+/* The last write of a life may lack only sectors behind its body. The block is whole then, and
+ * these sectors keep what the file held before. */
+static void check_padding(Recovery *r, size_t index) {
+    const BlockHead *head = &r->scan->found.at[index].head;
+    if (index + 1 < r->scan->found.len && r->scan->found.at[index + 1].head.epoch == head->epoch)
+        return;
+    const char *block = r->scan->bytes + head->offset;
+    uint64_t at = BLOCK_HEAD_BYTES + head->body_len;
+    uint64_t end = block_bytes(head->body_len) - BLOCK_HEAD_BYTES;
+    while (at < end && block[at] == 0)
+        at++;
+    if (at < end)
+        log_traces_note_leftovers(r->log, head->segment);
+}
+
 static void replay_segment(Recovery *r, size_t index) {
     const Segment *segment = &r->log->segments.at[index];
     size_t last_good = SIZE_MAX;
@@ -499,6 +514,7 @@ static void replay_segment(Recovery *r, size_t index) {
             check_missing_blocks(r, &block->head);
         }
         note_block(r, block);
+        check_padding(r, i);
         at = block->head.offset + block_bytes(block->head.body_len);
         if (block->is_body_good)
             replay_good(r, block);

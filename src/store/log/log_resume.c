@@ -49,6 +49,8 @@ Status log_try_resume(Log *log) {
         return ERR_IO;
     Status status = check_tail(log);
     if (status == OK)
+        status = log_undo_roll(log);
+    if (status == OK)
         status = probe_spare(log);
     if (status == OK)
         status = seal(log);
@@ -309,6 +311,7 @@ static Status probe_spare(Log *log) {
     char *path = path_numbered(log->log_dir, "spare.", log->spares.at[index].number, "");
     status = probe(path);
     if (status != OK) {
+        log_note_stray(log, log->spares.at[index]);
         vec_remove_unordered(&log->spares, index);
         if (disk_remove(path) != OK)
             LOG_DEBUG("spare segment not removed", "path=%s", path);
@@ -335,5 +338,6 @@ static Status seal(Log *log) {
         atomic_count_table_find(log->sizes, log_head_segment(log)->number - log->base);
     if (size != NULL)
         atomic_count_set(size, log->offset);
+    log_traces_note_leftovers(log, log_head_segment(log)->number);
     return OK;
 }

@@ -28,6 +28,8 @@ void log_add_segment(Log *log, uint64_t number, uint64_t bytes) {
     uint64_t sealed_at = super_sealed_at(&log->super, number);
     if (size != NULL)
         atomic_count_set(size, bytes < sealed_at ? bytes : sealed_at);
+    if (sealed_at != UINT64_MAX)
+        log_traces_note_leftovers(log, number);
 }
 
 static Status open_segment(const Log *log, uint64_t number, DiskFile **out_file) {
@@ -73,7 +75,7 @@ static uint64_t next_number(const Log *log) {
 }
 
 /* Its old blocks carry their old number, so nothing has to be cleared. When this fails, a file of
- * the new name may be there: it holds nothing, and the next try takes its place. */
+ * the new name may be there: it holds no block, and log_undo_roll removes it. */
 static Status roll(Log *log, size_t spare_index) {
     bool is_leaving = log_is_leaving_head(log), is_cut = log->shrink_bytes || is_leaving;
     Status status = is_cut ? OK : log_wipe_rest_of_head(log);
@@ -86,6 +88,8 @@ static Status roll(Log *log, size_t spare_index) {
     CLEANUP(path_free) char *to = path_numbered(log->log_dir, "", number, ".log");
     DiskFile *file;
     status = disk_rename(from, to);
+    if (status != OK)
+        log_note_stray(log, spare);
     if (status == OK)
         status = disk_sync_dir(log->log_dir);
     if (status == OK)
@@ -113,6 +117,12 @@ static Status roll(Log *log, size_t spare_index) {
     log->wipe.is_head_early = is_leaving;
     log->wipe.dirty_end = spare.is_dirty ? spare.bytes : 0;
     return OK;
+}
+
+Status log_undo_roll(Log *log) {
+    CLEANUP(path_free) char *path = path_numbered(log->log_dir, "", next_number(log), ".log");
+    Status status = disk_remove(path);
+    return status == ERR_NOT_FOUND ? OK : status;
 }
 
 static void count_spares(Log *log) {
@@ -262,16 +272,26 @@ static bool save_floor(Log *log, LogPosition floor) {
     return false;
 }
 
+static bool exists(const char *path) {
+    DiskFile *file;
+    if (disk_open(path, DISK_READ, &file) != OK)
+        return false;
+    disk_close(file);
+    return true;
+}
+
 static bool recycle_one(Log *log, size_t i) {
     Segment segment = log->segments.at[i];
     Segment spare = {++log->spare_number_last, segment.bytes};
     CLEANUP(path_free) char *from = path_numbered(log->log_dir, "", segment.number, ".log");
     CLEANUP(path_free) char *to = path_numbered(log->log_dir, "spare.", spare.number, "");
-    if (disk_rename(from, to) != OK)
+    if (disk_rename(from, to) != OK && !exists(to)) /* a rename that fails may have happened */
         return false;
     vec_remove_ordered(&log->segments, i);
     SegmentRemains remains = log_traces_give_up(log, segment.number);
-    spare.is_dirty = remains != REMAINS_NONE;
+    /* An earlier life may have given it up already, and a power cut has undone only the rename. */
+    bool may_lack_traces = segment.number < log_position_segment(log->life_from);
+    spare.is_dirty = remains != REMAINS_NONE || may_lack_traces;
     if (remains == REMAINS_DUE)
         vec_push(&log->wipe.queue, spare);
     else

@@ -21,6 +21,7 @@ typedef struct SegmentTraces {
     LogTrace copies;
     LogTrace erased; /* since log_begin_erasing; outlives the segment, as its copies may */
     bool is_due;
+    bool has_leftovers; /* until it is given up. One that is sealed at its start has the size 0 */
 } SegmentTraces;
 
 struct LogTraces {
@@ -119,12 +120,23 @@ bool log_has_erased_since(Log *log, uint32_t group, uint64_t position) {
     return has_erased;
 }
 
+void log_traces_note_leftovers(Log *log, uint64_t number) {
+    lock_take(&log->traces->lock);
+    SegmentTraces *segment = find_or_add(log->traces, number);
+    segment->copies = LOG_TRACE_ANY;
+    segment->has_leftovers = true;
+    if (log_has_pending_erasures(log))
+        (void)atomic_count_add(&log->traces->asked, 1);
+    lock_give(&log->traces->lock);
+}
+
 SegmentRemains log_traces_give_up(Log *log, uint64_t number) {
     LogTraces *traces = log->traces;
     SegmentRemains remains = REMAINS_NONE;
     lock_take(&traces->lock);
-    const SegmentTraces *segment = map64_get(&traces->segments, number);
+    SegmentTraces *segment = map64_get(&traces->segments, number);
     if (segment) {
+        segment->has_leftovers = false;
         remains = segment->is_due ? REMAINS_DUE : REMAINS_DIRTY;
         if (is_empty(segment->erased))
             mem_free(map64_remove(&traces->segments, number));
@@ -167,9 +179,11 @@ uint64_t log_begin_erasing(Log *log, SegmentNumbers *out_due) {
         if (!is_empty(((SegmentTraces *)value)->erased))
             make_due(traces, value);
     for (size_t at = 0; map64_next(&traces->segments, &at, &number, &value);) {
-        if (log_size_of(log, number) == 0)
+        SegmentTraces *segment = value;
+        segment->is_due |= segment->has_leftovers;
+        if (log_size_of(log, number) == 0 && !segment->has_leftovers)
             vec_push(&gone, number);
-        else if (((SegmentTraces *)value)->is_due)
+        else if (segment->is_due)
             vec_push(out_due, number);
     }
     for (size_t i = 0; i < gone.len; i++)
@@ -245,11 +259,14 @@ Status log_traces_load(Log *log, Slice saved) {
     for (size_t at = segments_at; at < saved.len; at += SAVED_SEGMENT_BYTES) {
         const char *bytes = saved.ptr + at;
         uint64_t number = bytes_get_u64(bytes);
-        SegmentTraces segment = {.is_due = bytes_get_u64(bytes + 8) != 0,
-                                 .copies = parse_trace(bytes + 16),
-                                 .erased = parse_trace(bytes + 16 + SAVED_TRACE_BYTES)};
-        if (log_size_of(log, number) != 0 || !is_empty(segment.erased))
-            *find_or_add(traces, number) = segment;
+        LogTrace erased = parse_trace(bytes + 16 + SAVED_TRACE_BYTES);
+        if (log_size_of(log, number) == 0 && is_empty(erased) &&
+            !map64_get(&traces->segments, number))
+            continue;
+        SegmentTraces *segment = find_or_add(traces, number); /* it may have leftovers */
+        segment->is_due = bytes_get_u64(bytes + 8) != 0;
+        widen(&segment->copies, parse_trace(bytes + 16));
+        segment->erased = erased;
     }
     lock_give(&traces->lock);
     return OK;

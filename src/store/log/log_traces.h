@@ -58,6 +58,10 @@ typedef struct LogTraces LogTraces;
 LogTraces *log_traces_new(void);
 void log_traces_free(LogTraces *traces);
 
+/* Anything may lie outside the segment's records: refused writes, or what the file held as an
+ * earlier segment. The next pass takes it, and pending erasures wait for that pass. */
+void log_traces_note_leftovers(Log *log, uint64_t segment);
+
 typedef enum SegmentRemains { REMAINS_NONE, REMAINS_DIRTY, REMAINS_DUE } SegmentRemains;
 /* The log gives the segment up. Returns what its file still holds. */
 SegmentRemains log_traces_give_up(Log *log, uint64_t segment);

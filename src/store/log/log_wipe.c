@@ -22,6 +22,10 @@ bool log_is_wiped(const Log *log, uint64_t wipe) {
     return atomic_count_observe(&log->wipe.done) >= wipe;
 }
 
+uint64_t log_unwiped_files(const Log *log) {
+    return atomic_count_get(&log->wipe.stray_count);
+}
+
 uint64_t log_wiped_bytes(const Log *log) {
     return atomic_count_get(&log->wipe.bytes);
 }
@@ -51,8 +55,8 @@ Status log_wipe_file(Log *log, const char *path, uint64_t bytes) {
 
 void log_on_spare_wiped(Log *log, Segment spare, Status status) {
     log->is_spare_coming = false;
-    spare.is_dirty = false;
     if (status == OK) {
+        spare.is_dirty = false;
         vec_push(&log->spares, spare);
     } else {
         LOG_WARNING("spare segment not overwritten: it is removed", "dir=%s why=%s", log->dir,
@@ -64,7 +68,20 @@ void log_on_spare_wiped(Log *log, Segment spare, Status status) {
         log_ask_for_spare(log, 0);
 }
 
+void log_note_stray(Log *log, Segment spare) {
+    if (spare.is_dirty)
+        vec_push(&log->wipe.strays, spare);
+}
+
+void log_on_spare_not_removed(Log *log, Segment spare, Status status) {
+    LOG_WARNING("spare segment not removed", "dir=%s spare=%llu why=%s", log->dir,
+                (unsigned long long)spare.number, status_text(status));
+    log_note_stray(log, spare);
+}
+
 static void queue_dirty_spares(Log *log) {
+    while (log->wipe.strays.len)
+        vec_push(&log->wipe.queue, vec_pop(&log->wipe.strays));
     for (size_t i = log->spares.len; i-- > 0;)
         if (log->spares.at[i].is_dirty) {
             vec_push(&log->wipe.queue, log->spares.at[i]);
@@ -101,8 +118,8 @@ Status log_wipe_rest_of_head(Log *log) {
     uint64_t bytes = dirty_bytes(log);
     if (bytes <= LOG_BLOCK_BYTES_MAX)
         return bytes ? wipe_in_head(log, bytes) : OK;
-    /* Commits would wait too long. The next erasure takes the whole segment instead. */
-    log_note_copy(log, log_position_of(log_head_segment(log)->number, 0), LOG_TRACE_ANY);
+    /* Commits would wait too long. The next pass takes the whole segment instead. */
+    log_traces_note_leftovers(log, log_head_segment(log)->number);
     return OK;
 }
 
@@ -145,6 +162,8 @@ void log_wipe_some(Log *log) {
         log_ask_for_spare(log, 0);
     if (log_is_wiping_head(log))
         wipe_piece_of_head(log);
-    if (asked != atomic_count_get(&wipe->done) && is_wipe_over(log))
+    if (asked != atomic_count_get(&wipe->done) && is_wipe_over(log)) {
+        atomic_count_set(&wipe->stray_count, wipe->strays.len);
         atomic_count_publish(&wipe->done, asked);
+    }
 }
