@@ -3,6 +3,7 @@
 
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/slice.h"
 
 static inline void bytes_put_u32(void *to, uint32_t value) {
@@ -26,6 +27,16 @@ static inline void bytes_put_u64(void *to, uint64_t value) {
 
 static inline uint64_t bytes_get_u64(const void *from) {
     return bytes_get_u32(from) | (uint64_t)bytes_get_u32((const char *)from + 4) << 32;
+}
+
+static inline void bytes_append_u32(Buf *out, uint32_t value) {
+    bytes_put_u32(buf_reserve(out, sizeof value), value);
+    out->len += sizeof value;
+}
+
+static inline void bytes_append_u64(Buf *out, uint64_t value) {
+    bytes_put_u64(buf_reserve(out, sizeof value), value);
+    out->len += sizeof value;
 }
 
 /* Takes a number off the front of *from. False: it is too short. */

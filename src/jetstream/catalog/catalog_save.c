@@ -14,10 +14,6 @@ enum {
     SAVE_BYTES_PER_STEP = 128 * 1024,
 };
 
-static void append_u32(Buf *out, uint32_t value) {
-    buf_append_bytes(out, &value, sizeof value);
-}
-
 static void save_asset(const Catalog *catalog, const Asset *asset, Buf *facts, Buf *out) {
     AssetFacts is = {.group = asset->group,
                      .created_ns = asset->created_ns,
@@ -32,8 +28,8 @@ static void save_asset(const Catalog *catalog, const Asset *asset, Buf *facts, B
     buf_clear(facts);
     asset_facts_write(facts, &is, asset->config);
     buf_done(&origin);
-    append_u32(out, (uint32_t)asset->key_len);
-    append_u32(out, (uint32_t)facts->len);
+    bytes_append_u32(out, (uint32_t)asset->key_len);
+    bytes_append_u32(out, (uint32_t)facts->len);
     buf_append(out, asset_key(asset));
     buf_append(out, buf_slice(facts));
 }
@@ -45,9 +41,9 @@ static uint32_t lowest_version(const Catalog *catalog) {
 }
 
 static void save_head(const Catalog *catalog, Buf *out) {
-    append_u32(out, lowest_version(catalog));
-    append_u32(out, catalog->group_last);
-    append_u32(out, (uint32_t)(catalog->assets.len + catalog->hidden.len));
+    bytes_append_u32(out, lowest_version(catalog));
+    bytes_append_u32(out, catalog->group_last);
+    bytes_append_u32(out, (uint32_t)(catalog->assets.len + catalog->hidden.len));
 }
 
 /* Goes on from *at in catalog->assets. False: it has written bytes_max, and more is to come. */

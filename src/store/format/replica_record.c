@@ -4,31 +4,25 @@
 
 enum { STATE_BYTES = 48, VOTE_BYTES = 24, VOID_BYTES = 8, MEMBER_BYTES = 16 };
 
-static void append_u64(Buf *out, uint64_t value) {
-    char bytes[8];
-    bytes_put_u64(bytes, value);
-    buf_append_bytes(out, bytes, sizeof bytes);
-}
-
 void replica_note_write(const ReplicaNote *note, Buf *out) {
     if (note->kind == REPLICA_NOTE_VOID) {
-        append_u64(out, note->index);
+        bytes_append_u64(out, note->index);
         return;
     }
     if (note->kind == REPLICA_NOTE_STATE)
-        append_u64(out, note->replica);
-    append_u64(out, note->term);
-    append_u64(out, note->vote);
-    append_u64(out, note->commit);
+        bytes_append_u64(out, note->replica);
+    bytes_append_u64(out, note->term);
+    bytes_append_u64(out, note->vote);
+    bytes_append_u64(out, note->commit);
     if (note->kind == REPLICA_NOTE_STATE) {
-        append_u64(out, note->index);
-        append_u64(out, note->index_term);
+        bytes_append_u64(out, note->index);
+        bytes_append_u64(out, note->index_term);
     }
 }
 
 void replica_note_add_member(Buf *out, uint64_t replica, bool is_learner) {
-    append_u64(out, replica);
-    append_u64(out, is_learner ? REPLICA_MEMBER_LEARNER : 0);
+    bytes_append_u64(out, replica);
+    bytes_append_u64(out, is_learner ? REPLICA_MEMBER_LEARNER : 0);
 }
 
 uint64_t replica_note_member(const ReplicaNote *note, size_t i, bool *out_is_learner) {

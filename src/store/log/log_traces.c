@@ -201,16 +201,11 @@ void log_end_erasing(Log *log, uint64_t erasure) {
 
 /* --- checkpoints --- */
 
-static void write_u64(Buf *out, uint64_t value) {
-    char bytes[sizeof value];
-    bytes_put_u64(bytes, value);
-    buf_append(out, slice_from(bytes, sizeof bytes));
-}
-
 static void write_trace(Buf *out, LogTrace trace) {
-    write_u64(out, (trace.has_messages ? SAVED_MESSAGES : 0) | (trace.has_blobs ? SAVED_BLOBS : 0));
-    write_u64(out, (uint64_t)trace.first_ns);
-    write_u64(out, (uint64_t)trace.last_ns);
+    bytes_append_u64(out, (trace.has_messages ? SAVED_MESSAGES : 0) |
+                              (trace.has_blobs ? SAVED_BLOBS : 0));
+    bytes_append_u64(out, (uint64_t)trace.first_ns);
+    bytes_append_u64(out, (uint64_t)trace.last_ns);
 }
 
 static LogTrace parse_trace(const char *bytes) {
@@ -227,17 +222,17 @@ void log_traces_save(Log *log, Buf *out) {
     void *value;
     lock_take(&traces->lock);
     if (traces->erasers.len || traces->segments.len || log_has_pending_erasures(log)) {
-        write_u64(out, traces->erasers.len);
-        write_u64(out, log_has_pending_erasures(log));
+        bytes_append_u64(out, traces->erasers.len);
+        bytes_append_u64(out, log_has_pending_erasures(log));
     }
     for (size_t at = 0; map64_next(&traces->erasers, &at, &number, &value);) {
-        write_u64(out, number);
-        write_u64(out, (uintptr_t)value - 1);
+        bytes_append_u64(out, number);
+        bytes_append_u64(out, (uintptr_t)value - 1);
     }
     for (size_t at = 0; map64_next(&traces->segments, &at, &number, &value);) {
         const SegmentTraces *segment = value;
-        write_u64(out, number);
-        write_u64(out, segment->is_due);
+        bytes_append_u64(out, number);
+        bytes_append_u64(out, segment->is_due);
         write_trace(out, segment->copies);
         write_trace(out, segment->erased);
     }
