@@ -333,6 +333,8 @@ static Status write_chunk(FillReceiver *receiver) {
     ASSERT(status == OK);
     if (chunk.type == RECORD_FILL)
         buf_append(&receiver->state, chunk.payload);
+    else if (chunk.type == RECORD_MOVED && replica_lacks_room_for_chunk(receiver->replica))
+        status = ERR_BUSY;
     else
         status = group->ops->fill ? group->ops->fill->write(group, &chunk) : ERR_CORRUPT;
     if (status != OK)

@@ -421,6 +421,8 @@ bool replica_is_swamped(const Replica *replica);
 /* It drops the append that is being received, with records of so many bytes. The leader sends it
  * again. */
 bool replica_lacks_room(Replica *replica, size_t bytes);
+/* The next chunk of a fill waits until the log has written the others, and knows if it is full. */
+bool replica_lacks_room_for_chunk(const Replica *replica);
 /* It counts as reluctant then, so its leader keeps no log for it (replica_retained_floor). */
 bool replica_is_full_and_behind(const Replica *replica);
 

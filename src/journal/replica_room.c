@@ -58,6 +58,13 @@ bool replica_lacks_room(Replica *replica, size_t bytes) {
     return !is_needed(replica) || takes_the_last_room(log, bytes);
 }
 
+/* A chunk that does not fit into the head leaves nearly its size unused there. */
+bool replica_lacks_room_for_chunk(const Replica *replica) {
+    const Log *log = replica->journal->store->log;
+    return log_is_tight(log) && log_submitted_bytes(log) != 0 &&
+           takes_the_last_room(log, 2 * journal_chunk_bytes(replica->journal));
+}
+
 bool replica_is_full_and_behind(const Replica *replica) {
     return log_is_full(replica->journal->store->log) &&
            replica->contact.commit > replica_tail_last(&replica->tail);

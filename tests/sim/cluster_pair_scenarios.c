@@ -232,6 +232,29 @@ static void purge_meets_a_fill_on_a_full_disk(void) {
     cluster_finish();
 }
 
+/* C's disk is nearly full, and slower than its link. The log would write all that it was handed. */
+static void fill_leaves_the_last_room(void) {
+    enum { FREE_BYTES = SMALL_DISK_BYTES / 11 };
+    begin(3);
+    server_end(c, END_KILL);
+    publish_bytes(book, SMALL_DISK_BYTES / 2);
+    fault_wipe(c);
+    start_on_a_small_disk(c);
+    const Log *log = world.servers[c].store->log;
+    for (unsigned ms = 0; ms < SETTLE_MS && !is_being_filled(c); ms++) {
+        machine_enter(c);
+        disk_sim_set_capacity(disk_sim_used() + FREE_BYTES);
+        world_step(1);
+    }
+    world.servers[c].is_disk_stalled = true;
+    world_run(FAILOVER_MS);
+    if (log_submitted_bytes(log) > log_room(log) + 2 * LARGE_BYTES)
+        seed_fail("a fill has handed the log %" PRIu64 " bytes, which has room for %" PRIu64,
+                  log_submitted_bytes(log), log_room(log));
+    purge_all(a, book);
+    cluster_finish();
+}
+
 /* A keeps what its snapshot has, also when that is removed. */
 static void fill_waits_for_a_hanging_disk(void) {
     begin(3);
@@ -250,9 +273,15 @@ static void fill_waits_for_a_hanging_disk(void) {
 }
 
 const ClusterScenario cluster_pair_scenarios[] = {
-    SCENARIO(full_follower_misses_a_purge),  SCENARIO(follower_uses_the_last_room),
-    SCENARIO(both_followers_are_full),       SCENARIO(full_follower_is_needed_later),
-    SCENARIO(removed_store_comes_back),      SCENARIO(replaced_store_comes_back),
-    SCENARIO(disk_fails_in_a_fill),          SCENARIO(purge_meets_a_fill_on_a_full_disk),
-    SCENARIO(fill_waits_for_a_hanging_disk), {0},
+    SCENARIO(full_follower_misses_a_purge),
+    SCENARIO(follower_uses_the_last_room),
+    SCENARIO(both_followers_are_full),
+    SCENARIO(full_follower_is_needed_later),
+    SCENARIO(removed_store_comes_back),
+    SCENARIO(replaced_store_comes_back),
+    SCENARIO(disk_fails_in_a_fill),
+    SCENARIO(purge_meets_a_fill_on_a_full_disk),
+    SCENARIO(fill_waits_for_a_hanging_disk),
+    SCENARIO(fill_leaves_the_last_room),
+    {0},
 };
