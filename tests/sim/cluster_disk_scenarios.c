@@ -177,6 +177,34 @@ static void leader_cannot_read_its_log(void) {
     cluster_finish();
 }
 
+/* After its restart B has no message in memory. */
+static void follower_cannot_read_a_message(void) {
+    static const char *const bodies[] = {"{\"seq\":2}", "{\"seq\":3,\"no_hdr\":true}",
+                                         "{\"seq\":4,\"next_by_subj\":\"s0.*\"}",
+                                         "{\"start_time\":\"1970-01-01T00:00:00Z\"}"};
+    begin(3);
+    publish(a, book, 40);
+    checkpoint(b);
+    restart(b, END_STOP);
+    watch_until_settled(SETTLE_MS);
+    machine_enter(b);
+    disk_sim_fail_reads(1, UINT64_MAX);
+    for (unsigned key = 0; key < KEYS; key++)
+        must(client_get(b, book, key), "a get of a key");
+    for (size_t i = 0; i < sizeof bodies / sizeof bodies[0]; i++)
+        must(client_ask(b, book, "$JS.API.DIRECT.GET.S0", bodies[i]), bodies[i]);
+    server_end(a, END_KILL);
+    if (pick(2))
+        server_end(c, END_KILL);
+    const Request *without_leader = client_get(b, book, 0);
+    world_run(ELECTIONS_MS);
+    if (client_answer_count(without_leader) > 1)
+        seed_fail("a get is answered twice");
+    machine_enter(b);
+    disk_sim_fail_reads(0, 0);
+    cluster_finish();
+}
+
 /* C tells B that it has lost the end of its log. B then writes more than it lost, and restarts. */
 static void store_forgets_that_it_has_forgotten(void) {
     world.checkpoint_bytes = UINT64_C(1) << 30;
@@ -406,6 +434,7 @@ const ClusterScenario cluster_disk_scenarios[] = {
     SCENARIO(new_replica_replies_late),
     SCENARIO(new_streams_avoid_a_failed_disk),
     SCENARIO(leader_cannot_read_its_log),
+    SCENARIO(follower_cannot_read_a_message),
     SCENARIO(store_forgets_that_it_has_forgotten),
     SCENARIO(minority_suffers),
     SCENARIO(mirror_follows_while_one_suffers),

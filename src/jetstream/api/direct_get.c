@@ -14,6 +14,7 @@
 #include "jetstream/source/mirror_direct.h"
 #include "journal/replica.h"
 #include "proto/headers.h"
+#include "proto/json.h"
 
 static const Slice verb = LIT("DIRECT.GET."), not_reached = LIT("408 Sequence Not Reached"),
                    not_settled = LIT("408 Not Settled"), too_many = LIT("429 Too Many Waiting");
@@ -225,6 +226,40 @@ static void pass_on(ApiPort *port, const Message *message) {
     else if (!mirror_direct_pass(port->account, name, message) &&
              !await_stream(port, ref, name, message))
         api_send_no_responders(port->api, port->account, message);
+}
+
+static void write_request(const DirectPick *pick, Buf *subject, Buf *body) {
+    buf_printf(body, "{\"no_hdr\":%s", pick->no_hdr ? "true" : "false");
+    if (pick->rule == PICK_LAST) {
+        buf_append_char(subject, '.');
+        buf_append(subject, pick->filter);
+    } else {
+        buf_printf(body, ",\"seq\":%llu", (unsigned long long)pick->seq);
+    }
+    if (pick->rule == PICK_NEXT) {
+        buf_append_lit(body, ",\"next_by_subj\":");
+        json_write_string(body, pick->filter.len ? pick->filter : LIT(">"));
+    }
+    buf_append_char(body, '}');
+}
+
+bool direct_get_ask_leader(Api *api, const Stream *stream, const DirectPick *pick) {
+    const StreamRef *ref = jetstream_find(api->js, stream->account, stream_name(stream));
+    Buf subject = {0}, body = {0};
+
+    if (!ref || ref->stream != stream || !ref->remote || !stream->config->allow_direct ||
+        pick->as_of.upto)
+        return false;
+    buf_append(&subject, API_PREFIX);
+    buf_append(&subject, verb);
+    buf_append(&subject, stream_name(stream));
+    write_request(pick, &subject, &body);
+    pass_on(api_port_of(api, stream->account), &(Message){.subject = buf_slice(&subject),
+                                                          .reply = pick->reply,
+                                                          .payload = buf_slice(&body)});
+    buf_done(&subject);
+    buf_done(&body);
+    return true;
 }
 
 static void answer(const DirectGet *get, const Message *message) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jetstream/api/direct_get.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
 
@@ -110,7 +111,7 @@ static void answer(Api *api, Stream *stream, const DirectPick *pick, SingleWait 
         waiting->tries++;
         stream_fetch(stream, pick->seq, &waiting->wait);
         return;
-    } else {
+    } else if (status != ERR_IO || !direct_get_ask_leader(api, stream, pick)) {
         api_send_status(api, stream->account, pick->reply,
                         status == ERR_NOT_FOUND ? not_found : damaged);
     }
