@@ -7,11 +7,14 @@
 #include "base/mem.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/counters_private.h"
+#include "jetstream/stream/publish_queue.h"
 #include "proto/headers.h"
 
 /* A short increment copies a total and its sources, which may be long. So many bytes of them cost
  * the budget of a turn as much as one delivery. */
 enum { DIGITS_PER_DELIVERY = 32, SOURCE_BYTES_PER_DELIVERY = 4 };
+/* The limit on mail bounds the work of increments that cost less. */
+enum { COSTLY_DELIVERIES = 32 };
 
 /* Of a subject that has messages. */
 typedef struct Total {
@@ -249,8 +252,11 @@ Flight *counters_flight(Counters *counters, Slice subject) {
 Status counters_make(Stream *stream, const Record *draft, CounterValue base, Slice origin_total) {
     Counters *counters = counters_of(stream);
     PubHeaders ask;
-    worker_spend(stream->group.home, base.total.len / DIGITS_PER_DELIVERY +
-                                         base.sources.len / SOURCE_BYTES_PER_DELIVERY);
+    const size_t cost =
+        base.total.len / DIGITS_PER_DELIVERY + base.sources.len / SOURCE_BYTES_PER_DELIVERY;
+    worker_spend(stream->group.home, cost);
+    if (cost >= COSTLY_DELIVERIES && stream->is_started)
+        publish_queue_open(stream);
     buf_clear(&counters->headers);
     buf_clear(&counters->payload);
     if (origin_total.len)

@@ -92,7 +92,9 @@ static void increments_of_a_long_total_spend_the_budget_of_the_turn(void **state
             world_publish(stream, is_long ? "s.long" : "s.a", "Nats-Incr: 1\n", (Slice){0}, NULL);
         assert_int_equal(worker_is_spent(stream->group.home), is_long);
     }
-    world_flush(stream);
+    do
+        world_flush(stream);
+    while (world_run_ready());
     assert_int_equal(stream->state.last_seq, 101);
     buf_done(&long_one);
     stream_free(stream);

@@ -14,10 +14,12 @@ jetstream_sources += files(
   'expected_search.c',
   'fast_control.c',
   'first_subjects.c',
+  'held_message.c',
   'piece_sweep.c',
   'pub_headers.c',
   'puback.c',
   'puback_current.c',
+  'publish_queue.c',
   'purge_walk.c',
   'remains.c',
   'removal.c',
@@ -67,6 +69,7 @@ jetstream_tests += files(
 )
 world_tests += files(
   'counters_test.c',
+  'publish_queue_test.c',
   'piece_sweep_test.c',
   'schedules_test.c',
   'stream_batch_test.c',

@@ -2,12 +2,12 @@
 
 #include <string.h>
 
-#include "base/bytes.h"
 #include "base/mem.h"
 #include "bus/trace.h"
 #include "io/clock.h"
 #include "jetstream/stream/batch_counts.h"
 #include "jetstream/stream/fast_control.h"
+#include "jetstream/stream/held_message.h"
 #include "jetstream/stream/puback.h"
 
 enum {
@@ -59,17 +59,12 @@ struct FastEvent {
     char reply[];
 };
 
-typedef struct HeldMessage {
-    Link link;
-    Message message;
-    char text[]; /* subject, reply, headers, payload */
-} HeldMessage;
-
 struct FastBatches {
     Stream *stream;
     Map by_id;
     List by_age, events;
-    size_t event_count, held_count, held_bytes;
+    size_t event_count;
+    HeldTotals held;
     Timer timer;
 };
 
@@ -81,19 +76,6 @@ static Slice reply_of(const FastEvent *event) {
 }
 
 /* --- open batches --- */
-
-static size_t message_bytes(const Message *message) {
-    return message->subject.len + message->reply.len + message->headers.len + message->payload.len;
-}
-
-static void held_free(struct FastBatches *fast, HeldMessage *held) {
-    fast->held_count--;
-    fast->held_bytes -= message_bytes(&held->message);
-    list_remove(&held->link);
-    if (held->message.trace)
-        trace_release(held->message.trace);
-    mem_free(held);
-}
 
 static void batch_unref(FastBatch *batch) {
     if (--batch->refs == 0)
@@ -179,7 +161,7 @@ void stream_fast_abandon(Stream *stream) {
         FastBatch *batch = CONTAINER_OF(link, FastEvent, link)->batch;
         batch->is_closed = true;
         while (!list_is_empty(&batch->held))
-            held_free(fast, CONTAINER_OF(batch->held.next, HeldMessage, link));
+            held_message_free(&fast->held, held_message_first(&batch->held));
     }
     timer_cancel(stream->group.home, &fast->timer);
 }
@@ -342,28 +324,9 @@ static void answer(Stream *stream, FastEvent *event) {
 
 /* --- messages held behind an undecided one --- */
 
-/* Beyond the stream's in-flight limits it replies 10167 with status 429, and the next message is a
- * gap. */
+/* After one that the limits refuse, the next message is a gap. */
 static void hold(Stream *stream, FastBatch *batch, const Message *message) {
-    struct FastBatches *fast = stream->parts->fast;
-    if (fast->held_count >= stream->parts->intake.max ||
-        fast->held_bytes >= stream->parts->intake.bytes_max) {
-        puback_too_many(stream, message->reply);
-        return;
-    }
-    HeldMessage *held = mem_alloc(sizeof *held + message_bytes(message));
-    char *to = held->text;
-    held->message = (Message){.subject = bytes_keep(&to, message->subject),
-                              .reply = bytes_keep(&to, message->reply),
-                              .headers = bytes_keep(&to, message->headers),
-                              .payload = bytes_keep(&to, message->payload),
-                              .trace = message->trace};
-    if (message->trace)
-        trace_hold(message->trace);
-    link_init(&held->link);
-    list_push_back(&batch->held, &held->link);
-    fast->held_count++;
-    fast->held_bytes += message_bytes(message);
+    held_message_add(stream, &stream->parts->fast->held, &batch->held, message);
 }
 
 /* One message is decided. After the last, the held ones are published anew: each may be refused, as
@@ -379,9 +342,9 @@ static void release_held(Stream *stream, FastBatch *batch) {
         list_push_back(&held, link);
     }
     while (!list_is_empty(&held)) {
-        HeldMessage *next = CONTAINER_OF(held.next, HeldMessage, link);
-        stream_on_publish(&stream->parts->intake.port, NULL, &next->message);
-        held_free(stream->parts->fast, next);
+        HeldMessage *next = held_message_first(&held);
+        stream_take_publish(stream, &next->message);
+        held_message_free(&stream->parts->fast->held, next);
     }
 }
 

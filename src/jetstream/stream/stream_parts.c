@@ -6,6 +6,7 @@
 #include "jetstream/index/subject_table.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/puback.h"
+#include "jetstream/stream/publish_queue.h"
 #include "jetstream/stream/purge_walk.h"
 #include "jetstream/stream/remains.h"
 #include "jetstream/stream/stream_batch.h"
@@ -147,6 +148,7 @@ void stream_end_withdrawal(Stream *stream) {
 void stream_parts_stop(Stream *stream) {
     stream->is_started = false;
     update_race_stop(stream);
+    publish_queue_close(stream);
     timer_cancel(stream->group.home, &stream->parts->expiry.timer);
 }
 

@@ -52,7 +52,8 @@ typedef struct Intake {
     Sub **subs;
     size_t sub_count;
     Transform *transform;
-    uint64_t bytes; /* of messages in flight */
+    struct PublishQueue *queue; /* NULL: no publish has been costly */
+    uint64_t bytes;             /* of messages in flight */
     uint64_t max, bytes_max;
     uint64_t lead_ns;  /* clock_mono_ns when it subscribed as a replica that leads; else 0 */
     bool is_congested; /* somebody was told so */

@@ -6,6 +6,7 @@
 #include "io/clock.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/puback_current.h"
+#include "jetstream/stream/publish_queue.h"
 #include "jetstream/stream/stream_batch.h"
 #include "jetstream/stream/stream_fast.h"
 #include "jetstream/stream/stream_parts.h"
@@ -111,21 +112,33 @@ static bool holds_up_log(const Stream *stream) {
 }
 
 /* Where the options set a limit, a publish beyond it is refused: that is what it is for. */
+static bool pauses_publishers(const Stream *stream) {
+    const JetStreamOptions *options = stream->js->options;
+    return !options->max_in_flight && !options->max_in_flight_bytes;
+}
+
 bool stream_is_congested(Port *port) {
-    StreamParts *parts = CONTAINER_OF(CONTAINER_OF(port, Intake, port), StreamParts, intake);
-    const JetStreamOptions *options = parts->stream->js->options;
-    if (options->max_in_flight || options->max_in_flight_bytes ||
-        !(has_in_flight(parts->stream, STREAM_CONGESTED_SHARE) || holds_up_log(parts->stream)))
+    Intake *intake = CONTAINER_OF(port, Intake, port);
+    const Stream *stream = CONTAINER_OF(intake, StreamParts, intake)->stream;
+    if (!pauses_publishers(stream) ||
+        !(has_in_flight(stream, STREAM_CONGESTED_SHARE) || holds_up_log(stream) ||
+          (intake->queue && !publish_queue_is_empty(intake->queue))))
         return false;
-    parts->intake.is_congested = true;
+    intake->is_congested = true;
     return true;
 }
 
+/* Publishes that wait in the stream go before the publishers that wait for it. */
 void stream_end_congestion(Stream *stream) {
     Intake *intake = &stream->parts->intake;
-    if (!intake->is_congested || has_in_flight(stream, 2 * STREAM_CONGESTED_SHARE) ||
-        holds_up_log(stream))
+    if (!intake->is_congested ||
+        (pauses_publishers(stream) &&
+         (has_in_flight(stream, 2 * STREAM_CONGESTED_SHARE) || holds_up_log(stream))))
         return;
+    if (!publish_queue_is_empty(intake->queue)) {
+        publish_queue_go_on(intake->queue);
+        return;
+    }
     intake->is_congested = false;
     bus_port_drained(&intake->port);
 }
@@ -243,13 +256,9 @@ static bool precedes_lead(const Stream *stream, const Message *message) {
            message->sent_after_ns < stream->parts->intake.lead_ns;
 }
 
-void stream_on_publish(Port *port, Sub *sub, const Message *message) {
-    Stream *stream = CONTAINER_OF(port, StreamParts, intake.port)->stream;
+void stream_take_publish(Stream *stream, const Message *message) {
     PubHeaders headers, *ask = NULL;
-    (void)sub;
 
-    if (precedes_lead(stream, message))
-        return;
     if (message->headers.len) {
         pub_headers_parse(message->headers, &headers);
         ask = &headers;
@@ -260,4 +269,14 @@ void stream_on_publish(Port *port, Sub *sub, const Message *message) {
         stream_batch_on_publish(stream, message, ask);
     else
         publish_one(stream, message, ask);
+}
+
+void stream_on_publish(Port *port, Sub *sub, const Message *message) {
+    StreamParts *parts = CONTAINER_OF(port, StreamParts, intake.port);
+    Stream *stream = parts->stream;
+    (void)sub;
+
+    if (!precedes_lead(stream, message) &&
+        !(__builtin_expect(parts->intake.queue != NULL, 0) && publish_queue_holds(stream, message)))
+        stream_take_publish(stream, message);
 }

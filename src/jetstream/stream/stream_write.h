@@ -34,6 +34,8 @@ typedef struct Entry {
 /* ---- stream_publish.c: drafts ---- */
 
 void stream_on_publish(Port *port, Sub *sub, const Message *message);
+/* The same for a message that the stream has held back itself. */
+void stream_take_publish(Stream *stream, const Message *message);
 bool stream_is_crowded(const Stream *stream);
 /* The entry as it would be stored; its bytes may lie in the turn's arena. */
 Record stream_draft(Stream *stream, const Message *message, const PubHeaders *ask);

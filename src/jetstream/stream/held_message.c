@@ -1,0 +1,40 @@
+#include "jetstream/stream/held_message.h"
+
+#include "base/bytes.h"
+#include "base/mem.h"
+#include "bus/trace.h"
+#include "jetstream/stream/puback.h"
+#include "jetstream/stream/stream_parts.h"
+
+static size_t message_bytes(const Message *message) {
+    return message->subject.len + message->reply.len + message->headers.len + message->payload.len;
+}
+
+void held_message_add(Stream *stream, HeldTotals *totals, List *list, const Message *message) {
+    const Intake *intake = &stream->parts->intake;
+    if (totals->count >= intake->max || totals->bytes >= intake->bytes_max) {
+        puback_too_many(stream, message->reply);
+        return;
+    }
+    HeldMessage *held = mem_alloc(sizeof *held + message_bytes(message));
+    char *to = held->text;
+    held->message = (Message){.subject = bytes_keep(&to, message->subject),
+                              .reply = bytes_keep(&to, message->reply),
+                              .headers = bytes_keep(&to, message->headers),
+                              .payload = bytes_keep(&to, message->payload),
+                              .trace = message->trace};
+    if (message->trace)
+        trace_hold(message->trace);
+    list_push_back(list, &held->link);
+    totals->count++;
+    totals->bytes += message_bytes(message);
+}
+
+void held_message_free(HeldTotals *totals, HeldMessage *held) {
+    totals->count--;
+    totals->bytes -= message_bytes(&held->message);
+    list_remove(&held->link);
+    if (held->message.trace)
+        trace_release(held->message.trace);
+    mem_free(held);
+}

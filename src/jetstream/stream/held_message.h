@@ -1,0 +1,25 @@
+/* HeldMessage: a copy of a publish that its stream takes later. */
+#pragma once
+
+#include "jetstream/message/stream_read.h"
+
+typedef struct HeldMessage {
+    Link link;
+    Message message;
+    char text[]; /* subject, reply, headers, payload */
+} HeldMessage;
+
+/* Of the messages that share a limit. */
+typedef struct HeldTotals {
+    size_t count, bytes;
+} HeldTotals;
+
+/* Appends a copy to list. Beyond the stream's in-flight limits it replies 10167 with status 429
+ * instead. */
+void held_message_add(Stream *stream, HeldTotals *totals, List *list, const Message *message);
+/* Takes it out of its list too. */
+void held_message_free(HeldTotals *totals, HeldMessage *held);
+
+static inline HeldMessage *held_message_first(const List *list) {
+    return CONTAINER_OF(list->next, HeldMessage, link);
+}

@@ -1,0 +1,75 @@
+#include "jetstream/stream/publish_queue.h"
+
+#include "base/mem.h"
+#include "jetstream/stream/held_message.h"
+#include "jetstream/stream/stream_parts.h"
+
+/* What each publish that has waited spends of the budget, however little it makes. */
+enum { PUBLISH_UNITS = WORKER_BUDGET / 2048 };
+
+struct PublishQueue {
+    Stream *stream;
+    List held;
+    HeldTotals totals;
+    Task task;
+};
+
+/* The end of the congestion calls publish_queue_go_on, now or when the log has caught up. */
+static void wait_for_turn(Stream *stream) {
+    stream->parts->intake.is_congested = true;
+    stream_end_congestion(stream);
+}
+
+/* The first one goes in each turn, whatever others have left of the budget. */
+static void on_turn(Task *task) {
+    PublishQueue *queue = CONTAINER_OF(task, PublishQueue, task);
+    Stream *stream = queue->stream;
+    do {
+        HeldMessage *first = held_message_first(&queue->held);
+        stream_take_publish(stream, &first->message);
+        held_message_free(&queue->totals, first);
+        worker_spend(stream->group.home, PUBLISH_UNITS);
+    } while (!list_is_empty(&queue->held) && !worker_is_spent(stream->group.home));
+    task_cancel(task); /* a refusal by the journal may have listed it */
+    wait_for_turn(stream);
+}
+
+void publish_queue_open(Stream *stream) {
+    Intake *intake = &stream->parts->intake;
+    if (intake->queue)
+        return;
+    PublishQueue *queue = intake->queue = mem_zalloc(sizeof *queue);
+    queue->stream = stream;
+    list_init(&queue->held);
+    task_init(&queue->task, on_turn);
+}
+
+void publish_queue_close(Stream *stream) {
+    PublishQueue *queue = stream->parts->intake.queue;
+    if (!queue)
+        return;
+    stream->parts->intake.queue = NULL;
+    task_cancel(&queue->task);
+    while (!list_is_empty(&queue->held))
+        held_message_free(&queue->totals, held_message_first(&queue->held));
+    mem_free(queue);
+}
+
+bool publish_queue_holds(Stream *stream, const Message *message) {
+    PublishQueue *queue = stream->parts->intake.queue;
+    const bool is_first = list_is_empty(&queue->held);
+    if (is_first && !worker_is_spent(stream->group.home))
+        return false;
+    held_message_add(stream, &queue->totals, &queue->held, message);
+    if (is_first)
+        wait_for_turn(stream);
+    return true;
+}
+
+bool publish_queue_is_empty(const PublishQueue *queue) {
+    return !queue || list_is_empty(&queue->held);
+}
+
+void publish_queue_go_on(PublishQueue *queue) {
+    worker_run_next_turn(queue->stream->group.home, &queue->task);
+}
