@@ -69,11 +69,12 @@ static void end(Chore *chore) {
 }
 
 void client_leave(Client *client) {
-    if (port_may_leave_at_once(&client->port, client->subs.len) || client->dialect ||
-        log_wants(LOG_TRACE_LEVEL)) {
+    if (port_may_leave_at_once(&client->port, client->subs.len) || log_wants(LOG_TRACE_LEVEL)) {
         client_remove_subs(client);
         return;
     }
+    if (client->dialect)
+        client->dialect->ops->on_leave(client);
     ClientLeave *leave = client->leave = mem_alloc(sizeof *leave);
     *leave = (ClientLeave){
         .chore = {.owner = client->clients, .step = step, .end = end, .spends_budget = true},

@@ -18,7 +18,10 @@ typedef struct DialectOps {
     void (*on_drained)(Client *client);
     /* The dialect removes the subscriptions that new permissions forbid. */
     void (*on_new_rights)(Client *client);
-    /* Its subscriptions are gone; its user is still there, and output still goes out. */
+    /* It closes with subscriptions that go in steps: the dialect removes those that cannot wait. */
+    void (*on_leave)(Client *client);
+    /* Its subscriptions get nothing any more; its user is still there, and output still goes out.
+     */
     void (*on_close)(Client *client, CloseReason reason);
     void (*free)(ClientDialect *dialect);
 } DialectOps;

@@ -17,3 +17,8 @@ mqtt_sources = files(
 )
 mqtt_lib = static_library('mqtt', mqtt_sources, include_directories: inc, dependencies: [client_dep])
 mqtt_dep = declare_dependency(link_with: mqtt_lib, include_directories: inc, dependencies: [client_dep])
+
+test('session_turns_test', executable('session_turns_test', 'session_turns_test.c',
+  '../client/door_rig.c', include_directories: include_directories('../../../tests'),
+  link_args: ['-Wl,--wrap=json_write_string,--wrap=sub_remove,--wrap=map_get'],
+  dependencies: [mqtt_dep, cmocka]), suite: 'unit')

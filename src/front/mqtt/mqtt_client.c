@@ -63,7 +63,11 @@ void mqtt_client_release_output(MqttClient *client) {
 void mqtt_client_send_ack(MqttClient *client, MqttType type, uint16_t number) {
     Conn *conn = client_conn(client->base);
     CLIENT_LOG(client->base, LOG_TRACE_LEVEL, "->> [%s %u]", mqtt_type_name(type), number);
-    conn_commit(conn, mqtt_write_ack(conn_reserve(conn, MQTT_ACK_BYTES_MAX), type, number));
+    if (client->is_connected || type == MQTT_CONNACK)
+        conn_commit(conn, mqtt_write_ack(conn_reserve(conn, MQTT_ACK_BYTES_MAX), type, number));
+    else
+        client->held_output.len +=
+            mqtt_write_ack(buf_reserve(&client->held_output, MQTT_ACK_BYTES_MAX), type, number);
 }
 
 /* Closing. */
@@ -95,6 +99,17 @@ void mqtt_client_refuse_size(MqttClient *client, size_t size) {
     CLIENT_LOG(client->base, LOG_ERROR, "maximum payload exceeded: %zu vs %llu", size,
                (unsigned long long)client_payload_max(client->base));
     client_close(client->base, CLOSE_MAX_PAYLOAD, NULL);
+}
+
+/* Or its session is making them, before CONNACK. */
+static bool has_subscriptions(const MqttClient *client) {
+    return client->is_connected || client->holds_output;
+}
+
+/* A consumer would deliver to a subscription that is left, and repeat that only after ack_wait. */
+static void on_leave(Client *base) {
+    if (has_subscriptions(mqtt_of(base)))
+        subscriptions_leave_durables(mqtt_of(base)->session);
 }
 
 static void on_close(Client *base, CloseReason reason) {
@@ -219,6 +234,7 @@ void mqtt_client_accept(MqttClient *client, bool is_session_present) {
     client->is_connected = true;
     CLIENT_LOG(base, LOG_DEBUG_LEVEL, "Client connected");
     mqtt_client_send_ack(client, MQTT_CONNACK, mqtt_connack(MQTT_ACCEPTED, is_session_present));
+    mqtt_client_release_output(client);
     if (client->silence_ns_max)
         client_set_timer(base, client_conn(base)->home->now_ns + client->silence_ns_max);
 }
@@ -325,8 +341,10 @@ static void on_drained(Client *base) {
 }
 
 static void on_new_rights(Client *base) {
-    if (mqtt_of(base)->is_connected)
-        subscriptions_restore(mqtt_of(base)->session);
+    MqttClient *client = mqtt_of(base);
+    if (has_subscriptions(client))
+        for (size_t at = 0; subscriptions_restore_next(client->session, &at);)
+            ;
 }
 
 static void deliver(Port *port, Sub *sub, const Message *message) {
@@ -357,6 +375,7 @@ MqttClient *mqtt_client_new(Brokers *all) {
         .on_timer = on_timer,
         .on_drained = on_drained,
         .on_new_rights = on_new_rights,
+        .on_leave = on_leave,
         .on_close = on_close,
         .free = free_dialect,
     };

@@ -19,7 +19,7 @@ typedef struct MqttClient {
     Buf texts;               /* the will's subject and payload, the client ID */
     MqttPublish will;        /* its topic is a subject; empty = none */
     uint64_t silence_ns_max; /* 0 = no keep-alive */
-    Buf held_output;         /* PUBLISH packets that wait for a SUBACK; max_pending at most */
+    Buf held_output;         /* packets that wait for a CONNACK or SUBACK; max_pending at most */
     bool is_clean, holds_output;
     bool is_connected; /* CONNACK has accepted it */
 } MqttClient;

@@ -14,10 +14,15 @@ enum {
     /* Bytes of the parked sessions of a worker. Beyond, the oldest are forgotten: their messages
      * come again with new packet identifiers. */
     PARKED_BYTES_MAX = 32 * 1024 * 1024,
+    /* What a visit of a filter spends of a turn's budget, beside its subscriptions. */
+    UNITS_PER_VISIT = WORKER_BUDGET / 2048,
+    /* A walk makes so many in each turn, whatever others have left of the budget. */
+    VISITS_FEW = 16,
 };
 
 static SessionStep load;
 static void advance(Task *task);
+static void on_next_turn(Task *task);
 
 Worker *session_home(const Worker *any, Slice id) {
     return any->all[(hash_slice(id) >> 32) % any->count];
@@ -33,6 +38,7 @@ static Session *session_new(Broker *broker, Slice id) {
     session->id = slice_from(memcpy(session + 1, id.ptr, id.len), id.len);
     account_hash_write(id, session->hash);
     job_init(&session->job, &broker->requests, advance);
+    task_init(&session->next_turn, on_next_turn);
     link_init(&session->link);
     inbound_init(&session->inbound);
     outbound_init(&session->outbound);
@@ -57,10 +63,12 @@ void session_free(Session *session) {
     if (map_get(&broker->by_hash, hash_of(session)) == session)
         map_remove(&broker->by_hash, hash_of(session));
     task_cancel(&session->job.task);
+    task_cancel(&session->next_turn);
     subscribing_free(session->subscribing);
     inbound_done(&session->inbound);
     outbound_done(&session->outbound);
     session_record_done(&session->record);
+    buf_done(&session->filters_json);
     mem_free(session);
 }
 
@@ -89,6 +97,35 @@ static void park(Session *session) {
 void session_then(Session *session, SessionStep *step) {
     session->step = step;
     job_wake(&session->job);
+}
+
+static void on_next_turn(Task *task) {
+    job_release(&CONTAINER_OF(task, Session, next_turn)->job);
+}
+
+void session_wait_for_next_turn(Session *session) {
+    job_hold(&session->job);
+    worker_run_next_turn(session_worker(session), &session->next_turn);
+}
+
+static void walk_on(Session *session) {
+    Worker *home = session_worker(session);
+    SessionWalk *walk = &session->walk;
+
+    for (unsigned i = 0; i < VISITS_FEW || !worker_is_spent(home); i++) {
+        if (!walk->visit(session, &walk->at)) {
+            session_then(session, walk->then);
+            return;
+        }
+        worker_spend(home, UNITS_PER_VISIT);
+    }
+    session_wait_for_next_turn(session);
+    session_then(session, walk_on);
+}
+
+void session_walk(Session *session, SessionVisit *visit, SessionStep *then) {
+    session->walk = (SessionWalk){visit, then};
+    walk_on(session);
 }
 
 void session_fail(Session *session, const char *what, Slice why) {
@@ -138,16 +175,20 @@ static void on_saved(void *cookie, const Answer *answer) {
     }
 }
 
-void session_save(Session *session) {
+static bool write_filter(Session *session, size_t *at) {
+    return session_record_write_filter(&session->record, at, session_worker(session)->turn,
+                                       &session->filters_json);
+}
+
+static void store_record(Session *session) {
     Worker *home = session_worker(session);
     Message message = {.subject = broker_session_subject(session->broker, hash_of(session))};
+    const StoredSession stored = {session->id, broker_origin(session->broker),
+                                  buf_slice(&session->filters_json)};
     Buf json = {0};
 
-    if (!session->record.is_changed)
-        return;
-    session->record.is_changed = false;
-    session_record_write(&session->record, session->id, broker_origin(session->broker), home->turn,
-                         &json);
+    session_record_write(&session->record, &stored, home->turn, &json);
+    buf_done(&session->filters_json);
     message.payload = buf_slice(&json);
     if (session->seq)
         message.headers =
@@ -156,37 +197,67 @@ void session_save(Session *session) {
     job_store(&session->job, on_saved, session,
               turn_printf(home, REPLY_SESSION ".%.*s", SLICE_ARG(hash_of(session))), &message);
     buf_done(&json);
+    session_then(session, session->after_save);
 }
 
-/* Opening: load, clear, claim, check_durables, accept. */
+void session_save(Session *session, SessionStep *then) {
+    if (!session->record.is_changed) {
+        session_then(session, then);
+        return;
+    }
+    session->record.is_changed = false;
+    session->after_save = then;
+    session_walk(session, write_filter, store_record);
+}
+
+/* Opening: load, clear or read_filter, claim, check_durables, restore, accept. */
 
 static void accept_client(Session *session) {
+    if (session->client)
+        mqtt_client_accept(session->client, session->is_resumed);
+}
+
+static bool restore_filter(Session *session, size_t *at) {
+    return session->client && subscriptions_restore_next(session, at);
+}
+
+/* The subscriptions are there before CONNACK, and what they get meanwhile follows it. */
+static void restore(Session *session) {
     if (!session->client)
         return;
     if (!durables_exist(session)) {
         session_fail(session, "unable to connect", LIT("a consumer of the session is missing"));
         return;
     }
-    mqtt_client_accept(session->client, session->is_resumed);
+    session->client->holds_output = true;
     outbound_resume(session);
-    subscriptions_restore(session);
+    session_walk(session, restore_filter, accept_client);
 }
 
 static void check_durables(Session *session) {
     if (!session->client)
         return;
     durables_check(session);
-    session_then(session, accept_client);
+    session_then(session, restore);
+}
+
+static bool read_filter(Session *session, size_t *at) {
+    if (!session->client)
+        return false;
+    const Filter *filter = session_record_read_filter(
+        &session->record, buf_slice(&session->filters_json), at, session_worker(session)->turn);
+    if (filter)
+        subscriptions_complete(session, filter);
+    return filter != NULL;
 }
 
 static void claim(Session *session) {
+    buf_done(&session->filters_json);
     if (!session->client)
         return;
     session->record.is_clean = session->client->is_clean;
     session->record.is_changed = true;
-    subscriptions_complete(session);
-    session_save(session);
-    session_then(session, check_durables);
+    session_save(session, check_durables);
 }
 
 /* Deletes all but the stored record. */
@@ -200,7 +271,7 @@ static void clear(Session *session, bool may_hold_messages) {
 
 static void on_loaded(void *cookie, const Answer *answer) {
     Session *session = cookie;
-    Slice id = session->id, origin;
+    StoredSession stored = {.id = session->id};
 
     if (!session->client)
         return;
@@ -218,21 +289,23 @@ static void on_loaded(void *cookie, const Answer *answer) {
         outbound_done(&session->outbound);
     session->seq = answer->seq;
     if (answer->seq &&
-        session_record_parse(&session->record, answer->payload, session_worker(session)->turn, &id,
-                             &origin) != OK &&
+        session_record_parse(&session->record, answer->payload, session_worker(session)->turn,
+                             &stored) != OK &&
         !session->client->is_clean) {
         session_fail(session, "unable to connect", LIT("the session record is malformed"));
         return;
     }
-    if (!slice_equal(id, session->id)) {
+    if (!slice_equal(stored.id, session->id)) {
         mqtt_client_refuse(session->client, MQTT_BAD_CLIENT_ID,
                            "stored session does not match client ID");
         return;
     }
     session->is_resumed = answer->seq && !session->record.is_clean && !session->client->is_clean;
-    if (!session->is_resumed)
+    if (session->is_resumed)
+        buf_append(&session->filters_json, stored.filters);
+    else
         clear(session, answer->seq != 0);
-    session_then(session, claim);
+    session_walk(session, read_filter, claim);
 }
 
 static void load_record(Session *session, OnAnswer *done) {
@@ -266,6 +339,10 @@ static void delete_record(Session *session) {
         job_delete(&session->job, NULL, NULL, SESSIONS_STREAM, session->seq);
 }
 
+static bool free_filter(Session *session, size_t *at) {
+    return session_record_free_filter(&session->record);
+}
+
 static void end(Session *session) {
     const bool may_hold_messages = session->has_failed || session->inbound.held.len > 0;
     session->is_open = session->has_failed = false;
@@ -278,10 +355,10 @@ static void end(Session *session) {
 
 static void on_abandoned_loaded(void *cookie, const Answer *answer) {
     Session *session = cookie;
-    Slice id, origin;
+    StoredSession stored;
     if (answer->seq != session->seq ||
-        session_record_parse(&session->record, answer->payload, session_worker(session)->turn, &id,
-                             &origin) != OK)
+        session_record_parse(&session->record, answer->payload, session_worker(session)->turn,
+                             &stored) != OK)
         return;
     clear(session, true);
     session_then(session, delete_record);
@@ -309,6 +386,8 @@ static void advance(Task *task) {
         } else if (session->client) {
             client_resume(session->client->base);
             return;
+        } else if (session->record.order.len) {
+            session_walk(session, free_filter, NULL);
         } else if (session->is_open) {
             end(session);
         } else if (session->successor) {

@@ -15,11 +15,22 @@
 typedef struct MqttClient MqttClient;
 typedef struct Subscribing Subscribing;
 typedef void SessionStep(Session *session);
+/* Handles one of many filters, and moves *at, which begins as 0. False: it has no more to do. */
+typedef bool SessionVisit(Session *session, size_t *at);
+
+typedef struct SessionWalk {
+    SessionVisit *visit;
+    SessionStep *then;
+    size_t at;
+} SessionWalk;
 
 struct Session {
     Broker *broker;
     Job job;
-    SessionStep *step;     /* NULL = none is due */
+    SessionStep *step; /* NULL = none is due */
+    SessionStep *after_save;
+    SessionWalk walk;
+    Task next_turn;        /* holds job while it is due */
     MqttClient *client;    /* NULL = none; it may leave between any two steps */
     MqttClient *successor; /* waits until the work of the former client has ended */
     Link link;             /* in Broker.waiting or Brokers.parked */
@@ -27,6 +38,7 @@ struct Session {
     Slice id;
     char hash[NAME_HASH_LEN];
     SessionRecord record;
+    Buf filters_json;   /* of the record, while a walk reads or writes them */
     uint64_t seq;       /* of the stored record; 0 = none */
     uint64_t rival_seq; /* the highest that another server has saved */
     uint64_t contested_until_ns;
@@ -52,6 +64,11 @@ void session_free(Session *session);
 
 /* Runs step when no request is open. Until then the session acts on no packet. */
 void session_then(Session *session, SessionStep *step);
+/* Calls visit as often as the budget allows, now and in the next turns, and then runs the step
+ * then, which may be NULL. The client may leave between any two visits. */
+void session_walk(Session *session, SessionVisit *visit, SessionStep *then);
+/* No step runs before the next turn. */
+void session_wait_for_next_turn(Session *session);
 static inline bool session_is_idle(const Session *session) {
     return session->job.pending == 0 && !session->step;
 }
@@ -62,8 +79,8 @@ static inline const MqttSettings *session_settings(const Session *session) {
     return &session->broker->brokers->settings;
 }
 
-/* Stores the record if it has changed. */
-void session_save(Session *session);
+/* Stores the record if it has changed, and then runs that step. */
+void session_save(Session *session, SessionStep *then);
 /* Logs and closes the client, which repeats on its next connection what was not acknowledged. */
 void session_fail(Session *session, const char *what, Slice why);
 /* May be called inside a delivery of the bus. */

@@ -13,9 +13,6 @@
  * client reads. */
 enum { RETAINED_BYTES_AHEAD = 256 * 1024 };
 
-/* Of a packet with more, the next ones are taken in the next turn. */
-enum { FILTERS_PER_TURN = 512 };
-
 /* What the search for retained messages spends of a turn's budget. When their stream lives on this
  * worker, each answer comes in the turn that asked. */
 enum { UNITS_PER_REQUEST = WORKER_BUDGET / 256, UNITS_PER_RETAINED = WORKER_BUDGET / 1024 };
@@ -29,9 +26,8 @@ typedef struct FilterRequest {
 
 struct Subscribing {
     MqttPacket packet; /* with the filters that are not taken yet, which lie in arena */
-    Session *session;
-    Task next_turn; /* holds the session's job while it is due */
     Arena *arena;
+    Buf subject; /* scratch */
     VEC(FilterRequest) filters;
     size_t scanned; /* filters times FILTER_PARTS_MAX, plus parts */
     Scan scan;
@@ -43,8 +39,8 @@ struct Subscribing {
 void subscribing_free(Subscribing *subscribing) {
     if (!subscribing)
         return;
-    task_cancel(&subscribing->next_turn);
     arena_free(subscribing->arena);
+    buf_done(&subscribing->subject);
     vec_done(&subscribing->filters);
     scan_done(&subscribing->scan);
     buf_done(&subscribing->sid);
@@ -62,15 +58,6 @@ static bool is_abandoned(Session *session) {
     if (!session->client)
         end(session);
     return !session->client;
-}
-
-static void on_next_turn(Task *task) {
-    job_release(&CONTAINER_OF(task, Subscribing, next_turn)->session->job);
-}
-
-static void wait_for_next_turn(Session *session) {
-    job_hold(&session->job);
-    worker_run_next_turn(session_worker(session), &session->subscribing->next_turn);
 }
 
 static void on_retained(void *cookie, const Answer *answer) {
@@ -148,7 +135,7 @@ static void send_retained(Session *session) {
     }
     worker_spend(session_worker(session), UNITS_PER_REQUEST);
     if (worker_is_spent(session_worker(session)))
-        wait_for_next_turn(session);
+        session_wait_for_next_turn(session);
     session_then(session, send_retained);
 }
 
@@ -159,25 +146,34 @@ void subscribe_on_drained(Session *session) {
     job_release(&session->job);
 }
 
-/* A filter whose consumer JetStream has refused fails, and is again what it was before. */
-static void undo_failures(Session *session) {
+/* A filter whose consumer JetStream has refused fails, and is again what it was before. The last
+ * one goes first. */
+static bool undo_failure(Session *session, size_t *at) {
+    Subscribing *subscribing = session->subscribing;
+    if (!session->client || *at == subscribing->filters.len)
+        return false;
+    FilterRequest *request = &subscribing->filters.at[subscribing->filters.len - ++*at];
+    if (request->code == MQTT_SUBSCRIBE_FAILED ||
+        subscriptions_are_served(session, request->subject))
+        return true;
+    request->code = MQTT_SUBSCRIBE_FAILED;
+    if (request->qos_before == MQTT_SUBSCRIBE_FAILED ||
+        !subscriptions_add(session, request->subject, request->qos_before))
+        subscriptions_remove(session, request->subject);
+    return true;
+}
+
+static void save_what_is_served(Session *session) {
     if (is_abandoned(session))
         return;
-    for (size_t i = session->subscribing->filters.len; i-- > 0;) {
-        FilterRequest *request = &session->subscribing->filters.at[i];
-        if (request->code == MQTT_SUBSCRIBE_FAILED ||
-            subscriptions_are_served(session, request->subject))
-            continue;
-        request->code = MQTT_SUBSCRIBE_FAILED;
-        if (request->qos_before == MQTT_SUBSCRIBE_FAILED ||
-            !subscriptions_add(session, request->subject, request->qos_before))
-            subscriptions_remove(session, request->subject);
-    }
     Durable *releases = durable_of(session, RELEASES_SID);
     if (releases && !releases->exists)
         subscriptions_drop_durable(session, releases);
-    session_save(session);
-    session_then(session, send_retained);
+    session_save(session, send_retained);
+}
+
+static void undo_failures(Session *session) {
+    session_walk(session, undo_failure, save_what_is_served);
 }
 
 static void create_durables(Session *session) {
@@ -196,8 +192,7 @@ static void send_unsuback(Session *session) {
 static void save(Session *session) {
     if (is_abandoned(session))
         return;
-    session_save(session);
-    session_then(session, session->subscribing->packet.type == MQTT_SUBSCRIBE ? create_durables
+    session_save(session, session->subscribing->packet.type == MQTT_SUBSCRIBE ? create_durables
                                                                               : send_unsuback);
 }
 
@@ -213,42 +208,37 @@ static void add(Session *session, Slice subject, uint8_t qos) {
     vec_push(&subscribing->filters, request);
 }
 
-static void take_filters(Session *session) {
-    if (is_abandoned(session))
-        return;
+/* The packet keeps the position. */
+static bool take_filter(Session *session, size_t *at) {
     Subscribing *subscribing = session->subscribing;
     MqttPacket *packet = &subscribing->packet;
-    Buf subject = {0};
+    Buf *subject = &subscribing->subject;
     Slice topic;
     uint8_t qos;
 
-    for (unsigned i = 0; i < FILTERS_PER_TURN && mqtt_cut_filter(packet, &topic, &qos); i++) {
-        buf_clear(&subject);
-        CLIENT_LOG(session->client->base, LOG_TRACE_LEVEL, "<<- [FILTER %.*s QoS=%u]",
-                   SLICE_ARG(topic), qos);
-        if (mqtt_topic_to_subject(topic, true, &subject) != OK) {
-            CLIENT_LOG(session->client->base, LOG_ERROR,
-                       "invalid topic \"%.*s\": character not supported for MQTT topics",
-                       SLICE_ARG(topic));
-            vec_push(&subscribing->filters, ((FilterRequest){.code = MQTT_SUBSCRIBE_FAILED}));
-        } else if (packet->type == MQTT_SUBSCRIBE) {
-            add(session, buf_slice(&subject), qos);
-        } else {
-            subscriptions_remove(session, buf_slice(&subject));
-        }
+    if (!session->client || !mqtt_cut_filter(packet, &topic, &qos))
+        return false;
+    buf_clear(subject);
+    CLIENT_LOG(session->client->base, LOG_TRACE_LEVEL, "<<- [FILTER %.*s QoS=%u]", SLICE_ARG(topic),
+               qos);
+    if (mqtt_topic_to_subject(topic, true, subject) != OK) {
+        CLIENT_LOG(session->client->base, LOG_ERROR,
+                   "invalid topic \"%.*s\": character not supported for MQTT topics",
+                   SLICE_ARG(topic));
+        vec_push(&subscribing->filters, ((FilterRequest){.code = MQTT_SUBSCRIBE_FAILED}));
+    } else if (packet->type == MQTT_SUBSCRIBE) {
+        add(session, buf_slice(subject), qos);
+    } else {
+        subscriptions_remove(session, buf_slice(subject));
     }
-    buf_done(&subject);
-    if (packet->filters.len)
-        wait_for_next_turn(session);
-    session_then(session, packet->filters.len ? take_filters : save);
+    return true;
 }
 
 void subscribe_begin(Session *session, MqttPacket *packet) {
     Subscribing *subscribing = session->subscribing = mem_alloc(sizeof *subscribing);
 
-    *subscribing = (Subscribing){.packet = *packet, .session = session, .arena = arena_new_small()};
+    *subscribing = (Subscribing){.packet = *packet, .arena = arena_new_small()};
     subscribing->packet.filters = arena_copy(subscribing->arena, packet->filters);
-    task_init(&subscribing->next_turn, on_next_turn);
     session->client->holds_output = packet->type == MQTT_SUBSCRIBE;
-    take_filters(session);
+    session_walk(session, take_filter, save);
 }

@@ -134,7 +134,7 @@ static void take_off_bus(Session *session, Slice subject) {
 bool subscriptions_add(Session *session, Slice subject, uint8_t qos) {
     if (!is_allowed(session, subject, qos))
         return false;
-    session_record_set_filter(&session->record, subject, qos);
+    (void)session_record_set_filter(&session->record, subject, qos);
     plan_durables(session, subject, qos);
     listen_to_releases(session);
     put_on_bus(session, subject, qos);
@@ -166,24 +166,27 @@ bool subscriptions_are_served(const Session *session, Slice subject) {
     return filter->qos < 2 || exists(session, RELEASES_SID);
 }
 
-void subscriptions_complete(Session *session) {
-    Slice subject;
-    void *filter;
-    for (size_t i = 0; map_next(&session->record.filters, &i, &subject, &filter);)
-        if (is_valid(subject))
-            plan_durables(session, subject, ((Filter *)filter)->qos);
+void subscriptions_complete(Session *session, const Filter *filter) {
+    if (is_valid(filter->subject))
+        plan_durables(session, filter->subject, filter->qos);
 }
 
-void subscriptions_restore(Session *session) {
-    Slice subject;
-    void *filter;
+bool subscriptions_restore_next(Session *session, size_t *at) {
+    if (*at == 0)
+        listen_to_releases(session);
+    if (*at == session->record.order.len)
+        return false;
+    const Filter *filter = session->record.order.at[(*at)++];
+    if (is_allowed(session, filter->subject, filter->qos))
+        put_on_bus(session, filter->subject, filter->qos);
+    else
+        take_off_bus(session, filter->subject);
+    return true;
+}
 
-    listen_to_releases(session);
-    for (size_t i = 0; map_next(&session->record.filters, &i, &subject, &filter);) {
-        const uint8_t qos = ((Filter *)filter)->qos;
-        if (is_allowed(session, subject, qos))
-            put_on_bus(session, subject, qos);
-        else
-            take_off_bus(session, subject);
-    }
+void subscriptions_leave_durables(Session *session) {
+    Slice sid;
+    void *durable;
+    for (size_t i = 0; map_next(&session->record.durables, &i, &sid, &durable);)
+        stop_listening(session->client->base, ((Durable *)durable)->inbox);
 }

@@ -33,8 +33,10 @@ bool subscriptions_are_served(const Session *session, Slice subject);
 /* Takes a consumer out of service, and deletes it. NULL-safe. */
 void subscriptions_drop_durable(Session *session, Durable *durable);
 
-/* Plans the consumers that the filters of a loaded record lack. */
-void subscriptions_complete(Session *session);
-/* Puts those filters of the record on the bus that the client may have, and takes the others off.
- * They stay in the record. */
-void subscriptions_restore(Session *session);
+/* Plans the consumers that a filter of a loaded record lacks. */
+void subscriptions_complete(Session *session, const Filter *filter);
+/* Puts the next filter of the record on the bus if the client may have it, and else takes it off;
+ * it stays in the record. *at begins as 0. False: none is left. */
+bool subscriptions_restore_next(Session *session, size_t *at);
+/* Removes the subscriptions to the inboxes of the consumers. */
+void subscriptions_leave_durables(Session *session);

@@ -95,14 +95,14 @@ static void on_session(void *cookie, const Answer *answer) {
     Worker *home = broker->brokers->home;
     const bool is_alone = broker->brokers->facts->is_alone; /* then it may have no lasting name */
     SessionRecord record = {0};
-    Slice id, origin;
+    StoredSession stored;
 
     if (answer->error.len)
         retry_later(sweeper, &sweeper->have_sessions_failed, answer->error);
-    else if (session_record_parse(&record, answer->payload, home->turn, &id, &origin) == OK &&
-             record.is_clean && id.len > 0 &&
-             (is_alone || slice_equal(origin, broker_origin(broker))))
-        post(broker, session_home(home, id), abandoned_arrives, id, answer->seq);
+    else if (session_record_parse(&record, answer->payload, home->turn, &stored) == OK &&
+             record.is_clean && stored.id.len > 0 &&
+             (is_alone || slice_equal(stored.origin, broker_origin(broker))))
+        post(broker, session_home(home, stored.id), abandoned_arrives, stored.id, answer->seq);
     session_record_done(&record);
 }
 

@@ -1,0 +1,255 @@
+/* A session with very many filters leaves room for other clients: each turn of its worker handles
+ * some of them. The tests count, so the speed of the machine does not matter. A port of the test
+ * stands in for JetStream, and keeps the last record of the session. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/socket.h>
+
+#include <cmocka.h>
+
+#include "base/mem.h"
+#include "front/client/door_rig.h"
+#include "front/mqtt/session.h"
+#include "proto/base64.h"
+#include "proto/json.h"
+#include "rig/wrap.h"
+
+enum { FILTERS = 30000, MOST_PER_TURN = 10000 };
+
+#define CONNACK_NEW     LIT("\x20\2\0\0")
+#define CONNACK_RESUMED LIT("\x20\2\1\0")
+
+static DoorRig rig;
+static MqttDoor *door;
+static Port jetstream;
+static Buf record;
+static uint64_t work;
+
+WRAP(void, json_write_string, Buf *out, Slice text) {
+    work++;
+    __real_json_write_string(out, text);
+}
+
+WRAP(void, sub_remove, Sub *sub) {
+    work++;
+    __real_sub_remove(sub);
+}
+
+WRAP(void *, map_get, const Map *map, Slice key) {
+    work++;
+    return __real_map_get(map, key);
+}
+
+static Account *account(void) {
+    return bus_account(jetstream.home->bus, 0);
+}
+
+static void answer(Port *port, Sub *sub, const Message *request) {
+    const bool is_get = slice_starts_with(request->subject, LIT("$JS.API.STREAM.MSG.GET."));
+    Buf json = {0};
+
+    if (slice_starts_with(request->subject, LIT(SESSIONS_PREFIX))) {
+        buf_clear(&record);
+        buf_append(&record, request->payload);
+        buf_append_lit(&json, "{\"seq\":1}");
+    } else if (!is_get) {
+        buf_append_lit(&json, "{}");
+    } else if (record.len && slice_ends_with(request->subject, LIT(SESSIONS_STREAM))) {
+        buf_append_lit(&json, "{\"message\":{\"seq\":1,\"data\":\"");
+        base64_write(&json, buf_slice(&record));
+        buf_append_lit(&json, "\"}}");
+    } else {
+        buf_printf(&json, "{\"error\":{\"err_code\":%d,\"description\":\"no\"}}", CODE_NO_MESSAGE);
+    }
+    const Message reply = {.subject = request->reply, .payload = buf_slice(&json)};
+    (void)bus_publish(account(), reply.subject, &reply, NULL);
+    buf_done(&json);
+}
+
+static int set_up(void **state) {
+    static const PortOps ops = {.kind = PORT_API, .deliver = answer};
+    rig_prepare(&rig);
+    rig_open(&rig);
+    door = mqtt_door_new(rig.all[RIG_WORKERS],
+                         &(MqttFacts){.server_name = LIT("name"), .api_timeout_ns = INT64_MAX},
+                         &(MqttSettings){.ack_wait_ns = INT64_MAX, .max_ack_pending = 1024});
+    jetstream = (Port){.ops = &ops, .home = session_home(rig.all[0], LIT("c"))};
+    (void)sub_add(account(), &jetstream, LIT("$JS.API.>"), (Slice){0}, (Slice){0}, false);
+    (void)sub_add(account(), &jetstream, LIT(SESSIONS_PREFIX ">"), (Slice){0}, (Slice){0}, false);
+    return 0;
+}
+
+static int tear_down(void **state) {
+    mqtt_door_free(door);
+    rig_close(&rig);
+    buf_done(&record);
+    return 0;
+}
+
+static uint64_t subs(void) {
+    BusStats stats;
+    bus_stats(jetstream.home->bus, &stats);
+    return stats.subscriptions;
+}
+
+static void step(Peer *peer) {
+    for (unsigned i = 0; i <= RIG_WORKERS; i++) {
+        work = 0;
+        worker_turn(rig.all[i], false);
+        assert_in_range(work, 0, MOST_PER_TURN);
+    }
+    if (peer)
+        peer_pump(peer);
+}
+
+#define STEP_UNTIL(peer, condition)                                                                \
+    for (const uint64_t end = rig_deadline(); !(condition); step(peer))                            \
+    rig_check_deadline(end, #condition, __FILE__, __LINE__)
+
+static void send_packet(Peer *peer, uint8_t kind, Slice body) {
+    Buf packet = {0};
+    size_t size = body.len;
+    buf_append_char(&packet, (char)kind);
+    for (; size > 127; size >>= 7)
+        buf_append_char(&packet, (char)(size | 128));
+    buf_append_char(&packet, (char)size);
+    buf_append(&packet, body);
+    for (Slice rest = buf_slice(&packet); rest.len; step(peer)) {
+        const ssize_t sent = send(peer->fd, rest.ptr, rest.len, MSG_DONTWAIT);
+        rest = slice_from_at(rest, sent > 0 ? (size_t)sent : 0);
+    }
+    buf_done(&packet);
+}
+
+static void expect(Peer *peer, Slice bytes) {
+    STEP_UNTIL(peer, peer->got.len >= bytes.len || peer->is_ended);
+    assert_true(slice_starts_with(buf_slice(&peer->got), bytes));
+    buf_consume(&peer->got, bytes.len);
+}
+
+static Peer *begin_connect(void) {
+    int fds[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+    clients_accept_mqtt(rig.main, fds[0], NULL, mqtt_door_dialect(door));
+    Peer *peer = mem_zalloc(sizeof *peer);
+    *peer = (Peer){.rig = &rig, .fd = fds[1]};
+    send_packet(peer, 0x10, LIT("\0\4MQTT\4\0\0\0\0\1c"));
+    return peer;
+}
+
+/* "t/0" has QoS 1, and with it a consumer. */
+static Peer *connect_and_subscribe(void) {
+    Peer *peer = begin_connect();
+    Buf body = {0};
+    expect(peer, CONNACK_NEW);
+    buf_append_lit(&body, "\0\1\0\3t/0\1");
+    for (unsigned i = 1; i < FILTERS; i++)
+        buf_printf(&body, "%c%ct/%05u%c", 0, 7, i, 0);
+    send_packet(peer, 0x82, buf_slice(&body));
+    buf_done(&body);
+    STEP_UNTIL(peer, peer->got.len > FILTERS);
+    assert_in_range(subs(), FILTERS, FILTERS + 10);
+    return peer;
+}
+
+static void leave(Peer *peer) {
+    peer_close(peer);
+    STEP_UNTIL(NULL, subs() < 10);
+}
+
+static size_t publish(Slice subject) {
+    const Message message = {.subject = subject};
+    return bus_publish(account(), subject, &message, NULL);
+}
+
+static size_t publish_to_filter(unsigned number) {
+    char subject[16];
+    (void)snprintf(subject, sizeof subject, "t.%05u", number);
+    return publish(slice_of_text(subject));
+}
+
+static void a_client_subscribes_leaves_and_returns_in_several_turns(void **state) {
+    Peer *peer = connect_and_subscribe();
+    const uint64_t all = subs();
+    const size_t record_bytes = record.len;
+    leave(peer);
+    peer = begin_connect();
+    expect(peer, CONNACK_RESUMED);
+    assert_int_equal(subs(), all);
+    assert_int_equal(record.len, record_bytes);
+    leave(peer);
+}
+
+static void the_record_has_what_is_left_after_an_unsubscribe(void **state) {
+    Peer *peer = connect_and_subscribe();
+    const uint64_t all = subs();
+    Buf body = {0};
+    buf_clear(&peer->got);
+    buf_append_lit(&body, "\0\2");
+    for (unsigned i = 1; i < FILTERS; i += 2)
+        buf_printf(&body, "%c%ct/%05u", 0, 7, i);
+    send_packet(peer, 0xa2, buf_slice(&body));
+    buf_done(&body);
+    expect(peer, LIT("\xb0\2\0\2"));
+    leave(peer);
+    peer = begin_connect();
+    expect(peer, CONNACK_RESUMED);
+    assert_int_equal(subs(), all - FILTERS / 2);
+    for (unsigned i = 1; i < FILTERS; i++)
+        assert_int_equal(publish_to_filter(i), i % 2 == 0);
+    peer_close(peer);
+}
+
+/* Of the session's one consumer. */
+static Slice inbox(void) {
+    const char *begin = strstr(buf_text(&record), MESSAGES_INBOX);
+    return slice_from(begin, (size_t)(strchr(begin, '"') - begin));
+}
+
+/* Else the consumer would deliver to nobody, and repeat that only after ack_wait. */
+static void consumers_lose_their_listener_with_the_connection(void **state) {
+    peer_close(connect_and_subscribe());
+    STEP_UNTIL(NULL, rig_stats(&rig).open == 0);
+    assert_in_range(subs(), FILTERS / 2, FILTERS + 10);
+    assert_int_equal(publish(inbox()), 0);
+}
+
+static void what_comes_during_a_return_follows_connack(void **state) {
+    leave(connect_and_subscribe());
+    Peer *peer = begin_connect();
+    STEP_UNTIL(peer, subs() > FILTERS / 2);
+    assert_int_equal(publish_to_filter(1), 1);
+    expect(peer, CONNACK_RESUMED);
+    expect(peer, LIT("\x30\x09\0\7t/00001"));
+    peer_close(peer);
+}
+
+static void a_client_may_leave_at_any_step_of_its_return(void **state) {
+    leave(connect_and_subscribe());
+    const size_t record_bytes = record.len;
+    for (unsigned steps = 0; steps < 80; steps += 13) {
+        Peer *peer = begin_connect();
+        for (unsigned i = 0; i < steps; i++)
+            step(peer);
+        leave(peer);
+    }
+    Peer *peer = begin_connect();
+    expect(peer, CONNACK_RESUMED);
+    assert_int_equal(record.len, record_bytes);
+    assert_in_range(subs(), FILTERS, FILTERS + 10);
+    peer_close(peer);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_client_subscribes_leaves_and_returns_in_several_turns),
+        TEST(the_record_has_what_is_left_after_an_unsubscribe),
+        TEST(consumers_lose_their_listener_with_the_connection),
+        TEST(what_comes_during_a_return_follows_connack),
+        TEST(a_client_may_leave_at_any_step_of_its_return),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
