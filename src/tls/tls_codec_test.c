@@ -312,6 +312,69 @@ static void renegotiation_is_refused(void **state) {
     SSL_CTX_free(raw);
 }
 
+/* The client offers *session and keeps the new one there. True: the server has resumed it. */
+static bool visit(SSL_CTX *raw, SSL_SESSION **session, Status expected) {
+    SSL *ssl = SSL_new(raw);
+    BIO *in = BIO_new(BIO_s_mem()), *out = BIO_new(BIO_s_mem());
+    Status status = OK;
+    SSL_set_bio(ssl, in, out);
+    SSL_set_connect_state(ssl);
+    assert_int_equal(SSL_set_session(ssl, *session), 1);
+    server = tls_codec_accept(strict_context, false);
+    for (int i = 0; i < 4 && status == OK; i++) {
+        char *said, reply[16];
+        (void)SSL_read(ssl, reply, sizeof reply);
+        long len = BIO_get_mem_data(out, &said);
+        status = give(server, slice_from(said, (size_t)len), &heard[0]);
+        (void)BIO_reset(out);
+        (void)BIO_write(in, server->replies.ptr, (int)server->replies.len);
+        buf_clear(&server->replies);
+    }
+    assert_int_equal(status, expected);
+    bool is_resumed = SSL_session_reused(ssl);
+    SSL_SESSION_free(*session);
+    *session = SSL_get1_session(ssl);
+    SSL_set_shutdown(ssl, SSL_SENT_SHUTDOWN); /* else SSL_free spoils the session */
+    SSL_free(ssl);
+    (void)tear_down(NULL);
+    return is_resumed;
+}
+
+static SSL_CTX *raw_guest(int version, long ends_in_s) {
+    char path[128];
+    SSL_CTX *raw = SSL_CTX_new(TLS_client_method());
+    (void)SSL_CTX_set_max_proto_version(raw, version);
+    tls_rig_path(&rig, "guest.pem", path);
+    assert_int_equal(SSL_CTX_use_certificate_file(raw, path, SSL_FILETYPE_PEM), 1);
+    tls_rig_path(&rig, "guest.key", path);
+    assert_int_equal(SSL_CTX_use_PrivateKey_file(raw, path, SSL_FILETYPE_PEM), 1);
+    X509 *cert = SSL_CTX_get0_certificate(raw);
+    (void)X509_gmtime_adj(X509_getm_notAfter(cert), ends_in_s);
+    assert_true(X509_sign(cert, rig.authority_key, EVP_sha256()) > 0);
+    return raw;
+}
+
+static void a_session_is_resumed_until_its_certificate_ends(void **state) {
+    static const int versions[] = {TLS1_2_VERSION, TLS1_3_VERSION};
+    X509_VERIFY_PARAM *rules = SSL_CTX_get0_param(tls_context_ssl(strict_context));
+    (void)state;
+    for (size_t i = 0; i < sizeof versions / sizeof versions[0]; i++) {
+        SSL_CTX *valid = raw_guest(versions[i], 3600), *ended = raw_guest(versions[i], -600);
+        SSL_SESSION *of_valid = NULL, *of_ended = NULL;
+        for (int visits = 0; visits < 3; visits++)
+            assert_int_equal(visit(valid, &of_valid, OK), visits > 0);
+
+        X509_VERIFY_PARAM_set_time(rules, time(NULL) - 1200); /* when it was still valid */
+        assert_false(visit(ended, &of_ended, OK));
+        (void)X509_VERIFY_PARAM_clear_flags(rules, X509_V_FLAG_USE_CHECK_TIME);
+        assert_false(visit(ended, &of_ended, ERR_SYNTAX));
+        SSL_SESSION_free(of_valid);
+        SSL_SESSION_free(of_ended);
+        SSL_CTX_free(valid);
+        SSL_CTX_free(ended);
+    }
+}
+
 static void names_are_read_as_rfc_4514_has_them(void **state) {
     static const struct {
         Slice text;
@@ -382,6 +445,7 @@ int main(void) {
         TEST(who_need_not_may_speak_plainly),
         TEST(a_certificate_names_its_owner),
         TEST(the_systems_authorities_are_read_only_to_check_a_peer),
+        TEST(a_session_is_resumed_until_its_certificate_ends),
         TEST(renegotiation_is_refused),
         TEST(names_are_read_as_rfc_4514_has_them),
     };

@@ -2,12 +2,12 @@
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <string.h>
 #include <time.h>
 
 #include "base/mem.h"
+#include "io/clock.h"
 #include "tls/tls_names.h"
-
-#define NS_PER_S INT64_C(1000000000)
 
 /* The certificate for the name that the client asked for; the first one when none fits. */
 static int choose_identity(SSL *ssl, void *cookie) {
@@ -76,6 +76,35 @@ static int spare_ticket(SSL *ssl, int *alert, void *cookie) {
     return SSL_CLIENT_HELLO_SUCCESS;
 }
 
+/* OpenSSL checks no certificate when it resumes a session. So a ticket says when the first one of
+ * the client's chain ends. A resumed session has no chain: its tickets inherit the time. */
+static int date_ticket(SSL *ssl, void *cookie) {
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
+    int64_t ends_s = INT64_MAX;
+    if (SSL_session_reused(ssl))
+        return 1;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        int64_t own_s = tls_unix_time(X509_get0_notAfter(sk_X509_value(chain, i)));
+        ends_s = own_s < ends_s ? own_s : ends_s;
+    }
+    return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &ends_s, sizeof ends_s);
+}
+
+/* After that time the client makes a full handshake, which checks its certificates. */
+static SSL_TICKET_RETURN check_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *key_name,
+                                      size_t key_name_len, SSL_TICKET_STATUS status, void *cookie) {
+    void *data = NULL;
+    size_t len = 0;
+    int64_t ends_s = 0;
+    if (status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW)
+        (void)SSL_SESSION_get0_ticket_appdata(session, &data, &len);
+    if (len == sizeof ends_s)
+        memcpy(&ends_s, data, len);
+    if (ends_s == 0 || clock_wall_ns() / NS_PER_S >= ends_s)
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
+}
+
 static SSL_CTX *new_ssl(const TlsOptions *options) {
     SSL_CTX *ssl = SSL_CTX_new(TLS_method());
     ASSERT(ssl != NULL);
@@ -91,6 +120,7 @@ static SSL_CTX *new_ssl(const TlsOptions *options) {
     (void)SSL_CTX_set_session_id_context(ssl, (const unsigned char *)"holdwater", 9);
     (void)SSL_CTX_set_num_tickets(ssl, 1);
     SSL_CTX_set_client_hello_cb(ssl, spare_ticket, NULL);
+    (void)SSL_CTX_set_session_ticket_cb(ssl, date_ticket, check_ticket, NULL);
     return ssl;
 }
 
