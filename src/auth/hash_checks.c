@@ -127,16 +127,10 @@ static void answers_add(Answers *answers, const uint8_t *digest, uint64_t now_ns
     (void)map_put(&answers->by_digest, digest_slice(answer->digest), answer);
 }
 
-Status hash_checks_start(Worker *main, unsigned threads, HashChecks **out_checks) {
+HashChecks *hash_checks_new(Worker *main, unsigned threads) {
     HashChecks *checks = mem_zalloc(sizeof *checks);
-    Status status = offload_start(threads, &checks->yielding);
-    if (status == OK)
-        status = offload_start(1, &checks->prompt);
-    if (status != OK) {
-        offload_stop(checks->yielding);
-        mem_free(checks);
-        return status;
-    }
+    checks->yielding = offload_new(threads);
+    checks->prompt = offload_new(1);
     checks->home = main;
     checks->threads = threads;
     process_random(checks->key, sizeof checks->key);
@@ -144,8 +138,7 @@ Status hash_checks_start(Worker *main, unsigned threads, HashChecks **out_checks
     answers_init(&checks->bad, 1024, 60 * (uint64_t)NS_PER_S);
     list_init(&checks->ring);
     list_init(&checks->on_threads);
-    *out_checks = checks;
-    return OK;
+    return checks;
 }
 
 void hash_checks_stop(HashChecks *checks) {

@@ -34,8 +34,8 @@ struct HashQuestion {
     void *asker;
 };
 
-/* threads >= 1. ERR_IO when the OS refuses one. */
-MUST_CHECK Status hash_checks_start(Worker *main, unsigned threads, HashChecks **out_checks);
+/* threads >= 1. */
+HashChecks *hash_checks_new(Worker *main, unsigned threads);
 /* After workers_join. Waits for the checks that run. NULL-safe. */
 void hash_checks_stop(HashChecks *checks);
 /* After that, and after workers_drain if it is called. NULL-safe. */

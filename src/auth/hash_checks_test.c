@@ -42,7 +42,7 @@ bool auth_hash_matches(Slice hash, Slice secret) {
 static int open_with(unsigned threads) {
     rig = (struct Rig){0};
     assert_int_equal(workers_new(1, &rig.all), OK);
-    assert_int_equal(hash_checks_start(rig.all[1], threads, &rig.checks), OK);
+    rig.checks = hash_checks_new(rig.all[1], threads);
     return 0;
 }
 

@@ -13,10 +13,13 @@ struct OffloadJob {
     Worker *home;
 };
 
-/* threads >= 1. ERR_IO when the OS refuses a thread. */
-MUST_CHECK Status offload_start(unsigned threads, Offload **out_offload);
+/* threads_max >= 1. The pool starts a thread when a job finds none idle: a stop has to wake each
+ * thread, which takes long on a busy machine. */
+Offload *offload_new(unsigned threads_max);
 /* Waits for running jobs; queued ones are run too. NULL-safe. After workers_join their results are
  * left in the mailboxes: workers_drain hands them out. */
 void offload_stop(Offload *offload);
-/* Any thread. Takes job, whose run, done and home are set. Not once offload_stop was called. */
+/* Any thread. Takes job, whose run, done and home are set. Not once offload_stop was called.
+ * While the OS refuses the pool its first thread, the caller runs the job; done still comes by
+ * mail. */
 void offload_submit(Offload *offload, OffloadJob *job);

@@ -67,7 +67,8 @@ void thread_sleep(uint64_t ns) {
 
 void thread_give_way(void) {
     enum { NICE = 10 };
-    (void)setpriority(PRIO_PROCESS, 0, NICE); /* on Linux: of this thread alone */
+    if (gettid() != getpid()) /* the main worker runs the jobs of a pool that has no thread */
+        (void)setpriority(PRIO_PROCESS, 0, NICE); /* on Linux: of this thread alone */
 }
 
 static unsigned cpus_by_affinity(void) {

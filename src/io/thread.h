@@ -17,7 +17,7 @@ void thread_join(Thread *thread);
 /* Not for workers, but before they run. */
 void thread_sleep(uint64_t ns);
 
-/* The calling thread, for good: it gets the CPU when others leave it. */
+/* The calling thread, for good: it gets the CPU when others leave it. Not the main thread. */
 void thread_give_way(void);
 
 /* CPUs this process may use: affinity mask and cgroup quota, at least 1. */

@@ -744,7 +744,7 @@ static void append_moved(Tally *tally, GroupMove *move) {
 
 static void a_move_goes_on_in_small_pieces_with_pauses_once_clients_write(void **state) {
     (void)state;
-    assert_int_equal(offload_start(1, &offload), OK);
+    offload = offload_new(1);
     open_store(4 * 1024 * 1024);
     Tally *one = tally_new(1, 0, false);
     Tally *of_clients = tally_new(2, 1, false);

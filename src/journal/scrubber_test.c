@@ -60,7 +60,7 @@ static void open_store(void) {
     LogReport report = {0};
     JournalRecovery recovery = {.find = find};
     assert_int_equal(workers_new(1, &all), OK);
-    assert_int_equal(offload_start(1, &offload), OK);
+    offload = offload_new(1);
     JournalOptions options = {.log = {.dir = dir, .segment_bytes = SEGMENT, .offload = offload},
                               .is_cleaned = true,
                               .scrub_interval_ns = 7 * 86400 * (uint64_t)NS_PER_S,

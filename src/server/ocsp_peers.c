@@ -252,7 +252,7 @@ static OcspPeerOptions options_of(const Options *options, const TlsOptions *tls)
     return implied;
 }
 
-Status ocsp_peers_configure(OcspPeers *peers, const Options *options) {
+void ocsp_peers_configure(OcspPeers *peers, const Options *options) {
     OcspCacheOptions cache = options->ocsp_cache;
     bool is_needed = false, is_configured = false;
     TlsSection section;
@@ -265,14 +265,12 @@ Status ocsp_peers_configure(OcspPeers *peers, const Options *options) {
         is_configured = is_configured || section.tls->ocsp_peer.verify;
     }
     if (is_needed && !peers->offload) {
-        if (offload_start(THREADS, &peers->offload) != OK)
-            return ERR_IO;
+        peers->offload = offload_new(THREADS);
         peers->cache = ocsp_cache_new(peers->home, peers->offload);
     }
     cache.is_off = cache.is_off || !is_configured;
     if (peers->cache)
         ocsp_cache_configure(peers->cache, &cache);
-    return OK;
 }
 
 void ocsp_peers_write_varz(const OcspPeers *peers, Buf *out) {

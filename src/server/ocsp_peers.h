@@ -12,8 +12,8 @@ typedef struct OcspPeers OcspPeers;
 typedef void OcspAdvise(void *cookie, Slice subject, const char *type, Slice members);
 
 OcspPeers *ocsp_peers_new(Worker *main, OcspAdvise *advise, void *cookie);
-/* Before connections use the TLS contexts of options. ERR_IO: the OS refuses a thread. */
-MUST_CHECK Status ocsp_peers_configure(OcspPeers *peers, const Options *options);
+/* Before connections use the TLS contexts of options. */
+void ocsp_peers_configure(OcspPeers *peers, const Options *options);
 /* Its member of /varz, if it has one. NULL-safe. */
 void ocsp_peers_write_varz(const OcspPeers *peers, Buf *out);
 /* After workers_join, before workers_free. NULL-safe. */

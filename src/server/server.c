@@ -69,12 +69,6 @@ static unsigned hash_threads(void) {
                                      : half;
 }
 
-Offload *server_lookups(Server *server) {
-    if (server->lookups == NULL && offload_start(LOOKUP_THREADS, &server->lookups) != OK)
-        return server->offload;
-    return server->lookups;
-}
-
 static Status make_workers(Server *server) {
     static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGUSR1, SIGUSR2};
     const Options *options = server->options;
@@ -89,14 +83,13 @@ static Status make_workers(Server *server) {
         status = signals_open(server->main, numbers, sizeof numbers / sizeof numbers[0],
                               server_on_signal, server, &server->signals);
     }
-    if (status == OK)
-        status = offload_start(OFFLOAD_THREADS, &server->offload);
-    if (status == OK)
-        status = hash_checks_start(server->main, hash_threads(), &server->hash_checks);
     if (status != OK) {
         FATAL("Could not make threads", "%s", server_os_error(reason));
         return status;
     }
+    server->offload = offload_new(OFFLOAD_THREADS);
+    server->lookups = offload_new(LOOKUP_THREADS);
+    server->hash_checks = hash_checks_new(server->main, hash_threads());
     Slice *names = arena_alloc(server->arena, count * sizeof *names);
     for (size_t i = 0; i < count; i++)
         names[i] = arena_copy(server->arena, options->accounts.at[i].name);
@@ -139,9 +132,8 @@ static Status open_doors(Server *server) {
         return status;
     }
     server->facts.port = server->varz.port = listener_port(server->listener);
-    status = server_check_peers(server, options);
-    if (status == OK)
-        status = server_open_websocket(server);
+    server_check_peers(server, options);
+    status = server_open_websocket(server);
     if (status == OK)
         status = server_open_mqtt(server);
     if (status != OK)

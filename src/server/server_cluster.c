@@ -186,7 +186,7 @@ Status server_open_cluster(Server *server) {
         .on_count = on_count,
         .cookie = server,
         .offload = server->offload,
-        .lookups = server_lookups(server),
+        .lookups = server->lookups,
     };
     task_init(&server->members_changed, on_members_changed);
     for (unsigned i = 0; i <= server->main->count; i++)

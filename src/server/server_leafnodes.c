@@ -102,7 +102,7 @@ static void gather_facts(Server *server, const Options *options, Arena *arena) {
         .on_count = on_count,
         .find_account = operator_is_set(&options->operators) ? server_find_leaf_account : NULL,
         .cookie = server,
-        .offload = server_lookups(server),
+        .offload = server->lookups,
         .hash_checks = server->hash_checks,
         .keys = server->facts.keys,
         .tags = tags,

@@ -43,7 +43,7 @@ struct Server {
     Worker **all;
     Worker *main;
     Offload *offload;
-    Offload *lookups; /* see server_lookups */
+    Offload *lookups; /* of host names: a silent DNS server holds a thread for tens of seconds */
     HashChecks *hash_checks;
     Signals *signals;
     Listener *listener;
@@ -158,7 +158,7 @@ void server_end_store(Server *server);
  * reads the files again; when that fails, no door has changed. */
 MUST_CHECK Status server_renew_certificates(Server *server, const Options *options, Buf *out_error);
 /* Before a connection uses the TLS contexts of options. */
-MUST_CHECK Status server_check_peers(Server *server, const Options *options);
+void server_check_peers(Server *server, const Options *options);
 
 /* server_console.c: for the monitoring port. */
 HttpConsole server_console(Server *server);
@@ -173,10 +173,6 @@ void server_accept_mqtt(Server *server, int fd, ConnCodec *codec);
 /* By a reload, once the options are the server's. */
 void server_configure_mqtt(Server *server);
 void server_close_mqtt_door(Server *server);
-
-/* The threads that look up host names, started at the first call. A silent DNS server holds each
- * for tens of seconds, so they are not those of the store, unless the system refuses more. */
-Offload *server_lookups(Server *server);
 
 /* Listens for leafnodes and makes them known to every worker, where the options say so; after the
  * clients were made. */

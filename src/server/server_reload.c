@@ -122,10 +122,10 @@ static Status prepare(Server *server, const Options *now, const AuthOptions *aut
         return status;
     credentials_free(trial);
     status = log_sink_apply(now, error);
-    if (status == OK)
-        status = server_check_peers(server, now);
-    if (status == OK)
+    if (status == OK) {
+        server_check_peers(server, now);
         status = server_renew_certificates(server, now, error);
+    }
     if (status != OK) {
         Buf ignored = {0};
         (void)(log_sink_apply(server->options, &ignored) == OK); /* that was possible before */

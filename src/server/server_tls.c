@@ -23,11 +23,8 @@ static void advise(void *cookie, Slice subject, const char *type, Slice members)
         events_advise(server->events, subject, type, members);
 }
 
-Status server_check_peers(Server *server, const Options *options) {
+void server_check_peers(Server *server, const Options *options) {
     if (!server->ocsp_peers)
         server->varz.ocsp_peers = server->ocsp_peers = ocsp_peers_new(server->main, advise, server);
-    Status status = ocsp_peers_configure(server->ocsp_peers, options);
-    if (status != OK)
-        LOG_ERR("Could not make threads for", "%s", "ocsp_peer");
-    return status;
+    ocsp_peers_configure(server->ocsp_peers, options);
 }

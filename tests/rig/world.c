@@ -42,7 +42,7 @@ void world_new(void) {
 void world_open_still(void) {
     static const Slice names[WORLD_ACCOUNTS] = {LIT("$G"), LIT("$SYS"), LIT("other")};
 
-    ASSERT(offload_start(1, &world.offload) == OK);
+    world.offload = offload_new(1);
     world.options.journal.log.offload = world.offload;
     ASSERT(workers_new(WORLD_WORKERS, &world.all) == OK);
     for (unsigned i = 0; i < WORLD_WORKERS; i++)

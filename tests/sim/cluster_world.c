@@ -79,7 +79,8 @@ void server_start(unsigned n) {
 
     machine_enter(n);
     seed_tell("n%u starts with %u workers\n", n, workers);
-    if (offload_start(1, &server->offload) != OK || workers_new(workers, &server->all) != OK)
+    server->offload = offload_new(1);
+    if (workers_new(workers, &server->all) != OK)
         seed_fail("no workers");
     Worker **all = server->all;
     link_sim_join(all, workers);

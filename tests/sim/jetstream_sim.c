@@ -155,8 +155,9 @@ bool sim_open(const SimOptions *options) {
     sim->workers = options->workers ? options->workers : 2;
     if (sim->job_one_in == 0)
         sim->job_one_in = 1;
-    if (sim->workers > WORKERS_MAX || offload_start(1, &sim->offload) != OK)
+    if (sim->workers > WORKERS_MAX)
         abort();
+    sim->offload = offload_new(1);
     sim->options = (JetStreamOptions){
         .is_enabled = true,
         .is_stepped = true,

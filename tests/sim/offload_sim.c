@@ -7,10 +7,9 @@ struct Offload {
     OffloadJob *oldest, *newest; /* linked by mail.next */
 };
 
-Status offload_start(unsigned threads, Offload **out_offload) {
-    (void)threads;
-    *out_offload = mem_zalloc(sizeof **out_offload);
-    return OK;
+Offload *offload_new(unsigned threads_max) {
+    (void)threads_max;
+    return mem_zalloc(sizeof(Offload));
 }
 
 void offload_submit(Offload *offload, OffloadJob *job) {

@@ -34,7 +34,7 @@ static void on_accept(Listener *listener, int fd) {
 void rig_open(DoorRig *rig) {
     const Slice accounts[RIG_ACCOUNTS] = {LIT("$G"), LIT("$SYS"), LIT("A"), LIT("B")};
     assert_int_equal(workers_new(RIG_WORKERS, &rig->all), OK);
-    assert_int_equal(hash_checks_start(rig->all[RIG_WORKERS], 1, &rig->checks), OK);
+    rig->checks = hash_checks_new(rig->all[RIG_WORKERS], 1);
     for (unsigned i = 0; i <= RIG_WORKERS; i++) {
         Worker *worker = rig->all[i];
         if (i < RIG_WORKERS)

@@ -113,9 +113,7 @@ static Status open_world(World *world, Takeover *takeover) {
     if (status != OK)
         return status;
     world->main = world->all[world->all[0]->count];
-    status = offload_start(OFFLOAD_THREADS, &world->offload);
-    if (status != OK)
-        return status;
+    world->offload = offload_new(OFFLOAD_THREADS);
     const Slice *accounts = name_accounts(takeover, &account_count);
     for (unsigned i = 0; i < world->main->count; i++)
         (void)bus_new(world->all[i], accounts, account_count);

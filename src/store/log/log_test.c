@@ -677,7 +677,7 @@ static void read_one(LogReader *reader, LogPosition place, size_t bytes, uint64_
 
 static Log *open_with_offload(Offload **out_offload) {
     Seen seen;
-    assert_int_equal(offload_start(1, out_offload), OK);
+    *out_offload = offload_new(1);
     LogOptions opts = options();
     opts.offload = *out_offload;
     return open_log(&opts, &seen);
