@@ -190,6 +190,7 @@ void catalog_tell_config(Catalog *catalog, const Asset *asset, ApiCall *call) {
     if (is_replicated && call) { /* it may have to go on to another leader */
         call->stage = API_DECIDED;
         call->catalog_index = catalog->group.index_applied;
+        catalog_limit_wait(catalog, call);
     }
     if (is_replicated && !leads_is_current(&catalog->leads, asset->group)) {
         if (call) /* reconciler.c tells the config later, and releases the call */

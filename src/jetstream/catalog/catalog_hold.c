@@ -93,13 +93,17 @@ static void refuse_held(const Catalog *catalog, ApiCall *call) {
         api_reply_error(call, api_error(JSStreamOfflineErr));
 }
 
+void catalog_limit_wait(const Catalog *catalog, ApiCall *call) {
+    if (call->held_until_ns == 0)
+        call->held_until_ns = catalog->js->home->now_ns +
+                              (waits_in_vain(catalog, call) ? OFFLINE_WAIT_NS : LEADER_WAIT_NS);
+}
+
 void catalog_hold(Catalog *catalog, ApiCall *call) {
     Held *held = mem_zalloc(sizeof *held);
     held->call = call;
     link_init(&held->read.link);
-    if (call->held_until_ns == 0)
-        call->held_until_ns = catalog->js->home->now_ns +
-                              (waits_in_vain(catalog, call) ? OFFLINE_WAIT_NS : LEADER_WAIT_NS);
+    catalog_limit_wait(catalog, call);
     /* Pulls and gets of all workers gather here, and must leave room for other requests. */
     if (call->endpoint->flags & API_NO_JSON && catalog->js->api->calls > API_CALLS_MAX / 2)
         call->held_until_ns = catalog->js->home->now_ns;

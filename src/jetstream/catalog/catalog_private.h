@@ -323,6 +323,8 @@ void catalog_let_answer(Catalog *catalog, ApiCall *call);
 
 /* catalog_hold.c. Takes call, and runs it again when there is a leader. */
 void catalog_hold(Catalog *catalog, ApiCall *call);
+/* The time that call may wait for leaders runs from now on, unless it runs already. */
+void catalog_limit_wait(const Catalog *catalog, ApiCall *call);
 /* A meta leader may be deposed without knowing it, so it says "stream not found" only after a
  * quorum has confirmed its lead. True: the call names a stream that is missing, and waits for that.
  */
