@@ -19,6 +19,7 @@
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_repair.h"
+#include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/usage.h"
 #include "journal/replica.h"
 
@@ -42,7 +43,7 @@ StreamConfig *stream_take_config(Stream *stream, StreamConfig *config) {
     mirror_direct_configure(stream);
     retained_on_config(stream);
     if (stream->is_started && !stream->is_unserved)
-        stream_subscribe(stream);
+        stream_resubscribe(stream);
     return old;
 }
 

@@ -56,6 +56,7 @@ jetstream_sources += files(
   'stream_state.c',
   'stream_state_info.c',
   'stream_store.c',
+  'stream_subscriptions.c',
   'stream_trace.c',
   'stream_txn.c',
   'update_line.c',

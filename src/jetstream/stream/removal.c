@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "jetstream/stream/purge_walk.h"
 #include "jetstream/stream/stream_parts.h"
+#include "jetstream/stream/stream_subscriptions.h"
 
 typedef struct Removal Removal;
 struct Removal {
@@ -112,6 +113,16 @@ void removal_add_trim(Stream *stream, const StreamConfig *before, int64_t now_ns
     Removal *removal = add(stream, trim, 0);
     removal->now_ns = now_ns;
     removal->at = max > 0 && (max_before <= 0 || max < max_before);
+}
+
+/* ---- other subjects ---- */
+
+static bool resubscribe(Stream *stream, Removal *removal) {
+    return stream_resubscribe_some(stream);
+}
+
+void removal_add_resubscription(Stream *stream) {
+    (void)add(stream, resubscribe, 0);
 }
 
 /* ---- rollups ---- */

@@ -18,6 +18,10 @@ void removal_add_acknowledged(Stream *stream, uint64_t *seqs, size_t count);
 /* The same for one message, at once. */
 void removal_drop_unless_needed(Stream *stream, uint64_t seq);
 
+/* The steps of stream_resubscribe: they remove no messages, but their entry waits in the same way.
+ */
+void removal_add_resubscription(Stream *stream);
+
 /* The following need stream->removals, which is NULL when there are none. */
 
 /* Takes a step. True: all are over. */

@@ -1,9 +1,7 @@
 /* What stream/ keeps of a stream: made, configured, started, freed. */
 #include "jetstream/stream/stream_parts.h"
 #include "base/mem.h"
-#include "io/clock.h"
 #include "jetstream/index/msg_base.h"
-#include "jetstream/index/subject_table.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/publish_queue.h"
@@ -14,14 +12,8 @@
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_keys.h"
 #include "jetstream/stream/stream_repair.h"
+#include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/update_race.h"
-
-static const PortOps port_ops = {
-    .kind = PORT_STREAM, .deliver = stream_on_publish, .is_congested = stream_is_congested};
-static const PortOps withdrawn_ops = {.kind = PORT_STREAM,
-                                      .deliver = stream_on_publish,
-                                      .is_congested = stream_is_congested,
-                                      .is_unrouted = true};
 
 static void make_transforms(Stream *stream) {
     StreamParts *parts = stream->parts;
@@ -47,7 +39,7 @@ void stream_parts_new(Stream *stream) {
     Intake *intake = &parts->intake;
     parts->stream = stream;
     stream->on_clock_back = stream_set_clock_back;
-    intake->port = (Port){.ops = &port_ops, .home = stream->group.home};
+    stream_subscriptions_init(stream);
     intake->max = options->max_in_flight ? options->max_in_flight : STREAM_IN_FLIGHT_MAX;
     intake->bytes_max =
         options->max_in_flight_bytes ? options->max_in_flight_bytes : STREAM_IN_FLIGHT_BYTES_MAX;
@@ -59,47 +51,6 @@ void stream_parts_new(Stream *stream) {
     config_retry_init(stream);
     piece_sweep_init(stream);
     make_transforms(stream);
-}
-
-static void subscribe(Stream *stream) {
-    Intake *intake = &stream->parts->intake;
-    const StreamConfig *config = stream->config;
-    SubjectTable subjects;
-    bool *is_missing = mem_alloc((config->subject_count + 1) * sizeof *is_missing);
-
-    if (stream->group.replica && intake->sub_count == 0) {
-        /* The new subscriptions cause pings on the links of this account. A publish may also come
-         * from the hub of another account, by a service import. */
-        intake->lead_ns = clock_mono_ns();
-        jetstream_ping_hubs(stream->js, intake->lead_ns);
-    }
-    subject_table_init(&subjects, config->subjects, config->subject_count);
-    for (size_t i = 0; i < config->subject_count; i++) /* a stored config may have a longer one */
-        is_missing[i] =
-            config->subjects[i].len <= UINT16_MAX && subject_table_add(&subjects, i) == i;
-    for (size_t i = intake->sub_count; i-- > 0;) {
-        size_t position = subject_table_find(&subjects, sub_subject(intake->subs[i]));
-        if (position != SIZE_MAX) {
-            is_missing[position] = false;
-            continue;
-        }
-        sub_remove(intake->subs[i]);
-        intake->subs[i] = intake->subs[--intake->sub_count];
-    }
-    intake->subs =
-        mem_realloc(intake->subs, (intake->sub_count + config->subject_count + 1) * sizeof(Sub *));
-    for (size_t i = 0; i < config->subject_count; i++)
-        if (is_missing[i])
-            intake->subs[intake->sub_count++] = sub_add(
-                stream->account, &intake->port, config->subjects[i], (Slice){0}, (Slice){0}, false);
-    subject_table_done(&subjects);
-    mem_free(is_missing);
-}
-
-void stream_subscribe(Stream *stream) {
-    const Intake *intake = &stream->parts->intake;
-    if (!intake->is_withdrawn || intake->sub_count)
-        subscribe(stream);
 }
 
 void stream_parts_configure(Stream *stream) {
@@ -119,30 +70,6 @@ void stream_arm(Stream *stream) {
     stream_expiry_arm(stream);
     if (stream->parts->schedules)
         schedules_arm(stream);
-}
-
-void stream_unsubscribe(Stream *stream) {
-    Intake *intake = &stream->parts->intake;
-    for (size_t i = 0; i < intake->sub_count; i++)
-        sub_remove(intake->subs[i]);
-    intake->sub_count = 0;
-    intake->port.ops = &port_ops;
-}
-
-void stream_withdraw(Stream *stream) {
-    Intake *intake = &stream->parts->intake;
-    uint64_t lead_ns = intake->lead_ns;
-    intake->is_withdrawn = true;
-    if (intake->sub_count == 0)
-        return;
-    stream_unsubscribe(stream);
-    intake->port.ops = &withdrawn_ops;
-    subscribe(stream);
-    intake->lead_ns = lead_ns; /* it is the same lead */
-}
-
-void stream_end_withdrawal(Stream *stream) {
-    stream->parts->intake.is_withdrawn = false;
 }
 
 void stream_parts_stop(Stream *stream) {
@@ -217,6 +144,6 @@ void stream_parts_free(Stream *stream) {
         mem_free(parts->drops[i].at);
     mem_free(parts->objects);
     mem_free(parts->ack_prefix);
-    mem_free(parts->intake.subs);
+    stream_subscriptions_done(stream);
     mem_free(parts);
 }

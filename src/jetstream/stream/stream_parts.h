@@ -51,6 +51,8 @@ typedef struct Intake {
     Port port;
     Sub **subs;
     size_t sub_count;
+    VEC(Sub *) leaving; /* a new config lacks their subjects; they are not in subs */
+    VEC(Slice) missing; /* subjects of the config that have no subscription yet */
     Transform *transform;
     struct PublishQueue *queue; /* NULL: no publish has been costly */
     uint64_t bytes;             /* of messages in flight */
