@@ -32,7 +32,12 @@ typedef struct MessageCopy {
     const char *headers, *payload; /* what it is a copy of */
 } MessageCopy;
 
-enum { VIA_PEER = 1, VIA_HUB = 2, VIA_SERVICE = 4 /* it crossed a service import */ };
+enum {
+    VIA_PEER = 1,
+    VIA_HUB = 2,
+    VIA_SERVICE = 4,     /* it crossed a service import */
+    VIA_NO_LEAFNODE = 8, /* set by its publisher: this server sends it to no leafnode or hub */
+};
 
 /* A message on the bus. All bytes are borrowed for the call. */
 typedef struct Message {

@@ -45,6 +45,8 @@ const char *forward_objection(const Sub *sub, Slice to, const Message *message, 
         return sub_is_denied(sub, to, message) ? "" : shadow_objection(sub, to, message);
     if (is_of_origin(sub, from) || is_known_there(sub, message))
         return "";
+    if ((message->via & VIA_NO_LEAFNODE) && sub->port->ops->kind != PORT_PEER)
+        return "";
     if (sub_is_denied(sub, to, message))
         return "Not delivered because subscription denies this subject";
     return sub->port->ops->objection(sub->port, to, message, from);

@@ -11,7 +11,7 @@
 
 enum {
     REROUTES_MAX = 4, /* then the message is dropped */
-    VIA_REROUTE = 8,  /* Message.via counts them in steps of this, above its flags */
+    VIA_REROUTE = 16, /* Message.via counts them in steps of this, above its flags */
 };
 
 static inline unsigned message_reroutes(const Message *message) {

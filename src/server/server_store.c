@@ -56,6 +56,7 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     js->max_consumers_default = fresh.max_consumers_default;
     js->is_deduplicated = fresh.is_deduplicated;
     js->account_is_enabled = fresh.account_is_enabled;
+    js->account_shares_api = fresh.account_shares_api;
     js->account_limits = fresh.account_limits;
     for (size_t i = 0; i < now->accounts.len; i++)
         js->account_is_enabled[i] &= now->jetstream.is_enabled;

@@ -181,12 +181,14 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     const JetStreamLimitsOptions *limits = &js->limits;
     size_t count = options->accounts.len;
     bool *is_enabled = arena_zalloc(arena, count * sizeof *is_enabled);
+    bool *shares_api = arena_zalloc(arena, count * sizeof *shares_api);
     JetStreamAccountLimits *account_limits_now =
         arena_zalloc(arena, count * sizeof *account_limits_now);
 
     for (size_t i = 0; i < count; i++) {
         const AccountJetStreamOptions *account = &options->accounts.at[i].jetstream;
         is_enabled[i] = options->accounts.at[i].has_jetstream;
+        shares_api[i] = options_has_empty_domain(options, options->accounts.at[i].name);
         account_limits_now[i] = jetstream_limits_of(account);
         account_limits_now[i].tiers = tiers_of(&options->accounts.at[i], arena);
     }
@@ -234,6 +236,7 @@ void wiring_jetstream_options(const Options *options, const ServerFacts *facts, 
     out->max_consumers_default =
         limits->max_consumers_default > 0 ? limits->max_consumers_default : -1;
     out->account_is_enabled = is_enabled;
+    out->account_shares_api = shares_api;
     out->account_limits = account_limits_now;
 }
 

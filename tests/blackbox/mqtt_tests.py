@@ -216,6 +216,41 @@ def mqtt_uses_the_streams_of_a_hub(context):
 
 
 @test()
+def mqtt_asks_only_its_own_jetstream_though_the_hub_shares_the_api(context):
+    shared = 'default_js_domain { "$G": "" }\n'
+    with Server(context.binary, conf=shared + 'leafnodes { listen: "127.0.0.1:-1" }\n' + mqtt_block(), monitor=True) as hub:
+        device(hub)  # its streams are there, and it would say so first
+        remote = 'leafnodes { remotes: [{url: "nats://127.0.0.1:%d"}] }' % hub.get("/varz")["leaf"]["port"]
+        with Wire(hub.port) as spy, broker(context, conf=shared + remote) as leaf, Wire(leaf.port) as wire:
+            spy.sub("$MQTT.sess.>")
+            spy.sub("$JS.API.>")
+            until(lambda: wire.pub("$JS.API.LINKED", "") or any(isinstance(op, Msg) for op in spy.flush()))
+            one = device(leaf, "one")
+            assert one.subscribe(("a", 1)) == [1]
+            one.publish("a", "x", 1)
+            assert one.receive()[:2] == ("a", b"x")
+            wire.pub("$JS.API.LAST", "")
+            while (subject := spy.take(lambda op: isinstance(op, Msg)).subject) != "$JS.API.LAST":
+                assert subject == "$JS.API.LINKED"
+
+
+@test()
+def an_account_without_jetstream_leaves_the_shared_api_and_mqtt_to_the_hub(context):
+    account = 'default_js_domain { A: "" }\nno_auth_user: a\naccounts { A { users: [{user: a, password: p}] } }\n'
+    for below in (context.binary, genuine()):
+        with Server(context.binary, conf='leafnodes { listen: "127.0.0.1:-1" }\n', monitor=True) as hub:
+            remote = 'leafnodes { remotes: [{url: "nats://127.0.0.1:%d", account: A}] }' % hub.get("/varz")["leaf"]["port"]
+            with Server(below, conf=account + mqtt_block(PATIENT) + remote) as leaf, Wire(leaf.port) as wire:
+                until(lambda hub=hub: hub.get("/leafz")["leafnodes"])
+                until(lambda wire=wire: "error" not in wire.api("STREAM.NAMES"))
+                one = device(leaf, "one")
+                assert one.subscribe(("a", 1)) == [1]
+                one.publish("a", "x", 1)
+                assert one.receive()[:2] == ("a", b"x")
+                assert state(hub, "sess")["messages"] == 1
+
+
+@test()
 def allow_lists_of_a_leafnode_need_not_name_the_subjects_of_mqtt(context):
     rights = '{publish: [a, "$JS.hub.API.>", "$JS.ACK.>"], subscribe: {allow: [a], deny: "$MQTT.msgs.secret"}}'
     door = f'leafnodes {{ listen: "127.0.0.1:-1" }}\nno_auth_user: all\naccounts {{ A {{ jetstream: true, users: [{{user: all, password: p}}, {{user: edge, password: p, permissions: {rights}}}] }} }}\n'

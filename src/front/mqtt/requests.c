@@ -131,6 +131,14 @@ static bool is_jetstream_away(Requests *requests, Slice subject) {
     return !is_there && requests->has_seen_jetstream;
 }
 
+/* A leafnode may share the API (default_js_domain). Its JetStream would answer too, about other
+ * streams of the same names. */
+static bool is_for_own_jetstream(const Requests *requests, Slice subject) {
+    const JetStream *js = requests->port.home->jetstream;
+    return js && slice_starts_with(subject, LIT("$JS.API.")) &&
+           js->options->account_is_enabled[account_index(requests->account)];
+}
+
 /* False: nobody listens. The account's mappings apply, which may send the API elsewhere. */
 static bool publish(Requests *requests, Message message) {
     Slice mapped = account_map_subject(requests->account, message.subject);
@@ -138,6 +146,8 @@ static bool publish(Requests *requests, Message message) {
         return false;
     if (mapped.ptr != message.subject.ptr)
         message.subject = arena_copy(requests->port.home->turn, mapped);
+    else if (is_for_own_jetstream(requests, mapped))
+        message.via = VIA_NO_LEAFNODE;
     requests->is_sending = true;
     size_t receivers = bus_publish(requests->account, message.subject, &message, NULL);
     requests->is_sending = false;
@@ -253,7 +263,8 @@ static void retry_later(Requests *requests, Request *request, const Message *mes
     *request->copy = (Message){.subject = arena_copy(arena, message->subject),
                                .reply = arena_copy(arena, message->reply),
                                .headers = arena_copy(arena, message->headers),
-                               .payload = arena_copy(arena, message->payload)};
+                               .payload = arena_copy(arena, message->payload),
+                               .via = message->via};
     request->job->unheard++;
     requests->calls -= request->is_call;
     list_push_back(&requests->unheard, &request->unheard_link);

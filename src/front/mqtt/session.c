@@ -190,6 +190,9 @@ static void store_record(Session *session) {
     session_record_write(&session->record, &stored, home->turn, &json);
     buf_done(&session->filters_json);
     message.payload = buf_slice(&json);
+    /* A stream of that name behind a leafnode would answer too, with sequences of its own. */
+    if (requests_reach_own_stream(session->job.requests, SESSIONS_STREAM))
+        message.via = VIA_NO_LEAFNODE;
     if (session->seq)
         message.headers =
             turn_printf(home, "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:%llu\r\n\r\n",

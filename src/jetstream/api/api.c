@@ -124,6 +124,16 @@ static bool is_left_to_imports(const ApiPort *port, Slice subject) {
            account_imports_service(port->account, LIT("$JS.API.INFO"));
 }
 
+/* An account without JetStream that shares the API with a leafnode or hub: an error from here would
+ * come before that one's answer. */
+static bool is_left_to_leafnodes(const ApiPort *port, const Message *message) {
+    const bool *shares_api = port->api->js->options->account_shares_api;
+    const PortKind kind = message->from ? message->from->ops->kind : PORT_CLIENT;
+    return shares_api && shares_api[port->index] &&
+           (kind == PORT_LEAF || kind == PORT_HUB ||
+            bus_has_other_interest(port->account, message->subject, &port->port));
+}
+
 static void enter(ApiPort *port, uint16_t door, const Message *message) {
     Message plain;
 
@@ -135,6 +145,8 @@ static void enter(ApiPort *port, uint16_t door, const Message *message) {
         consumer_route_flow(port, message);
         break;
     case ON_API:
+        if (!port->is_enabled && is_left_to_leafnodes(port, message))
+            break;
         if (port->is_enabled || !is_left_to_imports(port, message->subject))
             on_api(port, message, NULL);
         else

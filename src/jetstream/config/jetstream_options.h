@@ -63,6 +63,8 @@ typedef struct JetStreamOptions {
     BatchLimits batch;
     int64_t max_consumers_default; /* for streams with max_consumers -1; -1 = none (ours) */
     bool *account_is_enabled;      /* by account index */
+    /* By account index: its default_js_domain is empty. NULL = no account's is. */
+    const bool *account_shares_api;
     const JetStreamAccountLimits *account_limits; /* by account index; NULL = no account has any */
     const struct LocalArchives *archives;         /* restore.h; NULL: clients restore */
 } JetStreamOptions;
