@@ -10,6 +10,7 @@ import json
 import sys
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -61,8 +62,8 @@ def ask_all(member: Member, count: int, request: Request) -> None:
 
 def cpu_s(cluster: Cluster) -> dict[int, float]:
     def of(pid: int) -> float:
-        threads = Path(f"/proc/{pid}/task").glob("*/schedstat")
-        return sum(int(path.read_text().split()[0]) for path in threads) / 1e9
+        """Its CPU clock, as clock_getcpuclockid names it, counts threads that have ended too."""
+        return time.clock_gettime(~pid << 3 | 2)
 
     return {member.process.pid: of(member.process.pid) for member in cluster.running()}
 
@@ -105,8 +106,8 @@ def measure(cluster: Cluster, count: int) -> None:
     for member in cluster:
         member.kill()
     with phase(cluster, "all killed, publish to each"):
-        for member in cluster:
-            member.start()
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(Member.start, cluster))
         ask_all(first, count, publish)
 
 
