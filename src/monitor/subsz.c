@@ -1,5 +1,5 @@
 /* /subsz: stats of the interest structures, and the subscriptions themselves. The workers copy
- * them in steps; the main worker picks those of the page and writes only them. */
+ * them in steps; the main worker picks those of the page and writes only them, in steps too. */
 
 #include "base/sort.h"
 #include "base/vec.h"
@@ -10,7 +10,7 @@
 #include "proto/json_members.h"
 #include "proto/subject.h"
 
-enum { PARTS_PER_STEP = 8, SUBS_PER_STEP = 2000 };
+enum { PARTS_PER_STEP = 8, SUBS_PER_STEP = 2000, ITEMS_PER_STEP = 512 };
 
 typedef struct Item {
     Slice account, subject, queue, sid;
@@ -32,6 +32,7 @@ typedef struct Subsz {
     uint64_t walked;    /* subscriptions, in all steps */
     Arena *arena;       /* of the items */
     VEC(Item *) items;
+    size_t from, at, to; /* of the page, in the sorted items; to is 0 until it is begun */
 } Subsz;
 
 static void add_sub(void *cookie, Sub *sub) {
@@ -144,14 +145,14 @@ static void write_ratio(Buf *out, uint64_t part, uint64_t whole) {
     buf_printf(out, "%.16g", whole ? (double)part / (double)whole : 0.0);
 }
 
-static void finish(Gather *gather) {
-    Subsz *all = CONTAINER_OF(gather, Subsz, gather);
+/* Writes all that comes before the first item. */
+static void begin_page(Subsz *all) {
     Buf *out = &all->page->body;
     const BusStats *sum = &all->sum;
     const uint64_t subscriptions = all->account.len ? all->walked : sum->subscriptions;
     size_t total = all->items.len;
-    size_t from = (uint64_t)all->offset < total ? (size_t)all->offset : total;
-    size_t to = (uint64_t)all->limit < total - from ? from + (size_t)all->limit : total;
+    all->at = all->from = (uint64_t)all->offset < total ? (size_t)all->offset : total;
+    all->to = (uint64_t)all->limit < total - all->from ? all->from + (size_t)all->limit : total;
 
     buf_append_char(out, '{');
     monitor_write_head(out, all->facts);
@@ -168,15 +169,28 @@ static void finish(Gather *gather) {
     buf_printf(out, ",\"total\":%zu,\"offset\":%lld,\"limit\":%lld", total, (long long)all->offset,
                (long long)all->limit);
     if (total) {
-        sort_lowest(all->items.at, total, to);
+        sort_lowest(all->items.at, total, all->to);
         buf_append_lit(out, ",\"subscriptions_list\":[");
-        for (size_t i = from; i < to; i++) {
-            if (i > from)
-                buf_append_char(out, ',');
-            write_item(out, all->items.at[i]);
-        }
-        buf_append_char(out, ']');
     }
+}
+
+static void finish(Gather *gather) {
+    Subsz *all = CONTAINER_OF(gather, Subsz, gather);
+    Buf *out = &all->page->body;
+
+    if (all->to == 0)
+        begin_page(all);
+    for (unsigned i = 0; i < ITEMS_PER_STEP && all->at < all->to; i++, all->at++) {
+        if (all->at > all->from)
+            buf_append_char(out, ',');
+        write_item(out, all->items.at[all->at]);
+    }
+    if (all->at < all->to) {
+        gather_finish_again(gather);
+        return;
+    }
+    if (all->items.len)
+        buf_append_char(out, ']');
     buf_append_char(out, '}');
     arena_free(all->arena);
     vec_done(&all->items);

@@ -119,7 +119,8 @@ typedef struct ClientsMain {
     uint64_t rate_began_ns, handshakes; /* handshakes in the current second */
     VEC(uint64_t) open_by_account;
     ClosedClient **ring; /* ring_cap slots once used */
-    size_t ring_cap, ring_at, ring_len;
+    size_t ring_cap;
+    uint64_t ring_end; /* how many have come into the ring */
     void (*done)(void *cookie);
     void *cookie;
     Timer end_timer; /* shutdown does not wait longer */

@@ -127,13 +127,18 @@ void client_each_cert(const Client *client, void (*each)(void *cookie, const Tls
 const Client *clients_find(const Clients *clients, uint64_t cid);
 void client_info(const Client *client, ClientInfo *out);
 
-/* Main worker. Oldest first; at most max_closed_clients. Of a closed client's subscriptions only
- * the first ones are remembered (CLOSED_SUBS_MAX). */
 typedef struct ClosedClient ClosedClient;
-void clients_each_closed(Clients *main,
-                         void (*each)(void *cookie, const ClientInfo *info,
-                                      const ClosedClient *closed),
-                         void *cookie);
+/* The closed clients that were remembered when a walk began, numbered as they came. */
+typedef struct ClosedWalk {
+    uint64_t at, end;
+} ClosedWalk;
+/* Main worker. At most max_closed_clients. Of a closed client's subscriptions only the first ones
+ * are remembered (CLOSED_SUBS_MAX). */
+ClosedWalk clients_walk_closed(const Clients *main);
+/* Oldest first, without those that newer ones have pushed out meanwhile. Borrowed for the turn.
+ * NULL: none is left. */
+const ClosedClient *clients_next_closed(const Clients *main, ClosedWalk *walk);
+const ClientInfo *closed_client_info(const ClosedClient *closed);
 /* Any worker: a leafnode has ended, and is listed among the closed clients. Copies info, whose
  * reason is static. */
 void clients_remember_leafnode(Clients *clients, const ClientInfo *info);

@@ -126,12 +126,9 @@ static void remember(ClientsMain *main, ClosedClient *closed) {
     }
     if (!main->ring)
         main->ring = mem_zalloc(main->ring_cap * sizeof(ClosedClient *));
-    ClosedClient **slot = &main->ring[main->ring_at];
+    ClosedClient **slot = &main->ring[main->ring_end++ % main->ring_cap];
     closed_client_free(*slot);
     *slot = closed;
-    main->ring_at = (main->ring_at + 1) % main->ring_cap;
-    if (main->ring_len < main->ring_cap)
-        main->ring_len++;
 }
 
 static void closed_arrives(Worker *here, Mail *mail) {
@@ -157,20 +154,23 @@ void clients_forget_closed(Clients *main) {
         closed_client_free(main->main->ring[i]);
     mem_free(main->main->ring);
     main->main->ring = NULL;
-    main->main->ring_len = main->main->ring_at = 0;
+    main->main->ring_end = 0;
 }
 
-void clients_each_closed(Clients *main,
-                         void (*each)(void *cookie, const ClientInfo *info,
-                                      const ClosedClient *closed),
-                         void *cookie) {
+ClosedWalk clients_walk_closed(const Clients *main) {
+    return (ClosedWalk){.end = main->main->ring_end};
+}
+
+const ClosedClient *clients_next_closed(const Clients *main, ClosedWalk *walk) {
     ASSERT_HOME(main);
-    ClientsMain *own = main->main;
-    size_t oldest = own->ring_len < own->ring_cap ? 0 : own->ring_at;
-    for (size_t i = 0; i < own->ring_len; i++) {
-        const ClosedClient *closed = own->ring[(oldest + i) % own->ring_cap];
-        each(cookie, &closed->info, closed);
-    }
+    const ClientsMain *own = main->main;
+    if (own->ring_end - walk->at > own->ring_cap)
+        walk->at = own->ring_end - own->ring_cap;
+    return walk->at < walk->end ? own->ring[walk->at++ % own->ring_cap] : NULL;
+}
+
+const ClientInfo *closed_client_info(const ClosedClient *closed) {
+    return &closed->info;
 }
 
 void closed_client_each_sub(const ClosedClient *closed,

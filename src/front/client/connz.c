@@ -46,6 +46,7 @@ typedef struct Connz {
     VEC(ConnRow) rows;
     uint64_t *cids; /* of the worker that is being visited; NULL between workers */
     size_t cid_count, cid_at;
+    ClosedWalk closed; /* its end is 0 until it begins */
     Draft draft;
     size_t work;          /* of this step */
     ServerSubs leaf_subs; /* of the worker that is being visited */
@@ -253,13 +254,27 @@ static bool add_open(Connz *all, const Client *client) {
     return true;
 }
 
-static void add_closed(void *cookie, const ClientInfo *info, const ClosedClient *closed) {
-    Connz *all = cookie;
+static void add_closed(Connz *all, const ClosedClient *closed) {
+    const ClientInfo *info = closed_client_info(closed);
+    all->work += WORK_OF_ROW;
     if (!begin_row(all, info, NULL))
         return;
     if (row_wants_subs(all))
         closed_client_each_sub(closed, add_sub, all);
     end_row(all, info);
+}
+
+/* False: the step is over before the last one. */
+static bool add_all_closed(Connz *all, const Clients *main) {
+    if (all->closed.end == 0)
+        all->closed = clients_walk_closed(main);
+    for (all->work = 0; all->work < WORK_PER_STEP;) {
+        const ClosedClient *closed = clients_next_closed(main, &all->closed);
+        if (!closed)
+            return true;
+        add_closed(all, closed);
+    }
+    return false;
 }
 
 static void collect_leaf_sub(void *cookie, Buf *out, const Sub *sub) {
@@ -408,8 +423,10 @@ static void connz_free(Connz *all) {
 static void finish(Gather *gather) {
     Connz *all = CONTAINER_OF(gather, Connz, gather);
     Buf *out = &all->page->body;
-    if (all->wants_closed)
-        clients_each_closed(gather->main->clients, add_closed, all);
+    if (all->wants_closed && !add_all_closed(all, gather->main->clients)) {
+        gather_finish_again(gather);
+        return;
+    }
     size_t total = all->rows.len;
     size_t from = (uint64_t)all->offset < total ? (size_t)all->offset : total;
     size_t to = (uint64_t)all->limit < total - from ? from + (size_t)all->limit : total;

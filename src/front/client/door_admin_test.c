@@ -259,6 +259,12 @@ static void see_closed(void *cookie, const ClientInfo *info, const ClosedClient 
     closed_client_each_sub(closed, see_sub, cookie);
 }
 
+static void see_all_closed(const Clients *main, Seen *seen) {
+    ClosedWalk walk = clients_walk_closed(main);
+    for (const ClosedClient *closed; (closed = clients_next_closed(main, &walk));)
+        see_closed(seen, closed_client_info(closed), closed);
+}
+
 static void monitoring_sees_open_and_closed_clients(void **state) {
     (void)state;
     DoorRig rig;
@@ -290,7 +296,7 @@ static void monitoring_sees_open_and_closed_clients(void **state) {
     RIG_UNTIL(&rig, rig_stats(&rig).open == 0);
     rig_step(&rig);
     seen = (Seen){0};
-    clients_each_closed(rig.main, see_closed, &seen);
+    see_all_closed(rig.main, &seen);
     assert_int_equal(seen.count, 1);
     assert_string_equal(seen.name, "n/$G");
     assert_string_equal(seen.sub, "a/q/7/1");
@@ -308,7 +314,7 @@ static void monitoring_sees_open_and_closed_clients(void **state) {
     }
     RIG_UNTIL(&rig, rig_stats(&rig).open == 0);
     rig_step(&rig);
-    RIG_UNTIL(&rig, (seen = (Seen){0}, clients_each_closed(rig.main, see_closed, &seen),
+    RIG_UNTIL(&rig, (seen = (Seen){0}, see_all_closed(rig.main, &seen),
                      seen.count == 2 && seen.info.cid == 4));
     assert_string_equal(seen.info.reason, "Protocol Violation");
     rig_close(&rig);

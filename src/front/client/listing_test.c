@@ -81,12 +81,11 @@ static void ask(const char *path, const char *query) {
 
 static const char *answer(void) {
     while (!is_done) {
-        for (unsigned i = 0; i < RIG_WORKERS; i++) {
+        for (unsigned i = 0; i <= RIG_WORKERS; i++) {
             work = 0;
             worker_turn(rig.all[i], false);
             assert_in_range(work, 0, MOST_PER_TURN);
         }
-        worker_turn(rig.all[RIG_WORKERS], false);
     }
     return buf_text(&page.body);
 }
@@ -127,6 +126,31 @@ static void connz_goes_in_steps(void **state) {
     assert_non_null(strstr(answer(), "\"total\":1,"));
     ask("/connz", "filter_subject=s.00008.y");
     assert_non_null(strstr(answer(), "\"total\":0,"));
+}
+
+enum { CLOSED = 400, SUBS_OF_CLOSED = 10 };
+
+static void close_clients(void) {
+    Buf lines = {0};
+    for (unsigned k = 0; k < CLOSED; k++) {
+        Peer *other = peer_open(&rig, NULL);
+        buf_clear(&lines);
+        buf_append_lit(&lines, "CONNECT {\"verbose\":false}\r\n");
+        for (unsigned i = k * SUBS_OF_CLOSED; i < (k + 1) * SUBS_OF_CLOSED; i++)
+            buf_printf(&lines, "SUB s.%05u %u\r\n", i, i);
+        peer_send(other, buf_text(&lines));
+        peer_expect_before_pong(other, "");
+        peer_close(other);
+    }
+    RIG_UNTIL(&rig, rig_stats(&rig).open == 1);
+    rig_step(&rig);
+    buf_done(&lines);
+}
+
+static void closed_clients_are_listed_in_steps(void **state) {
+    close_clients();
+    ask("/connz", "state=closed&subs=1");
+    expect_once_below(answer(), CLOSED * SUBS_OF_CLOSED);
 }
 
 /* The test keeps the listing's mail for a while, so that much can change between two steps. */
@@ -197,6 +221,7 @@ int main(void) {
         TEST(subsz_goes_in_steps),
         TEST(a_page_of_subsz_is_in_order),
         TEST(connz_goes_in_steps),
+        TEST(closed_clients_are_listed_in_steps),
         TEST(tables_may_grow_and_shrink_between_steps),
         TEST(a_client_may_go_between_steps),
         TEST(the_stats_of_an_account_cost_nothing_for_clients_of_others),
