@@ -55,15 +55,16 @@ void publish_queue_close(Stream *stream) {
     mem_free(queue);
 }
 
-bool publish_queue_holds(Stream *stream, const Message *message) {
+void publish_queue_take(Stream *stream, const Message *message) {
     PublishQueue *queue = stream->parts->intake.queue;
     const bool is_first = list_is_empty(&queue->held);
-    if (is_first && !worker_is_spent(stream->group.home))
-        return false;
+    if (is_first && !worker_is_spent(stream->group.home)) {
+        stream_take_publish(stream, message);
+        return;
+    }
     held_message_add(stream, &queue->totals, &queue->held, message);
     if (is_first)
         wait_for_turn(stream);
-    return true;
 }
 
 bool publish_queue_is_empty(const PublishQueue *queue) {

@@ -13,8 +13,8 @@ void publish_queue_open(Stream *stream);
 /* Drops what waits, without answers. Harmless when the stream has no queue. */
 void publish_queue_close(Stream *stream);
 
-/* The stream has a queue. False: message need not wait. */
-bool publish_queue_holds(Stream *stream, const Message *message);
+/* The stream has a queue, and takes message now or after what waits there. */
+void publish_queue_take(Stream *stream, const Message *message);
 /* NULL-safe. */
 bool publish_queue_is_empty(const PublishQueue *queue);
 /* It is not empty: the next turn takes as much of it as its budget allows. */

@@ -276,7 +276,10 @@ void stream_on_publish(Port *port, Sub *sub, const Message *message) {
     Stream *stream = parts->stream;
     (void)sub;
 
-    if (!precedes_lead(stream, message) &&
-        !(__builtin_expect(parts->intake.queue != NULL, 0) && publish_queue_holds(stream, message)))
+    if (precedes_lead(stream, message))
+        return;
+    if (__builtin_expect(parts->intake.queue != NULL, 0))
+        publish_queue_take(stream, message);
+    else
         stream_take_publish(stream, message);
 }
