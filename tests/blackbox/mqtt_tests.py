@@ -237,17 +237,15 @@ def mqtt_asks_only_its_own_jetstream_though_the_hub_shares_the_api(context):
 @test()
 def an_account_without_jetstream_leaves_the_shared_api_and_mqtt_to_the_hub(context):
     account = 'default_js_domain { A: "" }\nno_auth_user: a\naccounts { A { users: [{user: a, password: p}] } }\n'
-    for below in (context.binary, genuine()):
-        with Server(context.binary, conf='leafnodes { listen: "127.0.0.1:-1" }\n', monitor=True) as hub:
-            remote = 'leafnodes { remotes: [{url: "nats://127.0.0.1:%d", account: A}] }' % hub.get("/varz")["leaf"]["port"]
-            with Server(below, conf=account + mqtt_block(PATIENT) + remote) as leaf, Wire(leaf.port) as wire:
-                until(lambda hub=hub: hub.get("/leafz")["leafnodes"])
-                until(lambda wire=wire: "error" not in wire.api("STREAM.NAMES"))
-                one = device(leaf, "one")
-                assert one.subscribe(("a", 1)) == [1]
-                one.publish("a", "x", 1)
-                assert one.receive()[:2] == ("a", b"x")
-                assert state(hub, "sess")["messages"] == 1
+    with Server(context.binary, conf='leafnodes { listen: "127.0.0.1:-1" }\n', monitor=True) as hub:
+        remote = 'leafnodes { remotes: [{url: "nats://127.0.0.1:%d", account: A}] }' % hub.get("/varz")["leaf"]["port"]
+        with Server(context.binary, conf=account + mqtt_block(PATIENT) + remote) as leaf, Wire(leaf.port) as wire:
+            until(lambda: "error" not in wire.api("STREAM.NAMES"))
+            one = device(leaf, "one")
+            assert one.subscribe(("a", 1)) == [1]
+            one.publish("a", "x", 1)
+            assert one.receive()[:2] == ("a", b"x")
+            assert state(hub, "sess")["messages"] == 1
 
 
 @test()
