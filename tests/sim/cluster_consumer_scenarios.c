@@ -386,7 +386,7 @@ static uint64_t digest(const Consumer *consumer) {
 static void compare_with_the_log(void) {
     unsigned leader = watch_leader_of(book);
     Stream *stream = leader == NOBODY ? NULL : server_stream(leader, book->name);
-    if (!stream || stream->group.in_flight || stream->removals)
+    if (!stream || stream->group.in_flight || stream->jobs)
         return;
     for (size_t i = 0; i < stream->serving->all.len; i++) {
         const Consumer *serving = stream->serving->all.at[i];

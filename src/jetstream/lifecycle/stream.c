@@ -15,9 +15,9 @@
 #include "jetstream/source/source.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/piece_sweep.h"
-#include "jetstream/stream/removal.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_repair.h"
 #include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/usage.h"
@@ -275,8 +275,8 @@ void stream_free(Stream *stream) {
     journal_remove_group(stream->js->journal, &stream->group);
     map64_remove(&stream->js->streams, stream->group.id);
     stream_assignment_free(stream);
-    if (stream->removals)
-        removals_free(stream);
+    if (stream->jobs)
+        stream_jobs_free(stream);
     if (stream->serving != stream->consumers)
         consumer_set_free(stream->serving);
     consumer_set_free(stream->consumers);

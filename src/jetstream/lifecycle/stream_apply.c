@@ -13,13 +13,13 @@
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/puback.h"
-#include "jetstream/stream/removal.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_batch.h"
 #include "jetstream/stream/stream_fast.h"
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_repair.h"
 #include "jetstream/stream/update_race.h"
 #include "journal/replica.h"
@@ -42,10 +42,10 @@ static void apply_config(Stream *stream, const Record *record, const ProposalCon
         stream->is_unpackable = false;
         journal_ask_pack(stream->js->journal, true);
     }
-    removal_add_trim(stream, old, record->time_ns);
+    stream_job_add_trim(stream, old, record->time_ns);
     if ((record->flags & RECORD_DROPS_CONSUMED) && old->retention == RETENTION_LIMITS &&
         config->retention == RETENTION_INTEREST)
-        removal_add_consumed(stream);
+        stream_job_add_consumed(stream);
     stream_config_free(old);
 }
 
@@ -254,18 +254,18 @@ static bool expire_before(Stream *stream, const Record *record, bool is_live) {
 }
 
 /* False: some are left for later turns. */
-static bool remove_some(Stream *stream, const Entry *entry) {
-    while (!removals_go_on(stream))
+static bool run_jobs(Stream *stream, const Entry *entry) {
+    while (!stream_jobs_step(stream))
         if (may_take_steps(entry, stream))
             return false;
     return true;
 }
 
-/* The entry is applied but for its removals. False: some are left for later turns. */
-static bool finish_removals(Stream *stream, const Entry *entry) {
+/* The entry is applied but for its jobs. False: some are left for later turns. */
+static bool finish_jobs(Stream *stream, const Entry *entry) {
     const ProposalContext *context = entry->context;
-    removals_bind(stream, entry->record->index);
-    if (!remove_some(stream, entry))
+    stream_jobs_bind(stream, entry->record->index);
+    if (!run_jobs(stream, entry))
         return false;
     if (entry->record->type == RECORD_STREAM_CONFIG)
         finish_config(stream, context ? context->pointer : NULL);
@@ -279,17 +279,17 @@ static bool apply_step(Stream *stream, const Entry *entry) {
     const Record *record = entry->record;
     if (__builtin_expect(stream->is_searched, 0) && may_take_steps(entry, stream))
         return false;
-    if (__builtin_expect(stream->removals != NULL, 0)) {
-        if (removals_are_of(stream, record->index))
-            return finish_removals(stream, entry);
-        if (!remove_some(stream, entry))
+    if (__builtin_expect(stream->jobs != NULL, 0)) {
+        if (stream_jobs_are_of(stream, record->index))
+            return finish_jobs(stream, entry);
+        if (!run_jobs(stream, entry))
             return false;
     }
     if (!expire_before(stream, record, may_take_steps(entry, stream)))
         return false;
     if (!(record->flags & RECORD_REF))
         stream_blob_forget_fresh(stream);
-    return apply_by_type(stream, entry) && (!stream->removals || finish_removals(stream, entry));
+    return apply_by_type(stream, entry) && (!stream->jobs || finish_jobs(stream, entry));
 }
 
 static void on_apply(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
@@ -377,7 +377,7 @@ static void on_refused(JournalGroup *group, const Record *record, const Proposal
                        Status why) {
     Stream *stream = (Stream *)group;
     Record whole;
-    if (stream->removals && removals_are_of(stream, record->index) &&
+    if (stream->jobs && stream_jobs_are_of(stream, record->index) &&
         record->type != RECORD_STREAM_CONFIG)
         return; /* it is applied, and its context is spent */
     if (why == ERR_CLOSED && stream->is_leaving && context->pointer &&

@@ -75,7 +75,7 @@ struct Stream {
                                              while a replicated stream leads */
     struct StreamBlobs *blobs;            /* blob/ */
     struct StreamParts *parts;            /* stream/ */
-    struct Removals *removals;            /* likewise; NULL: none are under way */
+    struct StreamJobs *jobs;              /* likewise; NULL: none are under way */
     struct StreamMove *move;              /* compact/; NULL: none under way */
     bool is_unpackable;                   /* likewise: compression was tried, and saved nothing */
     struct Sources *sources;              /* source/; NULL: takes nothing from other streams */

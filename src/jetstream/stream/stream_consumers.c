@@ -1,7 +1,7 @@
 /* What consumers ask of their stream. */
 #include "jetstream/consumer/consumer_stream.h"
-#include "jetstream/stream/removal.h"
 #include "jetstream/stream/roster.h"
+#include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_write.h"
 
 void stream_propose_consumer(Stream *stream, const ConsumerProposal *proposal) {
@@ -24,19 +24,19 @@ bool stream_log_works(const Stream *stream) {
 void stream_on_consumed(Stream *stream, Consumer *consumer, uint64_t seq) {
     (void)consumer;
     if (stream->config->retention != RETENTION_LIMITS)
-        removal_drop_unless_needed(stream, seq);
+        stream_drop_unless_needed(stream, seq);
 }
 
 void stream_on_many_consumed(Stream *stream, uint64_t *seqs, size_t count) {
-    removal_add_acknowledged(stream, seqs, count);
+    stream_job_add_acknowledged(stream, seqs, count);
 }
 
 void stream_on_consumer_gone(Stream *stream, const Filters *filters, uint64_t from) {
     if (stream->config->retention == RETENTION_INTEREST)
-        removal_add_unwanted(stream, filters, from, UINT64_MAX);
+        stream_job_add_unwanted(stream, filters, from, UINT64_MAX);
 }
 
 void stream_on_skipped(Stream *stream, const Filters *filters, uint64_t from, uint64_t end) {
     if (stream->config->retention != RETENTION_LIMITS)
-        removal_add_unwanted(stream, filters, from, end);
+        stream_job_add_unwanted(stream, filters, from, end);
 }

@@ -4,8 +4,8 @@
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"
 #include "jetstream/stream/puback.h"
-#include "jetstream/stream/removal.h"
 #include "jetstream/stream/stream_fast.h"
+#include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/update_race.h"
 #include "proto/headers.h"
@@ -112,7 +112,7 @@ static void roll_up(Stream *stream, const StoreMsg *store, uint64_t seq) {
     uint64_t first;
 
     if (store->is_alone && (entry ? entry->count : stream->state.messages) > STREAM_DROPS_PER_TURN)
-        removal_add_rollup(stream, is_of_all ? (Slice){0} : store->subject, seq);
+        stream_job_add_rollup(stream, is_of_all ? (Slice){0} : store->subject, seq);
     else if (is_of_all)
         while ((first = msg_index_next(stream->index, 0)) && first < seq)
             stream_drop(stream, first, false);
@@ -191,8 +191,7 @@ static void end_schedule(Stream *stream, const PubHeaders *ask) {
 static void notify(Stream *stream, const StoreMsg *store, const StoredMsg *msg, uint64_t before,
                    const ProposalContext *context) {
     uint64_t seq = stream->state.last_seq;
-    Slice reply =
-        stream->removals ? (Slice){0} : context->data; /* a rollup is answered at its end */
+    Slice reply = stream->jobs ? (Slice){0} : context->data; /* a rollup is answered at its end */
     if (stream->parts->republish && !store->is_unwanted) {
         StoredMsg gone = {.seq = seq, /* the bytes of the entry, as a copy of it may be gone */
                           .time_ns = store->time_ns,

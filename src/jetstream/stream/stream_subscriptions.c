@@ -4,8 +4,8 @@
 #include "io/clock.h"
 #include "jetstream/config/pattern_clash.h"
 #include "jetstream/index/subject_table.h"
-#include "jetstream/stream/removal.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_parts.h"
 
 enum { CHANGES_PER_STEP = 1024 }; /* so many go, and as many come */
@@ -113,7 +113,7 @@ void stream_resubscribe(Stream *stream) {
         return;
     plan(stream);
     if (!change(stream, may_take_steps(intake) ? CHANGES_PER_STEP : SIZE_MAX))
-        removal_add_resubscription(stream);
+        stream_job_add_resubscription(stream);
 }
 
 bool stream_resubscribe_some(Stream *stream) {

@@ -9,7 +9,7 @@ void stream_subscriptions_init(Stream *stream);
 void stream_subscriptions_done(Stream *stream);
 
 /* As stream_subscribe, for a config that an entry brings. If very many subjects come or go, and
- * none that comes overlaps one that goes, it takes steps; the entry waits for them (removal.h). */
+ * none that comes overlaps one that goes, it takes steps: a job (stream_job.h). */
 void stream_resubscribe(Stream *stream);
 /* One of those steps. True: the subscriptions are as the config says. */
 bool stream_resubscribe_some(Stream *stream);

@@ -105,7 +105,7 @@ typedef struct StoreMsg {
     bool is_copy;     /* the record at place is a RECORD_COPY */
     bool is_unwanted; /* it takes the sequence, and is not stored */
     bool rolls_up;    /* even then */
-    bool is_alone;    /* in its entry: a large rollup may go on in steps (removal.h) */
+    bool is_alone;    /* in its entry: a large rollup may go on in steps (stream_job.h) */
 } StoreMsg;
 /* An unwanted message takes its sequence. */
 void stream_pass_by(Stream *stream, const StoreMsg *msg);
