@@ -493,7 +493,8 @@ static void on_delivery(const Message *message) {
     if (message->payload.len == 0) /* the server has made it */
         return;
     Value *value = ledger_value_of(message->payload);
-    ledger_note_stored(value, token_of(message->reply, 5));
+    if (!value->book->is_written_off)
+        ledger_note_stored(value, token_of(message->reply, 5));
     if (is_draining && value->acked == YES)
         seed_fail("%s delivers %" PRIu64 " after its ack", value->book->name, value->seq);
     value->is_drained = is_draining;
@@ -621,6 +622,16 @@ void client_do_anything(unsigned via, Book *book) {
         (void)client_publish(via, book);
 }
 
+static void note_answer(const Request *request, const Answer *answer) {
+    if (request->confirms && answer->is_success)
+        *request->confirms = YES;
+    if (request->was_live && book_is_live(request->book) && !request->book->origin &&
+        strstr(answer->payload, "stream not found"))
+        seed_fail("%s is not found", request->book->name);
+    if (request->on_answer)
+        request->on_answer(request, answer);
+}
+
 void clients_on_message(const Message *message) {
     if (slice_starts_with(message->reply, LIT("$JS.ACK."))) {
         on_delivery(message);
@@ -637,13 +648,8 @@ void clients_on_message(const Message *message) {
     request->answer_count++;
     request->is_success = answer.is_success;
     request->error = number_after(payload, "\"err_code\":");
-    if (request->confirms && answer.is_success)
-        *request->confirms = YES;
-    if (request->was_live && book_is_live(request->book) && !request->book->origin &&
-        strstr(payload, "stream not found"))
-        seed_fail("%s is not found", request->book->name);
-    if (request->on_answer)
-        request->on_answer(request, &answer);
+    if (!request->book || !request->book->is_written_off)
+        note_answer(request, &answer);
     mem_free(headers);
     mem_free(payload);
 }

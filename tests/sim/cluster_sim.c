@@ -262,10 +262,12 @@ static bool is_meta_member(unsigned n) {
            journal_leader(catalog_group(world.servers[n].all[0]->jetstream->catalog));
 }
 
-/* Of the streams so far the ledger knows nothing any more, but their replicas must agree. */
+/* Of the streams so far the ledger knows nothing any more, nor does it learn from answers that are
+ * still under way. Their replicas must agree all the same. */
 static void write_off_books(void) {
     for (Book *book = ledger.books; book < ledger.books + ledger.book_count; book++) {
         ledger_forget(book);
+        book->is_written_off = true;
         book->created = book->deleted = MAYBE;
         book->purge_confirmed = 0;
     }
