@@ -164,11 +164,12 @@ void fill_receiver_on_offer(Replica *replica, const ConsensusMessage *offer) {
 
 static void ask(FillReceiver *receiver) {
     Replica *replica = receiver->replica;
-    const JournalGroup *group = replica->group;
+    JournalGroup *group = replica->group;
     if (replica->is_in_steps || group->in_flight > group->held)
         return; /* its position still moves */
     if (!receiver->request) {
-        bool has_data = group->ops->fill && !replica->fills.is_worthless;
+        bool has_data = group->ops->fill && !replica->fills.is_worthless &&
+                        !group->ops->fill->is_beyond_repair(group);
         receiver->request = rand_u64(&group->home->rand) | 1;
         receiver->position = has_data ? group->ops->fill->position(group) : 0;
         receiver->is_healing = replica->is_damaged;

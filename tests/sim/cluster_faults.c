@@ -1,5 +1,6 @@
 #include "cluster_faults.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -132,6 +133,21 @@ void fault_roll_back(unsigned n) {
     files_put_back_births();
 }
 
+static void rot_sector(const char *path, uint64_t at) {
+    seed_tell("%s of n%u rots at %llu\n", path, machine_entered(), (unsigned long long)at);
+    for (unsigned k = 0; k < SECTOR_BYTES; k++)
+        (void)disk_sim_flip(path, at + k, pick(DISK_SIM_FLIPS));
+}
+
+void fault_rot_at(unsigned n, LogPosition place) {
+    char path[64];
+    machine_enter(n);
+    world.has_damage = true;
+    (void)snprintf(path, sizeof path, "/sim/log/%llu.log",
+                   (unsigned long long)log_position_segment(place));
+    rot_sector(path, log_position_offset(place) / SECTOR_BYTES * SECTOR_BYTES);
+}
+
 void fault_rot(unsigned n) {
     enum { PAGE_BYTES = 4096, TRIES = 1000, FILES = 64 };
     machine_enter(n);
@@ -147,9 +163,7 @@ void fault_rot(unsigned n) {
         uint64_t segment = strtoull(strrchr(path, '/') + 1, NULL, 10);
         if (log_position_of(segment, at) >= world.servers[n].last_block_at)
             continue;
-        seed_tell("%s of n%u rots at %llu\n", path, n, (unsigned long long)at);
-        for (unsigned k = 0; k < SECTOR_BYTES; k++)
-            (void)disk_sim_flip(path, at + k, pick(DISK_SIM_FLIPS));
+        rot_sector(path, at);
         return;
     }
 }

@@ -15,6 +15,7 @@ void fault_restore(unsigned n);
 void fault_roll_back(unsigned n);
 void fault_wipe(unsigned n);
 void fault_rot(unsigned n);
+void fault_rot_at(unsigned n, LogPosition place);
 
 /* One of the faults that lose nothing durable. kinds: a bit for each that may be chosen. */
 void fault_any(unsigned n, unsigned kinds);

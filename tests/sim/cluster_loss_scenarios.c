@@ -1,6 +1,7 @@
 /* Runs in which stores lose what they had: wiped, restored, rotten, or without syncs. */
 #include "cluster_stage.h"
 #include "file_damage.h"
+#include "store/index_file/index_file.h"
 
 /* ---- stores that forget ---- */
 
@@ -335,6 +336,34 @@ static void healed_store_restarts_at_once(void) {
     cluster_finish();
 }
 
+static void rot_if_index_file(const char *path) {
+    if (strstr(path, "/idx/"))
+        file_rot(path);
+}
+
+/* Only the place of the message is left, and no repair can tell whether another one fits. */
+static void message_rots_with_its_index_file(void) {
+    begin_with(BOOK_LOG, "\"storage\":\"file\"");
+    publish(a, book, INDEX_FILE_PAGE_SLOTS);
+    watch_until_settled(SETTLE_MS);
+    server_stream(b, book->name)->group.wants_index_file = true;
+    checkpoint(b);
+    LogPosition place = msg_index_get(server_stream(b, book->name)->index, 3)->place;
+    server_end(b, END_STOP);
+    fault_rot_at(b, place);
+    files_harm_all(rot_if_index_file);
+    fault_back_up(b);
+    fault_restore(b);
+    server_start(b);
+    const JournalGroup *group = &server_stream(b, book->name)->group;
+    while (journal_is_damaged(group))
+        world_step(1);
+    for (uint64_t until_ms = world.now_ms + FAILOVER_MS; world.now_ms < until_ms; world_step(1))
+        if (journal_is_damaged(group))
+            seed_fail("the replica was healed, and is damaged again");
+    cluster_finish();
+}
+
 static void power_cuts_with_sync_interval(void) {
     world.sync_interval_ns = 1000ull * 1000 * 1000;
     world.has_damage = true;
@@ -525,6 +554,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(store_forgets_before_its_checkpoint),
     SCENARIO(store_forgets_before_its_witness_file),
     SCENARIO(healed_store_restarts_at_once),
+    SCENARIO(message_rots_with_its_index_file),
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),

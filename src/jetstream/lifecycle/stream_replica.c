@@ -53,6 +53,12 @@ static uint64_t position(const JournalGroup *group) {
     return ((const Stream *)group)->state.last_seq;
 }
 
+static bool is_beyond_repair(JournalGroup *group) {
+    Stream *stream = (Stream *)group;
+    stream_settle_places(stream);
+    return stream_repair_needs_all(stream);
+}
+
 static uint64_t digest(const JournalGroup *group) {
     const Stream *stream = (const Stream *)group;
     const StreamState *state = &stream->state;
@@ -66,6 +72,7 @@ const FillOps stream_fill_ops = {
     .read = stream_fill_read,
     .close = stream_fill_close,
     .position = position,
+    .is_beyond_repair = is_beyond_repair,
     .begin = begin,
     .write = stream_fill_write,
     .digest = digest,

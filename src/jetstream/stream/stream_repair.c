@@ -129,9 +129,30 @@ uint64_t stream_repair_keep_dues(Stream *stream) {
     return repair->kept_dues;
 }
 
+static bool have_others_a_quorum(const Stream *stream) {
+    return count_voters(stream) > 2;
+}
+
 void stream_repair_all(Stream *stream, const char *why) {
-    if (count_voters(stream) > 2)
+    if (have_others_a_quorum(stream))
         journal_refill(&stream->group, why);
+}
+
+/* The index knew only its place, so it cannot tell whether another replica's message fits. */
+static bool is_beyond_repair(const MsgSlot *slot) {
+    return slot->size & MSG_DAMAGED && slot->size & MSG_UNSEEN && slot->place;
+}
+
+bool stream_repair_needs_all(const Stream *stream) {
+    MsgScan scan;
+    uint64_t seq;
+    const MsgSlot *slot;
+    if (!stream->state.damaged || !have_others_a_quorum(stream))
+        return false;
+    msg_scan_up(&scan, stream->index, 0);
+    while ((slot = msg_scan_next_up(&scan, &seq)) && !is_beyond_repair(slot))
+        ;
+    return slot != NULL;
 }
 
 static void scan_some(StreamRepair *repair) {
@@ -144,8 +165,7 @@ static void scan_some(StreamRepair *repair) {
     for (unsigned n = 0; n < SLOTS_PER_TURN && (slot = msg_scan_next_up(&scan, &seq)); n++) {
         if (slot->size & MSG_DAMAGED && !(slot->size & MSG_UNSEEN))
             vec_push(&repair->wanted, seq);
-        else if (slot->size & MSG_DAMAGED && slot->place)
-            is_index_lost = true;
+        is_index_lost |= is_beyond_repair(slot);
     }
     repair->scan_seq = slot ? seq + 1 : 0;
     if (is_index_lost)

@@ -20,6 +20,8 @@ uint64_t stream_repair_keep_dues(Stream *stream);
 /* The index is damaged: the replica is filled from nothing, if the others have a quorum without it.
  * why: static. */
 void stream_repair_all(Stream *stream, const char *why);
+/* Messages are lost in a way that only stream_repair_all mends. O(messages) if any is damaged. */
+bool stream_repair_needs_all(const Stream *stream);
 /* For the seed of a rescue, while the other survivors still have their data: reads all messages,
  * and fetches the damaged ones from these replicas. Ask again until it returns true. rescue: a
  * number that is not 0; with another one it starts over. */
