@@ -247,7 +247,9 @@ def fast(trial, flow, gap, seq, op, batch="f", data="x", subject="s.a", headers=
 
 
 def came(trial):
-    """What comes until it is quiet for a moment: nothing tells that an answer will not come."""
+    """The answers to what was published. Stream S answers in order, so they come before its refusal of one more message, however slow
+    the disk is. What follows until it is quiet for a moment counts too."""
+    trial.main.request("s.a", b"", {"Nats-Expected-Stream": "another"})
     seen = []
     while (op := trial.main.take(timeout=0.2)) is not None:
         seen.append(trial.show(op))
