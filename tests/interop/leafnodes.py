@@ -629,6 +629,21 @@ async def an_empty_default_domain_lets_jetstream_cross(pair):
 
 
 @test()
+async def a_hub_without_jetstream_for_the_account_leaves_the_answer_to_the_leafnode(pair):
+    port, both = free_port(), 'accounts { A { users: [ {user: a, password: p} ], jetstream: %s } }\nno_auth_user: a\n'
+    hub = start_node(pair, "hub", f'listen: "127.0.0.1:{port}"', both % "false" + f'jetstream {{ store_dir: "{pair.hub.dir}/more" }}')
+    leaf = start_node(pair, "leaf", f'remotes: [ {{ url: "nats://127.0.0.1:{port}", account: A }} ]', both % "true" + f'default_js_domain {{ A: "" }}\njetstream {{ store_dir: "{pair.leaf.dir}/more" }}')
+    await until(lambda: hub.linked() == 1 and leaf.linked() == 1, "linked")
+    above, below = await pair.client(hub), await pair.client(leaf)
+    answers = await below.subscribe("answers")
+    await pair.settle([above, below])
+    await below.publish("$JS.API.STREAM.NAMES", b"", reply="answers")
+    assert "error" not in json.loads((await answers.next_msg()).data)
+    await pair.settle([above, below])
+    assert await drained(answers) == []
+
+
+@test()
 async def leafnodes_fail_over_to_servers_that_the_hub_told_of(pair):
     seed, tcp, web = free_port(), free_port(), free_port()
 

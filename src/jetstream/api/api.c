@@ -125,13 +125,14 @@ static bool is_left_to_imports(const ApiPort *port, Slice subject) {
 }
 
 /* An account without JetStream that shares the API with a leafnode or hub: an error from here would
- * come before that one's answer. */
+ * come before that one's answer. A request from there shows that the other side shares it. */
 static bool is_left_to_leafnodes(const ApiPort *port, const Message *message) {
     const bool *shares_api = port->api->js->options->account_shares_api;
     const PortKind kind = message->from ? message->from->ops->kind : PORT_CLIENT;
+    if (kind == PORT_LEAF || kind == PORT_HUB)
+        return true;
     return shares_api && shares_api[port->index] &&
-           (kind == PORT_LEAF || kind == PORT_HUB ||
-            bus_has_other_interest(port->account, message->subject, &port->port));
+           bus_has_other_interest(port->account, message->subject, &port->port);
 }
 
 static void enter(ApiPort *port, uint16_t door, const Message *message) {
