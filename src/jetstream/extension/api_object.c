@@ -132,9 +132,9 @@ static Step take_meta(ObjectRead *read, Slice text) {
 
     Slice name = slice_from_at(stream_name(stream), 4);
     buf_printf(&read->chunk_subject, "$O.%.*s.C.%.*s", SLICE_ARG(name), SLICE_ARG(meta.nuid));
-    SubjectId id = subject_index_find(&stream->subjects, buf_slice(&read->chunk_subject));
-    const SubjectEntry *entry = id ? subject_index_entry(&stream->subjects, id) : NULL;
-    read->seq = entry && entry->count ? entry->first : 0;
+    const SubjectEntry *entry =
+        subject_index_live(&stream->subjects, buf_slice(&read->chunk_subject));
+    read->seq = entry ? entry->first : 0;
     if (meta.size && (!read->seq || entry->count != meta.chunks))
         return over(read, changed);
     return STEP_NEXT;
@@ -271,10 +271,9 @@ static uint64_t find_meta(Stream *stream, Slice bucket, Slice name) {
     Buf subject = {0};
     buf_printf(&subject, "$O.%.*s.M.", SLICE_ARG(bucket));
     base64_write_url(&subject, name);
-    SubjectId id = subject_index_find(&stream->subjects, buf_slice(&subject));
-    const SubjectEntry *entry = id ? subject_index_entry(&stream->subjects, id) : NULL;
+    uint64_t seq = stream_last_of(stream, buf_slice(&subject));
     buf_done(&subject);
-    return entry && entry->count ? entry->last : 0;
+    return seq;
 }
 
 /* The JavaScript client puts names into subjects in Latin-1, the other clients in UTF-8. */

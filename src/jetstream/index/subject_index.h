@@ -103,6 +103,12 @@ void subject_index_emptied(SubjectIndex *index, SubjectId id);
 
 /* Of a subject that is only in the base: a copy, good until 96 more were asked for. */
 SubjectEntry *subject_index_entry(const SubjectIndex *index, SubjectId id);
+/* The same by the subject's text; NULL when the subject has no message. */
+static inline const SubjectEntry *subject_index_live(SubjectIndex *index, Slice subject) {
+    SubjectId id = subject_index_find(index, subject);
+    const SubjectEntry *entry = id ? subject_index_entry(index, id) : NULL;
+    return entry && entry->count ? entry : NULL;
+}
 
 /* An empty index over the subjects of file, which outlives it. */
 void subject_index_set_base(SubjectIndex *index, const struct IndexFile *file);

@@ -77,9 +77,8 @@ static inline Slice stream_slot_subject(const Stream *stream, const MsgSlot *slo
 }
 /* Newest live message of a literal subject; 0 when there is none. O(1). */
 static inline uint64_t stream_last_of(Stream *stream, Slice subject) {
-    SubjectId id = subject_index_find(&stream->subjects, subject);
-    const SubjectEntry *entry = id ? subject_index_entry(&stream->subjects, id) : NULL;
-    return entry && entry->count ? entry->last : 0;
+    const SubjectEntry *entry = subject_index_live(&stream->subjects, subject);
+    return entry ? entry->last : 0;
 }
 /* seq is live: the disk does not give it any more. False: that was known. */
 bool stream_mark_damaged(Stream *stream, uint64_t seq);

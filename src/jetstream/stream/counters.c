@@ -83,16 +83,9 @@ static CounterValue value_of(const Total *total) {
                           slice_from(text + total->total_len, total->sources_len)};
 }
 
-static const SubjectEntry *live_entry(Stream *stream, Slice subject) {
-    SubjectIndex *subjects = &stream->subjects;
-    SubjectId id = subject_index_find(subjects, subject);
-    const SubjectEntry *entry = id ? subject_index_entry(subjects, id) : NULL;
-    return entry && entry->count ? entry : NULL;
-}
-
 Status counters_find(Stream *stream, Slice subject, CounterValue *out_value) {
     *out_value = (CounterValue){0};
-    if (!live_entry(stream, subject))
+    if (!subject_index_live(&stream->subjects, subject))
         return OK;
     const Total *total = find_total(counters_of(stream), subject);
     if (!total || total->kind == COUNTER_BROKEN)
@@ -146,7 +139,8 @@ void counters_on_lost_base(Stream *stream) {
 
 bool counters_is_behind(Stream *stream, Slice subject) {
     const Counters *counters = counters_of(stream);
-    const Total *total = live_entry(stream, subject) ? find_total(counters, subject) : NULL;
+    const Total *total =
+        subject_index_live(&stream->subjects, subject) ? find_total(counters, subject) : NULL;
     return total ? total->kind == COUNTER_LOST || total->may_lack_base : counters->has_lost;
 }
 
@@ -176,7 +170,7 @@ void counters_on_removed_all(Stream *stream) {
 static uint64_t last_of(Stream *stream, const Total *total) {
     if (total->kind == COUNTER_KNOWN || total->kind == COUNTER_BROKEN)
         return total->seq;
-    const SubjectEntry *entry = live_entry(stream, total_subject(total));
+    const SubjectEntry *entry = subject_index_live(&stream->subjects, total_subject(total));
     return entry ? entry->last : 0;
 }
 
@@ -271,7 +265,7 @@ Status counters_make(Stream *stream, const Record *draft, CounterValue base, Sli
 
 /* The message is in memory: its total goes into the log, in front of what builds on it. */
 static Status propose_base(Stream *stream, Slice subject, Buf *out_total, Buf *out_sources) {
-    const SubjectEntry *entry = live_entry(stream, subject);
+    const SubjectEntry *entry = subject_index_live(&stream->subjects, subject);
     StoredMsg msg;
     CounterValue value;
     uint64_t last = entry->last;
@@ -372,7 +366,7 @@ void counters_completed(Stream *stream, const Record *record) {
 }
 
 void counters_fetch(Stream *stream, Slice subject, Wait *wait) {
-    const SubjectEntry *entry = live_entry(stream, subject);
+    const SubjectEntry *entry = subject_index_live(&stream->subjects, subject);
     stream_fetch(stream, entry ? entry->last : 0, wait);
 }
 
@@ -411,7 +405,7 @@ void counters_apply_base(Stream *stream, const Record *record) {
     Slice rest = record->payload;
     uint64_t seq;
     CounterValue value;
-    const SubjectEntry *entry = live_entry(stream, record->subject);
+    const SubjectEntry *entry = subject_index_live(&stream->subjects, record->subject);
     if (!stream->config->allow_msg_counter || !packed_read_u64(&rest, &seq) ||
         !packed_read_slice(&rest, &value.total) || !packed_read_slice(&rest, &value.sources))
         return;

@@ -58,13 +58,6 @@ void schedules_set_due(Schedules *schedules, ActiveSchedule *active, int64_t due
         ttl_queue_keep(&schedules->queue, is_live, schedules);
 }
 
-const SubjectEntry *schedules_live_subject(Stream *stream, Slice subject) {
-    SubjectIndex *subjects = &stream->subjects;
-    SubjectId id = subject_index_find(subjects, subject);
-    const SubjectEntry *entry = id ? subject_index_entry(subjects, id) : NULL;
-    return entry && entry->count ? entry : NULL;
-}
-
 Status schedules_read_zone(Stream *stream, ActiveSchedule *active, const ScheduleAsk *ask,
                            const TimeZone **out_zone) {
     *out_zone = NULL;
@@ -166,7 +159,7 @@ bool schedules_take_fired(Stream *stream, const Record *record) {
 
 void schedules_on_fired(Stream *stream, const PubHeaders *ask) {
     Schedules *schedules = schedules_of(stream);
-    ActiveSchedule *active = schedules_live_subject(stream, ask->scheduler)
+    ActiveSchedule *active = subject_index_live(&stream->subjects, ask->scheduler)
                                  ? map_get(&schedules->active, ask->scheduler)
                                  : NULL;
     if (active && active->seq == schedules->fire_seq) {

@@ -80,7 +80,7 @@ unsigned schedules_check_request(Stream *stream, Slice subject, const PubHeaders
         return JSMessageSchedulesSchedulerInvalidErr;
     if (!stream->config->allow_msg_schedules)
         return JSMessageSchedulesDisabledErr;
-    if (schedules_live_subject(stream, ask->scheduler) &&
+    if (subject_index_live(&stream->subjects, ask->scheduler) &&
         !(stream->parts->schedules && map_get(&stream->parts->schedules->active, ask->scheduler)))
         return JSMessageSchedulesSchedulerInvalidErr;
     return 0;

@@ -52,7 +52,7 @@ static void wait_for(Stream *stream, uint64_t seq, uint64_t wanted_seq) {
 /* Reads the source's latest message. ERR_NOT_FOUND: the schedule's own message is sent instead.
  * ERR_IO: the disk or another replica may give it later. */
 static Status read_source(Stream *stream, Slice source, StoredMsg *out_msg, uint64_t *out_seq) {
-    const SubjectEntry *entry = source.len ? schedules_live_subject(stream, source) : NULL;
+    const SubjectEntry *entry = source.len ? subject_index_live(&stream->subjects, source) : NULL;
     if (!entry)
         return ERR_NOT_FOUND;
     *out_seq = entry->last;

@@ -49,7 +49,5 @@ int64_t schedules_first_due(Stream *stream, ActiveSchedule *active, const Schedu
 /* *out_zone is NULL when ask names none. Logs a failure once. */
 Status schedules_read_zone(Stream *stream, ActiveSchedule *active, const ScheduleAsk *ask,
                            const TimeZone **out_zone);
-/* NULL: the subject has no message. */
-const SubjectEntry *schedules_live_subject(Stream *stream, Slice subject);
 
 void schedules_on_timer(Timer *timer);

@@ -384,8 +384,8 @@ void stream_decide(const PubCase *pub, PubVerdict *out_verdict) {
 bool stream_is_subject_full(Stream *stream, Slice subject) {
     if (stream->state.messages < SUBJECT_MESSAGES_MAX)
         return false;
-    SubjectId id = subject_index_find(&stream->subjects, subject);
-    return id && subject_index_entry(&stream->subjects, id)->count >= SUBJECT_MESSAGES_MAX;
+    const SubjectEntry *entry = subject_index_live(&stream->subjects, subject);
+    return entry && entry->count >= SUBJECT_MESSAGES_MAX;
 }
 
 /* What depends on more than this stream's entries can only be refused at the door. */

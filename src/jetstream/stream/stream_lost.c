@@ -14,8 +14,7 @@ static SubjectId known_subject(Stream *stream, const Record *record, LogPosition
         record->headers.len + record->payload.len > MSG_LEN_MASK)
         return 0;
     SubjectIndex *subjects = &stream->subjects;
-    SubjectId id = subject_index_find(subjects, record->subject);
-    return id && subject_index_entry(subjects, id)->count
+    return subject_index_live(subjects, record->subject)
                ? subject_index_add(subjects, record->subject)
                : 0;
 }
