@@ -216,8 +216,7 @@ void replica_save(Replica *replica, uint64_t index, Buf *out) {
                            .group = replica->group->id,
                            .time_ns = (int64_t)replica->created_at,
                            .payload = buf_slice(&payload)};
-    record_write(&record, buf_reserve(out, record_bytes(&record)));
-    out->len += record_bytes(&record);
+    record_append(out, &record);
     buf_done(&payload);
 }
 

@@ -69,9 +69,7 @@ static ApiError add_member(Stream *stream, TxnPart *part, const TxnOp *op, Batch
     batch_view_note(stream, view, &member, ask, verdict.is_unwanted);
     part->is_memory = stream->group.is_memory;
     part->bytes += verdict.is_unwanted ? 0 : usage_of_record(stream, &member);
-    size_t bytes = record_bytes(&member);
-    record_write(&member, buf_reserve(&part->members, bytes));
-    part->members.len += bytes;
+    record_append(&part->members, &member);
     return API_OK;
 }
 

@@ -13,8 +13,7 @@ void moved_writer_add(MovedWriter *writer, uint64_t seq, LogPosition from, Slice
 
 void moved_writer_add_new(MovedWriter *writer, uint64_t seq, const Record *record) {
     moved_writer_add(writer, seq, 0, (Slice){0});
-    record_write(record, buf_reserve(&writer->records, record_bytes(record)));
-    writer->records.len += record_bytes(record);
+    record_append(&writer->records, record);
 }
 
 Record moved_writer_record(const MovedWriter *writer) {

@@ -94,12 +94,6 @@ static bool is_increment(const Record *member) {
     return counter_check(&ask, true, member->payload.len > 0) == 0;
 }
 
-static void write_member(Buf *out, const Record *member) {
-    size_t bytes = record_bytes(member);
-    record_write(member, buf_reserve(out, bytes));
-    out->len += bytes;
-}
-
 static Status count_member(Stream *stream, Chain *chain, Record *member, Buf *out) {
     const Counters *counters = counters_of(stream);
     Buf plain = {0};
@@ -114,7 +108,7 @@ static Status count_member(Stream *stream, Chain *chain, Record *member, Buf *ou
             member->headers = buf_slice(&counters->headers);
         member->payload = buf_slice(&counters->payload);
         member->flags |= RECORD_COUNTED;
-        write_member(out, member);
+        record_append(out, member);
     }
     buf_done(&plain);
     return status;
@@ -152,7 +146,7 @@ Status counters_propose_batch(Stream *stream, Slice members, int64_t time_ns, Bu
         if (is_increment(&member))
             status = count_member(stream, &chain, &member, out);
         else
-            write_member(out, &member);
+            record_append(out, &member);
         if (out->len > BATCH_BYTES_MAX)
             status = ERR_FULL;
     }

@@ -181,12 +181,6 @@ static Slice without_level(const Stream *stream, Slice headers) {
     return kept;
 }
 
-static void write_member(Buf *out, const Record *member) {
-    size_t bytes = record_bytes(member);
-    record_write(member, buf_reserve(out, bytes));
-    out->len += bytes;
-}
-
 /* 0, or the error's code. */
 static unsigned add_member(Stream *stream, OpenBatch *batch, const Message *message,
                            const PubHeaders *ask) {
@@ -199,7 +193,7 @@ static unsigned add_member(Stream *stream, OpenBatch *batch, const Message *mess
         return JSAtomicPublishTooLargeBatchErrF;
     member.group = stream->group.id;
     batch->last_at = batch->records.len;
-    write_member(&batch->records, &member);
+    record_append(&batch->records, &member);
     if (batch_counts_add(counts, BATCHES_OPEN_BYTES, batch->records.len - batch->last_at) >
         BATCH_OPEN_BYTES_MAX)
         return JSAtomicPublishTooManyInflight;
@@ -222,7 +216,7 @@ static void write_members(const OpenBatch *batch, int64_t time_ns, bool is_marke
             header_end(&headers);
             member.headers = buf_slice(&headers);
         }
-        write_member(out, &member);
+        record_append(out, &member);
         buf_done(&headers);
     }
 }

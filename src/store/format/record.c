@@ -48,6 +48,12 @@ void record_write(const Record *record, char *to) {
     memcpy(to + offsetof(RecordHead, crc), &head.crc, sizeof head.crc);
 }
 
+void record_append(Buf *out, const Record *record) {
+    size_t bytes = record_bytes(record);
+    record_write(record, buf_reserve(out, bytes));
+    out->len += bytes;
+}
+
 bool record_type_is_known(uint8_t type) {
     return (type >= RECORD_PUBLISH && type <= RECORD_CONSUMER_RESTORE) ||
            (type >= RECORD_COUNTER_BASE && type <= RECORD_SCHEDULE_FIRE) ||

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/slice.h"
 #include "base/status.h"
 
@@ -204,6 +205,7 @@ static inline Slice record_raw(const Record *parsed) {
 
 /* Writes record_bytes(record) to `to`. */
 void record_write(const Record *record, char *to);
+void record_append(Buf *out, const Record *record);
 
 /* bytes begins with a record; *out_record borrows from it; *out_used includes padding.
  * ERR_CORRUPT when a length or the checksum does not fit, ERR_RANGE when bytes end before it does.
