@@ -1,10 +1,7 @@
 #include "base/slice.h"
 
+#include "base/ascii.h"
 #include "base/mem.h"
-
-static char lower(char c) {
-    return c >= 'A' && c <= 'Z' ? (char)(c + ('a' - 'A')) : c;
-}
 
 int slice_compare(Slice a, Slice b) {
     size_t n = a.len < b.len ? a.len : b.len;
@@ -18,7 +15,7 @@ bool slice_equal_ignoring_case(Slice a, Slice b) {
     if (a.len != b.len)
         return false;
     for (size_t i = 0; i < a.len; i++)
-        if (lower(a.ptr[i]) != lower(b.ptr[i]))
+        if (ascii_lower(a.ptr[i]) != ascii_lower(b.ptr[i]))
             return false;
     return true;
 }
@@ -35,16 +32,12 @@ bool slice_cut(Slice *rest, char separator, Slice *out_piece) {
     return true;
 }
 
-static bool is_blank(char c) {
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 Slice slice_trim(Slice slice) {
-    while (slice.len && is_blank(slice.ptr[0])) {
+    while (slice.len && ascii_is_blank(slice.ptr[0])) {
         slice.ptr++;
         slice.len--;
     }
-    while (slice.len && is_blank(slice.ptr[slice.len - 1]))
+    while (slice.len && ascii_is_blank(slice.ptr[slice.len - 1]))
         slice.len--;
     return slice;
 }

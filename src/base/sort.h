@@ -21,6 +21,12 @@ static inline int compare_u64(const void *a, const void *b) {
     return (x > y) - (x < y);
 }
 
+/* Of uint32_t, ascending. */
+static inline int compare_u32(const void *a, const void *b) {
+    const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+    return (x > y) - (x < y);
+}
+
 /* Of char *. */
 static inline int compare_text(const void *a, const void *b) {
     return strcmp(*(char *const *)a, *(char *const *)b);

@@ -1,5 +1,6 @@
 #include "cluster/connection_counts.h"
 
+#include "base/arith.h"
 #include "cluster/cluster_private.h"
 
 /* Accounts of one server; no bus has more. What it tells beyond them is ignored. */
@@ -58,19 +59,15 @@ void connection_counts_lower(Cluster *main, Slice account, ConnectionKind kind, 
         connection_counts_set(main, account, kind, count);
 }
 
-static uint64_t less(uint64_t from, uint64_t what) {
-    return from > what ? from - what : 0;
-}
-
 ConnectionRoom connection_counts_room(const Cluster *main, Slice account, ConnectionKind kind,
                                       uint64_t max) {
     ConnectionRoom room = {max, max};
     for (size_t i = 0; main && i < main->main->members.len; i++) {
         const Member *member = main->main->members.at[i];
         uint64_t count = member->is_leaving ? 0 : get(&member->counts, account, kind);
-        room.to_admit = less(room.to_admit, count);
+        room.to_admit = minus_or_zero(room.to_admit, count);
         if (slice_compare(member->name, main->facts->server_name) < 0)
-            room.to_keep = less(room.to_keep, count);
+            room.to_keep = minus_or_zero(room.to_keep, count);
     }
     return room;
 }

@@ -1,5 +1,6 @@
 /* Interest, to and from other servers. What this server sends follows from the bus's counts. The
  * numbers are absolute, so a repeated frame does no harm. */
+#include "base/arith.h"
 #include "bus/import.h"
 #include "cluster/peer_private.h"
 
@@ -9,10 +10,6 @@ static uint64_t hidden_from(const PeerPort *peer, Slice subject, Slice queue) {
     if (peer->lane->relays || queue.len || !slice_starts_with(subject, LIT("$JS.")))
         return 0;
     return account_local_interest(peer->account->account, subject);
-}
-
-static uint64_t without(uint64_t count, uint64_t part) {
-    return count > part ? count - part : 0;
 }
 
 /* Sends a pattern if the import permissions allow it as written; peer_message.c drops the denied
@@ -44,7 +41,7 @@ static void tell_change(PeerPort *peer, Slice subject, Slice queue, Slice origin
 
 /* Mappings and service imports act on the publisher's server, so their interest is not sent. */
 static uint64_t routed(Account *account, Slice subject, Slice queue, uint64_t count) {
-    return without(count, account_unrouted(account, subject, queue));
+    return minus_or_zero(count, account_unrouted(account, subject, queue));
 }
 
 static void on_changed(InterestTap *tap, Slice subject, Slice queue, uint64_t before,
@@ -55,8 +52,8 @@ static void on_changed(InterestTap *tap, Slice subject, Slice queue, uint64_t be
     for (size_t i = 0; i < account->peers.len; i++) {
         PeerPort *peer = account->peers.at[i];
         uint64_t hidden = hidden_from(peer, subject, queue);
-        tell_change(peer, subject, queue, (Slice){0}, without(before, hidden),
-                    without(after, hidden));
+        tell_change(peer, subject, queue, (Slice){0}, minus_or_zero(before, hidden),
+                    minus_or_zero(after, hidden));
     }
 }
 
@@ -128,7 +125,7 @@ static void tell_local(void *cookie, Slice subject, Slice queue, uint64_t count)
     PeerPort *peer = cookie;
     uint64_t hidden = hidden_from(peer, subject, queue);
 
-    count = without(routed(peer->account->account, subject, queue, count), hidden);
+    count = minus_or_zero(routed(peer->account->account, subject, queue, count), hidden);
     if (count == 0 && hidden && peer->lane->has_relayed) /* a reload has given it JetStream */
         tell(peer, subject, queue, (Slice){0}, 0);
     tell_count(peer, subject, queue, (Slice){0}, count);

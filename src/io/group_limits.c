@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/arith.h"
 #include "base/slice.h"
 
 enum { LINE_BYTES = 4096 };
@@ -31,11 +32,6 @@ typedef struct Resource {
     Slice controller; /* of version 1, and its folder there */
     ReadLimit *v2, *v1;
 } Resource;
-
-/* 0 = no limit. */
-static uint64_t tighter(uint64_t a, uint64_t b) {
-    return a == 0 || (b != 0 && b < a) ? b : a;
-}
 
 /* --- CPUs --- */
 
@@ -78,7 +74,7 @@ static uint64_t number_in(const char *dir, const char *name) {
 }
 
 static uint64_t memory_v2(const char *dir) {
-    return tighter(number_in(dir, "memory.max"), number_in(dir, "memory.high"));
+    return least_nonzero(number_in(dir, "memory.max"), number_in(dir, "memory.high"));
 }
 
 static uint64_t memory_v1(const char *dir) {
@@ -99,7 +95,7 @@ static uint64_t tightest(const char *base, Slice group, ReadLimit *limit_of) {
 
     uint64_t least = 0;
     for (;;) {
-        least = tighter(least, limit_of(dir));
+        least = least_nonzero(least, limit_of(dir));
         char *slash = strrchr(dir, '/');
         if (slash == NULL || (size_t)(slash - dir) < base_len)
             return least;
@@ -140,7 +136,8 @@ static uint64_t limit_of(const char *cgroup_file, const char *mount, const Resou
     uint64_t least = 0;
     char line[LINE_BYTES];
     while (fgets(line, sizeof line, file))
-        least = tighter(least, limit_of_line(slice_trim(slice_of_text(line)), mount, resource));
+        least =
+            least_nonzero(least, limit_of_line(slice_trim(slice_of_text(line)), mount, resource));
     (void)fclose(file);
     return least;
 }

@@ -2,6 +2,7 @@
  * keeps no record of what it sent: that follows from the bus's counts and from the interest of the
  * account's leafnode connections, which all live on this worker. Only the walk for a new connection
  * remembers the subjects that were sent ahead of it. */
+#include "base/arith.h"
 #include "io/chore.h"
 #include "jetstream/call/account_hash.h"
 #include "leafnode/leaf_demand.h"
@@ -20,10 +21,6 @@ typedef struct LeafWalk {
     Map told_ahead;   /* plain subjects that the walk skips, in arena */
     Arena *arena;
 } LeafWalk;
-
-static uint64_t minus_or_zero(uint64_t from, uint64_t what) {
-    return from > what ? from - what : 0;
-}
 
 /* JetStream takes the acks and flow control replies of all its streams with one subscription.
  * Leafnodes get interest for each stream instead, so that they keep the acks for their own streams.

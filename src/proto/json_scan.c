@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "proto/json_plain.h"
 
 /* Go's scanner: which byte is refused, and in which words. */
@@ -77,10 +78,6 @@ static int peek(const Scanner *scan) {
     return scan->at < scan->text.len ? (unsigned char)scan->text.ptr[scan->at] : -1;
 }
 
-static bool is_blank(int c) {
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 static bool is_digit(int c) {
     return c >= '0' && c <= '9';
 }
@@ -90,7 +87,7 @@ static bool is_hex(int c) {
 }
 
 static void skip_blanks(Scanner *scan) {
-    while (is_blank(peek(scan)))
+    while (ascii_is_blank(peek(scan)))
         scan->at++;
 }
 
@@ -294,7 +291,7 @@ Status json_check(Slice text, size_t *at, bool with_offset, Buf *out_error) {
 /* What follows walks text that json_check accepted. */
 
 static size_t after_blanks(Slice text, size_t at) {
-    while (at < text.len && is_blank((unsigned char)text.ptr[at]))
+    while (at < text.len && ascii_is_blank((unsigned char)text.ptr[at]))
         at++;
     return at;
 }
@@ -324,7 +321,7 @@ static size_t after_value(Slice text, size_t at) {
             depth--;
             at++;
         } else if (depth == 0) {
-            while (at < text.len && !is_blank((unsigned char)text.ptr[at]) &&
+            while (at < text.len && !ascii_is_blank((unsigned char)text.ptr[at]) &&
                    !strchr(",]}:", text.ptr[at]))
                 at++;
         } else {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/bytes.h"
 #include "proto/nats_parser.h"
 
@@ -27,19 +28,11 @@ typedef struct Line {
     size_t len; /* with its line end */
 } Line;
 
-static char lowered(char c) {
-    return c >= 'A' && c <= 'Z' ? (char)(c + 32) : c;
-}
-
-static bool is_blank(char c) {
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 /* LEAF_PARSE_OP: one of VERBS; MORE: it may become one. */
 static LeafParse find_verb(const char *data, size_t len, size_t *out_verb) {
     for (size_t i = 0; i < sizeof VERBS / sizeof VERBS[0]; i++) {
         size_t verb_len = VERBS[i].len, same = 0;
-        while (same < verb_len && same < len && lowered(data[same]) == VERBS[i].text[same])
+        while (same < verb_len && same < len && ascii_lower(data[same]) == VERBS[i].text[same])
             same++;
         if (same == verb_len && len > verb_len) {
             if (VERBS[i].takes_blank && data[verb_len] != ' ' && data[verb_len] != '\t')
@@ -76,9 +69,9 @@ static LeafParse cut_line(LeafParser *parser, char *data, size_t len, Line *line
 /* False: none left. */
 static bool cut_token(Slice *rest, Slice *out) {
     size_t at = 0, end;
-    while (at < rest->len && is_blank(rest->ptr[at]))
+    while (at < rest->len && ascii_is_blank(rest->ptr[at]))
         at++;
-    for (end = at; end < rest->len && !is_blank(rest->ptr[end]); end++)
+    for (end = at; end < rest->len && !ascii_is_blank(rest->ptr[end]); end++)
         ;
     if (end == at)
         return false;
@@ -91,7 +84,7 @@ static bool cut_token(Slice *rest, Slice *out) {
 static bool cut_last(Slice *rest, Slice *out) {
     Slice text = slice_trim(*rest);
     size_t at = text.len;
-    while (at > 0 && !is_blank(text.ptr[at - 1]))
+    while (at > 0 && !ascii_is_blank(text.ptr[at - 1]))
         at--;
     if (at == text.len)
         return false;

@@ -2,6 +2,8 @@
 
 #ifdef __SSE2__
 #include <emmintrin.h>
+
+#include "base/ascii.h"
 #endif
 
 enum { TOKENS_MAX = 4 }; /* of the longest line, HPUB */
@@ -48,10 +50,6 @@ NatsParse nats_parse(NatsParser *parser, char *data, size_t len, NatsOp *op, siz
     return parse_other_verb(parser, data, len, op, out_used);
 }
 
-static bool is_blank(char c) {
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 /* First blank, or end. */
 static inline char *find_blank(char *at, char *end) {
 #ifdef __SSE2__
@@ -62,14 +60,14 @@ static inline char *find_blank(char *at, char *end) {
             (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(_mm_min_epu8(bytes, limit), bytes));
         while (mask) {
             char *hit = at + __builtin_ctz(mask);
-            if (is_blank(*hit))
+            if (ascii_is_blank(*hit))
                 return hit;
             mask &= mask - 1; /* another control byte: part of the token */
         }
         at += 16;
     }
 #endif
-    while (at < end && !is_blank(*at))
+    while (at < end && !ascii_is_blank(*at))
         at++;
     return at;
 }
@@ -98,7 +96,7 @@ static inline bool cut_line(NatsParser *parser, char *data, size_t len, size_t v
     }
     line->args = line->end = at;
     for (;;) {
-        while (at < end && is_blank(*at) && *at != '\n')
+        while (at < end && ascii_is_blank(*at) && *at != '\n')
             at++;
         if (at == end)
             return false;
@@ -120,7 +118,7 @@ static inline bool cut_line(NatsParser *parser, char *data, size_t len, size_t v
         if (!lf)
             return false;
         line->end = at = lf;
-        while (is_blank(line->end[-1]))
+        while (ascii_is_blank(line->end[-1]))
             line->end--;
         break;
     }
@@ -194,15 +192,11 @@ static const struct {
     {"-err", 4, NATS_ERR, true},         {"info", 4, NATS_INFO, true},
 };
 
-static char lowered(char c) {
-    return c >= 'A' && c <= 'Z' ? (char)(c + 32) : c;
-}
-
 static NatsParse parse_other_verb(NatsParser *parser, char *data, size_t len, NatsOp *op,
                                   size_t *out_used) {
     for (size_t i = 0; i < sizeof VERBS / sizeof VERBS[0]; i++) {
         size_t verb_len = VERBS[i].len, same = 0;
-        while (same < verb_len && same < len && lowered(data[same]) == VERBS[i].text[same])
+        while (same < verb_len && same < len && ascii_lower(data[same]) == VERBS[i].text[same])
             same++;
         if (same < verb_len) {
             if (same == len)

@@ -1,21 +1,18 @@
 /* The door for MQTT. */
+#include "base/arith.h"
 #include "base/log.h"
 #include "io/clock.h"
 #include "server/server_private.h"
 
 enum { ACK_WAIT_S = 30, MAX_ACK_PENDING = 1024, API_TIMEOUT_S = 5 };
 
-static uint64_t or_default(int64_t value, uint64_t fallback) {
-    return value > 0 ? (uint64_t)value : fallback;
-}
-
 static MqttSettings settings_of(const Server *server) {
     const MqttOptions *options = &server->options->mqtt;
     return (MqttSettings){
-        .ack_wait_ns = or_default(options->ack_wait_ns, (uint64_t)ACK_WAIT_S * NS_PER_S),
-        .inactive_threshold_ns = or_default(options->inactive_threshold_ns, 0),
-        .max_ack_pending = (unsigned)or_default(options->max_ack_pending, MAX_ACK_PENDING),
-        .stream_replicas = (unsigned)or_default(options->stream_replicas, 0),
+        .ack_wait_ns = positive_or(options->ack_wait_ns, (uint64_t)ACK_WAIT_S * NS_PER_S),
+        .inactive_threshold_ns = positive_or(options->inactive_threshold_ns, 0),
+        .max_ack_pending = (unsigned)positive_or(options->max_ack_pending, MAX_ACK_PENDING),
+        .stream_replicas = (unsigned)positive_or(options->stream_replicas, 0),
         .route_count = server->options->cluster.route_count,
         .has_memory_consumers = options->has_memory_consumers,
         .rejects_qos2 = options->rejects_qos2,
@@ -39,7 +36,7 @@ static MqttFacts facts_of(Server *server) {
         .account_domain_count = pairs->count,
         .is_alone = options_is_standalone(options),
         .api_timeout_ns =
-            or_default(options->mqtt.api_timeout_ns, (uint64_t)API_TIMEOUT_S * NS_PER_S),
+            positive_or(options->mqtt.api_timeout_ns, (uint64_t)API_TIMEOUT_S * NS_PER_S),
     };
 }
 

@@ -1,6 +1,7 @@
 /* Checks what a consumer is asked to be, in the order of nats-server. */
 #include <string.h>
 
+#include "base/arith.h"
 #include "base/limits.h"
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/pattern_clash.h"
@@ -30,13 +31,6 @@ static bool is_pull(const ConsumerConfig *config) {
 
 static ApiError pedantic(const Check *check, const char *text) {
     return api_error_with(check->arena, JSPedanticErrF, slice_of_text(text));
-}
-
-/* 0 = none. */
-static int64_t smaller_limit(int64_t a, int64_t b) {
-    if (a <= 0)
-        return b;
-    return b > 0 && b < a ? b : a;
 }
 
 static ApiError default_negatives(Check *check) {
@@ -110,7 +104,7 @@ static ApiError default_from_server(Check *check) {
 
     if (config->max_ack_pending == 0 && config->ack_policy != ACK_NONE)
         config->max_ack_pending =
-            smaller_limit(MAX_ACK_PENDING_DEFAULT, check->limits->max_ack_pending);
+            least_positive(MAX_ACK_PENDING_DEFAULT, check->limits->max_ack_pending);
     if (is_pull(config) && config->max_batch == 0 && check->limits->max_request_batch > 0) {
         if (check->is_pedantic)
             return pedantic(check,
@@ -261,7 +255,7 @@ static ApiError check_pull(Check *check) {
 static ApiError check_ceilings(Check *check) {
     const ConsumerConfig *config = check->config;
     int64_t pending_max =
-        smaller_limit(check->limits->max_ack_pending, check->stream->limit_max_ack_pending);
+        least_positive(check->limits->max_ack_pending, check->stream->limit_max_ack_pending);
     int64_t threshold_max = check->stream->limit_inactive_threshold_ns;
 
     if (pending_max > 0 && config->max_ack_pending > pending_max)

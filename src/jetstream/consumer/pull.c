@@ -1,5 +1,6 @@
 #include "jetstream/consumer/pull.h"
 
+#include "base/arith.h"
 #include "jetstream/consumer/priority.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
@@ -192,15 +193,9 @@ void pull_on_nothing(Consumer *consumer) {
     }
 }
 
-static uint64_t sooner(uint64_t a, uint64_t b) {
-    if (a == 0 || b == 0)
-        return a ? a : b;
-    return a < b ? a : b;
-}
-
 /* A heartbeat that moves away meanwhile is noticed when the timer fires. */
 static void arm(PullRequest *request) {
-    uint64_t due_ns = sooner(request->expires_ns, request->beat_due_ns);
+    uint64_t due_ns = least_nonzero(request->expires_ns, request->beat_due_ns);
     if (due_ns)
         timer_set(request->consumer->home, &request->timer, due_ns);
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/arith.h"
 #include "base/mem.h"
 #include "bus/trace.h"
 #include "io/clock.h"
@@ -38,20 +39,16 @@ struct OpenBatches {
     Timer timer;
 };
 
-static int64_t limit_or(int64_t configured, int64_t otherwise) {
-    return configured > 0 ? configured : otherwise;
-}
-
 static const BatchLimits *limits_of(const Stream *stream) {
     return &stream->js->options->batch;
 }
 
 static uint64_t messages_max(const Stream *stream) {
-    return (uint64_t)limit_or(limits_of(stream)->max_msgs, MESSAGES_MAX);
+    return positive_or(limits_of(stream)->max_msgs, MESSAGES_MAX);
 }
 
 static uint64_t timeout_ns(const Stream *stream) {
-    return (uint64_t)limit_or(limits_of(stream)->timeout_ns, TIMEOUT_S * (int64_t)NS_PER_S);
+    return positive_or(limits_of(stream)->timeout_ns, TIMEOUT_S * (uint64_t)NS_PER_S);
 }
 
 static Slice id_of(const OpenBatch *batch) {
@@ -146,9 +143,8 @@ void stream_batches_free(Stream *stream) {
 static OpenBatch *open_batch(Stream *stream, Slice id) {
     struct OpenBatches *batches = batches_of(stream);
     BatchCounts *counts = stream->js->batch_counts;
-    uint64_t per_stream =
-        (uint64_t)limit_or(limits_of(stream)->max_inflight_per_stream, OPEN_PER_STREAM);
-    uint64_t total = (uint64_t)limit_or(limits_of(stream)->max_inflight_total, OPEN_TOTAL);
+    uint64_t per_stream = positive_or(limits_of(stream)->max_inflight_per_stream, OPEN_PER_STREAM);
+    uint64_t total = positive_or(limits_of(stream)->max_inflight_total, OPEN_TOTAL);
 
     if (batches->by_id.len >= per_stream)
         return NULL;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/arith.h"
 #include "base/mem.h"
 #include "bus/trace.h"
 #include "io/clock.h"
@@ -96,12 +97,8 @@ static FastBatch *oldest(const struct FastBatches *fast) {
     return list_is_empty(&fast->by_age) ? NULL : CONTAINER_OF(fast->by_age.next, FastBatch, link);
 }
 
-static uint64_t limit_or(int64_t configured, uint64_t otherwise) {
-    return configured > 0 ? (uint64_t)configured : otherwise;
-}
-
 static uint64_t timeout_ns(const Stream *stream) {
-    return limit_or(stream->js->options->batch.timeout_ns, FAST_TIMEOUT_S * (uint64_t)NS_PER_S);
+    return positive_or(stream->js->options->batch.timeout_ns, FAST_TIMEOUT_S * (uint64_t)NS_PER_S);
 }
 
 static void on_timer(Timer *timer) {
@@ -190,10 +187,10 @@ static ApiError open_batch(Stream *stream, const FastControl *control, FastBatch
     struct FastBatches *fast = fast_of(stream);
     BatchCounts *counts = stream->js->batch_counts;
     const BatchLimits *limits = &stream->js->options->batch;
-    if (fast->by_id.len >= limit_or(limits->max_inflight_per_stream, FAST_PER_STREAM))
+    if (fast->by_id.len >= positive_or(limits->max_inflight_per_stream, FAST_PER_STREAM))
         return api_error(JSBatchPublishTooManyInflight);
     if (batch_counts_add(counts, BATCHES_FAST, 1) >
-        limit_or(limits->max_inflight_total, FAST_TOTAL)) {
+        positive_or(limits->max_inflight_total, FAST_TOTAL)) {
         batch_counts_sub(counts, BATCHES_FAST, 1);
         return api_error(JSBatchPublishTooManyInflight);
     }

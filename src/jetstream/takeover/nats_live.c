@@ -68,13 +68,8 @@ void nats_live_note(NatsLive *live, const FilestoreRecord *record) {
         note_batch(live, record);
 }
 
-static int by_seq(const void *a, const void *b) {
-    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
-    return (left > right) - (left < right);
-}
-
 void nats_live_close(NatsLive *live) {
-    sort_vec(&live->removed, by_seq);
+    sort_vec(&live->removed, compare_u64);
     if (live->last_seq > live->last_message_seq) /* the rest of the batch came, and was removed */
         live->batch_seq = 0;
 }
@@ -82,7 +77,7 @@ void nats_live_close(NatsLive *live) {
 bool nats_live_has(const NatsLive *live, const FilestoreRecord *message) {
     if (message->seq < live->floor_seq || (live->batch_seq && message->seq >= live->batch_seq) ||
         (live->removed.len && bsearch(&message->seq, live->removed.at, live->removed.len,
-                                      sizeof *live->removed.at, by_seq)))
+                                      sizeof *live->removed.at, compare_u64)))
         return false;
     const uint64_t *rolled_up =
         live->rolled_up.len ? map_get(&live->rolled_up, message->subject) : NULL;

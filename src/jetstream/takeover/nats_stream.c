@@ -238,11 +238,6 @@ static int by_text(const void *a, const void *b) {
     return slice_compare(*(const Slice *)a, *(const Slice *)b);
 }
 
-static int by_number(const void *a, const void *b) {
-    uint32_t left = *(const uint32_t *)a, right = *(const uint32_t *)b;
-    return (left > right) - (left < right);
-}
-
 static const char *folder_of(const NatsStream *stream, const char *name) {
     Buf path = {0};
     buf_printf(&path, "%s/%s", stream->dir->path, name);
@@ -259,7 +254,7 @@ static Status list_blocks(NatsStream *stream) {
         stream->msgs = folder_of(stream, names[i]);
         status = disk_list(stream->msgs, note_block, stream);
     }
-    sort_vec(&stream->blocks, by_number);
+    sort_vec(&stream->blocks, compare_u32);
     return status == ERR_NOT_FOUND ? OK : status;
 }
 

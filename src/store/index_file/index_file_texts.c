@@ -111,18 +111,13 @@ static uint32_t *sort_texts(const IndexFileInput *in) {
 
 /* ---- what went ---- */
 
-static int by_number(const void *a, const void *b) {
-    uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-    return (x > y) - (x < y);
-}
-
 static void set_bit(uint64_t *bits, uint32_t i) {
     bits[i / 64] |= 1ull << (i % 64);
 }
 
 /* A subject that lost a message is dead when it lost as many as it had. */
 static void count_losses(IndexFileMerge *merge, uint32_t *losses, size_t len) {
-    sort_array(losses, len, by_number);
+    sort_array(losses, len, compare_u32);
     for (size_t i = 0, end; i < len; i = end) {
         IndexFileSubject state;
         for (end = i + 1; end < len && losses[end] == losses[i];)
