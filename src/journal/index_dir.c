@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "io/disk.h"
 #include "journal/journal_private.h"
+#include "store/format/path.h"
 
 typedef struct Sweep {
     Map needed; /* paths */
@@ -33,13 +34,8 @@ char *journal_index_dir(const Journal *journal) {
 
 /* 0 when the file cannot be read. */
 static uint64_t file_bytes(const char *path) {
-    DiskFile *file;
-    uint64_t bytes = 0;
-    if (disk_open(path, DISK_READ, &file) != OK)
-        return 0;
-    Status status = disk_size(file, &bytes);
-    disk_close(file);
-    return status == OK ? bytes : 0;
+    uint64_t bytes;
+    return path_file_bytes(path, &bytes) == OK ? bytes : 0;
 }
 
 static void remove_unless_needed(void *cookie, const char *name, bool is_dir) {

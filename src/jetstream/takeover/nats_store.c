@@ -4,6 +4,7 @@
 #include "base/sort.h"
 #include "io/disk.h"
 #include "io/symlink.h"
+#include "store/format/path.h"
 
 enum { STREAM_DEPTH = 3 }; /* obs/<consumer>/o.dat */
 
@@ -35,25 +36,15 @@ static const char *join(Arena *arena, const char *dir, Slice name) {
     return copy;
 }
 
-static Status read_size(const char *path, uint64_t *out_bytes) {
-    DiskFile *file;
-    Status status = disk_open(path, DISK_READ, &file);
-    if (status != OK)
-        return status;
-    status = disk_size(file, out_bytes);
-    disk_close(file);
-    return status;
-}
-
 /* Of files that go while they are counted: 0. */
 static uint64_t size_of(const char *path) {
     uint64_t bytes = 0;
-    return read_size(path, &bytes) == OK ? bytes : 0;
+    return path_file_bytes(path, &bytes) == OK ? bytes : 0;
 }
 
 static bool is_missing_or_empty(const char *path) {
     uint64_t bytes = 0;
-    Status status = read_size(path, &bytes);
+    Status status = path_file_bytes(path, &bytes);
     return status == ERR_NOT_FOUND || (status == OK && bytes == 0);
 }
 

@@ -3,24 +3,13 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "proto/json_members.h"
+#include "store/format/path.h"
 
 static const char build_name[] = "takeover", whole_name[] = "takeover.whole",
                   mark_name[] = "TAKEOVER";
 
-static char *join(const char *dir, const char *name) {
-    Buf path = {0};
-    buf_printf(&path, "%s/%s", dir, name);
-    (void)buf_text(&path);
-    return path.ptr;
-}
-
-static void path_free(char *path) {
-    mem_free(path);
-}
-DEFINE_CLEANUP(char, path_free)
-
 static bool is_there(const char *dir, const char *name) {
-    CLEANUP(path_free) char *path = join(dir, name);
+    CLEANUP(path_free) char *path = path_join(dir, name);
     uint64_t available, total;
     return disk_free_bytes(path, &available, &total) == OK;
 }
@@ -47,7 +36,7 @@ static Status each(const char *dir, Status (*visit)(const char *dir, const char 
 }
 
 static Status remove_tree(const char *dir, const char *name) {
-    CLEANUP(path_free) char *path = join(dir, name);
+    CLEANUP(path_free) char *path = path_join(dir, name);
     if (disk_remove(path) == OK)
         return OK;
     Status status = each(path, remove_tree); /* a folder that is not empty */
@@ -58,7 +47,7 @@ static Status remove_tree(const char *dir, const char *name) {
 
 /* dir: takeover.whole. */
 static Status move_up(const char *dir, const char *name) {
-    CLEANUP(path_free) char *from = join(dir, name);
+    CLEANUP(path_free) char *from = path_join(dir, name);
     Buf to = {0};
     if (strcmp(name, "LOCK") ==
         0) /* the store's folder has its own LOCK, which a process may hold */
@@ -70,7 +59,7 @@ static Status move_up(const char *dir, const char *name) {
 }
 
 static Status install(const char *dir) {
-    CLEANUP(path_free) char *whole = join(dir, whole_name);
+    CLEANUP(path_free) char *whole = path_join(dir, whole_name);
     Status status = each(whole, move_up);
     if (status == OK)
         status = disk_sync_dir(dir);
@@ -80,7 +69,7 @@ static Status install(const char *dir) {
 }
 
 static Status go_on(const char *dir) {
-    CLEANUP(path_free) char *lock_path = join(dir, "LOCK");
+    CLEANUP(path_free) char *lock_path = path_join(dir, "LOCK");
     DiskFile *lock;
     Status status = disk_lock(lock_path, &lock);
     if (status != OK)
@@ -106,7 +95,7 @@ Status takeover_dir_look(const char *dir, bool *out_is_there, bool *out_was_take
 /* ---- making it ---- */
 
 static Status write_mark(const Takeover *takeover, const char *dir) {
-    CLEANUP(path_free) char *path = join(dir, mark_name);
+    CLEANUP(path_free) char *path = path_join(dir, mark_name);
     Buf text = {0};
     buf_append_char(&text, '{');
     json_add_text(&text, "from", slice_of_text(takeover->store.dir));
@@ -161,7 +150,7 @@ static bool is_whole(const Takeover *takeover) {
 }
 
 static Status build(Takeover *takeover, const char *dir) {
-    CLEANUP(path_free) char *path = join(dir, build_name), *whole = join(dir, whole_name);
+    CLEANUP(path_free) char *path = path_join(dir, build_name), *whole = path_join(dir, whole_name);
     if (is_there(dir, build_name) && remove_tree(dir, build_name) != OK)
         return ERR_IO;
     Status status = run_into(takeover, path);
@@ -189,7 +178,7 @@ static Status add(Takeover *takeover, const char *dir) {
 }
 
 Status takeover_dir_run(Takeover *takeover, const char *dir, uint64_t *out_needed) {
-    CLEANUP(path_free) char *lock_path = join(dir, "LOCK");
+    CLEANUP(path_free) char *lock_path = path_join(dir, "LOCK");
     DiskFile *lock;
     bool has_store, was_taken;
     *out_needed = 0;

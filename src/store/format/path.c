@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "io/disk.h"
 
 char *path_join(const char *dir, const char *name) {
     Buf path = {0};
@@ -34,4 +35,14 @@ bool path_number_of(const char *name, const char *prefix, const char *suffix,
         return false;
     *out_number = number;
     return true;
+}
+
+Status path_file_bytes(const char *path, uint64_t *out_bytes) {
+    DiskFile *file;
+    Status status = disk_open(path, DISK_READ, &file);
+    if (status != OK)
+        return status;
+    status = disk_size(file, out_bytes);
+    disk_close(file);
+    return status;
 }

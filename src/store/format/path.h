@@ -1,4 +1,4 @@
-/* Paths of the store's files. Private to store/. */
+/* Paths of a store's files. */
 #pragma once
 
 #include <stdbool.h>
@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/slice.h"
+#include "base/status.h"
 
 /* Owned; path_free. */
 char *path_join(const char *dir, const char *name);
@@ -16,3 +17,5 @@ DEFINE_CLEANUP(char, path_free)
 
 /* True when name is prefix, a decimal number without needless zeros, suffix. */
 bool path_number_of(const char *name, const char *prefix, const char *suffix, uint64_t *out_number);
+
+MUST_CHECK Status path_file_bytes(const char *path, uint64_t *out_bytes);

@@ -349,16 +349,6 @@ static void on_name(void *cookie, const char *name, bool is_dir) {
         vec_push(&listing->strangers, mem_copy(name, strlen(name)));
 }
 
-static Status file_bytes(const char *path, uint64_t *out_bytes) {
-    DiskFile *file;
-    Status status = disk_open(path, DISK_READ, &file);
-    if (status != OK)
-        return status;
-    status = disk_size(file, out_bytes);
-    disk_close(file);
-    return status;
-}
-
 static void move_to_bad(Log *log, const char *name) {
     CLEANUP(path_free) char *from = path_join(log->log_dir, name);
     CLEANUP(path_free) char *to = path_join(log->bad_dir, name);
@@ -369,7 +359,7 @@ static void move_to_bad(Log *log, const char *name) {
 static Status add_spare(Log *log, uint64_t number) {
     CLEANUP(path_free) char *path = path_numbered(log->log_dir, "spare.", number, "");
     uint64_t bytes;
-    Status status = file_bytes(path, &bytes);
+    Status status = path_file_bytes(path, &bytes);
     if (status != OK)
         return status;
     if (number > log->spare_number_last)
@@ -387,7 +377,7 @@ static Status add_files(Log *log, Listing *listing) {
         CLEANUP(path_free)
         char *path = path_numbered(log->log_dir, "", listing->numbers.at[i], ".log");
         uint64_t bytes;
-        Status status = file_bytes(path, &bytes);
+        Status status = path_file_bytes(path, &bytes);
         if (status != OK)
             return status;
         log_add_segment(log, listing->numbers.at[i], bytes & ~(uint64_t)(BLOCK_ALIGN - 1));
