@@ -94,3 +94,14 @@ void world_step(unsigned steps) {
         world.wall_ns += NS_PER_MS;
     }
 }
+
+Stream *world_find_stream(const char *name) {
+    for (unsigned i = 0; i < WORLD_WORKERS; i++) {
+        Worker *worker = world.all[i];
+        StreamRef *ref =
+            jetstream_find(worker->jetstream, bus_account(worker->bus, 0), slice_of_text(name));
+        if (ref && ref->stream)
+            return ref->stream;
+    }
+    return NULL;
+}

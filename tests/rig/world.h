@@ -51,6 +51,9 @@ int world_teardown(void **state);
 /* In a step each worker has a turn, the log commits, offloaded jobs run, a millisecond passes. */
 void world_step(unsigned steps);
 
+/* The stream of that name in account $G, on whichever worker it lives; or NULL. */
+Stream *world_find_stream(const char *name);
+
 /* ---- the client ---- */
 
 /* Publishes in account $G and steps until a message came: its payload with times replaced by T, or,
@@ -60,6 +63,8 @@ const char *world_ask(const char *subject, const char *body);
 const char *world_ask_with(const char *subject, const char *headers, const char *body);
 /* The same from another account, by index. */
 const char *world_ask_as(size_t account, const char *subject, const char *body);
+/* world_ask, which must bring JSON without an error. */
+void world_succeed(const char *subject, const char *body);
 /* The next message that came for a subscription, as "<subject> <text>". */
 const char *world_next(void);
 Sub *world_subscribe(const char *subject);

@@ -1,6 +1,11 @@
 #include "rig/world.h"
 
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
 #include <stdio.h>
+
+#include <cmocka.h>
 
 #include "base/mem.h"
 #include "proto/subject.h"
@@ -143,6 +148,12 @@ const char *world_ask_with(const char *subject, const char *headers, const char 
 
 const char *world_ask_as(size_t account, const char *subject, const char *body) {
     return ask(account, subject, "", body);
+}
+
+void world_succeed(const char *subject, const char *body) {
+    const char *answer = world_ask(subject, body);
+    if (answer[0] != '{' || strstr(answer, "\"error\""))
+        fail_msg("%s: %s", subject, answer);
 }
 
 Sub *world_subscribe(const char *subject) {

@@ -113,19 +113,13 @@ static void what_is_not_there_is_told_among_others(void **state) {
             assert_string_equal(answers[i], cases[i].want);
 }
 
-static Stream *stream_named(Slice name) {
-    Worker *first = world.all[0];
-    Worker *home = jetstream_find(first->jetstream, bus_account(first->bus, 0), name)->home;
-    return jetstream_find(home->jetstream, bus_account(home->bus, 0), name)->stream;
-}
-
 /* A replicated stream on the side that lost the others. */
 static void who_has_no_leader_says_so(void **state) {
     (void)state;
     const char *from = "$JS.API.DIRECT.GET.KV_b.$KV.b.key1";
     make_streams();
     assert_null(strstr(world_ask(from, ""), "HW-No-Leader-Since"));
-    stream_named(LIT("KV_b"))->unled_ns = 1700000000ll * 1000000000;
+    world_find_stream("KV_b")->unled_ns = 1700000000ll * 1000000000;
     const char *answer = world_ask(from, "");
     assert_non_null(strstr(answer, "HW-No-Leader-Since: T|"));
     assert_non_null(strstr(answer, "b1 of round 1"));
@@ -163,7 +157,7 @@ static void a_get_whose_read_is_abandoned_gets_no_responders(void **state) {
         world_open();
         world.holds_jobs = true;
         assert_string_equal(world_ask("$JS.API.DIRECT.GET.KV_b", bodies[i]), "silence");
-        stream_end_waits(stream_named(LIT("KV_b")), WAIT_ABANDONED);
+        stream_end_waits(world_find_stream("KV_b"), WAIT_ABANDONED);
         world.holds_jobs = false;
         assert_non_null(strstr(world_next(), "NATS/1.0 503"));
     }

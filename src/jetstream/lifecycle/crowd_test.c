@@ -83,11 +83,7 @@ static void create_crowd(bool is_replicated) {
         create_consumer(name, i % 2 && !is_replicated ? ",\"mem_storage\":true" : "");
     }
     world_step(STEPS);
-    stream = NULL;
-    for (unsigned i = 0; !stream; i++)
-        stream =
-            jetstream_find(world.all[i]->jetstream, bus_account(world.all[i]->bus, 0), LIT("S"))
-                ->stream;
+    stream = world_find_stream("S");
     assert_int_equal(consumer_set_count(stream->serving), CONSUMERS);
     visits = 0;
 }

@@ -19,17 +19,12 @@ enum {
     SECONDS = 8,
 };
 
-static void succeed(const char *subject, const char *body) {
-    const char *answer = world_ask(subject, body);
-    assert_true(answer[0] == '{' && !strstr(answer, "\"error\""));
-}
-
 static void put_piece(const char *subject) {
     static char piece[PIECE_BYTES + 1];
     static unsigned number;
     memset(piece, 'x', PIECE_BYTES);
     piece[snprintf(piece, 16, "%u", number++)] = ' ';
-    succeed(subject, piece);
+    world_succeed(subject, piece);
 }
 
 /* A busy client writes 640 KiB a second. */
@@ -52,8 +47,8 @@ static int set_up_with_an_object(void **state) {
     world_new();
     world.options.journal.log.segment_bytes = SEGMENT_BYTES;
     world_open();
-    succeed("$JS.API.STREAM.CREATE.K", "{\"name\":\"K\",\"max_msgs\":1}");
-    succeed("$JS.API.STREAM.CREATE.O", "{\"name\":\"O\"}");
+    world_succeed("$JS.API.STREAM.CREATE.K", "{\"name\":\"K\",\"max_msgs\":1}");
+    world_succeed("$JS.API.STREAM.CREATE.O", "{\"name\":\"O\"}");
     for (unsigned i = 0; i < OBJECT_PIECES; i++)
         put_piece("O");
     let_seconds_pass(1, true);
@@ -61,13 +56,13 @@ static int set_up_with_an_object(void **state) {
 }
 
 static void an_idle_store_shrinks_after_a_purge(void **state) {
-    succeed("$JS.API.STREAM.PURGE.O", "");
+    world_succeed("$JS.API.STREAM.PURGE.O", "");
     let_seconds_pass(SECONDS, false);
     assert_in_range(disk_bytes(), 0, 24 * MIB);
 }
 
 static void an_idle_store_shrinks_after_a_stream_is_deleted(void **state) {
-    succeed("$JS.API.STREAM.DELETE.O", "");
+    world_succeed("$JS.API.STREAM.DELETE.O", "");
     let_seconds_pass(SECONDS, false);
     assert_in_range(disk_bytes(), 0, 24 * MIB);
 }
@@ -83,14 +78,14 @@ static void an_idle_store_shrinks_after_a_purge_that_follows_a_start(void **stat
 }
 
 static void an_idle_store_shrinks_after_a_start_that_follows_a_purge(void **state) {
-    succeed("$JS.API.STREAM.PURGE.O", "");
+    world_succeed("$JS.API.STREAM.PURGE.O", "");
     restart();
     let_seconds_pass(SECONDS, false);
     assert_in_range(disk_bytes(), 0, 24 * MIB);
 }
 
 static void a_busy_store_keeps_only_segments_to_write_into(void **state) {
-    succeed("$JS.API.STREAM.PURGE.O", "");
+    world_succeed("$JS.API.STREAM.PURGE.O", "");
     let_seconds_pass(SECONDS, true);
     assert_in_range(disk_bytes(), 0, 4 * SEGMENT_BYTES);
 }

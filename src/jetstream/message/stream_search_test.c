@@ -25,16 +25,6 @@ static const Slice wide[] = {LIT("s.*.*.x")}, rare[] = {LIT("s.*.rare.x")},
 static const Filters all_filters[] = {{wide, 1},     {rare, 1},  {none, 1}, {busy, 1},
                                       {crossing, 2}, {many, 10}, {NULL, 0}};
 
-static Stream *stream_here(void) {
-    for (unsigned i = 0; i < WORLD_WORKERS; i++) {
-        StreamRef *ref =
-            jetstream_find(world.all[i]->jetstream, bus_account(world.all[i]->bus, 0), LIT("S"));
-        if (ref && ref->stream)
-            return ref->stream;
-    }
-    return NULL;
-}
-
 static void publish(Rand *rand, unsigned count) {
     for (unsigned i = 0; i < count; i++) {
         char subject[32];
@@ -78,14 +68,14 @@ static Truth look_at_each(Stream *stream, const Filters *filters, uint64_t from)
 static unsigned long_searches;
 
 static Search *search(const SearchWanted *wanted) {
-    Search *made = search_begin(stream_here(), wanted, NULL, NULL);
+    Search *made = search_begin(world_find_stream("S"), wanted, NULL, NULL);
     long_searches += !search_is_done(made);
     for (unsigned i = 0; !search_is_done(made); i++) {
         assert_in_range(i, 0, STEPS);
         world_step(1);
     }
     if (made)
-        assert_non_null(search_found(stream_here(), wanted));
+        assert_non_null(search_found(world_find_stream("S"), wanted));
     return made;
 }
 
@@ -109,7 +99,7 @@ static void expect_lasts(Stream *stream, const Filters *filters, uint64_t upto) 
 }
 
 static void expect_truth(const Filters *filters, uint64_t from) {
-    Stream *stream = stream_here();
+    Stream *stream = world_find_stream("S");
     const Truth truth = look_at_each(stream, filters, from);
     Filters indexed = {filters->patterns, filters->count,
                        filter_lookup_new(filters->patterns, filters->count)};
@@ -155,7 +145,7 @@ static void entries_wait_for_one_search_and_go_before_the_next(void **state) {
     Search *searches[3];
     Rand rand;
     fill(&rand);
-    Stream *stream = stream_here();
+    Stream *stream = world_find_stream("S");
     for (unsigned i = 0; i < 3; i++)
         searches[i] = search_begin(stream, &wanted, note_done, &done);
     world_step(1);

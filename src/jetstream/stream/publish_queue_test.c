@@ -18,21 +18,6 @@ enum {
     STEPS = 120, /* all are stored by then */
 };
 
-static Stream *stream_here(void) {
-    for (unsigned i = 0; i < WORLD_WORKERS; i++) {
-        JetStream *js = world.all[i]->jetstream;
-        StreamRef *ref = jetstream_find(js, bus_account(world.all[i]->bus, 0), LIT("S"));
-        if (ref && ref->stream)
-            return ref->stream;
-    }
-    return NULL;
-}
-
-static void succeed(const char *subject, const char *body) {
-    const char *answer = world_ask(subject, body);
-    assert_true(answer[0] == '{' && !strstr(answer, "\"error\""));
-}
-
 static void increment(unsigned worker, const char *headers, const char *reply) {
     Message message = {
         .subject = LIT("s.n"), .reply = slice_of_text(reply), .headers = slice_of_text(headers)};
@@ -46,8 +31,8 @@ static void increment_a_long_counter(const char *storage) {
                "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_counter\":true,"
                "\"max_msgs\":10,\"storage\":\"%s\"}",
                storage);
-    succeed("$JS.API.STREAM.CREATE.S", buf_text(&text));
-    const unsigned other = !stream_here()->group.home->index;
+    world_succeed("$JS.API.STREAM.CREATE.S", buf_text(&text));
+    const unsigned other = !world_find_stream("S")->group.home->index;
     buf_clear(&text);
     buf_printf(&text, "NATS/1.0\r\nNats-Incr: 1%0*d\r\n\r\n", DIGITS, 0);
     increment(other, buf_text(&text), "");
@@ -62,9 +47,9 @@ static void increment_a_long_counter(const char *storage) {
 
 static void step_and_watch(void) {
     for (unsigned i = 0; i < STEPS; i++) {
-        const uint64_t before = stream_here()->group.index_last;
+        const uint64_t before = world_find_stream("S")->group.index_last;
         world_step(1);
-        assert_in_range(stream_here()->group.index_last - before, 0, MOST_PER_TURN);
+        assert_in_range(world_find_stream("S")->group.index_last - before, 0, MOST_PER_TURN);
     }
 }
 
@@ -84,13 +69,13 @@ static void increments_of_a_long_counter_go_in_steps_and_in_order(void **state) 
                 slice_ends_with(slice_of_text(world.got[first + k].payload), slice_of_text(text)));
         }
         world.got_seen = world.got_count;
-        succeed("$JS.API.STREAM.DELETE.S", "");
+        world_succeed("$JS.API.STREAM.DELETE.S", "");
     }
 }
 
 static void publishers_wait_while_increments_do(void **state) {
     increment_a_long_counter("memory");
-    Account *account = bus_account(world.all[!stream_here()->group.home->index]->bus, 0);
+    Account *account = bus_account(world.all[!world_find_stream("S")->group.home->index]->bus, 0);
     world_step(4);
     assert_true(bus_is_stream_congested(account, LIT("s.n")));
     world_step(STEPS);
@@ -102,7 +87,7 @@ static void a_stream_may_go_while_increments_wait(void **state) {
     world_step(2);
     world_tell("$JS.API.STREAM.DELETE.S", "", "");
     world_step(STEPS);
-    assert_null(stream_here());
+    assert_null(world_find_stream("S"));
     world.got_seen = world.got_count;
     increment_a_long_counter("file");
     world_step(2); /* and the server stops */

@@ -13,11 +13,6 @@
 
 enum { STEPS = 120 }; /* the log has stored everything by then */
 
-static void succeed(const char *subject, const char *body) {
-    const char *answer = world_ask(subject, body);
-    assert_true(answer[0] == '{' && !strstr(answer, "\"error\""));
-}
-
 enum { PIECE_BYTES = 128 * 1024, UPLOADS_MAX = 8 };
 
 static bool must_wait(const char *subject) {
@@ -48,12 +43,12 @@ static uint64_t upload_until_paused(unsigned uploads, unsigned workers) {
 }
 
 static void create_upload_streams(void) {
-    succeed("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    world_succeed("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
     for (unsigned i = 0; i < UPLOADS_MAX; i++) {
         char subject[32], body[32];
         (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.O%u", i);
         (void)snprintf(body, sizeof body, "{\"name\":\"O%u\"}", i);
-        succeed(subject, body);
+        world_succeed(subject, body);
     }
 }
 
@@ -62,7 +57,7 @@ static void a_small_put_waits_behind_little_of_the_uploads(void **state) {
     for (unsigned uploads = 1; uploads <= UPLOADS_MAX; uploads *= 2) {
         assert_in_range(upload_until_paused(uploads, WORLD_WORKERS), 1 << 20, 3 << 20);
         assert_false(must_wait("s.small"));
-        succeed("s.small", "x");
+        world_succeed("s.small", "x");
         world_step(STEPS);
         assert_in_range(upload_until_paused(uploads, WORLD_WORKERS), 1, uploads * PIECE_BYTES);
         world_step(STEPS);
@@ -73,7 +68,7 @@ static void a_small_put_waits_behind_little_of_the_uploads(void **state) {
 static void uploads_send_little_to_a_worker_that_was_congested(void **state) {
     create_upload_streams();
     (void)upload_until_paused(UPLOADS_MAX, WORLD_WORKERS);
-    succeed("s.small", "x");
+    world_succeed("s.small", "x");
     world_step(STEPS);
     assert_in_range(upload_until_paused(UPLOADS_MAX, 1), 1, UPLOADS_MAX * PIECE_BYTES);
 }
