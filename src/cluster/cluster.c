@@ -5,6 +5,7 @@
 #include "base/nuid.h"
 #include "base/slice_list.h"
 #include "cluster/cluster_private.h"
+#include "proto/url.h"
 
 static void on_news_timer(Timer *timer);
 
@@ -227,8 +228,7 @@ Slice cluster_own_address(const Cluster *cluster) {
     } else if (is_any) {
         buf_printf(&text, ":%u", port);
     } else {
-        buf_printf(&text, slice_find(host, ':') < host.len ? "[%.*s]:%u" : "%.*s:%u",
-                   SLICE_ARG(host), port);
+        url_write_address(&text, host, port);
     }
     Slice address = arena_copy(cluster->home->turn, buf_slice(&text));
     buf_done(&text);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "cluster/cluster_private.h"
+#include "proto/url.h"
 
 enum { FRAME_HEAD_BYTES = 5 };
 
@@ -113,9 +114,8 @@ void cluster_log_as(LogLevel level, Slice ip, uint16_t port, uint64_t id, const 
     va_list args;
     if (!log_wants(level))
         return;
-    buf_printf(&line,
-               slice_find(ip, ':') < ip.len ? "[%.*s]:%u - rid:%llu - " : "%.*s:%u - rid:%llu - ",
-               SLICE_ARG(ip), port, (unsigned long long)id);
+    url_write_address(&line, ip, port);
+    buf_printf(&line, " - rid:%llu - ", (unsigned long long)id);
     va_start(args, format);
     buf_vprintf(&line, format, args);
     va_end(args);

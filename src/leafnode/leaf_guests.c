@@ -2,6 +2,7 @@
 #include "auth/jwt_user.h"
 #include "base/slice_list.h"
 #include "leafnode/leaf_guest.h"
+#include "proto/url.h"
 
 #define AUTH_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)
 
@@ -157,7 +158,7 @@ static Slice address_of(LeafGuests *guests, const LeafOptions *options) {
         if (slice_find(options->advertise, ':') == options->advertise.len)
             buf_printf(&text, ":%u", facts->port);
     } else if (!is_any) {
-        leaf_write_address(&text, host, facts->port);
+        url_write_address(&text, host, facts->port);
     }
     Slice kept = arena_copy(guests->arena, buf_slice(&text));
     buf_done(&text);

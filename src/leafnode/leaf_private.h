@@ -413,8 +413,6 @@ void leaf_write_info(Buf *out, const LeafFacts *facts, const LeafInfoParts *part
 /* nonce: of the other side's INFO. ERR_UNSUPPORTED: it cannot be signed. */
 MUST_CHECK Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *target,
                                      Slice account, Slice nonce, LeafCompressionMode compression);
-/* "host:port", "[::1]:port". */
-void leaf_write_address(Buf *out, Slice host, uint16_t port);
 
 /* leaf_limits.c */
 /* False: its account has no room for it, and it was closed. */

@@ -180,8 +180,3 @@ Status leaf_write_connect(Buf *out, const LeafFacts *facts, const LeafTarget *ta
     buf_append_lit(out, "}\r\n");
     return OK;
 }
-
-void leaf_write_address(Buf *out, Slice host, uint16_t port) {
-    buf_printf(out, slice_find(host, ':') < host.len ? "[%.*s]:%u" : "%.*s:%u", SLICE_ARG(host),
-               port);
-}

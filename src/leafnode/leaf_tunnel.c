@@ -1,6 +1,7 @@
 /* The codec of a remote behind an HTTP proxy: asks for a tunnel, then passes bytes through. */
 #include "leafnode/leaf_private.h"
 #include "proto/base64.h"
+#include "proto/url.h"
 
 enum { RESPONSE_BYTES_MAX = 16 * 1024, STATUS_BYTES_MAX = 128 };
 
@@ -53,9 +54,9 @@ ConnCodec *leaf_tunnel_new(const LeafUrl *proxy, const LeafUrl *url) {
     tunnel->codec.is_opening = true;
     tunnel->codec.is_ended = true; /* a tunnel has no last words */
     buf_append_lit(request, "CONNECT ");
-    leaf_write_address(request, url->host, url->port);
+    url_write_address(request, url->host, url->port);
     buf_append_lit(request, " HTTP/1.1\r\nHost: ");
-    leaf_write_address(request, url->host, url->port);
+    url_write_address(request, url->host, url->port);
     if (proxy->user.len) {
         buf_printf(&login, "%.*s:%.*s", SLICE_ARG(proxy->user), SLICE_ARG(proxy->password));
         buf_append_lit(request, "\r\nProxy-Authorization: Basic ");

@@ -3,6 +3,7 @@
 
 #include "leafnode/leaf_private.h"
 #include "proto/base64.h"
+#include "proto/url.h"
 #include "proto/websocket.h"
 
 enum { KEY_BYTES = 16, ANSWER_BYTES_MAX = 16 * 1024 };
@@ -117,7 +118,7 @@ ConnCodec *leaf_websocket_new(const LeafRemoteOptions *remote) {
     Status status = websocket_accept(buf_slice(&key), &web->accept);
     ASSERT(status == OK);
     buf_printf(&web->codec.replies, "GET %.*s/leafnode HTTP/1.1\r\nHost: ", SLICE_ARG(url->path));
-    leaf_write_address(&web->codec.replies, url->host, url->port);
+    url_write_address(&web->codec.replies, url->host, url->port);
     if (web->asks_deflate)
         buf_append_lit(&web->codec.replies,
                        "\r\nSec-WebSocket-Extensions: permessage-deflate; "

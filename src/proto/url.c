@@ -71,3 +71,8 @@ UrlTarget url_target_parse(Slice target, Arena *arena) {
     parsed.location = slice_from(location, clean.len + target.len - path.len);
     return parsed;
 }
+
+void url_write_address(Buf *out, Slice host, unsigned port) {
+    bool is_v6 = slice_find(host, ':') < host.len;
+    buf_printf(out, is_v6 ? "[%.*s]:%u" : "%.*s:%u", SLICE_ARG(host), port);
+}

@@ -1,9 +1,10 @@
-/* Url: what the request line of HTTP asks for. Codec only. */
+/* Parts of URLs: the target in an HTTP request line, and host and port. Codec only. */
 #pragma once
 
 #include <stdbool.h>
 
 #include "base/arena.h"
+#include "base/buf.h"
 #include "base/slice.h"
 
 typedef struct UrlTarget {
@@ -20,3 +21,6 @@ UrlTarget url_target_parse(Slice target, Arena *arena);
 
 /* Bytes for their "%41"; a blank for "+" in queries. What is no such pair stays as it is. */
 Slice url_unescape(Slice raw, bool is_query, Arena *arena);
+
+/* "host:port", with an IPv6 address in brackets. */
+void url_write_address(Buf *out, Slice host, unsigned port);

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "base/slice_list.h"
 #include "io/addresses.h"
+#include "proto/url.h"
 #include "server/config/advertise.h"
 #include "server/server_private.h"
 
@@ -22,8 +23,7 @@ static void add_url(void *cookie, Slice url) {
 static void add_address(void *cookie, Slice host) {
     UrlList *list = cookie;
     Buf url = {0};
-    buf_printf(&url, slice_find(host, ':') < host.len ? "[%.*s]:%u" : "%.*s:%u", SLICE_ARG(host),
-               list->port);
+    url_write_address(&url, host, list->port);
     add_url(list, buf_slice(&url));
     buf_done(&url);
 }

@@ -10,6 +10,7 @@
 #include "monitor/gather.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "proto/url.h"
 #include "server/config/feature_flags.h"
 
 typedef struct Varz {
@@ -68,6 +69,12 @@ static void visit(Gather *gather, Worker *here) {
     server_stats_add(&varz->sum, here);
     if (here->jetstream && here->jetstream->catalog)
         meta_view_take(here->jetstream->catalog, &varz->meta);
+}
+
+static void add_url(Buf *out, size_t position, Slice host, unsigned port) {
+    buf_append(out, position ? LIT(",\"") : LIT("\""));
+    url_write_address(out, host, port);
+    buf_append_char(out, '"');
 }
 
 static void write_rules(Buf *out, const TlsOptions *tls) {
@@ -133,13 +140,8 @@ static void write_leaf_remote(Buf *out, const LeafRemoteOptions *remote) {
     if (remote->tls.timeout_s > 0)
         buf_printf(out, ",\"tls_timeout\":%g", remote->tls.timeout_s);
     buf_append_lit(out, ",\"urls\":[");
-    for (size_t i = 0; i < remote->url_count; i++) {
-        bool is_v6 = slice_find(remote->urls[i].host, ':') < remote->urls[i].host.len;
-        if (i)
-            buf_append_char(out, ',');
-        buf_printf(out, is_v6 ? "\"[%.*s]:%u\"" : "\"%.*s:%u\"", SLICE_ARG(remote->urls[i].host),
-                   remote->urls[i].port);
-    }
+    for (size_t i = 0; i < remote->url_count; i++)
+        add_url(out, i, remote->urls[i].host, remote->urls[i].port);
     buf_append_char(out, ']');
     json_add_true_if(out, "tls_ocsp_peer_verify", remote->tls.ocsp_peer.verify);
     if (remote->deny_import_count || remote->deny_export_count) {
@@ -185,12 +187,8 @@ static void write_cluster(Buf *out, const ClusterOptions *options, Slice name, u
                options->auth_timeout_s > 0 ? options->auth_timeout_s : 2);
     if (options->route_count)
         buf_append_lit(out, ",\"urls\":[");
-    for (size_t i = 0; i < options->route_count; i++) {
-        bool is_v6 = slice_find(options->routes[i].host, ':') < options->routes[i].host.len;
-        buf_append(out, i ? LIT(",") : LIT(""));
-        buf_printf(out, is_v6 ? "\"[%.*s]:%u\"" : "\"%.*s:%u\"", SLICE_ARG(options->routes[i].host),
-                   options->routes[i].port);
-    }
+    for (size_t i = 0; i < options->route_count; i++)
+        add_url(out, i, options->routes[i].host, options->routes[i].port);
     if (options->route_count)
         buf_append_char(out, ']');
     buf_printf(out, ",\"tls_timeout\":%g", options->tls.timeout_s);

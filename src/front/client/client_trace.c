@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "front/client/client_private.h"
 #include "proto/json.h"
+#include "proto/url.h"
 
 static const char *id_name(const Client *client) {
     if (client->dialect)
@@ -14,13 +15,12 @@ static const char *id_name(const Client *client) {
 static void append_prefix(Buf *out, const Client *client) {
     Slice ip = client_ip(client), name = client_name(client), lang = client_lang(client),
           version = client_version(client);
-    bool is_v6 = slice_find(ip, ':') < ip.len;
     const char *origin = client->conn.codec ? client->conn.codec->forwarded_for : NULL;
 
     if (origin)
         buf_printf(out, strchr(origin, ':') ? "[%s]/" : "%s/", origin);
-    buf_printf(out, is_v6 ? "[%.*s]:%u - %s:%llu" : "%.*s:%u - %s:%llu", SLICE_ARG(ip),
-               client->peer_port, id_name(client), (unsigned long long)client->cid);
+    url_write_address(out, ip, client->peer_port);
+    buf_printf(out, " - %s:%llu", id_name(client), (unsigned long long)client->cid);
     if (client_mqtt_id(client).len) {
         buf_append_lit(out, " - ");
         json_go_quote(out, slice_first(client_mqtt_id(client), CLOSED_TEXT_BYTES_MAX));
