@@ -47,6 +47,7 @@ server_sources = files(
   'server_rearrange.c',
   'server_reload.c',
   'server_shutdown.c',
+  'server_stats.c',
   'server_store.c',
   'server_takeover.c',
   'server_tls.c',
@@ -61,6 +62,7 @@ server_sources = files(
   'system_publish.c',
   'varz.c',
   'varz_metrics.c',
+  'varz_settings.c',
   'wiring.c',
 )
 holdwater = executable('holdwater', server_sources, include_directories: inc, dependencies: server_deps + [move_dep, openssl], install: true)

@@ -14,6 +14,7 @@
 #include "proto/timefmt.h"
 #include "server/system_backlog.h"
 #include "server/system_publish.h"
+#include "server/varz_settings.h"
 
 typedef enum AnswerKind {
     ANSWER_DATA,    /* {"server":{...},"data":PAGE} */

@@ -5,6 +5,7 @@
 #include "io/thread.h"
 #include "monitor/metrics_text.h"
 #include "server/certificates.h"
+#include "server/server_stats.h"
 #include "server/varz.h"
 
 /* More have no series of their own. */
