@@ -53,6 +53,7 @@ server_sources = files(
   'server_tls.c',
   'server_urls.c',
   'server_websocket.c',
+  'service_request.c',
   'services.c',
   'signal_command.c',
   'staples.c',

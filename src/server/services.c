@@ -12,6 +12,7 @@
 #include "proto/json.h"
 #include "proto/json_members.h"
 #include "proto/timefmt.h"
+#include "server/service_request.h"
 #include "server/system_backlog.h"
 #include "server/system_publish.h"
 #include "server/varz_settings.h"
@@ -79,165 +80,23 @@ typedef struct ServiceCall {
     Page page;
     Services *services;
     const Endpoint *endpoint;
-    Account *asker;                          /* on worker 0 */
-    Buf account, reply, body, query, answer; /* account: empty = all */
-    size_t weight;                           /* in the backlog */
-    bool includes_unused;
+    Account *asker; /* on worker 0 */
+    ServiceRequest request;
+    Buf reply, body, answer;
+    size_t weight; /* in the backlog */
 } ServiceCall;
 
 static void on_request(Port *port, Sub *sub, const Message *message);
 static const PortOps port_ops = {.kind = PORT_API, .deliver = on_request};
 
 static void call_free(ServiceCall *call) {
-    buf_done(&call->account);
+    buf_done(&call->request.account);
     buf_done(&call->reply);
     buf_done(&call->body);
-    buf_done(&call->query);
+    buf_done(&call->request.query);
     buf_done(&call->answer);
     buf_done(&call->page.body);
     mem_free(call);
-}
-
-/* What a request may say, and the parameters of pages that it stands for. */
-typedef struct ServiceBody {
-    bool auth, subscriptions, subscriptions_detail, streams, config, direct_consumer, details,
-        include_unused, js_enabled, js_enabled_only, js_server_only, js_meta_only, raft,
-        leader_only, stream_leader_only, exact_match;
-    int64_t offset, limit, state;
-    uint64_t cid;
-    Slice sort, user, mqtt_client, acc, account, filter_subject, test, stream, group;
-    Slice accounts, consumer; /* true, or something else with other endpoints */
-    /* Servers that others are not asked. */
-    Slice server_name, host, cluster, domain, *tags;
-    size_t tag_count;
-} ServiceBody;
-
-#define BOOL_FIELD(field, name) JSON_ROW(ServiceBody, field, name, JSON_BOOL)
-#define TEXT_FIELD(field)       JSON_ROW(ServiceBody, field, #field, JSON_STRING)
-static const JsonField body_fields[] = {
-    BOOL_FIELD(auth, "auth"),
-    BOOL_FIELD(subscriptions, "subscriptions"),
-    BOOL_FIELD(subscriptions_detail, "subscriptions_detail"),
-    BOOL_FIELD(streams, "streams"),
-    BOOL_FIELD(config, "config"),
-    BOOL_FIELD(direct_consumer, "direct_consumer"),
-    BOOL_FIELD(details, "details"),
-    BOOL_FIELD(include_unused, "include_unused"),
-    BOOL_FIELD(js_enabled, "js-enabled"),
-    BOOL_FIELD(js_enabled_only, "js-enabled-only"),
-    BOOL_FIELD(js_server_only, "js-server-only"),
-    BOOL_FIELD(js_meta_only, "js-meta-only"),
-    BOOL_FIELD(raft, "raft"),
-    BOOL_FIELD(leader_only, "leader_only"),
-    BOOL_FIELD(stream_leader_only, "stream_leader_only"),
-    BOOL_FIELD(exact_match, "exact_match"),
-    JSON_ROW(ServiceBody, offset, "offset", JSON_INT, .go_type = "int"),
-    JSON_ROW(ServiceBody, limit, "limit", JSON_INT, .go_type = "int"),
-    JSON_ROW(ServiceBody, state, "state", JSON_INT, .go_type = "int"),
-    JSON_ROW(ServiceBody, cid, "cid", JSON_UINT),
-    TEXT_FIELD(sort),
-    TEXT_FIELD(user),
-    TEXT_FIELD(acc),
-    TEXT_FIELD(account),
-    TEXT_FIELD(mqtt_client),
-    TEXT_FIELD(filter_subject),
-    TEXT_FIELD(test),
-    TEXT_FIELD(stream),
-    TEXT_FIELD(group),
-    TEXT_FIELD(server_name),
-    TEXT_FIELD(host),
-    TEXT_FIELD(cluster),
-    TEXT_FIELD(domain),
-    JSON_LIST_ROW(ServiceBody, tags, tag_count, "tags", JSON_STRINGS),
-    JSON_ROW(ServiceBody, accounts, "accounts", JSON_RAW),
-    JSON_ROW(ServiceBody, consumer, "consumer", JSON_RAW),
-};
-static const JsonSchema body_schema = JSON_SCHEMA("EventOptions", body_fields);
-
-static void put_text(Buf *query, const char *name, Slice value) {
-    static const char digits[] = "0123456789ABCDEF";
-    if (value.len == 0)
-        return;
-    buf_printf(query, "&%s=", name);
-    for (size_t i = 0; i < value.len; i++) {
-        unsigned char c = (unsigned char)value.ptr[i];
-        if ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') {
-            buf_append_char(query, (char)c);
-        } else {
-            buf_append_char(query, '%');
-            buf_append_char(query, digits[c >> 4]);
-            buf_append_char(query, digits[c & 15]);
-        }
-    }
-}
-
-static void put_bool(Buf *query, const char *name, bool value) {
-    if (value)
-        buf_printf(query, "&%s=1", name);
-}
-
-static void put_int(Buf *query, const char *name, int64_t value) {
-    if (value)
-        buf_printf(query, "&%s=%lld", name, (long long)value);
-}
-
-static void write_query(Buf *query, const ServiceBody *body) {
-    static const char *const states[] = {"open", "closed", "all"};
-    if (body->subscriptions_detail)
-        put_text(query, "subs", LIT("detail"));
-    put_bool(query, "subs", body->subscriptions);
-    put_bool(query, "auth", body->auth);
-    put_bool(query, "streams", body->streams);
-    put_bool(query, "config", body->config);
-    put_bool(query, "details", body->details);
-    put_bool(query, "direct-consumers", body->direct_consumer);
-    put_bool(query, "js-enabled", body->js_enabled);
-    put_bool(query, "js-enabled-only", body->js_enabled_only);
-    put_bool(query, "js-server-only", body->js_server_only);
-    put_bool(query, "js-meta-only", body->js_meta_only);
-    put_bool(query, "leader-only", body->leader_only);
-    put_bool(query, "stream-leader-only", body->stream_leader_only);
-    put_text(query, "group", body->group);
-    put_bool(query, "unused", body->include_unused);
-    put_bool(query, "raft", body->raft);
-    put_bool(query, "accounts", slice_equal(body->accounts, LIT("true")));
-    put_bool(query, "consumers", slice_equal(body->consumer, LIT("true")));
-    if (body->consumer.len > 2 && body->consumer.ptr[0] == '"')
-        put_text(query, "consumer", slice_from(body->consumer.ptr + 1, body->consumer.len - 2));
-    put_int(query, "offset", body->offset);
-    put_int(query, "limit", body->limit);
-    put_int(query, "cid", (int64_t)body->cid);
-    if (body->state > 0 && body->state <= 2)
-        put_text(query, "state", slice_of_text(states[body->state]));
-    put_text(query, "sort", body->sort);
-    put_text(query, "user", body->user);
-    put_text(query, "acc", body->acc.len ? body->acc : body->account);
-    put_text(query, "account", body->account);
-    put_text(query, "mqtt_client", body->mqtt_client);
-    put_text(query, "filter_subject", body->filter_subject);
-    put_text(query, "test", body->test);
-    put_text(query, "stream", body->stream);
-}
-
-static bool is_named(Slice have, Slice want, bool is_exact) {
-    return want.len == 0 ||
-           (is_exact ? slice_equal(have, want) : slice_find_slice(have, want) < have.len);
-}
-
-/* A request to all servers may name those that shall answer. */
-static bool is_asked(const VarzFacts *facts, const ServiceBody *body) {
-    const Options *options = facts->options;
-    for (size_t i = 0; i < body->tag_count; i++) {
-        size_t at = 0;
-        while (at < options->tags.count && !slice_equal(options->tags.at[at], body->tags[i]))
-            at++;
-        if (at == options->tags.count)
-            return false;
-    }
-    return is_named(facts->monitor->server_name, body->server_name, body->exact_match) &&
-           is_named(facts->clients->host, body->host, body->exact_match) &&
-           is_named(facts->clients->cluster, body->cluster, body->exact_match) &&
-           is_named(options->jetstream.domain, body->domain, true);
 }
 
 void services_write_server(Services *services, Buf *out) {
@@ -328,7 +187,7 @@ static Slice used_row(Slice page, Slice count) {
 /* Servers where the account has no clients do not answer. */
 static void write_count(ServiceCall *call, Slice page) {
     Slice row = used_row(page, LIT("conns"));
-    if (call->account.len == 0 || row.len == 0)
+    if (call->request.account.len == 0 || row.len == 0)
         return;
     services_begin_event(call->services, "account_connections", clock_wall_ns(), &call->answer);
     buf_append_char(&call->answer, ',');
@@ -358,8 +217,8 @@ static void on_page(Page *page) {
     Buf *out = &call->answer;
 
     if (page->is_for_leader ||
-        (call->endpoint->answer == ANSWER_USED && !page->is_failed && !call->includes_unused &&
-         !used_row(body, LIT("total_conns")).len)) {
+        (call->endpoint->answer == ANSWER_USED && !page->is_failed &&
+         !call->request.includes_unused && !used_row(body, LIT("total_conns")).len)) {
         send_answer(call);
         return;
     }
@@ -376,7 +235,7 @@ static void on_page(Page *page) {
     } else if (call->endpoint->answer == ANSWER_DONE) {
         buf_append_char(out, '}');
     } else if (call->endpoint->answer == ANSWER_ACCOUNT) {
-        write_account(out, body, buf_slice(&call->account));
+        write_account(out, body, buf_slice(&call->request.account));
     } else if (call->endpoint->answer == ANSWER_HEALTH && body.len > 1) {
         size_t state = slice_find(body, ',') < body.len ? slice_find(body, ',') : body.len - 1;
         buf_append_lit(out, ",\"data\":");
@@ -396,7 +255,6 @@ static void on_page(Page *page) {
 static void request_arrives(Worker *main, Mail *mail) {
     ServiceCall *call = CONTAINER_OF(mail, ServiceCall, mail);
     Services *services = call->services;
-    ServiceBody body = {0};
     Buf why = {0};
 
     call->page = (Page){.home = main, .is_compact = true, .done = on_page};
@@ -405,21 +263,15 @@ static void request_arrives(Worker *main, Mail *mail) {
         send_answer(call);
         return;
     }
-    Slice text = buf_slice(&call->body);
-    Status status = json_is_empty_object(text)
-                        ? OK
-                        : json_read(text, &body_schema, JSON_LOOSE, main->turn, &body, &why);
-    if (status != OK) {
+    Slice body = buf_slice(&call->body);
+    if (service_request_read(body, services->facts, main->turn, &call->request, &why) != OK) {
         begin_answer(services, &call->answer);
         write_error(&call->answer, 400, buf_slice(&why));
         send_answer(call);
-    } else if (!is_asked(services->facts, &body)) {
+    } else if (!call->request.is_asked) {
         send_answer(call);
     } else {
-        put_text(&call->query, "acc", buf_slice(&call->account));
-        write_query(&call->query, &body);
-        call->includes_unused = body.include_unused;
-        call->page.query = slice_from_at(buf_slice(&call->query), 1);
+        call->page.query = slice_from_at(buf_slice(&call->request.query), 1);
         AnswerKind answer = call->endpoint->answer;
         bool is_own = answer == ANSWER_STATSZ || answer == ANSWER_ACTION || answer == ANSWER_DONE;
         Pages *pages = is_own ? services->own : services->pages;
@@ -455,8 +307,9 @@ static void on_request(Port *port, Sub *sub, const Message *message) {
     call->endpoint = &endpoints[sub->cookie];
     call->asker = asker;
     call->weight = weight;
-    buf_append(&call->account, call->asker == services->account ? account_of(message->subject)
-                                                                : account_name(call->asker));
+    buf_append(&call->request.account, call->asker == services->account
+                                           ? account_of(message->subject)
+                                           : account_name(call->asker));
     buf_append(&call->reply, message->reply);
     buf_append(&call->body, message->payload);
     worker_post(port->home, services->main, &call->mail);
