@@ -1,0 +1,220 @@
+/* What a stream tells its consumers about its messages (stored, removed, damaged, purged), and what
+ * it asks them: whether any wants or still needs one. */
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_set.h"
+#include "jetstream/consumer/initial_list.h"
+#include "jetstream/consumer/pull.h"
+
+static bool offer_to_node(void *cookie, FilterNode *node) {
+    const StoredMsg *msg = cookie;
+    for (size_t i = 0, n = node->slots.len; i < n; i++) {
+        Consumer *consumer = node->slots.at[i].owner;
+        if (consumer == NULL || !consumer->is_started || msg->seq < consumer->next_seq ||
+            consumer->offered_seq == msg->seq)
+            continue;
+        consumer->offered_seq = msg->seq;
+        consumer->num_pending++;
+        consumer_offer(consumer, msg);
+    }
+    return false;
+}
+
+void consumer_set_on_stored(ConsumerSet *set, const StoredMsg *msg) {
+    ASSERT_HOME(set);
+    if (!set->is_started)
+        return;
+    set->seen_seq = msg->seq;
+    if (set->index.links == 0)
+        return;
+    consumer_set_note_time(set);
+    (void)filter_index_visit(&set->index, msg->subject, offer_to_node, (void *)msg);
+}
+
+static bool is_in_initial(const Consumer *consumer, uint64_t seq) {
+    const Initial *initial = consumer->initial;
+    size_t low = initial->at, high = initial->len;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (initial->seqs[middle] < seq)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < initial->len && initial->seqs[low] == seq;
+}
+
+/* Counted in num_pending, unless it is damaged: seen, not delivered, wanted. */
+static bool is_awaited(const Consumer *consumer, uint64_t seq, Slice subject) {
+    if (!consumer->is_started || seq > consumer->set->seen_seq)
+        return false;
+    if (consumer->initial && is_in_initial(consumer, seq))
+        return true;
+    Filters filters = consumer_filters(consumer);
+    return seq >= consumer->next_seq && filters_match(&filters, subject);
+}
+
+static void on_removed(Consumer *consumer, uint64_t seq, Slice subject, bool has_advisory) {
+    PendingEntry *entry = consumer->acks ? pending_find(&consumer->acks->pending, seq) : NULL;
+    if (is_awaited(consumer, seq, subject) && !stream_is_damaged(consumer->set->stream, seq)) {
+        ASSERT(consumer->num_pending > 0);
+        consumer->num_pending--;
+    }
+    if (entry && has_advisory)
+        consumer_advise_terminated(consumer, entry->dseq, seq, entry->deliveries,
+                                   LIT("Unacknowledged message was deleted"));
+    bool was_stalling = consumer_drop_removed(consumer, seq);
+    if ((was_stalling && consumer->num_pending > 0) ||
+        (consumer->is_started && pull_has_no_wait(consumer)))
+        consumer_pump_soon(consumer);
+}
+
+/* A message that goes. */
+typedef struct Removal {
+    uint64_t seq;
+    Slice subject;
+    bool has_advisory;
+    size_t slots; /* of the nodes that cover subject */
+} Removal;
+
+static void pass_removed(Consumer *consumer, const Removal *removal) {
+    on_removed(consumer, removal->seq, removal->subject, removal->has_advisory);
+    if (consumer_is_caught_up(consumer)) /* not started: as far as it was told of deliveries */
+        consumer_leave_lagging(consumer);
+}
+
+static bool count_slots(void *cookie, FilterNode *node) {
+    Removal *removal = cookie;
+    removal->slots += node->slots.len;
+    return false;
+}
+
+static bool pass_removed_to_node(void *cookie, FilterNode *node) {
+    const Removal *removal = cookie;
+    for (size_t i = 0, n = node->slots.len; i < n; i++) {
+        Consumer *consumer = node->slots.at[i].owner;
+        if (!consumer || !link_is_listed(&consumer->behind) ||
+            consumer->removed_seq == removal->seq)
+            continue;
+        consumer->removed_seq = removal->seq;
+        pass_removed(consumer, removal);
+    }
+    return false;
+}
+
+/* To those that are behind, or to those whose filters cover the subject: whichever are fewer. */
+void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, bool has_advisory) {
+    ASSERT_HOME(set);
+    if (!list_is_empty(&set->initial_lists))
+        initial_lists_on_removed(set, seq);
+    if (list_is_empty(&set->behind))
+        return;
+    if (set->is_started)
+        consumer_set_note_time(set);
+    Removal removal = {seq, subject, has_advisory, 0};
+    bool is_covered_known =
+        set->outside_filters_count == 0 && subject.len > 0 && set->lagging_count > 1;
+    if (is_covered_known) {
+        (void)filter_index_visit(&set->index, subject, count_slots, &removal);
+        if (removal.slots < set->lagging_count) {
+            (void)filter_index_visit(&set->index, subject, pass_removed_to_node, &removal);
+            return;
+        }
+    }
+    LIST_FOR_EACH(link, &set->behind)
+    pass_removed(CONTAINER_OF(link, Consumer, behind), &removal);
+}
+
+void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool is_damaged) {
+    ASSERT_HOME(set);
+    if (!set->is_started)
+        return;
+    for (size_t i = 0; i < set->all.len; i++) {
+        Consumer *consumer = set->all.at[i];
+        if (!is_awaited(consumer, seq, subject))
+            continue;
+        if (!is_damaged)
+            consumer->num_pending++;
+        else if (consumer->num_pending > 0)
+            consumer->num_pending--;
+        consumer_note_lagging(consumer);
+        if (!is_damaged)
+            consumer_pump_soon(consumer);
+    }
+}
+
+typedef struct Purged {
+    Slice filter;
+    Map64 told; /* consumers with several filters, which several nodes may have */
+} Purged;
+
+static bool pass_purged_to_node(void *cookie, FilterNode *node) {
+    Purged *purged = cookie;
+    for (size_t i = 0, n = node->slots.len; i < n; i++) {
+        Consumer *consumer = node->slots.at[i].owner;
+        if (consumer &&
+            (!consumer->links || !map64_put(&purged->told, (uintptr_t)consumer, consumer)))
+            consumer_pass_purged(consumer, purged->filter);
+    }
+    return false;
+}
+
+void consumer_set_on_purged(ConsumerSet *set, Slice filter) {
+    ASSERT_HOME(set);
+    Purged purged = {.filter = filter};
+    (void)filter_index_visit_overlaps(&set->index, filter, pass_purged_to_node, &purged);
+    map64_done(&purged.told);
+}
+
+void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq) {
+    ASSERT_HOME(set);
+    initial_lists_on_purged_all(set);
+    if (set->is_started)
+        consumer_set_note_time(set);
+    for (size_t i = 0; i < set->all.len; i++)
+        consumer_pass_all(set->all.at[i], last_seq);
+}
+
+static bool needs(const Consumer *consumer, uint64_t seq) {
+    if (consumer->acks && consumer_find_max_delivered(consumer, seq))
+        return true;
+    if (!consumer_tracks_acks(consumer))
+        return seq > (consumer->delta ? consumer->delta->consumed_sseq : consumer->delivered.sseq);
+    if (seq > consumer->delivered.sseq)
+        return true;
+    return consumer->acks && pending_find(&consumer->acks->pending, seq);
+}
+
+/* Whoever needed the last message that was asked for is asked first: of many equal consumers, each
+ * is passed over once on the way to the slowest. */
+static bool node_needs(void *cookie, FilterNode *node) {
+    uint64_t seq = *(const uint64_t *)cookie;
+    size_t len = node->slots.len, at = node->last_at < len ? node->last_at : 0;
+    for (size_t i = 0; i < len; i++, at = at + 1 < len ? at + 1 : 0) {
+        if (node->slots.at[at].owner && needs(node->slots.at[at].owner, seq)) {
+            node->last_at = (uint32_t)at;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Asking does not change the index; only the count of visits is touched. */
+static FilterIndex *index_of(const ConsumerSet *set) {
+    return (FilterIndex *)&set->index;
+}
+
+bool consumer_set_needs(const ConsumerSet *set, uint64_t seq, Slice subject) {
+    return filter_index_visit(index_of(set), subject, node_needs, &seq);
+}
+
+static bool node_wants(void *cookie, FilterNode *node) {
+    (void)cookie;
+    for (size_t i = 0; i < node->slots.len; i++)
+        if (node->slots.at[i].owner)
+            return true;
+    return false;
+}
+
+bool consumer_set_wants(const ConsumerSet *set, Slice subject) {
+    return filter_index_visit(index_of(set), subject, node_wants, NULL);
+}
