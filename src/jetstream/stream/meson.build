@@ -29,6 +29,7 @@ jetstream_sources += files(
   'stream_batch.c',
   'stream_batch_apply.c',
   'stream_build.c',
+  'stream_build_write.c',
   'stream_consumers.c',
   'stream_copy.c',
   'stream_cursor.c',

@@ -4,12 +4,11 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/sort.h"
 #include "io/clock.h"
 #include "io/process.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/subject_base.h"
-#include "jetstream/index/subject_order.h"
+#include "jetstream/stream/stream_build_private.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/stream_repair.h"
 
@@ -19,68 +18,8 @@ enum {
     TAKE_BACK_STEP = 8,    /* buckets of subjects */
     CONSUMERS_MANY = 128,  /* more are not saved in one turn */
 };
-/* The ordinal of a frozen subject that has no message in the index file. */
-#define NOT_NAMED UINT32_MAX
-
-/* PHASE_SAVING: the consumers. */
-typedef enum Phase { PHASE_SAVING, PHASE_WRITING, PHASE_CATCHING_UP, PHASE_TAKING_BACK } Phase;
-
-struct StreamBuild {
-    OffloadJob job; /* first */
-    Stream *stream; /* NULL: it was deleted or stopped */
-    GroupFreeze *freeze;
-    const StateSaver *saver;
-    unsigned refs; /* the stream's or the writer's, and those of remains */
-    Phase phase;
-    Status status;
-    Task task;
-    char *dir, *path;
-    const struct AtomicCount *is_hurried;
-    const Cipher *cipher;
-    bool is_void; /* the stream lost all messages meanwhile: only the checkpoint uses the index file
-                   */
-    bool has_index_file; /* false: only the consumers need more than a turn */
-    Buf tail;            /* of the state */
-
-    /* The snapshot. */
-    uint64_t cut; /* the file holds the messages below this sequence */
-    MsgAside *aside;
-    SubjectIndex *subjects;
-    const IndexFile *base;
-    IndexFile *base_owned; /* the stream has let go of it */
-    uint64_t (*base_has)[MSG_PAGE_WORDS];
-    IndexFileSegment *base_segments;
-    size_t base_segment_count;
-    VEC(IndexFileSize) resized;
-    Map64 moved; /* messages of base that the cleaner moved: the base's frozen map */
-    bool owns_moved;
-    VEC(IndexFileDue) dues;
-
-    /* While it is written. */
-    bool is_ordered;         /* the stream keeps its subjects sorted, for listing */
-    VEC(uint64_t) heap_seqs; /* messages that are no records */
-    VEC(uint32_t) names;     /* ids of subjects */
-
-    /* The new base, and how many of the changes since the snapshot it has. */
-    MsgBase *next;
-    SubjectBase *next_subjects;
-    size_t heap_at, moved_at, removed_at, edited_at, dead_at, taken_at;
-    Buf text;
-
-    /* Progress of PHASE_TAKING_BACK. */
-    size_t back_at;
-    uint64_t back_page;
-    bool are_subjects_back;
-
-    uint64_t slice_ended_ns;
-
-    /* The base that was replaced. */
-    MsgBase *old;
-    SubjectBase *old_subjects;
-};
 
 static void run_slice(Task *task);
-static void write_index_file(OffloadJob *job);
 static void on_written(Worker *here, OffloadJob *job);
 
 static void build_free(StreamBuild *build) {
@@ -146,11 +85,6 @@ static void finish_and_free(StreamBuild *build, Status status) {
 }
 
 /* ---- the snapshot ---- */
-
-static int by_resized_seq(const void *a, const void *b) {
-    uint64_t x = ((const IndexFileSize *)a)->seq, y = ((const IndexFileSize *)b)->seq;
-    return (x > y) - (x < y);
-}
 
 static void copy_base(StreamBuild *build, MsgBase *base) {
     uint64_t seq;
@@ -270,126 +204,13 @@ static void begin_writing(StreamBuild *build) {
     Offload *offload = journal_offload(build->stream->js->journal);
     build->phase = PHASE_WRITING;
     build->is_ordered = build->stream->subjects.order != NULL;
-    build->job = (OffloadJob){.run = write_index_file, .done = on_written, .home = home};
+    build->job = (OffloadJob){.run = stream_build_write, .done = on_written, .home = home};
     if (offload) {
         offload_submit(offload, &build->job);
         return;
     }
-    write_index_file(&build->job);
+    stream_build_write(&build->job);
     on_written(home, &build->job);
-}
-
-static SubjectEntry *entry_of(const StreamBuild *build, SubjectId id) {
-    return subject_index_entry(build->subjects, id);
-}
-
-static void clear_numbers(void *cookie, const SubjectId *ids, size_t count) {
-    const StreamBuild *build = cookie;
-    for (size_t i = 0; i < count; i++)
-        *subject_entry_number(entry_of(build, ids[i])) = NOT_NAMED;
-}
-
-/* Lists the subjects that have messages below the cut. */
-static void name_subjects(StreamBuild *build) {
-    IndexFileFill *page = mem_alloc(sizeof *page);
-    const MsgSlot *slots[MSG_PAGE_SLOTS];
-    subject_index_each_list(build->subjects, clear_numbers, build);
-    for (size_t p = 0; p < build->aside->page_count; p++) {
-        msg_aside_page(build->aside, p, page, slots);
-        for (size_t i = 0, bit = 0; i < page->count; i++, bit++) {
-            while (!(page->has[bit / 64] >> (bit % 64) & 1))
-                bit++;
-            if (slots[i]->place & MSG_IN_HEAP)
-                vec_push(&build->heap_seqs, page->number * MSG_PAGE_SLOTS + bit);
-            if (!slots[i]->subject)
-                continue;
-            uint32_t *number = subject_entry_number(entry_of(build, slots[i]->subject));
-            if (*number != NOT_NAMED)
-                continue;
-            *number = 0;
-            vec_push(&build->names, slots[i]->subject);
-        }
-    }
-    mem_free(page);
-}
-
-static Slice text_of_name(void *cookie, uint32_t name) {
-    return subject_entry_text(entry_of(cookie, name));
-}
-
-static void number_name(void *cookie, uint32_t name, uint32_t ordinal) {
-    *subject_entry_number(entry_of(cookie, name)) = ordinal;
-}
-
-static void fill_page(void *cookie, size_t p, IndexFileFill *page) {
-    const StreamBuild *build = cookie;
-    const MsgSlot *slots[MSG_PAGE_SLOTS];
-    msg_aside_page(build->aside, p, page, slots);
-    for (size_t i = 0; i < page->count; i++) {
-        IndexFileMessage *message = &page->messages[i];
-        page->bytes[i] = 0;
-        if (!message->subject) {
-            message->subject = INDEX_FILE_NO_SUBJECT;
-            continue;
-        }
-        SubjectEntry *entry = entry_of(build, message->subject);
-        message->subject = *subject_entry_number(entry);
-        page->bytes[i] = stream_live_bytes(entry->len, message->place, message->size);
-    }
-}
-
-static int by_moved_seq(const void *a, const void *b) {
-    uint64_t x = ((const IndexFilePlace *)a)->seq, y = ((const IndexFilePlace *)b)->seq;
-    return (x > y) - (x < y);
-}
-
-static IndexFilePlace *sort_moved(const StreamBuild *build) {
-    uint64_t seq;
-    void *place;
-    size_t len = 0;
-    IndexFilePlace *moved = mem_alloc((build->moved.len + 1) * sizeof *moved);
-    for (size_t at = 0; map64_next(&build->moved, &at, &seq, &place);)
-        moved[len++] = (IndexFilePlace){seq, (uintptr_t)place};
-    sort_array(moved, len, by_moved_seq);
-    return moved;
-}
-
-static void write_index_file(OffloadJob *job) {
-    StreamBuild *build = (StreamBuild *)job;
-    IndexFile *file;
-    IndexFilePlace *moved = sort_moved(build);
-    name_subjects(build);
-    sort_vec(&build->resized, by_resized_seq);
-    IndexFileInput input = {.base = build->base,
-                            .base_has = (const void *)build->base_has,
-                            .base_segments = build->base_segments,
-                            .base_segment_count = build->base_segment_count,
-                            .resized = build->resized.at,
-                            .resized_count = build->resized.len,
-                            .moved = moved,
-                            .moved_count = build->moved.len,
-                            .cookie = build,
-                            .texts = build->names.at,
-                            .text_count = build->names.len,
-                            .text = text_of_name,
-                            .numbered = number_name,
-                            .page_count = build->aside->page_count,
-                            .page = fill_page,
-                            .dues = build->dues.at,
-                            .due_count = build->dues.len,
-                            .cipher = build->cipher,
-                            .is_hurried = build->is_hurried};
-    build->status = index_file_write(build->dir, build->path, &input);
-    if (build->status == OK)
-        build->status = index_file_open(build->path, build->cipher, &file);
-    if (build->status == OK) {
-        build->next = msg_base_new(file, NULL);
-        build->next_subjects = subject_base_new(file);
-        if (build->is_ordered)
-            subject_order_prepare(build->next_subjects);
-    }
-    vec_done(&build->names);
-    mem_free(moved);
 }
 
 static void on_written(Worker *here, OffloadJob *job) {
@@ -492,7 +313,7 @@ static void carry_subject(StreamBuild *build, SubjectId id) {
         index_file_subject_text(build->base, id & ~SUBJECT_OF_BASE, &build->text);
         text = buf_slice(&build->text);
     } else {
-        text = subject_entry_text(entry_of(build, id));
+        text = subject_entry_text(subject_index_entry(build->subjects, id));
     }
     if (!index_file_find(file, text, &ordinal))
         return;

@@ -1,0 +1,68 @@
+/* What stream_build.c and stream_build_write.c share. */
+#pragma once
+
+#include "jetstream/index/msg_base.h"
+#include "jetstream/index/subject_base.h"
+#include "jetstream/stream/stream_build.h"
+#include "jetstream/stream/stream_parts.h"
+
+/* PHASE_SAVING: the consumers. */
+typedef enum Phase { PHASE_SAVING, PHASE_WRITING, PHASE_CATCHING_UP, PHASE_TAKING_BACK } Phase;
+
+struct StreamBuild {
+    OffloadJob job; /* first */
+    Stream *stream; /* NULL: it was deleted or stopped */
+    GroupFreeze *freeze;
+    const StateSaver *saver;
+    unsigned refs; /* the stream's or the writer's, and those of remains */
+    Phase phase;
+    Status status;
+    Task task;
+    char *dir, *path;
+    const struct AtomicCount *is_hurried;
+    const Cipher *cipher;
+    bool is_void; /* the stream lost all messages meanwhile: only the checkpoint uses the index file
+                   */
+    bool has_index_file; /* false: only the consumers need more than a turn */
+    Buf tail;            /* of the state */
+
+    /* The snapshot. */
+    uint64_t cut; /* the file holds the messages below this sequence */
+    MsgAside *aside;
+    SubjectIndex *subjects;
+    const IndexFile *base;
+    IndexFile *base_owned; /* the stream has let go of it */
+    uint64_t (*base_has)[MSG_PAGE_WORDS];
+    IndexFileSegment *base_segments;
+    size_t base_segment_count;
+    VEC(IndexFileSize) resized;
+    Map64 moved; /* messages of base that the cleaner moved: the base's frozen map */
+    bool owns_moved;
+    VEC(IndexFileDue) dues;
+
+    /* While it is written. */
+    bool is_ordered;         /* the stream keeps its subjects sorted, for listing */
+    VEC(uint64_t) heap_seqs; /* messages that are no records */
+    VEC(uint32_t) names;     /* ids of subjects */
+
+    /* The new base, and how many of the changes since the snapshot it has. */
+    MsgBase *next;
+    SubjectBase *next_subjects;
+    size_t heap_at, moved_at, removed_at, edited_at, dead_at, taken_at;
+    Buf text;
+
+    /* Progress of PHASE_TAKING_BACK. */
+    size_t back_at;
+    uint64_t back_page;
+    bool are_subjects_back;
+
+    uint64_t slice_ended_ns;
+
+    /* The base that was replaced. */
+    MsgBase *old;
+    SubjectBase *old_subjects;
+};
+
+/* stream_build_write.c: writes the snapshot to the index file and opens that as the next base. It
+ * runs on an offload thread, and leaves its result in status. */
+void stream_build_write(OffloadJob *job);
