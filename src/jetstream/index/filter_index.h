@@ -2,7 +2,11 @@
  * owners of filters. Owners with the same filter share one node; literal filters lie in a hash,
  * wildcards in a trie of tokens, those without a filter in one node. Finding visits only what
  * matches. A very long list of one owner has a single node, and is asked through its FilterLookup:
- * so it comes and goes at once. */
+ * so it comes and goes at once.
+ *
+ * SubjectTree (proto/subject_tree.h) is a trie of filters too, but serves lists that never shrink.
+ * It borrows their texts and cannot remove one; this index copies them, and owners leave at any
+ * time. */
 #pragma once
 
 #include <stdbool.h>
