@@ -3,7 +3,6 @@
 #include "base/mem.h"
 #include "base/sort.h"
 #include "bus/bus_private.h"
-#include "bus/denials.h"
 #include "bus/reroute.h"
 
 static void parts_add(Parts *parts, Ref ref, uint32_t hash, Slice name) {

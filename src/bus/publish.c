@@ -1,6 +1,5 @@
 /* Publishing: matches a subject, delivers to the plain subscriptions, chooses one member of each
  * queue group, and mails the other workers. */
-#include "base/assert.h"
 #include "base/mem.h"
 #include "bus/bus_private.h"
 #include "bus/delivery.h"

@@ -1,5 +1,4 @@
 /* Questions about who would receive a subject. */
-#include "base/assert.h"
 #include "bus/bus_private.h"
 #include "bus/service.h"
 

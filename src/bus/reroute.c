@@ -1,6 +1,5 @@
 #include "bus/reroute.h"
 
-#include "base/assert.h"
 #include "bus/bus_private.h"
 #include "bus/delivery.h"
 

@@ -1,5 +1,4 @@
 /* Messages, both ways. */
-#include "auth/reads.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "bus/reroute.h"

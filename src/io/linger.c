@@ -12,7 +12,6 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/conn_private.h"
-#include "io/loop.h"
 
 enum {
     LINGER_NS_MAX = NS_PER_S,

@@ -3,7 +3,6 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "io/clock.h"
 #include "journal/replica_private.h"
 

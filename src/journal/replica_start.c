@@ -3,7 +3,6 @@
  * are applied where such a note is read. */
 #include <string.h>
 
-#include "base/mem.h"
 #include "journal/replica_private.h"
 
 static void remember(ReplicaFacts *facts, const ReplicaNote *note) {

@@ -5,7 +5,6 @@
 #include "leafnode/leaf_private.h"
 #include "proto/json.h"
 #include "proto/json_members.h"
-#include "proto/subject.h"
 
 static void forward(Port *port, const Forwarding *forwarding);
 static void send(LeafConn *leaf, const Forwarding *forwarding, const Message *message);

@@ -2,7 +2,6 @@
 #include "base/mem.h"
 #include "jetstream/catalog/meta_view.h"
 #include "jetstream/consumer/consumer_set.h"
-#include "jetstream/lifecycle/stream.h"
 #include "journal/progress.h"
 #include "journal/scrubber.h"
 #include "monitor/gather.h"

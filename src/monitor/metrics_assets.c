@@ -6,7 +6,6 @@
 #include "base/sort.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/consumer/consumer_set.h"
-#include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
 #include "monitor/metrics_text.h"
 #include "proto/json.h"

@@ -4,7 +4,6 @@
 #include "jetstream/consumer/consumer_set.h"
 #include "journal/progress.h"
 #include "monitor/monitor_pages.h"
-#include "proto/json.h"
 #include "proto/json_members.h"
 
 #define SYNC_DEFAULT_NS (120 * (uint64_t)NS_PER_S)

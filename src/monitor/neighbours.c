@@ -1,9 +1,7 @@
 /* /gatewayz, /ipqueuesz: of what this server has not. What would ask for more of it is only
  * checked. */
-#include "io/clock.h"
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
-#include "proto/json_members.h"
 
 void gatewayz_page(Page *page, void *cookie) {
     bool unused = false;

@@ -1,7 +1,6 @@
 #include "monitor/stream_walk.h"
 
 #include "base/sort.h"
-#include "jetstream/lifecycle/stream.h"
 
 /* Groups are numbered as streams are made. */
 static int youngest_first(const void *a, const void *b) {

@@ -4,7 +4,6 @@
 
 #include "base/sort.h"
 #include "base/vec.h"
-#include "jetstream/consumer/consumer_set.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
 #include "monitor/gather.h"

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
-#include "base/mem.h"
 #include "proto/timefmt.h"
 
 void scan_step(ConfScan *scan) {

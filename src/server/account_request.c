@@ -1,6 +1,5 @@
 /* A look-up, update or removal of an account, on its way to the web server, the resolver's folder
  * and the other servers. */
-#include "base/log.h"
 #include "base/mem.h"
 #include "server/account_directory_private.h"
 #include "server/account_folder.h"

@@ -2,7 +2,6 @@
  * account may do, JetStream on or off. The workers stand still meanwhile, as before a start; their
  * connections stay. */
 #include "base/log.h"
-#include "base/mem.h"
 #include "server/server_private.h"
 
 static void add_accounts(Server *server, const Options *now) {

@@ -1,6 +1,5 @@
 /* TLS of the doors that the main worker has; clients and leafnodes get theirs with their options.
  */
-#include "base/log.h"
 #include "server/server_private.h"
 
 Status server_renew_certificates(Server *server, const Options *options, Buf *out_error) {

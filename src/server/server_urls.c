@@ -1,5 +1,4 @@
 /* Where clients reach this server and the others of its cluster: "host:port". */
-#include "base/mem.h"
 #include "base/slice_list.h"
 #include "io/addresses.h"
 #include "proto/url.h"

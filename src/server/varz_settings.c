@@ -1,6 +1,5 @@
 #include "server/varz_settings.h"
 
-#include "cluster/cluster.h"
 #include "io/clock.h"
 #include "proto/json_members.h"
 #include "proto/url.h"

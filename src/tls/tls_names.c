@@ -5,7 +5,6 @@
 #include <openssl/x509v3.h>
 
 #include "base/bytes.h"
-#include "base/mem.h"
 #include "tls/tls_codec.h"
 #include "tls/tls_context_private.h"
 

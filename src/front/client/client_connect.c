@@ -3,7 +3,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
-#include "io/conn_codec.h"
 #include "proto/json.h"
 #include "proto/nkey.h"
 

@@ -1,5 +1,4 @@
 /* What is remembered of a closed client, for monitoring. */
-#include "base/log.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"
 #include "front/client/clients.h"

@@ -1,6 +1,5 @@
 #include "jetstream/archive/snapshot.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/nuid.h"
 #include "io/clock.h"

@@ -1,7 +1,6 @@
 /* Writes a snapshot's content: state, consumers, and the messages in order, those that were removed
  * since it began included. */
 #include "base/log.h"
-#include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/archive/snapshot_private.h"
 #include "proto/archive.h"

@@ -7,7 +7,6 @@
  * that, bytes of its record */
 #include <string.h>
 
-#include "base/mem.h"
 #include "jetstream/blob/stream_blob.h"
 #include "jetstream/index/packed.h"
 

@@ -2,7 +2,6 @@
  * loses the lead, and the catalog tells all other servers. */
 #include <string.h>
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/leader_advisory.h"

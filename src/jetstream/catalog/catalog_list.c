@@ -2,14 +2,12 @@
 #include <string.h>
 
 #include "base/limits.h"
-#include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/survey.h"
 #include "jetstream/catalog/tiers.h"
 #include "proto/json_members.h"
-#include "proto/subject.h"
 #include "proto/timefmt.h"
 
 typedef struct ListRequest {

@@ -1,6 +1,5 @@
 /* Calls about streams in a cluster: brought to the server that leads the catalog, which decides,
  * and then to the one that leads the stream, which answers. */
-#include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/reassign.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "base/mem.h"
 #include "base/utf8.h"
 #include "io/clock.h"
 #include "jetstream/archive/restore.h"

@@ -2,7 +2,6 @@
  * more. A stream that the snapshot lacks was deleted meanwhile. */
 #include <string.h>
 
-#include "base/mem.h"
 #include "base/vec.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"

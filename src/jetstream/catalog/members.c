@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "base/vec.h"
-#include "io/clock.h"
 
 struct Members {
     uint64_t cluster, own_store;

@@ -1,8 +1,6 @@
 #include "jetstream/catalog/reassign.h"
 
-#include "base/log.h"
 #include "base/mem.h"
-#include "io/clock.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 

@@ -1,6 +1,5 @@
 #include "jetstream/catalog/remote_ask.h"
 
-#include "base/mem.h"
 #include "io/clock.h"
 
 #define ANSWER_WAIT_NS ((uint64_t)2 * NS_PER_S)

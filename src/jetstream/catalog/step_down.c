@@ -5,7 +5,6 @@
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/stream_group.h"
 
 #define POLL_NS      ((uint64_t)10 * NS_PER_MS)

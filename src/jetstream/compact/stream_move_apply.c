@@ -1,6 +1,5 @@
 /* Applies entries that moved records: their messages lie elsewhere from now on. */
 #include "jetstream/compact/stream_move.h"
-#include "jetstream/index/msg_base.h"
 #include "jetstream/message/messages.h"
 #include "store/log/log_traces.h"
 

@@ -2,8 +2,6 @@
 
 #include "jetstream/consumer/initial_list.h"
 
-#include "base/limits.h"
-#include "base/log.h"
 #include "io/clock.h"
 #include "jetstream/consumer/pacing.h"
 #include "jetstream/consumer/priority.h"

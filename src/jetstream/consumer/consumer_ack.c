@@ -1,5 +1,4 @@
 /* Acknowledgements: what they ask for, and what they do when they count. */
-#include "base/log.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/pull.h"
 #include "proto/json.h"

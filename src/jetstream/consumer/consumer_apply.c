@@ -1,6 +1,5 @@
 /* Between a consumer's deeds and the journal: collects deltas, proposes them, applies entries. */
 #include "base/log.h"
-#include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/message/stream_wait.h"
 

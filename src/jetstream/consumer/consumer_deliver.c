@@ -3,7 +3,6 @@
 
 #include <assert.h>
 
-#include "base/limits.h"
 #include "proto/headers.h"
 
 enum { DECIMAL_MAX = 20 };

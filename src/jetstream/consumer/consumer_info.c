@@ -1,5 +1,4 @@
 /* What the API says about a consumer. */
-#include "io/clock.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"

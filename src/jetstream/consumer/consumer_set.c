@@ -2,7 +2,6 @@
 
 #include "base/sort.h"
 #include "io/chore.h"
-#include "io/clock.h"
 #include "jetstream/call/account_hash.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/priority.h"

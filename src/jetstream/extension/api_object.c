@@ -9,7 +9,6 @@
 #include "jetstream/message/stream_wait.h"
 #include "proto/base64.h"
 #include "proto/headers.h"
-#include "proto/subject.h"
 
 /* HW.OBJECT.GET: a range of an object's bytes. The stream's index says how long each chunk is, so
  * nothing is read but what is sent. */

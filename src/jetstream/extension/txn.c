@@ -7,7 +7,6 @@
 #include "io/clock.h"
 #include "jetstream/call/call.h"
 #include "jetstream/catalog/catalog.h"
-#include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/usage.h"
 #include "proto/json.h"
 

@@ -1,5 +1,4 @@
 /* Reads the request for a transaction, and answers one that is refused. */
-#include "base/mem.h"
 #include "jetstream/call/call.h"
 #include "jetstream/extension/txn.h"
 #include "proto/base64.h"

@@ -3,14 +3,12 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/buf.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "io/io_memory.h"
 #include "jetstream/index/subject_base.h"
 #include "jetstream/index/subject_index_private.h"
 #include "jetstream/index/subject_order.h"
-#include "proto/subject.h"
 
 enum {
     BUCKET_IDS = 12,

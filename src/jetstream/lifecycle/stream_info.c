@@ -4,7 +4,6 @@
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/piece_sweep.h"
-#include "proto/json.h"
 #include "proto/json_members.h"
 
 void stream_info_write(Buf *out, Stream *stream, const StreamInfoOptions *options) {

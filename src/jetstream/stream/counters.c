@@ -8,7 +8,6 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/counters_private.h"
 #include "jetstream/stream/publish_queue.h"
-#include "proto/headers.h"
 
 /* A short increment copies a total and its sources, which may be long. So many bytes of them cost
  * the budget of a turn as much as one delivery. */

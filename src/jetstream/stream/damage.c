@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "jetstream/call/advisory.h"
-#include "jetstream/call/call.h"
 #include "jetstream/stream/stream_parts.h"
 #include "journal/scrubber.h"
 

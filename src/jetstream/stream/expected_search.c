@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "jetstream/message/stream_search.h"
 #include "jetstream/stream/stream_batch.h"
-#include "jetstream/stream/stream_parts.h"
 #include "proto/subject.h"
 
 typedef struct PatternSearch {

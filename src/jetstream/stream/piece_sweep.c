@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/message/messages.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/stream_propose.h"
 

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/limits.h"
-#include "base/mem.h"
 #include "jetstream/call/late_answer.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/json.h"

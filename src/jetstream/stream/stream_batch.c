@@ -7,7 +7,6 @@
 #include "bus/trace.h"
 #include "io/clock.h"
 #include "jetstream/call/advisory.h"
-#include "jetstream/call/call.h"
 #include "jetstream/stream/batch_counts.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/puback.h"

@@ -2,7 +2,6 @@
  * its time, and a timer does the same in between, when nothing is in flight. With markers
  * (subject_delete_marker_ttl) new messages are made, so it takes an entry; and so it does where
  * other servers have replicas, whose clocks may differ. */
-#include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/stream/stream_parts.h"
 

@@ -9,7 +9,6 @@
  *     tombstone
  *   then those with a time to live: count, and for each: sequence, due time */
 #include "base/map.h"
-#include "base/mem.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/stream_parts.h"
 

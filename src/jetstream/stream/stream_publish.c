@@ -3,7 +3,6 @@
 
 #include "base/limits.h"
 #include "bus/trace.h"
-#include "io/clock.h"
 #include "jetstream/stream/puback.h"
 #include "jetstream/stream/puback_current.h"
 #include "jetstream/stream/publish_queue.h"
@@ -12,7 +11,6 @@
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/update_race.h"
 #include "jetstream/stream/usage.h"
-#include "proto/subject.h"
 
 enum { NS_PER_SECOND = 1000000000 };
 

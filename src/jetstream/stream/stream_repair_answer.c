@@ -2,7 +2,6 @@
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_repair_private.h"
-#include "journal/replica.h"
 
 static void answer(StreamRepair *repair) {
     Stream *stream = repair->stream;

@@ -1,10 +1,8 @@
 /* Repair: appends the messages of a reply to the log, and points the index at them. */
 #include "base/log.h"
-#include "jetstream/message/stream_wait.h"
 #include "jetstream/stream/stream_fill.h"
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/stream_repair_private.h"
-#include "journal/replica.h"
 
 /* NULL unless seq is damaged here and the index describes this message. */
 static const MsgSlot *slot_for(const Stream *stream, uint64_t seq, const Record *message) {

@@ -2,7 +2,6 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
-#include "jetstream/stream/stream_parts.h"
 
 /* Time to read the value and to update it. */
 static const uint64_t turn_ns = 10 * 1000000;

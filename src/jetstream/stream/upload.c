@@ -3,7 +3,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "jetstream/stream/stream_batch.h"
-#include "jetstream/stream/stream_parts.h"
 #include "proto/json.h"
 
 static const JsonField description_rows[] = {

@@ -1,6 +1,5 @@
 #include "jetstream/takeover/takeover.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "io/thread.h"
 #include "jetstream/takeover/takeover_driver.h"

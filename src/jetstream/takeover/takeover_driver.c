@@ -1,7 +1,6 @@
 #include "jetstream/takeover/takeover_driver.h"
 
 #include "base/log.h"
-#include "base/mem.h"
 #include "jetstream/catalog/catalog.h"
 #include "journal/progress.h"
 #include "proto/json.h"

@@ -1,6 +1,5 @@
 #include "server/config/directive.h"
 
-#include "base/mem.h"
 #include "proto/conf_password.h"
 #include "proto/json.h"
 #include "proto/timefmt.h"

@@ -1,6 +1,5 @@
 /* Accounts, users and authorization. */
 #include "proto/subject.h"
-#include "proto/timefmt.h"
 #include "server/config/directive.h"
 
 #define ROW(T, name, kind, member, ...)                                                            \

@@ -1,5 +1,4 @@
 /* The cluster block, and what the command line says of it. */
-#include "proto/timefmt.h"
 #include "server/config/directive.h"
 
 enum { CLUSTER_PORT_DEFAULT = 6222 };

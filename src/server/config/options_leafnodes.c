@@ -1,6 +1,5 @@
 /* The leafnodes block. */
 #include "proto/subject.h"
-#include "proto/timefmt.h"
 #include "server/config/directive.h"
 
 enum { LEAF_PORT_DEFAULT = 7422 };

@@ -1,7 +1,5 @@
 /* Permissions of users, and subject mappings. */
-#include "base/mem.h"
 #include "proto/subject.h"
-#include "proto/timefmt.h"
 #include "server/config/directive.h"
 
 /* "subject", or for subscriptions "subject queue". */

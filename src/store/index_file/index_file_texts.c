@@ -1,6 +1,5 @@
 /* Merges the subjects of a new index file with those of the index file before it. */
 
-#include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/sort.h"

@@ -1,8 +1,6 @@
 /* Writing an index file: subjects in order first, which numbers them; then the messages from the
  * last to the first, so that each knows the one behind it and the subject's state comes along; then
  * all that was counted. */
-#include "base/assert.h"
-#include "base/hash.h"
 #include "base/mem.h"
 #include "store/index_file/index_file_merge.h"
 

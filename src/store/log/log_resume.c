@@ -14,7 +14,6 @@
 
 #include "base/hash.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "io/clock.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"

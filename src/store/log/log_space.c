@@ -1,6 +1,5 @@
 /* What takes room in the log: live and dead bytes by segment, spare segments, smaller segments
  * again. */
-#include "base/log.h"
 #include "base/mem.h"
 #include "io/disk.h"
 #include "store/format/path.h"

@@ -5,7 +5,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "store/format/record.h"
-#include "store/log/log_cipher.h"
 
 typedef struct Flip {
     size_t at; /* in the block */

@@ -10,7 +10,6 @@
 #include "store/format/key_file.h"
 #include "store/format/path.h"
 #include "store/format/super.h"
-#include "store/repair/bad.h"
 #include "store/scrub/scrub_private.h"
 
 Scrub *scrub_new(Log *log, const char *dir) {
