@@ -86,10 +86,13 @@ static bool read_point(const Words *words, RestorePoint *out_point) {
 
 static int not_restored(const Words *words, Status status, const RestoreReport *report) {
     Buf why = {0};
-    if (!report->first_time_ns)
+    int64_t time_ns = report->first_time_ns ? report->first_time_ns : report->gap_time_ns;
+    if (status != ERR_RANGE || !time_ns)
         return not_done(words, "restore", status, report->why);
-    buf_printf(&why, "%s: the first possible time is ", report->why);
-    time_write(&why, report->first_time_ns);
+    buf_printf(&why, "%s: %s ", report->why,
+               report->first_time_ns ? "the first possible time is"
+                                     : "it has a gap behind its entry of");
+    time_write(&why, time_ns);
     int code = not_done(words, "restore", status, buf_text(&why));
     buf_done(&why);
     return code;

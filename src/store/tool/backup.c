@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/buf.h"
 #include "base/mem.h"
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
+#include "store/tool/backup_mark.h"
 #include "store/tool/backup_recall.h"
 #include "store/tool/store_scan.h"
 
@@ -23,11 +23,10 @@ typedef struct Backup {
     StoreScan scan;
     const char *target;
     BackupReport *report;
-    ScanNumbers checkpoints; /* copied, or there already */
-    ScanNumbers added;       /* of these, what this attempt has copied */
-    LogProgress resume;      /* the last segment with blocks: earlier ones cannot grow */
-    BlockHead previous;      /* the last block that was seen; number 0: none */
-    uint64_t durable;        /* the newest block that is known to have been synced */
+    uint64_t checkpoint; /* the newest when this attempt began; 0 = none */
+    LogProgress resume;  /* the last segment with blocks: earlier ones cannot grow */
+    BlockHead previous;  /* the last block that was seen; number 0: none */
+    uint64_t durable;    /* the newest block that is known to have been synced */
     bool has_unknown_files;
 } Backup;
 
@@ -70,52 +69,39 @@ static Status copy_small(Backup *backup, const char *name) {
     return status;
 }
 
-static Status copy_checkpoints(Backup *backup) {
-    vec_clear(&backup->checkpoints);
-    vec_clear(&backup->added);
-    for (size_t i = 0; i < backup->scan.checkpoints.len; i++) {
-        char name[40];
-        uint64_t generation = backup->scan.checkpoints.at[i];
-        (void)snprintf(name, sizeof name, "checkpoint.%llu", (unsigned long long)generation);
-        CLEANUP(path_free) char *to = path_join(backup->target, name);
-        bool is_there = look_for(to) == OK &&
-                        checkpoint_read(backup->target, generation, NULL, NULL, NULL, NULL) == OK;
-        Status status = is_there ? OK : copy_small(backup, name);
-        if (status == ERR_NOT_FOUND)
-            continue; /* a newer one came */
-        if (status != OK)
-            return fail(backup, status, "checkpoint not copied");
-        vec_push(&backup->checkpoints, generation);
-        if (!is_there)
-            vec_push(&backup->added, generation);
-    }
-    return OK;
+static Status copy_checkpoint(Backup *backup, uint64_t generation) {
+    char name[40];
+    (void)snprintf(name, sizeof name, "checkpoint.%llu", (unsigned long long)generation);
+    CLEANUP(path_free) char *to = path_join(backup->target, name);
+    bool is_there = look_for(to) == OK &&
+                    checkpoint_read(backup->target, generation, NULL, NULL, NULL, NULL) == OK;
+    return is_there ? OK : copy_small(backup, name);
 }
 
-/* The target may lack segments that they need. */
-static Status remove_added_checkpoints(Backup *backup) {
-    for (size_t i = 0; i < backup->added.len; i++) {
-        CLEANUP(path_free)
-        char *path = path_numbered(backup->target, "checkpoint.", backup->added.at[i], "");
-        Status status = disk_remove(path);
-        if (status != OK)
-            return fail(backup, status, "outdated checkpoint not removed");
+/* Copies those that the store had when the attempt began and still has: it has kept their segments
+ * and index files all the time. ERR_AGAIN: the newest one is not among them. */
+static Status copy_checkpoints(Backup *backup) {
+    StoreScan *scan = &backup->scan;
+    Status status = store_scan_list(scan);
+    if (status != OK)
+        return fail(backup, status, "store not listed");
+    bool has_newest = backup->checkpoint == 0 && scan->checkpoints.len == 0;
+    for (size_t i = 0; i < scan->checkpoints.len; i++) {
+        uint64_t generation = scan->checkpoints.at[i];
+        if (generation > backup->checkpoint)
+            break;
+        status = copy_checkpoint(backup, generation);
+        if (status != OK && status != ERR_NOT_FOUND)
+            return fail(backup, status, "checkpoint not copied");
+        has_newest = status == OK && generation == backup->checkpoint;
     }
-    return OK;
+    return has_newest ? OK : ERR_AGAIN;
 }
 
 static Status copy_index_files(Backup *backup) {
     Status status = store_scan_copy_folder(&backup->scan, "idx", backup->target,
                                            &backup->report->bytes_written);
     return status == OK ? OK : fail(backup, status, "index file not copied");
-}
-
-/* How many blocks are missing before head. The store recycles whole segments, so after a gap in the
- * segments only a missing first block shows. */
-static uint64_t count_missing(const BlockHead *previous, const BlockHead *head) {
-    if (previous->number == 0 || head->segment > previous->segment + 1)
-        return head->offset > 0;
-    return head->number > previous->number ? head->number - previous->number - 1 : 0;
 }
 
 /* Where the blocks of the segment end; blocks that are being written are left out. */
@@ -128,7 +114,7 @@ static uint64_t end_of_blocks(Backup *backup, bool is_last) {
          is_first = false) {
         previous = block.head;
         at = scan_block_end(&block);
-        bad += count_missing(&backup->previous, &block.head);
+        bad += scan_blocks_missing(&backup->previous, &block.head);
         backup->previous = block.head;
         if (block.head.durable > backup->durable)
             backup->durable = block.head.durable;
@@ -142,6 +128,8 @@ static uint64_t end_of_blocks(Backup *backup, bool is_last) {
         if (block.head.number > backup->report->last_block)
             backup->report->last_block = block.head.number;
     }
+    if (store_scan_end_segment(&backup->scan, at))
+        backup->previous = (BlockHead){0};
     if (is_last || !bad)
         return end;
     backup->report->damaged_blocks += bad;
@@ -192,7 +180,7 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
     Status status = read_segment(&backup->scan, number);
     if (status == ERR_NOT_FOUND)
-        return OK; /* recycled meanwhile: is_consistent notices if it was needed */
+        return OK; /* recycled meanwhile: copy_checkpoints notices if it was needed */
     if (status != OK)
         return fail(backup, status, "log not read");
     backup_recall_pages(&backup->scan, path);
@@ -228,20 +216,6 @@ static Status copy_log(Backup *backup) {
     return OK;
 }
 
-/* Whether the store still has the newest checkpoint that was copied. Then it has kept that
- * checkpoint's segments all the time. */
-static bool is_consistent(Backup *backup) {
-    if (store_scan_list(&backup->scan) != OK)
-        return false;
-    if (backup->checkpoints.len == 0)
-        return backup->scan.checkpoints.len == 0;
-    uint64_t newest = backup->checkpoints.at[backup->checkpoints.len - 1];
-    for (size_t i = 0; i < backup->scan.checkpoints.len; i++)
-        if (backup->scan.checkpoints.at[i] == newest)
-            return true;
-    return false;
-}
-
 static void note_unknown_file(void *cookie, const char *name, bool is_dir) {
     Backup *backup = cookie;
     backup->has_unknown_files |= !is_dir;
@@ -262,21 +236,22 @@ static void check_folder(void *cookie, const char *name, bool is_dir) {
         backup->has_unknown_files = true;
 }
 
+static Status copy_once(Backup *backup) {
+    CLEANUP(path_free) char *log = path_join(backup->target, "log");
+    const ScanNumbers *checkpoints = &backup->scan.checkpoints;
+    backup->checkpoint = checkpoints->len ? checkpoints->at[checkpoints->len - 1] : 0;
+    Status status = copy_index_files(backup);
+    if (status == OK)
+        status = copy_log(backup);
+    if (status == OK)
+        status = disk_sync_dir(log);
+    return status == OK ? copy_checkpoints(backup) : status;
+}
+
 static Status copy_all(Backup *backup) {
     for (int i = 0; i < ATTEMPTS; i++) {
-        Status status = copy_checkpoints(backup);
-        if (status == OK)
-            status = copy_index_files(backup);
-        if (status == OK)
-            status = copy_log(backup);
-        if (status != OK)
-            return status;
-        if (is_consistent(backup)) {
-            backup->report->checkpoints = (unsigned)backup->checkpoints.len;
-            return OK;
-        }
-        status = remove_added_checkpoints(backup);
-        if (status != OK)
+        Status status = copy_once(backup);
+        if (status != ERR_AGAIN)
             return status;
     }
     return fail(backup, ERR_BUSY, "the store changes too fast");
@@ -295,16 +270,30 @@ static Status write_super(Backup *backup) {
     return super_write(backup->target, &super, true);
 }
 
-static Status write_mark(Backup *backup) {
-    CLEANUP(path_free) char *path = path_join(backup->target, "BACKUP");
-    Buf text = {0};
-    buf_printf(&text, "{\"version\":1,\"last_block\":%llu,\"checkpoint\":%llu}\n",
-               (unsigned long long)backup->report->last_block,
-               (unsigned long long)(backup->checkpoints.len
-                                        ? backup->checkpoints.at[backup->checkpoints.len - 1]
-                                        : 0));
-    Status status = disk_write_file(path, buf_slice(&text), 0600);
-    buf_done(&text);
+/* Lists the segment with the size of its copy, if the target has one. */
+static Status mark_segment(const Backup *backup, uint64_t number, BackupMark *mark) {
+    CLEANUP(path_free) char *log = path_join(backup->target, "log");
+    CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
+    MarkedSegment segment = {.number = number};
+    DiskFile *file;
+    Status status = disk_open(path, DISK_READ, &file);
+    if (status != OK)
+        return status == ERR_NOT_FOUND ? OK : status;
+    status = disk_size(file, &segment.bytes);
+    disk_close(file);
+    vec_push(&mark->segments, segment);
+    return status;
+}
+
+static Status write_mark(const Backup *backup) {
+    const ScanNumbers *segments = &backup->scan.segments;
+    BackupMark mark = {.last_block = backup->report->last_block, .checkpoint = backup->checkpoint};
+    Status status = OK;
+    for (size_t i = 0; i < segments->len && status == OK; i++)
+        status = mark_segment(backup, segments->at[i], &mark);
+    if (status == OK)
+        status = backup_mark_write(backup->target, &mark);
+    backup_mark_done(&mark);
     return status;
 }
 
@@ -406,8 +395,6 @@ static Status run(Backup *backup) {
     if (status == OK)
         status = write_super(backup);
     if (status == OK)
-        status = disk_sync_dir(log);
-    if (status == OK)
         status = write_mark(backup);
     if (status == OK)
         status = disk_sync_dir(backup->target);
@@ -427,7 +414,5 @@ Status backup_run(const char *dir, const char *target, BackupReport *out_report)
                  ? fail(&backup, ERR_CORRUPT, "SUPER is damaged: start the server once to mend it")
                  : run(&backup);
     store_scan_done(&backup.scan);
-    vec_done(&backup.checkpoints);
-    vec_done(&backup.added);
     return status;
 }

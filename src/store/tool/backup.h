@@ -5,9 +5,9 @@
  * target writes only what is new. Nothing is taken away from a target, so that the past can be had
  * back: segments that the store recycled and older checkpoints stay.
  *
- * The store may be in use. Checkpoints are copied first, then the log, which only grows; if the
- * checkpoints that were copied are not the store's any more at the end, a segment that they need
- * may have been given up meanwhile, so newer ones are copied, and the log that is new. */
+ * The store may be in use. Index files are copied first, then the log, which only grows, then the
+ * checkpoints that the store has had all that time. If it has dropped them, it may have given up a
+ * segment that they need: the run copies the log that is new, and tries newer ones. */
 #pragma once
 
 #include <stdbool.h>
@@ -19,7 +19,6 @@
 typedef struct BackupReport {
     uint64_t segments, segments_written, bytes_written, last_block;
     uint64_t damaged_blocks;
-    unsigned checkpoints;
     const char *why; /* of a failure */
 } BackupReport;
 
@@ -40,9 +39,11 @@ typedef struct RestoreReport {
     const char *why;
     int64_t first_time_ns; /* with ERR_RANGE: of the first entry, before which there is nothing to
                               be had back; 0 = it is not known from when on there is */
+    int64_t gap_time_ns; /* with ERR_RANGE: of the newest entry before the gap that is in the way; 0
+                            = there is none */
 } RestoreReport;
 /* Makes dir, which must not exist or be empty. ERR_EXISTS; ERR_NOT_FOUND: no finished backup;
  * ERR_DENIED: encrypted, and the key is missing or wrong. ERR_RANGE: the backup's history does not
- * reach back so far, or begins later. */
+ * reach back so far, has a gap there, or begins later. */
 MUST_CHECK Status backup_restore(const char *target, const char *dir, const RestorePoint *point,
                                  RestoreReport *out_report);

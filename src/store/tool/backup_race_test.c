@@ -14,7 +14,9 @@
 #include "rig/wrap.h"
 #include "store/format/checkpoint.h"
 #include "store/log/log.h"
+#include "store/log/log_wipe.h"
 #include "store/tool/backup.h"
+#include "store/tool/store_check.h"
 
 enum { SEGMENT_BYTES = 64 * 1024, PAGE_BYTES = 4096, OVERTAKING = 5 };
 
@@ -24,8 +26,10 @@ static uint64_t failing_at; /* the page of the store's segments that no read giv
 
 static unsigned opens;        /* of files, so far */
 static unsigned failing_open; /* the one that fails; 0: none */
+static bool is_killed;        /* all later ones fail too */
 
 static bool is_slow; /* the store makes two checkpoints whenever its first segment is opened */
+static bool is_checkpoint_due; /* or one, once */
 static uint64_t generation;
 
 static void write_checkpoint(void) {
@@ -66,8 +70,15 @@ WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
 }
 
 WRAP(Status, disk_open, const char *path, int flags, DiskFile **out_file) {
-    for (int i = 0; i < 2 && is_slow && strstr(path, "store/") && strstr(path, "/1.log"); i++)
+    bool is_first_segment = strstr(path, "store/") && strstr(path, "/1.log");
+    for (int i = 0; i < 2 && is_slow && is_first_segment; i++)
         write_checkpoint();
+    if (is_checkpoint_due && is_first_segment) {
+        is_checkpoint_due = false;
+        write_checkpoint();
+    }
+    if (is_killed && failing_open && opens >= failing_open)
+        return ERR_IO;
     return ++opens == failing_open ? ERR_IO : __real_disk_open(path, flags, out_file);
 }
 
@@ -227,6 +238,68 @@ static void a_backup_ends_though_its_log_takes_longer_than_two_checkpoints(void 
     assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
 }
 
+static void a_checkpoint_that_the_store_dropped_during_the_run_is_left_out(void **state) {
+    char dir[] = "/tmp/backup_race_XXXXXX";
+    BackupReport report;
+    assert_int_equal(chdir(mkdtemp(dir)), 0);
+    write_store("./store", 20);
+    served = open_log("./store", &(unsigned){0});
+    generation = 0;
+    write_checkpoint();
+    write_checkpoint();
+    is_checkpoint_due = true;
+    assert_int_equal(backup_run("./store", "./backup", &report), OK);
+    log_close(served);
+    assert_int_not_equal(access("./backup/checkpoint.1", F_OK), 0);
+    assert_int_equal(access("./backup/checkpoint.2", F_OK), 0);
+    assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
+static void expect_whole(const char *dir) {
+    StoreCheck check;
+    assert_int_equal(store_check(dir, (Slice){0}, NULL, &check), OK);
+    assert_true(store_check_is_whole(&check));
+    store_check_done(&check);
+}
+
+/* The first run has block 1. The store recycles block 2 before the second run, which has 3 to 22.
+ */
+static void a_run_that_is_killed_leaves_the_run_before_it(void **state) {
+    char dir[] = "/tmp/backup_race_XXXXXX";
+    BackupReport first;
+    RestoreReport report;
+    Status status;
+    assert_int_equal(chdir(mkdtemp(dir)), 0);
+    served = open_log("./store", &(unsigned){0});
+    write_block();
+    write_checkpoint();
+    assert_int_equal(backup_run("./store", "./first", &first), OK);
+    write_block();
+    log_leave_segment(served, 1);
+    for (int i = 0; i < 20; i++)
+        write_block();
+    write_checkpoint();
+    log_add_live(served, log_position_of(2, 0), 1);
+    log_set_floor(served, log_head(served));
+    log_commit_now(served);
+    log_close(served);
+    for (unsigned nth = 1;; nth++) {
+        assert_int_equal(system("rm -rf backup copy && cp -r first backup"), 0);
+        is_killed = true;
+        bool was_killed = back_up_with_failing_open(nth, "./backup", &status);
+        is_killed = false;
+        expect_whole("./backup");
+        assert_int_equal(backup_restore("./backup", "./copy", &(RestorePoint){0}, &report), OK);
+        assert_int_equal(report.damaged_blocks, 0);
+        assert_int_equal(report.last_block, status == OK ? 22 : 1);
+        assert_int_equal(report.checkpoint, status == OK ? generation : generation - 1);
+        expect_whole("./copy");
+        if (!was_killed)
+            break;
+    }
+    assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_writer_that_overtakes_the_reader_leaves_no_hole),
@@ -235,6 +308,8 @@ int main(void) {
         cmocka_unit_test(a_file_that_does_not_open_is_not_taken_for_recycled),
         cmocka_unit_test(a_file_that_does_not_open_leaves_a_target_of_other_entries_refused),
         cmocka_unit_test(a_backup_ends_though_its_log_takes_longer_than_two_checkpoints),
+        cmocka_unit_test(a_checkpoint_that_the_store_dropped_during_the_run_is_left_out),
+        cmocka_unit_test(a_run_that_is_killed_leaves_the_run_before_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

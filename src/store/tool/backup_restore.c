@@ -36,7 +36,11 @@ typedef struct Restoring {
     Cut cut;
     BlockRun run;
     bool has_run;
-    Map64 after; /* group -> first index at or behind the cut */
+    BlockHead previous;  /* the last block that was read */
+    bool may_lack_end;   /* its segment */
+    uint64_t gap_end;    /* the segment behind the last gap that a backup has left; 0 = none */
+    bool has_unfinished; /* a run that did not finish has left blocks behind run.end */
+    Map64 after;         /* group -> first index at or behind the cut */
     uint64_t checkpoint;
     LogPosition floor;
     uint64_t epoch;
@@ -118,43 +122,64 @@ static void extend_run(Restoring *restoring, const ScanBlock *block) {
     run->end = log_position_of(head->segment, scan_block_end(block));
 }
 
+/* Counts what is missing before the block, unless no backup has ever had it. */
+static void count_missing(Restoring *restoring, const BlockHead *head) {
+    uint64_t missing = scan_blocks_missing(&restoring->previous, head);
+    if (missing && restoring->may_lack_end && head->offset == 0)
+        restoring->gap_end = head->segment;
+    else
+        restoring->report->damaged_blocks += missing;
+}
+
 static Status walk_block(Restoring *restoring, const ScanBlock *block) {
     const RestorePoint *point = restoring->point;
     bool was_cut = restoring->cut.is_there;
     if (block->head.epoch > restoring->epoch)
         restoring->epoch = block->head.epoch;
+    if (!was_cut && block->head.number != restoring->previous.number + 1)
+        restoring->report->gap_time_ns = restoring->report->last_time_ns;
     if (!was_cut && point->last_block && block->head.number > point->last_block)
         restoring->cut =
             (Cut){true, block->head.segment, block->head.offset, block->head.number, 0, 0};
     if (!block->is_body_good)
         restoring->report->damaged_blocks += !was_cut;
     Status status = walk_records(restoring, block);
-    if (!restoring->cut.is_there || (!was_cut && restoring->cut.body_len))
+    if (!restoring->cut.is_there || (!was_cut && restoring->cut.body_len)) {
+        count_missing(restoring, &block->head);
         extend_run(restoring, block);
+    }
+    restoring->previous = block->head;
     if (!was_cut)
         restoring->cipher_head = restoring->scan.cipher_head;
     return status;
 }
 
-static Status walk_log(Restoring *restoring) {
+static Status walk_segment(Restoring *restoring, uint64_t number) {
     StoreScan *scan = &restoring->scan;
-    for (size_t i = 0; i < scan->segments.len; i++) {
-        Status status = store_scan_read(scan, scan->segments.at[i]);
+    ScanBlock block;
+    uint64_t at = 0;
+    Status status = store_scan_read(scan, number);
+    if (status != OK)
+        return fail(restoring, status, "log not read");
+    while (store_scan_next(scan, at, at ? &restoring->previous : NULL, &block)) {
+        restoring->has_unfinished = store_scan_is_unfinished(scan, &restoring->previous, &block);
+        if (restoring->has_unfinished)
+            break;
+        status = walk_block(restoring, &block);
         if (status != OK)
-            return fail(restoring, status, "log not read");
-        ScanBlock block;
-        BlockHead previous;
-        uint64_t at = 0;
-        for (bool is_first = true; store_scan_next(scan, at, is_first ? NULL : &previous, &block);
-             is_first = false) {
-            status = walk_block(restoring, &block);
-            if (status != OK)
-                return status;
-            previous = block.head;
-            at = scan_block_end(&block);
-        }
+            return status;
+        at = scan_block_end(&block);
     }
+    restoring->may_lack_end = store_scan_end_segment(scan, at);
     return OK;
+}
+
+static Status walk_log(Restoring *restoring) {
+    const ScanNumbers *segments = &restoring->scan.segments;
+    Status status = OK;
+    for (size_t i = 0; i < segments->len && status == OK && !restoring->has_unfinished; i++)
+        status = walk_segment(restoring, segments->at[i]);
+    return status;
 }
 
 typedef struct Suits {
@@ -188,6 +213,13 @@ static bool must_be_finished(const Restoring *restoring) {
            restoring->transaction_ns - restoring->cut_ns < CHECKPOINT_NS_MAX;
 }
 
+/* A run that did not finish has copied the checkpoint, and not all of its log. */
+static bool is_ahead_of_log(const Restoring *restoring, uint64_t generation, LogPosition floor) {
+    const StoreScan *scan = &restoring->scan;
+    return scan->mark_status == OK && generation > scan->mark.checkpoint &&
+           floor > restoring->run.end;
+}
+
 /* Chooses the newest checkpoint that holds nothing behind the cut, and whose log has no gap. */
 static Status choose_checkpoint(Restoring *restoring) {
     const StoreScan *scan = &restoring->scan;
@@ -203,7 +235,8 @@ static Status choose_checkpoint(Restoring *restoring) {
         bool was_finished = is_finished;
         is_finished |= floor <= cut;
         bool began_later = is_cut && floor > cut; /* it may hold notes, which have no index */
-        if (!suits.is_good || !was_finished || began_later)
+        if (!suits.is_good || !was_finished || began_later ||
+            is_ahead_of_log(restoring, scan->checkpoints.at[i], floor))
             continue;
         if (reaches(restoring, floor)) {
             restoring->checkpoint = scan->checkpoints.at[i];
@@ -216,13 +249,34 @@ static Status choose_checkpoint(Restoring *restoring) {
     return fail(restoring, ERR_RANGE, "the backup's history does not reach back so far");
 }
 
-/* Refuses a point before the first record, which would give an empty store. */
+/* Entries that are missing right before the cut may belong before the point. */
+static bool is_in_gap(const Restoring *restoring) {
+    const RestorePoint *point = restoring->point;
+    if (restoring->cut.block <= restoring->run.last_number + 1)
+        return false;
+    return point->has_time ? point->time_ns > restoring->report->last_time_ns
+                           : point->last_block > restoring->run.last_number;
+}
+
+/* Refuses a point within a gap, and one before the first record, which gives an empty store. */
 static Status check_point(Restoring *restoring) {
-    if (!restoring->cut.is_there || restoring->has_run)
+    if (!restoring->cut.is_there || (restoring->has_run && !is_in_gap(restoring)))
         return OK;
     if (restoring->cut.block == 1)
         restoring->report->first_time_ns = restoring->cut_ns;
     return fail(restoring, ERR_RANGE, "the backup has nothing of that time");
+}
+
+/* Whether the target lacks blocks that the numbers of their neighbours do not count. */
+static bool has_lost_blocks(const Restoring *restoring) {
+    const BackupMark *mark = &restoring->scan.mark;
+    const Cut *cut = &restoring->cut;
+    for (size_t i = 0; i < mark->segments.len; i++)
+        if (!mark->segments.at[i].is_found &&
+            (!cut->is_there || mark->segments.at[i].number < cut->segment))
+            return true;
+    return restoring->gap_end > log_position_segment(restoring->floor) ||
+           (!cut->is_there && mark->last_block > restoring->run.last_number);
 }
 
 static Status write_segment(const char *path, Slice bytes, Slice last) {
@@ -273,6 +327,8 @@ static Status copy_segment(Restoring *restoring, const char *log, uint64_t numbe
         if (cut->body_len)
             rebuild_block(restoring, &last);
         restoring->run.end = log_position_of(number, bytes.len + last.len);
+    } else if (restoring->has_unfinished && number == restoring->run.last.segment) {
+        bytes = slice_first(bytes, log_position_offset(restoring->run.end));
     }
     if (bytes.len + last.len) {
         status = write_segment(path, bytes, buf_slice(&last));
@@ -285,12 +341,12 @@ static Status copy_segment(Restoring *restoring, const char *log, uint64_t numbe
 static Status copy_log(Restoring *restoring) {
     const StoreScan *scan = &restoring->scan;
     CLEANUP(path_free) char *log = path_join(restoring->dir, "log");
+    uint64_t last = restoring->has_unfinished ? restoring->run.last.segment : UINT64_MAX;
+    if (restoring->cut.is_there)
+        last = restoring->cut.segment;
     Status status = disk_make_dirs(log);
-    for (size_t i = 0; status == OK && i < scan->segments.len; i++) {
-        if (restoring->cut.is_there && scan->segments.at[i] > restoring->cut.segment)
-            break;
+    for (size_t i = 0; status == OK && i < scan->segments.len && scan->segments.at[i] <= last; i++)
         status = copy_segment(restoring, log, scan->segments.at[i]);
-    }
     return status == OK ? disk_sync_dir(log) : status;
 }
 
@@ -333,6 +389,8 @@ static Status check_dirs(Restoring *restoring) {
 static Status write_super(Restoring *restoring) {
     Super super = restoring->scan.super;
     super.floor = restoring->floor;
+    if (restoring->gap_end > super.hole_end && !restoring->report->damaged_blocks)
+        super.hole_end = restoring->gap_end;
     if (restoring->epoch > super.epoch)
         super.epoch = restoring->epoch;
     super.durable = restoring->has_run ? restoring->run.last_number : 0;
@@ -349,8 +407,11 @@ static Status run(Restoring *restoring) {
         status = check_point(restoring);
     if (status == OK)
         status = choose_checkpoint(restoring);
-    if (status == OK)
-        status = disk_make_dirs(restoring->dir);
+    if (status != OK)
+        return status;
+    if (restoring->report->damaged_blocks == 0 && has_lost_blocks(restoring))
+        restoring->report->damaged_blocks = 1;
+    status = disk_make_dirs(restoring->dir);
     if (status == OK)
         status = copy_log(restoring);
     uint64_t bytes = 0;

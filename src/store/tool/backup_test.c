@@ -150,6 +150,7 @@ static void restore_at(int64_t time_ns, uint64_t records, uint64_t checkpoint) {
     assert_int_equal(backup_restore(rig.target, rig.copy, &point, &report), OK);
     assert_int_equal(report.records, records);
     assert_int_equal(report.checkpoint, checkpoint);
+    assert_int_equal(report.damaged_blocks, 0);
     check_copy(records, checkpoint != 0);
 }
 
@@ -218,9 +219,8 @@ static void a_checkpoint_that_knows_more_is_not_taken(void **state) {
     restore_at(1000, 1, 0);
 }
 
-static void no_point_is_restored_across_blocks_that_were_never_copied(void **state) {
-    (void)state;
-    RestoreReport report;
+/* The store recycles segment 1 before a backup has copied block 2, as it does after an erasure. */
+static void back_up_with_a_gap(void) {
     put(1000, LIT("a"));
     put_checkpoint(1);
     (void)back_up();
@@ -233,10 +233,116 @@ static void no_point_is_restored_across_blocks_that_were_never_copied(void **sta
     log_set_floor(rig.log, log_head(rig.log));
     log_commit_now(rig.log);
     (void)back_up();
+}
+
+static void no_point_is_restored_across_blocks_that_were_never_copied(void **state) {
+    (void)state;
+    RestoreReport report;
+    back_up_with_a_gap();
     const RestorePoint point = {.has_time = true, .time_ns = 3500, .key = LIT("key")};
     assert_int_equal(backup_restore(rig.target, rig.copy, &point, &report), ERR_RANGE);
     assert_int_equal(backup_restore(rig.target, rig.copy, &(RestorePoint){0}, &report), OK);
     assert_int_equal(report.checkpoint, 3);
+}
+
+static void no_point_within_a_gap_is_restored(void **state) {
+    (void)state;
+    RestoreReport report;
+    back_up_with_a_gap();
+    RestorePoint point = {.has_time = true, .time_ns = 2500, .key = LIT("key")};
+    assert_int_equal(backup_restore(rig.target, rig.copy, &point, &report), ERR_RANGE);
+    assert_int_equal(report.gap_time_ns, 1001);
+    point = (RestorePoint){.last_block = 2, .key = LIT("key")};
+    assert_int_equal(backup_restore(rig.target, rig.copy, &point, &report), ERR_RANGE);
+    point.last_block = 1;
+    assert_int_equal(backup_restore(rig.target, rig.copy, &point, &report), OK);
+    restore_at(1001, 2, 1);
+}
+
+static bool is_whole(const char *dir) {
+    StoreCheck check = look(dir);
+    bool whole = store_check_is_whole(&check);
+    store_check_done(&check);
+    return whole;
+}
+
+static void shell(const char *line) {
+    char command[200];
+    (void)snprintf(command, sizeof command, "cd %s && %s", rig.root, line);
+    assert_int_equal(system(command), 0);
+}
+
+/* What earlier releases write: it lists no segments. */
+static void write_short_mark(uint64_t last_block, uint64_t checkpoint) {
+    char text[80];
+    CLEANUP(path_free) char *path = path_join(rig.target, "BACKUP");
+    (void)snprintf(text, sizeof text, "{\"version\":1,\"last_block\":%llu,\"checkpoint\":%llu}\n",
+                   (unsigned long long)last_block, (unsigned long long)checkpoint);
+    assert_int_equal(disk_write_file(path, slice_of_text(text), 0600), OK);
+}
+
+static void a_gap_in_the_history_is_no_damage(void **state) {
+    (void)state;
+    back_up_with_a_gap();
+    assert_true(is_whole(rig.target));
+    restore_at(INT64_MAX, 6, 3);
+    write_short_mark(4, 3);
+    assert_true(is_whole(rig.target));
+    restore_at(INT64_MAX, 6, 3);
+    shell("truncate -s +4096 target/log/1.log");
+    assert_false(is_whole(rig.target));
+}
+
+static void expect_loss(void) {
+    RestoreReport report;
+    assert_false(is_whole(rig.target));
+    shell("rm -rf copy");
+    Status status = backup_restore(rig.target, rig.copy, &(RestorePoint){0}, &report);
+    assert_true(status == OK ? report.damaged_blocks > 0 : status == ERR_RANGE);
+}
+
+static void a_target_that_has_lost_what_the_store_needs_is_damaged(void **state) {
+    static const char *const losses[] = {
+        "rm target/log/1.log",
+        "truncate -s 8192 target/log/1.log",
+        "rm target/log/3.log",
+        "truncate -s 8192 target/log/3.log",
+        "rm target/log/4.log",
+        "truncate -s 8192 target/log/4.log",
+        "dd if=/dev/zero of=target/log/3.log bs=4096 seek=2 count=1 conv=notrunc status=none",
+    };
+    (void)state;
+    for (int i = 0; i < 55; i++)
+        put(1000, LIT("payload"));
+    put_checkpoint(1);
+    log_add_live(rig.log, log_position_of(1, 0), 1);
+    log_add_live(rig.log, log_position_of(3, 0), 1);
+    log_set_floor(rig.log, log_head(rig.log));
+    log_commit_now(rig.log);
+    for (size_t i = 0; i < sizeof losses / sizeof losses[0]; i++) {
+        (void)back_up();
+        assert_true(is_whole(rig.target));
+        shell(losses[i]);
+        expect_loss();
+    }
+}
+
+static void the_mark_tells_a_lost_end_and_a_lost_checkpoint(void **state) {
+    (void)state;
+    put(1000, LIT("a"));
+    put_checkpoint(1);
+    put(2000, LIT("b"));
+    (void)back_up();
+    shell("rm target/checkpoint.1");
+    assert_false(is_whole(rig.target));
+    (void)back_up();
+    shell("truncate -s 20 target/BACKUP");
+    assert_false(is_whole(rig.target));
+    restore_at(INT64_MAX, 4, 1);
+    write_short_mark(2, 1);
+    assert_true(is_whole(rig.target));
+    shell("truncate -s 4096 target/log/1.log");
+    expect_loss();
 }
 
 static void a_members_store_is_cut_before_a_note(void **state) {
@@ -495,6 +601,10 @@ int main(void) {
         TEST(before_the_first_entry_there_is_nothing_to_restore),
         TEST(a_checkpoint_that_knows_more_is_not_taken),
         TEST(no_point_is_restored_across_blocks_that_were_never_copied),
+        TEST(no_point_within_a_gap_is_restored),
+        TEST(a_gap_in_the_history_is_no_damage),
+        TEST(a_target_that_has_lost_what_the_store_needs_is_damaged),
+        TEST(the_mark_tells_a_lost_end_and_a_lost_checkpoint),
         TEST(a_members_store_is_cut_before_a_note),
         TEST(index_runs_are_taken_along_and_brought_back),
         TEST(an_index_file_that_is_cut_does_not_replace_its_copy),

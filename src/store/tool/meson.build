@@ -2,6 +2,7 @@
 # restore, check. May include every other room of store/.
 store_sources += files(
   'backup.c',
+  'backup_mark.c',
   'backup_recall.c',
   'backup_restore.c',
   'store_check.c',

@@ -14,6 +14,8 @@ typedef struct Walk {
     BlockHead previous;
     uint64_t previous_end;
     uint64_t durable;
+    bool may_lack_end;  /* the segment of previous */
+    bool is_unfinished; /* the rest of the log */
 } Walk;
 
 static StoreDamage *note(Walk *walk, uint64_t segment, uint64_t offset, uint64_t bytes,
@@ -111,8 +113,9 @@ static void check_chain(Walk *walk, const ScanBlock *block) {
         note(walk, head->segment, expected, head->offset - expected, "blocks unreadable");
     if (!walk->has_previous)
         return;
-    bool may_lack = !is_same && head->segment > previous->segment + 1 &&
-                    previous->segment < log_position_segment(walk->scan.super.floor);
+    bool is_recycled = head->segment > previous->segment + 1 &&
+                       previous->segment < log_position_segment(walk->scan.super.floor);
+    bool may_lack = !is_same && (is_recycled || walk->may_lack_end);
     if (head->number != previous->number + 1) {
         if (!may_lack && head->offset == expected)
             note(walk, head->segment, head->offset, 0, "blocks missing before");
@@ -154,6 +157,10 @@ static bool is_torn(const Walk *walk, const ScanBlock *block, bool is_last_segme
     return true;
 }
 
+static bool is_behind_mark(const Walk *walk) {
+    return walk->scan.mark_status == OK && backup_mark_ends_by(&walk->scan.mark, &walk->previous);
+}
+
 static Status check_segment(Walk *walk, uint64_t number, bool is_last) {
     Status status = store_scan_read(&walk->scan, number);
     if (status == ERR_NOT_FOUND) /* a running server gave it up */
@@ -166,15 +173,18 @@ static Status check_segment(Walk *walk, uint64_t number, bool is_last) {
     walk->check->segments++;
     for (bool is_first = true;
          store_scan_next(&walk->scan, at, is_first ? NULL : &previous, &block); is_first = false) {
-        if (is_torn(walk, &block, is_last)) {
+        walk->is_unfinished = store_scan_is_unfinished(&walk->scan, &walk->previous, &block);
+        if (walk->is_unfinished || is_torn(walk, &block, is_last)) {
             walk->check->torn_bytes += walk->scan.bytes_len - block.head.offset;
-            return OK;
+            break;
         }
         check_block(walk, &block);
         previous = block.head;
         at = scan_block_end(&block);
     }
-    if (at == 0 && !is_last && super_sealed_at(&walk->scan.super, number) != 0)
+    walk->may_lack_end = store_scan_end_segment(&walk->scan, at);
+    bool may_be_empty = is_last || is_behind_mark(walk);
+    if (at == 0 && !may_be_empty && super_sealed_at(&walk->scan.super, number) != 0)
         note(walk, number, 0, walk->scan.bytes_len, "nothing readable");
     return OK;
 }
@@ -202,9 +212,31 @@ static void check_end(Walk *walk) {
     uint64_t last = walk->has_previous ? walk->previous.number : 0;
     uint64_t durable =
         walk->durable > walk->scan.super.durable ? walk->durable : walk->scan.super.durable;
-    if (durable > last)
+    if (durable > last || walk->scan.mark.last_block > last)
         note(walk, walk->has_previous ? walk->previous.segment : 0, walk->previous_end, 0,
              "blocks missing at the end");
+}
+
+static bool has_number(const ScanNumbers *numbers, uint64_t number) {
+    for (size_t i = 0; i < numbers->len; i++)
+        if (numbers->at[i] == number)
+            return true;
+    return false;
+}
+
+/* A target must have what its last run has left there. */
+static void check_mark(Walk *walk) {
+    const StoreScan *scan = &walk->scan;
+    if (scan->mark_status != OK && scan->mark_status != ERR_NOT_FOUND)
+        note(walk, 0, 0, 0, "the file BACKUP cannot be read");
+    if (scan->mark.checkpoint && !has_number(&scan->checkpoints, scan->mark.checkpoint))
+        vec_push(&walk->check->bad_checkpoints, scan->mark.checkpoint);
+    for (size_t i = 0; i < scan->mark.segments.len; i++) {
+        const MarkedSegment *segment = &scan->mark.segments.at[i];
+        if (!segment->is_found)
+            note(walk, segment->number, 0, segment->bytes,
+                 has_number(&scan->segments, segment->number) ? "its end is missing" : "missing");
+    }
 }
 
 Status store_check(const char *dir, Slice key, const StoreVisitor *visit, StoreCheck *out_check) {
@@ -224,10 +256,12 @@ Status store_check(const char *dir, Slice key, const StoreVisitor *visit, StoreC
     walk.durable = walk.scan.super.durable;
     check_checkpoints(&walk);
     status = store_check_files(walk.scan.dir, out_check);
-    for (size_t i = 0; i < walk.scan.segments.len && status == OK; i++)
+    for (size_t i = 0; i < walk.scan.segments.len && status == OK && !walk.is_unfinished; i++)
         status = check_segment(&walk, walk.scan.segments.at[i], i + 1 == walk.scan.segments.len);
-    if (status == OK)
+    if (status == OK) {
         check_end(&walk);
+        check_mark(&walk);
+    }
     store_scan_done(&walk.scan);
     if (status != OK)
         store_check_done(out_check);

@@ -33,14 +33,14 @@ Status store_scan_list(StoreScan *scan) {
     CLEANUP(path_free) char *log = path_join(scan->dir, "log");
     vec_clear(&scan->segments);
     vec_clear(&scan->checkpoints);
-    Status status = disk_list(log, on_segment, scan);
-    if (status == ERR_NOT_FOUND)
-        status = OK;
-    if (status == OK)
-        status = disk_list(scan->dir, on_file, scan);
+    /* Checkpoints first: none may need a segment that is newer than the list. */
+    Status status = disk_list(scan->dir, on_file, scan);
+    if (status != OK)
+        return status;
+    status = disk_list(log, on_segment, scan);
     sort(&scan->segments);
     sort(&scan->checkpoints);
-    return status;
+    return status == ERR_NOT_FOUND ? OK : status;
 }
 
 static Status read_super(StoreScan *scan) {
@@ -50,6 +50,12 @@ static Status read_super(StoreScan *scan) {
         return OK;
     }
     return status;
+}
+
+/* A server that was started on a target has made it a store, and notes in SUPER what is durable. */
+static void read_mark(StoreScan *scan) {
+    scan->mark_status =
+        scan->super.durable ? ERR_NOT_FOUND : backup_mark_read(scan->dir, &scan->mark);
 }
 
 static char *copy_text(const char *text) {
@@ -64,8 +70,10 @@ Status store_scan_open(const char *dir, StoreScan *out_scan) {
         out_scan->dir = path_join(dir, "jetstream");
         status = read_super(out_scan);
     }
-    if (status == OK)
+    if (status == OK) {
+        read_mark(out_scan);
         status = store_scan_list(out_scan);
+    }
     if (status != OK)
         store_scan_done(out_scan);
     return status;
@@ -76,6 +84,7 @@ void store_scan_done(StoreScan *scan) {
     vec_done(&scan->segments);
     vec_done(&scan->checkpoints);
     vec_done(&scan->unreadable);
+    backup_mark_done(&scan->mark);
     mem_free(scan->bytes);
     mem_free(scan->records);
     cipher_stream_free(scan->stream);
@@ -219,6 +228,32 @@ bool store_scan_next(const StoreScan *scan, uint64_t at, const BlockHead *previo
     block.is_body_good = hash_checksum(block.body.ptr, block.body.len) == block.head.body_checksum;
     *out_block = block;
     return true;
+}
+
+/* ---- gaps ---- */
+
+uint64_t scan_blocks_missing(const BlockHead *previous, const BlockHead *head) {
+    if (previous->number == 0 || head->segment > previous->segment + 1)
+        return head->offset > 0;
+    return head->number > previous->number ? head->number - previous->number - 1 : 0;
+}
+
+bool store_scan_end_segment(StoreScan *scan, uint64_t end) {
+    MarkedSegment *marked = backup_mark_find(&scan->mark, scan->segment);
+    if (marked)
+        marked->is_found =
+            end >= marked->bytes || end >= super_sealed_at(&scan->super, scan->segment);
+    bool is_history = scan->mark_status != ERR_NOT_FOUND && !marked;
+    /* A restore passes the gaps of its target on in hole_end. A copy ends with a whole block. */
+    return (is_history || scan->segment < scan->super.hole_end) && end == scan->bytes_len &&
+           scan->segment < log_position_segment(scan->super.floor);
+}
+
+bool store_scan_is_unfinished(const StoreScan *scan, const BlockHead *previous,
+                              const ScanBlock *block) {
+    return scan->mark_status == OK && previous->number &&
+           backup_mark_ends_by(&scan->mark, previous) &&
+           (block->head.number != previous->number + 1 || !block->is_body_good);
 }
 
 /* ---- folders of whole files ---- */

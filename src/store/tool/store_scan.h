@@ -11,6 +11,7 @@
 #include "store/format/cipher.h"
 #include "store/format/record.h"
 #include "store/format/super.h"
+#include "store/tool/backup_mark.h"
 
 typedef VEC(uint64_t) ScanNumbers;
 
@@ -18,9 +19,11 @@ typedef struct StoreScan {
     char *dir;
     Super super;
     bool is_super_half, is_super_lost; /* one copy damaged, both */
-    ScanNumbers segments;              /* ascending */
-    ScanNumbers checkpoints;           /* ascending */
-    char *bytes;                       /* of the segment read last */
+    Status mark_status; /* of reading mark. ERR_NOT_FOUND: this is no backup's target */
+    BackupMark mark;
+    ScanNumbers segments;    /* ascending */
+    ScanNumbers checkpoints; /* ascending */
+    char *bytes;             /* of the segment read last */
     uint64_t bytes_len, bytes_cap;
     uint64_t segment;
     ScanNumbers unreadable; /* offsets of its pages that the disk did not give: they are zeros */
@@ -55,6 +58,15 @@ bool store_scan_next(const StoreScan *scan, uint64_t at, const BlockHead *previo
 static inline uint64_t scan_block_end(const ScanBlock *block) {
     return block->head.offset + block_bytes(block->head.body_len);
 }
+/* How many blocks are missing before head; previous has the number 0 if there is none. The store
+ * recycles whole segments, so after a gap in the segments only a missing first block shows. */
+uint64_t scan_blocks_missing(const BlockHead *previous, const BlockHead *head);
+/* The blocks of the segment read last end at `end`: sets is_found in the mark. True: a backup may
+ * never have copied the rest, as the store recycled the segment first. */
+bool store_scan_end_segment(StoreScan *scan, uint64_t end);
+/* In a target: from block on the log is that of a run that did not finish, and is of no use. */
+bool store_scan_is_unfinished(const StoreScan *scan, const BlockHead *previous,
+                              const ScanBlock *block);
 /* Copies the files of folder `name` (index files: never changed once they are there) that to_dir
  * lacks; those that go meanwhile are left out. */
 MUST_CHECK Status store_scan_copy_folder(const StoreScan *scan, const char *name,

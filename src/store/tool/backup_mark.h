@@ -1,0 +1,31 @@
+/* BackupMark: the file BACKUP of a target, which a run writes last. It says what that run has left
+ * there, so that a check can tell a loss from a gap in the history (docs/storage/format.md). */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/status.h"
+#include "base/vec.h"
+#include "store/format/block.h"
+
+typedef struct MarkedSegment {
+    uint64_t number, bytes;
+    bool is_found; /* for the reader to set: the target has all these bytes */
+} MarkedSegment;
+
+typedef struct BackupMark {
+    uint64_t last_block;
+    uint64_t checkpoint;         /* the newest; 0 = none */
+    VEC(MarkedSegment) segments; /* that the store still had, ascending. Older marks list none */
+} BackupMark;
+
+/* ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO. */
+MUST_CHECK Status backup_mark_read(const char *target, BackupMark *out_mark);
+MUST_CHECK Status backup_mark_write(const char *target, const BackupMark *mark);
+void backup_mark_done(BackupMark *mark);
+
+/* NULL: it is not listed. */
+MarkedSegment *backup_mark_find(const BackupMark *mark, uint64_t segment);
+/* The run had nothing behind that block. */
+bool backup_mark_ends_by(const BackupMark *mark, const BlockHead *head);
