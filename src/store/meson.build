@@ -23,6 +23,11 @@ test(
   suite: 'unit',
 )
 test(
+  'log_wipe_test',
+  executable('log_wipe_test', 'log/log_wipe_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=disk_cut,--wrap=disk_sync', dependencies: [store_dep, cmocka]),
+  suite: 'unit',
+)
+test(
   'log_recycle_test',
   executable('log_recycle_test', 'log/log_recycle_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=super_write', dependencies: [store_dep, cmocka]),
   suite: 'unit',

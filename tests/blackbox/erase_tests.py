@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import shutil
 import subprocess
 import time
 
@@ -175,6 +176,91 @@ def erasures_in_a_loop_share_their_passes(context):
         assert files_with(server, secret) == []
         assert server.log_text().count(DONE) <= 1 + (time.monotonic() - began) / 10
         check_after_crash(server, {n: value(n) for n in range(1, 101)})
+
+
+def tool(server, *words, code=0):
+    done = subprocess.run([server.binary, *words, "--json"], capture_output=True, check=False)
+    assert done.returncode == code, done
+    return json.loads(done.stdout)
+
+
+def back_up(server):
+    tool(server, "backup", f"{server.dir}/store", f"{server.dir}/backup")
+    tool(server, "check-store", f"{server.dir}/backup")
+
+
+def restore(server, *point):
+    server.kill()
+    shutil.rmtree(f"{server.dir}/store")
+    tool(server, "restore", f"{server.dir}/backup", f"{server.dir}/store/jetstream", *point)
+    tool(server, "check-store", f"{server.dir}/store")
+    server.start()
+
+
+def time_of(wire, seq):
+    return wire.api("STREAM.MSG.GET.S", {"seq": seq})["message"]["time"]
+
+
+@test()
+def an_erasure_leaves_a_gap_in_the_history_of_a_backup(context):
+    secret = os.urandom(40)
+    with Server(context.binary, monitor=True, jetstream=SMALL) as server:
+        with Wire(server.port) as wire:
+            create(wire, "S")
+            assert [store(wire, "S.x", data) for data in (secret, value(2))] == [1, 2]
+            back_up(server)
+            store(wire, "S.x", value(3))
+            erase(wire, "S", 1)
+            until_erased(server)
+            store(wire, "S.x", value(4))
+            back_up(server)
+            before, within = time_of(wire, 2), time_of(wire, 3)
+        words = ["restore", f"{server.dir}/backup", f"{server.dir}/refused", "--at", within]
+        assert tool(server, *words, code=2)["error"].endswith(f"behind its entry of {before}")
+        restore(server)
+        check_after_crash(server, {n: value(n) for n in (2, 3, 4)})
+        restore(server, "--at", before)
+        check_after_crash(server, {1: secret, 2: value(2)})
+
+
+@test()
+def a_restored_store_keeps_no_erased_message_in_a_spare(context):
+    secret = os.urandom(40)
+    with Server(context.binary, monitor=True, jetstream=SMALL) as server:
+        with Wire(server.port) as wire:
+            create(wire, "S")
+            store(wire, "S.x", secret)
+            for n in range(2, 300):  # blocks of one page fill the first segment to its end
+                store(wire, "S.x", value(n))
+            back_up(server)
+            erase(wire, "S", 1)
+            until_erased(server)
+            store(wire, "S.x", value(300))
+        server.stop()  # its last checkpoint has no pending erasure
+        back_up(server)
+        restore(server)
+        until(lambda: files_with(server, secret) == [], lambda: files_with(server, secret))
+        check_after_crash(server, {n: value(n) for n in range(2, 301)})
+
+
+@test()
+def a_restored_store_ends_an_erasure_that_was_pending(context):
+    secret = os.urandom(40)
+    with Server(context.binary, monitor=True, jetstream=SMALL) as server:
+        with Wire(server.port) as wire:
+            create(wire, "S")
+            store(wire, "S.x", secret)
+            for n in range(2, 300):
+                store(wire, "S.x", value(n))
+            back_up(server)
+            erase(wire, "S", 1)
+        until(lambda: not os.path.exists(f"{server.dir}/store/jetstream/log/1.log"), "recycled")
+        server.kill()
+        back_up(server)
+        restore(server)
+        until_erased(server)
+        assert files_with(server, secret) == []
+        check_after_crash(server, {n: value(n) for n in range(2, 300)})
 
 
 @test()

@@ -72,12 +72,13 @@ Status log_continue(Log *log, const LogEnd *end) {
         bool is_over = end->is_rotten || end->last_end < log->reached ||
                        super_sealed_at(&log->super, head->number) != UINT64_MAX;
         status = log_open_head(log, &log->file);
+        log->offset = is_over ? head->bytes : log_position_offset(end->last_end);
         /* An encrypted log continues in a new segment too, so that it uses no key stream offset
          * twice. */
-        if (status == OK && !is_over && log->cipher.cipher)
-            log_cut_head(log, log_position_offset(end->last_end));
-        log->offset =
-            is_over || log->cipher.cipher ? head->bytes : log_position_offset(end->last_end);
+        if (status == OK && !is_over && log->cipher.cipher) {
+            (void)log_cut_rest_of_head(log);
+            log->offset = head->bytes;
+        }
         /* Recovery may have read from the page cache: the server must not serve what it can still
          * lose. */
         if (status == OK)

@@ -195,6 +195,12 @@ void log_publish_head(Log *log);
 
 /* log_wipe.c: begins to wipe the next spare, and wipes a piece of the head if that is asked for. */
 void log_wipe_some(Log *log);
+/* For a start that finds no spare, as in a restored store. The old segments that a backup has kept
+ * may hold messages that were erased since: they are removed, or wiped if they become spares. */
+void log_wipe_old_segments(Log *log);
+/* Cuts off what lies behind log->offset, or else leaves it to the next pass. True: old bytes went,
+ * which a power cut brings back until the file is synced. */
+bool log_cut_rest_of_head(Log *log);
 /* More pieces follow. */
 bool log_is_wiping_head(Log *log);
 /* log_leave_segment has named the head, and the head has a block. */

@@ -74,6 +74,13 @@ static uint64_t next_number(const Log *log) {
     return number;
 }
 
+/* With sync_interval a sync follows anyway, and no other may take the report of a failure. */
+static void cut_head_for_good(Log *log) {
+    if (log_cut_rest_of_head(log) && log->options.sync_interval_ns == 0 &&
+        disk_sync(log->file) != OK)
+        log_traces_note_leftovers(log, log_head_segment(log)->number);
+}
+
 /* Its old blocks carry their old number, so nothing has to be cleared. When this fails, a file of
  * the new name may be there: it holds no block, and log_undo_roll removes it. */
 static Status roll(Log *log, size_t spare_index) {
@@ -104,7 +111,7 @@ static Status roll(Log *log, size_t spare_index) {
 
     /* Before the new head is told: a thread that reads the size after it reads no further. */
     if (log->file && is_cut)
-        log_cut_head(log, log->offset);
+        cut_head_for_good(log);
     if (log->segments.len)
         log->closed_bytes += log_head_segment(log)->bytes;
     if (log->file)

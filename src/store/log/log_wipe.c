@@ -89,6 +89,12 @@ static void queue_dirty_spares(Log *log) {
         }
 }
 
+void log_wipe_old_segments(Log *log) {
+    log_recycle(log);
+    queue_dirty_spares(log);
+    log_wipe_some(log);
+}
+
 /* --- the head --- */
 
 static uint64_t dirty_end(Log *log) {
@@ -121,6 +127,15 @@ Status log_wipe_rest_of_head(Log *log) {
     /* Commits would wait too long. The next pass takes the whole segment instead. */
     log_traces_note_leftovers(log, log_head_segment(log)->number);
     return OK;
+}
+
+bool log_cut_rest_of_head(Log *log) {
+    bool is_dirty = dirty_bytes(log) != 0;
+    log_cut_head(log, log->offset);
+    if (dirty_bytes(log) == 0)
+        return is_dirty;
+    log_traces_note_leftovers(log, log_head_segment(log)->number);
+    return false;
 }
 
 bool log_is_leaving_head(const Log *log) {

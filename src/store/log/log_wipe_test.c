@@ -9,6 +9,8 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "io/disk.h"
+#include "rig/wrap.h"
 #include "store/log/log_traces.h"
 #include "store/log/log_wipe.h"
 
@@ -18,13 +20,35 @@ static const char secret[] = "nobody-may-read-this";
 static char dir[64];
 static Log *store;
 
+static CipherOptions cipher;
+
+static enum { CUT_WORKS, CUT_FAILS, CUT_WAITS_FOR_SYNC } cutting;
+static DiskFile *cut_file; /* a power cut would undo its cut */
+static uint64_t cut_bytes;
+
+WRAP(Status, disk_cut, DiskFile *file, uint64_t bytes) {
+    if (cutting != CUT_WAITS_FOR_SYNC)
+        return cutting == CUT_FAILS ? ERR_IO : __real_disk_cut(file, bytes);
+    cut_file = file;
+    cut_bytes = bytes;
+    return OK;
+}
+
+WRAP(Status, disk_sync, DiskFile *file) {
+    if (file == cut_file) {
+        assert_int_equal(__real_disk_cut(file, cut_bytes), OK);
+        cut_file = NULL;
+    }
+    return __real_disk_sync(file);
+}
+
 static void visit(void *cookie, const Record *record, LogPosition at, uint64_t damaged_bytes) {
     assert_int_equal(damaged_bytes, 0);
 }
 
 static void open_log_with(uint64_t segment_bytes) {
     LogReport report;
-    const LogOptions options = {.dir = dir, .segment_bytes = segment_bytes};
+    const LogOptions options = {.dir = dir, .segment_bytes = segment_bytes, .cipher = cipher};
     assert_int_equal(log_open(&options, visit, NULL, &report, &store), OK);
     log_report_done(&report);
 }
@@ -43,6 +67,9 @@ static int set_up(void **state) {
 static int tear_down(void **state) {
     char command[100];
     log_close(store);
+    cutting = CUT_WORKS;
+    cut_file = NULL;
+    cipher = (CipherOptions){0};
     (void)snprintf(command, sizeof command, "rm -r %s", dir);
     return system(command);
 }
@@ -129,6 +156,36 @@ static void a_due_segment_is_wiped_before_it_is_a_spare(void **state) {
     assert_false(has_secret());
 }
 
+/* Leaves the head, which is segment 3, for a smaller one. */
+static void shrink(void) {
+    log_shrink(store, SEGMENT_BYTES / 4);
+    log_commit_now(store);
+    assert_int_equal(log_position_segment(append(100, "")), 4);
+}
+
+static void a_pass_takes_a_head_that_a_shrinking_log_could_not_cut(void **state) {
+    reuse_a_copy();
+    cutting = CUT_FAILS;
+    shrink();
+    expect_due((uint64_t[]){3}, 1);
+}
+
+static void a_pass_takes_a_head_that_an_encrypted_start_could_not_cut(void **state) {
+    reuse_a_copy();
+    log_close(store);
+    cutting = CUT_FAILS;
+    cipher = (CipherOptions){.kind = CIPHER_CHACHA, .key = LIT("key")};
+    open_log();
+    expect_due((uint64_t[]){3}, 1);
+}
+
+static void no_power_cut_brings_back_what_a_shrinking_log_has_cut_off(void **state) {
+    reuse_a_copy();
+    cutting = CUT_WAITS_FOR_SYNC;
+    shrink();
+    assert_false(has_secret());
+}
+
 static void no_segment_is_wiped_between_two_passes(void **state) {
     log_erase(store, append(LARGE_BYTES, secret), log_trace_of(1));
     (void)append(LARGE_BYTES, "");
@@ -188,6 +245,9 @@ int main(void) {
         TEST(a_reused_segment_keeps_no_copy_behind_its_last_block),
         TEST(a_wipe_clears_the_rest_of_the_head_also_after_a_start),
         TEST(a_due_segment_is_wiped_before_it_is_a_spare),
+        TEST(a_pass_takes_a_head_that_a_shrinking_log_could_not_cut),
+        TEST(a_pass_takes_a_head_that_an_encrypted_start_could_not_cut),
+        TEST(no_power_cut_brings_back_what_a_shrinking_log_has_cut_off),
         TEST(no_segment_is_wiped_between_two_passes),
         TEST(segments_grow_only_when_they_are_full),
         TEST(an_erasure_takes_the_segments_that_may_hold_a_copy),

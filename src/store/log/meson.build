@@ -29,5 +29,4 @@ store_sources += files(
 store_tests += files(
   'log_cipher_test.c',
   'log_test.c',
-  'log_wipe_test.c',
 )
