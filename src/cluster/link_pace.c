@@ -1,5 +1,5 @@
-/* Frames that are not urgent. While they are few they go at once. Under steady load they stay in
- * their outboxes, and a timer flushes all links of the worker together. */
+/* Batches frames that are not urgent. While they are few they go at once. Under steady load they
+ * stay in their outboxes, and a timer flushes all links of the worker together. */
 #include "cluster/cluster_private.h"
 
 #define PACE_INTERVAL_NS ((uint64_t)5 * NS_PER_MS)

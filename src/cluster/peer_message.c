@@ -1,4 +1,4 @@
-/* Messages, both ways. */
+/* Sends messages to the other servers of the cluster, and publishes those that they send. */
 #include "base/hash.h"
 #include "base/log.h"
 #include "bus/reroute.h"

@@ -1,4 +1,4 @@
-/* The disk of the operating system. */
+/* Implements disk.h with POSIX and Linux system calls. */
 #include "io/disk.h"
 
 #include <dirent.h>

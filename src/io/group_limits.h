@@ -1,4 +1,4 @@
-/* Group limits: what control groups grant this process. Private to io/.
+/* The limits that cgroups set for this process. Private to io/.
  *
  * Version 2 and version 1 are read, and the tightest limit on the way up to the root counts: that
  * of a systemd service, of its slice, of a container. The files are parameters for tests:

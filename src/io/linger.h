@@ -1,5 +1,5 @@
-/* Lingering: sockets whose connection is over, kept until the peer has read our last words. Private
- * to io/.
+/* Lingering: keeps the socket of a closed connection until the peer has received the last output.
+ * Private to io/.
  *
  * Closing a socket with unread input resets the connection, and the peer may lose what it was sent
  * last, such as why it was closed. So after the last write our side is shut down, and what still

@@ -1,4 +1,4 @@
-/* Packer: when records that are not compressed, of groups that want them to be, are.
+/* Packer: decides when the cleaner compresses the records of groups that ask for compression.
  *
  * Each segment is packed once, when the floor has passed it: what would not become smaller stays
  * where it is, and is not read again before a restart. While clients are at work that follows each

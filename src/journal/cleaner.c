@@ -1,4 +1,4 @@
-/* When segments of the log are cleaned, and which.
+/* Cleaner: decides when to reclaim segments of the log, and which.
  *
  * What is live in a segment is appended again, by its groups; two checkpoints later nothing live is
  * in the segment, and it is recycled as any other. While clients write, only segments are cleaned

@@ -1,4 +1,4 @@
-/* The engine's place in a build without Rust: no group is replicated. */
+/* Stands in for the consensus engine in a build without Rust, where no group is replicated. */
 #include "journal/consensus.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* A replica and its consensus engine: what the engine asks and says, and when it runs. */
+/* Drives a replica's consensus engine: implements its callbacks, and decides when it runs. */
 #include <string.h>
 
 #include "base/bytes.h"

@@ -1,4 +1,4 @@
-/* What a start finds of replicas. Entries above the state are only listed: the engine says later
+/* Recovers replicas at a start. Entries above the state are only listed: the engine says later
  * which are committed. Group 0 notes what it applies, so that a start knows all groups: its entries
  * are applied where such a note is read. */
 #include <string.h>

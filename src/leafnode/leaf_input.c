@@ -1,4 +1,4 @@
-/* What the other side sends: each operation goes to who acts on it. */
+/* Parses the input of a leafnode connection, and dispatches each operation. */
 #include "leafnode/leaf_private.h"
 
 static bool has(Slice text, Slice what) {

@@ -1,4 +1,4 @@
-/* Messages, both ways. */
+/* Sends messages over a leafnode connection, and publishes those that arrive on it. */
 #include "auth/reads.h"
 #include "bus/exchange.h"
 #include "bus/trace_report.h"

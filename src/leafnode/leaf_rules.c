@@ -1,4 +1,4 @@
-/* What may cross a leafnode connection. */
+/* Decides which subjects may cross a leafnode connection. */
 #include "bus/denials.h"
 #include "leafnode/leaf_private.h"
 #include "proto/subject.h"

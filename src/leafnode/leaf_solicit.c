@@ -1,5 +1,5 @@
-/* The spoke's part of getting to know each other: INFO comes, CONNECT goes, INFO with what we may
- * do comes, and then both tell their interest. */
+/* The spoke's side of the handshake: it receives INFO, sends CONNECT, and receives an INFO with its
+ * permissions. Then both sides send their interest. */
 #include "leafnode/leaf_private.h"
 
 #define TLS_TIMEOUT_NS ((uint64_t)2 * NS_PER_S)

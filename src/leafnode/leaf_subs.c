@@ -1,4 +1,4 @@
-/* The interest of the other side: entered into the bus as that of the connection's port. */
+/* Enters the other side's interest into the bus, as subscriptions of the connection's port. */
 #include "io/chore.h"
 #include "leafnode/leaf_private.h"
 #include "proto/subject.h"

@@ -1,4 +1,4 @@
-/* INFO and CONNECT between servers. */
+/* Reads and writes the INFO and CONNECT of leafnode connections. */
 #include <string.h>
 
 #include "leafnode/leaf_private.h"

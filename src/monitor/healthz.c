@@ -1,4 +1,4 @@
-/* /healthz: whether the server, an account's stream or its consumer is well. */
+/* /healthz: whether the server, an account's stream or its consumer is healthy. */
 #include "base/mem.h"
 #include "jetstream/catalog/meta_view.h"
 #include "jetstream/consumer/consumer_set.h"

@@ -1,5 +1,5 @@
-/* /gatewayz, /ipqueuesz: of what this server has not. What would ask for more of it is only
- * checked. */
+/* /gatewayz and /ipqueuesz: empty pages, as this server has neither. It only validates their
+ * parameters. */
 #include "monitor/monitor.h"
 #include "monitor/monitor_pages.h"
 

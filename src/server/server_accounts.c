@@ -1,5 +1,5 @@
-/* Accounts that operators vouch for: found at the start, while clients wait for them, and when the
- * system account says so. */
+/* Loads the accounts of operator mode: at the start, for a client that logs in, and when the system
+ * account pushes one. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "server/server_private.h"

@@ -1,4 +1,4 @@
-/* What a start refuses without a port, the store or the network. */
+/* The checks of a start that need no port, no store and no network. */
 #pragma once
 
 #include "server/config/options.h"

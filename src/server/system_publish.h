@@ -1,4 +1,4 @@
-/* What the server itself publishes: advisories, its stats, answers of the system account. */
+/* Publishes the server's own messages: advisories, its stats, and answers of the system account. */
 #pragma once
 
 #include "bus/bus.h"

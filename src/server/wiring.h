@@ -1,4 +1,4 @@
-/* Wiring: options as the layers below want them. */
+/* Wiring: converts the server's options into those of the layers below. */
 #pragma once
 
 #include "auth/callout.h"

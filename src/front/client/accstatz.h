@@ -1,4 +1,4 @@
-/* /accstatz: what each account's clients do. */
+/* /accstatz: connections and traffic of each account. */
 #pragma once
 
 #include "monitor/monitor.h"

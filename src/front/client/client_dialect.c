@@ -1,4 +1,4 @@
-/* What only a dialect asks of its client (client.h). */
+/* The functions of client.h that only a dialect (MQTT) calls. */
 #include "front/client/client_private.h"
 
 Conn *client_conn(Client *client) {

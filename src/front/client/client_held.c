@@ -1,5 +1,5 @@
-/* A CONNECT that cannot be decided here yet: it is kept, nothing more is read, and once others have
- * said what they know, it is looked at again as if it had just come. */
+/* Defers a CONNECT that this worker cannot decide yet. The client is not read meanwhile. When the
+ * missing answer has come, the CONNECT is processed again. */
 #include "base/mem.h"
 #include "front/client/client_private.h"
 

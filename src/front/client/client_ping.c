@@ -1,4 +1,4 @@
-/* PING and PONG, and the timer that closes who does not answer. */
+/* PING and PONG, and the timer that closes a client that does not answer. */
 #include "base/log.h"
 #include "front/client/client_private.h"
 

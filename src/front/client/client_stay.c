@@ -1,4 +1,4 @@
-/* A token says how long it holds: the connection that showed it ends with it. */
+/* Closes a connection when the JWT with which it logged in expires. */
 #include "auth/jwt_user.h"
 #include "base/mem.h"
 #include "front/client/client_private.h"

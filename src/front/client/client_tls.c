@@ -1,5 +1,5 @@
-/* TLS of clients that come by TCP: when INFO is sent, how long a handshake may take, and who a
- * certificate says that a client is. */
+/* TLS of TCP clients: when INFO is sent, the handshake timeout, and the identity in a client's
+ * certificate. */
 #include "base/log.h"
 #include "front/client/client_private.h"
 

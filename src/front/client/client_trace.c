@@ -1,4 +1,4 @@
-/* Log lines of a client, and of its protocol where that is asked for. */
+/* Log lines about a client, and its protocol trace (-V). client_tracing.c has message tracing. */
 #include <stdarg.h>
 
 #include "base/log.h"

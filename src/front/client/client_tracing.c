@@ -1,4 +1,4 @@
-/* Messages of clients that ask to be traced. */
+/* Message tracing (Nats-Trace-Dest) of what clients publish. */
 #include "bus/trace_report.h"
 #include "front/client/client_private.h"
 #include "proto/json_members.h"

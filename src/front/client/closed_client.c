@@ -1,4 +1,4 @@
-/* What is remembered of a closed client, for monitoring. */
+/* The record of a closed client, for /connz?state=closed. */
 #include "base/mem.h"
 #include "front/client/client_private.h"
 #include "front/client/clients.h"

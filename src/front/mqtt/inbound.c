@@ -1,4 +1,5 @@
-/* In this file the topic of an MqttPublish called message is a subject, and mapped. */
+/* In this file, an MqttPublish that is named `message` has its topic converted to a subject, with
+ * mappings applied. */
 #include "front/mqtt/inbound.h"
 
 #include "base/hash.h"

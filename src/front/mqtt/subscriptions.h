@@ -1,4 +1,4 @@
-/* What a topic filter of a session is on the bus and in the record.
+/* Turns a session's topic filters into subscriptions on the bus and entries of its stored record.
  *
  * A filter has one part, or two: "a/#" covers "a" too, which "a.>" does not. Each part is a plain
  * subscription, for messages that go out with QoS 0. With QoS 1 or 2 it also has a consumer, and a

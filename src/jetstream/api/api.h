@@ -1,4 +1,4 @@
-/* The doors of JetStream on one worker: requests on $JS.API, acks on $JS.ACK, flow replies on
+/* JetStream's subscriptions on one worker: requests on $JS.API, acks on $JS.ACK, flow replies on
  * $JS.FC, in every account that has it. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* Whether who asks may write to the subjects that the body of a call names. */
+/* Checks that the caller may publish to the subjects that the body of its request names. */
 #include "jetstream/api/api_private.h"
 #include "jetstream/extension/hw_api.h"
 #include "jetstream/extension/txn.h"

@@ -1,5 +1,4 @@
-/* ConsumerRoute: what goes straight to a consumer, on its home: acknowledgements, answers to flow
- * control, pulls. */
+/* Routes acks, flow control replies and pull requests straight to a consumer, on its home. */
 #pragma once
 
 #include "jetstream/api/api_private.h"

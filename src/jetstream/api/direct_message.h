@@ -1,4 +1,4 @@
-/* One message as the answer to a DIRECT.GET: its bytes, and what it is in headers. */
+/* Sends one message as the answer to a DIRECT.GET, with its metadata in headers. */
 #pragma once
 
 #include "jetstream/call/call.h"

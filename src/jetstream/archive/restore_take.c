@@ -1,4 +1,4 @@
-/* What the items of an archive become. */
+/* Turns the items of an archive into the state, consumers and messages of the restored stream. */
 #include <string.h>
 
 #include "base/limits.h"

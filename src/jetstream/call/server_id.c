@@ -1,4 +1,4 @@
-/* How tools know a server: by characters of its name's hash. */
+/* The id by which tools know a server: some characters of the hash of its name. */
 #include "jetstream/call/account_hash.h"
 #include "jetstream/call/remote_request.h"
 

@@ -1,5 +1,4 @@
-/* A catalog among those of other servers. Private to catalog_cluster.c, catalog_neighbours.c and
- * catalog_promise.c. */
+/* The state that a catalog has only in a cluster. Private to catalog/. */
 #pragma once
 
 #include "io/clock.h"

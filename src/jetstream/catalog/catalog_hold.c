@@ -1,4 +1,5 @@
-/* Calls that wait for a leader of the catalog or of their stream, or for servers. */
+/* Holds API calls back until the catalog or their stream has a leader, or enough servers are
+ * there. */
 #include "base/mem.h"
 #include "io/clock.h"
 #include "jetstream/catalog/call_route.h"

@@ -1,4 +1,4 @@
-/* Calls that wait until what was proposed before them is applied. */
+/* Holds API calls back until the catalog has applied the entries that were proposed before them. */
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/reassign.h"

@@ -1,5 +1,4 @@
-/* Consumer: a position in a stream, and who gets what lies behind it. Private to consumer*.c,
- * pull.c, push.c, priority.c.
+/* Consumer: a position in a stream, and who gets what lies behind it. Private to consumer/.
  *
  * All on the stream's home. Parts that most consumers lack are allocated when first needed: an idle
  * watcher stays below 1 KB. Deliveries act in memory at once and are logged at the end of the turn.
@@ -166,7 +165,7 @@ struct ConsumerSet {
     uint64_t seen_seq;    /* messages up to here were offered to, or counted by, the consumers */
     TimeText time_text;
     int64_t wall_ns;               /* of this event */
-    struct PreparedPut *prepared;  /* NULL, or what consumer_set_prepare_put works on */
+    struct PreparedPut *prepared;  /* NULL, or what consumer_set_prepare works on */
     struct ConsumerSaving *saving; /* NULL: none is under way */
     uint32_t save_round;
     struct ConsumerCopying *copying; /* NULL: no copy is made ahead */

@@ -1,4 +1,4 @@
-/* Acknowledgements: what they ask for, and what they do when they count. */
+/* Parses acknowledgements, and applies them to a consumer. */
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/pull.h"
 #include "proto/json.h"

@@ -1,4 +1,5 @@
-/* Between a consumer's deeds and the journal: collects deltas, proposes them, applies entries. */
+/* Logs a consumer's deliveries and acks: collects them in deltas, proposes these to the journal,
+ * and applies the entries. */
 #include "base/log.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/message/stream_wait.h"

@@ -1,4 +1,4 @@
-/* A consumer as archives of streams carry it. */
+/* Writes a consumer in the form that a stream's archive has. */
 #include "jetstream/consumer/consumer.h"
 
 static void write_pair(Buf *out, SeqPair pair) {

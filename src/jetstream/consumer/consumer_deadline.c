@@ -1,4 +1,4 @@
-/* When what is pending is delivered again, also over a restart. */
+/* Redelivery deadlines of pending messages. They survive a restart. */
 #include "base/hash.h"
 #include "io/clock.h"
 #include "jetstream/consumer/consumer.h"

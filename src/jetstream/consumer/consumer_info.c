@@ -1,4 +1,4 @@
-/* What the API says about a consumer. */
+/* Writes consumer info for the API. */
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/priority.h"
 #include "jetstream/consumer/pull.h"

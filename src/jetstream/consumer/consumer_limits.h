@@ -1,4 +1,4 @@
-/* What a stream's consumers say to new consumer_limits. */
+/* Checks a stream's existing consumers against new consumer_limits. */
 #pragma once
 
 #include "jetstream/consumer/consumer_set.h"

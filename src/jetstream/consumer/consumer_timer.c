@@ -1,4 +1,5 @@
-/* A consumer's timer: pauses, heartbeats, redeliveries, and the end of whoever is idle. */
+/* A consumer's timer: pauses, heartbeats, redeliveries, and the deletion of an inactive
+ * consumer. */
 #include "base/hash.h"
 #include "io/clock.h"
 #include "jetstream/consumer/consumer.h"

@@ -1,7 +1,7 @@
 /* MsgBase: the part of a MsgIndex that lies in an index file (store/index_file/index_file.h):
  * messages up to some sequence, as they were when the index file was written. On the heap are only
- * a bit for each that is still there, and copies of the few that changed. Private to msg_index.c,
- * except msg_base_new and what stands behind it. */
+ * a bit for each that is still there, and copies of the few that changed. Only index/ and the code
+ * that builds, saves and moves an index use it. */
 #pragma once
 
 #include <stdbool.h>

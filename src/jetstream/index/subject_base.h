@@ -1,6 +1,6 @@
 /* SubjectBase: the part of a SubjectIndex that lies in an index file
- * (store/index_file/index_file.h), and which of its subjects were taken over to the heap. Private
- * to subject_index.c. */
+ * (store/index_file/index_file.h), and which of its subjects were taken over to the heap. Only
+ * index/ and StreamBuild use it. */
 #pragma once
 
 #include "base/map.h"

@@ -1,4 +1,4 @@
-/* What tells incarnations of a stream apart. */
+/* A stream's identity, which tells it from an earlier stream of the same name. */
 #include <assert.h>
 
 #include "jetstream/call/account_hash.h"

@@ -1,4 +1,4 @@
-/* StreamAhead: a message on its way into the processor's caches, before it is read.
+/* StreamAhead: prefetches a message into the CPU caches before it is read.
  *
  * To find and read one misses the caches several times, each of which must be waited for before the
  * next is known. So whoever has many to read takes each step for all of them before the next step:

@@ -1,4 +1,4 @@
-/* The subjects of a stream's config, for who asks often whether they cover a subject. */
+/* The subjects of a stream's config, for callers that ask often whether they cover a subject. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

@@ -1,4 +1,5 @@
-/* What an entry of a mirror or source does: decided from the entry and the state alone. */
+/* Applies the entries of mirrors and sources. The result depends only on the entry and the
+ * state. */
 #include "jetstream/source/source_origin.h"
 
 #include "jetstream/stream/stream_group.h"

@@ -1,4 +1,4 @@
-/* What comes from an origin's consumer: messages, heartbeats, questions of flow control. */
+/* Handles what an origin's consumer sends: messages, heartbeats and flow control requests. */
 #include "base/hash.h"
 #include "base/log.h"
 #include "jetstream/source/source_origin.h"

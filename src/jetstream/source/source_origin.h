@@ -1,5 +1,5 @@
 /* SourceOrigin: one origin of a mirror or sourcing stream, and the consumer there. Private to
- * copy*.c. */
+ * source/. */
 #pragma once
 
 #include "base/vec.h"

@@ -1,5 +1,5 @@
-/* The consumer at the origin: asked for as nats-server asks, so that either may be the other
- * side. */
+/* Creates the consumer at the origin, with the same request as nats-server, so that either server
+ * may be the origin. */
 #include "base/log.h"
 #include "base/nuid.h"
 #include "jetstream/call/account_hash.h"

@@ -1,5 +1,5 @@
-/* How far sources were copied when that was another stream's life: of one that is restored, or
- * before the origin told its identity. */
+/* Recovers the positions of sources that the stream has not recorded itself: after a restore, or
+ * from the time before the origin told its identity. */
 #include <string.h>
 
 #include "jetstream/source/source_origin.h"

@@ -1,4 +1,4 @@
-/* What consumers ask of their stream. */
+/* Implements consumer/consumer_stream.h: the calls from consumers up to their stream. */
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/stream_job.h"

@@ -1,4 +1,4 @@
-/* Whether a message is stored: decided from the state alone. */
+/* Decides from the stream's state alone whether a message is stored. */
 #include "base/limits.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"

@@ -1,4 +1,5 @@
-/* Taking messages away, and counting what is there. Nothing here reads the disk. */
+/* Removes messages, enforces a stream's limits, and keeps its counts. Nothing here reads the
+ * disk. */
 #include <string.h>
 
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-/* A publish on its way to the journal. */
+/* Checks a publish, and appends it to the journal. */
 #include <string.h>
 
 #include "base/limits.h"

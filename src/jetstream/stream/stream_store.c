@@ -1,5 +1,5 @@
-/* Storing: what becomes of a message that was decided on, and who is told. Decided from the entry
- * and the state alone; the same in recovery, without effects. */
+/* Stores an accepted message, and notifies its publisher and the consumers. The result depends only
+ * on the entry and the state; recovery does the same without notifying anybody. */
 #include "bus/trace.h"
 #include "jetstream/stream/expected_search.h"
 #include "jetstream/stream/lease_ops.h"

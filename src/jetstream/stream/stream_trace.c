@@ -1,4 +1,4 @@
-/* What becomes of a traced message (bus/trace.h) in a stream. */
+/* Reports what a stream does with a traced message (bus/trace.h). */
 #include "bus/trace.h"
 #include "jetstream/stream/stream_parts.h"
 #include "proto/headers.h"

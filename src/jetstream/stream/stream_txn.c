@@ -1,4 +1,4 @@
-/* What a transaction does to a stream's state, live and in recovery. */
+/* Applies a transaction to a stream's state, live and in recovery. */
 #include "jetstream/index/packed.h"
 #include "jetstream/stream/stream_batch.h"
 

@@ -1,6 +1,6 @@
-/* Feature flags: changes of the protocol that a configuration may have before they are the rule, or
- * put off. Those that concern how servers of a cluster agree are known, shown and without effect on
- * one server; names that nobody knows are said at the start. */
+/* Feature flags: a configuration may opt in to, or out of, a change of the protocol. Flags about
+ * how servers of a cluster agree are accepted and shown, and have no effect on one server. The
+ * start logs unknown names. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-/* Another program decides who comes in. */
+/* The auth_callout block. */
 #include "server/config/directive.h"
 
 typedef struct CalloutBlock {

@@ -1,4 +1,5 @@
-/* The keys of encryption: known until they were used, then only a hash of each, for reloads. */
+/* The keys for encryption at rest. After their use only a hash of each stays, which a reload
+ * compares. */
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* Keys that prove who somebody is (proto/nkey.h). A secret that stands in the place of a public key
- * is refused without being shown. */
+/* Options that hold nkeys (proto/nkey.h). A seed that stands in the place of a public key is
+ * refused without being shown. */
 #include <string.h>
 
 #include "proto/nkey.h"

@@ -1,4 +1,4 @@
-/* Operators, and where the accounts come from that they vouch for. */
+/* Options of operator mode: the trusted operators and the account resolver. */
 #include "auth/claims.h"
 #include "proto/creds.h"
 #include "server/config/directive.h"

@@ -1,5 +1,5 @@
-/* IndexFileMerge: what is under way while an index file is written: an older index file and what is
- * new become one. Private to store/run_*.c.
+/* IndexFileMerge: the state of merging an older index file and the new messages into one file.
+ * Private to index_file/.
  *
  * What nothing happened to is taken over as it stands: subjects without new or removed messages
  * keep their states and chains, their pages the columns, the hash its buckets. */

@@ -1,5 +1,5 @@
-/* Healing: what was set right of a closed segment (block_repair.h) goes back to the disk. Only the
- * log thread knows which files are still segments, so it writes. Private to store/. */
+/* Healing: writes the corrected bits of a closed segment (block_repair.h) back to the disk. Only
+ * the log thread knows which files are still segments, so it writes. Private to store/. */
 #pragma once
 
 #include "store/log/log.h"

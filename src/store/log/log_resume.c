@@ -1,4 +1,4 @@
-/* Going on after a write or a sync failed, without a restart.
+/* Resumes the log after a failed write or sync, without a restart.
  *
  * Nothing is trusted that the failure touched: a failed sync is never repeated, since the system
  * may have forgotten what it could not write. The log is sealed behind its last durable block and

@@ -1,4 +1,4 @@
-/* Zeros: which space of the log is written before its blocks come.
+/* Zeros: decides which space of the log is filled with zeros ahead of its blocks.
  *
  * A commit into space that was never written changes metadata too, and a small one then takes up to
  * twice as long. So the helper fills new segments with zeros. But that writes every byte twice,

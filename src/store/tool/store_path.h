@@ -1,5 +1,5 @@
-/* Where the store is that somebody names: servers keep it in the folder jetstream of the directory
- * that they are given, so either path names that store. */
+/* Resolves the path of a store that a user gives. Servers keep it in the folder jetstream of the
+ * directory that they are given, so either path names that store. */
 #pragma once
 
 #include <stdbool.h>
