@@ -99,18 +99,8 @@ static uint64_t count_looks(void) {
     return looks;
 }
 
-static Stream *stream_here(void) {
-    for (unsigned i = 0; i < WORLD_WORKERS; i++) {
-        JetStream *js = world.all[i]->jetstream;
-        StreamRef *ref = jetstream_find(js, bus_account(world.all[i]->bus, 0), LIT("S"));
-        if (ref && ref->stream)
-            return ref->stream;
-    }
-    return NULL;
-}
-
 static uint64_t count_messages(void) {
-    return stream_here()->state.messages;
+    return world_find_stream("S")->state.messages;
 }
 
 static uint64_t count_frees(void) {
@@ -146,11 +136,6 @@ static const char *config(const char *more) {
     return json;
 }
 
-static void succeed(const char *subject, const char *body) {
-    const char *answer = world_ask(subject, body);
-    assert_true(answer[0] == '{' && !strstr(answer, "\"error\""));
-}
-
 static void flood(unsigned subjects) {
     for (unsigned i = 0; i < MESSAGES; i++) {
         char subject[16];
@@ -160,7 +145,7 @@ static void flood(unsigned subjects) {
 }
 
 static void fill(const char *more, unsigned subjects) {
-    succeed("$JS.API.STREAM.CREATE.S", config(more));
+    world_succeed("$JS.API.STREAM.CREATE.S", config(more));
     flood(subjects);
     world_step(STEPS);
 }
@@ -174,15 +159,15 @@ static void expect_after_restart(uint64_t messages) {
 static void a_flood_is_stored_in_steps(void **state) {
     static const char *const storages[] = {"", ",\"storage\":\"memory\""};
     for (unsigned i = 0; i < 2; i++) {
-        succeed("$JS.API.STREAM.CREATE.S", config(storages[i]));
+        world_succeed("$JS.API.STREAM.CREATE.S", config(storages[i]));
         flood(100);
         assert_int_equal(step_and_watch(count_messages, NULL), MESSAGES);
-        succeed("$JS.API.STREAM.DELETE.S", "");
+        world_succeed("$JS.API.STREAM.DELETE.S", "");
     }
 }
 
 static void a_checkpoint_has_what_waited_for_its_turn(void **state) {
-    succeed("$JS.API.STREAM.CREATE.S", config(""));
+    world_succeed("$JS.API.STREAM.CREATE.S", config(""));
     flood(100);
     while (count_messages() == 0)
         world_step(1);
@@ -210,7 +195,7 @@ static void lower_limits_remove_in_steps_and_answer_after_them(void **state) {
         assert_int_equal(step_and_watch(count_messages, &answered_at), cases[i].left);
         assert_int_equal(answered_at, cases[i].left);
         expect_after_restart(cases[i].left);
-        succeed("$JS.API.STREAM.DELETE.S", "");
+        world_succeed("$JS.API.STREAM.DELETE.S", "");
     }
 }
 
@@ -234,7 +219,7 @@ static void a_rollup_removes_in_steps_and_is_acknowledged_after_them(void **stat
         assert_string_equal(world_next(), "_INBOX.x {\"stream\":\"S\",\"seq\":30001}");
         assert_string_equal(world_next(), "silence");
         expect_after_restart(left);
-        succeed("$JS.API.STREAM.DELETE.S", "");
+        world_succeed("$JS.API.STREAM.DELETE.S", "");
     }
 }
 
@@ -249,7 +234,7 @@ static void create_consumer(const char *name, const char *more) {
 }
 
 static void fill_for_two(const char *first) {
-    succeed("$JS.API.STREAM.CREATE.S", config(",\"retention\":\"interest\""));
+    world_succeed("$JS.API.STREAM.CREATE.S", config(",\"retention\":\"interest\""));
     create_consumer("a", first);
     create_consumer("b", ",\"durable_name\":\"b\",\"filter_subject\":\"s.00007\"");
     world_step(STEPS);
@@ -267,15 +252,16 @@ static void what_only_a_deleted_consumer_wanted_goes_in_steps(void **state) {
         assert_int_equal(step_and_watch(count_messages, NULL), MESSAGES / 100);
         if (i == 0)
             expect_after_restart(MESSAGES / 100);
-        succeed("$JS.API.STREAM.DELETE.S", "");
+        world_succeed("$JS.API.STREAM.DELETE.S", "");
     }
 }
 
 static void what_one_ack_covers_goes_in_steps(void **state) {
-    succeed("$JS.API.STREAM.CREATE.S", config(",\"retention\":\"interest\""));
-    succeed("$JS.API.CONSUMER.CREATE.S.a",
-            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"a\",\"ack_policy\":\"all\","
-            "\"max_ack_pending\":-1}}");
+    world_succeed("$JS.API.STREAM.CREATE.S", config(",\"retention\":\"interest\""));
+    world_succeed(
+        "$JS.API.CONSUMER.CREATE.S.a",
+        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"a\",\"ack_policy\":\"all\","
+        "\"max_ack_pending\":-1}}");
     create_consumer("b", ",\"durable_name\":\"b\",\"filter_subject\":\"s.00007\"");
     world_step(STEPS);
     flood(100);
@@ -313,7 +299,7 @@ static void begin_index_file(void) {
     world.holds_jobs = true;
     (void)journal_want_checkpoint(world.all[0]->journal);
     world_step(STEPS);
-    assert_non_null(stream_here()->parts->build);
+    assert_non_null(world_find_stream("S")->parts->build);
 }
 
 static void all_messages_give_their_space_back_in_steps(void **state) {
@@ -334,12 +320,12 @@ static void all_messages_give_their_space_back_in_steps(void **state) {
         if (is_deleted)
             continue;
         expect_after_restart(0);
-        succeed("$JS.API.STREAM.DELETE.S", "");
+        world_succeed("$JS.API.STREAM.DELETE.S", "");
     }
 }
 
 static void fill_with_few_rare(const char *more) {
-    succeed("$JS.API.STREAM.CREATE.S", config(more));
+    world_succeed("$JS.API.STREAM.CREATE.S", config(more));
     for (unsigned i = 0; i < MESSAGES; i++) {
         char subject[24];
         (void)snprintf(subject, sizeof subject, "s.%u.%s.x", i, i % 1000 ? "common" : "rare");
@@ -368,19 +354,19 @@ static void a_purge_looks_for_few_subjects_in_steps(void **state) {
         world.holds_jobs = false;
         world_step(STEPS);
         world.got_seen = world.got_count;
-        succeed("$JS.API.STREAM.DELETE.S", "");
+        world_succeed("$JS.API.STREAM.DELETE.S", "");
     }
 }
 
 static void create_crowd(void) {
-    succeed("$JS.API.STREAM.CREATE.S", config(""));
+    world_succeed("$JS.API.STREAM.CREATE.S", config(""));
     for (unsigned i = 0; i < CONSUMERS; i++) {
         char name[16];
         (void)snprintf(name, sizeof name, "c%u", i);
         create_consumer(name, ",\"filter_subject\":\"s.x\"");
     }
     world_step(STEPS);
-    assert_int_equal(consumer_set_count(stream_here()->consumers), CONSUMERS);
+    assert_int_equal(consumer_set_count(world_find_stream("S")->consumers), CONSUMERS);
     world.got_seen = world.got_count;
 }
 
@@ -427,9 +413,9 @@ static void many_consumers_take_a_new_config_in_steps(void **state) {
 
 static void a_purge_of_everything_visits_the_consumers_once(void **state) {
     create_crowd();
-    succeed("s.x", "x");
+    world_succeed("s.x", "x");
     consumers_told = 0;
-    succeed("$JS.API.STREAM.PURGE.S", "");
+    world_succeed("$JS.API.STREAM.PURGE.S", "");
     assert_int_equal(consumers_told, 0);
     assert_non_null(strstr(world_ask("$JS.API.CONSUMER.INFO.S.c7", ""),
                            "\"delivered\":{\"consumer_seq\":0,\"stream_seq\":1}"));
@@ -447,8 +433,8 @@ static void on_advisory(Port *port, Sub *sub, const Message *message) {
 static void the_advisories_of_many_deleted_consumers_go_in_steps(void **state) {
     static const PortOps ops = {.kind = PORT_CLIENT, .deliver = on_advisory};
     create_crowd();
-    Port port = {.home = stream_here()->group.home, .ops = &ops};
-    Sub *sub = sub_add(stream_here()->account, &port,
+    Port port = {.home = world_find_stream("S")->group.home, .ops = &ops};
+    Sub *sub = sub_add(world_find_stream("S")->account, &port,
                        LIT("$JS.EVENT.ADVISORY.CONSUMER.DELETED.S.*"), (Slice){0}, LIT("1"), false);
     world_tell("$JS.API.CONSUMER.MSG.NEXT.S.c7", "_INBOX.pull", "1");
     world_step(STEPS);
@@ -469,7 +455,7 @@ static void create_watcher(const char *name) {
 
 static void expect_watcher(const char *name, uint64_t first, uint64_t pending) {
     ConsumerStats stats;
-    Consumer *consumer = consumer_set_find(stream_here()->serving, slice_of_text(name));
+    Consumer *consumer = consumer_set_find(world_find_stream("S")->serving, slice_of_text(name));
     assert_non_null(consumer);
     consumer_stats(consumer, &stats);
     assert_int_equal(stats.delivered_sseq + 1, first);
@@ -493,7 +479,7 @@ static void watchers_of_many_keys_start_in_steps(void **state) {
 static void a_watcher_of_most_keys_starts_in_steps(void **state) {
     fill("", MESSAGES);
     world_tell("s.00000", "", "newer");
-    succeed("s.not.watched", "x");
+    world_succeed("s.not.watched", "x");
     create_consumer("a", ",\"mem_storage\":true,\"filter_subjects\":[\"s.*\",\"s.no.*\"],"
                          "\"deliver_policy\":\"last_per_subject\"");
     looks = 0;
@@ -512,7 +498,7 @@ static void a_watcher_looks_for_few_keys_in_steps(void **state) {
     (void)step_and_watch(count_subjects_seen, NULL);
     expect_watcher("a", 1, MESSAGES / 1000);
     world.got_seen = world.got_count;
-    succeed("s.0.rare.x", "newer");
+    world_succeed("s.0.rare.x", "newer");
     expect_watcher("a", 1, MESSAGES / 1000);
 }
 
@@ -538,20 +524,20 @@ static void messages_may_come_and_go_while_a_watcher_starts(void **state) {
             break;
         expect_watcher("a", way == 0 ? 10002 : MESSAGES + 1, way == 0 ? KEYS - 2 + 1 : 1);
         world.got_seen = world.got_count;
-        succeed("$JS.API.STREAM.DELETE.S", "");
+        world_succeed("$JS.API.STREAM.DELETE.S", "");
     }
 }
 
 /* All but the last message match "s.*.*.x", and a few "s.*.rare.x". */
 static void fill_for_searches(bool has_index_file) {
-    succeed("$JS.API.STREAM.CREATE.S", config(",\"allow_direct\":true"));
+    world_succeed("$JS.API.STREAM.CREATE.S", config(",\"allow_direct\":true"));
     for (unsigned i = 0; i < MESSAGES; i++) {
         char subject[24];
         (void)snprintf(subject, sizeof subject, "s.%u.%s.x", i,
                        i == 1 || i == 2 ? "rare" : "common");
         world_tell(subject, "", "x");
     }
-    succeed("s.other", "x");
+    world_succeed("s.other", "x");
     if (has_index_file)
         (void)journal_want_checkpoint(world.all[0]->journal);
     world_step(STEPS);
@@ -588,7 +574,7 @@ static void consumers_of_wide_filters_start_and_change_in_steps(void **state) {
             expect_after_restart(MESSAGES + 1); /* a replay finds the same at once */
             expect_watcher(way ? "c24" : "c04", 3, 1);
         } else {
-            succeed("$JS.API.STREAM.DELETE.S", "");
+            world_succeed("$JS.API.STREAM.DELETE.S", "");
         }
     }
 }
@@ -602,7 +588,7 @@ static void consumers_count_in_steps_when_their_stream_starts(void **state) {
     world_step(STEPS);
     world_close();
     world_open();
-    ConsumerSet *set = stream_here()->serving;
+    ConsumerSet *set = world_find_stream("S")->serving;
     assert_true(consumer_set_find(set, LIT("c"))->is_counting);
     assert_true(consumer_set_find(set, LIT("d"))->is_counting);
     expect_watcher("d", 1, 2); /* whoever asks gets the true count */
@@ -638,7 +624,7 @@ static void info_waits_for_the_count_of_its_consumer(void **state) {
         world_close();
         world_open();
         world.got_seen = world.got_count;
-        ConsumerSet *set = stream_here()->serving;
+        ConsumerSet *set = world_find_stream("S")->serving;
         Consumer *last = set->all.at[COUNTING - 1];
         char info[32];
         (void)snprintf(info, sizeof info, "$JS.API.CONSUMER.INFO.S.%c", consumer_name(last).ptr[0]);
@@ -669,12 +655,12 @@ static void gets_and_pulls_search_in_steps(void **state) {
         expect_in_steps(direct, "{\"multi_last\":[\"s.*.*.x\"]}", 1, "413");
         expect_in_steps("$JS.API.STREAM.MSG.GET.S", "{\"last_by_subj\":\"s.*.rare.x\"}", 1,
                         "\"seq\":3,");
-        succeed("s.new.rare.x", "far behind");
+        world_succeed("s.new.rare.x", "far behind");
         create_consumer("a", ",\"filter_subject\":\"s.*.rare.x\"");
         world_step(STEPS);
         expect_in_steps("$JS.API.CONSUMER.MSG.NEXT.S.a", "{\"batch\":3,\"no_wait\":true}", 3,
                         "far behind");
-        succeed("$JS.API.STREAM.DELETE.S", "");
+        world_succeed("$JS.API.STREAM.DELETE.S", "");
     }
 }
 
@@ -745,7 +731,7 @@ static void batches_and_blobs_find_their_last_sequences_in_steps(void **state) {
                                  "Nats-Batch-Commit: 1\r\n",
                       large[2 * BLOB_PAYLOAD_MIN];
     fill_for_searches(false);
-    succeed("$JS.API.STREAM.UPDATE.S", config(",\"allow_atomic\":true"));
+    world_succeed("$JS.API.STREAM.UPDATE.S", config(",\"allow_atomic\":true"));
     subjects_seen = 0;
     for (unsigned is_right = 0; is_right < 2; is_right++) {
         publish_expecting_of("s.*.rare.x", "3", first, (Slice){0});
@@ -757,7 +743,7 @@ static void batches_and_blobs_find_their_last_sequences_in_steps(void **state) {
                              slice_from(large, sizeof large));
         expect_last_in_steps(is_right ? "\"seq\":30004}" : "wrong last sequence: 3");
     }
-    assert_int_equal(stream_here()->blob_uses.len, 1);
+    assert_int_equal(world_find_stream("S")->blob_uses.len, 1);
     expect_after_restart(MESSAGES + 4);
 }
 
@@ -775,11 +761,11 @@ static void the_last_sequence_of_a_wildcard_is_found_in_steps(void **state) {
     assert_non_null(strstr(world_next(), "\"seq\":30003"));
     expect_after_restart(MESSAGES + 3);
     publish_expecting("3");
-    while (!stream_here()->is_searched)
+    while (!world_find_stream("S")->is_searched)
         world_step(1);
     world_tell("$JS.API.STREAM.DELETE.S", "", "");
     world_step(STEPS);
-    assert_null(stream_here());
+    assert_null(world_find_stream("S"));
 }
 
 static void a_stream_may_go_while_it_is_searched(void **state) {
@@ -790,7 +776,7 @@ static void a_stream_may_go_while_it_is_searched(void **state) {
     world_tell("$JS.API.STREAM.MSG.GET.S", "_INBOX.x", "{\"last_by_subj\":\"s.*.rare.x\"}");
     create_consumer("a", ",\"filter_subject\":\"s.*.*.x\"");
     create_consumer("b", ",\"filter_subject\":\"s.*.*.x\",\"mem_storage\":true");
-    while (!stream_here()->is_searched)
+    while (!world_find_stream("S")->is_searched)
         world_step(1);
     world_tell("$JS.API.STREAM.DELETE.S", "_INBOX.x", "");
     world_step(STEPS);
@@ -835,7 +821,7 @@ static void expect_linear(const char *subject, const char *before, const char *l
         buf_printf(&body, "%s%s%u%s", i ? "," : "", left, i, right);
     buf_printf(&body, "%s", after);
     comparisons = 0;
-    succeed(subject, buf_text(&body));
+    world_succeed(subject, buf_text(&body));
     assert_in_range(comparisons, 0, LISTED * COMPARISONS_PER_ITEM);
     buf_done(&body);
 }
@@ -868,7 +854,7 @@ static void long_lists_in_a_config_cost_by_their_length(void **state) {
     world_step(STEPS);
     expect_watcher("a", 101, LISTED - 100);
     world.got_seen = world.got_count;
-    succeed("$JS.API.STREAM.PURGE.S", "{\"filter\":\"s.*\"}");
+    world_succeed("$JS.API.STREAM.PURGE.S", "{\"filter\":\"s.*\"}");
     assert_in_range(comparisons, 0, LISTED * COMPARISONS_PER_ITEM);
 }
 
@@ -892,7 +878,7 @@ static void wildcards_that_cross_cost_by_their_number(void **state) {
             buf_printf(&body, "%s\"a.*.%u.b\",\"a.%u.*.c\"", n ? "," : "", n, n);
         buf_printf(&body, "%s", requests[i][2]);
         lookups = comparisons = 0;
-        succeed(requests[i][0], buf_text(&body));
+        world_succeed(requests[i][0], buf_text(&body));
         assert_in_range(lookups + comparisons, 0, 2 * LISTED * 60);
         buf_done(&body);
     }
@@ -915,7 +901,7 @@ static void wildcards_that_cross_cost_by_their_number(void **state) {
     "{\"stream_name\":\"S\",\"config\":{\"ack_policy\":\"explicit\",\"filter_subjects\":["
 
 static void the_filters_of_a_work_queue_cost_by_their_number(void **state) {
-    succeed("$JS.API.STREAM.CREATE.S", config(",\"retention\":\"workqueue\""));
+    world_succeed("$JS.API.STREAM.CREATE.S", config(",\"retention\":\"workqueue\""));
     expect_linear("$JS.API.CONSUMER.CREATE.S.a", FILTERS_BEGIN, "\"s.", ".*.c\"", "]}}");
     lookups = 0;
     expect_linear("$JS.API.CONSUMER.CREATE.S.b", FILTERS_BEGIN, "\"s.*.", ".b\"", "]}}");
@@ -946,7 +932,7 @@ static void a_literal_subject_is_indexed_once(void **state) {
                   "],\"description\":\"the same subjects\"}");
     expect_linear("$JS.API.CONSUMER.CREATE.S.a", FILTERS_BEGIN, "\"s.", "\"", "]}}");
     assert_in_range(indexed, LISTED, LISTED + 50);
-    succeed("s.7", "x");
+    world_succeed("s.7", "x");
     assert_non_null(strstr(
         world_ask("$JS.API.STREAM.CREATE.T", "{\"name\":\"T\",\"subjects\":[\"s.7\"]}"), "10065"));
 }
