@@ -68,7 +68,7 @@ static bool is_same_permissions(const AuthUser *a, const AuthUser *b) {
 }
 
 /* As long as its token holds; the clock may be set meanwhile. */
-static void limit_stay(Admitted *admitted) {
+static void arm_expiry(Admitted *admitted) {
     Worker *main = admitted->guests->main->home;
     const JwtUser *user = admitted->user->token;
     if (!user || !user->until_s)
@@ -82,7 +82,7 @@ static void on_stay_over(Timer *timer) {
     Admitted *admitted = CONTAINER_OF(timer, Admitted, timer);
     const JwtUser *user = admitted->user ? admitted->user->token : NULL;
     if (user && clock_wall_ns() / NS_PER_S < user->until_s)
-        limit_stay(admitted);
+        arm_expiry(admitted);
     else
         leaf_close_elsewhere(admitted->guests->main, admitted->home, admitted->id, 0,
                              "Authentication Expired");
@@ -95,7 +95,7 @@ void leaf_guests_add_admitted(const LeafGuest *guest, const AuthUser *user, Work
         .user = user, .home = home, .guests = guests, .id = guest->id, .way = guest->way};
     timer_init(&admitted->timer, on_stay_over);
     (void)map64_put(&guests->admitted, guest->id, admitted);
-    limit_stay(admitted);
+    arm_expiry(admitted);
     tls_peer_key(guest->conn.codec, admitted->tls_key);
     memcpy(admitted->proxy, guest->proxy.ptr, guest->proxy.len);
 }
@@ -128,7 +128,7 @@ static void recheck_admitted(LeafGuests *guests, const Credentials *now) {
             auth_release(admitted->user);
         admitted->user = user;
         if (user)
-            limit_stay(admitted);
+            arm_expiry(admitted);
     }
 }
 

@@ -192,7 +192,7 @@ void client_discard(Client *client) {
     callout_call_discard(client->callout);
     auth_release(client->user);
     client->user = NULL;
-    client_limit_stay(client);
+    client_update_expiry(client);
     closed_client_free(client->closed);
     client_free(client);
 }

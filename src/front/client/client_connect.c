@@ -335,7 +335,7 @@ void client_bind(Client *client, const AuthUser *user) {
     if (user->permissions && permissions_responses(user->permissions, &max, &expire_ns))
         client->responses = responses_new(max, expire_ns);
     client_apply_limits(client);
-    client_limit_stay(client);
+    client_update_expiry(client);
 }
 
 /* Subscriptions are gone before. */
@@ -348,7 +348,7 @@ void client_unbind(Client *client) {
     clients_post_account(clients, client, ACCOUNT_LEAVE);
     auth_release(client->user);
     client->user = NULL;
-    client_limit_stay(client);
+    client_update_expiry(client);
     client->account = NULL;
     client->is_token = false;
 }
@@ -368,7 +368,7 @@ void client_rebind(Client *client, const AuthUser *user) {
         client->responses = responses_new(max, expire_ns);
     }
     client_apply_limits(client);
-    client_limit_stay(client);
+    client_update_expiry(client);
 }
 
 void client_connect_as(Client *client, const AuthUser *user) {

@@ -35,7 +35,7 @@ enum {
 
 /* Opaque outside their own files. */
 typedef struct HeldConnect HeldConnect;
-typedef struct ClientStay ClientStay;
+typedef struct ClientExpiry ClientExpiry;
 typedef struct ClientMove ClientMove;
 typedef struct ClientLeave ClientLeave;
 typedef struct CalloutCall CalloutCall;
@@ -55,7 +55,7 @@ struct Client {
     Responses *responses;    /* NULL without allow_responses */
     HashCheck *check;        /* of its password, while it waits for that */
     HeldConnect *held;       /* its CONNECT, while the resolver looks for its account; else NULL */
-    ClientStay *stay;        /* when its login ends; NULL = never */
+    ClientExpiry *expiry;    /* when its login ends; NULL = never */
     CalloutCall *callout;    /* NULL: no auth callout is in flight */
     ClientCookies *cookies;  /* NULL = none */
     char *proxy;             /* key of the trusted proxy that it came through; NULL = none */
@@ -260,9 +260,9 @@ bool client_ask_callout(Client *client, const AuthClaim *claim, Slice issuer);
 /* Its connection has ended here. True: it goes on elsewhere, and is not this worker's any more. */
 bool client_depart(Client *client);
 
-/* client_stay.c */
+/* client_expiry.c */
 /* Sets or cancels the timer that ends the login of its user. */
-void client_limit_stay(Client *client);
+void client_update_expiry(Client *client);
 
 /* client_publish.c */
 void client_publish(Client *client, const NatsOp *op);
@@ -306,7 +306,7 @@ void client_start_pings(Client *client);
 void client_on_ping(Client *client);
 void client_on_pong(Client *client);
 
-/* client_trace.c: call only when log_wants. */
+/* client_log.c: call only when log_wants. */
 void client_trace_in(const Client *client, const NatsOp *op);
 void client_trace_out(const Client *client, Slice line);
 void client_trace_delsub(const Client *client, const Sub *sub);

@@ -6,44 +6,44 @@
 /* The clock may be set meanwhile. */
 #define LOOK_AGAIN_NS ((uint64_t)3600 * NS_PER_S)
 
-struct ClientStay {
+struct ClientExpiry {
     Timer timer;
     Client *client;
 };
 
-static void wait(ClientStay *stay) {
-    Worker *home = stay->client->clients->home;
-    int64_t left_ns = stay->client->user->token->until_s * NS_PER_S - clock_wall_ns();
+static void arm(ClientExpiry *expiry) {
+    Worker *home = expiry->client->clients->home;
+    int64_t left_ns = expiry->client->user->token->until_s * NS_PER_S - clock_wall_ns();
     uint64_t delay_ns = left_ns > 0 ? (uint64_t)left_ns : 0;
-    timer_set(home, &stay->timer,
+    timer_set(home, &expiry->timer,
               home->now_ns + (delay_ns < LOOK_AGAIN_NS ? delay_ns : LOOK_AGAIN_NS));
 }
 
 static void on_timer(Timer *timer) {
-    ClientStay *stay = CONTAINER_OF(timer, ClientStay, timer);
-    const JwtUser *user = stay->client->user->token;
+    ClientExpiry *expiry = CONTAINER_OF(timer, ClientExpiry, timer);
+    const JwtUser *user = expiry->client->user->token;
     if (clock_wall_ns() / NS_PER_S < user->until_s)
-        wait(stay);
+        arm(expiry);
     else
-        client_close(stay->client, CLOSE_AUTH_EXPIRED,
+        client_close(expiry->client, CLOSE_AUTH_EXPIRED,
                      user->is_account_ending ? "Account Authentication Expired"
                                              : "User Authentication Expired");
 }
 
-void client_limit_stay(Client *client) {
+void client_update_expiry(Client *client) {
     const JwtUser *user = client->user ? client->user->token : NULL;
     bool has_end = user && user->until_s > 0;
-    if (client->stay && !has_end) {
-        timer_cancel(client->clients->home, &client->stay->timer);
-        mem_free(client->stay);
-        client->stay = NULL;
+    if (client->expiry && !has_end) {
+        timer_cancel(client->clients->home, &client->expiry->timer);
+        mem_free(client->expiry);
+        client->expiry = NULL;
     }
     if (!has_end)
         return;
-    if (!client->stay) {
-        client->stay = mem_zalloc(sizeof *client->stay);
-        client->stay->client = client;
-        timer_init(&client->stay->timer, on_timer);
+    if (!client->expiry) {
+        client->expiry = mem_zalloc(sizeof *client->expiry);
+        client->expiry->client = client;
+        timer_init(&client->expiry->timer, on_timer);
     }
-    wait(client->stay);
+    arm(client->expiry);
 }
