@@ -153,7 +153,7 @@ static Status settle_permissions(PermissionsOptions *permissions, bool has_templ
     return OK;
 }
 
-/* limit: of what is not said. */
+/* limit: the value of each limit that the JSON leaves out. */
 static Status read_grant(Slice json, int64_t limit, bool has_templates, Arena *arena, Buf *error,
                          UserGrant *out) {
     GrantParts parts = {.grant.limits = {limit, limit, limit}};

@@ -274,7 +274,7 @@ Status disk_map(DiskFile *file, uint64_t bytes, const void **out_bytes) {
     void *mapped = mmap(NULL, bytes, PROT_READ, MAP_SHARED, file->fd, 0);
     if (mapped == MAP_FAILED)
         return ERR_MEMORY;
-    /* What lies beside a page that is touched would count as memory and is not asked for. */
+    /* No read-ahead: pages that nobody asked for would count as memory of the process. */
     (void)madvise(mapped, bytes, MADV_RANDOM);
     *out_bytes = mapped;
     return OK;

@@ -191,7 +191,7 @@ static bool may_publish(Port *port, Slice subject, bool is_told) {
     return is_accepted(leaf_of(port), subject);
 }
 
-/* A spoke knows by itself what it must not send; a hub is told by nobody else. */
+/* Only a hub reports a message that it refuses: a spoke was told its permissions, a hub was not. */
 static void refuse(LeafConn *leaf, Slice subject) {
     if (leaf->is_spoke)
         return;

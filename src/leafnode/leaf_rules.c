@@ -24,7 +24,8 @@ void leaf_rules_free(LeafRules *rules) {
     *rules = (LeafRules){0};
 }
 
-/* A wider pattern than what is allowed is told all the same: the other side sends what it may. */
+/* Interest that is wider than the allow list is sent all the same: the other side sends only what
+ * it may. */
 bool leaf_rules_may_tell(const LeafRules *rules, Slice subject) {
     if (permissions_may_subscribe(rules->send, subject, (Slice){0}))
         return true;

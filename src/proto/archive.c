@@ -181,7 +181,7 @@ static uint64_t number(Slice object, Slice name) {
     return value;
 }
 
-/* 0 for what is none, and for one before 1970. */
+/* 0 if the timestamp is missing, invalid or before 1970. */
 static int64_t time_of(Slice pending) {
     uint64_t time_ns = number(pending, LIT("Timestamp"));
     return time_ns <= INT64_MAX ? (int64_t)time_ns : 0;

@@ -13,7 +13,7 @@
 /* More pending responses than that are not listed. */
 enum { RESPONSES_SHOWN_MAX = 1024 };
 
-/* The detail of one account: who has connections knows their homes only. */
+/* The detail of one account: it is gathered, as each worker knows only its own connections. */
 typedef struct AccountDetail {
     Gather gather;
     Page *page;

@@ -37,7 +37,7 @@ struct Events {
     uint64_t began_ns;             /* the count */
     Timer pause;                   /* until the next one */
     Timer interval;
-    Mail look;    /* to worker 0 and back: who is listened to? */
+    Mail look;    /* to worker 0 and back: which accounts' events have a subscriber? */
     bool *wanted; /* by account; goes with that mail */
 };
 

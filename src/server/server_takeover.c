@@ -65,7 +65,7 @@ static Status take_over(Server *server, Takeover *takeover) {
     takeover->progress = &server->recovery;
     takeover->is_stopped = &server->is_store_unwanted;
     Status status = takeover_dir_run(takeover, server->store_dir, &needed);
-    if (status == ERR_BUSY) /* whoever has it does it; opening the store waits for that */
+    if (status == ERR_BUSY) /* the holder of the lock takes over; opening waits for it */
         return OK;
     log_problems(takeover);
     if (status == OK)

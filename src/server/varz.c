@@ -183,7 +183,8 @@ static void write_flow(Buf *out, const char *name, uint64_t msgs, uint64_t bytes
                (unsigned long long)bytes);
 }
 
-/* What no server should have is left out while there is none. */
+/* Counts of stale and stalled connections, and the details of slow ones, are left out while they
+ * are 0. */
 static void write_troubles(Buf *out, const ServerStats *sum) {
     json_add_u64(out, "slow_consumers", server_stats_slow(sum));
     if (server_stats_slow(sum))

@@ -134,7 +134,7 @@ static Status set_authorities(SSL_CTX *ssl, const TlsOptions *options, Buf *erro
             (void)SSL_CTX_set_default_verify_paths(ssl);
         return OK;
     }
-    /* Whoever is named in the file is trusted, also one in the middle of a chain. */
+    /* Each certificate in ca_file is a trust anchor, also an intermediate one. */
     X509_STORE *store = SSL_CTX_get_cert_store(ssl);
     (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     Status status = tls_read_authorities(options->ca_file, store, error);

@@ -33,7 +33,7 @@ void clients_retry(Clients *clients, uint64_t cid) {
     Client *client = map64_get(&clients->by_cid, cid);
     if (!client || !client_is_open(client) || !client->held || client->held->was_retried)
         return;
-    /* Whoever is refused forgets what is held. */
+    /* A copy, as a refusal frees client->held. */
     Slice json = arena_copy(clients->home->turn, slice_from(client->held->json, client->held->len));
     client->held->was_retried = true;
     client->is_waiting = false;

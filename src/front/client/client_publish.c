@@ -176,7 +176,7 @@ static void refuse(Client *client, const NatsOp *op, Slice to, const TraceReques
     buf_done(&text);
 }
 
-/* What is said of a traced message is a message of the client's as well. */
+/* The client must also be allowed to publish to the destination of its message's trace. */
 static bool is_permitted(Client *client, const NatsOp *op, Slice to,
                          const TraceRequest *trace_request) {
     if (__builtin_expect(trace_request->dest.len != 0, 0) &&

@@ -4,7 +4,7 @@
 #include "front/client/clients.h"
 
 static void add_token(const JwtUser *user, ClientInfo *out) {
-    if (!user->claims.grant.is_bearer) /* who has that comes in */
+    if (!user->claims.grant.is_bearer) /* a bearer token alone logs in, so it is a secret */
         out->jwt = user->text;
     if (user->claims.issuer_account.len) /* signed with another key than the account's own */
         out->issuer = user->claims.jwt.issuer;

@@ -163,9 +163,9 @@ static bool is_record_of(const Stream *stream, const MsgSlot *slot, const Record
            slice_equal(record->subject, subject);
 }
 
-/* Of a message whose subject would have to be looked up in the index file: the record in memory
- * says it too. That it is the one is told by all else, its time in ns before all. ERR_AGAIN: not
- * so. */
+/* A fast path that saves looking the subject up in the index file: it takes the subject from the
+ * cached record, and identifies that record by its other fields, above all its time in ns.
+ * ERR_AGAIN: the fast path does not apply. */
 static Status read_of_base(Stream *stream, uint64_t seq, const MsgSlot *slot, Record *out_record,
                            Shared **out_owner) {
     if (slot->size & MSG_IS_COPY || !subject_is_of_base(slot->subject))

@@ -270,7 +270,7 @@ void stream_tell_trace(Stream *stream, const ProposalContext *context, const Rec
     trace_release(trace);
 }
 
-/* What can be said before it is stored. */
+/* Sends the answers that follow from the verdict alone, before the message is stored. */
 static void answer_decided(Stream *stream, const Record *record, const PubHeaders *ask,
                            const PubVerdict *verdict, const ProposalContext *context) {
     if (context->kind == PROPOSED_FAST)

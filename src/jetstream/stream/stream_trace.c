@@ -29,7 +29,7 @@ static void write_mismatch(Buf *out, const PubHeaders *ask, const PubVerdict *ve
                (unsigned long long)verdict->current_seq);
 }
 
-/* nats-server's words for what the client is told in others. */
+/* nats-server words a refusal differently in a trace than in the answer to the client. */
 static void write_reason(Buf *out, Stream *stream, const PubHeaders *ask, const PubVerdict *verdict,
                          bool is_batch) {
     ApiError error = verdict->error;

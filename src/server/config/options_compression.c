@@ -69,7 +69,7 @@ void read_leaf_compression(OptionsReader *reader, const ConfValue *value, void *
                     conf_type_name(value->type));
 }
 
-/* The links of a cluster are not compressed: the log tells who asks for it. */
+/* The links of a cluster are not compressed: the log says that the option is ignored. */
 void read_cluster_compression(OptionsReader *reader, const ConfValue *value, void *target) {
     LeafCompression wanted = {0};
     read_leaf_compression(reader, value, &wanted);

@@ -92,7 +92,7 @@ static Status read_copy(const char *dir, const char *name, Super *out_super, Sou
     }
     if (status != OK)
         return status;
-    /* A copy that only the system's memory holds is none: the other one is overwritten next. */
+    /* A copy that is only in the page cache is not safe, and the other copy is overwritten next. */
     if (disk_sync(file) != OK)
         LOG_DEBUG("SUPER not synced", "path=%s", path);
     disk_forget(file);

@@ -237,7 +237,7 @@ static Status open_file(Scrub *scrub) {
     Status status = disk_open(scrub->path, DISK_READ | DISK_DIRECT, &scrub->file);
     if (status == OK)
         status = disk_size(scrub->file, &scrub->size);
-    /* What stands behind a seal is nobody's. */
+    /* Bytes after a segment's seal are not part of the log. */
     if (status == OK && scrub->current.kind == SCRUB_SEGMENT &&
         log_size_of(scrub->log, scrub->current.number) < scrub->size)
         scrub->size = log_size_of(scrub->log, scrub->current.number);
