@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """How the cost of one operation grows with the number of consumers: server CPU in µs per operation, the
-longest turn of a worker meanwhile in ms (by the clock on the wall: run it as "chrt -r 1 growth.py ..." on a
+longest turn of a worker (the main one too) meanwhile in ms (by the clock on the wall: run it as "chrt -r 1 growth.py ..." on a
 busy machine), and memory per consumer. A column that grows with n faster than a logarithm is a fault, and so
 is a turn of more than 5 ms.
 
@@ -31,9 +31,9 @@ leaf     a leafnode connects to a server with n subscriptions, and shows them on
 flood    n messages that are sent without waiting for anything, and a new mirror of them
 configs  n wildcards of a consumer, n / 10 of two on a work queue; n subjects or n / 2 sources are set, replaced, listed, deleted
 imports  a reload with n imports from n exports, at most 10,000: new ones, the same ones, and beside n subscriptions
-mqtt     a SUBSCRIBE with n filters, the return of its session, an UNSUBSCRIBE
+mqtt     a SUBSCRIBE with n filters, a reload, the return of its session, an UNSUBSCRIBE
 costly   3,000 at once: increments of a counter with n digits (60,000 at most), pulls among n priority groups
-large    an ack for all of n messages, deleted_details of as many, a message of 8 MB, /connz of n / 100 closed connections
+large    an ack for all of n messages, deleted_details of as many and of one among as many, a message of 8 MB, /connz of n / 100 closed connections
 checkpoints  of n messages that await an ack, of n consumers, of n streams (at most 10,000)"""
 import argparse, os, pathlib, re, resource, shutil, signal, socket, subprocess, tempfile, time, urllib.request
 
@@ -578,7 +578,7 @@ def subs(server, n):
         client.send(b"".join(b"SUB s.%d.%s %d\r\n" % (i, b"*" if i % 2 else b"x", i + 10) for i in range(n)))
         client.request("$JS.API.INFO")
     table.measure("subscribe", n, subscribe)
-    for page in ("subsz", "subsz?subs=1", "subsz?subs=1&test=s.1.x", "connz?subs=1", "connz?subs=detail", "varz", "metrics"):
+    for page in ("subsz", "subsz?subs=1", f"subsz?subs=1&offset={n - 1}", "subsz?subs=1&test=s.1.x", "connz?subs=1", "connz?subs=detail", "varz", "metrics"):
         table.measure(page, n, lambda: server.page(page))
     table.measure("leave", n, lambda: (client.close(), server.until_idle()))
     for what, line in (("queue members", b"SUB s.%d q %d\r\n"), ("groups", b"SUB s q%d %d\r\n")):
@@ -722,6 +722,7 @@ def mqtt(server, n):
         broker.until_idle()
         connect()
         table.measure("subscribe", n, lambda: exchange(0x82, b"\0\1" + b"\0".join(topics) + b"\0", mqtt_packet(0x90, bytes(2 + n))))
+        table.measure("reload", n, broker.reload)
         table.measure("leave", n, lambda: (table.reader.close(), table.socket.close(), broker.until_idle()))
         table.measure("return", n, connect)
         table.measure("unsubscribe", n, lambda: exchange(0xa2, b"\0\2" + b"".join(topics), mqtt_packet(0xb0, bytes(2))))
@@ -767,6 +768,8 @@ def large(server, n):
     ask(client, "$JS.API.STREAM.CREATE.D", name="D", subjects=["d.*"], max_msgs_per_subject=1)
     client.many((("d.again" if i else "d.first", b"v") for i in range(n)), 20000)
     table.measure("deleted_details", n, lambda: ask(client, "$JS.API.STREAM.INFO.D", deleted_details=True))
+    ask(client, "$JS.API.STREAM.MSG.DELETE.U", seq=n - 1, no_erase=True)
+    table.measure("one deleted", n, lambda: ask(client, "$JS.API.STREAM.INFO.U", deleted_details=True))
     table.measure("8 MB", 1, lambda: client.check(client.request("d.large", bytes(8_000_000))))
     for _ in range(n // 100):
         settle(other := Client(server.port, 4096))

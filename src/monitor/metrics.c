@@ -17,6 +17,8 @@
 /* Streams and consumers on a page, each, unless it is asked for more. */
 enum { ASSETS_DEFAULT = 1000 };
 
+static const char LONGEST_TURN[] = "holdwater_worker_longest_turn_seconds";
+
 typedef struct Metrics {
     Gather gather;
     Page *page;
@@ -30,17 +32,17 @@ typedef struct Metrics {
     StoreStats store;
     ReplicationStats replication;
     AssetSamples assets;
-    Buf prefix, account;         /* as asked for */
-    VEC(double) longest_turns_s; /* by worker */
-    Buf labels;                  /* of JetStream's series; empty until the text begins */
-    Buf tail;                    /* what follows the series of streams and consumers */
+    Buf prefix, account;            /* as asked for */
+    VEC(uint64_t) longest_turns_ns; /* by worker */
+    Buf labels;                     /* of JetStream's series; empty until the text begins */
+    Buf tail;                       /* what follows the series of streams and consumers */
 } Metrics;
 
 static void begin_worker(Metrics *all, Worker *here) {
     JetStream *js = here->jetstream;
     if (all->part)
         all->facts->part.visit(all->part, here);
-    vec_push(&all->longest_turns_s, (double)worker_take_longest_turn_ns(here) / 1e9);
+    vec_push(&all->longest_turns_ns, worker_take_longest_turn_ns(here));
     if (js == NULL)
         return;
     monitor_add_usage(here, &all->usage);
@@ -175,21 +177,23 @@ static void write_health(Metrics *all, Slice labels, Buf *out) {
                    journal_progress_names(all->facts->monitor->recovery, 0, NULL));
 }
 
-static void write_turns(Metrics *all, Slice common, Buf *out) {
-    static const char name[] = "holdwater_worker_longest_turn_seconds";
+static void write_turn(Slice common, const char *worker, uint64_t turn_ns, Buf *out) {
     Buf labels = {0};
-    if (all->longest_turns_s.len != 0)
-        metric_family(out, name, METRIC_GAUGE,
-                      "Longest turn of a worker since this page was last asked for");
-    for (size_t i = 0; i < all->longest_turns_s.len; i++) {
+    buf_append(&labels, common);
+    metric_label(&labels, "worker", slice_of_text(worker));
+    metric_double(out, LONGEST_TURN, buf_slice(&labels), (double)turn_ns / 1e9);
+    buf_done(&labels);
+}
+
+static void write_turns(Metrics *all, Slice common, Buf *out) {
+    metric_family(out, LONGEST_TURN, METRIC_GAUGE,
+                  "Longest turn of a worker since this page was last asked for");
+    for (size_t i = 0; i < all->longest_turns_ns.len; i++) {
         char number[24];
         (void)snprintf(number, sizeof number, "%zu", i);
-        buf_clear(&labels);
-        buf_append(&labels, common);
-        metric_label(&labels, "worker", slice_of_text(number));
-        metric_double(out, name, buf_slice(&labels), all->longest_turns_s.at[i]);
+        write_turn(common, number, all->longest_turns_ns.at[i], out);
     }
-    buf_done(&labels);
+    write_turn(common, "main", worker_take_longest_turn_ns(all->gather.main), out);
 }
 
 static void metrics_free(Metrics *all) {
@@ -197,7 +201,7 @@ static void metrics_free(Metrics *all) {
         all->facts->part.done(all->part);
     asset_samples_done(&all->assets);
     vec_done(&all->by_account);
-    vec_done(&all->longest_turns_s);
+    vec_done(&all->longest_turns_ns);
     buf_done(&all->labels);
     buf_done(&all->tail);
     buf_done(&all->prefix);

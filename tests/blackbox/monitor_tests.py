@@ -98,6 +98,7 @@ def metrics_that_prometheus_reads(context, conf):
         assert of("holdwater_log_sync_seconds_count") == of("holdwater_log_sync_seconds_bucket", le="+Inf") >= 5
         assert of("holdwater_store_disk_bytes") >= of("holdwater_log_bytes") > 0 and of("holdwater_log_failed") == 0
         assert 0 < of("holdwater_worker_longest_turn_seconds", worker="0") < 10
+        assert 0 < of("holdwater_worker_longest_turn_seconds", worker="main") < 10
         assert of("gnatsd_varz_jetstream_config_max_memory") > 0 and of("gnatsd_varz_jetstream_config_max_storage") > 0
         assert of("jetstream_account_storage_used", account="$G") > 0 and of("jetstream_account_max_storage", account="$G") == -1
         assert of("gnatsd_accstatz_current_connections", account="$G") == 1 and of("nats_jetstream_server_store_failed_writes") == 0
