@@ -1,7 +1,8 @@
 /* /subsz: stats of the interest structures, and the subscriptions themselves. The workers copy
- * them in steps; the main worker picks those of the page and writes only them, in steps too. */
+ * them into a heap, in steps; the main worker takes the lowest until the page is full, in steps
+ * too.
+ */
 
-#include "base/sort.h"
 #include "base/vec.h"
 #include "bus/bus.h"
 #include "monitor/gather.h"
@@ -27,13 +28,41 @@ typedef struct Subsz {
     BusStats sum;
     size_t account_at;
     uint32_t sub_at;
-    Slice account_name; /* of account_at, in arena */
-    size_t looks;       /* at subscriptions, in this step */
-    uint64_t walked;    /* subscriptions, in all steps */
-    Arena *arena;       /* of the items */
-    VEC(Item *) items;
-    size_t from, at, to; /* of the page, in the sorted items; to is 0 until it is begun */
+    Slice account_name;  /* of account_at, in arena */
+    size_t looks;        /* at subscriptions, in this step */
+    uint64_t walked;     /* subscriptions, in all steps */
+    Arena *arena;        /* of the items */
+    VEC(Item *) items;   /* a binary heap, the lowest first */
+    size_t total;        /* of items, before any was taken */
+    size_t from, at, to; /* the page and the next item, by rank; to is 0 until the page is begun */
 } Subsz;
+
+static bool is_before(const Item *x, const Item *y) {
+    int order = x->account.ptr == y->account.ptr ? 0 : slice_compare(x->account, y->account);
+    order = order ? order : slice_compare(x->subject, y->subject);
+    order = order ? order : slice_compare(x->queue, y->queue);
+    order = order ? order : slice_compare(x->sid, y->sid);
+    return order ? order < 0 : x->cid < y->cid;
+}
+
+/* Puts item into a hole at the bottom of the heap, or above it. */
+static void sift_up(Item **heap, size_t hole, Item *item) {
+    for (; hole > 0 && is_before(item, heap[(hole - 1) / 2]); hole = (hole - 1) / 2)
+        heap[hole] = heap[(hole - 1) / 2];
+    heap[hole] = item;
+}
+
+static const Item *take_lowest(Subsz *all) {
+    Item **heap = all->items.at, *lowest = heap[0], *last = vec_pop(&all->items);
+    size_t hole = 0;
+    for (size_t child; (child = 2 * hole + 1) < all->items.len; hole = child) {
+        if (child + 1 < all->items.len && is_before(heap[child + 1], heap[child]))
+            child++;
+        heap[hole] = heap[child];
+    }
+    sift_up(heap, hole, last);
+    return lowest;
+}
 
 static void add_sub(void *cookie, Sub *sub) {
     Subsz *all = cookie;
@@ -51,6 +80,7 @@ static void add_sub(void *cookie, Sub *sub) {
                    .max = sub_is_of_server(sub) ? 0 : sub->max,
                    .cid = sub->port->id};
     vec_push(&all->items, item);
+    sift_up(all->items.at, all->items.len - 1, item);
 }
 
 static void write_item(Buf *out, const Item *item) {
@@ -114,33 +144,6 @@ static void visit(Gather *gather, Worker *here) {
         add_stats(all, here);
 }
 
-static int in_order(const void *a, const void *b) {
-    const Item *x = *(Item *const *)a, *y = *(Item *const *)b;
-    int order = x->account.ptr == y->account.ptr ? 0 : slice_compare(x->account, y->account);
-    order = order ? order : slice_compare(x->subject, y->subject);
-    order = order ? order : slice_compare(x->queue, y->queue);
-    order = order ? order : slice_compare(x->sid, y->sid);
-    return order ? order : (x->cid > y->cid) - (x->cid < y->cid);
-}
-
-/* Puts the lowest wanted (at least 1) of the items first, in order, and overwrites others. Most
- * items of a long list cost one comparison, with the highest that is still wanted. */
-static void sort_lowest(Item **items, size_t count, size_t wanted) {
-    size_t kept = 0;
-    const Item *highest = NULL;
-    for (size_t i = 0; i < count; i++) {
-        if (highest && in_order(&items[i], &highest) >= 0)
-            continue;
-        items[kept++] = items[i];
-        if (kept < 2 * wanted)
-            continue;
-        sort_array(items, kept, in_order);
-        kept = wanted;
-        highest = items[kept - 1];
-    }
-    sort_array(items, kept, in_order);
-}
-
 static void write_ratio(Buf *out, uint64_t part, uint64_t whole) {
     buf_printf(out, "%.16g", whole ? (double)part / (double)whole : 0.0);
 }
@@ -150,9 +153,10 @@ static void begin_page(Subsz *all) {
     Buf *out = &all->page->body;
     const BusStats *sum = &all->sum;
     const uint64_t subscriptions = all->account.len ? all->walked : sum->subscriptions;
-    size_t total = all->items.len;
-    all->at = all->from = (uint64_t)all->offset < total ? (size_t)all->offset : total;
+    const size_t total = all->total = all->items.len;
+    all->from = (uint64_t)all->offset < total ? (size_t)all->offset : total;
     all->to = (uint64_t)all->limit < total - all->from ? all->from + (size_t)all->limit : total;
+    all->at = all->from < total ? 0 : total; /* nothing is sorted for an empty page */
 
     buf_append_char(out, '{');
     monitor_write_head(out, all->facts);
@@ -168,10 +172,8 @@ static void begin_page(Subsz *all) {
     write_ratio(out, sum->fanout_sum, sum->fanout_count);
     buf_printf(out, ",\"total\":%zu,\"offset\":%lld,\"limit\":%lld", total, (long long)all->offset,
                (long long)all->limit);
-    if (total) {
-        sort_lowest(all->items.at, total, all->to);
+    if (total)
         buf_append_lit(out, ",\"subscriptions_list\":[");
-    }
 }
 
 static void finish(Gather *gather) {
@@ -181,15 +183,17 @@ static void finish(Gather *gather) {
     if (all->to == 0)
         begin_page(all);
     for (unsigned i = 0; i < ITEMS_PER_STEP && all->at < all->to; i++, all->at++) {
+        const Item *item = take_lowest(all);
         if (all->at > all->from)
             buf_append_char(out, ',');
-        write_item(out, all->items.at[all->at]);
+        if (all->at >= all->from)
+            write_item(out, item);
     }
     if (all->at < all->to) {
         gather_finish_again(gather);
         return;
     }
-    if (all->items.len)
+    if (all->total)
         buf_append_char(out, ']');
     buf_append_char(out, '}');
     arena_free(all->arena);

@@ -13,9 +13,14 @@
 #include "proto/subject.h"
 #include "rig/wrap.h"
 
-enum { SUBS = 12000, MOST_PER_TURN = 3000 };
+enum { SUBS = 12000, MOST_PER_TURN = 3000, COMPARISONS_PER_TURN = 20000 };
 
-static uint64_t work;
+static uint64_t work, comparisons;
+
+WRAP(int, slice_compare, Slice a, Slice b) {
+    comparisons++;
+    return __real_slice_compare(a, b);
+}
 
 WRAP(bool, subject_matches, Slice pattern, Slice literal) {
     work++;
@@ -82,9 +87,10 @@ static void ask(const char *path, const char *query) {
 static const char *answer(void) {
     while (!is_done) {
         for (unsigned i = 0; i <= RIG_WORKERS; i++) {
-            work = 0;
+            work = comparisons = 0;
             worker_turn(rig.all[i], false);
             assert_in_range(work, 0, MOST_PER_TURN);
+            assert_in_range(comparisons, 0, COMPARISONS_PER_TURN);
         }
     }
     return buf_text(&page.body);
@@ -109,14 +115,25 @@ static void subsz_goes_in_steps(void **state) {
     expect_once_below(answer(), SUBS);
 }
 
-static void a_page_of_subsz_is_in_order(void **state) {
-    ask("/subsz", "subs=1&offset=100&limit=50");
-    const char *text = answer();
-    for (unsigned i = 100; i < 150; i++) {
-        assert_non_null(text = strstr(text, "\"s."));
+static void expect_in_order(const char *text, unsigned from, unsigned to) {
+    for (unsigned i = from; i < to; i++) {
+        while (*text && strncmp(text, "\"s.", 3) != 0)
+            text++;
+        assert_true(*text);
         assert_int_equal(strtoul(text += 3, NULL, 10), i);
     }
     assert_null(strstr(text, "\"s."));
+}
+
+static void a_page_of_subsz_is_in_order(void **state) {
+    ask("/subsz", "subs=1&offset=100&limit=50");
+    expect_in_order(answer(), 100, 150);
+    ask("/subsz", "subs=1&offset=11000&limit=5000");
+    expect_in_order(answer(), 11000, SUBS);
+    ask("/subsz", "subs=1&limit=100000");
+    expect_in_order(answer(), 0, SUBS);
+    ask("/subsz", "subs=1&offset=100000");
+    assert_non_null(strstr(answer(), "\"subscriptions_list\":[]}"));
 }
 
 static void connz_goes_in_steps(void **state) {

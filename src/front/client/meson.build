@@ -54,5 +54,5 @@ endforeach
 test('listing_test', executable('listing_test', 'listing_test.c', 'door_rig.c',
   include_directories: include_directories('../../../tests'),
   link_args: ['-Wl,--wrap=subject_matches', '-Wl,--wrap=json_write_string', '-Wl,--wrap=worker_post',
-              '-Wl,--wrap=account_index'],
+              '-Wl,--wrap=account_index', '-Wl,--wrap=slice_compare'],
   dependencies: [client_dep, cmocka]), suite: 'unit')
