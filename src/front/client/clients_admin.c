@@ -58,7 +58,15 @@ static void close_for_loss(Client *client, Status why) {
         client_refuse(client);
 }
 
-static void keep_or_close(Client *client, const AuthUser *user, Status why) {
+static bool have_same_permissions(const AuthUser *a, const AuthUser *b) {
+    if (!a->permissions || !b->permissions)
+        return a->permissions == b->permissions;
+    return permissions_options_equal(permissions_options(a->permissions),
+                                     permissions_options(b->permissions));
+}
+
+static void keep_or_close(Client *client, const AuthUser *user, Status why,
+                          const ClientOptions *before) {
     if (!client_is_open(client))
         return;
     if (!client_is_still_pinned(client)) {
@@ -76,6 +84,7 @@ static void keep_or_close(Client *client, const AuthUser *user, Status why) {
         close_for_loss(client, why);
         return;
     }
+    const bool has_same_permissions = have_same_permissions(client->user, user);
     client_rebind(client, user);
     if (client->proxy
             ? !auth_trusts_proxy(client->clients->credentials, slice_of_text(client->proxy))
@@ -83,7 +92,11 @@ static void keep_or_close(Client *client, const AuthUser *user, Status why) {
         client_refuse_for(client, client->proxy ? CLOSE_PROXY_NOT_TRUSTED : CLOSE_PROXY_REQUIRED);
         return;
     }
-    client_recheck_subs(client);
+    /* The check of all subscriptions takes one turn, so it is made only if its result can differ.
+     */
+    if (!has_same_permissions || client->subs_max != subs_max ||
+        client->clients->options->max_sub_tokens != before->max_sub_tokens)
+        client_recheck_subs(client);
     if (client->subs_max < subs_max && client->subs.len > client->subs_max)
         client_close(client, CLOSE_MAX_SUBSCRIPTIONS, "maximum subscriptions exceeded");
     /* As in nats-server, a client is not told that the server's own limit has fallen. */
@@ -110,7 +123,7 @@ static void obey_reload(Clients *clients, Order *order) {
         const AuthUser *was = all.at[i]->user;
         const AuthUser *user =
             was ? auth_same_user(clients->credentials, was, client_way(all.at[i]), &why) : NULL;
-        keep_or_close(all.at[i], user, why);
+        keep_or_close(all.at[i], user, why, &old_options->options);
     }
     vec_done(&all);
     credentials_free(old);

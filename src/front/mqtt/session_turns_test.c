@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "front/client/door_rig.h"
 #include "front/mqtt/session.h"
@@ -241,6 +242,32 @@ static void a_client_may_leave_at_any_step_of_its_return(void **state) {
     peer_close(peer);
 }
 
+static void reload(void (*turn)(Peer *peer)) {
+    assert_int_equal(clients_reload(rig.main, &rig.options, &rig.auth, NULL), OK);
+    turn(NULL);
+    turn(NULL);
+}
+
+static void step_uncounted(Peer *peer) {
+    rig_step(&rig);
+}
+
+static void a_reload_checks_the_filters_only_against_new_rights(void **state) {
+    Peer *peer = connect_and_subscribe();
+    reload(step);
+    assert_int_equal(publish_to_filter(1), 1);
+
+    log_set_level(LOG_FATAL); /* of each refused filter */
+    rig.options.max_sub_tokens = 1;
+    reload(step_uncounted);
+    assert_int_equal(publish_to_filter(1), 0);
+    reload(step);
+    rig.options.max_sub_tokens = 0;
+    reload(step_uncounted);
+    assert_int_equal(publish_to_filter(1), 1);
+    peer_close(peer);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -250,6 +277,7 @@ int main(void) {
         TEST(consumers_lose_their_listener_with_the_connection),
         TEST(what_comes_during_a_return_follows_connack),
         TEST(a_client_may_leave_at_any_step_of_its_return),
+        TEST(a_reload_checks_the_filters_only_against_new_rights),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
