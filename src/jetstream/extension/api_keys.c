@@ -18,9 +18,13 @@ enum {
     KEYS_LIMIT_DEFAULT = 1000,
     KEYS_LIMIT_MAX = 10000,
 
-    /* Subjects that one turn visits, and values that it reads. */
+    /* Subjects that a request visits in one turn, and values that it reads. Once the turn's budget
+     * is spent it gets a small part of that, so a short page never waits for a long one to end. */
     KEYS_PER_TURN = 4000,
     VALUES_PER_TURN = 256,
+    SMALL_PARTS = 16,
+    UNITS_PER_KEY = 8,
+    UNITS_PER_VALUE = 64,
 
     /* A page ends when its text is larger, so that it fits a message. */
     PAGE_BYTES = 512 * 1024,
@@ -167,6 +171,7 @@ static Step list_one(KeysWalk *walk, Slice subject, uint64_t seq, const MsgSlot 
     Status status = ERR_NOT_FOUND;
 
     if (walk->body.values) {
+        worker_spend(walk->stream->group.home, UNITS_PER_VALUE);
         status = stream_read(walk->stream, seq, &msg);
         if (status == ERR_AGAIN && walk->tries++ < FETCH_TRIES_MAX) {
             stream_fetch(walk->stream, seq, &walk->wait);
@@ -268,11 +273,15 @@ static void walk_on(KeysWalk *walk) {
 
     const SubjectOrder *order = walk->stream->subjects.order;
     OrderCursor cursor = start(walk, order);
-    unsigned left = KEYS_PER_TURN;
-    const uint64_t count_max = walk->body.values ? walk->count + VALUES_PER_TURN : UINT64_MAX;
+    Worker *home = walk->stream->group.home;
+    const unsigned parts = worker_is_spent(home) ? SMALL_PARTS : 1;
+    const uint64_t count_max =
+        walk->body.values ? walk->count + VALUES_PER_TURN / parts : UINT64_MAX;
+    size_t visits = 0;
     SubjectId id, last = 0;
     Step step = STEP_NEXT;
-    while (left-- && walk->count < count_max && step == STEP_NEXT) {
+    for (; visits < KEYS_PER_TURN / parts && walk->count < count_max && step == STEP_NEXT;
+         visits++) {
         id = subject_order_next(order, &cursor);
         step = id ? take_one(walk, id) : STEP_END;
         last = step == STEP_NEXT ? id : last;
@@ -282,6 +291,7 @@ static void walk_on(KeysWalk *walk) {
             step = STEP_NEXT;
         }
     }
+    worker_spend(home, visits * UNITS_PER_KEY);
     if (last)
         remember(walk, last);
     if (step == STEP_END) {

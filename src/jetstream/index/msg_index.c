@@ -393,6 +393,28 @@ uint64_t msg_index_prev(const MsgIndex *index, uint64_t seq) {
     return msg_scan_next_down(&scan, &found) ? found : 0;
 }
 
+size_t msg_index_missing(const MsgIndex *index, uint64_t from, uint64_t to, uint64_t *out_seqs,
+                         size_t max) {
+    const size_t pages = page_count(index);
+    size_t at = lower_of_both(index, from / MSG_PAGE_SLOTS), len = 0;
+    uint64_t mask = ~bits_below(from % 64);
+
+    for (uint64_t word = from / 64; word <= to / 64; word++, mask = ~0ull) {
+        const uint64_t number = word / MSG_PAGE_WORDS;
+        if (at < pages && number_at(index, at) < number)
+            at++;
+        if (at < pages && number_at(index, at) == number)
+            mask &= ~live_at(index, at)[word % MSG_PAGE_WORDS];
+        for (; mask; mask &= mask - 1) {
+            const uint64_t seq = word * 64 + (unsigned)__builtin_ctzll(mask);
+            if (seq > to || len == max)
+                return len;
+            out_seqs[len++] = seq;
+        }
+    }
+    return len;
+}
+
 /* Live slots of a page at or above its i-th. */
 static unsigned count_from(const uint64_t *live, unsigned i) {
     unsigned count = bits_count(live[i / 64] & ~bits_below(i % 64));

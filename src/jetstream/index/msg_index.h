@@ -108,6 +108,11 @@ void msg_index_move(MsgIndex *index, uint64_t seq, uint64_t place, uint64_t byte
 uint64_t msg_index_next(const MsgIndex *index, uint64_t seq);
 uint64_t msg_index_prev(const MsgIndex *index, uint64_t seq);
 
+/* Gives the lowest max sequences from `from` to `to` that are not live, and tells how many they
+ * are. It passes 64 live ones at a time. */
+size_t msg_index_missing(const MsgIndex *index, uint64_t from, uint64_t to, uint64_t *out_seqs,
+                         size_t max);
+
 /* Live ones at or above seq. O(pages on the shorter side). */
 uint64_t msg_index_count_from(const MsgIndex *index, uint64_t seq);
 

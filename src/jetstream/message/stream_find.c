@@ -547,24 +547,3 @@ void stream_subject_state(Stream *stream, Slice subject, SubjectState *out_state
     if (entry && entry->count)
         *out_state = (SubjectState){subject, entry->count, entry->first, entry->last};
 }
-
-size_t stream_deleted(Stream *stream, uint64_t *out_seqs, size_t max) {
-    MsgScan scan;
-    uint64_t seq, expected = stream->state.first_seq;
-    size_t len = 0;
-
-    if (stream->state.messages == 0)
-        return 0;
-    msg_scan_up(&scan, stream->index, expected);
-    while (len < max) {
-        bool is_end = !msg_scan_next_up(&scan, &seq);
-        if (is_end)
-            seq = stream->state.last_seq + 1;
-        for (; expected < seq && len < max; expected++)
-            out_seqs[len++] = expected;
-        if (is_end)
-            break;
-        expected = seq + 1;
-    }
-    return len;
-}

@@ -161,8 +161,6 @@ typedef struct SubjectState {
 void stream_subject_state(Stream *stream, Slice subject, SubjectState *out_state);
 /* Now, but never before an entry's time: the time that the next entry gets at the earliest. */
 int64_t stream_clock(Stream *stream);
-/* Ascending removed sequences between first and last, at most max. */
-size_t stream_deleted(Stream *stream, uint64_t *out_seqs, size_t max);
 /* Subject of a live message without reading it; borrowed until the stream changes, or 128 more
  * were asked for. ERR_NOT_FOUND. */
 MUST_CHECK Status stream_subject_of(Stream *stream, uint64_t seq, Slice *out_subject);

@@ -432,7 +432,9 @@ static void check_find(Stream *stream, Rand *rand) {
 
 static void check_deleted_and_time(Stream *stream, Rand *rand) {
     uint64_t seqs[16], n = 0;
-    size_t len = stream_deleted(stream, seqs, 16);
+    size_t len = stream->state.messages ? msg_index_missing(stream->index, stream->state.first_seq,
+                                                            stream->state.last_seq, seqs, 16)
+                                        : 0;
     for (uint64_t seq = model.first; stream->state.messages && seq <= model.last && n < 16; seq++)
         if (!model_is_live(seq))
             assert_int_equal(seqs[n++], seq);

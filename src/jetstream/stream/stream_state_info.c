@@ -1,10 +1,9 @@
 #include "jetstream/stream/stream_state_info.h"
 
-#include "base/mem.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "proto/json_members.h"
 
-enum { LOST_LISTED_MAX = 1000, DELETED_LISTED_MAX = 1 << 20 };
+enum { LOST_LISTED_MAX = 1000, DELETED_LISTED_MAX = 1 << 20, DELETED_AT_A_TIME = 512 };
 
 static uint64_t num_deleted(const StreamState *state) {
     return state->messages ? state->last_seq + 1 - state->first_seq - state->messages : 0;
@@ -20,20 +19,25 @@ static int64_t first_time(const Stream *stream) {
 }
 
 static void write_deleted(Buf *out, Stream *stream) {
-    uint64_t count = num_deleted(&stream->state);
-    size_t max = count < DELETED_LISTED_MAX ? count : DELETED_LISTED_MAX;
-    if (!max)
+    const StreamState *state = &stream->state;
+    const uint64_t count = num_deleted(state);
+    size_t left = count < DELETED_LISTED_MAX ? count : DELETED_LISTED_MAX;
+    uint64_t seqs[DELETED_AT_A_TIME], from = state->first_seq;
+
+    if (left == 0)
         return;
-    uint64_t *seqs = mem_alloc(max * sizeof *seqs);
-    size_t len = stream_deleted(stream, seqs, max);
     buf_append_lit(out, ",\"deleted\":[");
-    for (size_t i = 0; i < len; i++) {
-        if (i)
-            buf_append_char(out, ',');
-        buf_append_u64(out, seqs[i]);
+    for (size_t len = 1; left > 0 && len > 0; left -= len) {
+        len = msg_index_missing(stream->index, from, state->last_seq, seqs,
+                                left < DELETED_AT_A_TIME ? left : DELETED_AT_A_TIME);
+        for (size_t i = 0; i < len; i++) {
+            if (from != state->first_seq)
+                buf_append_char(out, ',');
+            buf_append_u64(out, seqs[i]);
+            from = seqs[i] + 1;
+        }
     }
     buf_append_char(out, ']');
-    mem_free(seqs);
 }
 
 /* Which messages the disk no longer gives; how long they were is not known any more. */
