@@ -12,6 +12,7 @@ enum {
     COMPARED_MAX = 2, /* so few are compared with each pattern of the other side */
     /* A lookup may visit every pattern of an index, so more are joined with these instead. */
     WILDCARDS_LOOKED_UP_MAX = 64,
+    PATTERNS_MANY = 2048, /* looking up each costs more than a pass over most indexes */
 };
 
 typedef struct Item {
@@ -180,9 +181,9 @@ static PatternClash finish(Joiner *joiner) {
     return joiner->found;
 }
 
-/* The tokens that all patterns begin with need no split. */
-static uint32_t shared_len(const Slice *patterns, size_t count) {
-    return (uint32_t)subject_literal_begin(slice_list_common_start(patterns, count)).len;
+/* The literal tokens that all patterns begin with, and the dot behind them. These need no split. */
+static Slice shared_tokens(const Slice *patterns, size_t count) {
+    return subject_literal_begin(slice_list_common_start(patterns, count));
 }
 
 /* Finds the literals that come twice, and returns the join of everything else. */
@@ -190,7 +191,7 @@ static Join begin(Joiner *joiner, size_t count) {
     const Slice *patterns = joiner->patterns;
     SubjectTable literals;
     Join all = {0};
-    const uint32_t rest_at = shared_len(patterns, count);
+    const uint32_t rest_at = (uint32_t)shared_tokens(patterns, count).len;
     subject_table_init(&literals, patterns, count);
     for (uint32_t i = 0; i < count; i++) {
         if (patterns[i].len == 0)
@@ -223,7 +224,12 @@ PatternClash patterns_find_clash(const Slice *patterns, size_t count, bool may_c
 bool patterns_overlap_the_rest(const Slice *patterns, size_t own_count, size_t count) {
     Joiner joiner = {.patterns = patterns, .found = {SIZE_MAX, SIZE_MAX}};
     Join of_own = {0}, of_tails = {0};
-    const uint32_t rest_at = shared_len(patterns, count);
+    const Slice own = shared_tokens(patterns, own_count),
+                rest = shared_tokens(patterns + own_count, count - own_count);
+    const uint32_t rest_at = (uint32_t)(own.len < rest.len ? own.len : rest.len);
+    if (own_count == 0 || own_count == count ||
+        !slice_equal(slice_first(own, rest_at), slice_first(rest, rest_at)))
+        return false;
     for (uint32_t i = 0; i < count; i++) {
         Item item = {i, rest_at};
         if (i < own_count) {
@@ -240,8 +246,22 @@ bool patterns_overlap_the_rest(const Slice *patterns, size_t own_count, size_t c
     return finish(&joiner).with_later != SIZE_MAX;
 }
 
+/* True: the index has nothing below the tokens that all patterns begin with. */
+static bool are_apart(const Slice *patterns, size_t count, const FilterIndex *index,
+                      FilterVisit *counts, void *cookie) {
+    Buf text = {0};
+    buf_append(&text, shared_tokens(patterns, count));
+    buf_append_char(&text, '>');
+    const Slice all = buf_slice(&text);
+    const bool overlaps = filter_index_overlaps(index, &all, 1, counts, cookie);
+    buf_done(&text);
+    return !overlaps;
+}
+
 bool patterns_overlap_index(const Slice *patterns, size_t count, FilterIndex *index,
                             FilterVisit *counts, void *cookie) {
+    if (count >= PATTERNS_MANY && are_apart(patterns, count, index, counts, cookie))
+        return false;
     size_t wildcards = 0;
     for (size_t i = 0; i < count; i++)
         wildcards += subject_has_wildcard(patterns[i]);

@@ -3,6 +3,7 @@
 #include "base/vec.h"
 #include "jetstream/config/pattern_clash.h"
 #include "jetstream/config/stream_config_private.h"
+#include "jetstream/index/subject_table.h"
 #include "proto/subject.h"
 #include "proto/transform.h"
 
@@ -144,17 +145,25 @@ ApiError check_mirror(Check *check) {
     return API_OK;
 }
 
-/* Notes a key of source. False: seen has it already. */
-static bool is_new(const Check *check, Map *seen, const SourceConfig *source, bool with_subjects) {
-    Buf key = {0};
+/* The keys of the sources that are checked, two of each at most. */
+typedef struct Seen {
+    Slice *keys;
+    size_t count;
+    SubjectTable table;
+    Buf key;
+} Seen;
 
-    source_config_write_key(&key, source, with_subjects);
-    bool was_there = map_put(seen, arena_copy(check->arena, buf_slice(&key)), seen) != NULL;
-    buf_done(&key);
-    return !was_there;
+/* Notes a key of source. False: seen has it already. */
+static bool is_new(const Check *check, Seen *seen, const SourceConfig *source, bool with_subjects) {
+    const size_t at = seen->count++;
+
+    buf_clear(&seen->key);
+    source_config_write_key(&seen->key, source, with_subjects);
+    seen->keys[at] = arena_copy(check->arena, buf_slice(&seen->key));
+    return subject_table_add(&seen->table, at) == at;
 }
 
-static ApiError check_source(const Check *check, Map *seen, const SourceConfig *source) {
+static ApiError check_source(const Check *check, Seen *seen, const SourceConfig *source) {
     if (!asset_name_is_valid(source->name))
         return api_error(JSSourceInvalidStreamName);
     if (!is_new(check, seen, source, true))
@@ -167,13 +176,17 @@ static ApiError check_source(const Check *check, Map *seen, const SourceConfig *
 ApiError check_sources(Check *check) {
     StreamConfig *config = check->config;
     ApiError error = API_OK;
-    Map seen = {0};
 
-    if (config->source_count && config->allow_msg_schedules)
+    if (config->source_count == 0)
+        return API_OK;
+    if (config->allow_msg_schedules)
         return api_error(JSSourceWithMsgSchedulesErr);
+    Seen seen = {arena_alloc(check->arena, 2 * config->source_count * sizeof *seen.keys)};
+    subject_table_init(&seen.table, seen.keys, 2 * config->source_count);
     for (size_t i = 0; i < config->source_count && !api_failed(error); i++)
         error = check_source(check, &seen, &config->sources[i]);
-    map_done(&seen);
+    subject_table_done(&seen.table);
+    buf_done(&seen.key);
     return error;
 }
 
@@ -257,7 +270,12 @@ static ApiError check_external(Check *check, const SourceConfig *source, Tails *
 ApiError check_externals(Check *check) {
     StreamConfig *config = check->config;
     ApiError error = API_OK;
+    bool has_external = config->has_mirror;
 
+    for (size_t i = 0; i < config->source_count; i++)
+        has_external |= config->sources[i].has_external;
+    if (!has_external)
+        return API_OK;
     Tails tails = find_tails(check);
     if (config->has_mirror && config->mirror.has_external)
         error = check_external(check, &config->mirror, &tails);
