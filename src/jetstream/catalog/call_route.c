@@ -3,6 +3,7 @@
 #include "jetstream/catalog/reassign.h"
 #include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/roster.h"
+#include "jetstream/stream/stream_subscriptions.h"
 
 /* On the catalog's home: calls for what is on its way, streams that have just come included.
  * True: call was taken. */
@@ -80,12 +81,13 @@ void api_run_after_wait(Wait *wait, WaitEnd end) {
         api_drop(call);
 }
 
-/* After a start a stream may have been deleted, and takes no messages yet (reconciler.c). Clients
- * would take any answer for the sign that they can publish. True: call was taken. */
-static bool waits_for_start(const Stream *stream, ApiCall *call) {
-    if (!stream->is_unserved || !call->js->is_starting)
-        return false;
+/* After a start a stream may have been deleted, and takes no messages yet (reconciler.c). A new one
+ * may lack subscriptions. Clients would take any answer for the sign that they can publish. True:
+ * call was taken. */
+static bool waits_for_start(Stream *stream, ApiCall *call) {
     call->wait.done = api_run_after_wait;
+    if (!stream->is_unserved || !call->js->is_starting)
+        return stream_wait_for_subscriptions(stream, &call->wait);
     wait_add(&call->js->catalog_waits, &call->wait);
     return true;
 }

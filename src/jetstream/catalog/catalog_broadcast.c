@@ -12,6 +12,7 @@
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_subscriptions.h"
 #include "journal/replica.h"
 
 /* A change of the catalog, on its way to the workers. The catalog posts it to all others before the
@@ -272,6 +273,35 @@ static void answer_info(ApiCall *call, Stream *stream, bool is_create) {
     barrier_finish(call, &out);
 }
 
+/* The answer to a create, which tells that the stream takes all of its subjects. */
+typedef struct Creation {
+    Wait wait; /* first */
+    Stream *stream;
+    ApiCall *call; /* may be NULL */
+    bool is_new;
+} Creation;
+
+static void on_subscribed(Wait *wait, WaitEnd end) {
+    Creation *creation = (Creation *)wait;
+    Stream *stream = creation->stream;
+
+    if (end == WAIT_READY)
+        answer_info(creation->call, stream, true);
+    else if (creation->call)
+        api_drop(creation->call);
+    if (end == WAIT_READY && creation->is_new)
+        api_advise_stream(stream->js, stream->account, stream_name(stream), LIT("create"));
+    mem_free(creation);
+}
+
+static void answer_create(ApiCall *call, Stream *stream, bool is_new) {
+    Creation *creation = mem_alloc(sizeof *creation);
+
+    *creation = (Creation){{.done = on_subscribed}, stream, call, is_new};
+    if (!stream_wait_for_subscriptions(stream, &creation->wait))
+        on_subscribed(&creation->wait, WAIT_READY);
+}
+
 static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
     Slice name = slice_from(broadcast->name, broadcast->name_len);
 
@@ -291,9 +321,9 @@ static void on_added(JetStream *js, Account *account, Broadcast *broadcast) {
             api_advise_stream(js, account, name, LIT("create"));
         return;
     }
+    stream_subscribe_in_steps(stream);
     stream_start(stream);
-    answer_info(broadcast->call, stream, true);
-    api_advise_stream(js, account, name, LIT("create"));
+    answer_create(broadcast->call, stream, true);
 }
 
 static void on_removed(JetStream *js, Account *account, Broadcast *broadcast) {
@@ -379,9 +409,9 @@ static void on_config(JetStream *js, Account *account, Broadcast *broadcast) {
         return;
     }
     /* An equal config still has to replace another one that is on its way. */
-    bool is_known =
-        stream_config_equal(stream->config, broadcast->config) && !stream_awaits_config(stream);
-    if (!broadcast->call && (!stream->is_started || is_known)) {
+    if (!broadcast->call &&
+        (!stream->is_started || (!stream_awaits_config(stream) &&
+                                 stream_config_equal(stream->config, broadcast->config)))) {
         stream_config_free(broadcast->config);
         return;
     }
@@ -417,7 +447,10 @@ static void broadcast_arrived(Worker *here, Mail *mail) {
     Broadcast *broadcast = CONTAINER_OF(mail, Broadcast, mail);
     JetStream *js = here->jetstream;
     Account *account = bus_account(here->bus, broadcast->account);
+    Stream *stream = map64_get(&js->streams, broadcast->group);
 
+    if (stream && broadcast->kind != BROADCAST_SHOWN && broadcast->kind != BROADCAST_LED)
+        stream_finish_subscribing(stream); /* the answer to its creation comes before a change */
     if (broadcast->call)
         api_attach(broadcast->call, here);
     switch (broadcast->kind) {
@@ -448,12 +481,10 @@ static void broadcast_arrived(Worker *here, Mail *mail) {
     case BROADCAST_DISCARDED:
         on_discarded(js, broadcast);
         break;
-    case BROADCAST_SHOWN: {
-        Stream *stream = map64_get(&js->streams, broadcast->group);
+    case BROADCAST_SHOWN:
         ASSERT(stream != NULL);
-        answer_info(broadcast->call, stream, true);
+        answer_create(broadcast->call, stream, false);
         break;
-    }
     }
     mem_free(broadcast);
 }

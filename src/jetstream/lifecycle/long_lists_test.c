@@ -202,6 +202,76 @@ static void a_stream_or_its_server_may_go_between_the_steps(void **state) {
     expect_success(world_ask("t.9999.x", "x"));
 }
 
+static void begin_create(const char *name) {
+    world_tell("$JS.API.STREAM.CREATE.S", name, long_body(subjects, "s.", ".*", "]}"));
+}
+
+/* Steps until there is an answer, and returns how many subscriptions came or went. */
+static uint64_t take_short_steps(void) {
+    uint64_t all = 0;
+    for (unsigned i = 0; i < STEPS && !is_answered(); i++, all += sub_changes) {
+        sub_changes = 0;
+        world_step(1);
+        assert_in_range(sub_changes, 0, LISTED / 2);
+    }
+    return all;
+}
+
+static void a_new_stream_subscribes_in_steps_and_all_answers_come_after_them(void **state) {
+    begin_create("_INBOX.first");
+    begin_create("_INBOX.again");
+    world_tell("$JS.API.CONSUMER.CREATE.S.a", "_INBOX.consumer",
+               "{\"stream_name\":\"S\",\"config\":{\"mem_storage\":true}}");
+    assert_int_equal(take_short_steps(), LISTED);
+    expect(world_next(), "_INBOX.first");
+    world_step(5);
+    assert_int_equal(world.got_count - world.got_seen, 2);
+    world.got_seen = world.got_count;
+    expect_success(world_ask("s.9999.x", "x"));
+}
+
+static void begin_subscribing(void) {
+    sub_changes = 0;
+    begin_create("_INBOX.create");
+    for (unsigned i = 0; i < STEPS && sub_changes == 0; i++)
+        world_step(1);
+    assert_in_range(sub_changes, 1, LISTED / 2);
+}
+
+static void a_new_stream_or_its_server_may_go_between_the_steps(void **state) {
+    begin_subscribing();
+    world_tell("$JS.API.STREAM.DELETE.S", "_INBOX.delete", "");
+    expect(world_next(), "did_create");
+    expect(world_next(), "\"success\":true");
+    world_step(STEPS);
+    begin_subscribing();
+    world_tell("$JS.API.STREAM.INFO.S", "_INBOX.info", "");
+    world_close();
+    world_open();
+    world.got_seen = world.got_count;
+    expect_success(world_ask("s.9999.x", "x"));
+}
+
+static void the_subscriptions_of_a_deleted_stream_go_in_steps_and_take_nothing(void **state) {
+    expect_success(ask_long("$JS.API.STREAM.CREATE.S", subjects, "s.", ".*", "]}"));
+    world_tell("$JS.API.STREAM.DELETE.S", "_INBOX.delete", "");
+    assert_in_range(take_short_steps(), 0, LISTED / 2);
+    expect(world_next(), "\"success\":true");
+    expect(world_ask("s.0.x", "x"), "503");
+    expect_success(
+        world_ask("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.1.x\"]}"));
+    assert_true(bus_has_interest(bus_account(world.all[0]->bus, 0), LIT("s.0.x")));
+    expect(world_ask("s.1.x", "x"), "\"seq\":1");
+    (void)take_short_steps();
+    assert_false(is_answered());
+    assert_false(bus_has_interest(bus_account(world.all[0]->bus, 0), LIT("s.0.x")));
+}
+
+static void the_server_may_stop_while_they_go(void **state) {
+    expect_success(ask_long("$JS.API.STREAM.CREATE.S", subjects, "s.", ".*", "]}"));
+    expect_success(world_ask("$JS.API.STREAM.DELETE.S", ""));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -213,6 +283,10 @@ int main(void) {
         TEST(other_subjects_come_in_steps_and_the_answer_after_them),
         TEST(a_message_for_an_old_and_a_new_subject_is_stored_once),
         TEST(a_stream_or_its_server_may_go_between_the_steps),
+        TEST(a_new_stream_subscribes_in_steps_and_all_answers_come_after_them),
+        TEST(a_new_stream_or_its_server_may_go_between_the_steps),
+        TEST(the_subscriptions_of_a_deleted_stream_go_in_steps_and_take_nothing),
+        TEST(the_server_may_stop_while_they_go),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -237,7 +237,7 @@ void stream_unpark(Stream *stream, Account *account) {
 void stream_delete(Stream *stream) {
     ASSERT_HOME(&stream->group);
 
-    stream_unsubscribe(stream);
+    stream_orphan_subscriptions(stream);
     stream_parts_stop(stream);
     stream_end_waits(stream, WAIT_GONE);
     snapshot_end_all(stream, LIT("500 stream deleted"));

@@ -144,6 +144,6 @@ void stream_parts_free(Stream *stream) {
         mem_free(parts->drops[i].at);
     mem_free(parts->objects);
     mem_free(parts->ack_prefix);
-    stream_subscriptions_done(stream);
-    mem_free(parts);
+    if (stream_subscriptions_done(stream))
+        mem_free(parts);
 }

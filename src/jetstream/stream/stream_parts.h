@@ -51,8 +51,10 @@ typedef struct Intake {
     Port port;
     Sub **subs;
     size_t sub_count;
-    VEC(Sub *) leaving; /* a new config lacks their subjects; they are not in subs */
-    VEC(Slice) missing; /* subjects of the config that have no subscription yet */
+    VEC(Sub *) leaving;              /* a new config lacks their subjects; they are not in subs */
+    VEC(Slice) missing;              /* subjects of the config that have no subscription yet */
+    struct Subscribing *subscribing; /* NULL, or the steps of a new stream are under way */
+    enum { PLAN_IS_NEW, PLAN_IS_UNCHECKED, PLAN_IS_CHECKED } plan; /* of stream_resubscribe */
     Transform *transform;
     struct PublishQueue *queue; /* NULL: no publish has been costly */
     uint64_t bytes;             /* of messages in flight */
