@@ -72,6 +72,7 @@ struct WorkerLoop {
 
     List readable; /* connections that may have more input */
     List yielded;  /* connections that wait for a new budget */
+    List held;     /* connections that wait for the end of an InputHold */
     List opening;  /* connections whose handshake can go on */
     List flush;    /* connections with output to write this turn */
     List blocked;  /* connections whose socket takes no more */
@@ -84,6 +85,8 @@ struct WorkerLoop {
     size_t spent;         /* of WORKER_BUDGET, in this phase of the turn */
     bool is_hold_due;     /* with must_yield: see worker_hold_input */
     bool is_holding;      /* the connections that have yielded wait for worker_release_input */
+    struct Conn *acting;  /* whose on_data runs, or NULL */
+    List holds;           /* input_hold.h */
     Crowd crowd;
     OutPool out;
     SendRing *ring;   /* NULL until many sockets are written to at once */

@@ -11,7 +11,13 @@
 #include "server/log_sink.h"
 #include "server/server_private.h"
 
-enum { OFFLOAD_THREADS = 4, LOOKUP_THREADS = 4, HASH_THREADS_MIN = 2, HASH_THREADS_MAX = 8 };
+enum {
+    OFFLOAD_THREADS = 4,
+    LOOKUP_THREADS = 4,
+    PARSER_THREADS = 2,
+    HASH_THREADS_MIN = 2,
+    HASH_THREADS_MAX = 8
+};
 
 static Status start(Server *server);
 static void stop(Server *server);
@@ -89,6 +95,7 @@ static Status make_workers(Server *server) {
     }
     server->offload = offload_new(OFFLOAD_THREADS);
     server->lookups = offload_new(LOOKUP_THREADS);
+    server->parsers = offload_new(PARSER_THREADS);
     server->hash_checks = hash_checks_new(server->main, hash_threads());
     Slice *names = arena_alloc(server->arena, count * sizeof *names);
     for (size_t i = 0; i < count; i++)
@@ -238,6 +245,7 @@ static void stop(Server *server) {
     http_server_close(server->http);
     signals_close(server->signals);
     offload_stop(server->offload); /* before the owners of its jobs are freed */
+    offload_stop(server->parsers);
     hash_checks_stop(server->hash_checks);
     if (server->store != NULL) {
         LOG_INFO("Initiating JetStream Shutdown...", "%s", "");

@@ -44,6 +44,7 @@ struct Server {
     Worker *main;
     Offload *offload;
     Offload *lookups; /* of host names: a silent DNS server holds a thread for tens of seconds */
+    Offload *parsers; /* of long configs: connections wait for them, so no disk may hold them */
     HashChecks *hash_checks;
     Signals *signals;
     Listener *listener;

@@ -272,6 +272,24 @@ def a_batch_larger_than_max_pending_is_replicated(context):
 
 
 @test(only_ours=True)
+def long_configs_reach_every_replica(context):
+    subjects = [f"long.{i}.*" for i in range(8000)]
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        configure(wire, "CREATE", "ONE", 1, ["on:n3"], subjects=[f"one.{s}" for s in subjects])
+        assert store(wire, "one.long.7999.x", "x")["seq"] == 1
+        configure(wire, "CREATE", "S", 3, subjects=[f"old.{s}" for s in subjects])
+        lead_from(wire, "S", "n1")
+        configure(wire, "UPDATE", "S", 3, subjects=subjects)
+        config = {"durable_name": "c", "ack_policy": "explicit", "filter_subjects": subjects[1:]}
+        assert "error" not in ask(wire, "CONSUMER.CREATE.S.c", {"stream_name": "S", "config": config})
+        for at, leader in enumerate(("n3", "n2"), 1):
+            lead_from(wire, "S", leader)
+            store(wire, "long.0.x", f"unwanted {at}")
+            store(wire, "long.7999.x", f"wanted {at}")
+            assert ask(wire, "CONSUMER.INFO.S.c")["num_pending"] == at
+
+
+@test(only_ours=True)
 def an_answer_too_large_for_a_route_is_dropped_with_a_warning(context):
     with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as near, cluster["n2"].wire() as far:
         configure(near, "CREATE", "S", 1, ["on:n1"], subjects=["s.>"], storage="memory")

@@ -53,6 +53,7 @@ own_wraps = {
   'jsz_test': ['-Wl,--wrap=consumer_info_write,--wrap=consumer_stats,--wrap=stream_state_write'],
   'long_answers_test': ['-Wl,--wrap=subject_index_entry,--wrap=msg_scan_next_up'],
   'long_lists_test': ['-Wl,--wrap=mem_free,--wrap=map_put,--wrap=sub_add,--wrap=sub_remove'],
+  'preparse_test': ['-Wl,--wrap=json_read,--wrap=patterns_find_clash,--wrap=filter_lookup_new'],
   'turns_test': ['-Wl,--wrap=mem_free,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
     '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next',
     '-Wl,--wrap=subject_matches,--wrap=subject_overlaps,--wrap=subject_is_subset',

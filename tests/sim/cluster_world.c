@@ -51,6 +51,7 @@ static void set_options(SimServer *server) {
                     .cache_bytes = pick(3) || world.has_large_caches ? 0 : CACHE_BYTES_SMALL,
                     .clean_ns = 300 * NS_PER_MS,
                     .is_cleaned = !world.is_never_cleaned},
+        .parsers = server->offload,
         .is_deduplicated = true,
         .blob_bytes_min = PAYLOAD_BYTES_MAX / 2,
         .max_memory = -1,

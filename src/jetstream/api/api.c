@@ -12,6 +12,7 @@
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
 #include "jetstream/call/advisory.h"
+#include "jetstream/call/preparse.h"
 #include "jetstream/call/remote_reads.h"
 #include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/call_route.h"
@@ -375,6 +376,11 @@ static void send_to_worker(ApiCall *call) {
         api_move(call, worker);
 }
 
+static void route(ApiCall *call) {
+    if (!preparse_call(call, send_to_worker))
+        send_to_worker(call);
+}
+
 static void run_call(ApiPort *port, const Message *message) {
     ApiCall *call = api_call_new(port, message);
 
@@ -397,7 +403,7 @@ static void run_call(ApiPort *port, const Message *message) {
     }
     if (call->endpoint->flags & API_WRITES && !api_is_permitted(call, message->from))
         return;
-    send_to_worker(call);
+    route(call);
 }
 
 /* 0: not known. */
@@ -424,7 +430,7 @@ static void run_remote_call(ApiPort *port, const Message *message, const RemoteR
     call->hops = request->hops;
     call->sender = number_of_server(call->js, request->sender);
     if (call->endpoint && request->stage < API_STAGES)
-        send_to_worker(call);
+        route(call);
     else
         api_drop(call);
 }

@@ -23,5 +23,6 @@ jetstream_sources += files(
 world_tests += files(
   'api_test.c',
   'direct_get_test.c',
+  'preparse_test.c',
   'subjects_page_test.c',
 )

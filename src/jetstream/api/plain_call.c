@@ -2,6 +2,7 @@
 
 #include "jetstream/api/forward.h"
 #include "jetstream/api/shared_request.h"
+#include "jetstream/call/preparse.h"
 #include "jetstream/catalog/call_route.h"
 
 #define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
@@ -17,6 +18,12 @@ void plain_call_run(ApiCall *call, void (*route)(ApiPort *port, const Message *m
     api_drop(call);
 }
 
+/* A leafnode may ask for a stream of another system. After a wait nothing would tell that its
+ * request must get no 503 (send_unknown). */
+static bool is_from_leaf(const Message *message) {
+    return message->from && message->from->ops->kind == PORT_LEAF;
+}
+
 static ApiCall *new_call(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
     bool may_wait = !is_from_hub(message) && port->api->calls < API_CALLS_MAX / 2;
     ApiCall *call = may_wait ? api_call_new(port, message) : NULL;
@@ -26,6 +33,17 @@ static ApiCall *new_call(ApiPort *port, const ApiEndpoint *endpoint, const Messa
         call->hops = forward_hops(message);
     }
     return call;
+}
+
+bool plain_call_preparse(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
+    ApiCall *call = is_from_leaf(message) ? NULL : new_call(port, endpoint, message);
+
+    if (!call)
+        return false;
+    if (preparse_call(call, endpoint->run))
+        return true;
+    api_drop(call);
+    return false;
 }
 
 bool plain_call_to_leader(ApiPort *port, const ApiEndpoint *endpoint, Slice stream,
@@ -54,11 +72,9 @@ static void on_catalog(Wait *wait, WaitEnd end) {
 
 bool plain_call_after_catalog(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
     JetStream *js = port->api->js;
-    /* A leafnode may ask for a stream of another system. After the wait nothing would tell that
-     * its request must get no 503 (send_unknown). */
-    bool is_from_leaf = message->from && message->from->ops->kind == PORT_LEAF;
-    ApiCall *call =
-        jetstream_awaits_catalog(js) && !is_from_leaf ? new_call(port, endpoint, message) : NULL;
+    ApiCall *call = jetstream_awaits_catalog(js) && !is_from_leaf(message)
+                        ? new_call(port, endpoint, message)
+                        : NULL;
 
     if (!call)
         return false;

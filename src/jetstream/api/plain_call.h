@@ -14,3 +14,6 @@ bool plain_call_to_leader(ApiPort *port, const ApiEndpoint *endpoint, Slice stre
                           const Message *message);
 /* This server does not know the message's stream. It waits if jetstream_awaits_catalog. */
 bool plain_call_after_catalog(ApiPort *port, const ApiEndpoint *endpoint, const Message *message);
+
+/* True: another thread parses the body first (preparse.h), and then the endpoint runs here. */
+bool plain_call_preparse(ApiPort *port, const ApiEndpoint *endpoint, const Message *message);

@@ -6,12 +6,15 @@
 #include "bus/import.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/late_answer.h"
+#include "jetstream/call/preparse.h"
 #include "proto/headers.h"
 
 static void free_call(ApiCall *call) {
     ASSERT_HOME(call);
     if (call->js->api) /* not while closing */
         call->js->api->calls--;
+    if (call->parsed)
+        call->endpoint->parser->discard(call->parsed);
     mem_free(call);
 }
 

@@ -44,4 +44,5 @@ typedef struct ApiEndpoint {
     Slice type;         /* behind "io.nats.jetstream.api.v1." */
     Slice error_fields; /* what errors carry too, beginning with a comma */
     void (*run)(ApiCall *call);
+    const struct Parser *parser; /* of a long body (preparse.h), or NULL */
 } ApiEndpoint;

@@ -61,6 +61,7 @@ struct JetStream {
     AtomicCount meta_leader;   /* likewise: the number of that server; 0: none */
     bool is_starting;          /* no meta leader has confirmed its catalog; for seconds at most */
     List catalog_waits;        /* they end with is_starting */
+    List preparses;            /* preparse.h */
     struct RemoteReads *remote_reads; /* remote_reads.h; NULL: none */
     struct Api *api;                  /* ports and counters of this worker */
     JetStreamUsage *usage;            /* [account], of the streams at home here */

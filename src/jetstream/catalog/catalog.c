@@ -17,7 +17,7 @@ static void apply(JournalGroup *group, const Record *record, LogPosition place, 
                   const ProposalContext *context) {
     Catalog *catalog = CONTAINER_OF(group, Catalog, group);
 
-    if (catalog->saving) {
+    if (catalog->saving || catalog_preparses(catalog, record)) {
         journal_apply_again(catalog->js->journal, group);
         return;
     }

@@ -61,6 +61,9 @@ void catalog_on_unlinked(Catalog *catalog, Slice server);
  * applied. */
 bool catalog_defer(Catalog *catalog, ApiCall *call);
 
+/* Of the bodies of STREAM.CREATE and STREAM.UPDATE. */
+extern const struct Parser catalog_request_parser;
+
 /* Endpoints of the catalog's home; each takes call. */
 void catalog_on_stream_create(ApiCall *call);
 void catalog_on_stream_update(ApiCall *call);

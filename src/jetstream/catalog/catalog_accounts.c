@@ -130,7 +130,7 @@ static void reserve(Reserves *reserves, const StreamConfig *config, int64_t sign
 static void index_subjects(Catalog *catalog, Asset *asset) {
     const StreamConfig *config = asset->config;
     asset->links = filter_index_add_list(&asset->account_assets->subjects, config->subjects,
-                                         config->subject_count, NULL, asset);
+                                         config->subject_count, config->lookup, asset);
     prefix_filter_add(catalog->js->subjects, asset_account(asset), config->subjects,
                       config->subject_count);
 }
@@ -183,14 +183,16 @@ void catalog_note_ready(Catalog *catalog, const Asset *asset) {
 }
 
 void catalog_change_config(Catalog *catalog, Asset *asset, StreamConfig *config) {
-    bool has_new_subjects = !slice_list_equal(asset->config->subjects, asset->config->subject_count,
-                                              config->subjects, config->subject_count);
-    if (has_new_subjects)
+    /* The index borrows the lookup of a config that has one. */
+    bool needs_index = asset->config->lookup ||
+                       !slice_list_equal(asset->config->subjects, asset->config->subject_count,
+                                         config->subjects, config->subject_count);
+    if (needs_index)
         unindex_subjects(catalog, asset);
     count_config(catalog, asset, -1);
     stream_config_free(asset->config);
     asset->config = config;
-    if (has_new_subjects)
+    if (needs_index)
         index_subjects(catalog, asset);
     count_config(catalog, asset, 1);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "jetstream/call/preparse.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
@@ -87,37 +88,82 @@ static void apply_restore(const Applied *applied, const AssetFacts *facts, Strea
     catalog_apply_reveal(catalog, key, facts, applied->call);
 }
 
-static void apply_put(const Applied *applied) {
-    Arena *arena = arena_new();
+/* A parsed entry that has a config. */
+typedef struct Put {
+    Arena *arena; /* has it, and the texts of facts */
     AssetFacts facts;
-    StreamConfig *config = NULL;
-    Status status = asset_facts_read(applied->record->payload, arena, &facts);
+    StreamConfig *config;
+} Put;
 
-    if (status == OK)
-        status = stream_config_parse_stored(facts.config, &config);
-    if (status == OK && !asset_key_fits(applied->record->subject, config)) {
-        stream_config_free(config);
-        status = ERR_CORRUPT;
-    }
-    if (status != OK) {
-        LOG_ERR("catalog entry not understood", "index=%llu",
-                (unsigned long long)applied->record->index);
-        refuse(applied, JSStreamInvalidErr);
+static void put_free(void *parsed) {
+    Put *put = parsed;
+    stream_config_free(put->config);
+    arena_free(put->arena);
+}
+
+/* NULL: payload is not understood. */
+static Put *parse_put(Slice payload) {
+    Arena *arena = arena_new();
+    Put *put = arena_zalloc(arena, sizeof *put);
+
+    put->arena = arena;
+    if (asset_facts_read(payload, arena, &put->facts) == OK &&
+        stream_config_parse_stored(put->facts.config, &put->config) == OK)
+        return put;
+    put_free(put);
+    return NULL;
+}
+
+static void *parse_long_put(Slice payload, const ConfigLimits *limits) {
+    Put *put = parse_put(payload);
+    if (put)
+        stream_config_index(put->config);
+    return put;
+}
+
+static const Parser put_parser = {parse_long_put, put_free};
+
+static bool has_config(const Record *record) {
+    return record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT;
+}
+
+bool catalog_preparses(Catalog *catalog, const Record *record) {
+    return catalog->is_started && has_config(record) &&
+           preparse_entry(catalog->js, &catalog->group, record, &put_parser);
+}
+
+/* Takes config. */
+static void apply_config(const Applied *applied, const AssetFacts *facts, StreamConfig *config) {
+    Asset *asset = map_get(&applied->catalog->assets, applied->record->subject);
+
+    /* The id of a refused stream is not used again either. */
+    if (facts->group > applied->catalog->group_last)
+        applied->catalog->group_last = (uint32_t)facts->group;
+    if (applied->record->type == RECORD_ASSIGNMENT)
+        reassign_apply(applied->catalog, facts, config, applied->call);
+    else if (facts->is_hidden || facts->is_reveal)
+        apply_restore(applied, facts, config);
+    else if (facts->is_update)
+        apply_update(applied, asset, facts, config);
+    else
+        apply_create(applied, asset, facts, config);
+}
+
+static void apply_put(const Applied *applied) {
+    const Record *record = applied->record;
+    Put *put = preparse_take(applied->catalog->js, &applied->catalog->group, record, &put_parser);
+
+    if (!put)
+        put = parse_put(record->payload);
+    if (put && asset_key_fits(record->subject, put->config)) {
+        apply_config(applied, &put->facts, put->config);
+        put->config = NULL;
     } else {
-        Asset *asset = map_get(&applied->catalog->assets, applied->record->subject);
-        /* The id of a refused stream is not used again either. */
-        if (facts.group > applied->catalog->group_last)
-            applied->catalog->group_last = (uint32_t)facts.group;
-        if (applied->record->type == RECORD_ASSIGNMENT)
-            reassign_apply(applied->catalog, &facts, config, applied->call);
-        else if (facts.is_hidden || facts.is_reveal)
-            apply_restore(applied, &facts, config);
-        else if (facts.is_update)
-            apply_update(applied, asset, &facts, config);
-        else
-            apply_create(applied, asset, &facts, config);
+        LOG_ERR("catalog entry not understood", "index=%llu", (unsigned long long)record->index);
+        refuse(applied, JSStreamInvalidErr);
     }
-    arena_free(arena);
+    if (put)
+        put_free(put);
 }
 
 static void apply_delete(const Applied *applied) {
@@ -148,7 +194,7 @@ static void apply_delete(const Applied *applied) {
 void catalog_apply_entry(Catalog *catalog, const Record *record, const ProposalContext *context) {
     Applied applied = {catalog, record, proposal_end(catalog, context ? context->pointer : NULL)};
 
-    if (record->type == RECORD_STREAM_PUT || record->type == RECORD_ASSIGNMENT)
+    if (has_config(record))
         apply_put(&applied);
     else if (record->type == RECORD_STREAM_DELETE)
         apply_delete(&applied);

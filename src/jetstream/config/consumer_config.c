@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "jetstream/config/consumer_filters.h"
 
 /* A config as JSON has it, and around it the request. */
 typedef struct ConsumerJson {
@@ -161,6 +162,7 @@ Status consumer_config_parse_stored(Slice text, ConsumerConfig **out_config) {
 void consumer_config_free(ConsumerConfig *config) {
     if (!config)
         return;
+    consumer_filters_free(config->indexed);
     arena_free(config->arena);
     mem_free(config);
 }

@@ -4,6 +4,7 @@ jetstream_sources += files(
   'assignment.c',
   'consumer_config.c',
   'consumer_config_check.c',
+  'consumer_filters.c',
   'jetstream_options.c',
   'pattern_clash.c',
   'schedule.c',

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "jetstream/config/pattern_clash.h"
 #include "proto/subject.h"
 
 /* What a request holds: the config, and how to check it. */
@@ -129,6 +130,7 @@ static StreamConfig *config_of(const StreamConfig *from, Arena *arena) {
 
     *config = *from;
     config->arena = arena;
+    config->lookup = NULL;
     return config;
 }
 
@@ -188,6 +190,7 @@ Status stream_config_parse_stored(Slice json, StreamConfig **out_config) {
 void stream_config_free(StreamConfig *config) {
     if (!config)
         return;
+    filter_lookup_free(config->lookup);
     arena_free(config->arena);
     mem_free(config);
 }
@@ -197,6 +200,14 @@ StreamConfig *stream_config_copy(const StreamConfig *config) {
 
     json_own(&stored_schema, copy->arena, copy);
     return copy;
+}
+
+void stream_config_compare_subjects(StreamConfig *config) {
+    config->are_subjects_disjoint = !patterns_clash(config->subjects, config->subject_count, false);
+}
+
+void stream_config_index(StreamConfig *config) {
+    config->lookup = filter_lookup_new(config->subjects, config->subject_count);
 }
 
 bool stream_config_equal(const StreamConfig *a, const StreamConfig *b) {

@@ -28,6 +28,8 @@ typedef struct StreamConfig {
     Slice name, description;
     Slice *subjects;
     size_t subject_count;
+    bool are_subjects_disjoint;  /* known to be: the check need not compare them */
+    struct FilterLookup *lookup; /* of subjects, owned; NULL unless stream_config_index made it */
     Retention retention;
     int64_t max_consumers, max_msgs, max_bytes, max_age_ns, max_msgs_per_subject, max_msg_size;
     Discard discard;
@@ -85,6 +87,11 @@ MUST_CHECK Status stream_config_parse_stored(Slice json, StreamConfig **out_conf
 /* NULL-safe. */
 void stream_config_free(StreamConfig *config);
 StreamConfig *stream_config_copy(const StreamConfig *config);
+
+/* The costly work for a config with very many subjects, so that another thread can do it first.
+ * The one sets are_subjects_disjoint. The other sets lookup, for a config that was checked. */
+void stream_config_compare_subjects(StreamConfig *config);
+void stream_config_index(StreamConfig *config);
 
 /* Fills defaults and checks for create all but the overlap of subjects with other streams: names,
  * subjects, limits, transforms, flags, origins, cycles... Async persist mode is taken: it allows

@@ -219,7 +219,8 @@ static ApiError check_reserved(Check *check, Slice subject) {
 
 static ApiError check_each_subject(Check *check) {
     const StreamConfig *config = check->config;
-    PatternClash clash = patterns_find_clash(config->subjects, config->subject_count, false);
+    size_t compared = config->are_subjects_disjoint ? 0 : config->subject_count;
+    PatternClash clash = patterns_find_clash(config->subjects, compared, false);
 
     for (size_t i = 0; i < config->subject_count; i++) {
         Slice subject = config->subjects[i];

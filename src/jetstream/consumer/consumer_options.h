@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/map.h"
-#include "jetstream/config/consumer_config.h"
+#include "jetstream/config/consumer_filters.h"
 #include "jetstream/index/subject_table.h"
 #include "jetstream/message/stream_read.h"
 
@@ -24,18 +24,3 @@ ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *confi
 ConsumerOptions *consumer_options_copy(Map64 *table, const ConsumerOptions *original);
 /* NULL-safe. */
 void consumer_options_release(Map64 *table, ConsumerOptions *options);
-
-/* A consumer's own filters. */
-typedef struct ConsumerFilters {
-    FilterLookup *lookup; /* NULL = they are few */
-    uint32_t count;
-    bool is_everything; /* one of them is ">" */
-    bool are_plural;    /* were given as filter_subjects */
-    Slice patterns[];   /* then their text */
-} ConsumerFilters;
-
-/* NULL when there are none. */
-ConsumerFilters *consumer_filters_new(const ConsumerConfig *config);
-/* NULL-safe. */
-void consumer_filters_free(ConsumerFilters *filters);
-bool consumer_filters_equal(const ConsumerFilters *filters, const ConsumerConfig *config);

@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/log.h"
+#include "jetstream/call/preparse.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_delta.h"
 #include "jetstream/consumer/start_search.h"
@@ -84,14 +85,13 @@ static Status parse_kind(Slice value, PutKind *out_kind) {
     return ERR_CORRUPT;
 }
 
-/* The JSON value of "op", within payload. Empty: there is none. */
+/* The JSON value of "op", with which payload begins. Empty: there is none. */
 static Slice op_of(Slice payload) {
-    Slice key, value;
-    bool is_json = json_check(payload, &(size_t){0}, false, NULL) == OK;
-    for (size_t at = 0; is_json && json_next_member(payload, &at, &key, &value);)
-        if (slice_equal(key, LIT("op")))
-            return value;
-    return slice_first(payload, 0);
+    const Slice start = LIT("{\"op\":");
+    if (!slice_starts_with(payload, start))
+        return slice_first(payload, 0);
+    const Slice rest = slice_from_at(payload, start.len);
+    return slice_first(rest, slice_find(rest, ','));
 }
 
 bool consumer_put_is(Slice payload, PutKind kind) {
@@ -129,22 +129,39 @@ static Status parse_put(Slice payload, Put *out_put) {
     return OK;
 }
 
-/* An entry that waits for a search. */
+static void *parse_long_put(Slice payload, const ConfigLimits *limits) {
+    Put put;
+    if (parse_put(payload, &put) != OK)
+        return NULL;
+    consumer_config_index(put.config);
+    return memcpy(arena_alloc(put.config->arena, sizeof put), &put, sizeof put);
+}
+
+static void discard_put(void *put) {
+    consumer_config_free(((Put *)put)->config);
+}
+
+static const Parser put_parser = {parse_long_put, discard_put};
+
+/* An entry that is parsed, and may wait for a search. */
 typedef struct PreparedPut {
     uint64_t index;
-    ConsumerConfig *config;
+    const Record *record; /* while it is applied */
+    Put put;              /* without a config: there is none */
     Search *search;
 } PreparedPut;
 
-static void prepare_put(ConsumerSet *set, const Record *record) {
+/* Takes preparsed, which may be NULL. */
+static void prepare_put(ConsumerSet *set, const Record *record, const Put *preparsed) {
     const ConsumerSet *serving = set->stream->serving;
-    Put put;
-    if (parse_put(record->payload, &put) != OK)
+    Put *put = &set->prepared->put;
+    if (preparsed)
+        *put = *preparsed;
+    else if (parse_put(record->payload, put) != OK)
         return;
     const Consumer *existing = consumer_set_find(serving, record->subject);
-    set->prepared->config = put.config;
-    if (put.kind == (existing ? PUT_UPDATE : PUT_CREATE))
-        set->prepared->search = start_search_begin(serving, existing, put.config, NULL, NULL);
+    if (stream_is_large(set->stream) && put->kind == (existing ? PUT_UPDATE : PUT_CREATE))
+        set->prepared->search = start_search_begin(serving, existing, put->config, NULL, NULL);
 }
 
 /* Only entries change the consumers of this set, so the filters outlive the search. */
@@ -156,26 +173,36 @@ static void prepare_reset(ConsumerSet *set, const Record *record) {
         set->prepared->search = start_search_reset(consumer, op.sseq);
 }
 
+static bool is_ready(PreparedPut *prepared, const Record *record) {
+    prepared->record = search_is_done(prepared->search) ? record : NULL;
+    return prepared->record != NULL;
+}
+
 bool consumer_set_prepare(ConsumerSet *set, const Record *record) {
+    Stream *stream = set->stream;
+    const bool is_put = record->type == RECORD_CONSUMER_PUT;
     if (set->prepared && set->prepared->index == record->index)
-        return search_is_done(set->prepared->search);
+        return is_ready(set->prepared, record);
     consumer_set_forget_prepared(set);
-    if (!stream_is_large(set->stream))
+    if (is_put && preparse_entry(stream->js, &stream->group, record, &put_parser))
+        return false;
+    const Put *preparsed = preparse_take(stream->js, &stream->group, record, &put_parser);
+    if (!preparsed && !stream_is_large(stream))
         return true;
     set->prepared = mem_zalloc(sizeof *set->prepared);
     set->prepared->index = record->index;
-    if (record->type == RECORD_CONSUMER_PUT)
-        prepare_put(set, record);
+    if (is_put)
+        prepare_put(set, record, preparsed);
     else
         prepare_reset(set, record);
-    return search_is_done(set->prepared->search);
+    return is_ready(set->prepared, record);
 }
 
 void consumer_set_forget_prepared(ConsumerSet *set) {
     if (set->prepared == NULL)
         return;
     search_free(set->prepared->search);
-    consumer_config_free(set->prepared->config);
+    consumer_config_free(set->prepared->put.config);
     mem_free(set->prepared);
     set->prepared = NULL;
 }
@@ -216,12 +243,12 @@ static void apply_put(ConsumerSet *set, Slice name, const Put *put, ApiCall *cal
 
 void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *call,
                             bool is_recovery) {
-    Put put;
-    Status status = parse_put(record->payload, &put);
-    if (status == OK && (record->subject.len == 0 || record->subject.len > LIMIT_NAME_BYTES)) {
-        consumer_config_free(put.config);
+    const PreparedPut *prepared = set->stream->consumers->prepared;
+    const bool is_parsed = prepared && prepared->record == record && prepared->put.config;
+    Put put = is_parsed ? prepared->put : (Put){0};
+    Status status = is_parsed ? OK : parse_put(record->payload, &put);
+    if (status == OK && (record->subject.len == 0 || record->subject.len > LIMIT_NAME_BYTES))
         status = ERR_CORRUPT;
-    }
     if (status != OK) {
         LOG_ERR("consumer entry not understood", "stream=%.*s consumer=%.*s status=%s",
                 SLICE_ARG(stream_name(set->stream)), SLICE_ARG(record->subject),
@@ -230,8 +257,9 @@ void consumer_set_apply_put(ConsumerSet *set, const Record *record, ApiCall *cal
             api_reply_error(call, api_error(JSInsufficientResourcesErr));
     } else {
         apply_put(set, record->subject, &put, call, is_recovery);
-        consumer_config_free(put.config);
     }
+    if (!is_parsed)
+        consumer_config_free(put.config);
     consumer_set_end_put(set, record);
     consumer_set_run_drafts(set);
 }

@@ -8,7 +8,7 @@
 
 typedef enum PutKind { PUT_CREATE, PUT_UPDATE, PUT_PAUSE } PutKind;
 
-/* False also for a payload that is not understood. */
+/* It looks at "op" only. */
 bool consumer_put_is(Slice payload, PutKind kind);
 /* Writes the payload with another kind. Each kind has the whole config. */
 void consumer_put_write_as(Buf *out, Slice payload, PutKind kind);

@@ -5,6 +5,7 @@
 #include "jetstream/archive/restore.h"
 #include "jetstream/archive/snapshot.h"
 #include "jetstream/call/call.h"
+#include "jetstream/call/preparse.h"
 #include "jetstream/compact/stream_move.h"
 #include "jetstream/lifecycle/restored_stream.h"
 #include "jetstream/lifecycle/stream_assignment.h"
@@ -273,6 +274,7 @@ void stream_free(Stream *stream) {
     stream_blob_refuse_waiting(stream);
     roster_drop(stream->js, stream->group.id);
     journal_remove_group(stream->js->journal, &stream->group);
+    preparse_forget(stream->js, &stream->group);
     map64_remove(&stream->js->streams, stream->group.id);
     stream_assignment_free(stream);
     if (stream->jobs)

@@ -22,6 +22,36 @@ static const JsonField rows[] = {
 };
 const JsonSchema MSG_QUERY_SCHEMA = JSON_SCHEMA("JSApiMsgGetRequest", rows);
 
+static void index_multi(MsgQuery *query, Arena *arena) {
+    Slice *patterns = arena_alloc(arena, query->multi_last_count * sizeof *patterns);
+    size_t count = 0;
+    SubjectTable seen;
+    subject_table_init(&seen, query->multi_last, query->multi_last_count);
+    for (size_t i = 0; i < query->multi_last_count; i++)
+        if (subject_is_valid(query->multi_last[i]) && subject_table_add(&seen, i) == i)
+            patterns[count++] = query->multi_last[i];
+    subject_table_done(&seen);
+    query->multi = (Filters){patterns, count, filter_lookup_new(patterns, count)};
+}
+
+MsgQuery *msg_query_parse_multi(Slice body) {
+    Arena *arena = arena_new();
+    MsgQuery *query = arena_zalloc(arena, sizeof *query);
+    if (json_read(body, &MSG_QUERY_SCHEMA, JSON_LOOSE, arena, query, NULL) != OK ||
+        query->multi_last_count == 0) {
+        arena_free(arena);
+        return NULL;
+    }
+    query->arena = arena;
+    index_multi(query, arena);
+    return query;
+}
+
+void msg_query_free(MsgQuery *query) {
+    filter_lookup_free(query->multi.lookup);
+    arena_free(query->arena);
+}
+
 uint64_t msg_query_start(const MsgQuery *query, Stream *stream) {
     return query->has_start_time ? stream_seq_at_time(stream, query->start_time_ns) : query->seq;
 }
@@ -52,9 +82,8 @@ bool msg_query_may_be_long(const MsgQuery *query) {
 /* A query while it waits for the budget of a turn, and while its search is made. */
 typedef struct QueryWait {
     Wait wait;
-    Arena *arena; /* has it, and the query's texts */
     Stream *stream;
-    MsgQuery query;
+    MsgQuery query; /* its arena has the texts, and the wait */
     Search *search;
     MsgQueryDone *done;
     void *cookie;
@@ -74,7 +103,7 @@ static void on_end(Wait *wait, WaitEnd end) {
         leave_queue(waiting);
     waiting->done(waiting->cookie, waiting->stream, &waiting->query, end);
     search_free(waiting->search);
-    arena_free(waiting->arena);
+    msg_query_free(&waiting->query);
 }
 
 static void on_searched(void *cookie) {
@@ -85,6 +114,7 @@ static void on_searched(void *cookie) {
 
 static void keep_texts(MsgQuery *query, Arena *arena) {
     const Slice *patterns = query->multi_last;
+    query->arena = arena;
     query->last_by_subj = arena_copy(arena, query->last_by_subj);
     query->next_by_subj = arena_copy(arena, query->next_by_subj);
     query->multi_last = arena_alloc(arena, (query->multi_last_count + 1) * sizeof *patterns);
@@ -92,23 +122,11 @@ static void keep_texts(MsgQuery *query, Arena *arena) {
         query->multi_last[i] = arena_copy(arena, patterns[i]);
 }
 
-Filters msg_query_multi_filters(const MsgQuery *query, Arena *arena) {
-    Slice *patterns = arena_alloc(arena, query->multi_last_count * sizeof *patterns);
-    size_t count = 0;
-    SubjectTable seen;
-    subject_table_init(&seen, query->multi_last, query->multi_last_count);
-    for (size_t i = 0; i < query->multi_last_count; i++)
-        if (subject_is_valid(query->multi_last[i]) && subject_table_add(&seen, i) == i)
-            patterns[count++] = query->multi_last[i];
-    subject_table_done(&seen);
-    return (Filters){patterns, count};
-}
-
-static SearchWanted wanted_by(const MsgQuery *query, Stream *stream, Arena *arena) {
+static SearchWanted wanted_by(const MsgQuery *query, Stream *stream) {
     uint64_t from = msg_query_start(query, stream);
     bool has_end = query->up_to_seq || query->has_up_to_time;
     if (query->multi_last_count)
-        return (SearchWanted){SEARCH_LASTS, msg_query_multi_filters(query, arena), from,
+        return (SearchWanted){SEARCH_LASTS, query->multi, from,
                               has_end ? msg_query_upto(query, stream) : 0, MULTI_LAST_MAX};
     if (query->last_by_subj.len)
         return (SearchWanted){SEARCH_LAST, {&query->last_by_subj, 1}};
@@ -119,8 +137,10 @@ static SearchWanted wanted_by(const MsgQuery *query, Stream *stream, Arena *aren
 static void begin(QueryWait *waiting) {
     Stream *stream = waiting->stream;
     const uint64_t looks = stream->messages->looks;
+    if (waiting->query.multi_last_count && !waiting->query.multi.patterns)
+        index_multi(&waiting->query, waiting->query.arena);
     if (stream_is_large(stream)) {
-        const SearchWanted wanted = wanted_by(&waiting->query, stream, waiting->arena);
+        const SearchWanted wanted = wanted_by(&waiting->query, stream);
         waiting->search = search_begin(stream, &wanted, on_searched, waiting);
     }
     if (search_is_done(waiting->search))
@@ -151,11 +171,12 @@ void msg_queries_init(Stream *stream) {
 /* A connection of this worker yields when the budget is spent. Mail cannot, so its queries wait. */
 void msg_query_search(const MsgQuery *query, Stream *stream, MsgQueryDone *done, void *cookie) {
     Messages *messages = stream->messages;
-    Arena *arena = arena_new_small();
+    Arena *arena = query->arena ? query->arena : arena_new_small();
     QueryWait *waiting = arena_alloc(arena, sizeof *waiting);
-    *waiting = (QueryWait){{.done = on_end}, arena, stream, *query, NULL, done, cookie};
+    *waiting = (QueryWait){{.done = on_end}, stream, *query, NULL, done, cookie};
     link_init(&waiting->link);
-    keep_texts(&waiting->query, arena);
+    if (!query->arena)
+        keep_texts(&waiting->query, arena);
     if (messages->query_count ? messages->query_count == QUERIES_WAITING_MAX
                               : !worker_is_spent(stream->group.home)) {
         begin(waiting);

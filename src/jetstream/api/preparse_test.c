@@ -1,0 +1,233 @@
+/* Another thread parses, checks and indexes a long config, and nothing overtakes it meanwhile. The
+ * tests count what the workers do of that, so the speed of the machine does not matter. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "io/conn_rig.h"
+#include "jetstream/config/pattern_clash.h"
+#include "proto/json.h"
+#include "rig/world.h"
+#include "rig/wrap.h"
+#include "sim/offload_sim.h"
+
+enum { LISTED = 8000, WORK_MAX = LISTED / 2, STEPS = 60, REQUESTS_MAX = 16 };
+
+static uint64_t work; /* bytes that were parsed, and patterns that were compared or indexed */
+
+WRAP(Status, json_read, Slice text, const JsonSchema *schema, JsonMode mode, Arena *arena,
+     void *out, Buf *out_error) {
+    work += text.len;
+    return __real_json_read(text, schema, mode, arena, out, out_error);
+}
+
+WRAP(PatternClash, patterns_find_clash, const Slice *patterns, size_t count, bool may_cross) {
+    work += count;
+    return __real_patterns_find_clash(patterns, count, may_cross);
+}
+
+WRAP(FilterLookup *, filter_lookup_new, const Slice *filters, size_t count) {
+    work += count;
+    return __real_filter_lookup_new(filters, count);
+}
+
+/* A connection of worker 0. Each byte of its input stands for the next request. */
+static struct {
+    Conn conn;
+    int peer;
+    const char *subjects[REQUESTS_MAX], *bodies[REQUESTS_MAX];
+    size_t sent, taken;
+} client;
+
+static size_t on_data(Conn *conn, char *data, size_t len) {
+    size_t used = 0;
+    do {
+        size_t at = client.taken++;
+        world_tell(client.subjects[at], "_INBOX.answer", client.bodies[at]);
+        used++;
+    } while (!conn_yields(conn) && used < len);
+    return used;
+}
+
+static void send_request(const char *subject, const char *body) {
+    assert_in_range(client.sent, 0, REQUESTS_MAX - 1);
+    client.subjects[client.sent] = subject;
+    client.bodies[client.sent++] = body;
+    conn_unread(&client.conn, LIT("."));
+}
+
+static int set_up(void **state) {
+    static const ConnOps ops = {.on_data = on_data};
+    (void)world_setup(state);
+    world.holds_jobs = true;
+    client.sent = client.taken = work = 0;
+    client.peer = rig_conn_open(&client.conn, world.all[0], &ops);
+    return client.peer < 0;
+}
+
+static int tear_down(void **state) {
+    conn_done(&client.conn);
+    (void)close(client.peer);
+    return world_teardown(state);
+}
+
+static bool run_a_job(void) {
+    const uint64_t before = work;
+    bool has_run = offload_sim_run(world.offload);
+    work = before;
+    return has_run;
+}
+
+static void settle(void) {
+    for (unsigned i = 0; i < STEPS; i++) {
+        world_step(1);
+        while (run_a_job())
+            continue;
+    }
+}
+
+/* The body is before, then LISTED subjects with their numbers between left and right, then after.
+ */
+static const char *long_body(const char *before, const char *left, const char *right,
+                             const char *after) {
+    Buf body = {0};
+    buf_printf(&body, "%s", before);
+    for (unsigned i = 0; i < LISTED; i++)
+        buf_printf(&body, "%s\"%s%u%s\"", i ? "," : "", left, i, right);
+    buf_printf(&body, "%s", after);
+    const char *text = arena_copy(world.arena, buf_slice(&body)).ptr;
+    buf_done(&body);
+    return text;
+}
+
+static void expect_next(const char *part) {
+    const char *answer = world_next();
+    if (!strstr(answer, part))
+        fail_msg("no %s in %.300s", part, answer);
+}
+
+static void ask(const char *subject, const char *body, const char *part) {
+    send_request(subject, body);
+    settle();
+    expect_next(part);
+}
+
+#define SUBJECTS "{\"name\":\"S\",\"subjects\":["
+#define FILTERS(more)                                                                              \
+    "{\"stream_name\":\"S\",\"config\":{" more "\"inactive_threshold\":3600000000000,"             \
+    "\"filter_subjects\":["
+#define PLAIN_STREAM "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_direct\":true}"
+
+static void no_worker_parses_the_config_of_a_stream(void **state) {
+    ask("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", "]}"), "did_create");
+    ask("$JS.API.STREAM.UPDATE.S", long_body(SUBJECTS, "s.", ".*", "],\"max_msgs\":9}"),
+        "\"max_msgs\":9");
+    ask("$JS.API.STREAM.NAMES", "{\"subject\":\"s.7.x\"}", "[\"S\"]");
+    ask("$JS.API.STREAM.UPDATE.S", long_body(SUBJECTS, "t.", ".*", "]}"), "\"t.7.*\"");
+    ask("$JS.API.STREAM.CREATE.T", "{\"name\":\"T\",\"subjects\":[\"t.7.x\"]}", "10065");
+    ask("t.7.x", "x", "\"seq\":1");
+    assert_in_range(work, 0, WORK_MAX);
+}
+
+static void no_worker_parses_the_config_of_a_consumer(void **state) {
+    ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
+    ask("s.7.x", "x", "\"seq\":1");
+    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", "]}}"),
+        "\"num_pending\":1");
+    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".y", "]}}"),
+        "\"num_pending\":0");
+    ask("$JS.API.CONSUMER.CREATE.S.b",
+        long_body(FILTERS("\"mem_storage\":true,"), "s.", ".*", "]}}"), "\"num_pending\":1");
+    assert_in_range(work, 0, WORK_MAX);
+}
+
+static void no_worker_parses_a_long_multi_last(void **state) {
+    static const char patterns[] = "{\"multi_last\":[";
+    ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
+    ask("s.7.x", "earlier", "\"seq\":1");
+    send_request("$JS.API.DIRECT.GET.S", long_body(patterns, "s.", ".*", "]}"));
+    send_request("s.7.x", "later");
+    settle();
+    expect_next("earlier");
+    expect_next("204");
+    expect_next("\"seq\":2");
+    ask("$JS.API.DIRECT.GET.T", long_body(patterns, "s.", ".*", "]}"), "503");
+    assert_in_range(work, 0, WORK_MAX);
+    ask("$JS.API.DIRECT.GET.S", long_body(patterns, "s.", ".*", "],\"next_by_subj\":\"a\"}"),
+        "408");
+    ask("$JS.API.DIRECT.GET.S.s.7.x", long_body(patterns, "s.", ".*", "]}"), "408");
+}
+
+static void a_bad_long_config_gets_its_usual_error(void **state) {
+    ask("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", ",7]}"), "10025");
+    ask("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", ",\"s.7.x\"]}"), "overlaps");
+    ask("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", ",\"s..\"]}"),
+        "invalid subject");
+    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", "]}}"), "10059");
+    ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
+    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", ",\"s.7.x\"]}}"),
+        "10138");
+    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", ",\"\"]}}"), "10139");
+    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", ",\"s..\"]}}"), "10052");
+}
+
+static void later_requests_of_the_connection_wait_and_others_do_not(void **state) {
+    ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
+    send_request("$JS.API.CONSUMER.CREATE.S.a",
+                 long_body(FILTERS("\"deliver_policy\":\"new\","), "s.", ".*", "]}}"));
+    send_request("s.7.x", "later");
+    send_request("$JS.API.CONSUMER.INFO.S.a", "");
+    world_step(STEPS);
+    world_succeed("s.8.x", "of another client");
+    assert_int_equal(client.taken, client.sent - 2);
+    settle();
+    expect_next("consumer_create_response");
+    expect_next("\"seq\":2");
+    expect_next("\"num_pending\":1");
+}
+
+/* Runs so many jobs, each followed by the turns that it leads to. */
+static void advance(unsigned jobs) {
+    for (world_step(5); jobs > 0 && run_a_job(); jobs--)
+        world_step(5);
+}
+
+static void a_stream_may_go_while_its_entry_is_parsed(void **state) {
+    ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
+    send_request("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", "]}}"));
+    advance(1);
+    world_tell("$JS.API.STREAM.DELETE.S", "", "");
+    world_step(5);
+    expect_next("10059");
+    ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "\"consumer_count\":0");
+}
+
+static void the_server_may_stop_while_a_request_and_an_entry_are_parsed(void **state) {
+    send_request("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", "]}"));
+    send_request("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", "]}}"));
+    advance(1);
+    conn_done(&client.conn);
+    world_close();
+    world.holds_jobs = false;
+    world_open();
+    world_succeed("s.7.x", "x");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(no_worker_parses_the_config_of_a_stream),
+        TEST(no_worker_parses_the_config_of_a_consumer),
+        TEST(no_worker_parses_a_long_multi_last),
+        TEST(a_bad_long_config_gets_its_usual_error),
+        TEST(later_requests_of_the_connection_wait_and_others_do_not),
+        TEST(a_stream_may_go_while_its_entry_is_parsed),
+        TEST(the_server_may_stop_while_a_request_and_an_entry_are_parsed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
