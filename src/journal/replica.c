@@ -46,7 +46,7 @@ Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *s
     return replica;
 }
 
-void replica_free(Replica *replica) {
+static void replica_free(Replica *replica) {
     consensus_close(replica->engine);
     replica_quiet_done(replica);
     for (size_t i = 0; i < replica->entries.len; i++) {

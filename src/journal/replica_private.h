@@ -225,7 +225,6 @@ typedef struct Replica {
 /* is_noted: state was read. */
 Replica *replica_new(Journal *journal, JournalGroup *group, const ReplicaNote *state,
                      bool is_noted);
-void replica_free(Replica *replica);
 void replicas_free(List *list);
 /* Puts it on the list of replicas that run in this turn's submit step. */
 void replica_schedule(Replica *replica);

@@ -42,7 +42,7 @@ typedef struct Disk {
     uint64_t capacity, stop_after, fail_after, fail_count, life;
     uint64_t reads_good, reads_bad; /* before reads fail, that fail */
     const char *frozen;
-    bool is_stopped, is_lying;
+    bool is_stopped;
     bool is_set_aside; /* no file can be made until a directory is */
     Entries now, safe;
     VEC(NameChange) changes;
@@ -274,10 +274,6 @@ void disk_sim_freeze(const char *text) {
     disk->frozen = text;
 }
 
-void disk_sim_lie(bool is_lying) {
-    disk->is_lying = is_lying;
-}
-
 void disk_sim_stop_after(uint64_t calls) {
     disk->stop_after = calls;
 }
@@ -504,7 +500,7 @@ Status disk_sync(DiskFile *file) {
         return ERR_IO;
     bool was_stopped = disk->is_stopped;
     Turn turn = begin_change(true);
-    if (turn == TURN_GO && !disk->is_lying)
+    if (turn == TURN_GO)
         sync_bytes(file->inode);
     else if (turn == TURN_FAIL && !was_stopped)
         fail_sync(file->inode, file->is_direct);
@@ -522,7 +518,7 @@ Status disk_write_durably(DiskFile *file, const struct iovec *parts, int part_co
         len += parts[i].iov_len;
     bool was_stopped = disk->is_stopped;
     Turn turn = begin_change(true);
-    if (turn == TURN_GO && !disk->is_lying)
+    if (turn == TURN_GO)
         sync_sectors(file->inode, len, offset);
     else if (turn == TURN_FAIL && !was_stopped)
         fail_sync(file->inode, file->is_direct);

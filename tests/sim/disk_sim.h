@@ -40,8 +40,6 @@ void disk_sim_fail_reads(uint64_t after, uint64_t times);
 /* Files whose path has that text can be made and renamed, but neither opened for writing nor
  * removed. NULL: all can. */
 void disk_sim_freeze(const char *text);
-/* A mutation: syncs say that all is well and do nothing. */
-void disk_sim_lie(bool is_lying);
 
 /* The machine lost power and is on again: what was not synced may be gone. */
 void disk_sim_power_cut(void);

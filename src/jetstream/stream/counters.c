@@ -312,7 +312,7 @@ static Status start_chain(Stream *stream, Slice subject, Flight *flight) {
     return status;
 }
 
-void counters_flight_left(Counters *counters, Flight *flight) {
+static void flight_left(Counters *counters, Flight *flight) {
     if (flight->entries)
         return;
     (void)map_remove(&counters->flights, slice_from(flight->subject, flight->subject_len));
@@ -334,7 +334,7 @@ Status counters_propose(Stream *stream, Record *draft, Slice origin_total) {
                      buf_slice(&counters->payload), &value))
         status = ERR_CORRUPT; /* Nats-Counter-Sources as a client sent it */
     if (status) {
-        counters_flight_left(counters, flight);
+        flight_left(counters, flight);
         return status;
     }
     buf_clear(&flight->total);
@@ -361,7 +361,7 @@ void counters_completed(Stream *stream, const Record *record) {
     if (!flight || !(record->flags & RECORD_COUNTED))
         return;
     flight->entries--;
-    counters_flight_left(counters, flight);
+    flight_left(counters, flight);
 }
 
 void counters_fetch(Stream *stream, Slice subject, Wait *wait) {

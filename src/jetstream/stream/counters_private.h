@@ -55,9 +55,8 @@ bool counters_is_made(const Counters *counters, const Record *record);
  * checked. */
 bool counters_is_behind(Stream *stream, Slice subject);
 
-/* The subject's flight, made when there is none; goes by counters_flight_left. */
+/* The subject's flight, made when there is none; counters.c frees it when it is empty. */
 Flight *counters_flight(Counters *counters, Slice subject);
-void counters_flight_left(Counters *counters, Flight *flight);
 static inline bool counters_flight_goes_on(const Flight *flight) {
     return flight && flight->entries && !flight->is_broken;
 }

@@ -62,10 +62,6 @@ typedef struct BlobSpot {
     LogPosition place; /* 0 = there is none */
     uint32_t bytes;
 } BlobSpot;
-/* Of one that is not packed. */
-static inline BlobSpot blob_spot_plain(LogPosition place, uint32_t len) {
-    return (BlobSpot){place, (uint32_t)record_blob_bytes(len)};
-}
 
 /* A whole record of the blob lies there. It is taken, and counts as live, when none is known, or
  * when it is newer than one that is damaged; with instead, than any. The one before counts as live

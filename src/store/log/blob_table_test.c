@@ -66,7 +66,7 @@ static int teardown(void **state) {
 }
 
 static BlobSpot spot(LogPosition place) {
-    return blob_spot_plain(place, LEN);
+    return (BlobSpot){place, (uint32_t)record_blob_bytes(LEN)};
 }
 
 static void a_blob_is_live_once_until_the_last_reference_goes(void **state) {
