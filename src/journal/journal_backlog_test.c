@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "io/dir_rig.h"
 #include "journal/journal.h"
 
 enum { GROUPS = 2 };
@@ -23,7 +24,6 @@ typedef struct Digits {
     struct Digits *leaves; /* when the next entry is applied */
 } Digits;
 
-static char dir[64];
 static Worker **all;
 static JournalStore *store;
 static LogReport report;
@@ -115,19 +115,6 @@ static void turn(void) {
     worker_turn(all[1], false);
 }
 
-static int make_dir(void **state) {
-    (void)state;
-    (void)snprintf(dir, sizeof dir, "/tmp/journal_backlog_test.XXXXXX");
-    return mkdtemp(dir) ? 0 : -1;
-}
-
-static int remove_dir(void **state) {
-    (void)state;
-    char command[100];
-    (void)snprintf(command, sizeof command, "rm -r %s", dir);
-    return system(command);
-}
-
 static void others_go_on_while_an_entry_is_applied_in_steps(void **state) {
     (void)state;
     for (unsigned is_memory = 0; is_memory < 2; is_memory++) {
@@ -213,7 +200,7 @@ static void a_checkpoint_waits_for_the_last_step(void **state) {
     close_store();
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_make_dir, rig_remove_dir)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

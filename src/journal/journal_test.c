@@ -12,6 +12,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "io/dir_rig.h"
 #include "io/offload.h"
 #include "journal/journal.h"
 #include "journal/scrubber.h"
@@ -36,7 +37,6 @@ typedef struct Tally {
     bool is_replayed;
 } Tally;
 
-static char dir[64];
 static Worker **all;
 static JournalStore *store;
 static Map64 tallies;
@@ -234,19 +234,6 @@ static void give_up_a_checkpoint(void) {
     assert_int_equal(journal_store_recover(store, &recovery), ERR_AGAIN);
     log_report_done(&report);
     close_store();
-}
-
-static int make_dir(void **state) {
-    (void)state;
-    (void)snprintf(dir, sizeof dir, "/tmp/journal_test.XXXXXX");
-    return mkdtemp(dir) ? 0 : -1;
-}
-
-static int remove_dir(void **state) {
-    (void)state;
-    char command[100];
-    (void)snprintf(command, sizeof command, "rm -r %s", dir);
-    return system(command);
 }
 
 static void entries_are_applied_after_the_sync_and_again_after_a_restart(void **state) {
@@ -916,7 +903,7 @@ static void all_checkpoints_may_be_lost_while_the_log_has_everything(void **stat
     close_store();
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_make_dir, rig_remove_dir)
 
 static bool is_set_aside(unsigned generation) {
     char path[100];

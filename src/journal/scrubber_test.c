@@ -10,12 +10,12 @@
 
 #include "base/mem.h"
 #include "io/clock.h"
+#include "io/dir_rig.h"
 #include "io/disk.h"
 #include "journal/scrubber.h"
 
 enum { SEGMENT = 1024 * 1024, RATE = 4 * 1024 * 1024, ENTRIES = 24, ENTRY_BYTES = 200 * 1000 };
 
-static char dir[64];
 static Worker **all;
 static Offload *offload;
 static JournalStore *store;
@@ -125,17 +125,8 @@ static void flip(const char *name, uint64_t at) {
 }
 
 static int make_dir(void **state) {
-    (void)state;
-    (void)snprintf(dir, sizeof dir, "/tmp/scrubber_test.XXXXXX");
     told = 0;
-    return mkdtemp(dir) ? 0 : -1;
-}
-
-static int remove_dir(void **state) {
-    (void)state;
-    char command[100];
-    (void)snprintf(command, sizeof command, "rm -r %s", dir);
-    return system(command);
+    return rig_make_dir(state);
 }
 
 static void a_pass_reads_every_closed_segment_and_no_faster_than_it_may(void **state) {
@@ -213,7 +204,7 @@ static void damage_is_told_each_pass_and_forgotten_when_it_is_gone(void **state)
     close_store();
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, make_dir, remove_dir)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, make_dir, rig_remove_dir)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

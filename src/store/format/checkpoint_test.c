@@ -9,25 +9,12 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "io/dir_rig.h"
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
 
-static char dir[64];
 static Cipher *cipher; /* all tests run without and with one */
-
-static int make_dir(void **state) {
-    (void)state;
-    (void)snprintf(dir, sizeof dir, "/tmp/checkpoint_test.XXXXXX");
-    return mkdtemp(dir) ? 0 : -1;
-}
-
-static int remove_dir(void **state) {
-    (void)state;
-    char command[100];
-    (void)snprintf(command, sizeof command, "rm -r %s", dir);
-    return system(command);
-}
 
 static Status write_one(uint64_t generation, LogPosition floor, LogPosition *out_floor) {
     CheckpointWriter *writer = checkpoint_begin(dir, generation);
@@ -173,17 +160,18 @@ static void an_encrypted_one_is_refused_without_its_key_and_stays(void **state) 
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(there_is_none_at_first, make_dir, remove_dir),
+        cmocka_unit_test_setup_teardown(there_is_none_at_first, rig_make_dir, rig_remove_dir),
         cmocka_unit_test_setup_teardown(
-            the_newest_is_loaded_catalog_first_and_the_floor_is_the_older_ones, make_dir,
-            remove_dir),
+            the_newest_is_loaded_catalog_first_and_the_floor_is_the_older_ones, rig_make_dir,
+            rig_remove_dir),
         cmocka_unit_test_setup_teardown(with_the_newest_damaged_anywhere_the_older_one_is_loaded,
-                                        make_dir, remove_dir),
+                                        rig_make_dir, rig_remove_dir),
         cmocka_unit_test_setup_teardown(with_all_damaged_what_is_intact_of_the_newest_is_given,
-                                        make_dir, remove_dir),
+                                        rig_make_dir, rig_remove_dir),
         cmocka_unit_test_setup_teardown(an_encrypted_one_is_refused_without_its_key_and_stays,
-                                        make_dir, remove_dir),
-        cmocka_unit_test_setup_teardown(damage_to_the_only_one_leaves_none, make_dir, remove_dir),
+                                        rig_make_dir, rig_remove_dir),
+        cmocka_unit_test_setup_teardown(damage_to_the_only_one_leaves_none, rig_make_dir,
+                                        rig_remove_dir),
     };
     int failed = cmocka_run_group_tests_name("plain", tests, NULL, NULL);
     if (cipher_new(CIPHER_AES, &cipher) != OK)

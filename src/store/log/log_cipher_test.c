@@ -11,29 +11,24 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "io/dir_rig.h"
 #include "io/disk.h"
 #include "store/format/path.h"
 #include "store/log/log_private.h"
 
-static char dir[64];
 static Worker **all;
 static uint64_t next_index;
 static LogPosition places[400];
 static const char MARKER[] = "a text that must not be found";
 
 static int make_dir(void **state) {
-    (void)state;
     next_index = 0;
-    (void)snprintf(dir, sizeof dir, "/tmp/log_cipher_test.XXXXXX");
-    return mkdtemp(dir) && workers_new(1, &all) == OK ? 0 : -1;
+    return rig_make_dir(state) == 0 && workers_new(1, &all) == OK ? 0 : -1;
 }
 
 static int remove_dir(void **state) {
-    (void)state;
-    char command[100];
     workers_free(all);
-    (void)snprintf(command, sizeof command, "rm -r %s", dir);
-    return system(command);
+    return rig_remove_dir(state);
 }
 
 typedef struct Seen {

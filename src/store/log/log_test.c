@@ -13,28 +13,23 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "io/dir_rig.h"
 #include "io/disk.h"
 #include "io/offload.h"
 #include "store/format/path.h"
 #include "store/log/log_prefetch.h"
 #include "store/log/log_private.h"
 
-static char dir[64];
 static Worker **all;
 static bool is_encrypted; /* all tests run twice */
 
 static int make_dir(void **state) {
-    (void)state;
-    (void)snprintf(dir, sizeof dir, "/tmp/log_test.XXXXXX");
-    return mkdtemp(dir) && workers_new(1, &all) == OK ? 0 : -1;
+    return rig_make_dir(state) == 0 && workers_new(1, &all) == OK ? 0 : -1;
 }
 
 static int remove_dir(void **state) {
-    (void)state;
-    char command[100];
     workers_free(all);
-    (void)snprintf(command, sizeof command, "rm -r %s", dir);
-    return system(command);
+    return rig_remove_dir(state);
 }
 
 typedef struct Seen {

@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "io/dir_rig.h"
 #include "io/disk.h"
 #include "store/format/block.h"
 #include "store/format/checkpoint.h"
@@ -22,7 +23,6 @@
 
 enum { RECORDS = 12, PAYLOAD = 200 * 1000 };
 
-static char dir[64];
 static bool is_encrypted; /* all tests run twice */
 static Worker **all;
 static Log *log_;
@@ -74,9 +74,7 @@ static void open_log(void) {
 }
 
 static int setup(void **state) {
-    (void)state;
-    (void)snprintf(dir, sizeof dir, "/tmp/scrub_test.XXXXXX");
-    if (!mkdtemp(dir) || workers_new(1, &all) != OK)
+    if (rig_make_dir(state) != 0 || workers_new(1, &all) != OK)
         return -1;
     open_log();
     for (unsigned i = 0; i < RECORDS; i++)
@@ -87,13 +85,10 @@ static int setup(void **state) {
 }
 
 static int teardown(void **state) {
-    (void)state;
-    char command[100];
     scrub_free(scrub);
     log_close(log_);
     workers_free(all);
-    (void)snprintf(command, sizeof command, "rm -r %s", dir);
-    return system(command);
+    return rig_remove_dir(state);
 }
 
 static void change(const char *name, uint64_t at, char bits) {
