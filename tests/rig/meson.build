@@ -51,7 +51,7 @@ own_wraps = {
     '-Wl,--wrap=consumer_archive_write,--wrap=group_view_take,--wrap=journal_transfer'],
   'failed_checkpoints_test': ['-Wl,--wrap=stream_build_begin,--wrap=checkpoint_finish'],
   'jsz_test': ['-Wl,--wrap=consumer_info_write,--wrap=consumer_stats,--wrap=stream_state_write'],
-  'long_answers_test': ['-Wl,--wrap=subject_index_entry,--wrap=msg_scan_next_up'],
+  'long_answers_test': ['-Wl,--wrap=subject_index_entry,--wrap=msg_scan_next_up,--wrap=slice_compare'],
   'long_lists_test': ['-Wl,--wrap=mem_free,--wrap=map_put,--wrap=sub_add,--wrap=sub_remove'],
   'preparse_test': ['-Wl,--wrap=json_read,--wrap=patterns_find_clash,--wrap=filter_lookup_new'],
   'turns_test': ['-Wl,--wrap=mem_free,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',

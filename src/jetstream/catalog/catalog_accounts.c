@@ -10,17 +10,17 @@
 #include "journal/progress.h"
 #include "proto/subject.h"
 
-/* What is looked for among the owners of a filter. */
-typedef struct Search {
-    Slice but; /* the stream of this name does not count */
-    VEC(Asset *) found;
-} Search;
+/* Sorting one asset costs as much as passing so many in the order of their names. */
+enum { PASSED_PER_SORTED = 32 };
 
+typedef VEC(Asset *) Assets;
+
+/* cookie: the name of a stream that does not count. */
 static bool has_another(void *cookie, FilterNode *node) {
-    const Search *search = cookie;
+    const Slice *but = cookie;
     for (size_t i = 0; i < node->slots.len; i++) {
         const Asset *asset = node->slots.at[i].owner;
-        if (!slice_equal(asset->config->name, search->but))
+        if (!slice_equal(asset->config->name, *but))
             return true;
     }
     return false;
@@ -28,10 +28,9 @@ static bool has_another(void *cookie, FilterNode *node) {
 
 bool catalog_overlaps(const Catalog *catalog, Slice account, const StreamConfig *config) {
     AccountAssets *account_assets = map_get(&catalog->accounts, account);
-    Search search = {.but = config->name};
-    return account_assets &&
-           patterns_overlap_index(config->subjects, config->subject_count,
-                                  &account_assets->subjects, has_another, &search);
+    Slice but = config->name;
+    return account_assets && patterns_overlap_index(config->subjects, config->subject_count,
+                                                    &account_assets->subjects, has_another, &but);
 }
 
 /* Another server that is online, and has not subscribed for its stream, has just started. */
@@ -61,9 +60,8 @@ bool catalog_expects_leader(const Catalog *catalog, Slice account, Slice subject
 }
 
 static bool collect(void *cookie, FilterNode *node) {
-    Search *search = cookie;
     for (size_t i = 0; i < node->slots.len; i++)
-        vec_push(&search->found, node->slots.at[i].owner);
+        map64_put(cookie, (uintptr_t)node->slots.at[i].owner, node->slots.at[i].owner);
     return false;
 }
 
@@ -72,37 +70,46 @@ static int by_name(const void *a, const void *b) {
     return slice_compare((*left)->config->name, (*right)->config->name);
 }
 
-/* Those that overlap filter, each once. */
-static void find_overlapping(AccountAssets *account_assets, Slice filter, Search *search) {
+/* Those that overlap filter, each once, in the order of their names. */
+static void find_overlapping(AccountAssets *account_assets, Slice filter, Assets *out_found) {
+    const NameOrder *order = &account_assets->order;
+    Map64 owners = {0};
+    uint64_t key;
+    void *asset;
+
     if (subject_is_valid(filter))
-        (void)filter_index_visit_overlaps(&account_assets->subjects, filter, collect, search);
-    if (search->found.len == 0)
-        return;
-    sort_vec(&search->found, by_name);
-    size_t n = 1;
-    for (size_t i = 1; i < search->found.len; i++)
-        if (search->found.at[i] != search->found.at[n - 1])
-            search->found.at[n++] = search->found.at[i];
-    search->found.len = n;
+        (void)filter_index_visit_overlaps(&account_assets->subjects, filter, collect, &owners);
+    if (owners.len * PASSED_PER_SORTED <= order->len) {
+        for (size_t at = 0; map64_next(&owners, &at, &key, &asset);)
+            vec_push(out_found, asset);
+        sort_vec(out_found, by_name);
+    } else {
+        vec_reserve(out_found, order->len);
+        const size_t count = name_order_page(order, 0, order->len, (void **)out_found->at);
+        for (size_t i = 0; i < count; i++)
+            if (map64_get(&owners, (uintptr_t)out_found->at[i]))
+                out_found->at[out_found->len++] = out_found->at[i];
+    }
+    map64_done(&owners);
 }
 
 void catalog_page(const Catalog *catalog, const Account *account, Slice filter, size_t max,
                   Arena *arena, AssetPage *page) {
     AccountAssets *account_assets = map_get(&catalog->accounts, account_name(account));
-    Search search = {0};
+    Assets found = {0};
     if (account_assets && filter.len)
-        find_overlapping(account_assets, filter, &search);
-    page->total = filter.len ? search.found.len : account_assets ? account_assets->order.len : 0;
+        find_overlapping(account_assets, filter, &found);
+    page->total = filter.len ? found.len : account_assets ? account_assets->order.len : 0;
     page->offset = page->offset < page->total ? page->offset : page->total;
     max = max < page->total - page->offset ? max : page->total - page->offset;
     page->count = max;
     page->assets = arena_alloc(arena, (max + 1) * sizeof *page->assets);
     if (max > 0 && filter.len)
-        memcpy(page->assets, search.found.at + page->offset, max * sizeof *page->assets);
+        memcpy(page->assets, found.at + page->offset, max * sizeof *page->assets);
     else if (max > 0)
         page->count =
             name_order_page(&account_assets->order, page->offset, max, (void **)page->assets);
-    vec_done(&search.found);
+    vec_done(&found);
 }
 
 static Slice asset_name(const void *asset) {

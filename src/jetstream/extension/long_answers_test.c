@@ -1,5 +1,5 @@
-/* Answers about all keys or messages of a stream leave room for other clients. The tests count
- * looks at subjects and messages, so the speed of the machine does not matter. */
+/* Answers about very many keys, messages or streams leave room for other clients. The tests count
+ * looks and comparisons, so the speed of the machine does not matter. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,7 +15,12 @@
 
 enum { MESSAGES = 30000, STEPS = 120 /* any of the jobs is over by then */ };
 
-static uint64_t subjects_seen, messages_seen;
+static uint64_t subjects_seen, messages_seen, comparisons;
+
+WRAP(int, slice_compare, Slice a, Slice b) {
+    comparisons++;
+    return __real_slice_compare(a, b);
+}
 
 WRAP(SubjectEntry *, subject_index_entry, const SubjectIndex *index, SubjectId id) {
     subjects_seen++;
@@ -82,6 +87,36 @@ static void a_long_list_of_deleted_messages_is_whole(void **state) {
     buf_done(&list);
 }
 
+enum { STREAMS = 300 };
+
+/* The answer has every stride-th stream from first on. */
+static void expect_names(const char *request, unsigned first, unsigned stride) {
+    Buf list = {0};
+    for (unsigned i = first; i < STREAMS; i += stride)
+        buf_printf(&list, "%s\"S%03u\"", i == first ? "\"streams\":[" : ",", i);
+    buf_append_char(&list, ']');
+    comparisons = 0;
+    assert_non_null(strstr(world_ask("$JS.API.STREAM.NAMES", request), buf_text(&list)));
+    assert_in_range(comparisons, 0, STREAMS);
+    buf_done(&list);
+}
+
+static void many_streams_that_match_a_subject_need_no_sorting(void **state) {
+    for (unsigned k = 0; k < STREAMS; k++) {
+        const unsigned i = k * 7 % STREAMS;
+        char subject[32], body[96];
+        (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.S%03u", i);
+        (void)snprintf(
+            body, sizeof body,
+            "{\"name\":\"S%03u\",\"subjects\":[\"half.%u.%u\",\"few.%u.%u\",\"few.%u.%u.x\"]}", i,
+            i % 2, i, i % 100, i, i % 100, i);
+        world_succeed(subject, body);
+    }
+    expect_names("{\"subject\":\">\"}", 0, 1);
+    expect_names("{\"subject\":\"half.1.*\",\"offset\":10}", 21, 2);
+    expect_names("{\"subject\":\"few.7.>\"}", 7, 100);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -89,6 +124,7 @@ int main(void) {
         TEST(many_walks_over_keys_share_a_turn),
         TEST(deleted_messages_are_listed_without_a_look_at_the_others),
         TEST(a_long_list_of_deleted_messages_is_whole),
+        TEST(many_streams_that_match_a_subject_need_no_sorting),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
