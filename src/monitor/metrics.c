@@ -267,7 +267,7 @@ static bool is_name(Slice text) {
     return true;
 }
 
-/* Asked for by name, streams and consumers come all; else up to the limit. */
+/* A request that names streams or consumers explicitly gets all of them, unless it sets a limit. */
 static bool read_range(Page *page, Slice name, int64_t offset, int64_t limit, AssetRange *range) {
     Slice asked = {0};
     bool is_explicit = page_text(page, name, &asked) && asked.len > 0;

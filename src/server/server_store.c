@@ -64,7 +64,7 @@ void server_refresh_jetstream(Server *server, const Options *now) {
     derive_storage(server);
 }
 
-/* Whoever has it may be just about to end. */
+/* Retries while the store is locked: the process that holds the lock may be about to exit. */
 static Status open_patiently(Server *server, uint64_t patience_ns) {
     JetStreamOptions *js = &server->jetstream_options;
     uint64_t until = clock_mono_ns() + patience_ns;

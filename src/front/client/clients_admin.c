@@ -1,4 +1,4 @@
-/* Ends clients for the server: at shutdown, in lame duck mode, one by one. */
+/* Closes clients on the server's behalf: at shutdown, in lame duck mode, or by a kick. */
 #include <string.h>
 
 #include "base/log.h"

@@ -232,7 +232,7 @@ static Slice identity_of_sender(const ApiPort *port, const Message *message, Buf
     return buf_slice(out);
 }
 
-/* Of who wants to bind a lease to the connection. */
+/* The sender's presence subject, if its request binds a lease to its connection. */
 static Slice presence_of_sender(const Message *message, Buf *out) {
     Port *from = message->from;
 

@@ -12,7 +12,7 @@
 #define NO_FIELDS                                                                                  \
     { NULL, 0 }
 
-/* Longer verbs stand before those that begin them. */
+/* A verb comes before any verb that is a prefix of it. */
 static const ApiEndpoint endpoints[] = {
     {LIT("HW.TXN"), 0, 0, API_BODY_REQUIRED, API_CATALOG, API_WRITES,
      LIT("hw_transaction_response"), NO_FIELDS, txn_on_request},

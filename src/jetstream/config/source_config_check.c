@@ -81,7 +81,7 @@ static ApiError check_transforms(const Check *check, const SourceConfig *source,
     return clashing != SIZE_MAX ? api_error(words->overlap) : API_OK;
 }
 
-/* Somebody else made the consumer: where it begins and what it filters was said there. */
+/* The source names an existing consumer, which has its own start position and filter. */
 static bool consumer_is_good(const SourceConfig *source) {
     return asset_name_is_valid(source->consumer_name) && is_literal(source->consumer_deliver) &&
            !source->opt_start_seq && !source->has_opt_start_time && !source->filter_subject.len;

@@ -1,4 +1,4 @@
-/* Checks what a stream is asked to be, in the order of nats-server. */
+/* Validates a stream's config. The checks run in nats-server's order, so the same error wins. */
 #include <string.h>
 
 #include "base/limits.h"

@@ -1,4 +1,4 @@
-/* A stream's entries: each goes to the room that it concerns. */
+/* Applies a stream's log entries: dispatches each by its type. */
 #include "base/log.h"
 #include "io/clock.h"
 #include "jetstream/archive/restore.h"

@@ -1,4 +1,4 @@
-/* What stream/ keeps of a stream: made, configured, started, freed. */
+/* Creates, configures, starts and frees a stream's StreamParts. */
 #include "jetstream/stream/stream_parts.h"
 #include "base/mem.h"
 #include "jetstream/index/msg_base.h"
