@@ -1,6 +1,8 @@
 """A message that is deleted without no_erase leaves no bytes on any replica."""
 
 import os
+import shutil
+import subprocess
 
 from replicated import call, contents, create, lead, outrun_logs, publish, publish_many, three
 from run import test
@@ -101,3 +103,60 @@ def a_replica_that_missed_no_erasure_erases_nothing_when_it_is_filled(context):
         late.until_logged("replica is filled")
         assert contents(late, "S") == contents(cluster["n1"], "S")
         assert not late.get("/jsz")["hw_store"]["erasing"]
+
+
+def tool(context, *words):
+    done = subprocess.run([context.binary, *words], capture_output=True, check=False)
+    assert done.returncode == 0, done
+
+
+def back_up(context, member):
+    tool(context, "backup", f"{member.dir}/store", f"{member.dir}/backup")
+    tool(context, "check-store", f"{member.dir}/backup")
+
+
+def restore(context, member):
+    member.kill()
+    shutil.rmtree(f"{member.dir}/store")
+    tool(context, "restore", f"{member.dir}/backup", f"{member.dir}/store")
+    tool(context, "check-store", f"{member.dir}/store")
+
+
+@test(only_ours=True)
+def a_restored_server_erases_what_was_erased_after_its_backup(context):
+    with three(context, STORE) as cluster, cluster["n1"].wire() as wire:
+        restored = cluster["n3"]
+        secret, seq = store_secret(cluster, wire)
+        back_up(context, restored)
+        call(wire, "STREAM.MSG.DELETE.S", {"seq": seq})
+        for member in cluster:
+            until_gone(member, secret)
+        restore(context, restored)
+        assert files_with(restored, secret)
+        restored.start()
+        until(lambda: restored.log_text().count("replica is healed") >= 2, "catalog and stream")
+        until_erased(restored)
+        assert files_with(restored, secret) == []
+        assert contents(restored, "S") == contents(cluster["n1"], "S")
+
+
+@test(only_ours=True)
+def a_cluster_that_has_erased_goes_on_from_the_newest_backup_of_its_servers(context):
+    with three(context, STORE + ', key: "a key"') as cluster:
+        newest = cluster["n2"]
+        create(cluster, "S", compression="s2")
+        with cluster["n1"].wire() as wire:
+            publish_many(wire, ((f"S.{n}", bytes(500)) for n in range(200)))
+            for member in cluster:
+                back_up(context, member)
+            call(wire, "STREAM.MSG.DELETE.S", {"seq": 100})
+            newest.until_logged(DONE)
+            publish(wire, "S.last", b"last")
+        wanted = contents(newest, "S")
+        back_up(context, newest)
+        for member in cluster:
+            restore(context, member)
+        for member in cluster:
+            member.start()
+        for member in cluster:
+            assert contents(member, "S") == wanted

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import subprocess
 
 from replicas import (
     administer,
@@ -84,6 +85,27 @@ def the_last_server_is_rescued_and_those_that_were_removed_stay_out(context):
             until_on(wire, "S", "n1 n2 n3")
             lead_from(wire, "S", "n1")
             assert messages_of(wire, "S") == [*messages, "after"]
+
+
+@test(only_ours=True)
+def a_cluster_is_rescued_from_the_backup_of_one_server(context):
+    with healthy_cluster(context.binary) as cluster:
+        n1, _, n3 = cluster
+        with n3.wire() as wire:
+            messages = create_filled(wire, "S", 3)
+        until_stored(n3, len(messages))
+        subprocess.run([context.binary, "backup", f"{n3.dir}/store", f"{n3.dir}/backup"], check=True, capture_output=True)
+        for member in cluster:
+            wipe(member)
+        subprocess.run([context.binary, "restore", f"{n3.dir}/backup", f"{n3.dir}/store"], check=True, capture_output=True)
+        for member in cluster:
+            member.start()
+        cluster.until_whole()
+        administer(n3, "META.RESCUE", {"quorum_needed": 1})
+        until_stored(n1, len(messages))
+        with n3.wire() as wire:
+            until_on(wire, "S", "n1 n2 n3")
+            assert messages_of(wire, "S") == messages
 
 
 @test(only_ours=True)
