@@ -117,13 +117,17 @@ static int restore(const Words *words) {
     Status status = backup_restore(words->words[1], words->words[2], &point, &report);
     if (status != OK)
         return not_restored(words, status, &report);
-    time_write(&time, report.last_time_ns);
+    bool is_time_known = report.last_time_ns != 0; /* not without the key */
+    if (is_time_known && !words->is_json)
+        buf_append_lit(&time, ", newest entry of ");
+    if (is_time_known || words->is_json)
+        time_write(&time, report.last_time_ns);
     buf_printf(&out,
                words->is_json
                    ? "{\"done\":true,\"segments\":%llu,\"records\":%llu,\"last_block\":%llu,"
                      "\"checkpoint\":%llu,\"damaged_blocks\":%llu,\"last_time\":\"%.*s\"}\n"
                    : "%llu segments, %llu records, up to block %llu, checkpoint %llu, %llu damaged "
-                     "blocks, newest entry of %.*s\n",
+                     "blocks%.*s\n",
                (unsigned long long)report.segments, (unsigned long long)report.records,
                (unsigned long long)report.last_block, (unsigned long long)report.checkpoint,
                (unsigned long long)report.damaged_blocks, SLICE_ARG(buf_slice(&time)));

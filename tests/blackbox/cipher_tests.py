@@ -2,7 +2,7 @@
 import glob, hashlib, json, os, re, shutil, signal, subprocess, tempfile
 
 from run import test
-from server import HANG_S, Server
+from server import HANG_S, Server, until
 from wire import Wire
 
 MARKER = b"MARKER-of-what-nobody-may-read"
@@ -153,6 +153,34 @@ def a_key_is_changed_at_a_start_and_at_a_reload(context):
 
 
 @test()
+def the_key_file_of_a_backup_opens_a_store_that_has_lost_its_own(context):
+    def expect_whole(*words):
+        done = subprocess.run([context.binary, *words], capture_output=True, timeout=HANG_S)
+        assert done.returncode == 0, done
+
+    conf = block("one") + " segment_bytes: 256K\n"
+    with Server(context.binary, jetstream=conf) as server:
+        store, target = f"{server.dir}/store/jetstream", f"{server.dir}/backup"
+        put(server, 10)
+        expect_whole("backup", store, target)
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.PAD", {"name": "PAD", "max_msgs": 1})
+            until(lambda: wire.request("PAD", bytes(20_000)) and not glob.glob(f"{store}/log/[12].log"), "recycling")
+        server.stop()
+        for name in "SUPER.a", "SUPER.b", "KEY":
+            os.remove(f"{store}/{name}")
+        refused(server, conf, "it is encrypted")
+        assert "put back KEY of a backup" in server.log_text()
+        shutil.copy(f"{target}/KEY", store)
+        again(server, conf)
+        get(server, 10)
+        assert "damaged segment" not in server.log_text()
+        expect_whole("check-store", store)
+        expect_whole("backup", store, target)
+        expect_whole("check-store", target)
+
+
+@test()
 def tools_verify_without_the_key_and_look_into_records_with_it(context):
     def run(*words, key=None):
         env = {name: value for name, value in os.environ.items() if name != "HOLDWATER_KEY"}
@@ -178,7 +206,7 @@ def tools_verify_without_the_key_and_look_into_records_with_it(context):
         code, text = run("backup", store, target)
         assert code == 0 and not has_marker(target), text
         code, text = run("restore", target, copy)
-        assert code == 0 and content(copy + "/log"), text
+        assert code == 0 and content(copy + "/log") and "1970-" not in text, text
         shutil.rmtree(copy)
         code, text = run("restore", target, copy, "--at", time)
         assert code == 2 and "--key-file" in text and "HOLDWATER_KEY" in text, text

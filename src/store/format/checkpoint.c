@@ -418,7 +418,9 @@ static Status consider(const char *dir, uint64_t generation, const Cipher *ciphe
         status = ERR_CORRUPT; /* unreadable is damaged */
     if (status == OK && found.is_sealed) {
         mem_free(found.body);
-        LOG_ERR("store not opened: a checkpoint is encrypted with another key", "path=%s", path);
+        LOG_ERR("store not opened: a checkpoint is encrypted with another key; if SUPER and KEY "
+                "are lost, put back KEY of a backup",
+                "path=%s", path);
         return ERR_DENIED;
     }
     if (status != OK)

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
+#include "store/format/key_file.h"
 #include "store/format/path.h"
 #include "store/tool/backup_mark.h"
 #include "store/tool/backup_recall.h"
@@ -267,7 +268,10 @@ static Status write_super(Backup *backup) {
         return status;
     super.durable = 0;
     super.durable_end = 0;
-    return super_write(backup->target, &super, true);
+    status = super_write(backup->target, &super, true);
+    if (status == OK && super.key.kind != CIPHER_NONE)
+        status = key_file_write(backup->target, &super.key);
+    return status;
 }
 
 /* Lists the segment with the size of its copy, if the target has one. */
@@ -337,10 +341,18 @@ static bool contradicts(const StoreScan *scan, const BlockHead *known) {
     return true;
 }
 
-/* A restore to an earlier time keeps the store's id, and the store then writes another history. */
-static Status check_history(Backup *backup) {
+static Status refuse_other_history(Backup *backup) {
+    return fail(backup, ERR_EXISTS,
+                "the target has entries that the store has lost: back up to a new directory");
+}
+
+/* A store that was set back keeps its id, and then writes another history. The epoch tells of a
+ * restore to an earlier point; only the blocks tell of an old copy. */
+static Status check_history(Backup *backup, const Super *copied) {
     StoreScan *scan = &backup->scan;
     BlockHead known;
+    if (copied->epoch >> BACKUP_HISTORY_SHIFT != scan->super.epoch >> BACKUP_HISTORY_SHIFT)
+        return refuse_other_history(backup);
     Status status = find_durable_block(backup->target, &known);
     if (status != OK)
         return status == ERR_NOT_FOUND ? OK : fail(backup, status, "target not read");
@@ -351,8 +363,7 @@ static Status check_history(Backup *backup) {
         if (!contradicts(scan, &known))
             return OK;
     }
-    return fail(backup, ERR_EXISTS,
-                "the target has entries that the store has lost: back up to a new directory");
+    return refuse_other_history(backup);
 }
 
 /* The target must be empty, or a backup of this store. */
@@ -372,7 +383,7 @@ static Status check_target(Backup *backup) {
         return fail(backup, ERR_EXISTS, "the target is a backup of another store");
     if (look_for(mark) != OK && look_for(begun) != OK)
         return fail(backup, ERR_EXISTS, "the target is a store");
-    return status == OK ? check_history(backup) : OK;
+    return status == OK ? check_history(backup, &super) : OK;
 }
 
 static Status run(Backup *backup) {

@@ -16,6 +16,10 @@
 #include "base/slice.h"
 #include "base/status.h"
 
+/* A restore to an earlier point begins another history of the store, which the upper half of its
+ * epochs names. */
+enum { BACKUP_HISTORY_SHIFT = 32 };
+
 typedef struct BackupReport {
     uint64_t segments, segments_written, bytes_written, last_block;
     uint64_t damaged_blocks;
@@ -43,7 +47,7 @@ typedef struct RestoreReport {
                             = there is none */
 } RestoreReport;
 /* Makes dir, which must not exist or be empty. ERR_EXISTS; ERR_NOT_FOUND: no finished backup;
- * ERR_DENIED: encrypted, and the key is missing or wrong. ERR_RANGE: the backup's history does not
- * reach back so far, has a gap there, or begins later. */
+ * ERR_CORRUPT: it has no readable SUPER. ERR_DENIED: encrypted, and the key is missing or wrong.
+ * ERR_RANGE: the backup's history does not reach back so far, has a gap there, or begins later. */
 MUST_CHECK Status backup_restore(const char *target, const char *dir, const RestorePoint *point,
                                  RestoreReport *out_report);

@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
@@ -380,10 +381,20 @@ static Status check_dirs(Restoring *restoring) {
     if (disk_open(mark, DISK_READ, &file) != OK)
         return fail(restoring, ERR_NOT_FOUND, "no finished backup there");
     disk_close(file);
+    if (restoring->scan.is_super_lost)
+        return fail(restoring, ERR_CORRUPT,
+                    "SUPER is damaged: copy the backup, and start a server on the copy to mend it");
     Status status = disk_list(restoring->dir, count_name, &names);
     if (status != OK && status != ERR_NOT_FOUND)
         return status;
     return names ? fail(restoring, ERR_EXISTS, "the directory is not empty") : OK;
+}
+
+/* The time tells two restores of one target apart. */
+static uint64_t epoch_of_new_history(uint64_t epoch) {
+    uint64_t next = (epoch >> BACKUP_HISTORY_SHIFT) + 1;
+    uint64_t now_s = (uint64_t)(clock_wall_ns() / NS_PER_S) & INT32_MAX;
+    return (now_s > next ? now_s : next) << BACKUP_HISTORY_SHIFT;
 }
 
 static Status write_super(Restoring *restoring) {
@@ -393,6 +404,8 @@ static Status write_super(Restoring *restoring) {
         super.hole_end = restoring->gap_end;
     if (restoring->epoch > super.epoch)
         super.epoch = restoring->epoch;
+    if (restoring->cut.is_there || restoring->has_unfinished)
+        super.epoch = epoch_of_new_history(super.epoch);
     super.durable = restoring->has_run ? restoring->run.last_number : 0;
     super.durable_end = restoring->has_run ? restoring->run.end : 0;
     super_unseal_after(&super, restoring->has_run ? restoring->run.last.segment - 1 : 0);

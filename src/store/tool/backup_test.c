@@ -345,6 +345,36 @@ static void the_mark_tells_a_lost_end_and_a_lost_checkpoint(void **state) {
     expect_loss();
 }
 
+static void a_target_without_a_readable_super_is_not_restored(void **state) {
+    (void)state;
+    RestoreReport report;
+    put(1000, LIT("a"));
+    (void)back_up();
+    shell("for f in target/SUPER.?; do truncate -s 4000 $f && truncate -s 4096 $f; done");
+    assert_int_equal(backup_restore(rig.target, rig.copy, &(RestorePoint){0}, &report),
+                     ERR_CORRUPT);
+}
+
+static void a_store_that_was_set_back_is_refused_by_its_target_for_good(void **state) {
+    (void)state;
+    BackupReport report;
+    for (int i = 1; i <= 3; i++)
+        put(1000 * i, LIT("old"));
+    (void)back_up();
+    restore_at(1500, 2, 0);
+    log_close(rig.log);
+    shell("rm -r store && mv copy store");
+    open_log();
+    for (int i = 0; i < 20; i++)
+        put(5000, LIT("new"));
+    log_set_floor(rig.log, log_head(rig.log));
+    log_commit_now(rig.log);
+    assert_int_equal(backup_run(rig.store, rig.target, &report), ERR_EXISTS);
+    shell("rm -r target");
+    (void)back_up();
+    (void)back_up();
+}
+
 static void a_members_store_is_cut_before_a_note(void **state) {
     (void)state;
     put(1000, LIT("a"));
@@ -605,6 +635,8 @@ int main(void) {
         TEST(a_gap_in_the_history_is_no_damage),
         TEST(a_target_that_has_lost_what_the_store_needs_is_damaged),
         TEST(the_mark_tells_a_lost_end_and_a_lost_checkpoint),
+        TEST(a_target_without_a_readable_super_is_not_restored),
+        TEST(a_store_that_was_set_back_is_refused_by_its_target_for_good),
         TEST(a_members_store_is_cut_before_a_note),
         TEST(index_runs_are_taken_along_and_brought_back),
         TEST(an_index_file_that_is_cut_does_not_replace_its_copy),

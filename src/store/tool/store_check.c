@@ -114,7 +114,7 @@ static void check_chain(Walk *walk, const ScanBlock *block) {
     if (!walk->has_previous)
         return;
     bool is_recycled = head->segment > previous->segment + 1 &&
-                       previous->segment < log_position_segment(walk->scan.super.floor);
+                       store_scan_may_be_recycled(&walk->scan, previous->segment);
     bool may_lack = !is_same && (is_recycled || walk->may_lack_end);
     if (head->number != previous->number + 1) {
         if (!may_lack && head->offset == expected)

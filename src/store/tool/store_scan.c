@@ -238,14 +238,21 @@ uint64_t scan_blocks_missing(const BlockHead *previous, const BlockHead *head) {
     return head->number > previous->number ? head->number - previous->number - 1 : 0;
 }
 
+bool store_scan_may_be_recycled(const StoreScan *scan, uint64_t segment) {
+    return segment < log_position_segment(scan->super.floor) || segment < scan->super.hole_end;
+}
+
 bool store_scan_end_segment(StoreScan *scan, uint64_t end) {
     MarkedSegment *marked = backup_mark_find(&scan->mark, scan->segment);
     if (marked)
         marked->is_found =
             end >= marked->bytes || end >= super_sealed_at(&scan->super, scan->segment);
-    bool is_history = scan->mark_status != ERR_NOT_FOUND && !marked;
-    /* A restore passes the gaps of its target on in hole_end. A copy ends with a whole block. */
-    return (is_history || scan->segment < scan->super.hole_end) && end == scan->bytes_len &&
+    if (end != scan->bytes_len) /* a copy ends with a whole block */
+        return false;
+    if (scan->mark_status != ERR_NOT_FOUND && !marked)
+        return store_scan_may_be_recycled(scan, scan->segment);
+    /* A restore passes the gaps of its target on in hole_end. */
+    return scan->segment < scan->super.hole_end &&
            scan->segment < log_position_segment(scan->super.floor);
 }
 

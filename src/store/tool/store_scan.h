@@ -61,6 +61,8 @@ static inline uint64_t scan_block_end(const ScanBlock *block) {
 /* How many blocks are missing before head; previous has the number 0 if there is none. The store
  * recycles whole segments, so after a gap in the segments only a missing first block shows. */
 uint64_t scan_blocks_missing(const BlockHead *previous, const BlockHead *head);
+/* The store may have recycled the segment: it lies before the floor, or SUPER was lost since. */
+bool store_scan_may_be_recycled(const StoreScan *scan, uint64_t segment);
 /* The blocks of the segment read last end at `end`: sets is_found in the mark. True: a backup may
  * never have copied the rest, as the store recycled the segment first. */
 bool store_scan_end_segment(StoreScan *scan, uint64_t end);
