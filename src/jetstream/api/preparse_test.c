@@ -145,6 +145,16 @@ static void no_worker_parses_the_config_of_a_consumer(void **state) {
     assert_in_range(work, 0, WORK_MAX);
 }
 
+static void a_work_queue_borrows_the_index_of_filters_in_flight(void **state) {
+    static const char filters[] = FILTERS("\"ack_policy\":\"explicit\",");
+    ask("$JS.API.STREAM.CREATE.S",
+        "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"workqueue\"}", "did_create");
+    send_request("$JS.API.CONSUMER.CREATE.S.a", long_body(filters, "s.", ".*", "]}}"));
+    ask("$JS.API.CONSUMER.CREATE.S.b", long_body(filters, "s.*.", "", "]}}"), "\"num_pending\":0");
+    expect_next("10100");
+    assert_in_range(work, 0, WORK_MAX);
+}
+
 static void no_worker_parses_a_long_multi_last(void **state) {
     static const char patterns[] = "{\"multi_last\":[";
     ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
@@ -223,6 +233,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(no_worker_parses_the_config_of_a_stream),
         TEST(no_worker_parses_the_config_of_a_consumer),
+        TEST(a_work_queue_borrows_the_index_of_filters_in_flight),
         TEST(no_worker_parses_a_long_multi_last),
         TEST(a_bad_long_config_gets_its_usual_error),
         TEST(later_requests_of_the_connection_wait_and_others_do_not),

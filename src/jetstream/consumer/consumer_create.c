@@ -29,8 +29,9 @@ typedef struct ConsumerDraft {
 
 /* A name whose creation or update is in flight: key and value of set->creating. */
 typedef struct Creating {
-    FilterLinks *links; /* in set->in_flight, on a work queue */
-    bool is_reset;      /* the update resets a sourcing consumer: it counts in Delta.resets */
+    FilterLinks *links;       /* in set->in_flight, on a work queue */
+    ConsumerFilters *filters; /* NULL, or those that the links borrow */
+    bool is_reset;            /* the update resets a sourcing consumer: it counts in Delta.resets */
     uint16_t name_len;
     char name[];
 } Creating;
@@ -200,17 +201,25 @@ static void set_default_threshold(ConsumerConfig *config, bool is_durable) {
         config->inactive_threshold_ns = CONSUMER_EPHEMERAL_THRESHOLD_NS;
 }
 
+static void index_in_flight(ConsumerSet *set, Creating *creating, const ConsumerConfig *config) {
+    const Slice everything = {0};
+    Filters filters = {config->filters, config->filter_count};
+    if (config->indexed) {
+        ConsumerFilters *shared = creating->filters = consumer_filters_new(config);
+        filters = (Filters){shared->patterns, shared->count, shared->lookup};
+    } else if (filters.count == 0) {
+        filters = (Filters){&everything, 1};
+    }
+    creating->links = filter_index_add_list(&set->in_flight, filters.patterns, filters.count,
+                                            filters.lookup, creating);
+}
+
 static Creating *note_creating(ConsumerSet *set, const ConsumerConfig *config, Slice name) {
     Creating *creating = mem_zalloc(sizeof *creating + name.len);
     creating->name_len = (uint16_t)name.len;
     memcpy(creating->name, name.ptr, name.len);
-    if (set->stream->config->retention == RETENTION_WORKQUEUE) {
-        const Slice everything = {0},
-                    *filters = config->filter_count ? config->filters : &everything;
-        creating->links =
-            filter_index_add_list(&set->in_flight, filters,
-                                  config->filter_count ? config->filter_count : 1, NULL, creating);
-    }
+    if (set->stream->config->retention == RETENTION_WORKQUEUE)
+        index_in_flight(set, creating, config);
     map_put(&set->creating, slice_from(creating->name, creating->name_len), creating);
     return creating;
 }
@@ -219,6 +228,7 @@ static void creating_free(ConsumerSet *set, Creating *creating) {
     if (creating == NULL)
         return;
     filter_index_remove_list(&set->in_flight, creating->links);
+    consumer_filters_free(creating->filters);
     mem_free(creating);
 }
 
