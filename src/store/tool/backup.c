@@ -46,14 +46,6 @@ static Status look_for(const char *path) {
     return status;
 }
 
-/* ERR_NOT_FOUND also when the store recycled the segment during the read, as the bytes may be those
- * of its next use. */
-static Status read_segment(StoreScan *scan, uint64_t number) {
-    CLEANUP(path_free) char *path = store_scan_path(scan, number);
-    Status status = store_scan_read(scan, number);
-    return status == OK ? look_for(path) : status;
-}
-
 /* Replaces the target's file atomically. */
 static Status copy_small(Backup *backup, const char *name) {
     CLEANUP(path_free) char *from = path_join(backup->scan.dir, name);
@@ -179,7 +171,7 @@ static Status write_segment(Backup *backup, const char *path, uint64_t end) {
 static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
     CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
-    Status status = read_segment(&backup->scan, number);
+    Status status = store_scan_read(&backup->scan, number);
     if (status == ERR_NOT_FOUND)
         return OK; /* recycled meanwhile: copy_checkpoints notices if it was needed */
     if (status != OK)
@@ -357,7 +349,7 @@ static Status check_history(Backup *backup, const Super *copied) {
     if (status != OK)
         return status == ERR_NOT_FOUND ? OK : fail(backup, status, "target not read");
     if (scan->segments.len && scan->segments.at[scan->segments.len - 1] >= known.segment) {
-        status = read_segment(scan, known.segment);
+        status = store_scan_read(scan, known.segment);
         if (status != OK)
             return status == ERR_NOT_FOUND ? OK : fail(backup, status, "log not read");
         if (!contradicts(scan, &known))

@@ -14,6 +14,7 @@
 #include "rig/wrap.h"
 #include "store/format/checkpoint.h"
 #include "store/log/log.h"
+#include "store/log/log_traces.h"
 #include "store/log/log_wipe.h"
 #include "store/tool/backup.h"
 #include "store/tool/store_check.h"
@@ -54,7 +55,26 @@ static void write_block(void) {
     shared_unref(batch.bytes);
 }
 
+static unsigned erasing_in; /* opens and reads until the store erases; 0: never */
+
+/* Gives up and overwrites the segments so far that have nothing live. */
+static void count_down_to_erasing(void) {
+    if (erasing_in == 0 || --erasing_in)
+        return;
+    SegmentNumbers due = {0};
+    uint64_t head = log_position_segment(log_head(served));
+    for (uint64_t segment = 2; segment <= head; segment++)
+        log_erase(served, log_position_of(segment, 0), log_trace_of(1));
+    (void)log_begin_erasing(served, &due);
+    vec_done(&due);
+    log_leave_segment(served, head);
+    write_block();
+    log_set_floor(served, log_head(served));
+    log_commit_now(served);
+}
+
 WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
+    count_down_to_erasing();
     size_t first = overtaken_at;
     uint64_t size;
     assert_int_equal(disk_size(file, &size), OK);
@@ -70,6 +90,7 @@ WRAP(Status, disk_read, DiskFile *file, void *to, size_t len, uint64_t offset) {
 }
 
 WRAP(Status, disk_open, const char *path, int flags, DiskFile **out_file) {
+    count_down_to_erasing();
     bool is_first_segment = strstr(path, "store/") && strstr(path, "/1.log");
     for (int i = 0; i < 2 && is_slow && is_first_segment; i++)
         write_checkpoint();
@@ -300,6 +321,24 @@ static void a_run_that_is_killed_leaves_the_run_before_it(void **state) {
     assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
 }
 
+static void a_segment_that_is_erased_during_a_check_is_no_damage(void **state) {
+    for (unsigned nth = 1, left = 0; left == 0; nth++) {
+        char dir[] = "/tmp/backup_race_XXXXXX";
+        assert_int_equal(chdir(mkdtemp(dir)), 0);
+        write_store("./store", 50);
+        served = open_log("./store", &(unsigned){0});
+        log_add_live(served, log_position_of(1, 0), 1);
+        if (nth % 2 == 0)
+            log_add_live(served, log_position_of(3, 0), 1);
+        erasing_in = (nth + 1) / 2;
+        expect_whole("./store");
+        left = erasing_in;
+        erasing_in = 0;
+        log_close(served);
+        assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_writer_that_overtakes_the_reader_leaves_no_hole),
@@ -310,6 +349,7 @@ int main(void) {
         cmocka_unit_test(a_backup_ends_though_its_log_takes_longer_than_two_checkpoints),
         cmocka_unit_test(a_checkpoint_that_the_store_dropped_during_the_run_is_left_out),
         cmocka_unit_test(a_run_that_is_killed_leaves_the_run_before_it),
+        cmocka_unit_test(a_segment_that_is_erased_during_a_check_is_no_damage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,8 +14,9 @@ typedef struct Walk {
     BlockHead previous;
     uint64_t previous_end;
     uint64_t durable;
-    bool may_lack_end;  /* the segment of previous */
-    bool is_unfinished; /* the rest of the log */
+    LogPosition first_floor; /* when the check began */
+    bool may_lack_end;       /* the segment of previous */
+    bool is_unfinished;      /* the rest of the log */
 } Walk;
 
 static StoreDamage *note(Walk *walk, uint64_t segment, uint64_t offset, uint64_t bytes,
@@ -161,8 +162,17 @@ static bool is_behind_mark(const Walk *walk) {
     return walk->scan.mark_status == OK && backup_mark_ends_by(&walk->scan.mark, &walk->previous);
 }
 
+/* A running server saves its floor before it recycles a segment. */
+static void follow_floor(StoreScan *scan) {
+    Super super;
+    bool is_half;
+    if (super_read(scan->dir, &super, &is_half) == OK && super.floor > scan->super.floor)
+        scan->super.floor = super.floor;
+}
+
 static Status check_segment(Walk *walk, uint64_t number, bool is_last) {
     Status status = store_scan_read(&walk->scan, number);
+    follow_floor(&walk->scan);
     if (status == ERR_NOT_FOUND) /* a running server gave it up */
         return OK;
     if (status != OK)
@@ -212,7 +222,9 @@ static void check_end(Walk *walk) {
     uint64_t last = walk->has_previous ? walk->previous.number : 0;
     uint64_t durable =
         walk->durable > walk->scan.super.durable ? walk->durable : walk->scan.super.durable;
-    if (durable > last || walk->scan.mark.last_block > last)
+    bool has_gone_on = walk->scan.super.floor > walk->first_floor &&
+                       store_scan_may_be_recycled(&walk->scan, walk->previous.segment + 1);
+    if ((durable > last && !has_gone_on) || walk->scan.mark.last_block > last)
         note(walk, walk->has_previous ? walk->previous.segment : 0, walk->previous_end, 0,
              "blocks missing at the end");
 }
@@ -254,6 +266,7 @@ Status store_check(const char *dir, Slice key, const StoreVisitor *visit, StoreC
     out_check->is_super_half = walk.scan.is_super_half;
     out_check->is_super_lost = walk.scan.is_super_lost;
     walk.durable = walk.scan.super.durable;
+    walk.first_floor = walk.scan.super.floor;
     check_checkpoints(&walk);
     status = store_check_files(walk.scan.dir, out_check);
     for (size_t i = 0; i < walk.scan.segments.len && status == OK && !walk.is_unfinished; i++)

@@ -213,6 +213,11 @@ Status store_scan_read(StoreScan *scan, uint64_t segment) {
         status = read_gaps_again(scan, file);
     }
     disk_close(file);
+    /* If it was recycled during the read, the bytes may be zeros, or those of its next use. */
+    if (status == OK)
+        status = disk_open(path, DISK_READ, &file);
+    if (status == OK)
+        disk_close(file);
     return status;
 }
 

@@ -50,7 +50,7 @@ MUST_CHECK Status store_scan_unlock(StoreScan *scan, Slice key);
 /* The records of a block of the segment read last; good until the next call. ERR_DENIED: encrypted,
  * and the scan is not unlocked; ERR_CORRUPT, ERR_MEMORY: cannot be decrypted. */
 MUST_CHECK Status store_scan_records(StoreScan *scan, const ScanBlock *block, Slice *out_records);
-/* The whole file; ERR_NOT_FOUND when it went meanwhile. */
+/* The whole file. ERR_NOT_FOUND: the store has recycled it, maybe during the read. */
 MUST_CHECK Status store_scan_read(StoreScan *scan, uint64_t segment);
 /* The next block that begins at or after at, which follows previous (NULL: any); false: no more. */
 bool store_scan_next(const StoreScan *scan, uint64_t at, const BlockHead *previous,
