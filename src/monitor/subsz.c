@@ -1,7 +1,5 @@
 /* /subsz: stats of the interest structures, and the subscriptions themselves. The workers copy
- * them into a heap, in steps; the main worker takes the lowest until the page is full, in steps
- * too.
- */
+ * them into a heap, and the main worker takes the lowest until the page is full, both in steps. */
 
 #include "base/vec.h"
 #include "bus/bus.h"

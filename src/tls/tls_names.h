@@ -1,4 +1,4 @@
-/* Names in certificates: as text, and as who may be a user (verify_and_map). */
+/* The names in a certificate: as text, and as candidates for a user (verify_and_map). */
 #pragma once
 
 #include <stdbool.h>

@@ -92,8 +92,7 @@ static void keep_or_close(Client *client, const AuthUser *user, Status why,
         client_refuse_for(client, client->proxy ? CLOSE_PROXY_NOT_TRUSTED : CLOSE_PROXY_REQUIRED);
         return;
     }
-    /* The check of all subscriptions takes one turn, so it is made only if its result can differ.
-     */
+    /* The check takes one turn for all subscriptions: make it only if its result can differ. */
     if (!has_same_permissions || client->subs_max != subs_max ||
         client->clients->options->max_sub_tokens != before->max_sub_tokens)
         client_recheck_subs(client);

@@ -1,5 +1,5 @@
-/* The parts of the catalog's files: assets, proposals, and what the catalog broadcasts to the
- * workers. Private to catalog*.c. */
+/* What the files of this folder share: assets, proposals, and the catalog's broadcasts to the
+ * workers. */
 #pragma once
 
 #include "base/list.h"

@@ -1,6 +1,5 @@
-/* Retained: what is known of messages that are gone, so that a look at the past can say whether it
- * tells the truth. Only what history still holds can be told: a message that was there then and was
- * removed since is not seen. */
+/* Retained: a summary of what a stream has removed. A read of an earlier state sees only messages
+ * that the stream still has; these marks tell whether its answer is exact all the same. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"

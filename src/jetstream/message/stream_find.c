@@ -540,10 +540,8 @@ size_t stream_some_lasts(Stream *stream, const Filters *filters, uint64_t *at, u
 }
 
 void stream_subject_state(Stream *stream, Slice subject, SubjectState *out_state) {
-    SubjectIndex *subjects = &stream->subjects;
-    SubjectId id = subject_index_find(subjects, subject);
-    const SubjectEntry *entry = id ? subject_index_entry(subjects, id) : NULL;
+    const SubjectEntry *entry = subject_index_live(&stream->subjects, subject);
     *out_state = (SubjectState){.subject = subject};
-    if (entry && entry->count)
+    if (entry)
         *out_state = (SubjectState){subject, entry->count, entry->first, entry->last};
 }

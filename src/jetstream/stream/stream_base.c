@@ -266,6 +266,22 @@ static bool apply_moved(Stream *stream, Slice from) {
     return true;
 }
 
+static void remove_from_index(Stream *stream, uint64_t seq) {
+    MsgIndex *index = stream->index;
+    SubjectIndex *subjects = &stream->subjects;
+    MsgSlot slot = *msg_index_get(index, seq);
+    SubjectId id = slot.subject = subject_index_own(subjects, slot.subject);
+    if (!(slot.place & MSG_IN_HEAP) && slot.place)
+        msg_index_drop_bytes(
+            index, seq, slot.place & ~MSG_REF,
+            stream_live_bytes(stream_slot_subject(stream, &slot).len, slot.place, slot.size));
+    if (id)
+        subject_chain_remove(index, subjects, seq, &slot);
+    msg_index_remove(index, seq);
+    if (id && subject_index_entry(subjects, id)->count == 0)
+        subject_index_emptied(subjects, id);
+}
+
 static bool apply_removed(Stream *stream, Slice from) {
     Log *log = journal_log(stream->js->journal);
     uint64_t seq = 0;
@@ -279,7 +295,7 @@ static bool apply_removed(Stream *stream, Slice from) {
             log_drop_live(
                 log, slot.place & ~MSG_REF,
                 stream_live_bytes(stream_slot_subject(stream, &slot).len, slot.place, slot.size));
-        stream_index_forget(stream->index, &stream->subjects, seq);
+        remove_from_index(stream, seq);
     }
     return true;
 }

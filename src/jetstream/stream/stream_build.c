@@ -480,23 +480,3 @@ void stream_build_leave(Stream *stream) {
     if (!is_writing)
         stream_build_unref(build, stream->group.home, NULL);
 }
-
-/* ---- removal from an index ---- */
-
-static Slice subject_text(const SubjectIndex *subjects, SubjectId id) {
-    return id ? subject_entry_text(subject_index_entry(subjects, id)) : (Slice){0};
-}
-
-void stream_index_forget(MsgIndex *index, SubjectIndex *subjects, uint64_t seq) {
-    MsgSlot slot = *msg_index_get(index, seq);
-    SubjectId id = slot.subject = subject_index_own(subjects, slot.subject);
-    if (!(slot.place & MSG_IN_HEAP) && slot.place)
-        msg_index_drop_bytes(
-            index, seq, slot.place & ~MSG_REF,
-            stream_live_bytes(subject_text(subjects, id).len, slot.place, slot.size));
-    if (id)
-        subject_chain_remove(index, subjects, seq, &slot);
-    msg_index_remove(index, seq);
-    if (id && subject_index_entry(subjects, id)->count == 0)
-        subject_index_emptied(subjects, id);
-}

@@ -195,9 +195,6 @@ MUST_CHECK Status stream_load_messages(Stream *stream, Slice *from);
 void stream_save_base(Stream *stream, const MessagesForm *form, Buf *out);
 MUST_CHECK Status stream_load_base(Stream *stream, bool has_moved, Slice *from);
 
-/* stream_build.c: removes seq from an index alone. */
-void stream_index_forget(MsgIndex *index, SubjectIndex *subjects, uint64_t seq);
-
 /* stream_places.c */
 MUST_CHECK Status stream_load_places(Stream *stream, Slice *from);
 /* A message that is no record. seq is above all others. */

@@ -271,14 +271,10 @@ static Status mark_segment(const Backup *backup, uint64_t number, BackupMark *ma
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
     CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
     MarkedSegment segment = {.number = number};
-    DiskFile *file;
-    Status status = disk_open(path, DISK_READ, &file);
-    if (status != OK)
-        return status == ERR_NOT_FOUND ? OK : status;
-    status = disk_size(file, &segment.bytes);
-    disk_close(file);
-    vec_push(&mark->segments, segment);
-    return status;
+    Status status = path_file_bytes(path, &segment.bytes);
+    if (status == OK)
+        vec_push(&mark->segments, segment);
+    return status == ERR_NOT_FOUND ? OK : status;
 }
 
 static Status write_mark(const Backup *backup) {

@@ -1,4 +1,4 @@
-/* From a backup's target to a store, as it was at a point of its log. */
+/* Restores a store from a backup's target: its newest state, or the one at a point of its log. */
 #include <string.h>
 
 #include "base/buf.h"

@@ -63,15 +63,11 @@ static void on_bad(void *cookie, const char *name, bool is_dir) {
     const Folder *folder = cookie;
     CLEANUP(path_free) char *bad = path_join(folder->dir, "bad");
     CLEANUP(path_free) char *path = path_join(bad, name);
-    DiskFile *file;
     uint64_t size;
-    if (is_dir || disk_open(path, DISK_READ, &file) != OK)
+    if (is_dir || path_file_bytes(path, &size) != OK)
         return;
-    if (disk_size(file, &size) == OK) {
-        folder->check->set_aside++;
-        folder->check->set_aside_bytes += size;
-    }
-    disk_close(file);
+    folder->check->set_aside++;
+    folder->check->set_aside_bytes += size;
 }
 
 static Status list(Folder *folder, void (*each)(void *, const char *, bool)) {

@@ -277,14 +277,8 @@ typedef struct FolderCopy {
 } FolderCopy;
 
 static uint64_t size_of(const char *path) {
-    DiskFile *file;
-    uint64_t size = 0;
-    if (disk_open(path, DISK_READ, &file) != OK)
-        return UINT64_MAX;
-    if (disk_size(file, &size) != OK)
-        size = UINT64_MAX;
-    disk_close(file);
-    return size;
+    uint64_t size;
+    return path_file_bytes(path, &size) == OK ? size : UINT64_MAX;
 }
 
 static bool read_first(const char *path, char *out_bytes, size_t len) {
