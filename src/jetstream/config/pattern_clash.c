@@ -224,11 +224,12 @@ PatternClash patterns_find_clash(const Slice *patterns, size_t count, bool may_c
 bool patterns_overlap_the_rest(const Slice *patterns, size_t own_count, size_t count) {
     Joiner joiner = {.patterns = patterns, .found = {SIZE_MAX, SIZE_MAX}};
     Join of_own = {0}, of_tails = {0};
+    if (own_count == 0 || own_count == count)
+        return false;
     const Slice own = shared_tokens(patterns, own_count),
                 rest = shared_tokens(patterns + own_count, count - own_count);
     const uint32_t rest_at = (uint32_t)(own.len < rest.len ? own.len : rest.len);
-    if (own_count == 0 || own_count == count ||
-        !slice_equal(slice_first(own, rest_at), slice_first(rest, rest_at)))
+    if (!slice_equal(slice_first(own, rest_at), slice_first(rest, rest_at)))
         return false;
     for (uint32_t i = 0; i < count; i++) {
         Item item = {i, rest_at};
