@@ -41,7 +41,10 @@ journal_lib = static_library('journal', journal_sources, include_directories: in
 journal_dep = declare_dependency(link_with: journal_lib, include_directories: inc, dependencies: [base_dep, proto_dep, io_dep, store_dep, consensus_dep])
 
 journal_tests = [
+  'checkpointer_test',
   'journal_backlog_test',
+  'journal_pause_test',
+  'journal_recovery_test',
   'journal_test',
   'replica_tail_test',
   'scrubber_test',
