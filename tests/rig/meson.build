@@ -46,19 +46,22 @@ world_lib = static_library(
   include_directories: test_inc,
   dependencies: [jetstream_dep, cmocka],
 )
+comparisons = ['-Wl,--wrap=subject_matches,--wrap=subject_overlaps,--wrap=subject_is_subset',
+  '-Wl,--wrap=subject_index_find']
 own_wraps = {
+  'consumer_turns_test': ['-Wl,--wrap=mem_free,--wrap=consumer_on_stream_config',
+    '-Wl,--wrap=consumer_pass_purged'],
   'crowd_test': ['-Wl,--wrap=consumer_new_copy,--wrap=consumer_shown_replicas',
     '-Wl,--wrap=consumer_archive_write,--wrap=group_view_take,--wrap=journal_transfer'],
   'failed_checkpoints_test': ['-Wl,--wrap=stream_build_begin,--wrap=checkpoint_finish'],
   'jsz_test': ['-Wl,--wrap=consumer_info_write,--wrap=consumer_stats,--wrap=stream_state_write'],
+  'list_costs_test': [comparisons, '-Wl,--wrap=map_get,--wrap=map_put'],
   'long_answers_test': ['-Wl,--wrap=subject_index_entry,--wrap=msg_scan_next_up,--wrap=slice_compare'],
   'long_lists_test': ['-Wl,--wrap=mem_free,--wrap=map_put,--wrap=sub_add,--wrap=sub_remove'],
   'preparse_test': ['-Wl,--wrap=json_read,--wrap=patterns_find_clash,--wrap=filter_lookup_new'],
-  'turns_test': ['-Wl,--wrap=mem_free,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
+  'search_turns_test': [comparisons, '-Wl,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
     '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next',
-    '-Wl,--wrap=subject_matches,--wrap=subject_overlaps,--wrap=subject_is_subset',
-    '-Wl,--wrap=subject_index_find,--wrap=subject_chain_count,--wrap=map_get,--wrap=map_put',
-    '-Wl,--wrap=consumer_on_stream_config,--wrap=consumer_pass_purged'],
+    '-Wl,--wrap=subject_chain_count'],
 }
 foreach source : world_tests
   name = fs.stem(source)

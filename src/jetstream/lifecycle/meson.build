@@ -11,9 +11,12 @@ jetstream_sources += files(
   'stream_save.c',
 )
 world_tests += files(
+  'consumer_turns_test.c',
   'crowd_test.c',
   'failed_checkpoints_test.c',
+  'list_costs_test.c',
   'long_lists_test.c',
+  'search_turns_test.c',
   'stream_lead_test.c',
   'stream_replica_test.c',
   'stream_space_test.c',
