@@ -26,8 +26,11 @@ static bool is_revoked(const AccountClaims *account, const Jwt *user) {
     return false;
 }
 
-static Status check_time(const char *whose, const Jwt *jwt, int64_t now_s, Buf *why) {
-    if (jwt->expires_s && jwt->expires_s <= now_s)
+/* As in nats-server, a user may still log in during the second of its expiry; an account ends when
+ * that second begins. */
+static Status check_time(const Jwt *jwt, bool is_account, int64_t now_s, Buf *why) {
+    const char *whose = is_account ? "Account" : "User";
+    if (jwt->expires_s && (is_account ? jwt->expires_s <= now_s : jwt->expires_s < now_s))
         return deny(why, "%s JWT is not valid: claim is expired", whose);
     if (jwt->not_before_s > now_s)
         return deny(why, "%s JWT is not valid: claim is not yet valid", whose);
@@ -161,7 +164,7 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     const AccountJwt *account = trust_find_account(trust, key, &index);
     if (!account && claim->before && trust_is_configured(trust))
         return deny(why, "Account was removed from the configuration");
-    if (!account || check_time("Account", &account->claims.jwt, claim->now_s, why) != OK) {
+    if (!account || check_time(&account->claims.jwt, true, claim->now_s, why) != OK) {
         *out_account = arena_copy(arena, key);
         if (!account)
             buf_printf(why, "Account %.*s is not known", SLICE_ARG(key));
@@ -170,7 +173,7 @@ static Status make(const Trust *trust, const TokenClaim *claim, Arena *arena, Bu
     if (!trust_has_issuer(trust, account->claims.jwt.issuer))
         return deny(why, "Account JWT not signed by trusted operator");
     if (check_issuer(trust, account, user, why) != OK ||
-        check_time("User", &claims->jwt, claim->now_s, why) != OK)
+        check_time(&claims->jwt, false, claim->now_s, why) != OK)
         return ERR_DENIED;
     if (is_revoked(&account->claims, &claims->jwt)) {
         buf_append_lit(why, "User authentication revoked");
@@ -208,7 +211,7 @@ static Status vouch(const TokenClaim *claim, Slice key, Buf *why, JwtUser *user)
     const UserClaims *claims = &user->claims;
     if (!slice_equal(claims->jwt.issuer, key))
         return deny(why, "User JWT issuer is not known");
-    if (check_time("User", &claims->jwt, claim->now_s, why) != OK)
+    if (check_time(&claims->jwt, false, claim->now_s, why) != OK)
         return ERR_DENIED;
     if (claim->before)
         user->hours_end_s = claim->before->hours_end_s;

@@ -135,10 +135,11 @@ static void limits_of_time_address_and_way_hold(void **state) {
         bool is_again; /* a connection that was let in before */
     } cases[] = {
         {"", CONN, "\"exp\":3000,", "", OK, 3000, false},
-        {"", CONN, "\"exp\":2000,", "", ERR_DENIED, 0, false},
+        {"", CONN, "\"exp\":2000,", "", OK, 2000, false},
+        {"", CONN, "\"exp\":1999,", "", ERR_DENIED, 0, false},
         {"", CONN, "\"nbf\":2001,", "", ERR_DENIED, 0, false},
         {"\"exp\":2500,", CONN, "\"exp\":3000,", "", OK, 2500, false},
-        {"\"exp\":1999,", CONN, "", "", ERR_NOT_FOUND, 0, false},
+        {"\"exp\":2000,", CONN, "", "", ERR_NOT_FOUND, 0, false},
         {"", CONN ",\"revocations\":{\"*\":1000}", "", "", ERR_CLOSED, 0, false},
         {"", CONN ",\"revocations\":{\"*\":999}", "", "", OK, 0, false},
         {"", "\"limits\":{\"conn\":-1,\"disallow_bearer\":true}", "", "\"bearer_token\":true",

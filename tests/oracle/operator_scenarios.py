@@ -186,3 +186,25 @@ def health_names_an_expired_account_only_when_asked_for_it(trial):
     trial.note(health(trial, ""), health(trial, asked))
     status, page = health(trial, f"{asked}&stream=S&details=true")
     trial.note(status, [error["type"] for error in page["errors"]])
+
+
+@scenario(conf=operated, **ALONE)
+def a_user_expires_whole_seconds_after_its_login(trial):
+    ann = key("ann")
+
+    def stays_for(seconds):
+        """False: the machine was too slow to log in within one second of the clock."""
+        until(lambda: time.time() % 1 >= 0.5, "the second half of a second")
+        began = time.time()
+        token = app().user(ann, top={"exp": int(began) + seconds})
+        with enter(trial.server.port, ann, token) as wire:
+            wire.send("PING\r\n")
+            first = wire.take(lambda op: op == "PONG" or op.startswith("-ERR"))
+            if int(time.time()) != int(began):
+                return False
+            errors = [op for op in (first, *wire.until_closed()) if op.startswith("-ERR")]
+        trial.note(seconds, errors, time.time() >= began + seconds)
+        return True
+
+    for seconds in (1, 0, -1):
+        until(functools.partial(stays_for, seconds), "a login within one second")

@@ -4,19 +4,19 @@
 #include "front/client/client_private.h"
 
 /* The clock may be set meanwhile. */
-#define LOOK_AGAIN_NS ((uint64_t)3600 * NS_PER_S)
+enum { LOOK_AGAIN_S = 3600 };
 
 struct ClientExpiry {
     Timer timer;
     Client *client;
 };
 
+/* Counts whole seconds, as nats-server does. So the connection ends during the second of the
+ * expiry, and clients with the same expiry do not all come back at one instant. */
 static void arm(ClientExpiry *expiry) {
-    Worker *home = expiry->client->clients->home;
-    int64_t left_ns = expiry->client->user->token->until_s * NS_PER_S - clock_wall_ns();
-    uint64_t delay_ns = left_ns > 0 ? (uint64_t)left_ns : 0;
-    timer_set(home, &expiry->timer,
-              home->now_ns + (delay_ns < LOOK_AGAIN_NS ? delay_ns : LOOK_AGAIN_NS));
+    int64_t left_s = expiry->client->user->token->until_s - clock_wall_ns() / NS_PER_S;
+    uint64_t delay_s = left_s < 0 ? 0 : left_s < LOOK_AGAIN_S ? (uint64_t)left_s : LOOK_AGAIN_S;
+    timer_set(expiry->client->clients->home, &expiry->timer, clock_mono_ns() + delay_s * NS_PER_S);
 }
 
 static void on_timer(Timer *timer) {
