@@ -40,6 +40,10 @@ enum {
     CLEAN_REMOVAL_PERCENT = 25,
     /* After so many, the segments that it emptied are spare. */
     CLEAN_REMOVAL_CHECKPOINTS = 3,
+    /* What is live is measured between the looks too, so often in a segment, until it takes so
+     * many segments that no upload of one interval is a large share of it. */
+    CLEAN_MEASURES_PER_SEGMENT = 8,
+    CLEAN_MEASURED_SEGMENTS = 64,
     /* Of log that one round takes. */
     CLEAN_ROUND_BYTES = 256 * 1024 * 1024,
     /* Steps of a segment's size. */
@@ -72,7 +76,8 @@ struct Cleaner {
     uint64_t shrunk; /* number of the segment that the log shall leave for a smaller one */
     unsigned shrink_tries;
     uint64_t tidied_used, tidied_live; /* when segments were chosen last while clients were idle */
-    uint64_t live_most;                /* at any look since the last large removal */
+    uint64_t live_most;                /* at any measure since the last large removal */
+    LogPosition measured;              /* the head at the last measure between the looks */
     uint64_t removed_ns;               /* when that was seen; 0 = never */
     WriteBatch filler;                 /* its bytes are NULL unless the log has it */
     VEC(Tried) tried;
@@ -154,6 +159,21 @@ static void notice_removal(Cleaner *cleaner, const Look *seen) {
     cleaner->live_most = seen->live;
     cleaner->removed_ns = clock_mono_ns();
     checkpointer_request(cleaner->store->checkpointer, CLEAN_REMOVAL_CHECKPOINTS);
+}
+
+/* An object may come and go between two looks. */
+static void notice_growth(Cleaner *cleaner) {
+    const Log *log = cleaner->store->log;
+    uint64_t segment_bytes = log_segment_bytes(log);
+    LogPosition head = log_head(log);
+    Look seen;
+    if (head - cleaner->measured < segment_bytes / CLEAN_MEASURES_PER_SEGMENT ||
+        cleaner->live_most > segment_bytes * CLEAN_MEASURED_SEGMENTS)
+        return;
+    cleaner->measured = head;
+    look(cleaner, &seen);
+    if (seen.live > cleaner->live_most)
+        cleaner->live_most = seen.live;
 }
 
 /* Removals are measured from the start on, not from the first look. A log with much that is
@@ -520,6 +540,7 @@ static bool has_changed(const Cleaner *cleaner) {
 void cleaner_consider(Cleaner *cleaner) {
     if (cleaner == NULL)
         return;
+    notice_growth(cleaner);
     bool is_woken = cleaner->is_caught_up && has_changed(cleaner);
     if (timer_is_set(&cleaner->timer) && !is_woken)
         return;

@@ -43,12 +43,17 @@ static uint64_t disk_bytes(void) {
     return space.log_bytes + space.spare_bytes;
 }
 
-static int set_up_with_an_object(void **state) {
+static int set_up(void **state) {
     world_new();
     world.options.journal.log.segment_bytes = SEGMENT_BYTES;
     world_open();
     world_succeed("$JS.API.STREAM.CREATE.K", "{\"name\":\"K\",\"max_msgs\":1}");
     world_succeed("$JS.API.STREAM.CREATE.O", "{\"name\":\"O\"}");
+    return 0;
+}
+
+static int set_up_with_an_object(void **state) {
+    (void)set_up(state);
     for (unsigned i = 0; i < OBJECT_PIECES; i++)
         put_piece("O");
     let_seconds_pass(1, true);
@@ -65,6 +70,16 @@ static void an_idle_store_shrinks_after_a_stream_is_deleted(void **state) {
     world_succeed("$JS.API.STREAM.DELETE.O", "");
     let_seconds_pass(SECONDS, false);
     assert_in_range(disk_bytes(), 0, 24 * MIB);
+}
+
+/* The clock stands still, so the object comes and goes between two looks of the cleaner. */
+static void an_idle_store_shrinks_after_a_quick_upload_is_purged(void **state) {
+    const int64_t start_ns = world.wall_ns;
+    for (unsigned i = 0; i < OBJECT_PIECES / 2; i++) {
+        put_piece("O");
+        world.wall_ns = start_ns;
+    }
+    an_idle_store_shrinks_after_a_purge(state);
 }
 
 static void restart(void) {
@@ -96,6 +111,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_idle_store_shrinks_after_a_purge),
         TEST(an_idle_store_shrinks_after_a_stream_is_deleted),
+        cmocka_unit_test_setup_teardown(an_idle_store_shrinks_after_a_quick_upload_is_purged,
+                                        set_up, world_teardown),
         TEST(an_idle_store_shrinks_after_a_purge_that_follows_a_start),
         TEST(an_idle_store_shrinks_after_a_start_that_follows_a_purge),
         TEST(a_busy_store_keeps_only_segments_to_write_into),
