@@ -5,6 +5,7 @@ import contextlib
 import hashlib
 import itertools
 import json
+import re
 import string
 
 from replicas import lead_from
@@ -88,6 +89,22 @@ def a_direct_mirror_answers_while_the_server_of_its_origin_is_down(context):
             cluster["n1"].kill()
             for wire in (near, far):
                 assert until(lambda wire=wire: get(wire), "an answer of the mirror") == b"2"
+
+
+@test()
+def a_direct_mirror_shares_the_gets_of_a_follower_beside_it(context):
+    def answering(wire, name):
+        return {re.search(r"Nats-Stream: (\w+)", wire.request(f"$JS.API.DIRECT.GET.{name}.{name}").headers)[1] for _ in range(4)}
+
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        for name in "ST":  # the homes of two streams are not both that of their account
+            make(wire, name, 3, subjects=[name], allow_direct=True)
+            lead_from(wire, name, "n1")
+            fill(wire, name, 0, 1)
+        for name in "ST":
+            make(wire, "M" + name, 1, mirror={"name": name}, mirror_direct=True, placement={"tags": ["on:n2"]})
+            until_copied(wire, "M" + name, 1)
+            until(lambda name=name: answering(wire, name) == {name, "M" + name}, f"the mirror of {name} answers too")
 
 
 @contextlib.contextmanager

@@ -5,6 +5,8 @@
 
 typedef struct SharedGet {
     Mail mail;
+    Wait wait;
+    Stream *fetcher; /* the mirror, once it has asked the disk */
     size_t account;
     uint32_t origin, mirror; /* groups */
     bool is_mirror_gone;
@@ -30,14 +32,50 @@ static void on_returned(Worker *here, Mail *mail) {
     mem_free(get);
 }
 
-/* A mirror's own limits may remove a message while the disk reads it: the origin reads those. */
-static bool has_at_hand(Stream *mirror, const SharedGet *get) {
+static void give_back(Worker *here, SharedGet *get) {
+    get->mail.arrive = on_returned;
+    worker_post(here, jetstream_home_of(here, get->origin), &get->mail);
+}
+
+static Status read_same(Stream *mirror, const SharedGet *get) {
+    const MsgSlot *slot = msg_index_get(mirror->index, get->pick.seq);
     StoredMsg msg;
-    if (stream_read(mirror, get->pick.seq, &msg) != OK)
-        return false;
-    bool is_same = msg.time_ns == get->time_ns;
-    stored_msg_done(&msg);
-    return is_same;
+    if (!slot || slot->time_ns != get->time_ns)
+        return ERR_NOT_FOUND;
+    Status status = stream_read(mirror, get->pick.seq, &msg);
+    if (status == OK)
+        stored_msg_done(&msg);
+    return status;
+}
+
+static void on_fetched(Wait *wait, WaitEnd end);
+
+/* The mirror sends only what it has in memory: its own limits may remove a message while the disk
+ * reads it, and then the origin has to answer. */
+static void answer(Worker *here, Stream *mirror, SharedGet *get) {
+    Status status = read_same(mirror, get);
+    if (status == OK) {
+        direct_message_send(here->jetstream->api, mirror, &get->pick);
+        mem_free(get);
+    } else if (status == ERR_AGAIN && !get->fetcher && !stream_is_damaged(mirror, get->pick.seq)) {
+        get->fetcher = mirror;
+        get->wait.done = on_fetched;
+        stream_fetch(mirror, get->pick.seq, &get->wait);
+    } else {
+        give_back(here, get);
+    }
+}
+
+static void on_fetched(Wait *wait, WaitEnd end) {
+    SharedGet *get = CONTAINER_OF(wait, SharedGet, wait);
+    Stream *mirror = get->fetcher;
+
+    if (!mirror->js->api) /* the server stops */
+        mem_free(get);
+    else if (end == WAIT_READY)
+        answer(mirror->group.home, mirror, get);
+    else
+        give_back(mirror->group.home, get);
 }
 
 static void on_shared(Worker *here, Mail *mail) {
@@ -45,13 +83,10 @@ static void on_shared(Worker *here, Mail *mail) {
     Stream *mirror = map64_get(&here->jetstream->streams, get->mirror);
 
     get->is_mirror_gone = !mirror || !mirror->mirror_direct;
-    if (!get->is_mirror_gone && has_at_hand(mirror, get)) {
-        direct_message_send(here->jetstream->api, mirror, &get->pick);
-        mem_free(get);
-        return;
-    }
-    mail->arrive = on_returned;
-    worker_post(here, jetstream_home_of(here, get->origin), mail);
+    if (get->is_mirror_gone)
+        give_back(here, get);
+    else
+        answer(here, mirror, get);
 }
 
 void direct_share_send(Api *api, Stream *origin, const DirectPick *pick) {

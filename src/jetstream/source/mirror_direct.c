@@ -130,5 +130,6 @@ void mirror_direct_offer(Stream *mirror) {
         return;
     Offer *offer = mem_alloc(sizeof *offer);
     *offer = (Offer){.mail.arrive = on_offer, .origin = origin->group, .mirror = mirror->group.id};
-    worker_post(mirror->group.home, origin->home, &offer->mail);
+    worker_post(mirror->group.home, jetstream_home_of(mirror->group.home, origin->group),
+                &offer->mail);
 }

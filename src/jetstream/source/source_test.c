@@ -81,6 +81,17 @@ static void a_direct_mirror_shares_the_gets_of_messages_that_it_has(void **state
     assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 0);
 }
 
+static void a_direct_mirror_shares_the_gets_of_messages_on_disk(void **state) {
+    three_messages();
+    make("M", ",\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
+    await("M", "\"last_seq\":3");
+    world_close();
+    world_open();
+    put("o.c", "", "four");
+    await("M", "\"last_seq\":4");
+    assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 5);
+}
+
 static void a_mirror_answers_no_linearizable_get_in_place_of_its_origin(void **state) {
     three_messages();
     make("M", ",\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
@@ -416,6 +427,7 @@ int main(void) {
         WORLD_TEST(a_rotten_entry_costs_a_source_only_its_own_message),
         cmocka_unit_test(positions_come_back_as_they_were_saved),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_that_it_has),
+        WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_on_disk),
         WORLD_TEST(a_mirror_answers_no_linearizable_get_in_place_of_its_origin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
