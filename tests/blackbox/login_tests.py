@@ -47,6 +47,17 @@ def a_secret_under_a_wrong_name_is_not_traced(context):
 
 
 @test()
+def a_secret_behind_a_protocol_error_is_not_logged(context):
+    with Server(context.binary, jetstream=False) as server:
+        for start in (" CONNECT", "\r\nCONNECT", "CONNEC", "X\r\nCONNECT"):
+            with Wire(server.port, None) as wire:
+                wire.send(start + ' {"pass":"sesame"}\r\n')
+                wire.until_closed()
+        server.stop()
+        assert server.log_text().count("parser ERROR") == 4 and "sesame" not in server.log_text(), server.log_text()
+
+
+@test()
 def the_token_of_a_refused_leafnode_is_not_logged(context):
     port = free_port()
     door = f'authorization {{ token: right }}\nleafnodes {{ listen: "127.0.0.1:{port}" }}\n'

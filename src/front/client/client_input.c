@@ -35,10 +35,16 @@ static bool act(Client *client, const NatsOp *op) {
     return client_is_open(client) && !client->conn.is_reading_paused && !conn_yields(&client->conn);
 }
 
+/* Secrets may follow a CONNECT, and the brace of one that is garbled or comes after the error. */
+static Slice part_for_log(Slice bytes) {
+    const Slice connect = LIT("CONNECT");
+    bool is_connect = slice_equal_ignoring_case(slice_first(bytes, connect.len), connect);
+    Slice start = slice_first(bytes, is_connect ? connect.len : 32);
+    return slice_first(start, slice_find(start, '{'));
+}
+
 static void refuse_bytes(Client *client, NatsParse parse, const NatsOp *op, Slice bytes) {
-    const Slice connect = LIT("CONNECT"); /* secrets may follow */
-    bool has_secrets = slice_equal_ignoring_case(slice_first(bytes, connect.len), connect);
-    const Slice shown = slice_first(bytes, has_secrets ? connect.len : 32);
+    const Slice shown = part_for_log(bytes);
     switch (parse) {
     case NATS_PARSE_LINE_TOO_LONG:
         CLIENT_LOG(client, LOG_ERROR, "maximum control line exceeded");
