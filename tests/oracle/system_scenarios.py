@@ -131,11 +131,11 @@ def requests_to_reload(trial):
 @scenario(conf=CONF, monitor=True)
 def pages_of_what_is_not_there(trial):
     trial.stream("S")
-    for path in ("/healthz?account=A&stream=X&details=1", "/healthz?stream=X&details=1", "/accountz?acc=X", "/raftz", "/ipqueuesz", "/subsz?test=a.*", "/subsz?test=a", "/connz?sort=x"):
+    for path in ("/healthz?account=A&stream=X&details=1", "/healthz?stream=X&details=1", "/accountz?acc=X", "/raftz", "/ipqueuesz", "/subsz?test=a.*", "/subsz?test=a", "/connz?sort=x", "/connz?subs=x", "/jsz?accounts=x", "/nothing"):
         try:
             with urllib.request.urlopen(trial.server.monitor + path, timeout=10) as response:
                 status, body = response.status, response.read()
         except urllib.error.HTTPError as error:
             status, body = error.code, error.read()
-        body = body.decode().strip()
-        trial.note(path, status, body if status != 200 else [key for key in json.loads(body) if key.startswith("subscriptions_list")])
+        body = body.decode()
+        trial.note(path, status, repr(body) if status != 200 else [key for key in json.loads(body) if key.startswith("subscriptions_list")])

@@ -260,8 +260,6 @@ static void page_done(Page *page) {
         http_free(http);
         return;
     }
-    if (page->is_text)
-        buf_append_char(&page->body, '\n');
     on_piece_task(&http->piece_task);
 }
 
@@ -279,7 +277,7 @@ static void serve_page(HttpConn *http, Slice path, Slice query) {
     timer_cancel(server->home, &http->deadline);
     conn_pause_reading(&http->conn);
     if (!pages_serve(server->pages, path, page))
-        page_fail(page, 404, "404 page not found");
+        page_fail(page, 404, "404 page not found\n");
 }
 
 /* Only the socket changes hands, so no bytes may wait in either direction. */
