@@ -1,6 +1,6 @@
 """Consumers: creating, pulling, pushing, acknowledging."""
 import json
-from wire import Msg
+from wire import Msg, Wire
 from oracle import scenario, table
 
 SECOND = 1_000_000_000
@@ -345,3 +345,18 @@ def consumers_from_a_time_on_with_filters(trial):
     for filters in ({"filter_subjects": ["s.b", "s.c"]}, {"filter_subjects": ["s.c", "s.x"]}, {"filter_subject": "s.c"}, {"filter_subject": "s.x"}, {}):
         trial.api("CONSUMER.CREATE.S.c", {"stream_name": "S", "config": {"name": "c", "deliver_policy": "by_start_time", "opt_start_time": "2020-01-01T00:00:00Z", **filters}})
         trial.api("CONSUMER.DELETE.S.c")
+
+
+@scenario(timed=True)
+def a_consumer_outlives_its_threshold_while_its_message_is_worked_on(trial):
+    trial.stream()
+    trial.publish("s.a", "job")
+    threshold = SECOND * Wire.patience
+    trial.consumer(inactive_threshold=threshold, ack_wait=600 * SECOND)
+    trial.main.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", trial.main.new_inbox())
+    job = trial.main.take()
+    trial.consumer(name="IDLE", inactive_threshold=2 * threshold)
+    trial.until(lambda: "error" in trial.main.api("CONSUMER.INFO.S.IDLE"), 20)
+    trial.info("S", "C", "num_ack_pending", "error")
+    trial.note(trial.main.request(job.reply, "+ACK").headers)
+    trial.until(lambda: "error" in trial.main.api("CONSUMER.INFO.S.C"), 20)

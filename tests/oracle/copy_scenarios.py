@@ -342,3 +342,37 @@ def a_message_that_is_too_large_waits_in_its_origin(trial):
     for name in copies:
         upto(trial, name, 3)
         trial.note(name, trial.main.api(f"STREAM.INFO.{name}")["state"]["messages"])
+
+
+def ttls_switched_on(trial, _, copy):
+    trial.stream(allow_msg_ttl=True)
+    trial.stream("C", subjects=None, **copy)
+    settle(trial, "C")
+    trial.publish("s.long", "", headers={"Nats-TTL": "1h"})
+    trial.publish("s.short", "", headers={"Nats-TTL": "2s"})
+    upto(trial, "C", 2)
+    trial.until(lambda: trial.main.api("STREAM.INFO.S")["state"]["messages"] == 1, 20)
+    trial.state("C", "messages")
+    trial.main.api("STREAM.UPDATE.C", {"name": "C", "allow_msg_ttl": True, **copy})
+    trial.until(lambda: trial.main.api("STREAM.INFO.C")["state"]["messages"] == 1)
+    trial.state("C", "messages", "first_seq", "last_seq")
+
+
+table("ttls switched on", [("mirror", {"mirror": {"name": "S"}}), ("source", {"sources": [{"name": "S"}]})], ttls_switched_on, timed=True)
+
+
+@scenario()
+def a_direct_mirror_and_its_origin_both_answer(trial):
+    trial.stream(allow_direct=True)
+    trial.publish("s.a", "1")
+    trial.stream("M", subjects=None, mirror={"name": "S"}, mirror_direct=True)
+    upto(trial, "M", 1)
+    for subject, body in (("S.s.a", ""), ("S", '{"seq":1}'), ("S", '{"next_by_subj":"s.*"}')):
+        answers = set()
+
+        def both_answered():
+            got = trial.main.request(f"$JS.API.DIRECT.GET.{subject}", body)
+            answers.add((re.search(r"Nats-Stream: (\w+)", got.headers)[1], got.data.decode()))
+            return len(answers) == 2
+        trial.until(both_answered, 20)
+        trial.note(subject, body, sorted(answers))

@@ -33,3 +33,20 @@ def silence_where_somebody_stands_in(trial):
     trial.closed(silent)
     trial.quiet(speaking)
     speaking.close()
+
+
+@scenario(conf='ping_interval: "20ms"\nping_max: 2\n', jetstream=False)
+def pings_of_less_than_100_ms(trial):
+    with Wire(trial.server.port, connect=None) as wire:
+        trial.note([wire.line() for _ in range(3)])
+
+
+HASH = "$2x$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"  # of "secret"
+
+
+@scenario(conf=f'authorization {{ user: a, password: "{HASH}" }}\n', jetstream=False)
+def a_hash_of_the_kind_2x_is_no_password(trial):
+    for password in (HASH, "secret"):
+        wire = trial.wire({"user": "a", "pass": password})
+        wire.send("PING\r\n")
+        trial.note(wire.next())
