@@ -30,8 +30,8 @@ typedef struct FillOps {
 
     /* How far its data goes; 0: it has none. */
     uint64_t (*position)(const JournalGroup *group);
-    /* Its data has damage that only a fill from position 0 mends. */
-    bool (*is_beyond_repair)(JournalGroup *group);
+    /* ERR_CORRUPT: its data has damage that only a fill from position 0 mends. */
+    Status (*check)(JournalGroup *group);
     /* Chunks follow. With position 0 the group drops all of its data. */
     Status (*begin)(JournalGroup *group, uint64_t position);
     /* Stores a chunk, with one journal_note at most. ERR_AGAIN: call again in the next turn. */

@@ -168,10 +168,12 @@ static void ask(FillReceiver *receiver) {
     if (replica->is_in_steps || group->in_flight > group->held)
         return; /* its position still moves */
     if (!receiver->request) {
-        bool has_data = group->ops->fill && !replica->fills.is_worthless &&
-                        !group->ops->fill->is_beyond_repair(group);
+        const FillOps *fill = group->ops->fill;
+        Status data = fill && !replica->fills.is_worthless ? fill->check(group) : ERR_NOT_FOUND;
+        if (data == ERR_BUSY)
+            return;
         receiver->request = rand_u64(&group->home->rand) | 1;
-        receiver->position = has_data ? group->ops->fill->position(group) : 0;
+        receiver->position = data == OK ? fill->position(group) : 0;
         receiver->is_healing = replica->is_damaged;
     }
     bool is_offered = receiver->offer_index > group->fill_index;

@@ -53,10 +53,10 @@ static uint64_t position(const JournalGroup *group) {
     return ((const Stream *)group)->state.last_seq;
 }
 
-static bool is_beyond_repair(JournalGroup *group) {
+static Status check(JournalGroup *group) {
     Stream *stream = (Stream *)group;
     stream_settle_places(stream);
-    return stream_repair_needs_all(stream);
+    return stream_repair_may_refill(stream) ? stream_repair_check(stream) : OK;
 }
 
 static uint64_t digest(const JournalGroup *group) {
@@ -72,7 +72,7 @@ const FillOps stream_fill_ops = {
     .read = stream_fill_read,
     .close = stream_fill_close,
     .position = position,
-    .is_beyond_repair = is_beyond_repair,
+    .check = check,
     .begin = begin,
     .write = stream_fill_write,
     .digest = digest,

@@ -79,6 +79,7 @@ world_tests += files(
   'stream_fault_test.c',
   'stream_model_test.c',
   'stream_purge_test.c',
+  'stream_repair_test.c',
   'stream_test.c',
   'update_race_test.c',
   'upload_test.c',

@@ -25,6 +25,7 @@ enum {
 };
 
 static void on_timer(Timer *timer);
+static void on_check_turn(Wait *wait, WaitEnd end);
 
 StreamRepair *repair_of(Stream *stream) {
     if (stream->parts->repair)
@@ -37,6 +38,8 @@ StreamRepair *repair_of(Stream *stream) {
     link_init(&repair->probe.link);
     repair->verify.done = repair_verify_some;
     link_init(&repair->verify.link);
+    repair->check.done = on_check_turn;
+    link_init(&repair->check.link);
     timer_init(&repair->timer, on_timer);
     return repair;
 }
@@ -49,6 +52,7 @@ void stream_repair_free(Stream *stream) {
     wait_cancel(&repair->fetch);
     wait_cancel(&repair->probe);
     wait_cancel(&repair->verify);
+    wait_cancel(&repair->check);
     vec_done(&repair->survivors);
     vec_done(&repair->wanted);
     vec_done(&repair->lacking);
@@ -129,12 +133,12 @@ uint64_t stream_repair_keep_dues(Stream *stream) {
     return repair->kept_dues;
 }
 
-static bool have_others_a_quorum(const Stream *stream) {
+bool stream_repair_may_refill(const Stream *stream) {
     return count_voters(stream) > 2;
 }
 
 void stream_repair_all(Stream *stream, const char *why) {
-    if (have_others_a_quorum(stream))
+    if (stream_repair_may_refill(stream))
         journal_refill(&stream->group, why);
 }
 
@@ -143,16 +147,33 @@ static bool is_beyond_repair(const MsgSlot *slot) {
     return slot->size & MSG_DAMAGED && slot->size & MSG_UNSEEN && slot->place;
 }
 
-bool stream_repair_needs_all(const Stream *stream) {
+/* Only a start finds messages beyond repair, so what a check has passed needs no second look. */
+static Status check_some(StreamRepair *repair) {
     MsgScan scan;
     uint64_t seq;
     const MsgSlot *slot;
-    if (!stream->state.damaged || !have_others_a_quorum(stream))
-        return false;
-    msg_scan_up(&scan, stream->index, 0);
-    while ((slot = msg_scan_next_up(&scan, &seq)) && !is_beyond_repair(slot))
-        ;
-    return slot != NULL;
+    msg_scan_up(&scan, repair->stream->index, repair->checked_seq + 1);
+    for (unsigned n = 0; n < SLOTS_PER_TURN; n++) {
+        if (!(slot = msg_scan_next_up(&scan, &seq)))
+            return OK;
+        if (is_beyond_repair(slot))
+            return ERR_CORRUPT;
+        repair->checked_seq = seq;
+    }
+    stream_wait_for_turn(repair->stream, &repair->check);
+    return ERR_BUSY;
+}
+
+static void on_check_turn(Wait *wait, WaitEnd end) {
+    if (end == WAIT_READY)
+        (void)check_some(CONTAINER_OF(wait, StreamRepair, check));
+}
+
+Status stream_repair_check(Stream *stream) {
+    if (!stream->state.damaged)
+        return OK;
+    StreamRepair *repair = repair_of(stream);
+    return link_is_listed(&repair->check.link) ? ERR_BUSY : check_some(repair);
 }
 
 static void scan_some(StreamRepair *repair) {

@@ -17,11 +17,14 @@ void stream_repair_start(Stream *stream, uint64_t seq);
  * those that were given (stream_given_dues), which the state tells. Returns how many have joined so
  * far. O(times to live) after new damage, else O(1). */
 uint64_t stream_repair_keep_dues(Stream *stream);
-/* The index is damaged: the replica is filled from nothing, if the others have a quorum without it.
- * why: static. */
+/* The other replicas have a quorum without this one. */
+bool stream_repair_may_refill(const Stream *stream);
+/* The index is damaged: the replica is filled from nothing, if stream_repair_may_refill. why:
+ * static. */
 void stream_repair_all(Stream *stream, const char *why);
-/* Messages are lost in a way that only stream_repair_all mends. O(messages) if any is damaged. */
-bool stream_repair_needs_all(const Stream *stream);
+/* After stream_settle_places. ERR_CORRUPT: messages are lost in a way that only stream_repair_all
+ * mends. ERR_BUSY: the search of a long index goes on in later turns; ask again. */
+MUST_CHECK Status stream_repair_check(Stream *stream);
 /* For the seed of a rescue, while the other survivors still have their data: reads all messages,
  * and fetches the damaged ones from these replicas. Ask again until it returns true. rescue: a
  * number that is not 0; with another one it starts over. */

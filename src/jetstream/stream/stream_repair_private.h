@@ -21,6 +21,10 @@ typedef struct StreamRepair {
     uint64_t kept_dues;
     bool are_dues_kept; /* no message was found damaged since */
 
+    /* stream_repair_check */
+    uint64_t checked_seq; /* no message up to this one is beyond repair */
+    Wait check;
+
     /* stream_repair_verify */
     uint32_t rescue;
     uint64_t verify_seq; /* the next message to read; 0: all are read */
