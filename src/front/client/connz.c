@@ -14,6 +14,8 @@
 
 /* Work is counted in subscriptions; a connection's own fields count as several. */
 enum { WORK_PER_STEP = 2000, WORK_OF_ROW = 10 };
+/* Of finished rows, a step copies so much to the page. */
+enum { BYTES_PER_STEP = 256 * 1024 };
 
 typedef struct ConnRow {
     uint64_t cid, subs, pending, msgs_to, msgs_from, bytes_to, bytes_from, rtt;
@@ -44,7 +46,9 @@ typedef struct Connz {
     Comparer *compare;
     int64_t now;
     VEC(ConnRow) rows;
-    uint64_t *cids; /* of the worker that is being visited; NULL between workers */
+    size_t row_at, row_end; /* the rows that the page still lacks, once it is begun */
+    size_t row_copied;      /* bytes of the first of them */
+    uint64_t *cids;         /* of the worker that is being visited; NULL between workers */
     size_t cid_count, cid_at;
     ClosedWalk closed; /* its end is 0 until it begins */
     Draft draft;
@@ -420,13 +424,8 @@ static void connz_free(Connz *all) {
     mem_free(all);
 }
 
-static void finish(Gather *gather) {
-    Connz *all = CONTAINER_OF(gather, Connz, gather);
+static void begin_page(Connz *all) {
     Buf *out = &all->page->body;
-    if (all->wants_closed && !add_all_closed(all, gather->main->clients)) {
-        gather_finish_again(gather);
-        return;
-    }
     size_t total = all->rows.len;
     size_t from = (uint64_t)all->offset < total ? (size_t)all->offset : total;
     size_t to = (uint64_t)all->limit < total - from ? from + (size_t)all->limit : total;
@@ -437,10 +436,36 @@ static void finish(Gather *gather) {
         out,
         ",\"num_connections\":%zu,\"total\":%zu,\"offset\":%lld,\"limit\":%lld,\"connections\":[",
         to - from, total, (long long)all->offset, (long long)all->limit);
-    for (size_t i = from; i < to; i++) {
-        if (i > from)
+    all->row_at = from;
+    all->row_end = to;
+}
+
+/* False: the step is over before the end of the last one. */
+static bool copy_rows(Connz *all) {
+    Buf *out = &all->page->body;
+    const size_t until = out->len + BYTES_PER_STEP;
+    while (all->row_at < all->row_end && out->len < until) {
+        const char *rest = all->rows.at[all->row_at].json + all->row_copied;
+        const size_t len = strnlen(rest, until - out->len);
+        buf_append_bytes(out, rest, len);
+        all->row_copied += len;
+        if (rest[len] != '\0')
+            return false;
+        all->row_copied = 0;
+        if (++all->row_at < all->row_end)
             buf_append_char(out, ',');
-        buf_append(out, slice_of_text(all->rows.at[i].json));
+    }
+    return all->row_at == all->row_end;
+}
+
+static void finish(Gather *gather) {
+    Connz *all = CONTAINER_OF(gather, Connz, gather);
+    Buf *out = &all->page->body;
+    if (out->len == 0 && (!all->wants_closed || add_all_closed(all, gather->main->clients)))
+        begin_page(all);
+    if (out->len == 0 || !copy_rows(all)) {
+        gather_finish_again(gather);
+        return;
     }
     buf_append_lit(out, "]}");
     page_finish(all->page);

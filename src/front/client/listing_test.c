@@ -14,6 +14,7 @@
 #include "rig/wrap.h"
 
 enum { SUBS = 12000, MOST_PER_TURN = 3000, COMPARISONS_PER_TURN = 20000 };
+enum { CONNZ_BYTES_PER_TURN = 300 * 1024 };
 
 static uint64_t work, comparisons;
 
@@ -145,6 +146,22 @@ static void connz_goes_in_steps(void **state) {
     assert_non_null(strstr(answer(), "\"total\":0,"));
 }
 
+static void long_rows_of_connz_join_the_page_in_steps(void **state) {
+    Peer *other = peer_open(&rig, NULL);
+    peer_send(other, "CONNECT {\"verbose\":false}\r\nSUB last 1\r\n");
+    peer_expect_before_pong(other, "");
+    ask("/connz", "subs=detail");
+    for (size_t before = 0; !is_done; before = page.body.len) {
+        rig_step(&rig);
+        assert_in_range(page.body.len - before, 0, CONNZ_BYTES_PER_TURN);
+    }
+    assert_true(page.body.len > (size_t)2 * CONNZ_BYTES_PER_TURN);
+    assert_int_equal(json_check(buf_slice(&page.body), &(size_t){0}, false, NULL), OK);
+    expect_once_below(buf_text(&page.body), SUBS);
+    assert_non_null(strstr(buf_text(&page.body), "\"last\""));
+    peer_close(other);
+}
+
 enum { CLOSED = 400, SUBS_OF_CLOSED = 10 };
 
 static void close_clients(void) {
@@ -238,6 +255,7 @@ int main(void) {
         TEST(subsz_goes_in_steps),
         TEST(a_page_of_subsz_is_in_order),
         TEST(connz_goes_in_steps),
+        TEST(long_rows_of_connz_join_the_page_in_steps),
         TEST(closed_clients_are_listed_in_steps),
         TEST(tables_may_grow_and_shrink_between_steps),
         TEST(a_client_may_go_between_steps),
