@@ -13,13 +13,14 @@ Import *import_new(const ImportSpec *spec) {
     import->is_renamed = !slice_equal(spec->remote, spec->local);
     Slice *const texts[] = {&import->spec.remote, &import->spec.local, &import->spec.export,
                             &import->spec.terms.latency_subject};
+    const uint64_t numbers[] = {spec->exporter, (uint64_t)spec->terms.threshold_ns,
+                                spec->terms.latency_percent, spec->terms.response_type,
+                                spec->is_service + 2u * spec->is_shared + 4u * spec->allows_trace};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         buf_append(&import->key, *texts[i]);
         buf_append_char(&import->key, '\n');
     }
-    buf_printf(&import->key, "%zu %d %d %d %d %lld %u", spec->exporter, spec->is_service,
-               spec->is_shared, spec->allows_trace, (int)spec->terms.response_type,
-               (long long)spec->terms.threshold_ns, spec->terms.latency_percent);
+    buf_append_bytes(&import->key, numbers, sizeof numbers);
     for (size_t i = 0, at = 0; i < sizeof texts / sizeof texts[0]; at += texts[i++]->len + 1)
         texts[i]->ptr = import->key.ptr + at;
     Status status = renaming_new(spec->remote, spec->local, NULL, &import->renaming);

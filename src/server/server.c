@@ -96,6 +96,7 @@ static Status make_workers(Server *server) {
     server->offload = offload_new(OFFLOAD_THREADS);
     server->lookups = offload_new(LOOKUP_THREADS);
     server->parsers = offload_new(PARSER_THREADS);
+    server->reloader = offload_new(1);
     server->hash_checks = hash_checks_new(server->main, hash_threads());
     Slice *names = arena_alloc(server->arena, count * sizeof *names);
     for (size_t i = 0; i < count; i++)
@@ -224,8 +225,7 @@ void server_on_store(Server *server) {
     service_manager_tell("READY=1\nSTATUS=Serving clients");
     server_start_cluster(server);
     server_write_files(server);
-    if (server->wants_reload)
-        (void)(server_reload(server, NULL) == OK);
+    server_resume_reload(server);
 }
 
 /* Closes everything in reverse order. A failed start may have left any part unopened. */
@@ -235,6 +235,7 @@ static void stop(Server *server) {
         workers_join(server->all);
     dial_give_up_lookups();
     offload_stop(server->lookups);
+    offload_stop(server->reloader);
     if (server->all != NULL) /* mail for workers that had ended, or that never ran */
         workers_drain(server->all);
     listener_close(server->listener);

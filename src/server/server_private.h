@@ -29,6 +29,8 @@
 #include "server/varz.h"
 #include "server/wiring.h"
 
+typedef VEC(Page *) PageList;
+typedef struct Reload Reload;
 typedef struct Server Server;
 struct Server {
     const CommandLine *line;
@@ -43,8 +45,9 @@ struct Server {
     Worker **all;
     Worker *main;
     Offload *offload;
-    Offload *lookups; /* of host names: a silent DNS server holds a thread for tens of seconds */
-    Offload *parsers; /* of long configs: connections wait for them, so no disk may hold them */
+    Offload *lookups;  /* of host names: a silent DNS server holds a thread for tens of seconds */
+    Offload *parsers;  /* of long configs: connections wait for them, so no disk may hold them */
+    Offload *reloader; /* reads the configuration anew */
     HashChecks *hash_checks;
     Signals *signals;
     Listener *listener;
@@ -75,8 +78,12 @@ struct Server {
     Status store_status;
     AtomicCount is_store_unwanted; /* the server stops before the store is open */
     uint64_t store_began_ns;
-    bool is_store_temporary, is_ready, wants_reload;
+    bool is_store_temporary, is_ready;
     bool is_late_store; /* a reload switched JetStream on: its store is being opened */
+
+    Reload *reloading;     /* NULL, or the one whose files are being read */
+    bool wants_reload;     /* another one is to follow */
+    PageList reload_pages; /* the requests for that one */
 
     Pages *pages;
     HttpServer *http;
@@ -104,10 +111,12 @@ struct Server {
 /* The text of errno, as Go words it: "address already in use". */
 const char *server_os_error(char reason[128]);
 
-/* SIGHUP. Refuses a wrong configuration and changes nothing. Of a right one it applies all but the
- * options that need a restart, and returns ERR_UNSUPPORTED if there are any. It logs both, and puts
- * them into out_error (may be NULL). */
-Status server_reload(Server *server, Buf *out_error);
+/* SIGHUP. Another thread reads the configuration, once the server is ready and an earlier reload is
+ * done. A wrong one is refused and changes nothing. Of a right one all is applied but the options
+ * that need a restart. The log tells of both. */
+void server_reload(Server *server);
+/* The server has become ready: begins a reload that was asked for meanwhile. */
+void server_resume_reload(Server *server);
 /* Options have changed: INFO and limits. */
 void server_tell_clients(Server *server);
 /* server_rearrange.c: accounts, and what JetStream and they may do, as now says. ERR_IO: the server
@@ -142,7 +151,8 @@ void server_give_up(Server *server);
 
 /* server_monitoring.c; has logged why it fails. */
 MUST_CHECK Status server_open_monitoring(Server *server);
-/* server_reload, asked for by the system account; cookie: the server. */
+/* server_reload, asked for by the system account; cookie: the server. The page fails if anything is
+ * refused or needs a restart. */
 void server_reload_page(Page *page, void *cookie);
 
 /* Opens JetStream's store on a thread of its own; then, or at once when there is none to open,

@@ -100,8 +100,6 @@ void server_on_late_store(Server *server) {
     if (server->is_stopping) {
         server->is_stopping = false;
         server_shut_down(server);
-    } else if (server->wants_reload) {
-        server->wants_reload = false;
-        (void)server_reload(server, NULL);
     }
+    server_resume_reload(server);
 }

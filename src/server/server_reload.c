@@ -8,6 +8,20 @@
 #include "server/log_sink.h"
 #include "server/server_private.h"
 
+static const Slice shutting_down = LIT("the server is shutting down");
+
+/* One reading of the configuration. */
+struct Reload {
+    OffloadJob job;
+    Server *server; /* the job reads only what no turn changes: its command line and parsed file */
+    Arena *arena;
+    TextList accounts; /* of the server, when the reading began */
+    PageList pages;
+    Status status;
+    Options *now;
+    Buf error, warnings, changed_blocks;
+};
+
 /* What can change of all accounts, on its way to a worker. */
 typedef struct AccountMail {
     Mail mail;
@@ -183,49 +197,44 @@ static void keep_ports(const Server *server, Options *now) {
     keep_port(&now->cluster.port, old->cluster.port, server->facts.cluster_port);
 }
 
-/* The requester of the reload hears that part of it is not in effect yet. */
-static Status say_what_waits(Buf *restart, Buf *out_error) {
+static void say_what_waits(Buf *restart, Buf *out) {
     if (restart->len == 0)
-        return OK;
-    if (out_error != NULL) {
-        buf_append_lit(out_error, "config reload not supported for ");
-        write_on_one_line(restart, out_error);
-        buf_append_lit(out_error, ": that waits for a restart, all else is applied");
-    }
-    return ERR_UNSUPPORTED;
+        return;
+    buf_append_lit(out, "config reload not supported for ");
+    write_on_one_line(restart, out);
+    buf_append_lit(out, ": that waits for a restart, all else is applied");
 }
 
-Status server_reload(Server *server, Buf *out_error) {
-    Buf error = {0}, warnings = {0}, restart = {0}, changed = {0};
-    Options *now = NULL;
-    Status status;
+/* Checks what depends on the running server. Options that need a restart keep their values. */
+static Status compare(Server *server, Options *now, Buf *restart, Buf *changed, Buf *error) {
+    keep_ports(server, now);
+    Status status = moved_doors_check(server->options, now, error);
+    if (status != OK)
+        return status;
+    options_compare(server->options, now, restart, changed);
+    server_compare_leafnodes(server, now, restart);
+    server_compare_cluster(server, now, restart);
+    status = options_check_start(now, error);
+    return status == OK ? account_directory_fill(server->directory, now, false, error) : status;
+}
 
-    if (server->line->config_file.len == 0) {
-        buf_append_lit(&error,
-                       "can only reload config when a file is provided using -c or --config");
-        status = ERR_UNSUPPORTED;
-    } else {
-        status = options_load(server->line, server->options, &error, &warnings, &now);
-    }
-    if (status == OK) {
-        keep_ports(server, now);
-        status = moved_doors_check(server->options, now, &error);
-    }
-    if (status == OK) {
-        options_compare(server->options, now, &restart, &changed);
-        server_compare_leafnodes(server, now, &restart);
-        server_compare_cluster(server, now, &restart);
-        status = options_check_start(now, &error);
-    }
+/* Takes reload->now. False: it was refused, or part of it is not in effect yet; out_complaint says
+ * why. */
+static bool take_effect(Reload *reload, Buf *out_complaint) {
+    Server *server = reload->server;
+    Options *now = reload->now;
+    Buf restart = {0}, changed = {0};
+    Status status = reload->status;
+
     if (status == OK)
-        status = account_directory_fill(server->directory, now, false, &error);
+        status = compare(server, now, &restart, &changed, &reload->error);
     bool is_key_new =
         status == OK && !slice_equal(server->options->jetstream.key_mark, now->jetstream.key_mark);
     bool has_new_permissions =
         status == OK && !permissions_options_equal(&server->options->cluster.permissions,
                                                    &now->cluster.permissions);
     if (status == OK)
-        status = apply(server, now, &error);
+        status = apply(server, now, &reload->error);
     account_directory_end_reload(server->directory, status == OK);
     if (status == OK && is_key_new && server->store != NULL)
         journal_store_set_key(server->store, server->options->jetstream.key);
@@ -233,37 +242,117 @@ Status server_reload(Server *server, Buf *out_error) {
         server_open_jetstream(server);
     options_forget_keys(server->options);
     if (status != OK) {
-        log_failure(&error);
-        if (out_error != NULL)
-            buf_append(out_error, slice_trim(buf_slice(&error)));
+        log_failure(&reload->error);
+        buf_append(out_complaint, slice_trim(buf_slice(&reload->error)));
         options_free(now);
     } else {
         server_send_accounts(server);
         server_configure_cluster(server, has_new_permissions);
         server_configure_mqtt(server);
         server_write_files(server);
-        log_lines(LOG_WARN, "Configuration:", &warnings);
+        log_lines(LOG_WARN, "Configuration:", &reload->warnings);
         log_lines(LOG_WARN, "Configuration:", &server->options->oddities);
         log_lines(LOG_INFO_LEVEL, "Reloaded:", &changed);
+        log_lines(LOG_INFO_LEVEL, "Reloaded:", &reload->changed_blocks);
         log_lines(LOG_WARN, "Waits for a restart: config reload not supported for", &restart);
         LOG_INFO("Reloaded server configuration", "(%s)", server->options->digest);
-        status = say_what_waits(&restart, out_error);
+        say_what_waits(&restart, out_complaint);
     }
-    buf_done(&error);
-    buf_done(&warnings);
     buf_done(&restart);
     buf_done(&changed);
-    return status;
+    return status == OK && out_complaint->len == 0;
+}
+
+/* Empties pages. */
+static void answer(PageList *pages, bool is_done, Slice complaint) {
+    for (size_t i = 0; i < pages->len; i++) {
+        if (is_done)
+            page_finish(pages->at[i]);
+        else
+            page_fail(pages->at[i], 500, "%.*s", SLICE_ARG(complaint));
+    }
+    vec_done(pages);
+}
+
+static void read_files(OffloadJob *job) {
+    Reload *reload = CONTAINER_OF(job, Reload, job);
+    const CommandLine *line = reload->server->line;
+    if (line->config_file.len == 0) {
+        buf_append_lit(&reload->error,
+                       "can only reload config when a file is provided using -c or --config");
+        reload->status = ERR_UNSUPPORTED;
+        return;
+    }
+    reload->status =
+        options_load(line, &reload->accounts, &reload->error, &reload->warnings, &reload->now);
+    if (reload->status == OK)
+        options_compare_blocks(reload->server->options, reload->now, &reload->changed_blocks);
+}
+
+/* A resolver may have brought accounts since the reading began, and their indexes are taken. Then
+ * the main worker reads again itself, so that a stream of new accounts cannot starve the reload. */
+static void catch_up_with_accounts(Reload *reload) {
+    const Options *running = reload->server->options;
+    if (reload->status != OK || reload->accounts.count == running->accounts.len)
+        return;
+    options_free(reload->now);
+    reload->now = NULL;
+    buf_clear(&reload->warnings);
+    buf_clear(&reload->changed_blocks);
+    reload->accounts = options_account_names(running, reload->arena);
+    read_files(&reload->job);
+}
+
+static void on_read(Worker *main, OffloadJob *job) {
+    Reload *reload = CONTAINER_OF(job, Reload, job);
+    Server *server = reload->server;
+    Buf complaint = {0};
+    bool is_done = false;
+    (void)main;
+    if (server->is_stopping) {
+        buf_append(&complaint, shutting_down);
+        options_free(reload->now);
+    } else {
+        catch_up_with_accounts(reload);
+        is_done = take_effect(reload, &complaint);
+    }
+    answer(&reload->pages, is_done, buf_slice(&complaint));
+    buf_done(&complaint);
+    buf_done(&reload->error);
+    buf_done(&reload->warnings);
+    buf_done(&reload->changed_blocks);
+    arena_free(reload->arena);
+    mem_free(reload);
+    server->reloading = NULL;
+    server_resume_reload(server);
+}
+
+void server_resume_reload(Server *server) {
+    if (server->is_stopping) {
+        answer(&server->reload_pages, false, shutting_down);
+        return;
+    }
+    if (!server->wants_reload || !server->is_ready || server->reloading)
+        return;
+    Reload *reload = server->reloading = mem_alloc(sizeof *reload);
+    *reload = (Reload){.job = {.run = read_files, .done = on_read, .home = server->main},
+                       .server = server,
+                       .arena = arena_new_small(),
+                       .pages = server->reload_pages};
+    reload->accounts = options_account_names(server->options, reload->arena);
+    server->reload_pages = (PageList){0};
+    server->wants_reload = false;
+    offload_submit(server->reloader, &reload->job);
+}
+
+/* A reading that is under way may have missed the change, so it does not serve this request. */
+void server_reload(Server *server) {
+    server->wants_reload = true;
+    server_resume_reload(server);
 }
 
 void server_reload_page(Page *page, void *cookie) {
     Server *server = cookie;
-    Buf error = {0};
-    if (server->is_stopping)
-        page_fail(page, 500, "the server is shutting down");
-    else if (server_reload(server, &error) == OK)
-        page_finish(page);
-    else
-        page_fail(page, 500, "%s", buf_text(&error));
-    buf_done(&error);
+    vec_push(&server->reload_pages, page);
+    server_reload(server);
 }

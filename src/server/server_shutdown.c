@@ -177,8 +177,6 @@ void server_on_signal(void *cookie, int number) {
         reopen_log();
     else if (number == SIGUSR2)
         begin_lame_duck(server);
-    else if (number == SIGHUP && !server->is_ready)
-        server->wants_reload = true;
-    else if (number == SIGHUP && !server->is_stopping)
-        (void)server_reload(server, NULL);
+    else if (number == SIGHUP)
+        server_reload(server);
 }

@@ -77,7 +77,12 @@ class Member(Server):
             file.truncate()
             file.write(text)
         self.conf = self.text()
+        reloads = self.reloads()
         self.signal(signal.SIGHUP)
+        until(lambda: self.reloads() > reloads, f"the reload of {self.name}")
+
+    def reloads(self):
+        return sum(map(self.log_text().count, ("Reloaded server configuration", "Failed to reload")))
 
     @property
     def client_url(self):

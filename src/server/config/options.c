@@ -111,6 +111,13 @@ size_t options_find_account(const Options *options, Slice name) {
     return SIZE_MAX;
 }
 
+TextList options_account_names(const Options *options, Arena *arena) {
+    Slice *names = arena_alloc(arena, options->accounts.len * sizeof *names);
+    for (size_t i = 0; i < options->accounts.len; i++)
+        names[i] = options->accounts.at[i].name;
+    return (TextList){.at = names, .count = options->accounts.len};
+}
+
 /* "sha256:" of the values' JSON and a newline. */
 static void make_digest(Options *options, size_t text_len) {
     unsigned char hash[EVP_MAX_MD_SIZE];
@@ -146,7 +153,7 @@ static Options *options_new(void) {
 }
 
 /* The name of the system account decides what accounts[1] is, wherever it stands in the file. */
-static void add_fixed_accounts(OptionsReader *reader, const Options *previous) {
+static void add_fixed_accounts(OptionsReader *reader, const TextList *known) {
     Options *options = reader->options;
 
     if (options->system_account.len == 0)
@@ -158,12 +165,12 @@ static void add_fixed_accounts(OptionsReader *reader, const Options *previous) {
             options->system_account = value->text;
     (void)reader_account(reader, LIT("$G"));
     /* Of a reload's other name options_compare tells that it waits for a restart. */
-    Slice system = previous ? arena_copy(options->arena, previous->accounts.at[ACCOUNT_SYSTEM].name)
-                            : options->system_account;
+    Slice system =
+        known ? arena_copy(options->arena, known->at[ACCOUNT_SYSTEM]) : options->system_account;
     /* $G has its index already, and no account of the file may get the one of the system. */
     (void)reader_account(reader, slice_equal(system, LIT("$G")) ? LIT("$SYS") : system);
-    for (size_t i = ACCOUNT_SYSTEM + 1; previous != NULL && i < previous->accounts.len; i++)
-        (void)reader_account(reader, arena_copy(options->arena, previous->accounts.at[i].name));
+    for (size_t i = ACCOUNT_SYSTEM + 1; known != NULL && i < known->count; i++)
+        (void)reader_account(reader, arena_copy(options->arena, known->at[i]));
 }
 
 static void set_default(int64_t *value, int64_t to) {
@@ -303,7 +310,7 @@ static Status parse_conf(Options *options, Slice file_name, Slice text, const Co
 }
 
 /* source NULL: there is no file. */
-static Status build(const CommandLine *line, const Options *previous, Slice file_name, Slice text,
+static Status build(const CommandLine *line, const TextList *known, Slice file_name, Slice text,
                     const ConfSource *source, Buf *errors, Buf *warnings, Options **out_options) {
     Options *options = options_new();
     OptionsReader reader = {
@@ -313,7 +320,7 @@ static Status build(const CommandLine *line, const Options *previous, Slice file
 
     if (status == OK) {
         reader_operators(&reader);
-        add_fixed_accounts(&reader, previous);
+        add_fixed_accounts(&reader, known);
         if (options->conf != NULL) {
             options_note_odd_texts(options, conf_root(options->conf));
             directives_read(&reader, options_top_table(), conf_root(options->conf), options);
@@ -347,26 +354,26 @@ static Status build(const CommandLine *line, const Options *previous, Slice file
     return OK;
 }
 
-Status options_parse(const CommandLine *line, const Options *previous, Slice file_name, Slice text,
+Status options_parse(const CommandLine *line, const TextList *known, Slice file_name, Slice text,
                      const ConfSource *source, Buf *out_errors, Buf *out_warnings,
                      Options **out_options) {
-    return build(line, previous, file_name, text, source, out_errors, out_warnings, out_options);
+    return build(line, known, file_name, text, source, out_errors, out_warnings, out_options);
 }
 
-Status options_load(const CommandLine *line, const Options *previous, Buf *out_errors,
+Status options_load(const CommandLine *line, const TextList *known, Buf *out_errors,
                     Buf *out_warnings, Options **out_options) {
     ConfSource source = {NULL, read_file, environment, find_files};
     Buf text = {0};
 
     if (line->config_file.len == 0)
-        return build(line, previous, (Slice){0}, (Slice){0}, NULL, out_errors, out_warnings,
+        return build(line, known, (Slice){0}, (Slice){0}, NULL, out_errors, out_warnings,
                      out_options);
     char *path = slice_to_text(line->config_file);
     Status status = read_file(NULL, path, &text, out_errors);
     if (status != OK)
         buf_append_char(out_errors, '\n');
     else
-        status = build(line, previous, line->config_file, buf_slice(&text), &source, out_errors,
+        status = build(line, known, line->config_file, buf_slice(&text), &source, out_errors,
                        out_warnings, out_options);
     mem_free(path);
     if (text.len)

@@ -297,16 +297,19 @@ typedef struct Options {
 
 /* Reads the file the command line names, if any, applies the command line over it and the defaults
  * below it, and checks what depends on each other. ERR_SYNTAX: out_errors has one message a line.
- * out_warnings may get lines too, also on success. Touches nothing but the configuration files. */
-MUST_CHECK Status options_load(const CommandLine *line, const Options *previous, Buf *out_errors,
+ * out_warnings may get lines too, also on success. known: NULL, or the accounts of the running
+ * server, which keep their indexes. Any thread: it touches nothing but the configuration files. */
+MUST_CHECK Status options_load(const CommandLine *line, const TextList *known, Buf *out_errors,
                                Buf *out_warnings, Options **out_options);
 
 /* The same for a text, without a command line when line is NULL; source gives includes and
  * environment. */
-MUST_CHECK Status options_parse(const CommandLine *line, const Options *previous, Slice file_name,
+MUST_CHECK Status options_parse(const CommandLine *line, const TextList *known, Slice file_name,
                                 Slice text, const ConfSource *source, Buf *out_errors,
                                 Buf *out_warnings, Options **out_options);
 void options_free(Options *options);
+/* By index. The list is in arena; the names are borrowed. */
+TextList options_account_names(const Options *options, Arena *arena);
 /* The keys of encryption were used: overwrites them. They are compared by their marks. */
 void options_forget_keys(Options *options);
 /* Part of building: from here on only key and key_before tell them. */
@@ -355,6 +358,8 @@ MUST_CHECK Status options_check_leafnodes(const Options *options, Buf *out_error
 /* What a reload changes. out_changed gets the names of what it can apply, one a line. What waits
  * for a restart is named in out_restart, "Port: old=1, new=2", and now gets back what runs. */
 void options_compare(const Options *old, Options *now, Buf *out_restart, Buf *out_changed);
+/* Adds the names of the blocks that differ as they stand in the files. Any thread. */
+void options_compare_blocks(const Options *old, const Options *now, Buf *out_changed);
 /* Neither accounts nor what JetStream and they may do differ. */
 bool options_keep_jetstream(const Options *old, const Options *now);
 /* The same of what JetStream may do in one account. */

@@ -129,8 +129,7 @@ static const ConfValue *find_value(const Options *options, const Directive *row)
     return NULL;
 }
 
-/* Blocks are compared as they stand in the file. */
-static void compare_blocks(const Options *old, const Options *now, Buf *changed) {
+void options_compare_blocks(const Options *old, const Options *now, Buf *out_changed) {
     DirectiveTable table = options_top_table();
     Buf left = {0}, right = {0};
 
@@ -147,8 +146,8 @@ static void compare_blocks(const Options *old, const Options *now, Buf *changed)
             conf_write_json(&right, b);
         if (slice_equal(buf_slice(&left), buf_slice(&right)))
             continue;
-        buf_append(changed, directive_name(row));
-        buf_append_char(changed, '\n');
+        buf_append(out_changed, directive_name(row));
+        buf_append_char(out_changed, '\n');
     }
     buf_done(&left);
     buf_done(&right);
@@ -241,5 +240,4 @@ void options_compare(const Options *old, Options *now, Buf *out_restart, Buf *ou
     compare_table(options_cluster_table(), &old->cluster, &now->cluster, arena, out_restart,
                   out_changed);
     feature_flags_compare(old, now, out_restart);
-    compare_blocks(old, now, out_changed);
 }

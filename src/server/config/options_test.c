@@ -27,8 +27,10 @@ static const ConfSource source = {NULL, no_file, no_variable};
 
 static Status load(const char *text, const CommandLine *line, const Options *previous, Buf *errors,
                    Buf *warnings, Options **out) {
-    return options_parse(line, previous, LIT("f.conf"), slice_of_text(text), &source, errors,
-                         warnings, out);
+    const TextList known =
+        previous ? options_account_names(previous, previous->arena) : (TextList){0};
+    return options_parse(line, previous ? &known : NULL, LIT("f.conf"), slice_of_text(text),
+                         &source, errors, warnings, out);
 }
 
 static Options *must_load(const char *text) {
@@ -770,6 +772,7 @@ static void a_reload_takes_all_but_what_waits_for_a_restart(void **state) {
         old->jetstream.is_open = old->jetstream.is_enabled;
         assert_int_equal(load(cases[i].now, NULL, old, &restart, &warnings, &now), OK);
         options_compare(old, now, &restart, &changed);
+        options_compare_blocks(old, now, &changed);
         assert_string_equal(buf_text(&restart), cases[i].restart);
         assert_string_equal(buf_text(&changed), cases[i].changed);
         options_compare(old, now, &again, &unused); /* what waits was taken back */
@@ -814,6 +817,7 @@ static void keys_are_forgotten_and_still_compared(void **state) {
         assert_int_equal(load(cases[i].now, NULL, old, &error, &warnings, &now), OK);
         old->jetstream.is_open = true;
         options_compare(old, now, &error, &changed);
+        options_compare_blocks(old, now, &changed);
         assert_int_equal(error.len > 0, cases[i].waits);
         if (!cases[i].waits)
             assert_string_equal(buf_text(&changed), cases[i].changed);
