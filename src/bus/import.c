@@ -6,21 +6,29 @@
 #include "bus/service.h"
 #include "bus/shadow.h"
 
-Import *import_new(const ImportSpec *spec) {
+/* Its texts, each with a newline, and then its numbers. */
+static Slice write_import_key(Buf *out, const ImportSpec *spec) {
+    const Slice texts[] = {spec->remote, spec->local, spec->export, spec->terms.latency_subject};
+    const uint64_t numbers[] = {spec->exporter, (uint64_t)spec->terms.threshold_ns,
+                                spec->terms.latency_percent, spec->terms.response_type,
+                                spec->is_service + 2u * spec->is_shared + 4u * spec->allows_trace};
+    buf_clear(out);
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        buf_append(out, texts[i]);
+        buf_append_char(out, '\n');
+    }
+    buf_append_bytes(out, numbers, sizeof numbers);
+    return buf_slice(out);
+}
+
+static Import *import_new(const ImportSpec *spec) {
     Import *import = mem_zalloc(sizeof *import);
     import->spec = *spec;
     import->refs = 1;
     import->is_renamed = !slice_equal(spec->remote, spec->local);
     Slice *const texts[] = {&import->spec.remote, &import->spec.local, &import->spec.export,
                             &import->spec.terms.latency_subject};
-    const uint64_t numbers[] = {spec->exporter, (uint64_t)spec->terms.threshold_ns,
-                                spec->terms.latency_percent, spec->terms.response_type,
-                                spec->is_service + 2u * spec->is_shared + 4u * spec->allows_trace};
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        buf_append(&import->key, *texts[i]);
-        buf_append_char(&import->key, '\n');
-    }
-    buf_append_bytes(&import->key, numbers, sizeof numbers);
+    (void)write_import_key(&import->key, spec);
     for (size_t i = 0, at = 0; i < sizeof texts / sizeof texts[0]; at += texts[i++]->len + 1)
         texts[i]->ptr = import->key.ptr + at;
     Status status = renaming_new(spec->remote, spec->local, NULL, &import->renaming);
@@ -65,13 +73,28 @@ static void add_stream(AccountImports *own, Import *import) {
     vec_push(&own->streams, import);
 }
 
+/* Every account is told again when any one changes, so this is the usual case. */
+static bool are_in_effect(const AccountImports *own, const ImportSpec *specs, size_t count,
+                          Buf *key) {
+    size_t streams = 0, services = 0;
+    if (count != own->streams.len + own->services.len)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        if (specs[i].is_service ? services == own->services.len : streams == own->streams.len)
+            return false;
+        const Import *import =
+            specs[i].is_service ? own->services.at[services++] : own->streams.at[streams++];
+        if (!slice_equal(buf_slice(&import->key), write_import_key(key, &specs[i])))
+            return false;
+    }
+    return true;
+}
+
 /* New ones start before old ones stop, so that interest which both have is never gone. */
-void account_set_imports(Account *account, Import *const *imports, size_t count) {
+static void replace_imports(Account *account, const ImportSpec *specs, size_t count, Buf *key) {
     AccountImports *own = &account->imports;
     size_t streams_before = own->streams.len, streams_kept = 0;
     Map old = {0};
-    ASSERT_HOME(account->bus);
-    ASSERT(account->bus->busy.depth == 0);
 
     put_all(&old, own->streams.at, own->streams.len);
     put_all(&old, own->services.at, own->services.len);
@@ -79,12 +102,11 @@ void account_set_imports(Account *account, Import *const *imports, size_t count)
     subject_tree_done(&own->stream_patterns);
     vec_clear(&own->services);
     for (size_t i = 0; i < count; i++) {
-        Import *import = map_remove(&old, buf_slice(&imports[i]->key));
+        Import *import = map_remove(&old, write_import_key(key, &specs[i]));
         if (import) {
             streams_kept += !import->spec.is_service;
-            import_unref(imports[i]);
         } else {
-            import = imports[i];
+            import = import_new(&specs[i]);
             start(account, import);
         }
         if (import->spec.is_service)
@@ -94,11 +116,20 @@ void account_set_imports(Account *account, Import *const *imports, size_t count)
     }
     if (streams_kept != streams_before || streams_kept != own->streams.len)
         shadows_renew_all(account);
-    Slice key;
+    Slice old_key;
     void *gone;
-    for (size_t i = 0; map_next(&old, &i, &key, &gone);)
+    for (size_t i = 0; map_next(&old, &i, &old_key, &gone);)
         stop(gone);
     map_done(&old);
+}
+
+void account_set_imports(Account *account, const ImportSpec *specs, size_t count) {
+    ASSERT_HOME(account->bus);
+    ASSERT(account->bus->busy.depth == 0);
+    Buf key = {0};
+    if (!are_in_effect(&account->imports, specs, count, &key))
+        replace_imports(account, specs, count, &key);
+    buf_done(&key);
 }
 
 /* ---- interest that the cluster is not told ---- */

@@ -35,14 +35,9 @@ typedef struct ImportSpec {
     ServiceTerms terms;
 } ImportSpec;
 
-typedef struct Import Import;
-
-/* Copies. On any thread. */
-Import *import_new(const ImportSpec *spec);
-
-/* Takes the imports, not the array; they replace the earlier ones. One that has not changed goes on
- * undisturbed, and requests under way are still answered. Not during a delivery. */
-void account_set_imports(Account *account, Import *const *imports, size_t count);
+/* Copies the imports; they replace the earlier ones. One that has not changed goes on undisturbed,
+ * and requests under way are still answered. Not during a delivery. */
+void account_set_imports(Account *account, const ImportSpec *specs, size_t count);
 
 /* Whether a service import of the account covers the subject. */
 bool account_imports_service(Account *account, Slice literal);

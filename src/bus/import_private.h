@@ -7,6 +7,7 @@
 #include "proto/subject_tree.h"
 
 /* Each worker has its own. Its account and its pending responses hold it. */
+typedef struct Import Import;
 struct Import {
     Renaming *renaming;
     ImportSpec spec; /* texts lie in key */

@@ -16,7 +16,7 @@ foreach name : bus_tests
 endforeach
 test(
   'shadow_test',
-  executable('shadow_test', 'shadow_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=subject_overlaps,--wrap=ref_table_add', dependencies: [bus_dep, cmocka]),
+  executable('shadow_test', 'shadow_test.c', include_directories: test_inc, link_args: '-Wl,--wrap=subject_overlaps,--wrap=subject_tree_add,--wrap=ref_table_add', dependencies: [bus_dep, cmocka]),
   suite: 'unit',
 )
 

@@ -9,6 +9,7 @@
 
 #include "bus/ref_table.h"
 #include "proto/subject.h"
+#include "proto/subject_tree.h"
 #include "rig/wrap.h"
 
 enum { EXPORTER, IMPORTER, LISTED = 500 };
@@ -16,7 +17,7 @@ enum { EXPORTER, IMPORTER, LISTED = 500 };
 static Worker **all;
 static Bus *bus;
 static Port port;
-static uint64_t delivered, comparisons, ascending;
+static uint64_t delivered, comparisons, ascending, indexed;
 
 WRAP(bool, subject_overlaps, Slice a, Slice b) {
     comparisons++;
@@ -28,6 +29,11 @@ WRAP(void, ref_table_add, RefTable *table, uint32_t hash, Ref ref) {
     ascending += hash > last && hash - last < UINT32_MAX / 32;
     last = hash;
     __real_ref_table_add(table, hash, ref);
+}
+
+WRAP(void, subject_tree_add, SubjectTree *tree, Slice pattern, size_t position) {
+    indexed++;
+    __real_subject_tree_add(tree, pattern, position);
 }
 
 static void on_deliver(Port *to, Sub *sub, const Message *message) {
@@ -58,10 +64,10 @@ static Slice numbered(const char *left, unsigned number, const char *right) {
 }
 
 static void import_streams(const char *left, const char *right, unsigned count) {
-    Import *imports[LISTED];
+    ImportSpec imports[LISTED];
     for (unsigned i = 0; i < count; i++) {
         const Slice subject = numbered(left, i, right);
-        imports[i] = import_new(&(ImportSpec){EXPORTER, subject, subject, .export = LIT(">")});
+        imports[i] = (ImportSpec){EXPORTER, subject, subject, .export = LIT(">")};
     }
     account_set_imports(bus_account(bus, IMPORTER), imports, count);
 }
@@ -96,6 +102,18 @@ static void a_subscription_meets_only_the_imports_that_it_overlaps(void **state)
     assert_in_range(comparisons, 0, 4 * LISTED);
 }
 
+static void the_same_imports_are_not_indexed_again(void **state) {
+    import_streams("a.", ".x", LISTED);
+    subscribe("a.", ".*");
+    indexed = 0;
+    import_streams("a.", ".x", LISTED);
+    assert_int_equal(indexed, 0);
+    assert_int_equal(publish(LIT("a.7.x")), 1);
+    import_streams("a.", ".y", LISTED);
+    assert_int_equal(publish(LIT("a.7.x")), 0);
+    assert_int_equal(publish(LIT("a.7.y")), 1);
+}
+
 /* A RefTable that is filled in that order has one long run. */
 static void shadows_are_not_made_in_the_order_of_their_hashes(void **state) {
     subscribe("a.0.", "");
@@ -110,6 +128,7 @@ static void shadows_are_not_made_in_the_order_of_their_hashes(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_subscription_meets_only_the_imports_that_it_overlaps),
+        TEST(the_same_imports_are_not_indexed_again),
         TEST(shadows_are_not_made_in_the_order_of_their_hashes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

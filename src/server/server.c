@@ -103,17 +103,17 @@ static Status make_workers(Server *server) {
         names[i] = arena_copy(server->arena, options->accounts.at[i].name);
     for (unsigned i = 0; i < workers; i++) {
         Bus *bus = bus_new(server->all[i], names, count);
+        Arena *arena = arena_new();
         for (size_t a = 0; a < count; a++) {
             Mapping **mappings = wiring_mappings(&options->accounts.at[a], server->facts.cluster);
             account_set_mappings(bus_account(bus, a), mappings,
                                  options->accounts.at[a].mappings.len);
             mem_free(mappings);
             wiring_trace(bus_account(bus, a), &options->accounts.at[a]);
-            size_t import_count;
-            Import **imports = wiring_imports(options, a, &import_count);
-            account_set_imports(bus_account(bus, a), imports, import_count);
-            mem_free(imports);
+            const ImportSpecs imports = wiring_imports(options, a, arena);
+            account_set_imports(bus_account(bus, a), imports.at, imports.count);
         }
+        arena_free(arena);
     }
     return OK;
 }

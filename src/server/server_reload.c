@@ -1,6 +1,4 @@
 /* A reload: reads the configuration anew and applies what may change while the server runs. */
-#include <string.h>
-
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
@@ -22,69 +20,85 @@ struct Reload {
     Buf error, warnings, changed_blocks;
 };
 
-/* What can change of all accounts, on its way to a worker. */
+/* What can change of all accounts. All workers read it; the main one frees it. */
+typedef struct AccountNews {
+    Arena *arena;
+    unsigned mails; /* that have not come back */
+    size_t count;
+    struct {
+        ImportSpecs imports;
+        AccountOptions trace; /* only what wiring_trace looks at */
+    } accounts[];
+} AccountNews;
+
 typedef struct AccountMail {
     Mail mail;
     Server *server;
-    size_t account_count;
+    AccountNews *news;
     struct {
-        Mapping **mappings; /* owned */
+        Mapping **at; /* owned */
         size_t count;
-        Import **imports; /* owned */
-        size_t import_count;
-        char *trace_dest;     /* owned */
-        AccountOptions trace; /* only what wiring_trace looks at */
-    } accounts[];
+    } mappings[];
 } AccountMail;
 
-static void accounts_return(Worker *main, Mail *mail) {
-    Server *server = CONTAINER_OF(mail, AccountMail, mail)->server;
+static void accounts_return(Worker *main, Mail *base) {
+    AccountMail *mail = CONTAINER_OF(base, AccountMail, mail);
+    Server *server = mail->server;
+    if (--mail->news->mails == 0) {
+        arena_free(mail->news->arena);
+        mem_free(mail->news);
+    }
     mem_free(mail);
     if (--server->account_mails == 0)
         account_directory_on_spread(server->directory);
 }
 
-static void accounts_arrive(Worker *here, Mail *mail) {
-    AccountMail *news = CONTAINER_OF(mail, AccountMail, mail);
+static void accounts_arrive(Worker *here, Mail *base) {
+    AccountMail *mail = CONTAINER_OF(base, AccountMail, mail);
+    const AccountNews *news = mail->news;
 
-    for (size_t i = 0; i < news->account_count; i++) {
-        account_set_mappings(bus_account(here->bus, i), news->accounts[i].mappings,
-                             news->accounts[i].count);
-        mem_free(news->accounts[i].mappings);
-        account_set_imports(bus_account(here->bus, i), news->accounts[i].imports,
-                            news->accounts[i].import_count);
-        mem_free(news->accounts[i].imports);
-        wiring_trace(bus_account(here->bus, i), &news->accounts[i].trace);
-        mem_free(news->accounts[i].trace_dest);
+    for (size_t i = 0; i < news->count; i++) {
+        Account *account = bus_account(here->bus, i);
+        account_set_mappings(account, mail->mappings[i].at, mail->mappings[i].count);
+        mem_free(mail->mappings[i].at);
+        account_set_imports(account, news->accounts[i].imports.at, news->accounts[i].imports.count);
+        wiring_trace(account, &news->accounts[i].trace);
     }
     worker_fence(here); /* the others learn first what its subscribers want of new imports */
-    news->mail.arrive = accounts_return;
-    worker_post(here, news->server->main, &news->mail);
+    base->arrive = accounts_return;
+    worker_post(here, mail->server->main, base);
+}
+
+static AccountNews *account_news_new(const Options *options, unsigned mails) {
+    const size_t count = options->accounts.len;
+    AccountNews *news = mem_zalloc(sizeof *news + count * sizeof news->accounts[0]);
+    news->arena = arena_new();
+    news->mails = mails;
+    news->count = count;
+    for (size_t i = 0; i < count; i++) {
+        const AccountOptions *account = &options->accounts.at[i];
+        news->accounts[i].imports = wiring_imports(options, i, news->arena);
+        news->accounts[i].trace.trace_dest = arena_copy(news->arena, account->trace_dest);
+        news->accounts[i].trace.trace_percent = account->trace_percent;
+    }
+    return news;
 }
 
 void server_send_accounts(Server *server) {
     const Options *options = server->options;
+    AccountNews *news = account_news_new(options, server->main->count);
 
     for (unsigned i = 0; i < server->main->count; i++) {
-        size_t count = options->accounts.len;
-        AccountMail *news = mem_zalloc(sizeof *news + count * sizeof news->accounts[0]);
-        news->mail.arrive = accounts_arrive;
-        news->server = server;
-        news->account_count = count;
+        AccountMail *mail = mem_zalloc(sizeof *mail + news->count * sizeof mail->mappings[0]);
+        mail->mail.arrive = accounts_arrive;
+        mail->server = server;
+        mail->news = news;
         server->account_mails++;
-        for (size_t a = 0; a < count; a++) {
-            news->accounts[a].mappings =
-                wiring_mappings(&options->accounts.at[a], server->facts.cluster);
-            news->accounts[a].count = options->accounts.at[a].mappings.len;
-            news->accounts[a].imports = wiring_imports(options, a, &news->accounts[a].import_count);
-            Slice dest = options->accounts.at[a].trace_dest;
-            news->accounts[a].trace_dest = dest.len ? mem_alloc(dest.len) : NULL;
-            if (dest.len)
-                memcpy(news->accounts[a].trace_dest, dest.ptr, dest.len);
-            news->accounts[a].trace.trace_dest = slice_from(news->accounts[a].trace_dest, dest.len);
-            news->accounts[a].trace.trace_percent = options->accounts.at[a].trace_percent;
+        for (size_t a = 0; a < news->count; a++) {
+            mail->mappings[a].at = wiring_mappings(&options->accounts.at[a], server->facts.cluster);
+            mail->mappings[a].count = options->accounts.at[a].mappings.len;
         }
-        worker_post(server->main, server->all[i], &news->mail);
+        worker_post(server->main, server->all[i], &mail->mail);
     }
     server_limit_all_leafnodes(server);
     worker_fence(server->main); /* every worker has it before any answers that it is done */

@@ -269,14 +269,23 @@ static bool imports_as(const AccountOptions *account, Slice local) {
     return false;
 }
 
+static ImportSpec copy_spec(ImportSpec spec, Arena *arena) {
+    spec.remote = arena_copy(arena, spec.remote);
+    spec.local = arena_copy(arena, spec.local);
+    spec.export = arena_copy(arena, spec.export);
+    spec.terms.latency_subject = arena_copy(arena, spec.terms.latency_subject);
+    return spec;
+}
+
 /* With a domain, $JS.<domain>.API is a second name of $JS.API, also where that is imported. */
-Import **wiring_imports(const Options *options, size_t index, size_t *out_count) {
+ImportSpecs wiring_imports(const Options *options, size_t index, Arena *arena) {
     const AccountOptions *account = &options->accounts.at[index];
     Slice domain = options->jetstream.is_enabled ? options->jetstream.domain : (Slice){0};
-    VEC(Import *) all = {0};
+    const size_t most = account->grants.len * (domain.len ? 2 : 1);
+    ImportSpecs all = {.at = arena_alloc(arena, most * sizeof *all.at)};
     for (size_t i = 0; i < account->grants.len; i++) {
         ImportSpec spec = account->grants.at[i].spec;
-        vec_push(&all, import_new(&spec));
+        all.at[all.count++] = copy_spec(spec, arena);
         if (domain.len == 0 || !spec.is_service || !slice_starts_with(spec.local, LIT("$JS.API.")))
             continue;
         Buf local = {0};
@@ -286,10 +295,9 @@ Import **wiring_imports(const Options *options, size_t index, size_t *out_count)
         spec.local = buf_slice(&local);
         if (!imports_as(account, spec.local) &&
             renaming_new(spec.remote, spec.local, NULL, &fits) == OK)
-            vec_push(&all, import_new(&spec));
+            all.at[all.count++] = copy_spec(spec, arena);
         renaming_free(fits);
         buf_done(&local);
     }
-    *out_count = all.len;
-    return all.at;
+    return all;
 }

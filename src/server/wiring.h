@@ -32,5 +32,11 @@ void wiring_trace(Account *account, const AccountOptions *options);
 /* Of one account, for a server of that cluster (empty: none); owned by the caller, as
  * account_set_mappings takes them. NULL without any. */
 Mapping **wiring_mappings(const AccountOptions *account, Slice cluster);
-/* The same of its grants, for account_set_imports. */
-Import **wiring_imports(const Options *options, size_t index, size_t *out_count);
+
+typedef struct ImportSpecs {
+    ImportSpec *at;
+    size_t count;
+} ImportSpecs;
+
+/* The grants of one account, for account_set_imports; all of it in arena. */
+ImportSpecs wiring_imports(const Options *options, size_t index, Arena *arena);
