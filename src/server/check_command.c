@@ -7,37 +7,19 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "jetstream/stream/roster.h"
-#include "jetstream/stream/stream_group.h"
 #include "proto/json.h"
-#include "store/tool/store_check.h"
+#include "server/store_needs.h"
 
 /* --- names of streams --- */
 
-typedef struct NeededIndexFile {
-    uint64_t group, generation;
-} NeededIndexFile;
-
 typedef struct Names {
-    Map64 by_group;              /* group -> owned text "<account> <stream>" */
-    VEC(NeededIndexFile) needed; /* index files that the newest checkpoint names */
+    Map64 by_group; /* group -> owned text "<account> <stream>" */
 } Names;
 
-static void add_name(Names *names, uint64_t group, Slice key) {
-    if (group == 0 || group > UINT32_MAX)
-        return;
-    mem_free(map64_remove(&names->by_group, group));
-    map64_put(&names->by_group, group, slice_to_text(key));
-}
-
-/* The catalog's entry is {"group":N,...}. */
 static void add_facts(Names *names, Slice key, Slice json) {
-    Slice name, value;
-    uint64_t group;
-    if (json_check(json, &(size_t){0}, false, NULL) != OK || json.len == 0 || json.ptr[0] != '{')
-        return;
-    for (size_t at = 0; json_next_member(json, &at, &name, &value);)
-        if (slice_equal(name, LIT("group")) && slice_parse_u64(value, &group) == OK)
-            add_name(names, group, key);
+    uint32_t group = store_needs_group_of(json);
+    if (group)
+        mem_free(map64_put(&names->by_group, group, slice_to_text(key)));
 }
 
 static void on_record(void *cookie, const Record *record) {
@@ -49,15 +31,8 @@ static void on_record(void *cookie, const Record *record) {
  * facts. */
 static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) {
     uint32_t version, last, count, key_len, json_len;
-    Names *names = cookie;
     (void)index;
-    if (group != 0) {
-        uint64_t generation;
-        if (stream_state_index_file(state, &generation) && generation)
-            vec_push(&names->needed, ((NeededIndexFile){group, generation}));
-        return;
-    }
-    if (!bytes_cut_u32(&state, &version) || !bytes_cut_u32(&state, &last) ||
+    if (group != 0 || !bytes_cut_u32(&state, &version) || !bytes_cut_u32(&state, &last) ||
         !bytes_cut_u32(&state, &count))
         return;
     while (count-- && bytes_cut_u32(&state, &key_len) && bytes_cut_u32(&state, &json_len) &&
@@ -70,7 +45,6 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
 
 static void names_done(Names *names) {
     map64_done_with_values(&names->by_group);
-    vec_done(&names->needed);
 }
 
 /* "catalog", "<account> <stream>", or the number. */
@@ -137,6 +111,14 @@ static void write_json_damages(Buf *out, const StoreCheck *check, const Names *n
     }
 }
 
+static void write_json_losses(Buf *out, const StoreCheck *check, const Names *names) {
+    buf_append_lit(out, ",\"bad_runs\":[");
+    write_json_runs(out, check, names);
+    buf_append_lit(out, "],\"damages\":[");
+    write_json_damages(out, check, names);
+    buf_append_char(out, ']');
+}
+
 static const char *super_word(const StoreCheck *check) {
     return check->is_super_lost ? "lost" : check->is_super_half ? "half" : "whole";
 }
@@ -152,11 +134,9 @@ static void write_json(Buf *out, const StoreCheck *check, const Names *names) {
                super_word(check), check->checkpoints.len, check->bad_checkpoints.len,
                check->runs.len, check->is_locked ? "\"locked\":true," : "");
     write_numbers(out, &check->bad_checkpoints);
-    buf_append_lit(out, "],\"bad_runs\":[");
-    write_json_runs(out, check, names);
-    buf_append_lit(out, "],\"damages\":[");
-    write_json_damages(out, check, names);
-    buf_append_lit(out, "],\"unknown_files\":[");
+    buf_append_char(out, ']');
+    write_json_losses(out, check, names);
+    buf_append_lit(out, ",\"unknown_files\":[");
     for (size_t i = 0; i < check->unknown.len; i++) {
         if (i)
             buf_append_char(out, ',');
@@ -196,7 +176,7 @@ static void write_text(Buf *out, const StoreCheck *check, const Names *names) {
     if (check->is_locked)
         buf_append_lit(out,
                        "encrypted: the blocks' checksums are verified, the records could not be "
-                       "looked into without the key\n");
+                       "looked into without the key, nor what the checkpoint refers to\n");
     if (check->torn_bytes)
         buf_printf(out, "an unfinished write at the end: not damage\n");
     for (size_t i = 0; i < check->unknown.len; i++)
@@ -215,35 +195,32 @@ static void write_text(Buf *out, const StoreCheck *check, const Names *names) {
     buf_append(out, store_check_is_whole(check) ? LIT("whole\n") : LIT("damaged\n"));
 }
 
-/* Index files that a state names and that are not there. */
-static size_t add_missing_index_files(StoreCheck *check, const Names *names) {
-    size_t count = 0;
-    for (size_t i = 0; i < names->needed.len; i++) {
-        const NeededIndexFile *needed = &names->needed.at[i];
-        bool is_there = false;
-        for (size_t k = 0; k < check->runs.len && !is_there; k++)
-            is_there = check->runs.at[k].group == needed->group &&
-                       check->runs.at[k].generation == needed->generation;
-        if (is_there)
-            continue;
-        vec_push(&check->runs, ((StoreIndexFile){needed->group, needed->generation, "missing", 0}));
-        count++;
-    }
-    return count;
+static Status look(const char *dir, Slice key, Names *names, StoreCheck *out_check) {
+    const StoreVisitor visit = {.cookie = names, .state = on_state, .record = on_record};
+    Status status = store_check(dir, key, &visit, out_check);
+    if (status != OK)
+        return status;
+    status = store_needs_check(dir, key, &visit, out_check);
+    if (status != OK)
+        store_check_done(out_check);
+    return status;
 }
 
-/* A server that is at work may have made newer checkpoints, and given up the index files of the one
- * that was read: then it is looked at anew. */
-static Status look(const char *dir, Slice key, Names *names, StoreCheck *out_check) {
-    enum { TRIES = 3 };
-    StoreVisitor visit = {.cookie = names, .state = on_state, .record = on_record};
-    for (int i = 1;; i++) {
-        Status status = store_check(dir, key, &visit, out_check);
-        if (status != OK || add_missing_index_files(out_check, names) == 0 || i == TRIES)
-            return status;
-        store_check_done(out_check);
-        vec_clear(&names->needed);
-    }
+Status check_command_find_losses(const char *dir, Slice key, bool is_json,
+                                 StoreLosses *out_losses) {
+    Names names = {0};
+    StoreCheck check = {0};
+    const StoreVisitor visit = {.cookie = &names, .state = on_state};
+    Status status = store_needs_check(dir, key, &visit, &check);
+    *out_losses =
+        (StoreLosses){.is_any = !store_check_is_whole(&check), .is_locked = check.is_locked};
+    if (is_json)
+        write_json_losses(&out_losses->report, &check, &names);
+    else
+        write_text_damages(&out_losses->report, &check, &names);
+    store_check_done(&check);
+    names_done(&names);
+    return status;
 }
 
 static int fail(bool is_json, Status status) {

@@ -4,7 +4,8 @@
 
 #include <stdbool.h>
 
-#include "base/slice.h"
+#include "base/buf.h"
+#include "base/status.h"
 
 /* Exit codes of the commands on stores. */
 enum {
@@ -16,3 +17,13 @@ enum {
 
 /* Prints to stdout; the exit code. key: empty, or of an encrypted store. */
 int check_command_run(const char *dir, Slice key, bool is_json);
+
+typedef struct StoreLosses {
+    bool is_any;
+    bool is_locked; /* encrypted, and there is no key: nothing was looked for */
+    Buf report;     /* lines, or JSON members that each begin with a comma. The caller frees it */
+} StoreLosses;
+/* The part of a check that reads little: what the newest checkpoint refers to and dir lacks
+ * (store_needs.h). Always sets *out_losses. */
+MUST_CHECK Status check_command_find_losses(const char *dir, Slice key, bool is_json,
+                                            StoreLosses *out_losses);

@@ -59,6 +59,7 @@ server_sources = files(
   'staples.c',
   'store_command.c',
   'store_dir.c',
+  'store_needs.c',
   'system_backlog.c',
   'system_publish.c',
   'varz.c',

@@ -50,6 +50,26 @@ static int not_done(const Words *words, const char *what, Status status, const c
 
 /* --- backup, restore --- */
 
+/* Ends the report in out with what the copy in dir lacks, and prints it. Returns the exit code. */
+static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out) {
+    bool is_restore = strcmp(words->words[0], "restore") == 0;
+    StoreLosses losses;
+    Status status = check_command_find_losses(dir, words->key, words->is_json, &losses);
+    buf_append(out, buf_slice(&losses.report));
+    buf_done(&losses.report);
+    if (status != OK && status != ERR_DENIED) { /* a backup does with any key */
+        buf_done(out);
+        return not_done(words, words->words[0], status, "the copy is written, and cannot be read");
+    }
+    if (words->is_json)
+        buf_append(out, losses.is_locked || status != OK ? LIT(",\"locked\":true}\n") : LIT("}\n"));
+    else if (losses.is_locked && is_restore)
+        buf_append_lit(out, "encrypted: without the key it is not checked whether the store has "
+                            "all that its checkpoint refers to\n");
+    print(stdout, out);
+    return is_damaged || losses.is_any ? STORE_DAMAGED : STORE_WHOLE;
+}
+
 static int backup(const Words *words) {
     BackupReport report;
     Buf out = {0};
@@ -63,14 +83,13 @@ static int backup(const Words *words) {
     buf_printf(&out,
                words->is_json
                    ? "{\"done\":true,\"segments\":%llu,\"segments_written\":%llu,"
-                     "\"bytes_written\":%llu,\"last_block\":%llu,\"damaged_blocks\":%llu}\n"
+                     "\"bytes_written\":%llu,\"last_block\":%llu,\"damaged_blocks\":%llu"
                    : "%llu segments, %llu of them changed, %llu bytes written, up to block %llu, "
                      "%llu damaged blocks\n",
                (unsigned long long)report.segments, (unsigned long long)report.segments_written,
                (unsigned long long)report.bytes_written, (unsigned long long)report.last_block,
                (unsigned long long)report.damaged_blocks);
-    print(stdout, &out);
-    return report.damaged_blocks ? STORE_DAMAGED : STORE_WHOLE;
+    return finish(words, words->words[2], report.damaged_blocks != 0, &out);
 }
 
 static bool read_point(const Words *words, RestorePoint *out_point) {
@@ -125,15 +144,14 @@ static int restore(const Words *words) {
     buf_printf(&out,
                words->is_json
                    ? "{\"done\":true,\"segments\":%llu,\"records\":%llu,\"last_block\":%llu,"
-                     "\"checkpoint\":%llu,\"damaged_blocks\":%llu,\"last_time\":\"%.*s\"}\n"
+                     "\"checkpoint\":%llu,\"damaged_blocks\":%llu,\"last_time\":\"%.*s\""
                    : "%llu segments, %llu records, up to block %llu, checkpoint %llu, %llu damaged "
                      "blocks%.*s\n",
                (unsigned long long)report.segments, (unsigned long long)report.records,
                (unsigned long long)report.last_block, (unsigned long long)report.checkpoint,
                (unsigned long long)report.damaged_blocks, SLICE_ARG(buf_slice(&time)));
-    print(stdout, &out);
     buf_done(&time);
-    return report.damaged_blocks ? STORE_DAMAGED : STORE_WHOLE;
+    return finish(words, words->words[2], report.damaged_blocks != 0, &out);
 }
 
 static Words parse(int argc, char **argv) {

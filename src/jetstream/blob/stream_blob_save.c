@@ -5,6 +5,8 @@
  *   the blob
  * A blob is: id (24 bytes) | length | place, 0 = lost | 1 = damaged, 2 = suspect, 4 = packed | if
  * that, bytes of its record */
+#include "jetstream/blob/stream_blob_save.h"
+
 #include <string.h>
 
 #include "jetstream/blob/stream_blob.h"
@@ -150,4 +152,23 @@ Status stream_blobs_load(Stream *stream, Slice bytes) {
         add_use(stream, seq, headers_len, blob);
     }
     return OK;
+}
+
+bool stream_blobs_positions(Slice bytes, void (*each)(void *cookie, LogPosition place),
+                            void *cookie) {
+    uint64_t version, index, count, other, place;
+    if (!packed_read_u64(&bytes, &version) || (version != VERSION && version != VERSION_PLAIN) ||
+        !packed_read_u64(&bytes, &index))
+        return false;
+    if (((index || has_stray_blob(bytes)) && !skip_blob(&bytes, &place)) ||
+        !packed_read_u64(&bytes, &count))
+        return false;
+    for (; count; count--) {
+        if (!packed_read_u64(&bytes, &other) || !packed_read_u64(&bytes, &other) ||
+            !skip_blob(&bytes, &place))
+            return false;
+        if (place)
+            each(cookie, place);
+    }
+    return true;
 }

@@ -2,7 +2,10 @@
  *   config, counts, messages and duplicates (stream_state.c) | consumers (len, bytes) | sections:
  *   count, then tag and bytes of each
  */
+#include "jetstream/lifecycle/stream_save.h"
+
 #include "jetstream/blob/stream_blob.h"
+#include "jetstream/blob/stream_blob_save.h"
 #include "jetstream/index/packed.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "jetstream/message/retained.h"
@@ -35,7 +38,7 @@ static Status load_fill(Stream *stream, Slice bytes) {
     return is_whole ? OK : ERR_CORRUPT;
 }
 
-enum { SOURCES_SECTION = 2 };
+enum { SOURCES_SECTION = 2, BLOBS_SECTION = 40 };
 static const Section sections[] = {
     {3, counters_save, counters_load},
     {SOURCES_SECTION, sources_save, sources_load},
@@ -47,7 +50,7 @@ static const Section sections[] = {
     {4, schedules_save, schedules_load},
     {5, schedules_save_recurring, schedules_load_recurring},
     /* Of this store alone: a fill leaves them out. */
-    {40, stream_blobs_save, stream_blobs_load},
+    {BLOBS_SECTION, stream_blobs_save, stream_blobs_load},
     {41, save_fill, load_fill},
 };
 enum { SECTION_COUNT = sizeof sections / sizeof sections[0], LOCAL_SECTIONS = 2 };
@@ -158,4 +161,19 @@ Status stream_load(JournalGroup *group, Slice state) {
 
 Status stream_load_given(Stream *stream, Slice state) {
     return load(stream, state, true);
+}
+
+bool stream_saved_positions(Slice state, StatePositions *positions) {
+    uint64_t count, tag;
+    Slice consumers, bytes;
+    if (!stream_state_positions(&state, positions) || !packed_read_slice(&state, &consumers) ||
+        !packed_read_u64(&state, &count))
+        return false;
+    for (; count; count--) {
+        if (!packed_read_u64(&state, &tag) || !packed_read_slice(&state, &bytes))
+            return false;
+        if (tag == BLOBS_SECTION)
+            return stream_blobs_positions(bytes, positions->each, positions->cookie);
+    }
+    return true;
 }

@@ -15,6 +15,7 @@
 #include "base/sort.h"
 #include "jetstream/index/msg_base.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/stream/state_positions.h"
 #include "jetstream/stream/stream_parts.h"
 
 /* ---- save ---- */
@@ -406,7 +407,7 @@ static void rebuild_one(void *cookie, uint64_t seq, LogPosition place) {
     stream_count_live(stream, (Slice){0}, slot->size, 1);
 }
 
-static Status rebuild_without(Stream *stream, const char *path, const BasePart *part, Slice *from) {
+static Rebuild begin_rebuild(Stream *stream, const BasePart *part) {
     Rebuild rebuild = {
         .stream = stream, .removed = part->removed, .moved = part->moved, .heap = part->heap};
     rebuild.moved_left = next_number(&rebuild.moved);
@@ -414,6 +415,11 @@ static Status rebuild_without(Stream *stream, const char *path, const BasePart *
     rebuild.removed_left = next_number(&rebuild.removed);
     if (rebuild.removed_left)
         next_seq(&rebuild.removed, &rebuild.removed_seq);
+    return rebuild;
+}
+
+static Status rebuild_without(Stream *stream, const char *path, const BasePart *part, Slice *from) {
+    Rebuild rebuild = begin_rebuild(stream, part);
     uint64_t lost = index_file_read_places(path, rebuild_one, &rebuild);
     if (lost)
         journal_note_index_file_lost(stream->js->journal, &stream->group);
@@ -445,4 +451,33 @@ Status stream_load_base(Stream *stream, bool has_moved, Slice *from) {
         status = rebuild_without(stream, path, &part, from);
     mem_free(path);
     return status;
+}
+
+/* ---- without a stream ---- */
+
+typedef struct BaseVisit {
+    Rebuild rebuild;
+    const StatePositions *positions;
+} BaseVisit;
+
+static void visit_one(void *cookie, uint64_t seq, LogPosition place) {
+    BaseVisit *visit = cookie;
+    if (place && !is_removed(&visit->rebuild, seq))
+        visit->positions->each(visit->positions->cookie,
+                               place_of_moved(&visit->rebuild, seq, place));
+}
+
+bool stream_base_positions(Slice *from, bool has_moved, StatePositions *positions) {
+    uint64_t generation;
+    BasePart part;
+    if (!packed_read_u64(from, &generation))
+        return false;
+    if (!generation)
+        return true;
+    if (!read_part(from, has_moved, &part))
+        return false;
+    BaseVisit visit = {begin_rebuild(NULL, &part), positions};
+    positions->is_index_file_lost =
+        index_file_read_places(positions->index_path, visit_one, &visit) != 0;
+    return true;
 }

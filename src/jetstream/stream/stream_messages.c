@@ -10,6 +10,7 @@
  *   then those with a time to live: count, and for each: sequence, due time */
 #include "base/map.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/stream/state_positions.h"
 #include "jetstream/stream/stream_parts.h"
 
 enum { FLAG_BITS = 7, FLAG_SHIFT = 25, SUBJECT_UNKNOWN = 0, SUBJECT_NEW = 1, SUBJECT_KNOWN = 2 };
@@ -121,7 +122,7 @@ void stream_save_messages(Stream *stream, const MessagesForm *form, Buf *out) {
 /* ---- load ---- */
 
 typedef struct Loader {
-    Stream *stream;
+    Stream *stream; /* NULL: only positions are wanted, and each subject has the id 1 */
     VEC(SubjectId) subjects;
     uint64_t last_place;
     int64_t last_time_ns;
@@ -151,7 +152,7 @@ static bool read_subject(Loader *loader, uint64_t number, Slice *from, SubjectId
     }
     if (!packed_read_slice(from, &text) || text.len == 0 || text.len > UINT16_MAX)
         return false;
-    *out_id = subject_index_add(&loader->stream->subjects, text);
+    *out_id = loader->stream ? subject_index_add(&loader->stream->subjects, text) : 1;
     vec_push(&loader->subjects, *out_id);
     return true;
 }
@@ -296,4 +297,32 @@ Status stream_load_messages(Stream *stream, Slice *from) {
     Status status = load_runs(&loader, from);
     vec_done(&loader.subjects);
     return status ? status : load_ttls(stream, from);
+}
+
+/* ---- without a stream ---- */
+
+static bool visit_runs(Loader *loader, Slice *from, const StatePositions *positions) {
+    uint64_t count, gap, len = 0;
+    if (!packed_read_u64(from, &count))
+        return false;
+    for (; count; count--, len--) {
+        Saved saved = {0};
+        if (len == 0 && (!packed_read_u64(from, &gap) || !packed_read_u64(from, &len) || len == 0))
+            return false;
+        if (!read_one(loader, from, &saved))
+            return false;
+        if (saved.place)
+            positions->each(positions->cookie, saved.place);
+    }
+    return true;
+}
+
+bool stream_messages_positions(Slice *from, const StatePositions *positions) {
+    Loader loader = {0};
+    uint64_t ttls = 0;
+    bool is_good = visit_runs(&loader, from, positions) && packed_read_u64(from, &ttls);
+    vec_done(&loader.subjects);
+    for (; is_good && ttls; ttls--)
+        is_good = packed_read_u64(from, &(uint64_t){0}) && packed_read_i64(from, &(int64_t){0});
+    return is_good;
 }

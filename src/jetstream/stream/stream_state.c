@@ -4,6 +4,7 @@
  * The messages are in stream_base.c, then stream_messages.c. Version 4 lacks what was moved, and
  * version 3 the part of stream_base.c; earlier ones have only positions (stream_places.c). */
 #include "jetstream/index/packed.h"
+#include "jetstream/stream/state_positions.h"
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_parts.h"
 
@@ -37,15 +38,32 @@ void stream_state_save(Stream *stream, const MessagesForm *form, Buf *out) {
     buf_done(&json);
 }
 
-bool stream_state_index_file(Slice state, uint64_t *out_generation) {
-    uint64_t version, number;
+/* ---- without a stream ---- */
+
+/* Moves *from to the messages. False for the versions without index files. */
+static bool skip_head(Slice *from, uint64_t *out_version) {
+    uint64_t number;
     int64_t time_ns;
     Slice text;
-    return packed_read_u64(&state, &version) && version > 3 && version <= STREAM_STATE_VERSION &&
-           packed_read_slice(&state, &text) && packed_read_i64(&state, &time_ns) &&
-           packed_read_i64(&state, &time_ns) && packed_read_u64(&state, &number) &&
-           packed_read_u64(&state, &number) && packed_read_i64(&state, &time_ns) &&
-           packed_read_slice(&state, &text) && packed_read_u64(&state, out_generation);
+    return packed_read_u64(from, out_version) && *out_version > 3 &&
+           *out_version <= STREAM_STATE_VERSION && packed_read_slice(from, &text) &&
+           packed_read_i64(from, &time_ns) && packed_read_i64(from, &time_ns) &&
+           packed_read_u64(from, &number) && packed_read_u64(from, &number) &&
+           packed_read_i64(from, &time_ns) && packed_read_slice(from, &text);
+}
+
+bool stream_state_index_file(Slice state, uint64_t *out_generation) {
+    return skip_head(&state, &(uint64_t){0}) && packed_read_u64(&state, out_generation);
+}
+
+bool stream_state_positions(Slice *from, StatePositions *positions) {
+    uint64_t version;
+    DupWindow duplicates = {0};
+    bool is_good =
+        skip_head(from, &version) && stream_base_positions(from, version >= 5, positions) &&
+        stream_messages_positions(from, positions) && dup_window_load(&duplicates, from) == OK;
+    dup_window_done(&duplicates);
+    return is_good;
 }
 
 /* ---- load ---- */

@@ -284,6 +284,8 @@ static Status write_mark(const Backup *backup) {
     for (size_t i = 0; i < segments->len && status == OK; i++)
         status = mark_segment(backup, segments->at[i], &mark);
     if (status == OK)
+        status = backup_mark_list_kept(backup->target, &mark);
+    if (status == OK)
         status = backup_mark_write(backup->target, &mark);
     backup_mark_done(&mark);
     return status;

@@ -31,19 +31,47 @@ static bool parse_segments(Slice json, BackupMark *mark) {
     return true;
 }
 
-static bool parse(Slice json, BackupMark *mark) {
+/* {"<path>":<bytes>,...}. A later version may keep other files. */
+static bool parse_kept(Slice json, BackupMark *mark) {
     Slice name, value;
-    bool is_good = is_object(json) && json_check(json, &(size_t){0}, false, NULL) == OK;
-    bool has_last_block = false;
-    for (size_t at = 0; is_good && json_next_member(json, &at, &name, &value);) {
-        if (slice_equal(name, LIT("last_block")))
-            is_good = has_last_block = slice_parse_u64(value, &mark->last_block) == OK;
-        else if (slice_equal(name, LIT("checkpoint")))
-            is_good = slice_parse_u64(value, &mark->checkpoint) == OK;
-        else if (slice_equal(name, LIT("segments")))
-            is_good = mark->segments.len == 0 && parse_segments(value, mark);
+    if (!is_object(json))
+        return false;
+    for (size_t at = 0; json_next_member(json, &at, &name, &value);) {
+        CLEANUP(path_free) char *path = slice_to_text(name);
+        KeptFile file;
+        if (!kept_file_parse(path, &file))
+            continue;
+        if (slice_parse_u64(value, &file.bytes) != OK)
+            return false;
+        vec_push(&mark->kept, file);
     }
-    return is_good && has_last_block;
+    return true;
+}
+
+typedef struct MarkJson {
+    uint64_t last_block, checkpoint;
+    Slice segments, kept;
+} MarkJson;
+
+static const JsonField mark_fields[] = {
+    JSON_ROW(MarkJson, last_block, "last_block", JSON_UINT),
+    JSON_ROW(MarkJson, checkpoint, "checkpoint", JSON_UINT),
+    JSON_ROW(MarkJson, segments, "segments", JSON_RAW),
+    JSON_ROW(MarkJson, kept, "kept", JSON_RAW),
+};
+static const JsonSchema mark_schema = JSON_SCHEMA("BackupMark", mark_fields);
+
+static bool parse(Slice text, BackupMark *mark) {
+    MarkJson json = {.last_block = UINT64_MAX}; /* it must be there */
+    Arena *arena = arena_new_small();
+    bool is_good = json_read(text, &mark_schema, JSON_LOOSE, arena, &json, NULL) == OK &&
+                   json.last_block != UINT64_MAX &&
+                   (json.segments.len == 0 || parse_segments(json.segments, mark)) &&
+                   (json.kept.len == 0 || parse_kept(json.kept, mark));
+    mark->last_block = json.last_block;
+    mark->checkpoint = json.checkpoint;
+    arena_free(arena);
+    return is_good;
 }
 
 Status backup_mark_read(const char *target, BackupMark *out_mark) {
@@ -73,13 +101,45 @@ Status backup_mark_write(const char *target, const BackupMark *mark) {
         buf_printf(&text, "%s\"%llu\":%llu", i ? "," : "",
                    (unsigned long long)mark->segments.at[i].number,
                    (unsigned long long)mark->segments.at[i].bytes);
+    buf_append_lit(&text, "},\"kept\":{");
+    for (size_t i = 0; i < mark->kept.len; i++) {
+        buf_append(&text, i ? LIT(",\"") : LIT("\""));
+        kept_file_write(&text, &mark->kept.at[i]);
+        buf_printf(&text, "\":%llu", (unsigned long long)mark->kept.at[i].bytes);
+    }
     buf_append_lit(&text, "}}\n");
     Status status = disk_write_file(path, buf_slice(&text), 0600);
     buf_done(&text);
     return status;
 }
 
+static void add_marked(const char *target, KeptFiles *files) {
+    BackupMark before;
+    if (backup_mark_read(target, &before) != OK)
+        return;
+    for (size_t i = 0; i < before.kept.len; i++)
+        vec_push(files, before.kept.at[i]);
+    for (size_t i = 0; i < before.segments.len; i++)
+        vec_push(files, ((KeptFile){.kind = KEPT_SEGMENT,
+                                    .number = before.segments.at[i].number,
+                                    .bytes = before.segments.at[i].bytes}));
+    backup_mark_done(&before);
+}
+
+Status backup_mark_list_kept(const char *target, BackupMark *mark) {
+    KeptFiles all = {0};
+    add_marked(target, &all);
+    Status status = kept_files_list(target, &all);
+    kept_files_merge(&all);
+    for (size_t i = 0; i < all.len; i++)
+        if (all.at[i].kind != KEPT_SEGMENT || !backup_mark_find(mark, all.at[i].number))
+            vec_push(&mark->kept, all.at[i]);
+    vec_done(&all);
+    return status;
+}
+
 void backup_mark_done(BackupMark *mark) {
+    vec_done(&mark->kept);
     vec_done(&mark->segments);
 }
 

@@ -1,4 +1,4 @@
-/* BackupMark: the file BACKUP of a target, which a run writes last. It says what that run has left
+/* BackupMark: the file BACKUP of a target, which a run writes last. It says what the runs have left
  * there, so that a check can tell a loss from a gap in the history (docs/storage/format.md). */
 #pragma once
 
@@ -8,6 +8,7 @@
 #include "base/status.h"
 #include "base/vec.h"
 #include "store/format/block.h"
+#include "store/tool/kept_file.h"
 
 typedef struct MarkedSegment {
     uint64_t number, bytes;
@@ -18,11 +19,15 @@ typedef struct BackupMark {
     uint64_t last_block;
     uint64_t checkpoint;         /* the newest; 0 = none */
     VEC(MarkedSegment) segments; /* that the store still had, ascending. Older marks list none */
+    KeptFiles kept;              /* all other files, lost ones too. Older marks list none */
 } BackupMark;
 
 /* ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO. */
 MUST_CHECK Status backup_mark_read(const char *target, BackupMark *out_mark);
 MUST_CHECK Status backup_mark_write(const char *target, const BackupMark *mark);
+/* Fills mark->kept with the target's files and with all that its present mark lists, but for
+ * mark->segments. ERR_IO. */
+MUST_CHECK Status backup_mark_list_kept(const char *target, BackupMark *mark);
 void backup_mark_done(BackupMark *mark);
 
 /* NULL: it is not listed. */

@@ -345,6 +345,24 @@ static void the_mark_tells_a_lost_end_and_a_lost_checkpoint(void **state) {
     expect_loss();
 }
 
+static void a_target_that_has_lost_history_stays_damaged_until_its_mark_is_new(void **state) {
+    static const char *const losses[] = {"rm target/log/1.log", "truncate -s 0 target/log/1.log",
+                                         "rm target/checkpoint.1"};
+    (void)state;
+    back_up_with_a_gap();
+    shell("mv target whole");
+    for (size_t i = 0; i < sizeof losses / sizeof losses[0]; i++) {
+        shell("rm -rf target && cp -r whole target");
+        shell(losses[i]);
+        assert_false(is_whole(rig.target));
+        (void)back_up();
+        assert_false(is_whole(rig.target));
+        shell("rm -f target/BACKUP target/log/1.log");
+        (void)back_up();
+        assert_true(is_whole(rig.target));
+    }
+}
+
 static void a_target_without_a_readable_super_is_not_restored(void **state) {
     (void)state;
     RestoreReport report;
@@ -635,6 +653,7 @@ int main(void) {
         TEST(a_gap_in_the_history_is_no_damage),
         TEST(a_target_that_has_lost_what_the_store_needs_is_damaged),
         TEST(the_mark_tells_a_lost_end_and_a_lost_checkpoint),
+        TEST(a_target_that_has_lost_history_stays_damaged_until_its_mark_is_new),
         TEST(a_target_without_a_readable_super_is_not_restored),
         TEST(a_store_that_was_set_back_is_refused_by_its_target_for_good),
         TEST(a_members_store_is_cut_before_a_note),

@@ -5,6 +5,7 @@ store_sources += files(
   'backup_mark.c',
   'backup_recall.c',
   'backup_restore.c',
+  'kept_file.c',
   'store_check.c',
   'store_check_files.c',
   'store_path.c',

@@ -1,6 +1,6 @@
 #include "store/tool/store_check.h"
 
-#include <stdlib.h>
+#include <string.h>
 
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
@@ -26,7 +26,7 @@ static StoreDamage *note(Walk *walk, uint64_t segment, uint64_t offset, uint64_t
     return &walk->check->damages.at[walk->check->damages.len - 1];
 }
 
-static void add_group(StoreDamage *damage, uint32_t group) {
+void store_damage_add_group(StoreDamage *damage, uint32_t group) {
     size_t i = 0;
     while (i < damage->groups.len && damage->groups.at[i] < group)
         i++;
@@ -63,7 +63,7 @@ static void check_bad_body(Walk *walk, const ScanBlock *block) {
         if (record_parse(rest, &record, &used) == OK) {
             visit_record(walk, &record);
         } else {
-            add_group(damage, u32_at(rest, 8));
+            store_damage_add_group(damage, u32_at(rest, 8));
             used = (u32_at(rest, 0) + (size_t)7) & ~(size_t)7;
             if (used < RECORD_HEADER_BYTES || used > rest.len)
                 return;
@@ -93,7 +93,7 @@ static void check_good_body(Walk *walk, const ScanBlock *block) {
             StoreDamage *damage =
                 note(walk, block->head.segment, end - rest.len, rest.len, "record checksum");
             if (rest.len >= RECORD_HEADER_BYTES)
-                add_group(damage, u32_at(rest, 8));
+                store_damage_add_group(damage, u32_at(rest, 8));
             return;
         }
         records++;
@@ -236,18 +236,53 @@ static bool has_number(const ScanNumbers *numbers, uint64_t number) {
     return false;
 }
 
-/* A target must have what its last run has left there. */
+StoreDamage *store_check_add_loss(StoreCheck *check, const StoreScan *scan, uint64_t segment) {
+    const char *what = has_number(&scan->segments, segment) ? "its end is missing" : "missing";
+    for (size_t i = check->damages.len; i-- > 0;)
+        if (check->damages.at[i].segment == segment && strcmp(check->damages.at[i].what, what) == 0)
+            return &check->damages.at[i];
+    vec_push(&check->damages, ((StoreDamage){.segment = segment, .what = what}));
+    return &check->damages.at[check->damages.len - 1];
+}
+
+void store_check_add_index_file(StoreCheck *check, StoreIndexFile file) {
+    for (size_t i = 0; i < check->runs.len; i++) {
+        StoreIndexFile *known = &check->runs.at[i];
+        if (known->group == file.group && known->generation == file.generation) {
+            *known = known->damage ? *known : file;
+            return;
+        }
+    }
+    vec_push(&check->runs, file);
+}
+
+static void check_kept_file(Walk *walk, const KeptFile *file) {
+    CLEANUP(path_free) char *path = kept_file_path(walk->scan.dir, file);
+    uint64_t bytes;
+    if (path_file_bytes(path, &bytes) == OK && bytes >= file->bytes)
+        return;
+    if (file->kind == KEPT_SEGMENT)
+        store_check_add_loss(walk->check, &walk->scan, file->number)->bytes = file->bytes;
+    else if (file->kind == KEPT_INDEX_FILE)
+        store_check_add_index_file(walk->check,
+                                   (StoreIndexFile){file->group, file->number, "missing", 0});
+    else if (!has_number(&walk->check->bad_checkpoints, file->number))
+        vec_push(&walk->check->bad_checkpoints, file->number);
+}
+
+/* A target must have what its runs have left there. */
 static void check_mark(Walk *walk) {
     const StoreScan *scan = &walk->scan;
     if (scan->mark_status != OK && scan->mark_status != ERR_NOT_FOUND)
         note(walk, 0, 0, 0, "the file BACKUP cannot be read");
     if (scan->mark.checkpoint && !has_number(&scan->checkpoints, scan->mark.checkpoint))
         vec_push(&walk->check->bad_checkpoints, scan->mark.checkpoint);
+    for (size_t i = 0; i < scan->mark.kept.len; i++)
+        check_kept_file(walk, &scan->mark.kept.at[i]);
     for (size_t i = 0; i < scan->mark.segments.len; i++) {
         const MarkedSegment *segment = &scan->mark.segments.at[i];
         if (!segment->is_found)
-            note(walk, segment->number, 0, segment->bytes,
-                 has_number(&scan->segments, segment->number) ? "its end is missing" : "missing");
+            store_check_add_loss(walk->check, scan, segment->number)->bytes = segment->bytes;
     }
 }
 

@@ -40,5 +40,11 @@ typedef struct StoreVisitor {
 } StoreVisitor;
 MUST_CHECK Status store_check(const char *dir, Slice key, const StoreVisitor *visit,
                               StoreCheck *out_check);
+/* Notes, once, that a segment is missing or has lost its end. Good until the next damage is added.
+ */
+StoreDamage *store_check_add_loss(StoreCheck *check, const StoreScan *scan, uint64_t segment);
+void store_damage_add_group(StoreDamage *damage, uint32_t group);
+/* Adds a damaged one, unless it is known as damaged. */
+void store_check_add_index_file(StoreCheck *check, StoreIndexFile file);
 bool store_check_is_whole(const StoreCheck *check);
 void store_check_done(StoreCheck *check);

@@ -38,15 +38,9 @@ static bool is_of_log(const char *name, bool is_dir) {
 
 /* "<group>.<generation>.run"; with a "~" behind it, one that was not finished. */
 static bool is_of_runs(const char *name, bool is_dir) {
-    const char *dot = strchr(name, '.');
-    char group[24];
-    uint64_t number;
-    if (is_dir || dot == NULL || (size_t)(dot - name) >= sizeof group)
-        return false;
-    memcpy(group, name, (size_t)(dot - name));
-    group[dot - name] = '\0';
-    return path_number_of(group, "", "", &number) && (path_number_of(dot, ".", ".run", &number) ||
-                                                      path_number_of(dot, ".", ".run~", &number));
+    KeptFile file;
+    return !is_dir && (kept_file_parse_index_name(name, ".run", &file) ||
+                       kept_file_parse_index_name(name, ".run~", &file));
 }
 
 static void on_name(void *cookie, const char *name, bool is_dir) {

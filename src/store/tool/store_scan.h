@@ -69,6 +69,8 @@ bool store_scan_end_segment(StoreScan *scan, uint64_t end);
 /* In a target: from block on the log is that of a run that did not finish, and is of no use. */
 bool store_scan_is_unfinished(const StoreScan *scan, const BlockHead *previous,
                               const ScanBlock *block);
+/* Whether a block of its segment ends behind place. Reads from there to the end of that block. */
+bool store_scan_has_position(const StoreScan *scan, LogPosition place);
 /* Copies the files of folder `name` (index files: never changed once they are there) that to_dir
  * lacks; those that go meanwhile are left out. */
 MUST_CHECK Status store_scan_copy_folder(const StoreScan *scan, const char *name,

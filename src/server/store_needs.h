@@ -1,0 +1,13 @@
+/* StoreNeeds: whether a store has the index files and segments that its newest checkpoint refers
+ * to. The log cannot tell: a segment that is lost before the floor looks like a recycled one. */
+#pragma once
+
+#include "store/tool/store_check.h"
+
+/* Adds what dir lacks to check. dir is a store, also one in use, or a backup's target. visit->state
+ * gets the checkpoint's states. Sets check->is_locked if they are encrypted and key is empty.
+ * Errors as store_check. Reads the positions of all messages, and a block of each segment. */
+MUST_CHECK Status store_needs_check(const char *dir, Slice key, const StoreVisitor *visit,
+                                    StoreCheck *check);
+/* Of the payload of the catalog's entries 8 and 50, {"group":N,...}. 0: it names none. */
+uint32_t store_needs_group_of(Slice json);
