@@ -138,6 +138,8 @@ Witness *witness_new(JournalStore *store);
 void witness_free(Witness *witness);
 /* After recovery: reads the WITNESS file. True: the store is a copy of a cluster member's. */
 bool witness_find_copy(Witness *witness);
+/* For the log: why the replicas count as damaged, if the start has found that they do. */
+const char *witness_why_damaged(const Witness *witness);
 /* After recovery. has_damage: the store has found by itself that it has lost blocks. */
 void witness_start(JournalStore *store, bool has_damage);
 /* The message that tells the server of `to` where both logs stand. */

@@ -175,7 +175,7 @@ void replicas_check(Journal *journal, bool has_damage) {
     LIST_FOR_EACH(link, &journal->replicas) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
         if (has_damage)
-            replica_forgot(replica, "the log has damage: an entry or a vote may be lost");
+            replica_forgot(replica, witness_why_damaged(journal->store->witness));
         else if (!replica_tail_is_whole(&replica->tail, replica->durable.commit))
             replica_forgot(replica, "entries are lost");
         if (replica->group->is_index_file_lost && replica->members.len != 1) {

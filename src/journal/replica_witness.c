@@ -36,6 +36,7 @@ typedef struct KnownPeer {
 
 struct Witness {
     JournalStore *store;
+    bool is_copy; /* the store was one at the start */
     uint64_t run, start_block;
     AtomicCount has_forgotten, is_catalog_damaged, is_waiting;
     Lock lock;
@@ -97,8 +98,13 @@ bool witness_find_copy(Witness *witness) {
     if (file.is_copy)
         LOG_ERR("the store is a copy, and may be older than what this server has acknowledged",
                 "dir=%s", store->dir);
-    witness->is_damage_unsaved = file.is_copy;
+    witness->is_damage_unsaved = witness->is_copy = file.is_copy;
     return file.is_copy;
+}
+
+const char *witness_why_damaged(const Witness *witness) {
+    return witness->is_copy ? "the store is a copy: it may lack an entry or a vote"
+                            : "the log has damage: an entry or a vote may be lost";
 }
 
 void witness_start(JournalStore *store, bool has_damage) {

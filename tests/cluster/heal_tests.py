@@ -220,6 +220,7 @@ def heals_a_backup(context, back_up, complaint):
         keeper.start()
         until(lambda: victim.log_text().count("replica is healed") >= 2, "catalog and stream")
         check_healed(cluster, victim, wanted)
+        assert "the log has damage" not in victim.log_text(), victim.log_text()
 
 
 @test(only_ours=True)
