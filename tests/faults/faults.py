@@ -11,6 +11,7 @@ import nats
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "crash")]
 import files  # noqa: E402
+import restored  # noqa: E402
 import small_disk  # noqa: E402
 from layer import *  # noqa: E402,F403
 from load import Load, Wrong, must, until  # noqa: E402
@@ -820,6 +821,11 @@ def kills_at_every_step_of_a_start(context):
         asyncio.run(load.check(server.url))
     finally:
         server.close()
+
+
+@test
+def a_kill_in_the_first_start_of_a_restored_store_leaves_no_erased_message(context):
+    restored.kills_leave_no_erased_message(context)
 
 
 @test

@@ -124,6 +124,7 @@ Status log_start(Log *log) {
     Status status = mailbox_open(&log->helper_box);
     if (status != OK)
         return status;
+    log_remove_old_segments(log);
     log->is_threaded = true;
     status = thread_start("log-helper", log_helper_run, log, &log->helper);
     if (status == OK)

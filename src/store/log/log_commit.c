@@ -86,10 +86,8 @@ static uint64_t run_once(Log *log) {
 void log_run(void *cookie) {
     Log *log = cookie;
     try_lock_take(log->try_lock);
-    if (log->spares.len == 0) {
+    if (log->spares.len == 0)
         log_ask_for_spare(log, 0);
-        log_wipe_old_segments(log);
-    }
     for (;;) {
         uint64_t until = run_once(log);
         if (log->is_stopping)

@@ -154,6 +154,10 @@ MUST_CHECK Status log_make_room(Log *log, uint64_t need);
 MUST_CHECK Status log_undo_roll(Log *log);
 /* Puts segment files that hold nothing needed any more among the spares. */
 void log_recycle(Log *log);
+/* For a start that finds no spare, as in a restored store. The old segments that a backup has kept
+ * may hold messages that were erased since. They are removed before any spare is made, so a start
+ * after a crash goes on with it. If an erasure is pending, its pass wipes them instead. */
+void log_remove_old_segments(Log *log);
 /* Looks at the free space when it is time to. */
 void log_check_space(Log *log);
 void log_ask_for_spare(Log *log, uint64_t bytes_min);
@@ -195,9 +199,6 @@ void log_publish_head(Log *log);
 
 /* log_wipe.c: begins to wipe the next spare, and wipes a piece of the head if that is asked for. */
 void log_wipe_some(Log *log);
-/* For a start that finds no spare, as in a restored store. The old segments that a backup has kept
- * may hold messages that were erased since: they are removed, or wiped if they become spares. */
-void log_wipe_old_segments(Log *log);
 /* Cuts off what lies behind log->offset, or else leaves it to the next pass. True: old bytes went,
  * which a power cut brings back until the file is synced. */
 bool log_cut_rest_of_head(Log *log);

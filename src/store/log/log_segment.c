@@ -287,6 +287,18 @@ static bool exists(const char *path) {
     return true;
 }
 
+/* Its file is gone, or has another name. Returns what the file held. */
+static SegmentRemains forget_segment(Log *log, size_t i) {
+    Segment segment = log->segments.at[i];
+    vec_remove_ordered(&log->segments, i);
+    SegmentRemains remains = log_traces_give_up(log, segment.number);
+    atomic_count_set(atomic_count_table_find(log->sizes, segment.number - log->base), 0);
+    atomic_count_set(atomic_count_table_find(log->dead, segment.number - log->base), 0);
+    count_in_range(log, segment.number, -1);
+    log->closed_bytes -= segment.bytes;
+    return remains;
+}
+
 static bool recycle_one(Log *log, size_t i) {
     Segment segment = log->segments.at[i];
     Segment spare = {++log->spare_number_last, segment.bytes};
@@ -294,8 +306,7 @@ static bool recycle_one(Log *log, size_t i) {
     CLEANUP(path_free) char *to = path_numbered(log->log_dir, "spare.", spare.number, "");
     if (disk_rename(from, to) != OK && !exists(to)) /* a rename that fails may have happened */
         return false;
-    vec_remove_ordered(&log->segments, i);
-    SegmentRemains remains = log_traces_give_up(log, segment.number);
+    SegmentRemains remains = forget_segment(log, i);
     /* An earlier life may have given it up already, and a power cut has undone only the rename. */
     bool may_lack_traces = segment.number < log_position_segment(log->life_from);
     spare.is_dirty = remains != REMAINS_NONE || may_lack_traces;
@@ -303,27 +314,45 @@ static bool recycle_one(Log *log, size_t i) {
         vec_push(&log->wipe.queue, spare);
     else
         vec_push(&log->spares, spare);
-    atomic_count_set(atomic_count_table_find(log->sizes, segment.number - log->base), 0);
-    atomic_count_set(atomic_count_table_find(log->dead, segment.number - log->base), 0);
-    count_in_range(log, segment.number, -1);
-    log->closed_bytes -= segment.bytes;
     return true;
 }
 
-void log_recycle(Log *log) {
+static bool remove_one(Log *log, size_t i) {
+    CLEANUP(path_free)
+    char *path = path_numbered(log->log_dir, "", log->segments.at[i].number, ".log");
+    if (disk_remove(path) != OK && exists(path))
+        return false;
+    (void)forget_segment(log, i);
+    return true;
+}
+
+/* False: there is none to give up. */
+static bool give_up_dead_segments(Log *log, bool (*give_up)(Log *log, size_t i)) {
     if (!log->is_recovered || log->is_keeping_all || log_is_failed(log))
-        return;
+        return false;
     LogPosition floor = atomic_count_get(&log->floor); /* once: it may rise while it is saved */
     bool is_any = false;
     for (size_t i = 0; i < log->segments.len && !is_any; i++)
         is_any = is_recyclable(log, i, floor);
     if (!is_any || !save_floor(log, floor))
-        return;
+        return false;
     for (size_t i = 0; i < log->segments.len;)
-        if (!is_recyclable(log, i, floor) || !recycle_one(log, i))
+        if (!is_recyclable(log, i, floor) || !give_up(log, i))
             i++;
-    log_remove_spares(log, LOG_SPARES_MAX);
     atomic_count_set(&log->bytes_used, log->closed_bytes + log->offset);
+    return true;
+}
+
+void log_recycle(Log *log) {
+    if (give_up_dead_segments(log, recycle_one))
+        log_remove_spares(log, LOG_SPARES_MAX);
+}
+
+void log_remove_old_segments(Log *log) {
+    if (log->spares.len || log_has_pending_erasures(log))
+        return;
+    if (give_up_dead_segments(log, remove_one) && disk_sync_dir(log->log_dir) != OK)
+        LOG_WARNING("removal of old segments not synced", "dir=%s", log->dir);
 }
 
 static void remove_spare(Log *log, size_t i) {

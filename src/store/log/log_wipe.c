@@ -89,12 +89,6 @@ static void queue_dirty_spares(Log *log) {
         }
 }
 
-void log_wipe_old_segments(Log *log) {
-    log_recycle(log);
-    queue_dirty_spares(log);
-    log_wipe_some(log);
-}
-
 /* --- the head --- */
 
 static uint64_t dirty_end(Log *log) {
