@@ -83,13 +83,16 @@ static int backup(const Words *words) {
     buf_printf(&out,
                words->is_json
                    ? "{\"done\":true,\"segments\":%llu,\"segments_written\":%llu,"
-                     "\"bytes_written\":%llu,\"last_block\":%llu,\"damaged_blocks\":%llu"
+                     "\"bytes_written\":%llu,\"last_block\":%llu,\"damaged_blocks\":%llu,\"damaged_"
+                     "checkpoints\":%llu"
                    : "%llu segments, %llu of them changed, %llu bytes written, up to block %llu, "
-                     "%llu damaged blocks\n",
+                     "%llu damaged blocks, %llu damaged checkpoints\n",
                (unsigned long long)report.segments, (unsigned long long)report.segments_written,
                (unsigned long long)report.bytes_written, (unsigned long long)report.last_block,
-               (unsigned long long)report.damaged_blocks);
-    return finish(words, words->words[2], report.damaged_blocks != 0, &out);
+               (unsigned long long)report.damaged_blocks,
+               (unsigned long long)report.damaged_checkpoints);
+    return finish(words, words->words[2], report.damaged_blocks || report.damaged_checkpoints,
+                  &out);
 }
 
 static bool read_point(const Words *words, RestorePoint *out_point) {

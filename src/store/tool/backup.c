@@ -1,8 +1,8 @@
 #include "store/tool/backup.h"
 
-#include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
@@ -28,6 +28,7 @@ typedef struct Backup {
     LogProgress resume;  /* the last segment with blocks: earlier ones cannot grow */
     BlockHead previous;  /* the last block that was seen; number 0: none */
     uint64_t durable;    /* the newest block that is known to have been synced */
+    bool has_missed;     /* the store has recycled a listed segment before it was read */
     bool has_unknown_files;
 } Backup;
 
@@ -47,28 +48,52 @@ static Status look_for(const char *path) {
 }
 
 /* Replaces the target's file atomically. */
-static Status copy_small(Backup *backup, const char *name) {
-    CLEANUP(path_free) char *from = path_join(backup->scan.dir, name);
-    CLEANUP(path_free) char *to = path_join(backup->target, name);
-    char *text;
-    size_t len;
-    Status status = disk_read_file(from, SMALL_FILE_BYTES_MAX, &text, &len);
-    if (status != OK)
-        return status;
-    status = disk_write_file(to, slice_from(text, len), 0600);
-    mem_free(text);
+static Status write_small(Backup *backup, const char *to, Slice bytes) {
+    Status status = disk_write_file(to, bytes, 0600);
     if (status == OK)
-        backup->report->bytes_written += len;
+        backup->report->bytes_written += bytes.len;
     return status;
 }
 
+static bool has_content(const char *path, Slice bytes) {
+    char *text;
+    size_t len;
+    if (disk_read_file(path, SMALL_FILE_BYTES_MAX, &text, &len) != OK)
+        return false;
+    bool is_equal = slice_equal(slice_from(text, len), bytes);
+    mem_free(text);
+    return is_equal;
+}
+
+static bool is_whole_checkpoint(Slice bytes) {
+    uint64_t checksum;
+    return bytes.len >= CHECKPOINT_HEAD_BYTES &&
+           checkpoint_check_head(slice_first(bytes, CHECKPOINT_HEAD_BYTES), bytes.len, &checksum) ==
+               OK &&
+           checksum ==
+               hash_checksum(bytes.ptr + CHECKPOINT_HEAD_BYTES, bytes.len - CHECKPOINT_HEAD_BYTES);
+}
+
+/* The target may have another one of that generation: a start that sets a checkpoint aside uses its
+ * number again. A damaged one replaces no whole one. */
 static Status copy_checkpoint(Backup *backup, uint64_t generation) {
-    char name[40];
-    (void)snprintf(name, sizeof name, "checkpoint.%llu", (unsigned long long)generation);
-    CLEANUP(path_free) char *to = path_join(backup->target, name);
-    bool is_there = look_for(to) == OK &&
-                    checkpoint_read(backup->target, generation, NULL, NULL, NULL, NULL) == OK;
-    return is_there ? OK : copy_small(backup, name);
+    CLEANUP(path_free) char *from = path_numbered(backup->scan.dir, "checkpoint.", generation, "");
+    CLEANUP(path_free) char *to = path_numbered(backup->target, "checkpoint.", generation, "");
+    char *text;
+    size_t len;
+    Status status = disk_read_file(from, SMALL_FILE_BYTES_MAX, &text, &len);
+    Slice bytes = status == OK ? slice_from(text, len) : (Slice){0};
+    bool is_whole = is_whole_checkpoint(bytes);
+    bool is_there = is_whole
+                        ? has_content(to, bytes)
+                        : checkpoint_read(backup->target, generation, NULL, NULL, NULL, NULL) == OK;
+    if (status != OK)
+        return is_there && status != ERR_NOT_FOUND ? OK : status;
+    backup->report->damaged_checkpoints += !is_whole && !is_there;
+    if (!is_there)
+        status = write_small(backup, to, bytes);
+    mem_free(text);
+    return status;
 }
 
 /* Copies those that the store had when the attempt began and still has: it has kept their segments
@@ -78,6 +103,7 @@ static Status copy_checkpoints(Backup *backup) {
     Status status = store_scan_list(scan);
     if (status != OK)
         return fail(backup, status, "store not listed");
+    backup->report->damaged_checkpoints = 0;
     bool has_newest = backup->checkpoint == 0 && scan->checkpoints.len == 0;
     for (size_t i = 0; i < scan->checkpoints.len; i++) {
         uint64_t generation = scan->checkpoints.at[i];
@@ -172,8 +198,9 @@ static Status copy_segment(Backup *backup, uint64_t number, bool is_last) {
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
     CLEANUP(path_free) char *path = path_numbered(log, "", number, ".log");
     Status status = store_scan_read(&backup->scan, number);
+    backup->has_missed |= status == ERR_NOT_FOUND;
     if (status == ERR_NOT_FOUND)
-        return OK; /* recycled meanwhile: copy_checkpoints notices if it was needed */
+        return OK;
     if (status != OK)
         return fail(backup, status, "log not read");
     backup_recall_pages(&backup->scan, path);
@@ -229,6 +256,14 @@ static void check_folder(void *cookie, const char *name, bool is_dir) {
         backup->has_unknown_files = true;
 }
 
+/* The segments of a deleted stream go at once, while the checkpoints still name them. The target
+ * must then have the entry of the deletion, which may lie in a segment that was not listed.
+ * Whatever else a checkpoint needs stays as long as it does, which copy_checkpoints looks at. */
+static Status copy_log_since_listing(Backup *backup) {
+    Status status = store_scan_list(&backup->scan);
+    return status == OK ? copy_log(backup) : fail(backup, status, "store not listed");
+}
+
 static Status copy_once(Backup *backup) {
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
     const ScanNumbers *checkpoints = &backup->scan.checkpoints;
@@ -236,6 +271,8 @@ static Status copy_once(Backup *backup) {
     Status status = copy_index_files(backup);
     if (status == OK)
         status = copy_log(backup);
+    if (status == OK && backup->has_missed)
+        status = copy_log_since_listing(backup);
     if (status == OK)
         status = disk_sync_dir(log);
     return status == OK ? copy_checkpoints(backup) : status;

@@ -22,7 +22,7 @@ enum { BACKUP_HISTORY_SHIFT = 32 };
 
 typedef struct BackupReport {
     uint64_t segments, segments_written, bytes_written, last_block;
-    uint64_t damaged_blocks;
+    uint64_t damaged_blocks, damaged_checkpoints;
     const char *why; /* of a failure */
 } BackupReport;
 

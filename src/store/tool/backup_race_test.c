@@ -339,6 +339,25 @@ static void a_segment_that_is_erased_during_a_check_is_no_damage(void **state) {
     }
 }
 
+/* The entry that made a segment dead lies in a newer one than the run has listed. */
+static void a_run_that_misses_a_segment_copies_the_log_that_came_since(void **state) {
+    for (unsigned nth = 1, left = 0; left == 0; nth++) {
+        char dir[] = "/tmp/backup_race_XXXXXX";
+        BackupReport report;
+        assert_int_equal(chdir(mkdtemp(dir)), 0);
+        write_store("./store", 50);
+        served = open_log("./store", &(unsigned){0});
+        erasing_in = nth;
+        assert_int_equal(backup_run("./store", "./backup", &report), OK);
+        left = erasing_in;
+        erasing_in = 0;
+        log_close(served);
+        if (access("./backup/log/2.log", F_OK) != 0)
+            assert_int_equal(report.last_block, 51);
+        assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_writer_that_overtakes_the_reader_leaves_no_hole),
@@ -349,6 +368,7 @@ int main(void) {
         cmocka_unit_test(a_backup_ends_though_its_log_takes_longer_than_two_checkpoints),
         cmocka_unit_test(a_checkpoint_that_the_store_dropped_during_the_run_is_left_out),
         cmocka_unit_test(a_run_that_is_killed_leaves_the_run_before_it),
+        cmocka_unit_test(a_run_that_misses_a_segment_copies_the_log_that_came_since),
         cmocka_unit_test(a_segment_that_is_erased_during_a_check_is_no_damage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

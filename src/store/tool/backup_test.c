@@ -363,6 +363,26 @@ static void a_target_that_has_lost_history_stays_damaged_until_its_mark_is_new(v
     }
 }
 
+/* A start that sets a checkpoint aside gives its generation to the next one. */
+static void a_checkpoint_replaces_another_of_its_generation_if_it_is_whole(void **state) {
+    (void)state;
+    BackupReport report;
+    put(1000, LIT("a"));
+    put_checkpoint(1);
+    (void)back_up();
+    put(2000, LIT("b"));
+    put_checkpoint(1);
+    (void)back_up();
+    shell("cmp -s store/checkpoint.1 target/checkpoint.1");
+    shell("truncate -s 10 store/checkpoint.1");
+    assert_int_equal(backup_run(rig.store, rig.target, &report), OK);
+    assert_int_equal(report.damaged_checkpoints, 0);
+    assert_true(is_whole(rig.target));
+    shell("rm -r target");
+    assert_int_equal(backup_run(rig.store, rig.target, &report), OK);
+    assert_int_equal(report.damaged_checkpoints, 1);
+}
+
 static void a_target_without_a_readable_super_is_not_restored(void **state) {
     (void)state;
     RestoreReport report;
@@ -654,6 +674,7 @@ int main(void) {
         TEST(a_target_that_has_lost_what_the_store_needs_is_damaged),
         TEST(the_mark_tells_a_lost_end_and_a_lost_checkpoint),
         TEST(a_target_that_has_lost_history_stays_damaged_until_its_mark_is_new),
+        TEST(a_checkpoint_replaces_another_of_its_generation_if_it_is_whole),
         TEST(a_target_without_a_readable_super_is_not_restored),
         TEST(a_store_that_was_set_back_is_refused_by_its_target_for_good),
         TEST(a_members_store_is_cut_before_a_note),
