@@ -70,6 +70,10 @@ const char *world_next(void);
 Sub *world_subscribe(const char *subject);
 /* Publishes without waiting. */
 void world_tell(const char *subject, const char *reply, const char *body);
+/* Text: before, then count JSON strings, each a number between left and right, then after. Borrowed
+ * until world_done. */
+const char *world_long_body(unsigned count, const char *before, const char *left, const char *right,
+                            const char *after);
 
 /* For world.c. */
 void world_client_connect(void);

@@ -172,3 +172,16 @@ void world_tell(const char *subject, const char *reply, const char *body) {
 
     (void)bus_publish(bus_account(world.all[0]->bus, 0), message.subject, &message, &world.port);
 }
+
+const char *world_long_body(unsigned count, const char *before, const char *left, const char *right,
+                            const char *after) {
+    Buf body = {0};
+
+    buf_printf(&body, "%s", before);
+    for (unsigned i = 0; i < count; i++)
+        buf_printf(&body, "%s\"%s%u%s\"", i ? "," : "", left, i, right);
+    buf_printf(&body, "%s", after);
+    const char *text = arena_copy(world.arena, buf_slice(&body)).ptr;
+    buf_done(&body);
+    return text;
+}

@@ -90,20 +90,6 @@ static void settle(void) {
     }
 }
 
-/* The body is before, then LISTED subjects with their numbers between left and right, then after.
- */
-static const char *long_body(const char *before, const char *left, const char *right,
-                             const char *after) {
-    Buf body = {0};
-    buf_printf(&body, "%s", before);
-    for (unsigned i = 0; i < LISTED; i++)
-        buf_printf(&body, "%s\"%s%u%s\"", i ? "," : "", left, i, right);
-    buf_printf(&body, "%s", after);
-    const char *text = arena_copy(world.arena, buf_slice(&body)).ptr;
-    buf_done(&body);
-    return text;
-}
-
 static void expect_next(const char *part) {
     const char *answer = world_next();
     if (!strstr(answer, part))
@@ -123,11 +109,13 @@ static void ask(const char *subject, const char *body, const char *part) {
 #define PLAIN_STREAM "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_direct\":true}"
 
 static void no_worker_parses_the_config_of_a_stream(void **state) {
-    ask("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", "]}"), "did_create");
-    ask("$JS.API.STREAM.UPDATE.S", long_body(SUBJECTS, "s.", ".*", "],\"max_msgs\":9}"),
-        "\"max_msgs\":9");
+    ask("$JS.API.STREAM.CREATE.S", world_long_body(LISTED, SUBJECTS, "s.", ".*", "]}"),
+        "did_create");
+    ask("$JS.API.STREAM.UPDATE.S",
+        world_long_body(LISTED, SUBJECTS, "s.", ".*", "],\"max_msgs\":9}"), "\"max_msgs\":9");
     ask("$JS.API.STREAM.NAMES", "{\"subject\":\"s.7.x\"}", "[\"S\"]");
-    ask("$JS.API.STREAM.UPDATE.S", long_body(SUBJECTS, "t.", ".*", "]}"), "\"t.7.*\"");
+    ask("$JS.API.STREAM.UPDATE.S", world_long_body(LISTED, SUBJECTS, "t.", ".*", "]}"),
+        "\"t.7.*\"");
     ask("$JS.API.STREAM.CREATE.T", "{\"name\":\"T\",\"subjects\":[\"t.7.x\"]}", "10065");
     ask("t.7.x", "x", "\"seq\":1");
     assert_in_range(work, 0, WORK_MAX);
@@ -136,12 +124,13 @@ static void no_worker_parses_the_config_of_a_stream(void **state) {
 static void no_worker_parses_the_config_of_a_consumer(void **state) {
     ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
     ask("s.7.x", "x", "\"seq\":1");
-    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", "]}}"),
+    ask("$JS.API.CONSUMER.CREATE.S.a", world_long_body(LISTED, FILTERS(""), "s.", ".*", "]}}"),
         "\"num_pending\":1");
-    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".y", "]}}"),
+    ask("$JS.API.CONSUMER.CREATE.S.a", world_long_body(LISTED, FILTERS(""), "s.", ".y", "]}}"),
         "\"num_pending\":0");
     ask("$JS.API.CONSUMER.CREATE.S.b",
-        long_body(FILTERS("\"mem_storage\":true,"), "s.", ".*", "]}}"), "\"num_pending\":1");
+        world_long_body(LISTED, FILTERS("\"mem_storage\":true,"), "s.", ".*", "]}}"),
+        "\"num_pending\":1");
     assert_in_range(work, 0, WORK_MAX);
 }
 
@@ -149,8 +138,10 @@ static void a_work_queue_borrows_the_index_of_filters_in_flight(void **state) {
     static const char filters[] = FILTERS("\"ack_policy\":\"explicit\",");
     ask("$JS.API.STREAM.CREATE.S",
         "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"workqueue\"}", "did_create");
-    send_request("$JS.API.CONSUMER.CREATE.S.a", long_body(filters, "s.", ".*", "]}}"));
-    ask("$JS.API.CONSUMER.CREATE.S.b", long_body(filters, "s.*.", "", "]}}"), "\"num_pending\":0");
+    send_request("$JS.API.CONSUMER.CREATE.S.a",
+                 world_long_body(LISTED, filters, "s.", ".*", "]}}"));
+    ask("$JS.API.CONSUMER.CREATE.S.b", world_long_body(LISTED, filters, "s.*.", "", "]}}"),
+        "\"num_pending\":0");
     expect_next("10100");
     assert_in_range(work, 0, WORK_MAX);
 }
@@ -159,36 +150,41 @@ static void no_worker_parses_a_long_multi_last(void **state) {
     static const char patterns[] = "{\"multi_last\":[";
     ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
     ask("s.7.x", "earlier", "\"seq\":1");
-    send_request("$JS.API.DIRECT.GET.S", long_body(patterns, "s.", ".*", "]}"));
+    send_request("$JS.API.DIRECT.GET.S", world_long_body(LISTED, patterns, "s.", ".*", "]}"));
     send_request("s.7.x", "later");
     settle();
     expect_next("earlier");
     expect_next("204");
     expect_next("\"seq\":2");
-    ask("$JS.API.DIRECT.GET.T", long_body(patterns, "s.", ".*", "]}"), "503");
+    ask("$JS.API.DIRECT.GET.T", world_long_body(LISTED, patterns, "s.", ".*", "]}"), "503");
     assert_in_range(work, 0, WORK_MAX);
-    ask("$JS.API.DIRECT.GET.S", long_body(patterns, "s.", ".*", "],\"next_by_subj\":\"a\"}"),
-        "408");
-    ask("$JS.API.DIRECT.GET.S.s.7.x", long_body(patterns, "s.", ".*", "]}"), "408");
+    ask("$JS.API.DIRECT.GET.S",
+        world_long_body(LISTED, patterns, "s.", ".*", "],\"next_by_subj\":\"a\"}"), "408");
+    ask("$JS.API.DIRECT.GET.S.s.7.x", world_long_body(LISTED, patterns, "s.", ".*", "]}"), "408");
 }
 
 static void a_bad_long_config_gets_its_usual_error(void **state) {
-    ask("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", ",7]}"), "10025");
-    ask("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", ",\"s.7.x\"]}"), "overlaps");
-    ask("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", ",\"s..\"]}"),
+    ask("$JS.API.STREAM.CREATE.S", world_long_body(LISTED, SUBJECTS, "s.", ".*", ",7]}"), "10025");
+    ask("$JS.API.STREAM.CREATE.S", world_long_body(LISTED, SUBJECTS, "s.", ".*", ",\"s.7.x\"]}"),
+        "overlaps");
+    ask("$JS.API.STREAM.CREATE.S", world_long_body(LISTED, SUBJECTS, "s.", ".*", ",\"s..\"]}"),
         "invalid subject");
-    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", "]}}"), "10059");
+    ask("$JS.API.CONSUMER.CREATE.S.a", world_long_body(LISTED, FILTERS(""), "s.", ".*", "]}}"),
+        "10059");
     ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
-    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", ",\"s.7.x\"]}}"),
-        "10138");
-    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", ",\"\"]}}"), "10139");
-    ask("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", ",\"s..\"]}}"), "10052");
+    ask("$JS.API.CONSUMER.CREATE.S.a",
+        world_long_body(LISTED, FILTERS(""), "s.", ".*", ",\"s.7.x\"]}}"), "10138");
+    ask("$JS.API.CONSUMER.CREATE.S.a", world_long_body(LISTED, FILTERS(""), "s.", ".*", ",\"\"]}}"),
+        "10139");
+    ask("$JS.API.CONSUMER.CREATE.S.a",
+        world_long_body(LISTED, FILTERS(""), "s.", ".*", ",\"s..\"]}}"), "10052");
 }
 
 static void later_requests_of_the_connection_wait_and_others_do_not(void **state) {
     ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
-    send_request("$JS.API.CONSUMER.CREATE.S.a",
-                 long_body(FILTERS("\"deliver_policy\":\"new\","), "s.", ".*", "]}}"));
+    send_request(
+        "$JS.API.CONSUMER.CREATE.S.a",
+        world_long_body(LISTED, FILTERS("\"deliver_policy\":\"new\","), "s.", ".*", "]}}"));
     send_request("s.7.x", "later");
     send_request("$JS.API.CONSUMER.INFO.S.a", "");
     world_step(STEPS);
@@ -208,7 +204,8 @@ static void advance(unsigned jobs) {
 
 static void a_stream_may_go_while_its_entry_is_parsed(void **state) {
     ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
-    send_request("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", "]}}"));
+    send_request("$JS.API.CONSUMER.CREATE.S.a",
+                 world_long_body(LISTED, FILTERS(""), "s.", ".*", "]}}"));
     advance(1);
     world_tell("$JS.API.STREAM.DELETE.S", "", "");
     world_step(5);
@@ -217,8 +214,9 @@ static void a_stream_may_go_while_its_entry_is_parsed(void **state) {
 }
 
 static void the_server_may_stop_while_a_request_and_an_entry_are_parsed(void **state) {
-    send_request("$JS.API.STREAM.CREATE.S", long_body(SUBJECTS, "s.", ".*", "]}"));
-    send_request("$JS.API.CONSUMER.CREATE.S.a", long_body(FILTERS(""), "s.", ".*", "]}}"));
+    send_request("$JS.API.STREAM.CREATE.S", world_long_body(LISTED, SUBJECTS, "s.", ".*", "]}"));
+    send_request("$JS.API.CONSUMER.CREATE.S.a",
+                 world_long_body(LISTED, FILTERS(""), "s.", ".*", "]}}"));
     advance(1);
     conn_done(&client.conn);
     world_close();
