@@ -23,7 +23,7 @@ lists    one stream of n subjects, one consumer of n filters, a get of n pattern
 removals what else takes n messages at once: lower limits, a rollup, their age, deleting their consumer or stream
 reads    of n keys: batches, last of many subjects, a watcher's start, a snapshot
 crowd    a stream with n consumers is updated, purged, shown on monitoring pages, put in a snapshot, deleted
-leader   a stream with n consumers on three servers changes its leader, unheard and with its advisories heard
+leader   a stream with n consumers on three servers changes its leader, unheard and with its advisories heard; one with n subjects does
 subs     a client makes n subscriptions, is shown on monitoring pages, leaves; the same in queue groups
 wide     100 messages at once for n subscriptions of one client, then (up to 10,000) of a connection each
 leaving  clients with 500 subscriptions each, n in all, subscribe at once, see a reload and close at once; the same in queue groups
@@ -567,6 +567,10 @@ def leader(server, n):
         listener.send(b"SUB $JS.EVENT.ADVISORY.CONSUMER.LEADER_ELECTED.> 2\r\n")
         listener.request("$JS.API.INFO")
         table.measure("heard", n, lambda: change(n))
+        ask(client, "$JS.API.STREAM.DELETE.R")
+        ask(client, "$JS.API.STREAM.CREATE.S", name="S", subjects=[f"s.{i}.*" for i in range(n)], num_replicas=3)
+        time.sleep(1)
+        table.measure("subjects", n, lambda: (ask(client, "$JS.API.STREAM.LEADER.STEPDOWN.S"), time.sleep(2)))
         table.show()
     finally:
         for member in cluster:
@@ -668,6 +672,7 @@ def configs(server, n):
     for what, tail in (("subjects", "x"), ("wildcards", "*")):
         measure(what, "STREAM.CREATE.S", name="S", subjects=[f"s.{i}.{tail}" for i in range(n)])
         measure(f"other {what}", "STREAM.UPDATE.S", name="S", subjects=[f"t.{i}.{tail}" for i in range(n)])
+        measure(f"overlapping {what}", "STREAM.UPDATE.S", name="S", subjects=[f"t.*.{i}" if i else "t.*.x" for i in range(n)])
         measure(f"list {what}", "STREAM.LIST")
         measure(f"delete {what}", "STREAM.DELETE.S")
     measure("sources", "STREAM.CREATE.S", name="S", sources=[dict(name=f"a{i}") for i in range(n // 2)])

@@ -171,6 +171,28 @@ def publishes_between_two_leaders_wait_and_keep_their_order(context):
 
 
 @test(only_ours=True)
+def a_stream_with_very_many_subjects_stores_each_publish_once_through_updates_and_step_downs(context):
+    def config(pattern):
+        return json.dumps({"name": "S", "subjects": [pattern % i for i in range(5000)], "num_replicas": 3})
+
+    changes = [("UPDATE.S", config("s.*.%d")), ("LEADER.STEPDOWN.S", ""), ("UPDATE.S", config("s.%d.*")), ("LEADER.STEPDOWN.S", "")]
+    with healthy_cluster(context.binary) as cluster:
+        by_name, seqs = {member.name: member.wire() for member in cluster}, []
+        info = ask(by_name["n1"], "STREAM.CREATE.S", json.loads(config("s.%d.*")))
+        for verb, body in changes:
+            wires = [wire for name, wire in by_name.items() if name != info["cluster"]["leader"]]
+            inbox, began = wires[0].new_inbox(), time.monotonic()
+            wires[0].pub(f"$JS.API.STREAM.{verb}", body, inbox)
+            while not any(getattr(op, "subject", "") == inbox for op in wires[0].pending):
+                for wire in wires:
+                    answer = wire.request(("s.0.4999", "s.4999.0")[len(seqs) % 2], "x")
+                    assert answer.data or time.monotonic() > began + 1, "refused before it had waited"
+                    seqs += [json.loads(answer.data)["seq"]] if answer.data else []
+            info = ask(wires[0], "STREAM.INFO.S")
+        assert seqs == list(range(1, info["state"]["messages"] + 1))
+
+
+@test(only_ours=True)
 def a_server_without_a_quorum_refuses_publishes_and_pulls(context):
     with healthy_cluster(context.binary) as cluster:
         _, follower = led_stream_and_follower(cluster)

@@ -57,11 +57,13 @@ own_wraps = {
   'jsz_test': ['-Wl,--wrap=consumer_info_write,--wrap=consumer_stats,--wrap=stream_state_write'],
   'list_costs_test': [comparisons, '-Wl,--wrap=map_get,--wrap=map_put'],
   'long_answers_test': ['-Wl,--wrap=subject_index_entry,--wrap=msg_scan_next_up,--wrap=slice_compare'],
-  'long_lists_test': ['-Wl,--wrap=mem_free,--wrap=map_put,--wrap=sub_add,--wrap=sub_remove'],
+  'long_lists_test': ['-Wl,--wrap=mem_free,--wrap=map_put'],
   'preparse_test': ['-Wl,--wrap=json_read,--wrap=patterns_find_clash,--wrap=filter_lookup_new'],
   'search_turns_test': [comparisons, '-Wl,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
     '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next',
     '-Wl,--wrap=subject_chain_count'],
+  'subscription_steps_test': ['-Wl,--wrap=sub_add,--wrap=sub_remove',
+    '-Wl,--wrap=group_view_take,--wrap=journal_transfer'],
 }
 foreach source : world_tests
   name = fs.stem(source)

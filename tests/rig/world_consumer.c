@@ -219,7 +219,7 @@ uint64_t rig_store_with(Rig *r, const char *subject, const char *headers, const 
     const Message message = {.subject = slice_of_text(subject),
                              .headers = slice_of_text(headers),
                              .payload = slice_of_text(payload)};
-    stream_on_publish(&r->stream->parts->intake.port, NULL, &message);
+    stream_on_publish(r->stream, &message);
     apply_newest(r);
     return r->stream->state.last_seq;
 }

@@ -179,7 +179,7 @@ void world_publish(Stream *stream, const char *subject, const char *headers, Sli
                        .reply = slice_of_text(reply ? reply : ""),
                        .headers = buf_slice(&block),
                        .payload = payload};
-    stream_on_publish(&stream->parts->intake.port, NULL, &message);
+    stream_on_publish(stream, &message);
     buf_done(&block);
 }
 

@@ -33,6 +33,8 @@ typedef enum BroadcastKind {
 
 typedef struct Broadcast {
     Mail mail;
+    Wait wait;     /* config, asked: for the stream's subscriptions */
+    JetStream *js; /* where it has arrived */
     BroadcastKind kind;
     uint32_t account, group;
     unsigned code; /* dropped: the API error code */
@@ -443,16 +445,25 @@ static void on_asked(JetStream *js, Broadcast *broadcast) {
     buf_done(&text);
 }
 
-static void broadcast_arrived(Worker *here, Mail *mail) {
-    Broadcast *broadcast = CONTAINER_OF(mail, Broadcast, mail);
-    JetStream *js = here->jetstream;
-    Account *account = bus_account(here->bus, broadcast->account);
+/* The answer to a stream's creation waits for its subscriptions, and comes before any change. True:
+ * broadcast was taken. */
+static bool waits_for_creation(Stream *stream, Broadcast *broadcast) {
+    const BroadcastKind kind = broadcast->kind;
+
+    if (kind == BROADCAST_CONFIG || kind == BROADCAST_ASKED)
+        return stream_wait_for_subscriptions(stream, &broadcast->wait);
+    if (kind != BROADCAST_SHOWN && kind != BROADCAST_LED)
+        stream_end_subscription_waits(stream);
+    return false;
+}
+
+static void act(Broadcast *broadcast) {
+    JetStream *js = broadcast->js;
+    Account *account = bus_account(js->home->bus, broadcast->account);
     Stream *stream = map64_get(&js->streams, broadcast->group);
 
-    if (stream && broadcast->kind != BROADCAST_SHOWN && broadcast->kind != BROADCAST_LED)
-        stream_finish_subscribing(stream); /* the answer to its creation comes before a change */
-    if (broadcast->call)
-        api_attach(broadcast->call, here);
+    if (stream && waits_for_creation(stream, broadcast))
+        return;
     switch (broadcast->kind) {
     case BROADCAST_ADDED:
         on_added(js, account, broadcast);
@@ -487,4 +498,27 @@ static void broadcast_arrived(Worker *here, Mail *mail) {
         break;
     }
     mem_free(broadcast);
+}
+
+static void act_after_wait(Wait *wait, WaitEnd end) {
+    Broadcast *broadcast = CONTAINER_OF(wait, Broadcast, wait);
+
+    if (end == WAIT_READY) {
+        act(broadcast);
+        return;
+    }
+    if (broadcast->call)
+        api_drop(broadcast->call);
+    stream_config_free(broadcast->config);
+    mem_free(broadcast);
+}
+
+static void broadcast_arrived(Worker *here, Mail *mail) {
+    Broadcast *broadcast = CONTAINER_OF(mail, Broadcast, mail);
+
+    broadcast->js = here->jetstream;
+    broadcast->wait.done = act_after_wait;
+    if (broadcast->call)
+        api_attach(broadcast->call, here);
+    act(broadcast);
 }

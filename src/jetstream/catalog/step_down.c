@@ -5,7 +5,7 @@
 #include "jetstream/call/group_view.h"
 #include "jetstream/catalog/barrier.h"
 #include "jetstream/catalog/catalog_private.h"
-#include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/stream_subscriptions.h"
 
 #define POLL_NS      ((uint64_t)10 * NS_PER_MS)
 #define HAND_OVER_NS ((uint64_t)2 * NS_PER_S)
@@ -17,6 +17,7 @@ enum { STEP_DOWNS_AT_ONCE = 256 };
 /* In JetStream.step_downs. */
 typedef struct StepDown {
     Timer timer;
+    Wait withdrawal; /* for the last of its steps */
     JetStream *js;
     uint32_t group;
     uint64_t from, to, until_ns;
@@ -33,18 +34,6 @@ static JournalGroup *find_group(const StepDown *down) {
     return stream && journal_replica(&stream->group) == down->from ? &stream->group : NULL;
 }
 
-/* While a stream hands over its lead, the servers of publishers hold their publishes. The stream
- * itself could not pass them on: a newer leader may have got the same publish. */
-static void take_publishes(JournalGroup *group, bool takes) {
-    if (group->id == 0)
-        return;
-    Stream *stream = CONTAINER_OF(group, Stream, group);
-    if (!takes)
-        stream_unsubscribe(stream);
-    else if (stream->is_started && !stream->is_unserved)
-        stream_subscribe(stream);
-}
-
 static void on_drained(JournalGroup *group, void *cookie) {
     StepDown *down = cookie;
     down->is_drained = true;
@@ -52,9 +41,13 @@ static void on_drained(JournalGroup *group, void *cookie) {
     down->until_ns = has_begun ? down->js->home->now_ns + HAND_OVER_NS : 0;
 }
 
+/* While a stream hands over its lead, the servers of publishers hold their publishes. The stream
+ * itself could not pass them on: a newer leader may have got the same publish. So the pause begins
+ * only when its last subscription is gone. */
 static void pause_group(StepDown *down, JournalGroup *group) {
+    if (group->id && !stream_unsubscribe_in_steps(CONTAINER_OF(group, Stream, group)))
+        return;
     down->has_paused = true;
-    take_publishes(group, false);
     journal_pause(down->js->journal, group, on_drained, down);
 }
 
@@ -101,8 +94,11 @@ static void on_timer(Timer *timer) {
     StepDown *down = CONTAINER_OF(timer, StepDown, timer);
     JournalGroup *group = find_group(down);
     Worker *home = down->js->home;
+    Stream *stream = map64_get(&down->js->streams, down->group);
     bool is_open = group && (journal_leader(group) == 0 || journal_leader(group) == down->from);
 
+    if (stream && stream_is_subscribing(stream) && !down->has_paused) /* its steps do not count */
+        down->until_ns = home->now_ns + HAND_OVER_NS;
     if (is_open && (home->now_ns < down->until_ns || journal_is_transferring(group))) {
         timer_set(home, timer, home->now_ns + POLL_NS);
         replace_offline_target(down, group);
@@ -111,15 +107,15 @@ static void on_timer(Timer *timer) {
         return;
     }
     map64_remove(&down->js->step_downs, down->group);
-    Stream *stream = map64_get(&down->js->streams, down->group);
     if (stream) /* also with another replica than the one that began */
         stream_end_withdrawal(stream);
     if (group && down->has_paused && journal_is_paused(group))
         journal_resume(down->js->journal, group);
-    if (group && !down->has_paused)
-        take_publishes(group, false); /* it is withdrawn */
-    if (group)
-        take_publishes(group, true);
+    if (group && stream && stream->is_started && !stream->is_unserved) {
+        stream_subscribe_in_steps(stream);
+        stream_subscribe(stream);
+    }
+    wait_cancel(&down->withdrawal);
     mem_free(down);
 }
 
@@ -134,12 +130,21 @@ static void on_withdrawn(JetStream *js, uint32_t group) {
     timer_set(js->home, &down->timer, js->home->now_ns + POLL_NS);
 }
 
+static void tell_of_withdrawal(Wait *wait, WaitEnd end) {
+    const StepDown *down = CONTAINER_OF(wait, StepDown, withdrawal);
+    const Stream *stream = map64_get(&down->js->streams, down->group);
+
+    if (end == WAIT_READY && down->is_withdrawing)
+        barrier_pass(down->js, stream->account, down->group, on_withdrawn);
+}
+
 /* The stream goes on storing the publishes that other servers have sent already. */
 static void withdraw(StepDown *down, Stream *stream) {
     stream_withdraw(stream);
     down->is_withdrawing = jetstream_is_clustered(down->js);
-    if (down->is_withdrawing)
-        barrier_pass(down->js, stream->account, down->group, on_withdrawn);
+    down->withdrawal.done = tell_of_withdrawal;
+    if (!stream_wait_for_subscriptions(stream, &down->withdrawal))
+        tell_of_withdrawal(&down->withdrawal, WAIT_READY);
 }
 
 static Status begin(JetStream *js, JournalGroup *group, uint64_t to, bool is_preferred) {
@@ -155,6 +160,7 @@ static Status begin(JetStream *js, JournalGroup *group, uint64_t to, bool is_pre
                        .may_choose_again = !is_preferred,
                        .until_ns = js->home->now_ns + HAND_OVER_NS};
     map64_put(&js->step_downs, group->id, down);
+    link_init(&down->withdrawal.link);
     timer_init(&down->timer, on_timer);
     timer_set(js->home, &down->timer, js->home->now_ns + POLL_NS);
     if (group->id == 0)
@@ -206,6 +212,7 @@ void step_downs_done(JetStream *js) {
 
     for (size_t at = 0; map64_next(&js->step_downs, &at, &key, &down);) {
         timer_cancel(js->home, &((StepDown *)down)->timer);
+        wait_cancel(&((StepDown *)down)->withdrawal);
         mem_free(down);
     }
     map64_done(&js->step_downs);

@@ -20,5 +20,6 @@ world_tests += files(
   'stream_lead_test.c',
   'stream_replica_test.c',
   'stream_space_test.c',
+  'subscription_steps_test.c',
   'turns_test.c',
 )

@@ -1,6 +1,7 @@
 #include "jetstream/lifecycle/stream.h"
 
 #include "base/mem.h"
+#include "base/slice_list.h"
 #include "io/clock.h"
 #include "jetstream/archive/restore.h"
 #include "jetstream/archive/snapshot.h"
@@ -43,7 +44,8 @@ StreamConfig *stream_take_config(Stream *stream, StreamConfig *config) {
     sources_configure(stream);
     mirror_direct_configure(stream);
     retained_on_config(stream);
-    if (stream->is_started && !stream->is_unserved)
+    if (!slice_list_equal(old->subjects, old->subject_count, config->subjects,
+                          config->subject_count))
         stream_resubscribe(stream);
     return old;
 }
@@ -158,7 +160,7 @@ void stream_stop(Stream *stream) {
     ASSERT(stream->is_started && stream->is_replicated);
     ConsumerSet *served = stream->serving;
 
-    stream_unsubscribe(stream);
+    stream_orphan_subscriptions(stream, true); /* the next leader may get the same publish */
     stream_parts_abandon(stream);
     if (stream->leases)
         stream->js->leases->stop(stream);
@@ -238,7 +240,7 @@ void stream_unpark(Stream *stream, Account *account) {
 void stream_delete(Stream *stream) {
     ASSERT_HOME(&stream->group);
 
-    stream_orphan_subscriptions(stream);
+    stream_orphan_subscriptions(stream, false);
     stream_parts_stop(stream);
     stream_end_waits(stream, WAIT_GONE);
     snapshot_end_all(stream, LIT("500 stream deleted"));

@@ -22,6 +22,7 @@
 #include "jetstream/stream/stream_group.h"
 #include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_repair.h"
+#include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/update_race.h"
 #include "journal/replica.h"
 
@@ -483,6 +484,7 @@ static void tell_lead(Stream *stream) {
 
 static void begin_lead(Stream *stream) {
     const bool *is_enabled = stream->js->options->account_is_enabled;
+    stream_subscribe_in_steps(stream);
     stream_start(stream);
     stream_serve(stream, !is_enabled || is_enabled[account_index(stream->account)]);
     tell_lead(stream);

@@ -47,7 +47,7 @@ static void who_lost_the_lead_applies_and_answers_nobody(void **state) {
     lead(stream, false);
     lead(stream, false); /* another one leads, or none */
     assert_false(stream->is_started);
-    assert_int_equal(stream->parts->intake.sub_count, 0);
+    assert_false(bus_has_interest(script.account, LIT("s.a")));
     apply_as_follower(stream);
     world_refuse(stream, ERR_LEAD_LOST);
     assert_int_equal(stream->state.messages, 1);
@@ -58,7 +58,7 @@ static void who_lost_the_lead_applies_and_answers_nobody(void **state) {
     lead(stream, true);
     assert_int_equal(led, 1);
     assert_int_equal(lost, 1);
-    assert_int_equal(stream->parts->intake.sub_count, 1);
+    assert_int_equal(account_interest(script.account, LIT("s.>"), (Slice){0}), 1);
     assert_string_equal(world_request(stream, "s.b", NULL, "y"), "{\"stream\":\"S\",\"seq\":2}");
     stream_free(stream);
 }

@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "jetstream/stream/stream_fill.h"
+#include "jetstream/stream/stream_subscriptions.h"
 #include "rig/world_stream.h"
 
 enum { SEEDS = 30, BLOB_BYTES = 40 * 1024 };

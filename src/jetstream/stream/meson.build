@@ -60,6 +60,7 @@ jetstream_sources += files(
   'stream_subscriptions.c',
   'stream_trace.c',
   'stream_txn.c',
+  'sub_set.c',
   'update_line.c',
   'update_race.c',
   'upload.c',

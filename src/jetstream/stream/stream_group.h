@@ -11,13 +11,6 @@ typedef struct GroupFreeze GroupFreeze;
 void stream_parts_new(Stream *stream);
 /* A new config is in place. */
 void stream_parts_configure(Stream *stream);
-/* Brings the subscriptions to what the config says; those that stay are not touched. */
-void stream_subscribe(Stream *stream);
-void stream_unsubscribe(Stream *stream);
-/* Until it unsubscribes, the other servers send it no more publishes. It takes those on their way.
- * It does not subscribe anew before stream_end_withdrawal, or the end of its lead. */
-void stream_withdraw(Stream *stream);
-void stream_end_withdrawal(Stream *stream);
 /* Sets timers for what is due first. Cheap when nothing changed. */
 void stream_arm(Stream *stream);
 /* An entry was applied or refused: publishers that wait go on when few are left. */

@@ -118,7 +118,7 @@ void stream_job_add_trim(Stream *stream, const StreamConfig *before, int64_t now
 /* ---- other subjects ---- */
 
 static bool resubscribe(Stream *stream, StreamJob *job) {
-    return stream_resubscribe_some(stream);
+    return stream_subscriptions_step(stream);
 }
 
 void stream_job_add_resubscription(Stream *stream) {

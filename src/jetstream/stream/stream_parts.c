@@ -39,7 +39,6 @@ void stream_parts_new(Stream *stream) {
     Intake *intake = &parts->intake;
     parts->stream = stream;
     stream->on_clock_back = stream_set_clock_back;
-    stream_subscriptions_init(stream);
     intake->max = options->max_in_flight ? options->max_in_flight : STREAM_IN_FLIGHT_MAX;
     intake->bytes_max =
         options->max_in_flight_bytes ? options->max_in_flight_bytes : STREAM_IN_FLIGHT_BYTES_MAX;
@@ -144,6 +143,6 @@ void stream_parts_free(Stream *stream) {
         mem_free(parts->drops[i].at);
     mem_free(parts->objects);
     mem_free(parts->ack_prefix);
-    if (stream_subscriptions_done(stream))
-        mem_free(parts);
+    stream_subscriptions_done(stream);
+    mem_free(parts);
 }

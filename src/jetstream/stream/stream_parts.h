@@ -48,13 +48,11 @@ typedef struct StreamParts StreamParts;
 
 /* What comes in, until it is applied. */
 typedef struct Intake {
-    Port port;
-    Sub **subs;
-    size_t sub_count;
-    VEC(Sub *) leaving;              /* a new config lacks their subjects; they are not in subs */
-    VEC(Slice) missing;              /* subjects of the config that have no subscription yet */
-    struct Subscribing *subscribing; /* NULL, or the steps of a new stream are under way */
-    enum { PLAN_IS_NEW, PLAN_IS_UNCHECKED, PLAN_IS_CHECKED } plan; /* of stream_resubscribe */
+    /* stream_subscriptions.c. Each may be NULL. */
+    struct SubSet *taking;           /* the stream's subscriptions */
+    struct SubSet *coming;           /* they take over once they are whole; only beside taking */
+    struct SubSet *going;            /* those that it had before */
+    struct Subscribing *subscribing; /* takes the steps, unless a job does */
     Transform *transform;
     struct PublishQueue *queue; /* NULL: no publish has been costly */
     uint64_t bytes;             /* of messages in flight */
@@ -165,7 +163,7 @@ int64_t stream_given_due(const Stream *stream, uint64_t seq, int64_t due_ns, uin
 bool stream_due_is_current(const Stream *stream, uint64_t seq, int64_t due_ns);
 
 /* More is on its way to the log than shall be. */
-bool stream_is_congested(Port *port);
+bool stream_is_congested(Stream *stream);
 
 /* Inits and ends of what stands in StreamParts. */
 void stream_expiry_init(Stream *stream);

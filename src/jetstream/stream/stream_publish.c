@@ -9,6 +9,7 @@
 #include "jetstream/stream/stream_batch.h"
 #include "jetstream/stream/stream_fast.h"
 #include "jetstream/stream/stream_parts.h"
+#include "jetstream/stream/sub_set.h"
 #include "jetstream/stream/update_race.h"
 #include "jetstream/stream/usage.h"
 
@@ -115,9 +116,8 @@ static bool pauses_publishers(const Stream *stream) {
     return !options->max_in_flight && !options->max_in_flight_bytes;
 }
 
-bool stream_is_congested(Port *port) {
-    Intake *intake = CONTAINER_OF(port, Intake, port);
-    const Stream *stream = CONTAINER_OF(intake, StreamParts, intake)->stream;
+bool stream_is_congested(Stream *stream) {
+    Intake *intake = &stream->parts->intake;
     if (!pauses_publishers(stream) ||
         !(has_in_flight(stream, STREAM_CONGESTED_SHARE) || holds_up_log(stream) ||
           (intake->queue && !publish_queue_is_empty(intake->queue))))
@@ -138,7 +138,8 @@ void stream_end_congestion(Stream *stream) {
         return;
     }
     intake->is_congested = false;
-    bus_port_drained(&intake->port);
+    if (intake->taking) /* else the subscriptions go, which has the same effect */
+        bus_port_drained(&intake->taking->port);
 }
 
 /* Without a configured limit there is room for the mail that was under way when publishers paused.
@@ -269,14 +270,10 @@ void stream_take_publish(Stream *stream, const Message *message) {
         publish_one(stream, message, ask);
 }
 
-void stream_on_publish(Port *port, Sub *sub, const Message *message) {
-    StreamParts *parts = CONTAINER_OF(port, StreamParts, intake.port);
-    Stream *stream = parts->stream;
-    (void)sub;
-
+void stream_on_publish(Stream *stream, const Message *message) {
     if (precedes_lead(stream, message))
         return;
-    if (__builtin_expect(parts->intake.queue != NULL, 0))
+    if (__builtin_expect(stream->parts->intake.queue != NULL, 0))
         publish_queue_take(stream, message);
     else
         stream_take_publish(stream, message);

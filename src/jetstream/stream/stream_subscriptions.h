@@ -1,27 +1,40 @@
-/* The subscriptions by which a stream takes its subjects. stream_group.h has the functions that
- * change them in one turn. */
+/* The subscriptions by which a stream takes its subjects. Very many of them change in steps, one a
+ * turn. At any time a message reaches the stream once or not at all.
+ *
+ * Other subjects get a set of their own (sub_set.h), which is idle until it is whole. Then it takes
+ * over from the old set at one moment, and that one goes. */
 #pragma once
 
 #include "jetstream/message/stream_read.h"
 
-void stream_subscriptions_init(Stream *stream);
-/* After stream_unsubscribe or stream_orphan_subscriptions, or when the bus goes too. False: the
- * subscriptions that are left have taken stream->parts, which holds their port. */
-MUST_CHECK bool stream_subscriptions_done(Stream *stream);
-
-/* Before the start of a new stream. If it has very many subjects, it will subscribe in steps. */
+/* Subscribes its subjects at once, or leaves them to the steps that are under way. */
+void stream_subscribe(Stream *stream);
+/* Before stream_subscribe. If the stream has very many subjects, that will take steps. */
 void stream_subscribe_in_steps(Stream *stream);
-/* False: no such steps are under way. Else wait ends after the last one. */
-bool stream_wait_for_subscriptions(Stream *stream, Wait *wait);
-/* Takes all steps that are left at once. */
-void stream_finish_subscribing(Stream *stream);
-
-/* As stream_unsubscribe, for a stream that is deleted in this turn. Very many subscriptions go in
- * steps, and answer "no responders" meanwhile. */
-void stream_orphan_subscriptions(Stream *stream);
-
-/* As stream_subscribe, for a config that an entry brings. If very many subjects come or go, and
- * none that comes overlaps one that goes, it takes steps: a job (stream_job.h). */
+/* A config with other subjects is in place. Very many take the steps of a job (stream_job.h). */
 void stream_resubscribe(Stream *stream);
-/* One of those steps. True: the subscriptions are as the config says. */
-bool stream_resubscribe_some(Stream *stream);
+/* Takes a step of whatever change is under way. True: none is left. */
+bool stream_subscriptions_step(Stream *stream);
+
+/* Steps are under way, other than those of a job. */
+bool stream_is_subscribing(const Stream *stream);
+/* False: none such are. Else wait ends after the last one. */
+bool stream_wait_for_subscriptions(Stream *stream, Wait *wait);
+/* The stream is about to be deleted, so those waits end now. */
+void stream_end_subscription_waits(Stream *stream);
+
+/* The other servers will send it no more publishes, once no steps are under way. It takes those on
+ * their way. After it has unsubscribed, it does not subscribe anew before stream_end_withdrawal or
+ * the end of its lead. */
+void stream_withdraw(Stream *stream);
+void stream_end_withdrawal(Stream *stream);
+
+/* At once. */
+void stream_unsubscribe(Stream *stream);
+/* Call it until it returns true. The subscriptions that are left meanwhile take their messages. */
+bool stream_unsubscribe_in_steps(Stream *stream);
+/* The stream takes no more messages from now on. Very many subscriptions go in steps, and answer
+ * "no responders" meanwhile, or with is_mute nothing. */
+void stream_orphan_subscriptions(Stream *stream, bool is_mute);
+/* After the stream has unsubscribed in any way, or when the bus goes too. */
+void stream_subscriptions_done(Stream *stream);

@@ -13,6 +13,7 @@
 #include "io/clock.h"
 #include "jetstream/consumer/consumer_stream.h"
 #include "jetstream/index/packed.h"
+#include "jetstream/stream/sub_set.h"
 #include "rig/world_stream.h"
 
 static const Filters everything = {0};
@@ -287,7 +288,7 @@ static void headers_are_stored_as_they_should_be(void **state) {
     Message message = {.subject = LIT("s.b"),
                        .headers = LIT("NATS/1.0 404 Foo\r\nA: b\r\n\r\n"),
                        .payload = LIT("x")};
-    stream_on_publish(&stream->parts->intake.port, NULL, &message);
+    stream_on_publish(stream, &message);
     world_flush(stream);
     assert_int_equal(stream_read(stream, 2, &msg), OK);
     assert_true(slice_equal(msg.headers, LIT("NATS/1.0\r\nA: b\r\n\r\n")));
@@ -591,7 +592,7 @@ static void a_new_config_trims_and_subscribes(void **state) {
                                    "ts\":\"2023-11-14T22:13:20Z\","
                                    "\"last_seq\":6,\"last_ts\":\"2023-11-14T22:13:20Z\",\"num_"
                                    "subjects\":2,\"consumer_count\":0}"));
-    assert_int_equal(stream->parts->intake.sub_count, 2);
+    assert_int_equal(stream->parts->intake.taking->subs.len, 2);
     assert_int_equal(script.js->usage[0].reserved_storage, 1000);
     stream_free(stream);
     assert_int_equal(script.js->usage[0].reserved_storage, 0);
@@ -900,7 +901,7 @@ static void publish_traced(Stream *stream, Slice headers, Trace *trace) {
         .subject = LIT("s.a"), .headers = headers, .payload = LIT("x"), .trace = trace};
     trace->holds = 1;
     buf_clear(&trace->events);
-    stream_on_publish(&stream->parts->intake.port, NULL, &message);
+    stream_on_publish(stream, &message);
 }
 
 static void a_traced_message_tells_what_became_of_it(void **state) {

@@ -33,7 +33,7 @@ typedef struct Entry {
 
 /* ---- stream_publish.c: drafts ---- */
 
-void stream_on_publish(Port *port, Sub *sub, const Message *message);
+void stream_on_publish(Stream *stream, const Message *message);
 /* The same for a message that the stream has held back itself. */
 void stream_take_publish(Stream *stream, const Message *message);
 bool stream_is_crowded(const Stream *stream);
