@@ -415,14 +415,16 @@ static uint64_t deliver_run(JournalBatch *batch, Replica *replica, const Record 
 }
 
 /* The callbacks may append, and may remove groups, even their own. why_all: the status of a batch
- * for the log. Returns what is left of max. */
+ * for the log. Returns what is left of max, which may be as much as journal->work. */
 static uint64_t deliver_entries(JournalBatch *batch, Status why_all, uint64_t max) {
     Record record;
     ProposalHead *head;
     ProposalContext context;
     size_t at = batch->record_at;
-    for (;
-         max && next_entry(batch, &batch->record_at, &batch->context_at, &record, &head, &context);
+    const uint64_t *work = &batch->journal->work;
+    batch->journal->work = 0;
+    for (; max > *work &&
+           next_entry(batch, &batch->record_at, &batch->context_at, &record, &head, &context);
          at = batch->record_at, max--) {
         JournalGroup *group = head->group;
         if (group == NULL)
@@ -488,13 +490,14 @@ static void finish(JournalBatch *batch) {
         journal_check_pauses(journal);
 }
 
-/* Delivers durable entries until entries_delivered has reached upto. */
-static void deliver_durable(Journal *journal, uint64_t upto) {
+/* Delivers durable entries until entries_delivered has reached *upto, which their work lowers. */
+static void deliver_durable(Journal *journal, uint64_t *upto) {
     while (journal->entries_delivered < journal->entries_durable &&
-           journal->entries_delivered < upto) {
+           journal->entries_delivered < *upto) {
         JournalBatch *batch = CONTAINER_OF(journal->in_flight.next, JournalBatch, link);
-        uint64_t left = deliver_entries(batch, OK, upto - journal->entries_delivered);
-        journal->entries_delivered = upto - left;
+        uint64_t left = deliver_entries(batch, OK, *upto - journal->entries_delivered);
+        journal->entries_delivered = *upto - left;
+        *upto -= left < journal->work ? left : journal->work;
         if (batch->record_at >= batch->log.len)
             finish(batch);
     }
@@ -504,14 +507,14 @@ static void deliver_durable(Journal *journal, uint64_t upto) {
 static void on_written(JournalBatch *batch) {
     Journal *journal = batch->journal;
     if (batch->log.status != OK) {
-        deliver_durable(journal, UINT64_MAX);
+        deliver_durable(journal, &(uint64_t){UINT64_MAX});
         deliver_refusal(batch);
         finish(batch);
         return;
     }
     log_reader_keep(journal->reader, &batch->log);
     journal->entries_durable += batch->log.record_count;
-    deliver_durable(journal, journal->deliver_upto);
+    deliver_durable(journal, &journal->deliver_upto);
 }
 
 /* At the end of a turn: how many durable entries the next one delivers. */
@@ -577,6 +580,22 @@ static JournalBatch *next_ready(Journal *journal) {
     return link ? CONTAINER_OF(link, JournalBatch, link) : NULL;
 }
 
+/* Takes batch. What a turn has no room for stays the first that is ready. Returns the work, in
+ * entries. */
+static uint64_t deliver_ready(JournalBatch *batch) {
+    Journal *journal = batch->journal;
+    list_push_back(&journal->in_flight, &batch->link);
+    const uint64_t left = deliver_entries(batch, OK, JOURNAL_ENTRIES_PER_TURN);
+    const uint64_t work = JOURNAL_ENTRIES_PER_TURN - left + journal->work;
+    if (batch->record_at >= batch->log.len) {
+        finish(batch);
+    } else {
+        list_remove(&batch->link);
+        list_push_front(&journal->ready, &batch->link);
+    }
+    return work;
+}
+
 static void on_nudge_back(Worker *here, Mail *mail) {
     (void)here;
     CONTAINER_OF(mail, Journal, nudge)->is_nudge_out = false;
@@ -615,20 +634,13 @@ bool journal_has_checkpoint(const Journal *journal, uint64_t number) {
 static void on_turn(TurnHook *hook) {
     Journal *journal = CONTAINER_OF(hook, Journal, hook);
     uint64_t delivered = 0, count = 1;
-    deliver_durable(journal, journal->deliver_upto);
+    deliver_durable(journal, &journal->deliver_upto);
     /* An entry that is applied here may append more. */
     while (delivered < JOURNAL_ENTRIES_PER_TURN && count != 0) {
         if (!list_is_empty(&journal->due))
             delivered += replicas_run(journal);
         JournalBatch *batch = next_ready(journal);
-        if (batch == NULL) {
-            count = write_or_hand_over(journal);
-        } else {
-            count = batch->log.record_count;
-            list_push_back(&journal->in_flight, &batch->link);
-            (void)deliver_entries(batch, OK, UINT64_MAX);
-            finish(batch);
-        }
+        count = batch ? deliver_ready(batch) : write_or_hand_over(journal);
         delivered += count;
     }
     hand_over(journal, BATCH_LOG);

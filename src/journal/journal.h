@@ -268,6 +268,9 @@ void journal_note(Journal *journal, JournalGroup *group, const Record *draft,
  * apply again in the next turn, with the same record and context. The group's later entries wait,
  * and so do checkpoints: a start finds the entry either applied or to be applied. */
 void journal_apply_again(Journal *journal, JournalGroup *group);
+/* From ops->apply: this entry has made as much work as so many more usual ones, of about a
+ * microsecond each. The turn applies that many fewer. */
+void journal_count_work(Journal *journal, uint64_t entries);
 
 /* Pauses a group that is not paused: entries appended from now on wait, in their order, until
  * journal_resume. Calls drained once, maybe at once, when nothing else is in flight and no earlier

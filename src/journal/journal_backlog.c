@@ -30,6 +30,10 @@ void journal_apply_again(Journal *journal, JournalGroup *group) {
     journal->again = group;
 }
 
+void journal_count_work(Journal *journal, uint64_t entries) {
+    journal->work += entries;
+}
+
 /* True: it is to be applied again. The group may leave meanwhile, then it is false. */
 static bool apply(Journal *journal, JournalGroup *group, const DurableEntry *entry) {
     uint64_t applied_before = group->index_applied;
@@ -103,8 +107,9 @@ static bool apply_first(GroupBacklog *backlog) {
 static void go_on(Task *task) {
     GroupBacklog *backlog = CONTAINER_OF(task, GroupBacklog, task);
     Journal *journal = backlog->journal;
+    journal->work = 0;
     for (unsigned i = 0; backlog->first; i++) {
-        if (i == ENTRIES_PER_TURN) {
+        if (i + journal->work >= ENTRIES_PER_TURN) {
             worker_run_next_turn(journal->home, task);
             return;
         }

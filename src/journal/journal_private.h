@@ -78,6 +78,7 @@ struct Journal {
     List pauses;                     /* GroupPause */
     List backlogs;                   /* GroupBacklog */
     JournalGroup *again;             /* whose entry is to be applied again */
+    uint64_t work;                   /* journal_count_work, since the run of entries began */
     GroupBacklog *applying;          /* of the entry that is being applied, if it waited */
     JournalBatch *open[BATCH_KINDS]; /* NULL: nothing appended since the last one */
     Shared *scratch[BATCH_KINDS];    /* a buffer to encode into, kept from an earlier batch */

@@ -143,19 +143,22 @@ static void preview(const Replica *replica, uint64_t to) {
 }
 
 uint64_t replica_apply(Replica *replica, uint64_t max) {
+    Journal *journal = replica->journal;
     const JournalGroup *group = replica->group;
     uint64_t count = 0, to = replica->committed;
     if (replica->notes_commits && to > replica->durable.commit)
         to = replica->durable.commit;
-    while (count < max && !replica->is_gone && may_apply(replica) && !replica->fetch &&
-           !task_is_listed(&replica->step) && group->index_applied < to) {
+    journal->work = 0;
+    while (count + journal->work < max && !replica->is_gone && may_apply(replica) &&
+           !replica->fetch && !task_is_listed(&replica->step) && group->index_applied < to) {
         if (count % PREVIEW_ENTRIES == 0 && group->ops->soon && group->index_applied + 1 < to)
             preview(replica, to);
         if (!apply_next(replica))
             break;
         count++;
     }
-    if (count == max && !replica->is_gone)
+    count += journal->work;
+    if (count >= max && !replica->is_gone)
         replica_schedule(replica);
     return count;
 }

@@ -154,12 +154,14 @@ const char *consensus_why(const Consensus *self) {
 
 static JournalGroup group;
 static uint64_t value;
-static bool is_slow; /* its entry takes more turns */
+static bool is_slow;  /* its entry takes more turns */
+static uint64_t work; /* of each entry */
 
 static void on_apply(JournalGroup *self, const Record *record, LogPosition place, Shared *owner,
                      const ProposalContext *context) {
     if (is_slow)
         journal_apply_again(self->home->journal, self);
+    journal_count_work(self->home->journal, work);
     (void)self, (void)place, (void)owner, (void)context;
     memcpy(&value, record->payload.ptr, sizeof value);
 }
@@ -410,6 +412,24 @@ static void an_engine_that_opens_anew_knows_what_is_being_applied(void **state) 
     end();
 }
 
+static void a_turn_applies_fewer_entries_when_they_make_much_work(void **state) {
+    (void)state;
+    begin(7);
+    work = 1000;
+    receive_entries(FOUNDING + 1, FOUNDING + ENTRIES_MAX);
+    turns(3);
+    commit = FOUNDING + ENTRIES_MAX;
+    receive_entries(commit + 1, commit + 1);
+    for (unsigned i = 0; i < ENTRIES_MAX; i++) {
+        const uint64_t before = group.index_applied;
+        turns(1);
+        assert_in_range(group.index_applied - before, 0, 3);
+    }
+    work = 0;
+    assert_int_equal(group.index_applied, commit);
+    end();
+}
+
 /* The engine answers as if all that it was opened with were durable: then it must be. */
 static void check_that_the_state_is_durable_first(uint64_t index) {
     turns_without_disk();
@@ -488,6 +508,7 @@ int main(void) {
         cmocka_unit_test(a_replica_whose_first_note_is_lost_does_not_vote_anew),
         cmocka_unit_test(a_commit_whose_note_was_refused_is_applied),
         cmocka_unit_test(an_engine_that_opens_anew_knows_what_is_being_applied),
+        cmocka_unit_test(a_turn_applies_fewer_entries_when_they_make_much_work),
         cmocka_unit_test(a_state_that_was_refused_is_durable_before_it_counts),
         cmocka_unit_test(an_older_note_does_not_stand_for_a_state),
         cmocka_unit_test(a_state_pays_for_what_was_cut_before),
