@@ -23,7 +23,8 @@ enum {
     LOOP_INPUT_BYTES_PER_TURN = 1024 * 1024,
     LOOP_OUTPUT_BYTES_PER_TURN = 16 * 1024 * 1024,
 
-    LOOP_TIMERS_PER_TURN = 4096,
+    /* One that ends a consumer takes 4 µs. */
+    LOOP_TIMERS_PER_TURN = 512,
 
     /* A longer turn may have freed much. */
     LOOP_BUSY_TURN_NS = 100 * 1000,
@@ -67,6 +68,8 @@ struct WorkerLoop {
 
     TimerHeap timers;
     List ready, soon, hooks;
+    List deferred; /* deferred.h */
+    Link deferred_end;
     List chores; /* chore.h */
     Task chore_task;
 
@@ -104,6 +107,8 @@ void loop_post_mail(WorkerLoop *loop);
 void loop_forget_events(WorkerLoop *loop, const Watch *watch);
 void loop_free_lent(WorkerLoop *loop);
 void chores_init(WorkerLoop *loop);
+/* Once in each turn. */
+void deferred_run(WorkerLoop *loop);
 void crowd_init(Crowd *crowd);
 /* True: the next turn writes to some of it. */
 bool crowd_is_due(const Crowd *crowd);

@@ -62,7 +62,8 @@ static Worker *worker_new(Worker **all, unsigned index, unsigned count) {
     loop->dirty = mem_zalloc((count + 1) * sizeof *loop->dirty);
     List *lists[] = {&loop->ready,   &loop->soon,          &loop->hooks, &loop->readable,
                      &loop->yielded, &loop->opening,       &loop->flush, &loop->blocked,
-                     &loop->closing, &loop->lingering.all, &loop->held,  &loop->holds};
+                     &loop->closing, &loop->lingering.all, &loop->held,  &loop->holds,
+                     &loop->deferred};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
         list_init(lists[i]);
     chores_init(loop);
@@ -324,7 +325,8 @@ void worker_quit(Worker *worker) {
 static bool has_work(const WorkerLoop *loop) {
     return loop->is_restless || loop->is_quitting || loop->dirty_count != 0 ||
            !list_is_empty(&loop->ready) || !list_is_empty(&loop->soon) ||
-           !list_is_empty(&loop->readable) || !list_is_empty(&loop->opening) ||
+           !list_is_empty(&loop->deferred) || !list_is_empty(&loop->readable) ||
+           !list_is_empty(&loop->opening) ||
            (!list_is_empty(&loop->yielded) && !loop->is_holding) || !list_is_empty(&loop->flush) ||
            crowd_is_due(&loop->crowd) || !list_is_empty(&loop->closing);
 }
@@ -463,6 +465,8 @@ void worker_turn(Worker *worker, bool may_wait) {
     (void)loop_take_mail(loop);
     read_sockets(loop);
     timer_heap_fire(&loop->timers, worker->now_ns, LOOP_TIMERS_PER_TURN);
+    if (!list_is_empty(&loop->deferred))
+        deferred_run(loop);
     run_ready(loop);
     run_soon(loop);
     submit(loop);
