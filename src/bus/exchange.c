@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "bus/bus_private.h"
+#include "bus/mail_credit.h"
 #include "bus/trace.h"
 
 /* An item lies in a part, aligned to 8: its struct, then its texts. Sender and receiver are
@@ -184,13 +185,26 @@ static void add_to_load(Load *load, size_t bytes, uint32_t deliveries) {
     load->messages++;
 }
 
-static inline void note_sent(Bus *bus, unsigned to, size_t bytes, uint32_t deliveries) {
-    Peer *peer = &bus->exchange.peers[to];
-    add_to_load(&peer->unprocessed, bytes, deliveries);
-    if (deliveries > 0 && peer->unprocessed.deliveries > EXCHANGE_BEHIND_DELIVERIES) {
+static void hold_input_if_behind(Bus *bus, Peer *peer) {
+    if (peer->unprocessed.deliveries > EXCHANGE_BEHIND_DELIVERIES) {
         peer->holds_input = true;
         worker_hold_input(bus->home);
     }
+}
+
+static inline void note_sent(Bus *bus, unsigned to, size_t bytes, uint32_t deliveries) {
+    Peer *peer = &bus->exchange.peers[to];
+    add_to_load(&peer->unprocessed, bytes, deliveries);
+    if (deliveries > 0)
+        hold_input_if_behind(bus, peer);
+}
+
+/* The sender's turn ends at half of the credit, so that both workers have work. */
+void mail_credit_take(Worker *from, const Worker *to, uint32_t units) {
+    Peer *peer = &from->bus->exchange.peers[to->index];
+    peer->unprocessed.deliveries += units;
+    worker_spend(from, 2 * (size_t)units);
+    hold_input_if_behind(from->bus, peer);
 }
 
 /* The main worker has a bus only if it takes part. */
@@ -338,15 +352,24 @@ bool bus_has_worker_behind(Bus *bus) {
 
 /* Arrival. */
 
-static void note_processed(Bus *bus, unsigned from, size_t bytes, uint32_t deliveries) {
+static inline void send_credit_if_due(Bus *bus, unsigned from) {
     Peer *peer = &bus->exchange.peers[from];
-    add_to_load(&peer->uncredited, bytes, deliveries);
     if (peer->uncredited.bytes < EXCHANGE_CREDIT_BYTES &&
         peer->uncredited.deliveries < EXCHANGE_CREDIT_DELIVERIES)
         return;
     CreditItem *credit = add_item(bus, from, sizeof *credit, ITEM_CREDIT, NULL);
     credit->load = peer->uncredited;
     peer->uncredited = (Load){0};
+}
+
+static void note_processed(Bus *bus, unsigned from, size_t bytes, uint32_t deliveries) {
+    add_to_load(&bus->exchange.peers[from].uncredited, bytes, deliveries);
+    send_credit_if_due(bus, from);
+}
+
+void mail_credit_return(Worker *here, const Worker *from, uint32_t units) {
+    here->bus->exchange.peers[from->index].uncredited.deliveries += units;
+    send_credit_if_due(here->bus, from->index);
 }
 
 static void on_interest(Account *account, unsigned from, const InterestItem *item) {

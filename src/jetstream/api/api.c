@@ -370,10 +370,12 @@ static void find_endpoint(ApiCall *call) {
 
 static void send_to_worker(ApiCall *call) {
     Worker *worker = worker_of_call(call);
-    if (worker == call->home)
-        api_run(call);
-    else
+    if (worker != call->home) {
         api_move(call, worker);
+        return;
+    }
+    worker_spend(worker, api_call_units(call));
+    api_run(call);
 }
 
 static void route(ApiCall *call) {

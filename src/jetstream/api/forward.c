@@ -3,9 +3,14 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "bus/mail_credit.h"
+
+/* A pull, an ack or a get takes up to a microsecond. */
+enum { FORWARD_UNITS = WORKER_BUDGET / 2048 };
 
 typedef struct Forward {
     Mail mail;
+    const Worker *sender;
     Port *from; /* that stands for another server that sent it; else NULL */
     uint32_t account;
     void (*arrived)(ApiPort *port, const Message *message);
@@ -52,6 +57,7 @@ static void forward_arrived(Worker *here, Mail *mail) {
     at += forward->headers_len;
     message.payload = slice_from(at, forward->payload_len);
     forward->arrived(port, &message);
+    mail_credit_return(here, forward->sender, FORWARD_UNITS);
     mem_free(forward);
 }
 
@@ -65,6 +71,7 @@ void forward_to(ApiPort *port, Worker *to, const Message *message,
         return;
     *forward = (Forward){
         .mail = {.arrive = forward_arrived},
+        .sender = port->port.home,
         .from = stand_in(message),
         .account = port->index,
         .arrived = arrived,
@@ -81,6 +88,7 @@ void forward_to(ApiPort *port, Worker *to, const Message *message,
         at += parts[i].len;
     }
     worker_post(port->port.home, to, &forward->mail);
+    mail_credit_take(port->port.home, to, FORWARD_UNITS);
 }
 
 bool forward_to_server(ApiPort *port, const RemoteServer *to, const Message *message) {

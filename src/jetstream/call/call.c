@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "bus/import.h"
+#include "bus/mail_credit.h"
 #include "jetstream/call/advisory.h"
 #include "jetstream/call/late_answer.h"
 #include "jetstream/call/preparse.h"
@@ -135,9 +136,15 @@ void api_attach(ApiCall *call, Worker *here) {
     call->js->api->calls++;
 }
 
+/* A request with a config takes 10 to 20 µs, others take a few. */
+uint32_t api_call_units(const ApiCall *call) {
+    return call->endpoint->parser ? WORKER_BUDGET / 128 : WORKER_BUDGET / 512;
+}
+
 static void call_arrived(Worker *here, Mail *mail) {
     ApiCall *call = CONTAINER_OF(mail, ApiCall, mail);
 
+    mail_credit_return(here, call->home, api_call_units(call));
     api_attach(call, here);
     call->then(call);
 }
@@ -146,6 +153,7 @@ void api_continue(ApiCall *call, Worker *to, void (*then)(ApiCall *call)) {
     api_detach(call);
     call->then = then;
     call->mail.arrive = call_arrived;
+    mail_credit_take(call->home, to, api_call_units(call));
     worker_post(call->home, to, &call->mail);
 }
 

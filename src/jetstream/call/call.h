@@ -69,6 +69,7 @@ struct ApiCall {
     uint32_t sender;            /* the number of the last of these; 0: none, or not known */
     ApiStage stage;
     uint64_t held_until_ns;    /* 0, or it has waited for a leader: no longer than this */
+    uint64_t asked_ns;         /* mono; 0, or when an info of consumers was first tried */
     bool is_unsure;            /* the answer says what is not certain yet (late_answer.h) */
     bool has_waited;           /* it has waited once for the account's entries in flight */
     bool is_absence_confirmed; /* of its stream, by a quorum of the meta group */
@@ -89,6 +90,9 @@ Arena *api_arena(const ApiCall *call);
 bool api_read_body(ApiCall *call, const JsonSchema *schema, JsonMode mode, void *out);
 /* True when the request may be served: no Nats-Required-Api-Level, or one that we have. */
 bool api_level_is_met(Slice headers);
+
+/* About what its endpoint spends of a turn's budget (WORKER_BUDGET). */
+uint32_t api_call_units(const ApiCall *call);
 
 /* Continues on another worker, with then. */
 void api_continue(ApiCall *call, Worker *to, void (*then)(ApiCall *call));
