@@ -50,7 +50,8 @@ comparisons = ['-Wl,--wrap=subject_matches,--wrap=subject_overlaps,--wrap=subjec
   '-Wl,--wrap=subject_index_find']
 own_wraps = {
   'consumer_turns_test': ['-Wl,--wrap=mem_free,--wrap=consumer_on_stream_config',
-    '-Wl,--wrap=consumer_pass_purged'],
+    '-Wl,--wrap=consumer_pass_purged,--wrap=delivery_send,--wrap=msg_scan_next_up',
+    '-Wl,--wrap=bus_has_interest,--wrap=bus_is_congested'],
   'crowd_test': ['-Wl,--wrap=consumer_new_copy,--wrap=consumer_shown_replicas',
     '-Wl,--wrap=consumer_archive_write,--wrap=group_view_take,--wrap=journal_transfer'],
   'failed_checkpoints_test': ['-Wl,--wrap=stream_build_begin,--wrap=checkpoint_finish'],

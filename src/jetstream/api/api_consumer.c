@@ -139,7 +139,24 @@ void api_on_consumer_durable_create(ApiCall *call) {
     create(call, FORM_DURABLE);
 }
 
-/* Lists. */
+/* Infos and lists. */
+
+/* The info of a consumer with so many waiting pulls counts as a list: it looks up each inbox. */
+enum { LISTING_PULLS_MIN = 64, LISTING_COST_OF_PULL = 2 };
+
+/* True: the numbers of one of the consumers take more turns. Then it takes call, and runs it
+ * again. */
+static bool waits_for_numbers(Stream *stream, ApiCall *call, Consumer **consumers, size_t count) {
+    if (!call->asked_ns)
+        call->asked_ns = call->home->now_ns;
+    for (size_t i = 0; i < count; i++)
+        if (consumer_hurry_count(consumers[i]) ||
+            consumer_checks_pulls(consumers[i], call->asked_ns)) {
+            stream_run_next_turn(stream, call);
+            return true;
+        }
+    return false;
+}
 
 typedef struct PagedRequest {
     int64_t offset;
@@ -167,11 +184,8 @@ static void list(ApiCall *call, bool is_info) {
     size_t limit = is_info ? LIMIT_API_INFOS_PER_PAGE : LIMIT_API_NAMES_PER_PAGE;
     size_t offset = api_clamp_offset(request.offset, total);
     size_t count = consumer_set_page(stream->serving, offset, limit, &consumers);
-    for (size_t i = 0; is_info && i < count; i++)
-        if (consumer_hurry_count(consumers[i])) {
-            stream_run_next_turn(stream, call);
-            return;
-        }
+    if (is_info && waits_for_numbers(stream, call, consumers, count))
+        return;
 
     listing_count(call, count * (is_info ? LISTING_COST_OF_INFO : LISTING_COST_OF_NAME));
     api_begin(call, &out);
@@ -181,6 +195,7 @@ static void list(ApiCall *call, bool is_info) {
         if (i > 0)
             buf_append_char(&out, ',');
         if (is_info) {
+            listing_count(call, consumer_pulls_at_most(consumers[i]) * LISTING_COST_OF_PULL);
             buf_append_char(&out, '{');
             consumer_info_write(&out, consumers[i], false);
             buf_append_char(&out, '}');
@@ -211,17 +226,17 @@ void api_on_consumer_info(ApiCall *call) {
         api_reply_error(call, api_error(JSConsumerNotFoundErr));
         return;
     }
-    if (consumer_hurry_count(consumer)) {
-        stream_run_next_turn(stream, call);
+    if (waits_for_numbers(stream, call, &consumer, 1))
         return;
-    }
-    const bool is_long = consumer_config_items(consumer) >= LISTING_CONFIG_ITEMS_MIN;
+    const size_t pulls = consumer_pulls_at_most(consumer);
+    const bool is_long =
+        pulls >= LISTING_PULLS_MIN || consumer_config_items(consumer) >= LISTING_CONFIG_ITEMS_MIN;
     if (is_long && listing_waits(call))
         return;
     api_begin(call, &out);
     consumer_info_write(&out, consumer, true);
     if (is_long)
-        listing_count(call, out.len / LISTING_BYTES_PER_COST);
+        listing_count(call, out.len / LISTING_BYTES_PER_COST + pulls * LISTING_COST_OF_PULL);
     api_finish(call, &out);
 }
 

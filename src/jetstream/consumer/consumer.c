@@ -176,6 +176,14 @@ static Consumer *new_outside_set(ConsumerSet *set, const ConsumerConfig *config,
     return consumer;
 }
 
+/* delta: 1 when a consumer with that config comes, -1 when it goes. */
+static void count_kind(ConsumerSet *set, const ConsumerConfig *config, int delta) {
+    if (config->direct)
+        set->direct_count += (uint32_t)delta;
+    else if (config->sourcing)
+        set->sourcing_count += (uint32_t)delta;
+}
+
 static void enter_set(Consumer *consumer) {
     ConsumerSet *set = consumer->set;
     const ConsumerConfig *config = consumer_config(consumer);
@@ -184,7 +192,7 @@ static void enter_set(Consumer *consumer) {
     consumer->saved_in = set->save_round; /* what is being saved knows nothing of it */
     vec_push(&set->all, consumer);
     map_put(&set->by_name, consumer_name(consumer), consumer);
-    set->direct_count += config->direct;
+    count_kind(set, config, 1);
     if (!config->direct)
         consumer_set_note_shown(set, consumer);
     consumer_set_order_if_large(set);
@@ -222,7 +230,7 @@ static void leave_set(Consumer *consumer) {
     set->all.at[consumer->set_at] = set->all.at[set->all.len - 1];
     set->all.at[consumer->set_at]->set_at = consumer->set_at;
     set->all.len--;
-    set->direct_count -= consumer_config(consumer)->direct;
+    count_kind(set, consumer_config(consumer), -1);
     if (!consumer_config(consumer)->direct)
         consumer_set_note_hidden(set, consumer);
     consumer_leave_lagging(consumer);
@@ -466,7 +474,8 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
      * anew. */
     bool keeps_push = consumer->push && !has_moved && !config->sourcing &&
                       slice_equal(consumer->push->watch.queue, config->deliver_group);
-    set->direct_count += (uint32_t)config->direct - (uint32_t)old->config.direct;
+    count_kind(set, &old->config, -1);
+    count_kind(set, config, 1);
     if (config->direct && !old->config.direct)
         consumer_set_note_hidden(set, consumer);
     else if (!config->direct && old->config.direct)

@@ -107,8 +107,9 @@ struct Consumer {
     bool is_initial : 1;  /* last_per_subject, not beyond initial_upto */
     bool was_corrupt : 1; /* logged */
     bool is_pumping : 1;
-    bool knows_all : 1;                   /* of this pump: whether it sees all */
-    bool sees_all : 1;                    /* its filters cover every message */
+    bool is_deferred : 1; /* it would have pumped, but the turn's budget was spent */
+    bool knows_all : 1;   /* of this pump: whether it sees all */
+    bool sees_all : 1;    /* its filters cover every message */
     bool has_pending_outside_filters : 1; /* something may be pending that its filters do not cover
                                            */
     uint16_t name_at, name_len;
@@ -160,6 +161,7 @@ struct ConsumerSet {
     Task reconfigure;
     size_t unconfigured; /* all.at below this index may not know the stream's new config yet */
     uint32_t direct_count;
+    uint32_t sourcing_count; /* of those that are not direct */
     bool is_started;
     bool owes_advisories; /* of the deletion of its consumers: they go out as it is freed */
     uint64_t seen_seq;    /* messages up to here were offered to, or counted by, the consumers */
@@ -306,12 +308,17 @@ void consumer_set_active(Consumer *consumer, bool is_active);
 void consumer_note_work(Consumer *consumer, uint64_t until_ns);
 
 /* consumer_pump.c: the only sender */
+/* Now, as far as the turn's budget lasts; the rest soon. */
 void consumer_pump(Consumer *consumer);
+/* In order with the other consumers of its worker (io/deferred.h). */
 void consumer_pump_soon(Consumer *consumer);
+/* Sends what only the budget has held back, whatever is left of that. */
+void consumer_pump_deferred(Consumer *consumer);
 /* In this turn, once all that arrived with it was acted on. */
 void consumer_pump_after_input(Consumer *consumer);
-/* A message that matches was stored; num_pending was raised. */
-void consumer_offer(Consumer *consumer, const StoredMsg *msg);
+/* A message that matches was stored; num_pending was raised. True: it was sent. Without
+ * may_send_now the consumer sends it soon. */
+bool consumer_offer(Consumer *consumer, const StoredMsg *msg, bool may_send_now);
 void consumer_on_fetched(Wait *wait, WaitEnd end);
 
 /* consumer_deliver.c */

@@ -4,6 +4,9 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/message/stream_wait.h"
 
+/* These take as long as so many more usual entries (journal_count_work). */
+enum { PUT_WORK = 15, DELETE_WORK = 3 };
+
 static void on_end_of_turn(Task *task) {
     consumer_log_flush(CONTAINER_OF(task, Delta, soon)->consumer);
 }
@@ -449,9 +452,11 @@ void consumer_set_apply(ConsumerSet *set, const Record *record, ApiCall *call, S
     switch (record->type) {
     case RECORD_CONSUMER_PUT:
         consumer_set_apply_put(set, record, call, is_recovery);
+        journal_count_work(set->stream->js->journal, PUT_WORK);
         break;
     case RECORD_CONSUMER_DELETE:
         apply_delete(set, record, call);
+        journal_count_work(set->stream->js->journal, DELETE_WORK);
         break;
     case RECORD_CONSUMER_STATE:
         apply_state(set, record, call, is_recovery);

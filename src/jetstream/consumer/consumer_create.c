@@ -93,12 +93,8 @@ static bool is_counted(const ConsumerConfig *config) {
     return !config->direct && !config->sourcing;
 }
 
-static bool has_at_least(const ConsumerSet *set, size_t count) {
-    if (consumer_set_visible_count(set) < count)
-        return false;
-    for (size_t i = 0; i < set->all.len && count > 0; i++)
-        count -= is_counted(consumer_config(set->all.at[i]));
-    return count == 0;
+static size_t counted(const ConsumerSet *set) {
+    return consumer_set_visible_count(set) - set->sourcing_count;
 }
 
 /* cookie is a consumer that does not count, or NULL. */
@@ -113,16 +109,16 @@ static bool has_other(void *cookie, FilterNode *node) {
 
 /* On a work queue: 10099, 10100. */
 static ApiError check_unique(ConsumerSet *set, Consumer *self, const ConsumerConfig *config) {
-    if (config->filter_count == 0 && self == NULL && has_at_least(set, 1))
+    if (config->filter_count == 0 && self == NULL && counted(set) > 0)
         return api_error(JSConsumerWQMultipleUnfilteredErr);
     if (patterns_overlap_index(config->filters, config->filter_count, &set->index, has_other, self))
         return api_error(JSConsumerWQConsumerNotUniqueErr);
     return API_OK;
 }
 
-/* How many more consumers like config the stream may have. Exact only near a limit, where it takes
- * O(consumers). The stream's limit (or the server's, where there is no other) counts all of its
- * consumers; the account's counts those of one tier. */
+/* How many more consumers like config the stream may have. The stream's limit (or the server's,
+ * where there is no other) counts all of its consumers; the account's counts those of one tier.
+ * With tiers it is exact only near that limit, where it takes O(consumers). */
 static int64_t consumers_left(const ConsumerSet *set, const ConsumerConfig *config) {
     const Stream *stream = set->stream;
     const JetStreamOptions *options = stream->js->options;
@@ -131,21 +127,17 @@ static int64_t consumers_left(const ConsumerSet *set, const ConsumerConfig *conf
     unsigned tier = consumer_tier_for(stream, config->num_replicas, config->durable_name.len > 0);
     int64_t account = jetstream_tier(limits, tier)->max_consumers;
     int64_t own = stream->config->max_consumers;
-    int64_t all = (int64_t)consumer_set_visible_count(set), in_tier = all;
+    int64_t all = (int64_t)counted(set), in_tier = all;
 
     if (own <= 0)
         own = account <= 0 && options->max_consumers_default > 0 ? options->max_consumers_default
                                                                  : INT64_MAX;
     if (account <= 0)
         account = INT64_MAX;
-    int64_t at_most = all + (int64_t)set->creating.len;
-    for (size_t i = 0; (at_most >= own || at_most >= account) && i < set->all.len; i++) {
+    const bool is_near = limits->tiers && all + (int64_t)set->creating.len >= account;
+    for (size_t i = 0; is_near && i < set->all.len; i++) {
         const Consumer *other = set->all.at[i];
-        if (consumer_config(other)->direct)
-            continue;
-        bool counts = is_counted(consumer_config(other));
-        all -= !counts;
-        in_tier -= !counts || (limits->tiers && consumer_tier(other) != tier);
+        in_tier -= is_counted(consumer_config(other)) && consumer_tier(other) != tier;
     }
     return own - all < account - in_tier ? own - all : account - in_tier;
 }

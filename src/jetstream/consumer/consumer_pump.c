@@ -2,6 +2,7 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "io/clock.h"
+#include "io/deferred.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/pacing.h"
 #include "jetstream/consumer/priority.h"
@@ -14,8 +15,21 @@ typedef enum Sent {
     SENT_NOT_YET, /* paced: the timer is set */
 } Sent;
 
+/* Of the turn's budget. */
+enum {
+    PUMP_UNITS = WORKER_BUDGET / 4096, /* also when there is nothing to send */
+    MESSAGE_UNITS = WORKER_BUDGET / 4096,
+    BYTES_PER_UNIT = 128,
+};
+
+static void pump(Consumer *consumer, bool may_defer);
+
 static void run_pump(Task *task) {
-    consumer_pump(CONTAINER_OF(task, Consumer, pump_task));
+    Consumer *consumer = CONTAINER_OF(task, Consumer, pump_task);
+    pump(consumer, true);
+    /* Else the next removal would visit all that have only waited for their turn. */
+    if (consumer_is_caught_up(consumer))
+        consumer_leave_lagging(consumer);
 }
 
 static void need_task(Consumer *consumer) {
@@ -27,7 +41,7 @@ void consumer_pump_soon(Consumer *consumer) {
     if (consumer->is_gone)
         return;
     need_task(consumer);
-    worker_run_next_turn(consumer->home, &consumer->pump_task);
+    task_defer(consumer->home, &consumer->pump_task);
 }
 
 void consumer_pump_after_input(Consumer *consumer) {
@@ -341,7 +355,12 @@ static bool pump_one(Consumer *consumer, size_t *bytes, bool *is_empty) {
     return sent == SENT_ONE;
 }
 
-void consumer_pump(Consumer *consumer) {
+static void defer(Consumer *consumer) {
+    consumer->is_deferred = true;
+    consumer_pump_soon(consumer);
+}
+
+static void pump(Consumer *consumer, bool may_defer) {
     ASSERT_HOME(consumer);
     if (consumer->is_pumping) { /* its own message came back to it */
         consumer_pump_soon(consumer);
@@ -350,18 +369,26 @@ void consumer_pump(Consumer *consumer) {
     size_t messages = 0, bytes = 0;
     bool is_empty = consumer->is_paused;
     consumer->is_pumping = true;
+    consumer->is_deferred = false;
     consumer->knows_all = false;
     while (may_send(consumer)) {
+        if (may_defer && worker_is_spent(consumer->home)) {
+            defer(consumer);
+            break;
+        }
         if (messages == 0)
             consumer_set_note_time(consumer->set);
         if (messages >= LIMIT_PUMP_MESSAGES_PER_TURN || bytes >= LIMIT_PUMP_BYTES_PER_TURN) {
             consumer_pump_soon(consumer);
             break;
         }
+        const size_t before = bytes;
         if (!pump_one(consumer, &bytes, &is_empty))
             break;
+        worker_spend(consumer->home, MESSAGE_UNITS + (bytes - before) / BYTES_PER_UNIT);
         messages++;
     }
+    worker_spend(consumer->home, PUMP_UNITS);
     if (is_empty && consumer->pull && consumer->is_started)
         pull_on_nothing(consumer);
     if (consumer->search && search_is_done(consumer->search)) {
@@ -372,7 +399,21 @@ void consumer_pump(Consumer *consumer) {
     consumer_note_lagging(consumer);
 }
 
-void consumer_offer(Consumer *consumer, const StoredMsg *msg) {
+void consumer_pump(Consumer *consumer) {
+    if (!worker_is_spent(consumer->home)) {
+        pump(consumer, true);
+        return;
+    }
+    defer(consumer); /* without asking whether it may send, as very many may be woken at once */
+    consumer_note_lagging(consumer);
+}
+
+void consumer_pump_deferred(Consumer *consumer) {
+    if (__builtin_expect(consumer->is_deferred, 0))
+        pump(consumer, false);
+}
+
+bool consumer_offer(Consumer *consumer, const StoredMsg *msg, bool may_send_now) {
     /* num_pending leaves out damaged messages, and a repair may bring one before this one. */
     bool may_be_behind = consumer_stream(consumer)->may_be_repaired;
     bool is_next = consumer->num_pending == 1 && consumer->initial == NULL && !may_be_behind &&
@@ -382,24 +423,28 @@ void consumer_offer(Consumer *consumer, const StoredMsg *msg) {
             consumer->next_seq = msg->seq;
         consumer_pump_soon(consumer);
         consumer_note_lagging(consumer);
-        return;
+        return false;
     }
     if (!is_next) {
         consumer_note_lagging(consumer);
         if (consumer->pull && consumer->pull->count > 0) /* it may reach a request's threshold */
             consumer_pump(consumer);
-        return;
+        return false;
     }
+    Sent sent = SENT_NOTHING;
     consumer->next_seq = msg->seq;
     if (consumer->is_pumping) {
         consumer_pump_soon(consumer);
+    } else if (!may_send_now) {
+        defer(consumer);
     } else if (may_send(consumer) && !is_stalled(consumer)) {
         size_t bytes = 0;
         consumer->is_pumping = true;
-        Sent sent = send_next(consumer, msg, NULL, &bytes);
+        sent = send_next(consumer, msg, NULL, &bytes);
         if (consumer->pull && sent != SENT_NOT_YET && !consumer->pull->is_draining)
             pull_on_nothing(consumer);
         consumer->is_pumping = false;
     }
     consumer_note_lagging(consumer);
+    return sent == SENT_ONE;
 }

@@ -138,6 +138,11 @@ void consumer_set_reset(ConsumerSet *set, Slice name, uint64_t seq, bool is_forc
 /* True: the consumer still counts its messages after a start, and is now the next to finish. Info
  * and stats of such a consumer would count all of them in one turn. */
 bool consumer_hurry_count(Consumer *consumer);
+/* True: very many pulls wait, and the consumer checks in steps who listens to them, as of
+ * since_ns (mono) or later. Until then its info and stats may count some whose clients are gone. */
+bool consumer_checks_pulls(Consumer *consumer, uint64_t since_ns);
+/* The pulls that wait, whether or not somebody listens. O(1). */
+size_t consumer_pulls_at_most(const Consumer *consumer);
 /* Object of consumer info, fields only (the caller has begun the object and closes it): stream_name
  * ... ts, priority_groups. */
 void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata);

@@ -1,21 +1,44 @@
 /* What a stream tells its consumers about its messages (stored, removed, damaged, purged), and what
  * it asks them: whether any wants or still needs one. */
+#include "io/crowd.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/consumer_set.h"
 #include "jetstream/consumer/initial_list.h"
 #include "jetstream/consumer/pull.h"
 
+enum {
+    /* So many consumers get a message as it is stored. Further ones read it in later turns. */
+    OFFER_SENT_MAX = 8192,
+    /* So many take as long as a usual entry. */
+    SENT_PER_ENTRY = 2,
+    VISITS_PER_ENTRY = 32,
+};
+
+/* A message that was stored. */
+typedef struct Offer {
+    Worker *home;
+    const StoredMsg *msg;
+    size_t visits, sent;
+} Offer;
+
 static bool offer_to_node(void *cookie, FilterNode *node) {
-    const StoredMsg *msg = cookie;
-    for (size_t i = 0, n = node->slots.len; i < n; i++) {
+    Offer *offer = cookie;
+    const StoredMsg *msg = offer->msg;
+    const size_t n = node->slots.len;
+    if (n > CROWD_SHARE) /* no publisher waits for credit, so the writes need no pause */
+        crowd_begin(offer->home, 0);
+    for (size_t i = 0; i < n; i++) {
         Consumer *consumer = node->slots.at[i].owner;
         if (consumer == NULL || !consumer->is_started || msg->seq < consumer->next_seq ||
             consumer->offered_seq == msg->seq)
             continue;
         consumer->offered_seq = msg->seq;
         consumer->num_pending++;
-        consumer_offer(consumer, msg);
+        offer->sent += consumer_offer(consumer, msg, offer->sent < OFFER_SENT_MAX);
     }
+    if (n > CROWD_SHARE)
+        crowd_end(offer->home);
+    offer->visits += n;
     return false;
 }
 
@@ -27,7 +50,11 @@ void consumer_set_on_stored(ConsumerSet *set, const StoredMsg *msg) {
     if (set->index.links == 0)
         return;
     consumer_set_note_time(set);
-    (void)filter_index_visit(&set->index, msg->subject, offer_to_node, (void *)msg);
+    Offer offer = {set->home, msg, 0, 0};
+    (void)filter_index_visit(&set->index, msg->subject, offer_to_node, &offer);
+    if (offer.visits > 1)
+        journal_count_work(set->stream->js->journal,
+                           offer.sent / SENT_PER_ENTRY + offer.visits / VISITS_PER_ENTRY);
 }
 
 static bool is_in_initial(const Consumer *consumer, uint64_t seq) {

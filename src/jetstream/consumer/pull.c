@@ -1,9 +1,28 @@
 #include "jetstream/consumer/pull.h"
 
 #include "base/arith.h"
+#include "io/clock.h"
+#include "io/deferred.h"
 #include "jetstream/consumer/priority.h"
 #include "proto/headers.h"
 #include "proto/timefmt.h"
+
+enum {
+    CHECKED_AT_ONCE_MAX = 1024, /* requests; more are checked in steps */
+    CHECK_UNITS = 8,            /* of the turn's budget, for one */
+};
+/* Monitoring and the like begin no check while the last one is as recent as this. */
+#define CHECK_FRESH_NS ((uint64_t)1 * NS_PER_S)
+
+/* Drops, in steps, the requests whose inbox has no interest. It goes from the last to the first, so
+ * those that come meanwhile do not prolong it. */
+typedef struct PullCheck {
+    Task task; /* listed while it is under way */
+    Pull *pull;
+    Link *next;          /* a request, or pull->waiting */
+    uint64_t began_ns;   /* of the one that is under way */
+    uint64_t checked_ns; /* when the last whole one began */
+} PullCheck;
 
 static void drained(DrainWait *wait);
 static void request_due(Timer *timer);
@@ -29,6 +48,8 @@ static bool is_no_wait(const PullRequest *request) {
 static void leave_queue(Pull *pull, PullRequest *request) {
     if (!link_is_listed(&request->link))
         return;
+    if (pull->check && pull->check->next == &request->link)
+        pull->check->next = request->link.prev;
     list_remove(&request->link);
     pull->count--;
     pull->no_wait_count -= is_no_wait(request);
@@ -53,6 +74,9 @@ void pull_free(Consumer *consumer) {
     drop(pull, request_at(link));
     if (pull->is_draining)
         bus_cancel_wait(&pull->drain);
+    if (pull->check)
+        task_cancel(&pull->check->task);
+    mem_free(pull->check);
     consumer->pull = NULL;
     mem_free(pull);
 }
@@ -113,7 +137,55 @@ void pull_end_everywhere(ConsumerSet *set, Slice status) {
     }
 }
 
+static void check_some(Task *task) {
+    PullCheck *check = CONTAINER_OF(task, PullCheck, task);
+    Pull *pull = check->pull;
+    Worker *home = pull->consumer->home;
+    while (check->next != &pull->waiting) {
+        if (worker_is_spent(home)) {
+            task_defer(home, task);
+            return;
+        }
+        PullRequest *request = request_at(check->next);
+        check->next = check->next->prev;
+        if (!has_interest(pull->consumer, request))
+            drop(pull, request);
+        worker_spend(home, CHECK_UNITS);
+    }
+    check->checked_ns = check->began_ns;
+}
+
+bool consumer_checks_pulls(Consumer *consumer, uint64_t since_ns) {
+    Pull *pull = consumer->pull;
+    if (consumer_pulls_at_most(consumer) <= CHECKED_AT_ONCE_MAX)
+        return false;
+    if (pull->check == NULL) {
+        pull->check = mem_zalloc(sizeof *pull->check);
+        pull->check->pull = pull;
+        task_init(&pull->check->task, check_some);
+    }
+    PullCheck *check = pull->check;
+    if (check->checked_ns != 0 && check->checked_ns >= since_ns)
+        return false;
+    if (!task_is_listed(&check->task)) {
+        check->next = pull->waiting.prev;
+        check->began_ns = consumer->home->now_ns;
+        task_defer(consumer->home, &check->task);
+    }
+    return true;
+}
+
+size_t consumer_pulls_at_most(const Consumer *consumer) {
+    return consumer->pull ? consumer->pull->count : 0;
+}
+
 size_t pull_count(Consumer *consumer) {
+    if (consumer->pull->count > CHECKED_AT_ONCE_MAX) {
+        const uint64_t now_ns = consumer->home->now_ns;
+        (void)consumer_checks_pulls(consumer,
+                                    now_ns > CHECK_FRESH_NS ? now_ns - CHECK_FRESH_NS : 0);
+        return consumer->pull->count;
+    }
     LIST_FOR_EACH(link, &consumer->pull->waiting)
     if (!has_interest(consumer, request_at(link)))
         drop(consumer->pull, request_at(link));
@@ -348,6 +420,7 @@ bool consumer_read_pull(Consumer *consumer, Slice inbox, Slice text, PullBody *o
 
 void consumer_on_pull(Consumer *consumer, Slice inbox, const PullBody *body) {
     int16_t group = GROUP_NONE;
+    consumer_pump_deferred(consumer); /* requests that it could serve must not turn this one away */
     bool is_taken = !is_over_ceiling(consumer, inbox, body) &&
                     priority_on_request(consumer, inbox, body, &group);
 

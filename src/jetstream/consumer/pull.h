@@ -13,6 +13,7 @@ struct Pull {
     uint64_t asked;       /* messages that they want */
     DrainWait drain;
     Consumer *consumer;
+    struct PullCheck *check; /* NULL until very many have waited */
     bool is_draining;
 };
 
@@ -39,5 +40,6 @@ static inline bool pull_has_no_wait(const Consumer *consumer) {
 void pull_end_all(Consumer *consumer, Slice status);
 /* Every request of all consumers ends with status and what was left of it. */
 void pull_end_everywhere(ConsumerSet *set, Slice status);
-/* Requests whose inbox still has interest; drops the others. */
+/* Requests whose inbox still has interest; drops the others. Of very many, it may count those whose
+ * interest went since the last check, and begins the next one (consumer_checks_pulls). */
 size_t pull_count(Consumer *consumer);

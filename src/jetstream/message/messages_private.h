@@ -39,7 +39,7 @@ typedef struct Messages {
     List searches, found; /* Search: the first of those that wait takes steps; finished ones */
     size_t search_count;  /* of searches */
     Task search_task;
-    uint64_t looks; /* that scans of subjects have taken, ever */
+    uint64_t looks; /* that scans of subjects and messages have taken, ever */
     List queries;   /* that wait for a turn's budget (msg_query.c) */
     size_t query_count;
     Task query_task;

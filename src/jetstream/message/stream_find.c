@@ -20,6 +20,7 @@ enum {
     CACHE_SLOTS = 512,
     SUBJECTS_PER_SLOT = 4, /* counting so many costs as much as matching one slot's subject */
     LOOKS_PER_LOOKUP = 4,  /* of a subject among many filters */
+    UNITS_PER_LOOK = 2,    /* of the turn's budget */
     SAMPLES = 64,
     SAMPLE_HITS_MIN = 4, /* fewer may be chance */
 };
@@ -239,6 +240,7 @@ static bool next_by_scan(Stream *stream, const Filters *filters, uint64_t from, 
     while ((slot = msg_scan_next_up(&scan, &seq))) {
         if (slot->subject && cache_matches(&cache, slot->subject))
             break;
+        stream->messages->looks++;
         if (--left)
             continue;
         if (!filters_have_wildcard(filters)) {
@@ -282,7 +284,10 @@ uint64_t stream_next(Stream *stream, const Filters *filters, uint64_t from) {
 }
 
 bool stream_next_nearby(Stream *stream, const Filters *filters, uint64_t from, uint64_t *out_seq) {
-    return find_next(stream, filters, from, LOOK_NEARBY, out_seq);
+    const uint64_t looks = stream->messages->looks;
+    const bool is_found = find_next(stream, filters, from, LOOK_NEARBY, out_seq);
+    worker_spend(stream->group.home, (stream->messages->looks - looks) * UNITS_PER_LOOK);
+    return is_found;
 }
 
 /* ---- last ---- */

@@ -120,7 +120,8 @@ bool filters_match(const Filters *filters, Slice subject);
 /* First live sequence >= from whose subject matches; 0 when there is none. Jumps by subject for
  * literal filters. */
 uint64_t stream_next(Stream *stream, const Filters *filters, uint64_t from);
-/* The same, if that is quick. False: it takes a search (stream_search.h). */
+/* The same, if that is quick. False: it takes a search (stream_search.h). Its looks count
+ * against the turn's budget. */
 bool stream_next_nearby(Stream *stream, const Filters *filters, uint64_t from, uint64_t *out_seq);
 /* True when they cover every message that is there; false may be wrong. Then the next one is that
  * of the next call. */
