@@ -16,9 +16,10 @@ cluster-killed (three servers, checkpoints and logs behind them), cluster-fillin
 cluster-changed (a server joined later, a stream was scaled), cluster-copied (as killed, with WITNESS files: unpacked, all stores are copies),
 cluster-clock (as killed; all clocks were ahead, before the checkpoints and behind them),
 cluster-roster (as killed; consumers of an empty memory stream, in the checkpoint and in the log behind it),
-cluster-erased (as killed; the checkpoint names a replicated stream that has erased).
+cluster-erased (as killed; the checkpoint names a replicated stream that has erased),
+plain-target, key-target (the target of two runs of `backup`: it is checked and restored, also to the time of the first run).
 Payloads are below the size from which they are stored as chunks."""
-import argparse, base64, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
+import argparse, base64, datetime, glob, io, itertools, json, os, shutil, subprocess, sys, tarfile, tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "faults")]
@@ -339,6 +340,38 @@ def make(binary, name):
         pack(name, folder, answers)
 
 
+def tool(binary, name, *words):
+    """What is wrong, if anything."""
+    env = dict(os.environ, HOLDWATER_KEY="upgrade") if "-key-" in name else None
+    done = subprocess.run([binary, *words], capture_output=True, text=True, env=env)
+    return [f"{' '.join(words)}: {done.stdout} {done.stderr}"] if done.returncode else []
+
+
+def make_target(binary, name):
+    """The plain one keeps a segment that the store has recycled, and that only the earlier time needs."""
+    with tempfile.TemporaryDirectory() as folder, Server(binary, jetstream=lines_of(name), monitor=True) as server:
+        def back_up():
+            assert not tool(binary, name, "backup", f"{server.dir}/store", f"{folder}/store")
+
+        with Wire(server.port) as wire:
+            fill(wire, 1)
+            settle(wire)
+            until(lambda: wire.api("CONSUMER.INFO.TTL.GIVEN")["num_ack_pending"] == 0, "the last deliveries")
+        server.stop()  # for a checkpoint
+        server.start()
+        with Wire(server.port) as wire:
+            ask(wire, "hot.first", "behind the checkpoint")
+            earlier = {"answers": look(wire), "time": datetime.datetime.now(datetime.timezone.utc).isoformat()}
+            back_up()
+            after(wire)
+            if "-plain-" in name:
+                back_up()
+                churn(server, wire)
+            answers = look(wire)
+            back_up()
+        pack(name, folder, {"newest": answers, "earlier": earlier})
+
+
 def make_cluster(binary, name):
     def go_on(wire):
         for i in range(50):
@@ -393,19 +426,30 @@ def last(wire, stream, subject):
 
 def check(binary, name):
     """Yields what is wrong."""
-    folder = tempfile.mkdtemp(prefix="hw-upgrade-")
-    server = None
-    try:
+    with tempfile.TemporaryDirectory(prefix="hw-upgrade-") as folder:
         with tarfile.open(f"{FIXTURES}/{name}.tar.xz") as tar:
             tar.extractall(folder, filter="data")
         with open(f"{folder}/answers.json") as file:
             want = json.load(file)
-        store = next(path for path, folders, _ in os.walk(f"{folder}/store") if "log" in folders)
-        env = dict(os.environ, HOLDWATER_KEY="upgrade") if "-key-" in name else None
-        done = subprocess.run([binary, "check-store", store], capture_output=True, text=True, env=env)
-        if done.returncode:
-            yield f"check-store: {done.stdout} {done.stderr}"
-        server = Server(binary, jetstream=lines_of(name), directory=folder, monitor=True)
+        yield from (check_target if name.endswith("-target") else check_store)(binary, name, folder, want)
+
+
+def check_target(binary, name, folder, want):
+    target, earlier = f"{folder}/store", want["earlier"]
+    yield from tool(binary, name, "check-store", target)
+    for where, point, answers in ((f"{folder}/earlier", ["--at", earlier["time"]], earlier["answers"]), (f"{folder}/newest", [], want["newest"])):
+        yield from tool(binary, name, "restore", target, f"{where}/store/jetstream", *point)
+        yield from check_store(binary, name, where, answers)
+    yield from tool(binary, name, "backup", f"{folder}/newest/store", target)
+    yield from tool(binary, name, "check-store", target)
+    yield from tool(binary, name, "restore", target, f"{folder}/again", "--at", earlier["time"])
+
+
+def check_store(binary, name, folder, want):
+    store = next(path for path, folders, _ in os.walk(f"{folder}/store") if "log" in folders)
+    yield from tool(binary, name, "check-store", store)
+    server = Server(binary, jetstream=lines_of(name), directory=folder, monitor=True)
+    try:
         if "-erasing-" in name and not files_with(server, SECRET):
             yield "the fixture has nothing to erase"
         for when, end in (("at once", "kill"), ("after a kill", "stop"), ("after a stop", "more"), ("after more was written", "stop")):
@@ -429,9 +473,7 @@ def check(binary, name):
                 if "[ERR]" in line or "damaged" in line:
                     yield f"log: {line.strip()[:300]}"
     finally:
-        if server:
-            server.kill()
-        shutil.rmtree(folder, ignore_errors=True)
+        server.kill()
 
 
 def main():
@@ -442,7 +484,8 @@ def main():
     add_options(parser)
     options = parser.parse_args()
     if options.make:
-        (make_cluster if "-cluster-" in options.make else make)(options.binary, options.make)
+        maker = make_cluster if "-cluster-" in options.make else make_target if options.make.endswith("-target") else make
+        maker(options.binary, options.make)
         return 0
     results, names = Results(options.results), options.names + options.only
     for file in sorted(os.listdir(FIXTURES)):
