@@ -2,6 +2,7 @@
 """How fast a server that missed a whole stream gets its replica, and what that costs both sides.
 
   fill.py --binary PATH [--megabytes 3000] [--size 16384] [--checkpoint 256MB] [--wiped]
+          [--sparse]
 
 The stream must be larger than 8 checkpoints of log, or the leader sends entries instead."""
 
@@ -9,8 +10,10 @@ import argparse
 import os
 import re
 import shutil
+import subprocess
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +24,7 @@ from replicated import create, three  # type: ignore[import-not-found]  # noqa: 
 from server import until  # type: ignore[import-not-found]  # noqa: E402
 
 WINDOW_BYTES = 2_000_000
+WINDOWS_PER_TIDY = 32
 
 
 def cpu_seconds(member: Any) -> float:
@@ -33,12 +37,24 @@ def peak_megabytes(member: Any) -> int:
     return int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) // 1024
 
 
-def write(member: Any, megabytes: int, size: int) -> None:
-    window = b"PUB S.x %d\r\n%s\r\n" % (size, os.urandom(size)) * (WINDOW_BYTES // size)
+def dig_holes(cluster: Any, done: set[Path]) -> None:
+    """Frees the pages of zeros in the segments that were closed since the last call."""
+    for member in cluster:
+        segments = Path(member.dir).glob("store/jetstream/log/*.log")
+        for path in sorted(segments, key=lambda path: int(path.stem))[:-1]:
+            if path not in done:  # it fails for one that was recycled just now
+                subprocess.run(["fallocate", "--dig-holes", path], check=False)
+                done.add(path)
+
+
+def write(member: Any, megabytes: int, payload: bytes, tidy: Callable[[], None]) -> None:
+    window = b"PUB S.x %d\r\n%s\r\n" % (len(payload), payload) * (WINDOW_BYTES // len(payload))
     with member.wire() as wire:
-        for _ in range(megabytes * 10**6 // WINDOW_BYTES):
+        for count in range(megabytes * 10**6 // WINDOW_BYTES):
             wire.send(window)
             wire.request("S.x", timeout=5)
+            if count % WINDOWS_PER_TIDY == 0:
+                tidy()
 
 
 def main() -> None:
@@ -48,19 +64,34 @@ def main() -> None:
     parser.add_argument("--size", type=int, default=16384)
     parser.add_argument("--checkpoint", default="256MB")
     parser.add_argument("--wiped", action="store_true", help="the server has lost its store")
+    parser.add_argument(
+        "--sparse",
+        action="store_true",
+        help="payloads of zeros, which take no space in closed segments if they fill many pages",
+    )
     options = parser.parse_args()
+    payload = bytes(options.size) if options.sparse else os.urandom(options.size)
+    dug: set[Path] = set()
     with three(options, f"checkpoint_bytes: {options.checkpoint}") as cluster:
         *others, late = cluster
+
+        def tidy() -> None:
+            if options.sparse:
+                dig_holes(cluster, dug)
+
+        def filled() -> list[tuple[str, str]]:
+            tidy()
+            return re.findall(r"replica is filled .* bytes=(\d+) ms=(\d+)", late.log_text())
+
         create(cluster, "S")
         late.kill()
         if options.wiped:
             shutil.rmtree(f"{late.dir}/store")
-        write(others[0], options.megabytes, options.size)
+        write(others[0], options.megabytes, payload, tidy)
         before = sum(map(cpu_seconds, others))
         began = time.monotonic()
         late.start()
-        line = r"replica is filled .* bytes=(\d+) ms=(\d+)"
-        size, ms = map(int, until(lambda: re.findall(line, late.log_text()), "the fill", 600)[0])
+        size, ms = map(int, until(filled, "the fill", 600)[0])
         until(lambda: late.health()[0] == 200, "its health")
         print(f"healthy {time.monotonic() - began:.1f} s after its start")
         print(f"{size / 1e6:.0f} MB in {ms / 1e3:.1f} s: {size / ms / 1e3:.0f} MB/s")
