@@ -223,23 +223,14 @@ Status check_command_find_losses(const char *dir, Slice key, bool is_json,
     return status;
 }
 
-static int fail(bool is_json, Status status) {
-    const char *why = status == ERR_DENIED ? "the key is not the store's" : status_text(status);
-    if (is_json)
-        (void)printf("{\"done\":false,\"error\":\"%s\"}\n", why);
-    else
-        (void)fprintf(stderr, "holdwater: check-store: %s\n", why);
-    return STORE_NOT_DONE;
-}
-
-int check_command_run(const char *dir, Slice key, bool is_json) {
+Status check_command_run(const char *dir, Slice key, bool is_json, int *out_code) {
     StoreCheck check;
     Names names = {0};
     Buf out = {0};
     Status status = look(dir, key, &names, &check);
     if (status != OK) {
         names_done(&names);
-        return fail(is_json, status);
+        return status;
     }
     if (is_json)
         write_json(&out, &check, &names);
@@ -247,9 +238,9 @@ int check_command_run(const char *dir, Slice key, bool is_json) {
         write_text(&out, &check, &names);
     (void)fwrite(out.ptr, 1, out.len, stdout);
     (void)fflush(stdout);
-    int code = store_check_is_whole(&check) ? STORE_WHOLE : STORE_DAMAGED;
+    *out_code = store_check_is_whole(&check) ? STORE_WHOLE : STORE_DAMAGED;
     buf_done(&out);
     store_check_done(&check);
     names_done(&names);
-    return code;
+    return OK;
 }

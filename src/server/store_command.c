@@ -1,5 +1,6 @@
 #include "server/store_command.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include "proto/json.h"
 #include "proto/timefmt.h"
 #include "server/check_command.h"
+#include "store/format/restore_mark.h"
 #include "store/tool/backup.h"
 #include "store/tool/store_path.h"
 
@@ -34,17 +36,31 @@ static int usage(void) {
     return STORE_NOT_DONE;
 }
 
-static int not_done(const Words *words, const char *what, Status status, const char *why) {
-    Buf out = {0};
+/* What the system said, where that tells an operator more than the status does; else NULL. */
+static const char *system_error(Status status) {
+    static const int telling[] = {EACCES, EPERM, EROFS, ENOTDIR, ENOSPC, EDQUOT, EFBIG, EMFILE};
+    for (size_t i = 0; i < sizeof telling / sizeof telling[0]; i++)
+        if ((status == ERR_IO || status == ERR_FULL) && errno == telling[i])
+            return strerror(errno);
+    return NULL;
+}
+
+/* why: NULL, or what failed. */
+static int not_done(const Words *words, Status status, const char *why) {
+    const char *cause = system_error(status);
+    Buf out = {0}, text = {0};
+    if (!cause && (!why || !words->is_json))
+        cause = status_text(status);
+    buf_printf(&text, "%s%s%s", why ? why : "", why && cause ? ": " : "", cause ? cause : "");
     if (words->is_json) {
         buf_append_lit(&out, "{\"done\":false,\"error\":");
-        json_write_string(&out, slice_of_text(why ? why : status_text(status)));
+        json_write_string(&out, buf_slice(&text));
         buf_append_lit(&out, "}\n");
-        print(stdout, &out);
     } else {
-        (void)fprintf(stderr, "holdwater: %s: %s%s%s\n", what, why ? why : "", why ? ": " : "",
-                      status_text(status));
+        buf_printf(&out, "holdwater: %s: %s\n", words->words[0], buf_text(&text));
     }
+    print(words->is_json ? stdout : stderr, &out);
+    buf_done(&text);
     return STORE_NOT_DONE;
 }
 
@@ -59,7 +75,7 @@ static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out
     buf_done(&losses.report);
     if (status != OK && status != ERR_DENIED) { /* a backup does with any key */
         buf_done(out);
-        return not_done(words, words->words[0], status, "the copy is written, and cannot be read");
+        return not_done(words, status, "the copy is written, and cannot be read");
     }
     if (words->is_json)
         buf_append(out, losses.is_locked || status != OK ? LIT(",\"locked\":true}\n") : LIT("}\n"));
@@ -70,16 +86,22 @@ static int finish(const Words *words, const char *dir, bool is_damaged, Buf *out
     return is_damaged || losses.is_any ? STORE_DAMAGED : STORE_WHOLE;
 }
 
-static int backup(const Words *words) {
+static int not_backed_up(const Words *words, Status status, const BackupReport *report) {
+    Buf why = {0};
+    if (!report->unknown_folder[0])
+        return not_done(words, status, report->why);
+    buf_printf(&why, "%s (%s)", report->why, report->unknown_folder);
+    int code = not_done(words, status, buf_text(&why));
+    buf_done(&why);
+    return code;
+}
+
+static int backup(const Words *words, const char *dir) {
     BackupReport report;
     Buf out = {0};
-    if (words->count != 3)
-        return usage();
-    char *dir = store_path_find(words->words[1]);
     Status status = backup_run(dir, words->words[2], &report);
-    mem_free(dir);
     if (status != OK)
-        return not_done(words, "backup", status, report.why);
+        return not_backed_up(words, status, &report);
     buf_printf(&out,
                words->is_json
                    ? "{\"done\":true,\"segments\":%llu,\"segments_written\":%llu,"
@@ -110,23 +132,22 @@ static int not_restored(const Words *words, Status status, const RestoreReport *
     Buf why = {0};
     int64_t time_ns = report->first_time_ns ? report->first_time_ns : report->gap_time_ns;
     if (status != ERR_RANGE || !time_ns)
-        return not_done(words, "restore", status, report->why);
+        return not_done(words, status, report->why);
     buf_printf(&why, "%s: %s ", report->why,
                report->first_time_ns ? "the first possible time is"
                                      : "it has a gap behind its entry of");
     time_write(&why, time_ns);
-    int code = not_done(words, "restore", status, buf_text(&why));
+    int code = not_done(words, status, buf_text(&why));
     buf_done(&why);
     return code;
 }
 
-static int check(const Words *words) {
-    if (words->count != 2)
-        return usage();
-    char *dir = store_path_find(words->words[1]);
-    int code = check_command_run(dir, words->key, words->is_json);
-    mem_free(dir);
-    return code;
+static int check(const Words *words, const char *dir) {
+    int code;
+    Status status = check_command_run(dir, words->key, words->is_json, &code);
+    if (status == OK)
+        return code;
+    return not_done(words, status, status == ERR_DENIED ? "the key is not the store's" : NULL);
 }
 
 static int restore(const Words *words) {
@@ -154,7 +175,12 @@ static int restore(const Words *words) {
                (unsigned long long)report.last_block, (unsigned long long)report.checkpoint,
                (unsigned long long)report.damaged_blocks, SLICE_ARG(buf_slice(&time)));
     buf_done(&time);
-    return finish(words, words->words[2], report.damaged_blocks != 0, &out);
+    if (report.is_mark_lost)
+        buf_append(
+            &out, words->is_json
+                      ? LIT(",\"damaged_mark\":true")
+                      : LIT("damaged: the file BACKUP, which tells whether the log has its end\n"));
+    return finish(words, words->words[2], report.damaged_blocks || report.is_mark_lost, &out);
 }
 
 static Words parse(int argc, char **argv) {
@@ -168,7 +194,7 @@ static Words parse(int argc, char **argv) {
             *value = argv[++i];
         else if (strcmp(argv[i], "--json") == 0)
             words.is_json = true;
-        else if (value || argv[i][0] == '-' || words.count == 3)
+        else if (value || argv[i][0] == '-' || argv[i][0] == '\0' || words.count == 3)
             words.is_bad = true;
         else
             words.words[words.count++] = argv[i];
@@ -199,9 +225,15 @@ Status store_command_read_key(const char *file, char **out_key) {
 static int run(const Words *words) {
     if (strcmp(words->words[0], "restore") == 0)
         return restore(words);
-    if (strcmp(words->words[0], "backup") == 0)
-        return backup(words);
-    return check(words);
+    bool is_backup = strcmp(words->words[0], "backup") == 0;
+    if (words->count != (is_backup ? 3 : 2))
+        return usage();
+    char *dir = store_path_find(words->words[1]);
+    int code = restore_mark_is_set(dir) ? not_done(words, ERR_CORRUPT, BACKUP_UNFINISHED_RESTORE)
+               : is_backup              ? backup(words, dir)
+                                        : check(words, dir);
+    mem_free(dir);
+    return code;
 }
 
 int store_command_run(int argc, char **argv) {
@@ -215,7 +247,7 @@ int store_command_run(int argc, char **argv) {
     Status status = store_command_read_key(words.key_file, &key);
     if (status != OK) {
         mem_free(key);
-        return not_done(&words, words.words[0], status, "the key file holds no key");
+        return not_done(&words, status, "the key file holds no key");
     }
     if (key)
         words.key = slice_of_text(key);

@@ -86,7 +86,8 @@ static void on_state(void *cookie, uint32_t group, uint64_t index, Slice state) 
     note_lacks(needs, group);
 }
 
-/* Reads the one that a start or a restore takes. *out_generation = 0: none is whole. */
+/* Reads the one that a start or a restore takes. *out_generation = 0: none is whole. *out_floor is
+ * untouched if the one that was listed is gone. */
 static Status read_checkpoint(Needs *needs, uint64_t *out_generation, LogPosition *out_floor) {
     const StoreScan *scan = &needs->scan;
     for (size_t i = scan->checkpoints.len; i-- > 0;) {
@@ -95,7 +96,7 @@ static Status read_checkpoint(Needs *needs, uint64_t *out_generation, LogPositio
             continue; /* of a run that did not finish */
         Status status =
             checkpoint_read(scan->dir, *out_generation, scan->cipher, on_state, needs, out_floor);
-        if (status != ERR_CORRUPT && status != ERR_IO)
+        if (status != ERR_CORRUPT && status != ERR_IO && status != ERR_VERSION)
             return status == ERR_NOT_FOUND ? OK : status;
     }
     *out_generation = 0;

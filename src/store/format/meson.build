@@ -10,6 +10,7 @@ store_sources += files(
   'path.c',
   'record.c',
   'replica_record.c',
+  'restore_mark.c',
   'sha256.c',
   'super.c',
   'witness_file.c',

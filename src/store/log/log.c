@@ -7,6 +7,7 @@
 #include "base/sort.h"
 #include "io/clock.h"
 #include "store/format/path.h"
+#include "store/format/restore_mark.h"
 #include "store/log/log_private.h"
 
 typedef struct WakeMail {
@@ -410,6 +411,11 @@ static Status open_files(Log *log) {
     Status status = mailbox_open(&log->box);
     if (status != OK)
         return status;
+    if (restore_mark_is_set(log->dir)) {
+        LOG_ERR("store not opened: a restore did not finish; empty the directory and restore again",
+                "dir=%s", log->dir);
+        return ERR_CORRUPT;
+    }
     status = disk_make_dirs(log->dir);
     if (status != OK)
         return status;

@@ -1,5 +1,6 @@
 #include "store/tool/backup.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
@@ -10,6 +11,7 @@
 #include "store/format/path.h"
 #include "store/tool/backup_mark.h"
 #include "store/tool/backup_recall.h"
+#include "store/tool/store_path.h"
 #include "store/tool/store_scan.h"
 
 enum { ATTEMPTS = 5, SMALL_FILE_BYTES_MAX = 1 << 30 };
@@ -246,7 +248,7 @@ static void note_unknown_file(void *cookie, const char *name, bool is_dir) {
 static void check_folder(void *cookie, const char *name, bool is_dir) {
     static const char *const known[] = {"log", "bad", "idx", "ocsp", "lost+found"};
     Backup *backup = cookie;
-    if (!is_dir)
+    if (!is_dir || backup->has_unknown_files)
         return;
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
         if (strcmp(name, known[i]) == 0)
@@ -254,6 +256,9 @@ static void check_folder(void *cookie, const char *name, bool is_dir) {
     CLEANUP(path_free) char *path = path_join(backup->scan.dir, name);
     if (disk_list(path, note_unknown_file, backup) != OK)
         backup->has_unknown_files = true;
+    if (backup->has_unknown_files)
+        (void)snprintf(backup->report->unknown_folder, sizeof backup->report->unknown_folder, "%s",
+                       name);
 }
 
 /* The segments of a deleted stream go at once, while the checkpoints still name them. The target
@@ -397,11 +402,12 @@ static Status check_history(Backup *backup, const Super *copied) {
 static Status check_target(Backup *backup) {
     CLEANUP(path_free) char *mark = path_join(backup->target, "BACKUP");
     CLEANUP(path_free) char *begun = path_join(backup->target, "BACKUP.lock");
+    CLEANUP(path_free) char *inner = path_join(backup->target, "jetstream");
     Super super;
     bool is_half;
     Status status = super_read(backup->target, &super, &is_half);
-    if (status == ERR_NOT_FOUND)
-        return OK;
+    if (status == ERR_NOT_FOUND) /* the commands would take the backup for the store below it */
+        return store_path_has(inner) ? fail(backup, ERR_EXISTS, "the target is a store") : OK;
     if (status == ERR_VERSION)
         return fail(backup, status, "the target is of a later version, or of another program");
     if (status != OK && status != ERR_CORRUPT)

@@ -20,10 +20,14 @@
  * epochs names. */
 enum { BACKUP_HISTORY_SHIFT = 32 };
 
+#define BACKUP_UNFINISHED_RESTORE                                                                  \
+    "a restore into it did not finish: empty the directory and restore again"
+
 typedef struct BackupReport {
     uint64_t segments, segments_written, bytes_written, last_block;
     uint64_t damaged_blocks, damaged_checkpoints;
-    const char *why; /* of a failure */
+    const char *why;         /* of a failure */
+    char unknown_folder[64]; /* with ERR_VERSION: the one that is in the way, if any; may be cut */
 } BackupReport;
 
 /* ERR_NOT_FOUND: no store; ERR_BUSY: another backup writes there, or the store changes too fast;
@@ -40,6 +44,7 @@ typedef struct RestoreReport {
     uint64_t segments, records, last_block, checkpoint;
     int64_t last_time_ns;
     uint64_t damaged_blocks;
+    bool is_mark_lost; /* BACKUP cannot be read: nothing tells whether the log's end is there */
     const char *why;
     int64_t first_time_ns; /* with ERR_RANGE: of the first entry, before which there is nothing to
                               be had back; 0 = it is not known from when on there is */

@@ -8,6 +8,7 @@
 #include "io/disk.h"
 #include "store/format/checkpoint.h"
 #include "store/format/path.h"
+#include "store/format/restore_mark.h"
 #include "store/format/witness_file.h"
 #include "store/tool/backup.h"
 #include "store/tool/store_scan.h"
@@ -368,10 +369,9 @@ static Status copy_checkpoint(Restoring *restoring) {
     return status;
 }
 
+/* The root of a new file system counts as empty. */
 static void count_name(void *cookie, const char *name, bool is_dir) {
-    (void)name;
-    (void)is_dir;
-    ++*(size_t *)cookie;
+    *(size_t *)cookie += !is_dir || strcmp(name, "lost+found") != 0;
 }
 
 static Status check_dirs(Restoring *restoring) {
@@ -384,6 +384,8 @@ static Status check_dirs(Restoring *restoring) {
     if (restoring->scan.is_super_lost)
         return fail(restoring, ERR_CORRUPT,
                     "SUPER is damaged: copy the backup, and start a server on the copy to mend it");
+    if (restore_mark_is_set(restoring->dir))
+        return fail(restoring, ERR_EXISTS, BACKUP_UNFINISHED_RESTORE);
     Status status = disk_list(restoring->dir, count_name, &names);
     if (status != OK && status != ERR_NOT_FOUND)
         return status;
@@ -426,6 +428,8 @@ static Status run(Restoring *restoring) {
         restoring->report->damaged_blocks = 1;
     status = disk_make_dirs(restoring->dir);
     if (status == OK)
+        status = restore_mark_set(restoring->dir);
+    if (status == OK)
         status = copy_log(restoring);
     uint64_t bytes = 0;
     if (status == OK && restoring->checkpoint)
@@ -435,7 +439,11 @@ static Status run(Restoring *restoring) {
     if (status == OK)
         status = witness_file_write(restoring->dir, &(WitnessFile){.is_copy = true});
     if (status == OK)
-        status = write_super(restoring); /* last: before it, there is no store */
+        status = write_super(restoring);
+    if (status == OK)
+        status = restore_mark_clear(restoring->dir);
+    restoring->report->is_mark_lost =
+        restoring->scan.mark_status != OK && restoring->scan.mark_status != ERR_NOT_FOUND;
     restoring->report->last_block = restoring->has_run ? restoring->run.last_number : 0;
     restoring->report->checkpoint = restoring->checkpoint;
     return status;

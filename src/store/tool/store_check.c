@@ -270,11 +270,21 @@ static void check_kept_file(Walk *walk, const KeptFile *file) {
         vec_push(&walk->check->bad_checkpoints, file->number);
 }
 
+/* A backup has written there, and no server has. */
+static bool is_target(const StoreScan *scan) {
+    CLEANUP(path_free) char *of_backup = path_join(scan->dir, "BACKUP.lock");
+    CLEANUP(path_free) char *of_server = path_join(scan->dir, "LOCK");
+    return scan->super.durable == 0 && path_file_bytes(of_backup, &(uint64_t){0}) == OK &&
+           path_file_bytes(of_server, &(uint64_t){0}) == ERR_NOT_FOUND;
+}
+
 /* A target must have what its runs have left there. */
 static void check_mark(Walk *walk) {
     const StoreScan *scan = &walk->scan;
     if (scan->mark_status != OK && scan->mark_status != ERR_NOT_FOUND)
         note(walk, 0, 0, 0, "the file BACKUP cannot be read");
+    if (scan->mark_status == ERR_NOT_FOUND && is_target(scan))
+        note(walk, 0, 0, 0, "the file BACKUP is missing");
     if (scan->mark.checkpoint && !has_number(&scan->checkpoints, scan->mark.checkpoint))
         vec_push(&walk->check->bad_checkpoints, scan->mark.checkpoint);
     for (size_t i = 0; i < scan->mark.kept.len; i++)

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "io/disk.h"
 #include "store/format/path.h"
+#include "store/format/restore_mark.h"
 
 static bool has_file(const char *dir, const char *name) {
     CLEANUP(path_free) char *path = path_join(dir, name);
@@ -16,7 +17,8 @@ static bool has_file(const char *dir, const char *name) {
 }
 
 bool store_path_has(const char *dir) {
-    return has_file(dir, "SUPER.a") || has_file(dir, "SUPER.b") || has_file(dir, "log/1.log");
+    return has_file(dir, "SUPER.a") || has_file(dir, "SUPER.b") || has_file(dir, "log/1.log") ||
+           restore_mark_is_set(dir);
 }
 
 /* The directory above, if dir is a folder jetstream that does not exist; else NULL. */
