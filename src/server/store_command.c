@@ -105,8 +105,8 @@ static int backup(const Words *words, const char *dir) {
     buf_printf(&out,
                words->is_json
                    ? "{\"done\":true,\"segments\":%llu,\"segments_written\":%llu,"
-                     "\"bytes_written\":%llu,\"last_block\":%llu,\"damaged_blocks\":%llu,\"damaged_"
-                     "checkpoints\":%llu"
+                     "\"bytes_written\":%llu,\"last_block\":%llu,\"damaged_blocks\":%llu,"
+                     "\"damaged_checkpoints\":%llu"
                    : "%llu segments, %llu of them changed, %llu bytes written, up to block %llu, "
                      "%llu damaged blocks, %llu damaged checkpoints\n",
                (unsigned long long)report.segments, (unsigned long long)report.segments_written,

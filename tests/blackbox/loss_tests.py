@@ -194,3 +194,23 @@ def a_restore_without_the_key_says_what_it_could_not_check(context):
         assert tool(server, "restore", target, f"{server.dir}/open", key="secret", code=1)[
             "bad_runs"
         ]
+
+
+@test()
+def an_index_file_with_a_whole_head_replaces_another_of_its_name_and_size(context):
+    def spoil_head(folder):
+        (path,) = glob.glob(f"{folder}/idx/*.run")
+        with open(path, "r+b") as file:
+            file.seek(40)
+            file.write(b"other")
+
+    with Server(context.binary, jetstream=SMALL) as server:
+        with Wire(server.port) as wire:
+            fill(wire, "S", {}, 1024, 100)
+        server.stop()
+        store, target = f"{server.dir}/store/jetstream", f"{server.dir}/target"
+        tool(server, "backup", store, target)
+        for folder in (target, store):
+            spoil_head(folder)
+            tool(server, "backup", store, target)
+            tool(server, "check-store", target)

@@ -69,11 +69,11 @@ static bool has_content(const char *path, Slice bytes) {
 
 static bool is_whole_checkpoint(Slice bytes) {
     uint64_t checksum;
-    return bytes.len >= CHECKPOINT_HEAD_BYTES &&
-           checkpoint_check_head(slice_first(bytes, CHECKPOINT_HEAD_BYTES), bytes.len, &checksum) ==
-               OK &&
-           checksum ==
-               hash_checksum(bytes.ptr + CHECKPOINT_HEAD_BYTES, bytes.len - CHECKPOINT_HEAD_BYTES);
+    if (bytes.len < CHECKPOINT_HEAD_BYTES)
+        return false;
+    Slice head = slice_first(bytes, CHECKPOINT_HEAD_BYTES), body = slice_from_at(bytes, head.len);
+    return checkpoint_check_head(head, bytes.len, &checksum) == OK &&
+           checksum == hash_checksum(body.ptr, body.len);
 }
 
 /* The target may have another one of that generation: a start that sets a checkpoint aside uses its

@@ -9,6 +9,7 @@
 #include "store/format/block_find.h"
 #include "store/format/key_file.h"
 #include "store/format/path.h"
+#include "store/index_file/index_file_format.h"
 #include "store/log/log_cipher.h"
 
 static void on_segment(void *cookie, const char *name, bool is_dir) {
@@ -323,6 +324,19 @@ static bool is_cut(const char *path, uint64_t size, const char *copy_path, uint6
            memcmp(first, copied, len) == 0;
 }
 
+/* Of two files of one size: the first has a whole head, and the copy another one. */
+static bool has_other_head(const char *path, const char *copy_path) {
+    IndexFileHead head;
+    char copied[sizeof head];
+    DiskFile *file;
+    if (disk_open(path, DISK_READ, &file) != OK)
+        return false;
+    Status status = index_file_head_read(file, &head, &(uint64_t){0});
+    disk_close(file);
+    return status == OK && (!read_first(copy_path, copied, sizeof copied) ||
+                            memcmp(&head, copied, sizeof copied) != 0);
+}
+
 static Status copy_bytes(DiskFile *from, DiskFile *to, uint64_t size) {
     enum { PIECE = 1024 * 1024 };
     char *piece = mem_alloc(PIECE);
@@ -375,7 +389,8 @@ static void on_folder_file(void *cookie, const char *name, bool is_dir) {
     CLEANUP(path_free) char *to = path_join(copy->to, name);
     uint64_t size = size_of(from), copy_size = size_of(to);
     if (copy_size != UINT64_MAX &&
-        (size == UINT64_MAX || size == copy_size || is_cut(from, size, to, copy_size)))
+        (size == UINT64_MAX || (size == copy_size && !has_other_head(from, to)) ||
+         is_cut(from, size, to, copy_size)))
         return;
     CLEANUP(path_free) char *temporary = path_join(copy->to, "copy.tmp");
     Status status = copy_file(from, to, temporary, &copy->bytes);
