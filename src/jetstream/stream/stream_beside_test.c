@@ -20,7 +20,11 @@
 
 #define COUNTED   "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"allow_msg_counter\":true}"
 #define SCHEDULED "{\"name\":\"S\",\"subjects\":[\"s.>\",\"t.>\"],\"allow_msg_schedules\":true}"
-#define EVERY_5S  "Nats-Schedule: @every 5s\nNats-Schedule-Target: t.a\n"
+#define BY_INTEREST                                                                                \
+    "{\"name\":\"S\",\"subjects\":[\"s.>\",\"t.>\"],\"retention\":\"interest\","                   \
+    "\"allow_rollup_hdrs\":true}"
+#define IN_10_S  "Nats-Schedule: @at 2023-11-14T22:13:30Z\nNats-Schedule-Target: t.a\n"
+#define EVERY_5S "Nats-Schedule: @every 5s\nNats-Schedule-Target: t.a\n"
 
 enum { NAMES = 400, GROUP = 7 };
 
@@ -195,6 +199,45 @@ static void schedules_on_a_run_fire_with_it_and_without(void **state) {
     }
 }
 
+static void move_to_a_run(Stream *stream, const char *subject) {
+    Frozen frozen;
+    for (unsigned i = 0; i < NAMES; i++)
+        (void)world_request(stream, "t.b", NULL, "filler");
+    begin_freeze(stream, 1, &frozen);
+    end_freeze(stream);
+    buf_done(&frozen.state);
+    assert_true(subject_is_of_base(subject_index_find(&stream->subjects, slice_of_text(subject))));
+}
+
+static void a_schedule_on_a_run_is_removed_when_it_has_fired(void **state) {
+    (void)state;
+    Stream *stream = world_stream(SCHEDULED);
+    (void)world_request(stream, "s.a", IN_10_S, "body");
+    move_to_a_run(stream, "s.a");
+    pass(stream, 10ll * NS_PER_S);
+    assert_int_equal(stream_last_of(stream, LIT("t.a")), NAMES + 2);
+    assert_int_equal(stream_last_of(stream, LIT("s.a")), 0);
+    stream_free(stream);
+}
+
+static bool wants_nothing(Slice subject) {
+    return false;
+}
+
+static void a_rollup_that_nobody_wants_removes_its_subject_from_a_run(void **state) {
+    (void)state;
+    Stream *stream = world_stream(BY_INTEREST);
+    script.consumer_count = 1;
+    (void)world_request(stream, "s.a", NULL, "one");
+    (void)world_request(stream, "s.a", NULL, "two");
+    move_to_a_run(stream, "s.a");
+    script.wants = wants_nothing;
+    (void)world_request(stream, "s.a", "Nats-Rollup: sub\n", "three");
+    assert_int_equal(stream_last_of(stream, LIT("s.a")), 0);
+    assert_int_equal(stream->state.messages, NAMES);
+    stream_free(stream);
+}
+
 /* ---- the order of subjects ---- */
 
 /* Puts and removes subjects whose order differs from that of their bytes. */
@@ -282,6 +325,10 @@ int main(void) {
                                         script_teardown),
         cmocka_unit_test_setup_teardown(schedules_on_a_run_fire_with_it_and_without, script_setup,
                                         script_teardown),
+        cmocka_unit_test_setup_teardown(a_schedule_on_a_run_is_removed_when_it_has_fired,
+                                        script_setup, script_teardown),
+        cmocka_unit_test_setup_teardown(a_rollup_that_nobody_wants_removes_its_subject_from_a_run,
+                                        script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(the_order_stays_built_over_a_new_index_file, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(the_order_stays_right_when_an_index_file_is_not_written,

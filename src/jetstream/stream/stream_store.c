@@ -104,6 +104,17 @@ static void roll_up_pattern(Stream *stream, Slice pattern, uint64_t seq) {
         stream_drop(stream, found, false);
 }
 
+/* The subject is taken over first: the entry of one in the index file is a copy, which would not
+ * show the removals. id: 0, or as found. */
+static void drop_subject_below(Stream *stream, SubjectId id, uint64_t seq) {
+    SubjectIndex *subjects = &stream->subjects;
+    if (!id || !subject_index_entry(subjects, id)->count)
+        return;
+    const SubjectEntry *entry = subject_index_entry(subjects, subject_index_own(subjects, id));
+    while (entry->count && entry->first < seq)
+        stream_drop(stream, entry->first, false);
+}
+
 static void roll_up(Stream *stream, const StoreMsg *store, uint64_t seq) {
     bool is_of_all = !slice_equal_ignoring_case(store->ask->rollup, LIT("sub"));
     bool is_of_one = !is_of_all && subject_is_literal(store->subject);
@@ -119,8 +130,7 @@ static void roll_up(Stream *stream, const StoreMsg *store, uint64_t seq) {
     else if (!is_of_one)
         roll_up_pattern(stream, store->subject, seq);
     else
-        while (entry && entry->count && entry->first < seq)
-            stream_drop(stream, entry->first, false);
+        drop_subject_below(stream, id, seq);
 }
 
 void stream_pass_by(Stream *stream, const StoreMsg *msg) {
@@ -181,10 +191,9 @@ static void republish(Stream *stream, const StoredMsg *msg, uint64_t last_seq) {
 
 /* Nats-Schedule-Next: purge. */
 static void end_schedule(Stream *stream, const PubHeaders *ask) {
-    SubjectId id = subject_index_find(&stream->subjects, ask->scheduler);
-    const SubjectEntry *entry = id ? subject_index_entry(&stream->subjects, id) : NULL;
-    while (slice_equal(ask->schedule_next, LIT("purge")) && entry && entry->count)
-        stream_drop(stream, entry->first, false);
+    if (slice_equal(ask->schedule_next, LIT("purge")))
+        drop_subject_below(stream, subject_index_find(&stream->subjects, ask->scheduler),
+                           UINT64_MAX);
 }
 
 /* msg: as consumers see it; NULL: it is not there, or not any more. */
