@@ -658,6 +658,9 @@ static void on_turn(TurnHook *hook) {
     }
 }
 
+/* The submit step of this turn does the rest. What these entries send to other workers could no
+ * longer share a mail there. */
 static void on_more(Task *task) {
-    (void)task; /* the submit step of this turn does the work */
+    Journal *journal = CONTAINER_OF(task, Journal, more);
+    deliver_durable(journal, &journal->deliver_upto);
 }

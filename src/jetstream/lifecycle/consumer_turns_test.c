@@ -186,6 +186,19 @@ static void a_burst_that_has_waited_for_a_purge_goes_in_steps(void **state) {
     assert_int_equal(step_and_watch(count_deliveries, NULL), WATCHERS * PUTS);
 }
 
+/* Mail that is made in the submit step of a turn goes alone, and each is a block to free. */
+static void the_steps_of_a_burst_for_another_worker_go_in_few_mails(void **state) {
+    enum { WATCHERS = 200, PUTS = 200 };
+    (void)world_subscribe("watch");
+    create_stream_on(1, "");
+    create_many(WATCHERS, watcher);
+    const uint64_t before = frees;
+    for (unsigned n = 0; n < PUTS; n++)
+        world_tell("s.key", "", "x");
+    assert_int_equal(step_and_watch(count_deliveries, NULL), WATCHERS * PUTS);
+    assert_in_range(frees - before, 0, WATCHERS * PUTS / 4);
+}
+
 static void a_message_for_very_many_watchers_goes_in_steps(void **state) {
     enum { WATCHERS = 20000 };
     (void)world_subscribe("watch");
@@ -508,6 +521,7 @@ int main(void) {
         TEST(the_advisories_of_many_deleted_consumers_go_in_steps),
         TEST(a_burst_for_many_watchers_goes_in_steps_and_each_gets_every_value),
         TEST(a_burst_that_has_waited_for_a_purge_goes_in_steps),
+        TEST(the_steps_of_a_burst_for_another_worker_go_in_few_mails),
         TEST(a_message_for_very_many_watchers_goes_in_steps),
         TEST(watchers_that_have_waited_for_another_worker_go_on_in_steps),
         TEST(creations_that_become_durable_together_are_applied_in_steps),
