@@ -7,7 +7,7 @@ is a turn of more than 5 ms.
   growth.py --binary PATH [--max 100000] [--only NAME[,NAME]] [--start 100]
 
 watch    ephemeral watchers of one bucket, each of a key of its own, over four connections
-fanout   watchers that all want every key; then their connections close and they end by themselves
+fanout   watchers that all want every key: single puts and (up to 1,000) a burst; then their connections close and they end by themselves
 durable  durable pull consumers of one stream, each with a filter of its own
 queue    a work queue whose consumers have a subject each, with one message pending in every consumer
 shared   a work queue of n subjects that 10 and 1000 consumers share
@@ -230,6 +230,14 @@ def fanout(server, n):
                 for _ in range(per):
                     client.next()
     table.measure("put per delivery", puts * n, put)
+    def burst():
+        first.many((f"$KV.b.{i}", b"v") for i in range(200))
+        for client in clients:
+            for _ in range(200 * per):
+                client.next()
+    if n <= 1000:
+        table.measure("200 puts at once", 200 * n, burst)
+        first.check(first.request("$JS.API.STREAM.PURGE.KV_b"))
     def end():
         for client in clients:
             client.close()
@@ -324,6 +332,9 @@ def waiting(server, n):
         for _ in range(n):
             client.next()
     table.measure("expire", n, expire)
+    ask(n, 300)
+    client.request("$JS.API.CONSUMER.INFO.W.c")
+    table.measure("delete", n, lambda: other.check(other.request("$JS.API.CONSUMER.DELETE.W.c")))
     table.show()
 
 def keys(server, n):
@@ -347,7 +358,7 @@ def bounded(server, n):
     for name, retention, limit in (("limits", "limits", n), ("queue", "workqueue", 0)):
         client.check(client.request(f"$JS.API.STREAM.CREATE.{name}", b'{"name":"%s","subjects":["%s.>"],"retention":"%s","max_consumers":%d,"storage":"file"}' % (
             name.encode(), name.encode(), retention.encode(), limit or -1)))
-        table.measure(name, n, lambda: client.many((create(name, f"c{i}", durable_name=f"c{i}", ack_policy="explicit", filter_subject=f"{name}.{i}") for i in range(n)), 20000))
+        table.measure(name, n, lambda: client.many((create(name, f"c{i}", durable_name=f"c{i}", ack_policy="explicit", filter_subject=f"{name}.{i}") for i in range(n)), 8000))  # the server drops requests beyond 10,000
     table.show()
 
 def streams(server, n):
