@@ -29,6 +29,12 @@ WRAP(void, sub_remove, Sub *sub) {
     __real_sub_remove(sub);
 }
 
+static bool is_behind;
+
+WRAP(bool, bus_has_worker_behind, Bus *bus) {
+    return is_behind || __real_bus_has_worker_behind(bus);
+}
+
 static bool has_heir; /* which never takes the lead */
 
 WRAP(bool, group_view_take, const JetStream *js, const JournalGroup *group, GroupView *out_view) {
@@ -298,6 +304,17 @@ static void the_server_may_stop_while_they_go(void **state) {
     expect_success(world_ask("$JS.API.STREAM.DELETE.S", ""));
 }
 
+static void steps_wait_for_a_worker_that_is_behind_but_not_for_ever(void **state) {
+    create(false);
+    is_behind = true;
+    begin_update("t.", ".*");
+    world_step(STEPS);
+    assert_in_range(sub_changes, 1, LISTED);
+    world_step(10 * STEPS);
+    is_behind = false;
+    expect(world_next(), "stream_update_response");
+}
+
 /* ---- a replicated stream ---- */
 
 static void lead(bool leads) {
@@ -415,6 +432,7 @@ int main(void) {
         TEST(a_new_stream_or_its_server_may_go_between_the_steps),
         TEST(the_subscriptions_of_a_deleted_stream_go_in_steps_and_take_nothing),
         TEST(the_server_may_stop_while_they_go),
+        TEST(steps_wait_for_a_worker_that_is_behind_but_not_for_ever),
         TEST(a_new_leader_subscribes_in_steps_and_answers_after_them),
         TEST(what_a_former_leader_has_left_answers_nothing),
         TEST(the_lead_may_come_and_go_between_the_steps),

@@ -5,12 +5,12 @@
 #include "base/mem.h"
 #include "jetstream/stream/purge_walk.h"
 #include "jetstream/stream/stream_parts.h"
-#include "jetstream/stream/stream_subscriptions.h"
 
 typedef struct StreamJob StreamJob;
 struct StreamJob {
     Link link;
     bool (*step)(Stream *stream, StreamJob *job); /* true: it is over */
+    bool (*own_step)(Stream *stream);
     uint64_t at;     /* the next sequence to look at; 0 = none is left */
     uint64_t end;    /* unwanted messages are below it */
     int64_t now_ns;  /* of a trim */
@@ -115,14 +115,14 @@ void stream_job_add_trim(Stream *stream, const StreamConfig *before, int64_t now
     job->at = max > 0 && (max_before <= 0 || max < max_before);
 }
 
-/* ---- other subjects ---- */
+/* ---- the steps of another part of the stream ---- */
 
-static bool resubscribe(Stream *stream, StreamJob *job) {
-    return stream_subscriptions_step(stream);
+static bool take_own_step(Stream *stream, StreamJob *job) {
+    return job->own_step(stream);
 }
 
-void stream_job_add_resubscription(Stream *stream) {
-    (void)add(stream, resubscribe, 0);
+void stream_job_add_steps(Stream *stream, bool (*step)(Stream *stream)) {
+    add(stream, take_own_step, 0)->own_step = step;
 }
 
 /* ---- rollups ---- */

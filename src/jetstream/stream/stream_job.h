@@ -22,8 +22,8 @@ void stream_drop_unless_needed(Stream *stream, uint64_t seq);
 
 /* ---- other jobs ---- */
 
-/* The steps of stream_resubscribe. */
-void stream_job_add_resubscription(Stream *stream);
+/* Calls step until it returns true. The stream keeps the state of that work. */
+void stream_job_add_steps(Stream *stream, bool (*step)(Stream *stream));
 
 /* ---- running them: these need stream->jobs, which is NULL when there are none ---- */
 

@@ -53,6 +53,7 @@ typedef struct Intake {
     struct SubSet *coming;           /* they take over once they are whole; only beside taking */
     struct SubSet *going;            /* those that it had before */
     struct Subscribing *subscribing; /* takes the steps, unless a job does */
+    uint64_t step_ns;                /* clock_mono_ns of the last one */
     Transform *transform;
     struct PublishQueue *queue; /* NULL: no publish has been costly */
     uint64_t bytes;             /* of messages in flight */

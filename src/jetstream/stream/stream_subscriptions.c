@@ -6,6 +6,10 @@
 #include "jetstream/stream/stream_parts.h"
 #include "jetstream/stream/sub_set.h"
 
+/* Another worker takes all its mail in one turn, so a step waits for one that is behind. It waits
+ * no longer than this: publishers may keep that worker behind for ever. */
+#define STEP_WAIT_NS ((uint64_t)10 * NS_PER_MS)
+
 /* True: no set is going. */
 static bool shrink_going(Intake *intake) {
     if (intake->going && !sub_set_shrink(intake->going))
@@ -15,8 +19,9 @@ static bool shrink_going(Intake *intake) {
     return true;
 }
 
-/* A set that goes may still take messages, so nothing grows before it is gone. */
-bool stream_subscriptions_step(Stream *stream) {
+/* True: none is left. A set that goes may still take messages, so nothing grows before it is gone.
+ */
+static bool step(Stream *stream) {
     Intake *intake = &stream->parts->intake;
     if (!shrink_going(intake) || (intake->taking && !sub_set_grow(intake->taking, stream)))
         return false;
@@ -30,6 +35,15 @@ bool stream_subscriptions_step(Stream *stream) {
     intake->going->stream = NULL;
     intake->taking->stream = stream;
     return shrink_going(intake);
+}
+
+static bool step_in_pace(Stream *stream) {
+    Intake *intake = &stream->parts->intake;
+    const uint64_t now_ns = clock_mono_ns();
+    if (bus_has_worker_behind(stream->group.home->bus) && now_ns < intake->step_ns + STEP_WAIT_NS)
+        return false;
+    intake->step_ns = now_ns;
+    return step(stream);
 }
 
 /* ---- the task that takes the steps ---- */
@@ -50,7 +64,7 @@ static void end_task(Intake *intake, WaitEnd end) {
 
 static void on_task(Task *task) {
     Stream *stream = CONTAINER_OF(task, Subscribing, task)->stream;
-    if (stream_subscriptions_step(stream))
+    if (step_in_pace(stream))
         end_task(&stream->parts->intake, WAIT_READY);
     else
         worker_run_next_turn(stream->group.home, task);
@@ -113,7 +127,7 @@ void stream_subscribe(Stream *stream) {
         begin_first_set(stream);
     else if (newest->port.ops->is_unrouted)
         begin_next_set(stream);
-    while (!intake->subscribing && !stream_subscriptions_step(stream))
+    while (!intake->subscribing && !step(stream))
         continue;
 }
 
@@ -128,8 +142,8 @@ void stream_resubscribe(Stream *stream) {
         return;
     taking->missing = 0; /* they were subjects of the old config */
     begin_next_set(stream);
-    if (!stream_subscriptions_step(stream))
-        stream_job_add_resubscription(stream);
+    if (!step(stream))
+        stream_job_add_steps(stream, step_in_pace);
 }
 
 /* ---- unsubscribing ---- */
@@ -140,7 +154,7 @@ void stream_withdraw(Stream *stream) {
     if (!intake->taking)
         return;
     begin_next_set(stream);
-    if (!stream_subscriptions_step(stream))
+    if (!step(stream))
         begin_task(stream);
 }
 

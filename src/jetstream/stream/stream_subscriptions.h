@@ -13,8 +13,6 @@ void stream_subscribe(Stream *stream);
 void stream_subscribe_in_steps(Stream *stream);
 /* A config with other subjects is in place. Very many take the steps of a job (stream_job.h). */
 void stream_resubscribe(Stream *stream);
-/* Takes a step of whatever change is under way. True: none is left. */
-bool stream_subscriptions_step(Stream *stream);
 
 /* Steps are under way, other than those of a job. */
 bool stream_is_subscribing(const Stream *stream);

@@ -71,7 +71,8 @@ void sub_set_remove(SubSet *set) {
 }
 
 static bool shrink_orphan(Chore *chore) {
-    return sub_set_shrink(CONTAINER_OF(chore, SubSet, chore));
+    SubSet *set = CONTAINER_OF(chore, SubSet, chore);
+    return !bus_has_worker_behind(set->port.home->bus) && sub_set_shrink(set);
 }
 
 static void free_orphan(Chore *chore) {
