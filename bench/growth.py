@@ -483,7 +483,7 @@ def queue(server, n):
 def ask(client, subject, **body):
     import json
     answer = client.request(subject, json.dumps(body).encode() if body else b"")
-    client.check(answer)
+    client.check(answer.partition(b'"sources":')[0])  # a source may show an error of its own
     return answer
 
 def until_empty(client, stream):

@@ -68,6 +68,8 @@ static ApiError check_transform(const Check *check, const SubjectTransformConfig
  * themselves and then together. */
 static ApiError check_transforms(const Check *check, const SourceConfig *source,
                                  const Words *words) {
+    if (source->transform_count == 0)
+        return API_OK;
     bool is_mirror = words == &mirror_words;
     size_t clashing = find_clash(check, source, !is_mirror).with_later;
 
@@ -88,10 +90,10 @@ static bool consumer_is_good(const SourceConfig *source) {
 }
 
 static ApiError check_origin(const Check *check, const SourceConfig *source, const Words *words) {
-    const StreamConfig *origin = find_origin(check, source);
     int64_t size = check->config->max_msg_size;
+    const StreamConfig *origin = size > 0 ? find_origin(check, source) : NULL;
 
-    if (origin && size > 0 && origin->max_msg_size > 0 && size < origin->max_msg_size)
+    if (origin && origin->max_msg_size > 0 && size < origin->max_msg_size)
         return api_error(words->size);
     return API_OK;
 }
@@ -145,8 +147,9 @@ ApiError check_mirror(Check *check) {
     return API_OK;
 }
 
-/* The keys of the sources that are checked, two of each at most. */
+/* The keys of the sources that are compared, two of each at most. */
 typedef struct Seen {
+    Arena *arena;
     Slice *keys;
     size_t count;
     SubjectTable table;
@@ -154,39 +157,59 @@ typedef struct Seen {
 } Seen;
 
 /* Notes a key of source. False: seen has it already. */
-static bool is_new(const Check *check, Seen *seen, const SourceConfig *source, bool with_subjects) {
+static bool is_new(Seen *seen, const SourceConfig *source, bool with_subjects) {
     const size_t at = seen->count++;
 
     buf_clear(&seen->key);
     source_config_write_key(&seen->key, source, with_subjects);
-    seen->keys[at] = arena_copy(check->arena, buf_slice(&seen->key));
+    seen->keys[at] = arena_copy(seen->arena, buf_slice(&seen->key));
     return subject_table_add(&seen->table, at) == at;
 }
 
-static ApiError check_source(const Check *check, Seen *seen, const SourceConfig *source) {
-    if (!asset_name_is_valid(source->name))
-        return api_error(JSSourceInvalidStreamName);
-    if (!is_new(check, seen, source, true))
-        return api_error(JSSourceDuplicateDetected);
-    if (source->has_consumer && !is_new(check, seen, source, false))
-        return api_error(JSSourceDurableConsumerDuplicateDetected);
-    return check_one(check, source, &source_words);
+/* The first source that repeats an earlier one. */
+typedef struct Repeat {
+    size_t position;
+    unsigned refusal; /* 0: none does */
+} Repeat;
+
+static Repeat find_repeat(const StreamConfig *config) {
+    Repeat repeat = {0};
+
+    if (config->source_count < 2 || config->are_sources_distinct)
+        return repeat;
+    Seen seen = {.arena = arena_new()};
+    seen.keys = arena_alloc(seen.arena, 2 * config->source_count * sizeof *seen.keys);
+    subject_table_init(&seen.table, seen.keys, 2 * config->source_count);
+    for (size_t i = 0; i < config->source_count && !repeat.refusal; i++) {
+        if (!is_new(&seen, &config->sources[i], true))
+            repeat = (Repeat){i, JSSourceDuplicateDetected};
+        else if (config->sources[i].has_consumer && !is_new(&seen, &config->sources[i], false))
+            repeat = (Repeat){i, JSSourceDurableConsumerDuplicateDetected};
+    }
+    subject_table_done(&seen.table);
+    buf_done(&seen.key);
+    arena_free(seen.arena);
+    return repeat;
+}
+
+void stream_config_compare_sources(StreamConfig *config) {
+    config->are_sources_distinct = !find_repeat(config).refusal;
 }
 
 ApiError check_sources(Check *check) {
     StreamConfig *config = check->config;
     ApiError error = API_OK;
 
-    if (config->source_count == 0)
-        return API_OK;
-    if (config->allow_msg_schedules)
+    if (config->source_count && config->allow_msg_schedules)
         return api_error(JSSourceWithMsgSchedulesErr);
-    Seen seen = {arena_alloc(check->arena, 2 * config->source_count * sizeof *seen.keys)};
-    subject_table_init(&seen.table, seen.keys, 2 * config->source_count);
-    for (size_t i = 0; i < config->source_count && !api_failed(error); i++)
-        error = check_source(check, &seen, &config->sources[i]);
-    subject_table_done(&seen.table);
-    buf_done(&seen.key);
+    const Repeat repeat = find_repeat(config);
+    for (size_t i = 0; i < config->source_count && !api_failed(error); i++) {
+        if (!asset_name_is_valid(config->sources[i].name))
+            return api_error(JSSourceInvalidStreamName);
+        if (repeat.refusal && repeat.position == i)
+            return api_error(repeat.refusal);
+        error = check_one(check, &config->sources[i], &source_words);
+    }
     return error;
 }
 

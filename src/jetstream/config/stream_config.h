@@ -45,6 +45,7 @@ typedef struct StreamConfig {
     SourceConfig mirror;
     SourceConfig *sources;
     size_t source_count;
+    bool are_sources_distinct; /* known to be: the check need not compare them */
     bool compression_s2;
     uint64_t first_seq;
     bool has_subject_transform;
@@ -88,9 +89,11 @@ MUST_CHECK Status stream_config_parse_stored(Slice json, StreamConfig **out_conf
 void stream_config_free(StreamConfig *config);
 StreamConfig *stream_config_copy(const StreamConfig *config);
 
-/* The costly work for a config with very many subjects, so that another thread can do it first.
- * The one sets are_subjects_disjoint. The other sets lookup, for a config that was checked. */
+/* The costly work for a config with very many subjects or sources, so that another thread can do
+ * it first. They set are_subjects_disjoint, are_sources_distinct, and for a checked config lookup.
+ */
 void stream_config_compare_subjects(StreamConfig *config);
+void stream_config_compare_sources(StreamConfig *config);
 void stream_config_index(StreamConfig *config);
 
 /* Fills defaults and checks for create all but the overlap of subjects with other streams: names,

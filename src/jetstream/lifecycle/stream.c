@@ -33,6 +33,7 @@ static uint64_t *reserved_of(Stream *stream) {
 
 StreamConfig *stream_take_config(Stream *stream, StreamConfig *config) {
     StreamConfig *old = stream->config;
+    sources_finish_change(stream);
     *reserved_of(stream) += stream_config_reserves(config);
     *reserved_of(stream) -= stream_config_reserves(old);
     usage_count(stream, -(int64_t)stream->state.bytes); /* it may change its tier */

@@ -60,7 +60,7 @@ static void apply_config(Stream *stream, const Record *record, const ProposalCon
     if ((record->flags & RECORD_DROPS_CONSUMED) && old->retention == RETENTION_LIMITS &&
         config->retention == RETENTION_INTEREST)
         stream_job_add_consumed(stream);
-    stream_config_free(old);
+    sources_release_config(stream, old);
 }
 
 /* The stream is within its new limits. */

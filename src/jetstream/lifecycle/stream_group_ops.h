@@ -5,7 +5,7 @@
 
 extern const GroupOps stream_group_ops;
 
-/* A config is in place of the old one, which the caller frees. */
+/* A config is in place of the old one, which the caller gives to sources_release_config. */
 MUST_CHECK StreamConfig *stream_take_config(Stream *stream, StreamConfig *config);
 
 /* stream_save.c */

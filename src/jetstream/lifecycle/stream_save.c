@@ -143,7 +143,7 @@ static Status load(Stream *stream, Slice state, bool is_of_fill) {
     Status status = stream_state_load_head(stream, &state, &head);
     if (status)
         return status;
-    stream_config_free(stream_take_config(stream, head.config));
+    sources_release_config(stream, stream_take_config(stream, head.config));
     status = stream_state_load_messages(stream, &head, &state);
     if (status == OK && !packed_read_slice(&state, &consumers))
         status = ERR_CORRUPT;

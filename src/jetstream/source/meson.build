@@ -4,6 +4,7 @@ jetstream_sources += files(
   'mirror_direct.c',
   'source.c',
   'source_apply.c',
+  'source_change.c',
   'source_message.c',
   'source_name.c',
   'source_origin.c',
@@ -12,6 +13,7 @@ jetstream_sources += files(
   'source_restore.c',
 )
 world_tests += files(
+  'source_steps_test.c',
   'source_test.c',
   'stream_source_test.c',
 )

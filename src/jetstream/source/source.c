@@ -1,81 +1,12 @@
 #include "jetstream/source/source.h"
 
 #include "base/mem.h"
+#include "io/chore.h"
 #include "io/clock.h"
 #include "jetstream/source/source_origin.h"
 #include "proto/json.h"
 
-static SourceOrigin *take(Map64 *by_key, uint64_t key, bool is_mirror) {
-    SourceOrigin *source = map64_get(by_key, key);
-    if (!source || source->is_mirror != is_mirror)
-        return NULL;
-    if (source->twin)
-        (void)map64_put(by_key, key, source->twin);
-    else
-        (void)map64_remove(by_key, key);
-    return source;
-}
-
-static void give_up_all(Map64 *by_key) {
-    uint64_t key;
-    void *first;
-    for (size_t at = 0; map64_next(by_key, &at, &key, &first);)
-        for (SourceOrigin *source = first, *twin; source; source = twin) {
-            twin = source->twin;
-            source_origin_stop(source);
-            source_origin_free(source);
-        }
-    map64_done(by_key);
-}
-
-static bool has_same_consumer(const SourceConfig *a, const SourceConfig *b) {
-    return a->has_consumer == b->has_consumer && slice_equal(a->consumer_name, b->consumer_name) &&
-           slice_equal(a->consumer_deliver, b->consumer_deliver);
-}
-
-static void put(Sources *sources, Map64 *old, const SourceConfig *config, bool is_mirror,
-                Buf *label) {
-    buf_clear(label);
-    const size_t origin_len = source_write_label(config, label);
-    SourceOrigin *source = take(old, source_key(buf_slice(label)), is_mirror);
-    if (source && !has_same_consumer(source->config, config))
-        source_origin_stop(source); /* a consumer that it leaves behind would hold a work queue */
-    if (source)
-        source->config = config;
-    else
-        source = source_origin_new(sources, config, buf_slice(label), origin_len, is_mirror);
-    sources->at[sources->len++] = source;
-}
-
-void sources_configure(Stream *stream) {
-    const StreamConfig *config = stream->config;
-    Sources *sources = stream->sources;
-
-    if (!sources && !config->has_mirror && !config->source_count)
-        return;
-    if (!sources) {
-        sources = stream->sources = mem_zalloc(sizeof *sources);
-        sources->stream = stream;
-        sources->is_started = stream->is_started;
-    }
-    Buf label = {0};
-    Map64 old = sources->by_key;
-    sources->by_key = (Map64){0};
-    mem_free(sources->at);
-    sources->at = mem_zalloc((config->source_count + 1) * sizeof(SourceOrigin *));
-    sources->len = 0;
-    if (config->has_mirror)
-        put(sources, &old, &config->mirror, true, &label);
-    for (size_t i = 0; i < config->source_count; i++)
-        put(sources, &old, &config->sources[i], false, &label);
-    buf_done(&label);
-    for (size_t i = sources->len; i-- > 0;)
-        sources->at[i]->twin = map64_put(&sources->by_key, sources->at[i]->key, sources->at[i]);
-    give_up_all(&old);
-    for (size_t i = 0, started = 0; sources->is_started && i < sources->len; i++)
-        if (sources->at[i]->state == SOURCE_STOPPED)
-            source_origin_start(sources->at[i], started++);
-}
+enum { FREES_PER_STEP = 2048 };
 
 void sources_start(Stream *stream) {
     Sources *sources = stream->sources;
@@ -91,22 +22,59 @@ void sources_stop(Stream *stream) {
     if (!sources)
         return;
     sources->is_started = false;
-    for (size_t i = 0; i < sources->len; i++)
+    sources_finish_change(stream);
+    for (size_t i = sources->len; i-- > 0;) /* the latest timers are the cheapest to cancel */
         source_origin_stop(sources->at[i]);
 }
 
 void sources_hand_over(Stream *stream) {
+    sources_finish_change(stream);
     for (size_t i = 0; stream->sources && i < stream->sources->len; i++)
         buf_clear(&stream->sources->at[i]->consumer);
     sources_stop(stream);
 }
 
+/* Sources whose stream is gone. */
+typedef struct Leftovers {
+    Chore chore; /* first */
+    SourceOrigin **at;
+    size_t len;
+} Leftovers;
+
+static bool free_some(Chore *chore) {
+    Leftovers *left = (Leftovers *)chore;
+    for (size_t i = 0; i < FREES_PER_STEP && left->len; i++)
+        source_origin_free(left->at[--left->len]);
+    return left->len == 0;
+}
+
+static void free_rest(Chore *chore) {
+    while (!free_some(chore))
+        continue;
+    mem_free(((Leftovers *)chore)->at);
+    mem_free(chore);
+}
+
+static void free_origins(const Sources *sources) {
+    JetStream *js = sources->stream->js;
+    Leftovers *left = mem_alloc(sizeof *left);
+
+    *left =
+        (Leftovers){{.owner = js, .step = free_some, .end = free_rest}, sources->at, sources->len};
+    if (sources->len <= FREES_PER_STEP) {
+        free_rest(&left->chore);
+        return;
+    }
+    for (size_t i = sources->len; i-- > 0;)
+        source_origin_cancel(sources->at[i]);
+    chore_begin(js->home, &left->chore);
+}
+
 void sources_free(Sources *sources) {
     if (!sources)
         return;
-    for (size_t i = 0; i < sources->len; i++)
-        source_origin_free(sources->at[i]);
-    mem_free(sources->at);
+    source_change_free(sources);
+    free_origins(sources);
     map64_done(&sources->by_key);
     source_positions_done(&sources->positions);
     buf_done(&sources->subject);
@@ -161,9 +129,8 @@ static void write_error(const SourceOrigin *source, Buf *out) {
     buf_append_char(out, '}');
 }
 
-static void write_source(const SourceOrigin *source, Buf *out) {
-    const SourceConfig *config = source->config;
-    uint64_t position = source->is_mirror ? 0 : source_position(source);
+static void write_state(const SourceOrigin *source, const SourceConfig *config, uint64_t position,
+                        Buf *out) {
     buf_append_lit(out, "{\"name\":");
     json_write_string(out, config->name);
     if (config->has_external)
@@ -189,8 +156,24 @@ static void write_source(const SourceOrigin *source, Buf *out) {
     buf_append_char(out, '}');
 }
 
+static void write_source(const SourceOrigin *source, Buf *out) {
+    write_state(source, source->config, source->is_mirror ? 0 : source_position(source), out);
+}
+
+/* The steps of a change have not come to this source yet. */
+static void write_coming(Sources *sources, const SourceConfig *config, Buf *out) {
+    static const SourceOrigin fresh;
+
+    buf_clear(&sources->subject);
+    (void)source_write_label(config, &sources->subject);
+    const uint64_t key = source_key(buf_slice(&sources->subject));
+    const SourceOrigin *former = source_change_find(sources, key);
+    const SourcePosition *position = source_positions_find(&sources->positions, key);
+    write_state(former ? former : &fresh, config, position ? position->seq : 0, out);
+}
+
 void sources_info_write(Buf *out, Stream *stream) {
-    const Sources *sources = stream->sources;
+    Sources *sources = stream->sources;
     if (!sources || !sources->len)
         return;
     if (sources->at[0]->is_mirror) {
@@ -199,10 +182,13 @@ void sources_info_write(Buf *out, Stream *stream) {
         return;
     }
     buf_append_lit(out, ",\"sources\":[");
-    for (size_t i = 0; i < sources->len; i++) {
+    for (size_t i = 0; i < sources->count; i++) {
         if (i)
             buf_append_char(out, ',');
-        write_source(sources->at[i], out);
+        if (i < sources->len)
+            write_source(sources->at[i], out);
+        else
+            write_coming(sources, &stream->config->sources[i], out);
     }
     buf_append_char(out, ']');
 }

@@ -18,8 +18,13 @@ typedef struct Sources Sources;
 typedef struct SourceOrigin SourceOrigin;
 
 /* Brings the sources to what the stream's config says: those that stay go on, with their position;
- * those that are gone give up their consumer at the origin. Frees everything when there is none. */
+ * those that are gone give up their consumer at the origin. Very many take the steps of a job
+ * (stream_job.h). */
 void sources_configure(Stream *stream);
+/* Takes the config that the stream had before, and frees it after those steps. */
+void sources_release_config(Stream *stream, StreamConfig *old);
+/* Takes the steps that are left at once. Call it before the stream's config is replaced. */
+void sources_finish_change(Stream *stream);
 /* The stream starts: after recovery, or as a new one. */
 void sources_start(Stream *stream);
 /* The stream is deleted: consumers at the origins are given up. */

@@ -14,6 +14,8 @@ typedef enum SourceVerdict {
 
 static SourceOrigin *find_source(const Sources *sources, const SourceEntry *entry) {
     SourceOrigin *source = sources ? map64_get(&sources->by_key, entry->key) : NULL;
+    if (sources && !source) /* an entry may be refused during a change */
+        source = source_change_find(sources, entry->key);
     return source && source->is_mirror == entry->is_mirror ? source : NULL;
 }
 

@@ -42,13 +42,12 @@ void source_write_name(SourceOrigin *source) {
 }
 
 static bool shares_origin(const SourceOrigin *source) {
-    const Sources *sources = source->sources;
+    const StreamConfig *config = source_stream(source)->config;
+    size_t count = 0;
 
-    for (size_t i = 0; i < sources->len; i++)
-        if (sources->at[i] != source &&
-            slice_equal(sources->at[i]->config->name, source->config->name))
-            return true;
-    return false;
+    for (size_t i = 0; i < config->source_count && count < 2; i++)
+        count += slice_equal(config->sources[i].name, source->config->name);
+    return count > 1;
 }
 
 /* Of a source. nats-server names a mirror's consumer as we do. */

@@ -77,7 +77,9 @@ static void on_timer(Timer *timer) {
     case SOURCE_STOPPED:
         break;
     case SOURCE_WAITING:
-        if (stream_awaits_config(stream)) { /* it would have to refuse what it acknowledges */
+        /* Before its config it would have to refuse what it acknowledges. During a change a source
+         * that goes may still hold a work queue. */
+        if (stream_awaits_config(stream) || source->sources->change) {
             timer_set(source_home(source), timer,
                       now_ns + (stream_log_works(stream) ? retry_soon_ns : look_ns));
             break;
@@ -158,12 +160,14 @@ SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, Sl
     return source;
 }
 
-void source_origin_free(SourceOrigin *source) {
-    if (!source)
-        return;
+void source_origin_cancel(SourceOrigin *source) {
     timer_cancel(source_home(source), &source->timer);
     wait_cancel(&source->counter_wait);
     wait_cancel(&source->lead_wait);
+}
+
+void source_origin_free(SourceOrigin *source) {
+    source_origin_cancel(source);
     for (size_t i = 0; i < source->transform_count; i++)
         transform_free(source->transforms[i]);
     mem_free(source->transforms);

@@ -82,15 +82,19 @@ struct SourceOrigin {
     Wait counter_wait;
     Wait lead_wait; /* for the next leader of an origin in this cluster */
     uint16_t error_http, error_code;
-    Buf error;          /* text; empty = none */
-    SourceOrigin *twin; /* the next one with its key: they differ in their consumers */
+    Buf error;               /* text; empty = none */
+    SourceOrigin *twin;      /* the next one with its key: they differ in their consumers */
+    SourceOrigin *last_twin; /* of the first one with a key; may be itself */
 };
+
+typedef struct SourceChange SourceChange;
 
 struct Sources {
     Stream *stream;
     SourceOrigin **at;
-    size_t len;
-    Map64 by_key; /* -> the first SourceOrigin that has it */
+    size_t len, count;    /* that at has, and that the config has: fewer during a change */
+    SourceChange *change; /* NULL: none is under way */
+    Map64 by_key;         /* -> the first SourceOrigin that has it */
     bool is_started;
     SourcePositions positions;
     Buf subject, headers, payload; /* of the entry being made */
@@ -121,6 +125,12 @@ static inline uint8_t source_entry_flags(const SourceOrigin *source, uint64_t be
     return SOURCE_OF_SOURCE | (keeps ? SOURCE_KEEPS_POSITIONS : 0);
 }
 
+/* source_change.c */
+/* NULL, or a source of the old config that the change has not come to. */
+SourceOrigin *source_change_find(const Sources *sources, uint64_t key);
+/* Without effects. */
+void source_change_free(Sources *sources);
+
 /* source_origin.c */
 /* Appends SourceOrigin.label, and returns origin_len. */
 size_t source_write_label(const SourceConfig *config, Buf *out);
@@ -128,6 +138,8 @@ uint64_t source_key(Slice label);
 /* Copies label. */
 SourceOrigin *source_origin_new(Sources *sources, const SourceConfig *config, Slice label,
                                 size_t origin_len, bool is_mirror);
+/* It waits for nothing any more, so it may outlive its stream until it is freed. */
+void source_origin_cancel(SourceOrigin *source);
 /* After source_origin_stop, or when the bus goes too. */
 void source_origin_free(SourceOrigin *source);
 /* First try: now, unless many others that start with it are ahead. */

@@ -42,6 +42,7 @@ void sources_note_position(Stream *stream, Slice name, uint64_t seq, Slice ident
     const Sources *sources = stream->sources;
     if (!sources)
         return;
+    sources_finish_change(stream);
     SourceOrigin *source = map64_get(&sources->by_key, source_key(name));
     for (; source; source = source->twin)
         if (!source->is_mirror)
