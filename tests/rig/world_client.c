@@ -15,7 +15,8 @@ enum { SILENT_STEPS = 250 };
 static void on_message(Port *port, Sub *sub, const Message *message) {
     (void)port;
     (void)sub;
-    world.got = mem_realloc(world.got, (world.got_count + 1) * sizeof *world.got);
+    if ((world.got_count & (world.got_count - 1)) == 0) /* the sanitizers copy at each call */
+        world.got = mem_realloc(world.got, (2 * world.got_count + 1) * sizeof *world.got);
     world.got[world.got_count++] = (WorldReply){
         .subject = slice_to_text(message->subject),
         .reply = slice_to_text(message->reply),
