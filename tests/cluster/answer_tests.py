@@ -3,7 +3,7 @@
 import json
 import signal
 
-from replicas import configure
+from replicas import configure, error_of
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
@@ -157,3 +157,13 @@ def an_update_is_answered_although_the_leader_loses_its_quorum_over_it(context):
         with cluster[shown["leader"]].wire() as wire:
             answer = wire.api("STREAM.UPDATE.S", {"name": "S", "num_replicas": 2, "max_msgs": 5})
             assert answer and answer["error"]["err_code"] == 10008, answer
+
+
+@test()
+def a_replicated_memory_stream_refuses_a_delete_as_a_memory_stream(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3, storage="memory")
+        store(wire, "S", "one")
+        ask(wire, "STREAM.MSG.DELETE.S", {"seq": 1})
+        for seq in (1, 2):
+            assert error_of(wire, "STREAM.MSG.DELETE.S", {"seq": seq}) == 10043

@@ -77,7 +77,8 @@ static ApiError delete_one(Stream *stream, uint64_t seq, bool erase) {
     ApiError error = check_delete(stream);
     if (api_failed(error))
         return error;
-    bool tells_where = stream_is_file(stream); /* nats-server's memory streams do not */
+    /* The memory streams of nats-server do not, whatever their replicas. */
+    bool tells_where = stream->config->storage != STORAGE_MEMORY;
     if (tells_where && seq > stream->state.last_seq)
         return error_with(stream, JSStreamMsgDeleteFailedF, LIT("stream store EOF"));
     if (tells_where && (seq == 0 || seq < stream->state.first_seq))
