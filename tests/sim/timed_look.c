@@ -85,7 +85,7 @@ static void absorb(uint64_t seq) {
 }
 
 static void look_at_each(void) {
-    for (uint64_t seq = 1; seq <= timed_sim.now.last; seq++) {
+    for (uint64_t seq = timed_sim.first_seq; seq <= timed_sim.now.last; seq++) {
         const TimedMsg *want = &timed_sim.now.msgs[seq];
         const SimMsg *msg = get(seq);
         if (!msg)

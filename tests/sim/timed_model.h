@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { TIMED_SEQS = 512, BINDS = 2 };
+enum { TIMED_SEQS = 768, BINDS = 2 };
 
 /* Each kind of subject has its own kind of time. */
 enum {

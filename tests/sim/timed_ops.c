@@ -3,6 +3,7 @@
 
 #include "base/buf.h"
 #include "clock_sim.h"
+#include "jetstream/message/stream_read.h"
 #include "life_sim.h"
 #include "proto/timefmt.h"
 #include "timed_sim.h"
@@ -17,7 +18,7 @@ enum {
     PHASE_START_MS = 700,
     PHASE_PLAIN_MS = 900
 };
-enum { PAYLOAD_MAX = 600, TRIES_MAX = 12, MARKER_MS = 5150 };
+enum { PAYLOAD_MAX = 600, TRIES_MAX = 12, MARKER_MS = 5150, FIRST_PAGE_MSGS_MAX = 8 };
 
 static const int64_t second_ns = NS_PER_S;
 
@@ -56,10 +57,14 @@ void timed_op_create_stream(void) {
     if (now->marker_ttl_ns)
         (void)snprintf(marker, sizeof marker, ",\"subject_delete_marker_ttl\":%lld",
                        (long long)now->marker_ttl_ns);
+    /* An index file holds whole pages only, and no seed stores enough to fill one. */
+    timed_sim.first_seq = pick(4) ? MSG_PAGE_SLOTS - 1 - pick(FIRST_PAGE_MSGS_MAX) : 1;
+    now->last = timed_sim.first_seq - 1;
     (void)snprintf(body, sizeof body,
                    "{\"name\":\"T\",\"subjects\":[\"t.*\"],\"allow_direct\":true,\"allow_msg_ttl\":"
                    "true,\"allow_msg_schedules\":true,\"allow_rollup_hdrs\":true,"
-                   "\"max_msgs_per_subject\":%d%s}",
+                   "\"first_seq\":%llu,\"max_msgs_per_subject\":%d%s}",
+                   (unsigned long long)timed_sim.first_seq,
                    now->max_per_subject ? (int)now->max_per_subject : -1, marker);
     seed_tell("create %s\n", body);
     const SimMsg *msg = sim_ask("$JS.API.STREAM.CREATE.T", "", body);
@@ -263,7 +268,8 @@ static void op_delete(void) {
     char body[48];
     if (!wait_for_phase(PHASE_PLAIN_MS))
         return;
-    uint64_t seq = timed_sim.now.last ? 1 + pick((unsigned)timed_sim.now.last) : 0;
+    unsigned stored = (unsigned)(timed_sim.now.last + 1 - timed_sim.first_seq);
+    uint64_t seq = stored ? timed_sim.first_seq + pick(stored) : 0;
     if (!seq || !timed_sim.now.msgs[seq].is_live)
         return;
     (void)snprintf(body, sizeof body, "{\"seq\":%llu}", (unsigned long long)seq);
@@ -299,8 +305,16 @@ void timed_op_settle(void) {
     }
 }
 
+/* So few messages would stay in the checkpoint itself. */
+static void want_index_file(Stream *stream, void *cookie) {
+    (void)cookie;
+    stream->group.wants_index_file = true;
+}
+
 void timed_op_any(void) {
     unsigned what = pick(20);
+    if (pick(2))
+        sim_each_stream(want_index_file, NULL);
     if (what < 5)
         op_schedule();
     else if (what < 10)

@@ -11,6 +11,7 @@ typedef struct TimedSim {
     TimedMsg open; /* a message of which it is not known whether it is stored */
     bool has_open;
     uint64_t open_drop; /* the same of one that was to be deleted; 0 = none */
+    uint64_t first_seq; /* of the stream's config */
     uint32_t number_last;
     int64_t end_ns, start_ns; /* of the processes before and now */
 } TimedSim;
