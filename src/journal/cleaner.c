@@ -258,8 +258,9 @@ static void note_left(Cleaner *cleaner, const LogSegment *segment) {
         return;
     }
     vec_push(&cleaner->tried, ((Tried){segment->number, segment->live}));
-    LOG_INFO("log segment stays: records in it cannot be moved", "segment=%llu bytes=%llu",
-             (unsigned long long)segment->number, (unsigned long long)segment->live);
+    LOG_INFO("log segment stays for now: it has records that a snapshot holds, or damaged ones",
+             "segment=%llu bytes=%llu", (unsigned long long)segment->number,
+             (unsigned long long)segment->live);
 }
 
 static void on_round_done(void *cookie, const GroupMove *move) {
