@@ -134,12 +134,7 @@ def a_key_is_changed_at_a_start_and_at_a_reload(context):
                 file.truncate()
                 file.write(text[:start] + jetstream + text[end:])
             server.signal(signal.SIGHUP)
-            with Wire(server.port) as wire:
-                for _ in range(2000):
-                    wire.api("INFO", {})
-                    if server.log_text().count(line) > count:
-                        return
-            raise AssertionError(server.log_text()[-1000:])
+            until(lambda: server.log_text().count(line) > count, lambda: server.log_text()[-1000:])
 
         reload(block("three", "wrong"), "config reload not supported for JetStreamKey: prev_key is not the key in use")
         reload(block(), "config reload not supported for JetStreamKey: a store keeps its key")

@@ -81,7 +81,7 @@ static void a_direct_mirror_shares_the_gets_of_messages_that_it_has(void **state
     assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 0);
 }
 
-static void a_direct_mirror_shares_the_gets_of_messages_on_disk(void **state) {
+static void mirror_with_messages_on_disk(void) {
     three_messages();
     make("M", ",\"mirror\":{\"name\":\"O\"},\"mirror_direct\":true");
     await("M", "\"last_seq\":3");
@@ -89,7 +89,25 @@ static void a_direct_mirror_shares_the_gets_of_messages_on_disk(void **state) {
     world_open();
     put("o.c", "", "four");
     await("M", "\"last_seq\":4");
+}
+
+static void a_direct_mirror_shares_the_gets_of_messages_on_disk(void **state) {
+    mirror_with_messages_on_disk();
     assert_int_equal(answers_of_mirror(API "DIRECT.GET.O.o.a", "|three"), 5);
+}
+
+static void the_origin_answers_for_a_mirror_that_is_deleted_while_it_reads(void **state) {
+    mirror_with_messages_on_disk();
+    world.holds_jobs = true;
+    for (int i = 0; i < 2; i++) /* one of them is the mirror's */
+        assert_string_equal(world_ask(API "DIRECT.GET.O.o.a", ""), "silence");
+    world_succeed(API "STREAM.DELETE.M", "");
+    world.holds_jobs = false;
+    for (int i = 0; i < 2; i++) {
+        const char *got = world_next();
+        assert_non_null(strstr(got, "Nats-Stream: O|"));
+        assert_non_null(strstr(got, "|three"));
+    }
 }
 
 static void a_mirror_answers_no_linearizable_get_in_place_of_its_origin(void **state) {
@@ -428,6 +446,7 @@ int main(void) {
         cmocka_unit_test(positions_come_back_as_they_were_saved),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_that_it_has),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_on_disk),
+        WORLD_TEST(the_origin_answers_for_a_mirror_that_is_deleted_while_it_reads),
         WORLD_TEST(a_mirror_answers_no_linearizable_get_in_place_of_its_origin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
