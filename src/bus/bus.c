@@ -139,6 +139,10 @@ static bool is_unrouted(const Sub *sub) {
     return (sub->flags & SUB_LOCAL) || sub->port->ops->kind == PORT_HUB;
 }
 
+static bool is_told_to_workers(const Sub *sub) {
+    return !(sub->flags & SUB_LOCAL) && (sub->flags & SUB_LINKED || !sub->port->ops->is_untold);
+}
+
 /* Tells other workers, watches and taps that its members change. */
 static inline void announce(Account *account, const Sub *sub, uint32_t before, uint32_t after) {
     int64_t delta = (int64_t)after - before;
@@ -147,7 +151,7 @@ static inline void announce(Account *account, const Sub *sub, uint32_t before, u
         watches_tell_of_stream(account);
     if (is_unrouted(sub))
         account_count_unrouted(account, sub_subject(sub), sub_queue(sub), delta);
-    if (!(sub->flags & SUB_LOCAL))
+    if (is_told_to_workers(sub))
         exchange_send_interest(account, sub_subject(sub), sub_queue(sub), sub_denials(sub), delta,
                                is_unrouted(sub));
     watches_tell_of(sub, before, after);

@@ -130,6 +130,7 @@ typedef struct PortOps {
      * far that server lies ahead of this one. */
     uint64_t (*ring_distance)(const Port *port);
     bool is_unrouted; /* the other servers of the cluster are not told of its subscriptions */
+    bool is_untold;   /* nor are the other workers; it still gets what they have mailed */
 } PortOps;
 
 struct Port {

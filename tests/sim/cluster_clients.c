@@ -28,6 +28,7 @@ struct Request {
     Certainty *confirms; /* MAYBE when it is sent, YES by a success; may be NULL */
     const char *control; /* NULL, or the end of its reply subject */
     bool was_live;       /* its stream, when it was sent */
+    bool had_receiver;   /* as far as its server knew */
     bool is_success;
     unsigned answer_count;
     uint64_t error;
@@ -72,7 +73,7 @@ static Request *ask(unsigned via, Request draft, const char *subject, const char
     if (draft.confirms && *draft.confirms == NO)
         *draft.confirms = MAYBE;
     seed_tell("#%u via n%u: %s %s %.70s\n", number, via, subject, header, payload);
-    server_publish(via, draft.book == NULL, &message);
+    requests[number].had_receiver = server_publish(via, draft.book == NULL, &message);
     return &requests[number];
 }
 
@@ -98,6 +99,10 @@ bool client_wait(const Request *request) {
 
 uint64_t client_error_of(const Request *request) {
     return request->answer_count ? request->error : UINT64_MAX;
+}
+
+bool client_had_receiver(const Request *request) {
+    return request->had_receiver;
 }
 
 unsigned client_answer_count(const Request *request) {

@@ -45,6 +45,8 @@ void client_do_anything(unsigned via, Book *book);
 bool client_wait(const Request *request);
 /* The err_code of its answer; UINT64_MAX: none. */
 uint64_t client_error_of(const Request *request);
+/* False: its server knew of no receiver, and would have let a real client wait for one. */
+bool client_had_receiver(const Request *request);
 unsigned client_answer_count(const Request *request);
 /* The faults are over: no message whose ack was confirmed may come again. */
 void clients_begin_drain(void);

@@ -481,6 +481,24 @@ static void deposed_leader_is_asked(void) {
     cluster_finish();
 }
 
+/* A client of the leader publishes in every step, often on another worker than the stream's. */
+static void publishes_cross_a_step_down(void) {
+    enum { STEPS = 80 };
+    const Request *sent[STEPS];
+    begin(3);
+    for (unsigned round = 0; round < 4; round++) {
+        unsigned leader = watch_leader_of(book);
+        (void)client_step_down(leader, book);
+        for (unsigned i = 0; i < STEPS; i++, world_step(1))
+            sent[i] = client_publish(leader, book);
+        watch_until_settled(SETTLE_MS);
+        for (unsigned i = 0; i < STEPS; i++)
+            if (client_had_receiver(sent[i]) && !client_wait(sent[i]))
+                seed_fail("publish %u of round %u is not stored", i, round);
+    }
+    cluster_finish();
+}
+
 /* A has confirmed the step-down, and may have chosen B. */
 static void follower_dies_in_a_step_down(void) {
     begin(3);
@@ -546,6 +564,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(follower_sees_schedules_fire),
     SCENARIO(consumers_do_anything),
     SCENARIO(deposed_leader_is_asked),
+    SCENARIO(publishes_cross_a_step_down),
     SCENARIO(follower_dies_in_a_step_down),
     SCENARIO(server_is_asked_before_it_has_the_catalog),
     {0},

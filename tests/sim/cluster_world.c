@@ -173,14 +173,14 @@ void server_checkpoint(unsigned n) {
     journal_store_checkpoint(&server->checkpoint);
 }
 
-void server_publish(unsigned n, bool is_system, const Message *message) {
+bool server_publish(unsigned n, bool is_system, const Message *message) {
     SimServer *server = &world.servers[n];
     if (!server->is_up || server->is_paused)
-        return;
+        return false;
     machine_enter(n);
     prepare_input(server, server->port.home);
-    (void)bus_publish(bus_account(server->port.home->bus, is_system), message->subject, message,
-                      &server->port);
+    return bus_publish(bus_account(server->port.home->bus, is_system), message->subject, message,
+                       &server->port) > 0;
 }
 
 bool server_has_promised(unsigned n) {

@@ -63,7 +63,7 @@ typedef enum ServerEnd { END_KILL, END_POWER_CUT, END_STOP } ServerEnd;
 void server_end(unsigned n, ServerEnd how);
 void server_checkpoint(unsigned n);
 /* A client of server n publishes; what comes for "r.<n>.>" goes to clients_on_message. */
-void server_publish(unsigned n, bool is_system, const Message *message);
+bool server_publish(unsigned n, bool is_system, const Message *message);
 /* To a cluster (founding.h). */
 bool server_has_promised(unsigned n);
 /* From its cluster, as far as it knows. */

@@ -98,6 +98,23 @@ void barrier_pass(JetStream *js, Account *account, uint32_t group,
     start(js->home, account, (Barrier){.home = js->home, .group = group, .then = then});
 }
 
+/* The mail goes round the workers, and ends at its home. */
+static void visit_next_worker(Worker *here, Mail *mail) {
+    Worker *next = here->all[(here->index + 1) % here->count];
+
+    mail->arrive = next == CONTAINER_OF(mail, Barrier, mail)->home ? on_passed : visit_next_worker;
+    worker_fence(here);
+    worker_post(here, next, mail);
+}
+
+void barrier_pass_workers(JetStream *js, uint32_t group,
+                          void (*then)(JetStream *js, uint32_t group)) {
+    Barrier *barrier = mem_alloc(sizeof *barrier);
+
+    *barrier = (Barrier){.home = js->home, .group = group, .then = then};
+    visit_next_worker(js->home, &barrier->mail);
+}
+
 void barrier_finish(ApiCall *call, Buf *answer) {
     if (!jetstream_is_clustered(call->js)) {
         api_finish(call, answer);

@@ -16,5 +16,8 @@ void barrier_finish(ApiCall *call, Buf *answer);
  * and unsubscribed here so far. */
 void barrier_pass(JetStream *js, Account *account, uint32_t group,
                   void (*then)(JetStream *js, uint32_t group));
+/* The same for the other workers of this server. What they mailed before they heard has arrived. */
+void barrier_pass_workers(JetStream *js, uint32_t group,
+                          void (*then)(JetStream *js, uint32_t group));
 /* Another server's request. On the account's home. */
 void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request);

@@ -23,7 +23,8 @@ typedef struct StepDown {
     uint64_t from, to, until_ns;
     bool has_paused, is_drained;
     bool may_choose_again; /* once, and only if the request named no server */
-    bool is_withdrawing;   /* other servers may not know yet that it takes no more publishes */
+    SubReach reach;        /* of a stream's subscriptions */
+    bool is_withdrawing;   /* those beyond that may not know it yet */
 } StepDown;
 
 /* NULL: it is gone. */
@@ -90,6 +91,48 @@ static void replace_offline_target(StepDown *down, JournalGroup *group) {
         on_drained(group, down);
 }
 
+static void end_withdrawing(JetStream *js, uint32_t group, SubReach reach, uint64_t pause_ns) {
+    StepDown *down = map64_get(&js->step_downs, group);
+
+    if (!down || !down->is_withdrawing || down->reach != reach)
+        return;
+    down->is_withdrawing = false;
+    timer_set(js->home, &down->timer, js->home->now_ns + pause_ns);
+}
+
+/* Publishes that other servers sent earlier get one more poll interval to arrive. */
+static void on_servers_told(JetStream *js, uint32_t group) {
+    end_withdrawing(js, group, REACH_SERVER, POLL_NS);
+}
+
+static void on_workers_told(JetStream *js, uint32_t group) {
+    end_withdrawing(js, group, REACH_WORKER, 0);
+}
+
+static void tell_of_withdrawal(Wait *wait, WaitEnd end) {
+    const StepDown *down = CONTAINER_OF(wait, StepDown, withdrawal);
+    const Stream *stream = map64_get(&down->js->streams, down->group);
+
+    if (end != WAIT_READY || !down->is_withdrawing)
+        return;
+    if (down->reach == REACH_SERVER)
+        barrier_pass(down->js, stream->account, down->group, on_servers_told);
+    else
+        barrier_pass_workers(down->js, down->group, on_workers_told);
+}
+
+/* A stream withdraws from the other servers, and then from the other workers of its own, through
+ * which the servers' publishes come. It goes on storing what they have sent already. */
+static void withdraw(StepDown *down, Stream *stream, SubReach reach) {
+    wait_cancel(&down->withdrawal);
+    stream_withdraw(stream, reach);
+    down->reach = reach;
+    down->is_withdrawing = reach == REACH_WORKER || jetstream_is_clustered(down->js);
+    down->withdrawal.done = tell_of_withdrawal;
+    if (!stream_wait_for_subscriptions(stream, &down->withdrawal))
+        tell_of_withdrawal(&down->withdrawal, WAIT_READY);
+}
+
 static void on_timer(Timer *timer) {
     StepDown *down = CONTAINER_OF(timer, StepDown, timer);
     JournalGroup *group = find_group(down);
@@ -102,7 +145,11 @@ static void on_timer(Timer *timer) {
     if (is_open && (home->now_ns < down->until_ns || journal_is_transferring(group))) {
         timer_set(home, timer, home->now_ns + POLL_NS);
         replace_offline_target(down, group);
-        if (!down->has_paused && !down->is_withdrawing && !journal_is_paused(group))
+        if (down->has_paused || down->is_withdrawing || journal_is_paused(group))
+            return;
+        if (down->reach == REACH_SERVER)
+            withdraw(down, stream, REACH_WORKER);
+        else
             pause_group(down, group);
         return;
     }
@@ -117,34 +164,6 @@ static void on_timer(Timer *timer) {
     }
     wait_cancel(&down->withdrawal);
     mem_free(down);
-}
-
-/* All servers know of the withdrawal. Publishes that they sent earlier get one more poll interval
- * to arrive. */
-static void on_withdrawn(JetStream *js, uint32_t group) {
-    StepDown *down = map64_get(&js->step_downs, group);
-
-    if (!down || !down->is_withdrawing)
-        return;
-    down->is_withdrawing = false;
-    timer_set(js->home, &down->timer, js->home->now_ns + POLL_NS);
-}
-
-static void tell_of_withdrawal(Wait *wait, WaitEnd end) {
-    const StepDown *down = CONTAINER_OF(wait, StepDown, withdrawal);
-    const Stream *stream = map64_get(&down->js->streams, down->group);
-
-    if (end == WAIT_READY && down->is_withdrawing)
-        barrier_pass(down->js, stream->account, down->group, on_withdrawn);
-}
-
-/* The stream goes on storing the publishes that other servers have sent already. */
-static void withdraw(StepDown *down, Stream *stream) {
-    stream_withdraw(stream);
-    down->is_withdrawing = jetstream_is_clustered(down->js);
-    down->withdrawal.done = tell_of_withdrawal;
-    if (!stream_wait_for_subscriptions(stream, &down->withdrawal))
-        tell_of_withdrawal(&down->withdrawal, WAIT_READY);
 }
 
 static Status begin(JetStream *js, JournalGroup *group, uint64_t to, bool is_preferred) {
@@ -166,7 +185,7 @@ static Status begin(JetStream *js, JournalGroup *group, uint64_t to, bool is_pre
     if (group->id == 0)
         pause_group(down, group);
     else
-        withdraw(down, CONTAINER_OF(group, Stream, group));
+        withdraw(down, CONTAINER_OF(group, Stream, group), REACH_SERVER);
     return OK;
 }
 

@@ -60,7 +60,7 @@ typedef struct Intake {
     uint64_t max, bytes_max;
     uint64_t lead_ns;  /* clock_mono_ns when it subscribed as a replica that leads; else 0 */
     bool is_congested; /* somebody was told so */
-    bool is_withdrawn; /* see stream_withdraw */
+    uint8_t reach;     /* a SubReach: less than the cluster after stream_withdraw */
 } Intake;
 
 /* Messages that end by time (stream_expiry.c). */

@@ -4,7 +4,6 @@
 #include "io/clock.h"
 #include "jetstream/stream/stream_job.h"
 #include "jetstream/stream/stream_parts.h"
-#include "jetstream/stream/sub_set.h"
 
 /* Another worker takes all its mail in one turn, so a step waits for one that is behind. It waits
  * no longer than this: publishers may keep that worker behind for ever. */
@@ -108,20 +107,20 @@ static void begin_first_set(Stream *stream) {
         intake->lead_ns = clock_mono_ns();
         jetstream_ping_hubs(stream->js, intake->lead_ns);
     }
-    intake->taking = sub_set_new(stream, false);
+    intake->taking = sub_set_new(stream, REACH_CLUSTER);
     intake->taking->stream = stream;
 }
 
 static void begin_next_set(Stream *stream) {
     Intake *intake = &stream->parts->intake;
     sub_set_orphan(intake->coming, false);
-    intake->coming = sub_set_new(stream, intake->is_withdrawn);
+    intake->coming = sub_set_new(stream, intake->reach);
 }
 
 void stream_subscribe(Stream *stream) {
     const Intake *intake = &stream->parts->intake;
     const SubSet *newest = intake->coming ? intake->coming : intake->taking;
-    if (intake->is_withdrawn)
+    if (intake->reach != REACH_CLUSTER)
         return;
     if (!newest)
         begin_first_set(stream);
@@ -148,9 +147,9 @@ void stream_resubscribe(Stream *stream) {
 
 /* ---- unsubscribing ---- */
 
-void stream_withdraw(Stream *stream) {
+void stream_withdraw(Stream *stream, SubReach reach) {
     Intake *intake = &stream->parts->intake;
-    intake->is_withdrawn = true;
+    intake->reach = (uint8_t)reach;
     if (!intake->taking)
         return;
     begin_next_set(stream);
@@ -159,7 +158,7 @@ void stream_withdraw(Stream *stream) {
 }
 
 void stream_end_withdrawal(Stream *stream) {
-    stream->parts->intake.is_withdrawn = false;
+    stream->parts->intake.reach = REACH_CLUSTER;
 }
 
 void stream_unsubscribe(Stream *stream) {

@@ -5,7 +5,7 @@
  * over from the old set at one moment, and that one goes. */
 #pragma once
 
-#include "jetstream/message/stream_read.h"
+#include "jetstream/stream/sub_set.h"
 
 /* Subscribes its subjects at once, or leaves them to the steps that are under way. */
 void stream_subscribe(Stream *stream);
@@ -21,10 +21,10 @@ bool stream_wait_for_subscriptions(Stream *stream, Wait *wait);
 /* The stream is about to be deleted, so those waits end now. */
 void stream_end_subscription_waits(Stream *stream);
 
-/* The other servers will send it no more publishes, once no steps are under way. It takes those on
+/* Those beyond reach will send it no more publishes, once no steps are under way. It takes those on
  * their way. After it has unsubscribed, it does not subscribe anew before stream_end_withdrawal or
  * the end of its lead. */
-void stream_withdraw(Stream *stream);
+void stream_withdraw(Stream *stream, SubReach reach);
 void stream_end_withdrawal(Stream *stream);
 
 /* At once. */

@@ -27,15 +27,16 @@ static bool is_congested(Port *port) {
     return set->stream && stream_is_congested(set->stream);
 }
 
-static const PortOps routed_ops = {
-    .kind = PORT_STREAM, .deliver = deliver, .is_congested = is_congested};
-static const PortOps unrouted_ops = {
-    .kind = PORT_STREAM, .deliver = deliver, .is_congested = is_congested, .is_unrouted = true};
+#define STREAM_OPS .kind = PORT_STREAM, .deliver = deliver, .is_congested = is_congested
+static const PortOps ops_by_reach[] = {
+    [REACH_CLUSTER] = {STREAM_OPS},
+    [REACH_SERVER] = {STREAM_OPS, .is_unrouted = true},
+    [REACH_WORKER] = {STREAM_OPS, .is_unrouted = true, .is_untold = true},
+};
 
-SubSet *sub_set_new(const Stream *stream, bool is_unrouted) {
+SubSet *sub_set_new(const Stream *stream, SubReach reach) {
     SubSet *set = mem_zalloc(sizeof *set);
-    set->port =
-        (Port){.ops = is_unrouted ? &unrouted_ops : &routed_ops, .home = stream->group.home};
+    set->port = (Port){.ops = &ops_by_reach[reach], .home = stream->group.home};
     set->missing = stream->config->subject_count;
     set->chore.owner = stream->js;
     return set;
