@@ -64,13 +64,15 @@ MUST_CHECK Status disk_cut(DiskFile *file, uint64_t bytes);
 
 typedef enum DiskZeros {
     ZEROS_WRITTEN,
-    ZEROS_WRITTEN_GENTLY, /* in small writes, which cost more CPU and keep others waiting less */
-    ZEROS_ALLOCATED,      /* not written, where the file system can allocate without that */
+    ZEROS_ALLOCATED, /* not written, where the file system can allocate without that */
 } DiskZeros;
 
 /* A new file of that many zero bytes, not sparse, and synced, its directory too.
  * ERR_EXISTS, ERR_FULL, ERR_IO; then there is no new file, unless the process died. */
 MUST_CHECK Status disk_create_zeroed(const char *path, uint64_t bytes, DiskZeros how);
+/* Where the first space at or behind offset begins that was allocated and never written.
+ * UINT64_MAX: there is none, or the file system does not say. */
+uint64_t disk_unwritten_from(DiskFile *file, uint64_t offset);
 /* Replaces what is called so. Durable after disk_sync_dir. */
 MUST_CHECK Status disk_rename(const char *from, const char *to);
 /* A file or an empty directory. */

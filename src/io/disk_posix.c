@@ -5,12 +5,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -25,8 +28,8 @@
 enum {
     PARTS_AT_ONCE = 64,
     /* Each step of a commit waits for one such write. */
-    ZEROS_AT_ONCE = 2 * 1024 * 1024,
-    ZEROS_AT_ONCE_GENTLY = 512 * 1024,
+    ZEROS_AT_ONCE = 512 * 1024,
+    EXTENTS_AT_ONCE = 64,
     FILE_MODE = 0600, /* what is stored is nobody else's business */
     DIR_MODE = 0700,
 };
@@ -320,16 +323,16 @@ static Status sync_parent(const char *path) {
     return status;
 }
 
-static Status write_zeros(DiskFile *file, uint64_t bytes, size_t at_once) {
-    char *zeros = io_memory_new(at_once);
+static Status write_zeros(DiskFile *file, uint64_t bytes) {
+    char *zeros = io_memory_new(ZEROS_AT_ONCE);
     Status status = OK;
     for (uint64_t at = 0; at < bytes && status == OK;) {
         uint64_t rest = bytes - at;
-        struct iovec part = {zeros, rest < at_once ? (size_t)rest : at_once};
+        struct iovec part = {zeros, rest < ZEROS_AT_ONCE ? (size_t)rest : ZEROS_AT_ONCE};
         status = disk_write(file, &part, 1, at);
         at += part.iov_len;
     }
-    io_memory_free(zeros, at_once);
+    io_memory_free(zeros, ZEROS_AT_ONCE);
     return status;
 }
 
@@ -340,9 +343,8 @@ Status disk_create_zeroed(const char *path, uint64_t bytes, DiskZeros how) {
     Status status = disk_open(path, DISK_WRITE | DISK_CREATE | DISK_EXCLUSIVE | direct, &file);
     if (status != OK)
         return status;
-    size_t at_once = how == ZEROS_WRITTEN_GENTLY ? ZEROS_AT_ONCE_GENTLY : ZEROS_AT_ONCE;
     if (how != ZEROS_ALLOCATED || fallocate(file->fd, 0, 0, (off_t)bytes) != 0)
-        status = write_zeros(file, bytes, at_once);
+        status = write_zeros(file, bytes);
     /* Not only the data: later syncs shall find the metadata on the disk. */
     if (status == OK && fsync(file->fd) != 0)
         status = ERR_IO;
@@ -354,6 +356,29 @@ Status disk_create_zeroed(const char *path, uint64_t bytes, DiskZeros how) {
     if (status != OK)
         unlink_quietly(path);
     return status;
+}
+
+/* Not by SEEK_HOLE, which takes zeros in the page cache for data, and makes ZFS sync. */
+uint64_t disk_unwritten_from(DiskFile *file, uint64_t offset) {
+    struct fiemap *map = mem_zalloc(sizeof *map + EXTENTS_AT_ONCE * sizeof *map->fm_extents);
+    uint64_t found = UINT64_MAX;
+    for (uint64_t at = offset; found == UINT64_MAX;) {
+        *map = (struct fiemap){.fm_start = at,
+                               .fm_length = FIEMAP_MAX_OFFSET - at,
+                               .fm_extent_count = EXTENTS_AT_ONCE};
+        if (ioctl(file->fd, FS_IOC_FIEMAP, map) != 0)
+            break;
+        for (uint32_t i = 0; i < map->fm_mapped_extents && found == UINT64_MAX; i++) {
+            const struct fiemap_extent *extent = &map->fm_extents[i];
+            if (extent->fe_flags & FIEMAP_EXTENT_UNWRITTEN)
+                found = extent->fe_logical > offset ? extent->fe_logical : offset;
+            at = extent->fe_logical + extent->fe_length;
+        }
+        if (map->fm_mapped_extents < EXTENTS_AT_ONCE || at <= map->fm_start)
+            break;
+    }
+    mem_free(map);
+    return found;
 }
 
 /* Names. */

@@ -1,5 +1,6 @@
 #include "io/disk.h"
 
+#include <linux/magic.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 
 #include "base/buf.h"
 #include "base/mem.h"
@@ -194,8 +196,33 @@ static void check_zeroed(DiskZeros how) {
 static void a_zeroed_file_is_whole_and_new(void **state) {
     (void)state;
     check_zeroed(ZEROS_WRITTEN);
-    check_zeroed(ZEROS_WRITTEN_GENTLY);
     check_zeroed(ZEROS_ALLOCATED);
+}
+
+static void unwritten_space_is_found_behind_what_was_written(void **state) {
+    (void)state;
+    enum { BYTES = 4 * 1024 * 1024, WRITTEN_BYTES = 1024 * 1024 };
+    DiskFile *file;
+    assert_int_equal(disk_create_zeroed(path("written"), BYTES, ZEROS_WRITTEN), OK);
+    assert_int_equal(disk_open(path("written"), DISK_READ, &file), OK);
+    assert_true(disk_unwritten_from(file, 0) == UINT64_MAX);
+    disk_close(file);
+
+    struct statfs system;
+    assert_int_equal(disk_create_zeroed(path("allocated"), BYTES, ZEROS_ALLOCATED), OK);
+    assert_int_equal(statfs(path("allocated"), &system), 0);
+    if (system.f_type != EXT4_SUPER_MAGIC && system.f_type != XFS_SUPER_MAGIC)
+        return; /* others need not tell */
+    struct iovec part = {mem_zalloc(BYTES), WRITTEN_BYTES};
+    assert_int_equal(disk_open(path("allocated"), DISK_READ | DISK_WRITE, &file), OK);
+    assert_int_equal(disk_unwritten_from(file, 0), 0);
+    assert_int_equal(disk_write_durably(file, &part, 1, 0), OK);
+    assert_int_equal(disk_read(file, part.iov_base, BYTES, 0), OK); /* into the page cache */
+    assert_int_equal(disk_unwritten_from(file, 0), WRITTEN_BYTES);
+    assert_int_equal(disk_unwritten_from(file, 2 * WRITTEN_BYTES), 2 * WRITTEN_BYTES);
+    assert_true(disk_unwritten_from(file, BYTES) == UINT64_MAX);
+    disk_close(file);
+    mem_free(part.iov_base);
 }
 
 static void a_lock_is_exclusive_and_ends_with_its_file(void **state) {
@@ -292,6 +319,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(what_is_written_durably_is_read_back_on_any_file_system,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_zeroed_file_is_whole_and_new, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(unwritten_space_is_found_behind_what_was_written, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_lock_is_exclusive_and_ends_with_its_file, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(directories_are_made_listed_and_removed, set_up, tear_down),

@@ -12,7 +12,8 @@
 typedef struct Inode {
     char *now, *safe; /* as written; as it would be after a power cut that loses all */
     uint64_t now_len, safe_len, cap;
-    bool *dirty; /* by sector */
+    bool *dirty;                           /* by sector */
+    uint64_t unwritten_from, unwritten_to; /* only allocated; writes fill it from the front */
     unsigned names;
     uint64_t birth_ns;
 } Inode;
@@ -42,6 +43,7 @@ typedef struct Disk {
     uint64_t capacity, stop_after, fail_after, fail_count, life;
     uint64_t reads_good, reads_bad; /* before reads fail, that fail */
     const char *frozen;
+    DiskSimWrites writes;
     bool is_stopped;
     bool is_set_aside; /* no file can be made until a directory is */
     Entries now, safe;
@@ -156,6 +158,11 @@ static void write_bytes(Inode *inode, const char *bytes, uint64_t len, uint64_t 
     if (len == 0)
         return;
     memcpy(inode->now + offset, bytes, len);
+    disk->writes.bytes += len;
+    if (offset < inode->unwritten_to && offset + len > inode->unwritten_from) {
+        inode->unwritten_from = offset + len;
+        disk->writes.into_unwritten++;
+    }
     for (uint64_t sector = offset / SECTOR_BYTES; sector * SECTOR_BYTES < offset + len; sector++)
         inode->dirty[sector] = true;
 }
@@ -580,12 +587,29 @@ Status disk_create_zeroed(const char *path, uint64_t bytes, DiskZeros how) {
     if (turn == TURN_LAST)
         bytes = rand_below(&disk->rand, bytes / SECTOR_BYTES + 1) * SECTOR_BYTES;
     grow(inode, bytes);
+    if (how == ZEROS_ALLOCATED)
+        inode->unwritten_to = bytes;
+    else
+        disk->writes.zeroed_bytes += bytes;
     change_name(NULL, path, inode);
     if (turn == TURN_LAST)
         return ERR_IO;
     sync_bytes(inode);
     link_name(&disk->safe, path, inode);
     return OK;
+}
+
+uint64_t disk_unwritten_from(DiskFile *file, uint64_t offset) {
+    if (is_stale(file))
+        return UINT64_MAX;
+    uint64_t from = file->inode->unwritten_from > offset ? file->inode->unwritten_from : offset;
+    return from < file->inode->unwritten_to ? from : UINT64_MAX;
+}
+
+DiskSimWrites disk_sim_take_writes(void) {
+    DiskSimWrites writes = disk->writes;
+    disk->writes = (DiskSimWrites){0};
+    return writes;
 }
 
 /* Nobody looks into a directory that was set aside, so its files just go. */

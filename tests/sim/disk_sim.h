@@ -49,6 +49,15 @@ void disk_sim_kill(void);
 void disk_sim_set_capacity(uint64_t capacity_bytes);
 uint64_t disk_sim_used(void);
 
+typedef struct DiskSimWrites {
+    uint64_t bytes;
+    uint64_t zeroed_bytes;   /* by disk_create_zeroed */
+    uint64_t into_unwritten; /* writes, which a file system would have to note in its metadata */
+} DiskSimWrites;
+
+/* Since the last call. */
+DiskSimWrites disk_sim_take_writes(void);
+
 /* Damages a byte of what is stored: one bit of it, or with `which` from 8 on two. False when there
  * is no such byte. */
 enum { DISK_SIM_FLIPS = 16 };

@@ -4,6 +4,8 @@ log_sim_test = executable('log_sim_test', 'log_sim_test.c', 'mutant_log_commit.c
 test('log_sim_test', log_sim_test, suite: 'sim')
 start_sim_test = executable('start_sim_test', 'start_sim_test.c', 'disk_sim.c', 'clock_sim.c', include_directories: sim_inc, dependencies: [store_dep, cmocka])
 test('start_sim_test', start_sim_test, suite: 'sim')
+zeros_sim_test = executable('zeros_sim_test', 'zeros_sim_test.c', 'disk_sim.c', 'clock_sim.c', include_directories: sim_inc, dependencies: [store_dep, cmocka])
+test('zeros_sim_test', zeros_sim_test, suite: 'sim')
 
 replica_sim_test = executable('replica_sim_test', 'replica_sim_test.c', '../rig/consensus_fake.c', 'disk_sim.c', 'clock_sim.c', 'poll_sim.c', 'random_sim.c', 'seeds_sim.c', include_directories: [sim_inc, test_inc], dependencies: [journal_dep, cmocka])
 test('replica_sim_test', replica_sim_test, suite: 'sim')

@@ -197,7 +197,7 @@ static void reserve_block(Log *log, uint64_t bytes) {
 
 static void fill_block(Log *log, Commit *commit, BlockHead *out_head) {
     uint64_t bytes = block_bytes(commit->body_len);
-    commit->zeros = log->options.sync_interval_ns ? 0 : log_zeros_for_block(log, bytes);
+    commit->zeros = log_zeros_for_block(log, bytes);
     reserve_block(log, bytes + commit->zeros);
     memset(log->block + bytes, 0, commit->zeros);
     uint64_t segment = log_head_segment(log)->number;

@@ -86,6 +86,7 @@ Status log_continue(Log *log, const LogEnd *end) {
     }
     if (status != OK)
         return status;
+    log_zeros_on_head(log);
     log->life_from = log_position_of(log_head_segment(log)->number, log->offset);
     log->life_number = log->number_next;
     log_remove_spares(log, LOG_SPARES_MAX);

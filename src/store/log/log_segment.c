@@ -116,10 +116,10 @@ static Status roll(Log *log, size_t spare_index) {
         log->closed_bytes += log_head_segment(log)->bytes;
     if (log->file)
         log_retire_file(log, log->file);
-    log_zeros_on_roll(log, spare.number);
     log->file = file;
     log_add_segment(log, number, spare.bytes);
     log->offset = 0;
+    log_zeros_on_head(log);
     log->shrink_bytes = 0;
     log->wipe.is_head_early = is_leaving;
     log->wipe.dirty_end = spare.is_dirty ? spare.bytes : 0;
@@ -439,7 +439,7 @@ void log_ask_for_spare(Log *log, uint64_t bytes_min) {
     }
     log->is_spare_coming = true;
     Segment spare = {++log->spare_number_last, want};
-    log_submit_make(log, spare, log_zeros_for_spare(log, spare.number));
+    log_submit_make(log, spare, log_zeros_for_spare(log));
 }
 
 void log_check_space(Log *log) {

@@ -284,46 +284,6 @@ static void dead_segments_before_the_floor_are_used_again(void **state) {
     log_close(again);
 }
 
-/* By all threads of this process. */
-static uint64_t bytes_written(void) {
-    char text[512] = {0};
-    FILE *file = fopen("/proc/self/io", "r");
-    assert_non_null(file);
-    assert_true(fread(text, 1, sizeof text - 1, file) > 0);
-    (void)fclose(file);
-    return strtoull(strstr(text, "wchar: ") + strlen("wchar: "), NULL, 10);
-}
-
-static uint64_t bytes_written_for(Log *log, size_t payload_len, unsigned blocks) {
-    uint64_t before = bytes_written();
-    while (blocks--) {
-        submit(log, payload_len, 1);
-        log_commit_now(log);
-    }
-    return bytes_written() - before;
-}
-
-static void only_small_blocks_get_zeros_ahead_of_them(void **state) {
-    (void)state;
-    enum { LARGE = 100 * 1000, SMALL = 100, BLOCKS = 100, IN_A_ROW = 16 };
-    begin();
-    LogOptions opts = options();
-    Seen seen;
-    Log *log = open_log(&opts, &seen);
-    (void)bytes_written_for(log, LARGE, 25);
-    assert_in_range(bytes_written_for(log, LARGE, BLOCKS), BLOCKS * LARGE, BLOCKS * LARGE * 1.1);
-    assert_int_equal(bytes_written_for(log, SMALL, IN_A_ROW), IN_A_ROW * BLOCK_ALIGN);
-    assert_true(bytes_written_for(log, SMALL, 1) > BLOCK_ALIGN);
-    assert_int_equal(bytes_written_for(log, SMALL, 1), BLOCK_ALIGN);
-    uint64_t least = (uint64_t)10 * BLOCKS * BLOCK_ALIGN; /* over several segments */
-    assert_in_range(bytes_written_for(log, SMALL, 10 * BLOCKS), least * 3 / 2, least * 5 / 2);
-    forget_last();
-    log_close(log);
-    log = open_log(&opts, &seen);
-    assert_true(seen.records == next_index && seen.damaged_bytes == 0);
-    log_close(log);
-}
-
 static void what_is_live_keeps_its_segment(void **state) {
     (void)state;
     begin();
@@ -887,7 +847,6 @@ int main(void) {
         TEST(a_batch_that_needs_a_sync_does_not_wait_for_the_interval),
         TEST(a_record_larger_than_a_block_is_committed),
         TEST(dead_segments_before_the_floor_are_used_again),
-        TEST(only_small_blocks_get_zeros_ahead_of_them),
         TEST(what_is_live_keeps_its_segment),
         TEST(a_segment_left_early_gives_back_what_was_not_written),
         TEST(a_second_opener_is_told_that_it_is_busy),

@@ -4,43 +4,48 @@
 #include "store/log/log_private.h"
 
 enum {
-    /* Parts of a whole segment: a large block has 512 KiB of its 64 MiB, and zeros come by 1 MiB.
-     */
-    LARGE_BLOCK_PARTS = 128,
+    /* Parts of a whole segment of 64 MiB: a large block has 128 KiB, zeros come by 1 MiB, and a lap
+     * has 2 MiB. */
+    LARGE_BLOCK_PARTS = 512,
     ZEROS_PARTS = 64,
+    LAP_PARTS = 32,
+    /* From about this pace on, the helper's burst delays more commits than zeros by 1 MiB do. */
+    FAST_LAP_MS = 1000,
     /* So many small blocks may lie between large ones, as the names of objects do. */
     SMALL_IN_ROW_MAX = 16,
 };
 
-static uint64_t large_block_bytes(const Log *log) {
-    return log->options.segment_bytes / LARGE_BLOCK_PARTS;
+void log_zeros_on_head(Log *log) {
+    /* With sync_interval no commit waits for metadata. */
+    log->zeros.written_to =
+        log->options.sync_interval_ns ? UINT64_MAX : disk_unwritten_from(log->file, log->offset);
 }
 
-void log_zeros_on_roll(Log *log, uint64_t spare_number) {
-    uint64_t blocks = log->number_next - log->zeros.first_block;
-    log->zeros = (LogZeros){
-        .first_block = log->number_next,
-        .were_blocks_large = blocks > 0 && log->offset / blocks >= large_block_bytes(log),
-        .unwritten_spare = log->zeros.unwritten_spare,
-        .is_head_unwritten = spare_number == log->zeros.unwritten_spare,
-    };
+DiskZeros log_zeros_for_spare(const Log *log) {
+    return log->zeros.was_lap_fast ? ZEROS_ALLOCATED : ZEROS_WRITTEN;
 }
 
-DiskZeros log_zeros_for_spare(Log *log, uint64_t spare_number) {
-    if (!log->zeros.were_blocks_large)
-        return log_has_small_waits(log, clock_mono_ns()) ? ZEROS_WRITTEN_GENTLY : ZEROS_WRITTEN;
-    log->zeros.unwritten_spare = spare_number;
-    return ZEROS_ALLOCATED;
+static void measure_pace(Log *log, uint64_t bytes) {
+    LogZeros *zeros = &log->zeros;
+    if (zeros->lap_bytes == 0)
+        zeros->lap_began_ns = clock_mono_ns();
+    zeros->lap_bytes += bytes;
+    if (zeros->lap_bytes < log->options.segment_bytes / LAP_PARTS)
+        return;
+    zeros->was_lap_fast = clock_mono_ns() - zeros->lap_began_ns < (uint64_t)FAST_LAP_MS * NS_PER_MS;
+    zeros->lap_bytes = 0;
 }
 
 uint64_t log_zeros_for_block(Log *log, uint64_t bytes) {
     LogZeros *zeros = &log->zeros;
     uint64_t end = log->offset + bytes;
 
-    if (!zeros->is_head_unwritten)
-        return 0;
-    zeros->small_in_row = bytes < large_block_bytes(log) ? zeros->small_in_row + 1 : 0;
-    if (zeros->small_in_row <= SMALL_IN_ROW_MAX || end <= zeros->written_to)
+    measure_pace(log, bytes);
+    if (bytes >= log->options.segment_bytes / LARGE_BLOCK_PARTS)
+        zeros->small_until_zeros = SMALL_IN_ROW_MAX + 1;
+    else if (zeros->small_until_zeros > 0)
+        zeros->small_until_zeros--;
+    if (zeros->small_until_zeros > 0 || end <= zeros->written_to)
         return 0;
     uint64_t room = log_head_segment(log)->bytes - end;
     uint64_t ahead = log->options.segment_bytes / ZEROS_PARTS & ~(uint64_t)(BLOCK_ALIGN - 1);

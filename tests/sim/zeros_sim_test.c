@@ -1,0 +1,173 @@
+/* Who fills the log's space with zeros, and how much a commit has to wait for. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "clock_sim.h"
+#include "disk_sim.h"
+#include "store/log/log.h"
+
+enum {
+    SEGMENT_BYTES = 4 * 1024 * 1024,
+    PAGE_BYTES = 4096,
+    SMALL_BYTES = 100, /* its block takes one page */
+    LARGE_BYTES = 16 * 1024,
+    SMALL_PER_SEGMENT = SEGMENT_BYTES / PAGE_BYTES,
+    LARGE_PER_SEGMENT = SEGMENT_BYTES / LARGE_BYTES,
+    FAST_MS = 1, /* between two commits */
+    SLOW_MS = 100,
+};
+
+static LogOptions options;
+static uint64_t found, acknowledged;
+
+static void on_record(void *cookie, const Record *record, LogPosition at, uint64_t damaged_bytes) {
+    assert_int_equal(damaged_bytes, 0);
+    assert_int_equal(record->index, ++found);
+}
+
+static void on_done(Worker *home, WriteBatch *batch) {
+    acknowledged += batch->status == OK;
+}
+
+static Log *open_log(void) {
+    Log *log;
+    LogReport report;
+    found = 0;
+    assert_int_equal(log_open(&options, on_record, NULL, &report, &log), OK);
+    log_report_done(&report);
+    assert_true(found >= acknowledged);
+    acknowledged = found;
+    return log;
+}
+
+static Log *new_log(uint64_t seed, uint64_t sync_interval_ns) {
+    disk_sim_reset(seed, 0);
+    options = (LogOptions){
+        .dir = "/store", .segment_bytes = SEGMENT_BYTES, .sync_interval_ns = sync_interval_ns};
+    acknowledged = 0;
+    return open_log();
+}
+
+/* Returns what these commits have written. */
+static DiskSimWrites commit(Log *log, unsigned count, size_t payload_len, uint64_t pause_ms) {
+    static const char payload[LARGE_BYTES] = "some";
+    (void)disk_sim_take_writes();
+    for (unsigned i = 0; i < count && !disk_sim_is_stopped(); i++) {
+        Record record = {.type = RECORD_PUBLISH,
+                         .group = 1,
+                         .index = acknowledged + 1,
+                         .payload = {payload, payload_len}};
+        WriteBatch batch = {.bytes = shared_new(record_bytes(&record)),
+                            .len = record_bytes(&record),
+                            .record_count = 1,
+                            .done = on_done};
+        record_write(&record, shared_bytes(batch.bytes));
+        log_submit(log, &batch);
+        log_commit_now(log);
+        shared_unref(batch.bytes);
+        clock_sim_move(pause_ms * NS_PER_MS);
+    }
+    return disk_sim_take_writes();
+}
+
+static void end(Log *log) {
+    log_close(log);
+    disk_sim_done();
+}
+
+/* Some commits bring the zeros, and all others find them. */
+static void assert_few_first_writes(DiskSimWrites writes, unsigned commits) {
+    assert_in_range(writes.into_unwritten, 1, commits / 10);
+}
+
+static void commits_of_a_slow_log_find_zeros_everywhere(void **state) {
+    Log *log = new_log(1, 0);
+    (void)commit(log, 100, SMALL_BYTES, FAST_MS); /* a burst in the past counts for nothing */
+    DiskSimWrites writes = commit(log, 2 * SMALL_PER_SEGMENT, SMALL_BYTES, SLOW_MS);
+    assert_int_equal(writes.zeroed_bytes, 2 * SEGMENT_BYTES);
+    assert_int_equal(writes.into_unwritten, 0);
+    end(log);
+}
+
+static void commits_of_a_fast_log_wait_for_no_segment_of_zeros(void **state) {
+    Log *log = new_log(1, 0);
+    (void)commit(log, SMALL_PER_SEGMENT - 100, SMALL_BYTES, SLOW_MS);
+    DiskSimWrites writes = commit(log, 2 * SMALL_PER_SEGMENT, SMALL_BYTES, FAST_MS);
+    assert_int_equal(writes.zeroed_bytes, 0);
+    assert_few_first_writes(writes, 2 * SMALL_PER_SEGMENT);
+    end(log);
+}
+
+static void an_upload_is_written_once_with_small_blocks_between(void **state) {
+    Log *log = new_log(1, 0);
+    for (unsigned i = 0; i < LARGE_PER_SEGMENT; i++) {
+        DiskSimWrites large = commit(log, 1, LARGE_BYTES, FAST_MS);
+        DiskSimWrites small = commit(log, 3, SMALL_BYTES, FAST_MS);
+        assert_int_equal(large.zeroed_bytes + small.zeroed_bytes, 0);
+        assert_in_range(large.bytes, LARGE_BYTES, LARGE_BYTES + PAGE_BYTES);
+        assert_int_equal(small.bytes, 3 * PAGE_BYTES);
+    }
+    end(log);
+}
+
+static void small_commits_get_their_zeros_soon_after_an_upload(void **state) {
+    enum { IN_A_ROW = 16 };
+    Log *log = new_log(1, 0);
+    (void)commit(log, LARGE_PER_SEGMENT, LARGE_BYTES, FAST_MS);
+    assert_int_equal(commit(log, IN_A_ROW, SMALL_BYTES, FAST_MS).bytes, IN_A_ROW * PAGE_BYTES);
+    assert_true(commit(log, 1, SMALL_BYTES, FAST_MS).bytes > PAGE_BYTES);
+    assert_int_equal(commit(log, 1, SMALL_BYTES, FAST_MS).bytes, PAGE_BYTES);
+    DiskSimWrites writes = commit(log, 2 * SMALL_PER_SEGMENT, SMALL_BYTES, FAST_MS);
+    assert_in_range(writes.bytes, 3 * SEGMENT_BYTES, 4 * SEGMENT_BYTES); /* each byte twice */
+    log_close(log);
+    end(open_log());
+}
+
+static void small_commits_get_their_zeros_after_a_restart_too(void **state) {
+    Log *log = new_log(1, 0);
+    (void)commit(log, LARGE_PER_SEGMENT, LARGE_BYTES, FAST_MS);
+    log_close(log);
+    log = open_log();
+    assert_few_first_writes(commit(log, 500, SMALL_BYTES, SLOW_MS), 500);
+    end(log);
+}
+
+static void with_sync_interval_a_fast_log_writes_no_zeros(void **state) {
+    Log *log = new_log(1, 60 * (uint64_t)NS_PER_S);
+    DiskSimWrites writes = commit(log, 2 * SMALL_PER_SEGMENT, SMALL_BYTES, FAST_MS);
+    assert_int_equal(writes.zeroed_bytes, 0);
+    assert_int_equal(writes.bytes, 2 * SEGMENT_BYTES);
+    end(log);
+}
+
+/* open_log compares. The cuts go through all commits from one with zeros to the next. */
+static void zeros_cost_no_block_in_a_power_cut(void **state) {
+    Log *log = new_log(1, 0);
+    (void)commit(log, SMALL_PER_SEGMENT + 1, SMALL_BYTES, FAST_MS);
+    uint64_t with_zeros = 0;
+    for (unsigned calls = 1; calls <= 40; calls++) {
+        disk_sim_stop_after(calls);
+        with_zeros += commit(log, 100, SMALL_BYTES, FAST_MS).into_unwritten;
+        log_close(log);
+        disk_sim_power_cut();
+        log = open_log();
+    }
+    assert_true(with_zeros > 10);
+    end(log);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(commits_of_a_slow_log_find_zeros_everywhere),
+        cmocka_unit_test(commits_of_a_fast_log_wait_for_no_segment_of_zeros),
+        cmocka_unit_test(an_upload_is_written_once_with_small_blocks_between),
+        cmocka_unit_test(small_commits_get_their_zeros_soon_after_an_upload),
+        cmocka_unit_test(small_commits_get_their_zeros_after_a_restart_too),
+        cmocka_unit_test(with_sync_interval_a_fast_log_writes_no_zeros),
+        cmocka_unit_test(zeros_cost_no_block_in_a_power_cut),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
