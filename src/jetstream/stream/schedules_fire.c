@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/sort.h"
 #include "io/clock.h"
@@ -14,7 +15,7 @@ enum {
     TICK_NS = 20 * 1000000, /* the shortest sleep, so that schedules fire in batches */
     FIRE_PER_TICK = 256,    /* the rest fire in the next turns */
     FIRE_BYTES_PER_TICK = 4 * 1024 * 1024, /* the same: a small schedule may copy a large source */
-    RETRY_NS = 1000000000,                 /* after a refusal by the log, or a read that failed */
+    RETRY_NS = 1000000000,                 /* after a refusal, or a read that failed */
 };
 static const int64_t SLEEP_MAX_NS = 10ll * 1000000000; /* the wall clock may be set meanwhile */
 
@@ -79,8 +80,32 @@ static void append_fired(Stream *stream, uint64_t seq, int64_t next_ns, Record *
     buf_done(&payload);
 }
 
+static void retry_at(Stream *stream, ActiveSchedule *active, int64_t time_ns) {
+    active->is_firing = false;
+    ttl_queue_push(&schedules_of(stream)->queue, time_ns, active->seq);
+}
+
+static void retry_later(Stream *stream, ActiveSchedule *active) {
+    retry_at(stream, active, stream->clock_ns + RETRY_NS);
+}
+
+/* The limits of a publish hold for it too. Replicas store it unchecked, so the leader decides. */
+static bool may_store(Stream *stream, ActiveSchedule *active, const Record *message) {
+    const Message published = {
+        .subject = message->subject, .headers = message->headers, .payload = message->payload};
+    ApiError error = stream_check_alone(stream, &published);
+    if (!api_failed(error))
+        error = stream_check_server(stream, message);
+    if (api_failed(error) && !active->is_refusal_reported)
+        LOG_WARNING("schedule cannot store its message, and waits",
+                    "stream=%.*s subject=%.*s why=%.*s", SLICE_ARG(stream_name(stream)),
+                    (int)active->subject_len, active->subject, SLICE_ARG(error.text));
+    active->is_refusal_reported = api_failed(error);
+    return !api_failed(error);
+}
+
 /* Both messages are in memory. False: the pattern is invalid, or has no next time. */
-static bool propose(Stream *stream, const ActiveSchedule *active, const StoredMsg *schedule_msg,
+static bool propose(Stream *stream, ActiveSchedule *active, const StoredMsg *schedule_msg,
                     const ScheduleAsk *ask, const TimeZone *zone, const StoredMsg *from) {
     Schedule schedule;
     int64_t next_ns = INT64_MAX;
@@ -96,18 +121,12 @@ static bool propose(Stream *stream, const ActiveSchedule *active, const StoredMs
                       .subject = ask->target,
                       .headers = buf_slice(&headers),
                       .payload = from->payload};
-    append_fired(stream, active->seq, next_ns, &message);
+    if (may_store(stream, active, &message))
+        append_fired(stream, active->seq, next_ns, &message);
+    else
+        retry_later(stream, active);
     buf_done(&headers);
     return true;
-}
-
-static void retry_at(Stream *stream, ActiveSchedule *active, int64_t time_ns) {
-    active->is_firing = false;
-    ttl_queue_push(&schedules_of(stream)->queue, time_ns, active->seq);
-}
-
-static void retry_later(Stream *stream, ActiveSchedule *active) {
-    retry_at(stream, active, stream->clock_ns + RETRY_NS);
 }
 
 /* Publishers pause long before a stream has so much in flight. */

@@ -18,7 +18,8 @@ typedef struct ActiveSchedule {
     int64_t due_ns; /* INT64_MAX: never */
     bool is_firing; /* being read, or its entries are in flight */
     bool recurs; /* due_ns follows from the previous firing or the clock, not from a fixed time */
-    bool is_zone_reported; /* the log has said that its time zone is unreadable */
+    bool is_zone_reported;    /* the log has said that its time zone is unreadable */
+    bool is_refusal_reported; /* or that its message cannot be stored */
     uint16_t subject_len;
     char subject[];
 } ActiveSchedule;

@@ -107,6 +107,48 @@ static void nothing_fires_into_a_sealed_stream(void **state) {
     stream_free(stream);
 }
 
+static void a_schedule_waits_while_its_account_is_full(void **state) {
+    JetStreamAccountLimits limits = {-1, -1, -1, -1, -1, -1, -1, false};
+    world.options.account_limits = &limits;
+    Stream *stream = world_stream(CONFIG);
+    (void)world_request(stream, "s.a", IN_10_S, "body");
+    limits.max_file = (int64_t)stream->state.bytes;
+    pass(stream, 10ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 1);
+    limits.max_file = -1;
+    pass(stream, NS_PER_S);
+    expect(stream, 2, "t.a", PURGE("s.a"), "body");
+    stream_free(stream);
+}
+
+static void a_schedule_waits_while_its_server_is_full(void **state) {
+    Stream *stream = world_stream(CONFIG);
+    (void)world_request(stream, "s.a", EVERY_5S, "body");
+    world.options.max_file = (int64_t)stream->state.bytes - 1;
+    pass(stream, 5ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 1);
+    world.options.max_file = -1;
+    pass(stream, NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 2);
+    stream_free(stream);
+}
+
+static void a_schedule_waits_while_its_message_is_too_large(void **state) {
+    char large[200] = {0};
+    Stream *stream = world_stream(CONFIG);
+    stream->config->max_msg_size = sizeof large;
+    memset(large, 'x', sizeof large - 1);
+    assert_string_equal(world_request(stream, "s.from", NULL, large), ACK(1));
+    assert_string_equal(world_request(stream, "s.a", IN_10_S "Nats-Schedule-Source: s.from\n", ""),
+                        ACK(2));
+    pass(stream, 10ll * NS_PER_S);
+    assert_int_equal(stream->state.last_seq, 2);
+    (void)world_request(stream, "s.from", NULL, "small");
+    pass(stream, NS_PER_S);
+    expect(stream, 4, "t.a", PURGE("s.a"), "small");
+    stream_free(stream);
+}
+
 static void what_follows_on_the_subject_ends_it(void **state) {
     (void)state;
     Stream *stream = world_stream(CONFIG);
@@ -384,6 +426,12 @@ int main(void) {
                                         script_teardown),
         cmocka_unit_test_setup_teardown(nothing_fires_into_a_sealed_stream, script_setup,
                                         script_teardown),
+        cmocka_unit_test_setup_teardown(a_schedule_waits_while_its_account_is_full, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(a_schedule_waits_while_its_server_is_full, script_setup,
+                                        script_teardown),
+        cmocka_unit_test_setup_teardown(a_schedule_waits_while_its_message_is_too_large,
+                                        script_setup, script_teardown),
         cmocka_unit_test_setup_teardown(what_follows_on_the_subject_ends_it, script_setup,
                                         script_teardown),
         cmocka_unit_test_setup_teardown(one_that_is_replaced_while_it_fires_does_not_fire,
