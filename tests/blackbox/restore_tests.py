@@ -185,6 +185,17 @@ def a_value_that_expired_since_the_backup_ends_as_in_the_running_bucket(context)
 
 
 @test()
+def a_marker_is_restored_though_it_exceeds_max_msg_size(context):
+    config = CONFIG | {"max_msg_size": 40, "max_msgs_per_subject": 1, "subject_delete_marker_ttl": 3600 * 10**9}
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        wire.api("STREAM.CREATE.S", config)
+        wire.request("s.key", "x", {"Nats-TTL": "1s"})
+        marker = until(lambda: (message := last(wire, "s.key"))["seq"] == 2 and message, "its marker")
+        back_up_and_delete(wire)(wire)
+        assert last(wire, "s.key") == marker
+
+
+@test()
 def a_stream_of_three_replicas_is_restored_with_one_on_a_single_server(context):
     with Server(context.binary) as server, Wire(server.port) as wire:
         wire.api("STREAM.CREATE.S", CONFIG)

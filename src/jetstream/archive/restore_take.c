@@ -160,13 +160,22 @@ static bool may_be_published(Slice subject) {
     return subject.len > 0 && subject.len <= UINT16_MAX;
 }
 
+/* The server stores markers of any size. Earlier releases did so with what a schedule fires. */
+static bool is_made_by_server(const ArchiveItem *item) {
+    PubHeaders ask = {0};
+    if (item->headers.len)
+        pub_headers_parse(item->headers, &ask);
+    return ask.is_marker || ask.scheduler.len;
+}
+
 /* An update may have lowered max_msg_size below stored messages. nats-server then refuses their
  * restore, but starts with them: so does a takeover. */
 static bool is_too_large(const Restore *restore, const ArchiveItem *item) {
     int64_t max = restore->local ? -1 : restore->stream->config->max_msg_size;
     uint64_t size = item->headers.len + item->payload.len;
     return item->subject.len + size > STREAM_MESSAGE_BYTES_MAX ||
-           item->headers.len > LIMIT_STORED_HEADER_BYTES || (max >= 0 && size > (uint64_t)max);
+           item->headers.len > LIMIT_STORED_HEADER_BYTES ||
+           (max >= 0 && size > (uint64_t)max && !is_made_by_server(item));
 }
 
 static void take_message(Restore *restore, const ArchiveItem *item) {
