@@ -63,28 +63,28 @@ static void queue(Stream *stream, uint64_t seq, int64_t due_ns) {
     arm(stream);
 }
 
-/* The marker that ends it, as a client would delete the key. */
+/* The headers of the marker that ends a lease, as a client would delete the key. */
+static void write_end(const Stream *stream, uint64_t seq, Slice bind, Buf *out) {
+    buf_append_lit(out, "NATS/1.0\r\nKV-Operation: DEL\r\nNats-Expected-Last-Subject-Sequence: ");
+    buf_append_u64(out, seq);
+    buf_append_lit(out, "\r\nHW-Lease-Ended: ");
+    buf_append(out, bind.len ? unbound : expired);
+    buf_append(out, bind);
+    if (stream_has_markers(stream)) {
+        buf_append_lit(out, "\r\nNats-TTL: ");
+        duration_write(out, stream->config->subject_delete_marker_ttl_ns);
+    }
+    buf_append_lit(out, "\r\n\r\n");
+}
+
+/* A marker that no consumer of an interest stream wants would take a sequence and end nothing. */
 static void propose_end(Stream *stream, const Lease *lease) {
     Buf headers = {0};
     Slice subject;
-    if (stream_subject_of(stream, lease->seq, &subject))
+    if (stream_subject_of(stream, lease->seq, &subject) || stream_passes_by(stream, subject))
         return;
     subject = arena_copy(stream->group.home->turn, subject); /* admitting it may expire others */
-    buf_append_lit(&headers,
-                   "NATS/1.0\r\nKV-Operation: DEL\r\nNats-Expected-Last-Subject-Sequence: ");
-    buf_append_u64(&headers, lease->seq);
-    buf_append_lit(&headers, "\r\nHW-Lease-Ended: ");
-    if (lease->bind.len) {
-        buf_append(&headers, unbound);
-        buf_append(&headers, lease->bind);
-    } else {
-        buf_append(&headers, expired);
-    }
-    if (stream_has_markers(stream)) {
-        buf_append_lit(&headers, "\r\nNats-TTL: ");
-        duration_write(&headers, stream->config->subject_delete_marker_ttl_ns);
-    }
-    buf_append_lit(&headers, "\r\n\r\n");
+    write_end(stream, lease->seq, lease->bind, &headers);
 
     Record draft = {.type = RECORD_PUBLISH,
                     .time_ns = stream_clock(stream),
@@ -252,6 +252,19 @@ static ApiError check(const PubCase *pub, uint64_t *out_current) {
     return ask->expected_subject_seq.len ? API_OK : check_free(pub, out_current);
 }
 
+static ApiError admit(Stream *stream, const PubHeaders *ask) {
+    const int64_t max = stream->config->max_msg_size;
+    Buf end = {0};
+    if (max < 0)
+        return API_OK;
+    write_end(stream, stream->state.last_seq + stream->group.in_flight + 1, ask->lease_bind, &end);
+    bool fits = end.len <= (uint64_t)max;
+    buf_done(&end);
+    return fits ? API_OK
+                : api_error_with(stream->group.home->turn, HWLeaseInvalidF,
+                                 LIT("the marker that ends it would exceed max_msg_size"));
+}
+
 static void forget(Stream *stream, uint64_t seq) {
     Map64 *leases = &stream->leases->by_seq;
     Lease *lease = leases->len ? map64_remove(leases, seq) : NULL;
@@ -363,6 +376,7 @@ static void set_back(Stream *stream, int64_t now_ns) {
 }
 
 const LeaseOps lease_ops = {
+    .admit = admit,
     .check = check,
     .on_stored = on_stored,
     .forget = forget,

@@ -194,6 +194,40 @@ static void a_purge_takes_leases_and_touched_times_along(void **state) {
     stream_free(stream);
 }
 
+static void pass(Stream *stream, int64_t ns) {
+    world.wall_ns += ns;
+    world_timer()->due_ns = 0;
+    world_fire(stream);
+}
+
+static void a_lease_is_refused_if_its_end_would_be_too_large(void **state) {
+    Stream *stream = world_stream(CONFIG);
+    stream->config->max_msg_size = 98;
+    const char *got = world_request(stream, "s.a", "HW-Lease: 1s\nHW-Lease-Bind: holder\n", "x");
+    assert_non_null(strstr(got, "\"err_code\":19110"));
+    assert_non_null(strstr(world_request(stream, "s.a", "HW-Lease: 1s\n", "x"), "\"seq\":1}"));
+    pass(stream, second_ns);
+    assert_null(lease_find(stream, 1));
+    stream_free(stream);
+}
+
+static bool wants_nothing(Slice subject) {
+    return false;
+}
+
+static void the_end_of_a_lease_waits_for_a_consumer_that_wants_it(void **state) {
+    Stream *stream = world_stream(CONFIG);
+    (void)world_request(stream, "s.a", "HW-Lease: 1s\n", "x");
+    stream->config->retention = RETENTION_INTEREST;
+    script.wants = wants_nothing;
+    pass(stream, second_ns);
+    assert_int_equal(stream->state.last_seq, 1);
+    script.wants = NULL;
+    pass(stream, 2 * second_ns);
+    assert_null(lease_find(stream, 1));
+    stream_free(stream);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, script_setup, script_teardown)
 
 int main(void) {
@@ -204,6 +238,8 @@ int main(void) {
         TEST(damaged_checkpoints_break_nothing),
         TEST(a_lost_index_file_takes_leases_and_touched_times_along),
         TEST(a_purge_takes_leases_and_touched_times_along),
+        TEST(a_lease_is_refused_if_its_end_would_be_too_large),
+        TEST(the_end_of_a_lease_waits_for_a_consumer_that_wants_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

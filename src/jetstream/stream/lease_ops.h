@@ -6,6 +6,8 @@
 #include "jetstream/stream/stream_write.h"
 
 typedef struct LeaseOps {
+    /* The leader refuses a lease whose end the stream could not store. */
+    ApiError (*admit)(Stream *stream, const PubHeaders *ask);
     /* What headers ask of a lease, decided from the state. *out_current: set with
      * JSStreamWrongLastSequenceErrF. */
     ApiError (*check)(const PubCase *pub, uint64_t *out_current);

@@ -435,6 +435,8 @@ bool stream_admit(Stream *stream, const Record *draft, const PubHeaders *ask,
     ApiError error = stream_check_server(stream, draft);
     if (!api_failed(error) && stream_is_object_store(stream))
         error = upload_check(stream, draft);
+    if (!api_failed(error) && ask && ask->lease.len)
+        error = stream->js->leases->admit(stream, ask);
     if (api_failed(error))
         out_verdict->error = error;
     return !api_failed(out_verdict->error);
