@@ -14,6 +14,7 @@ enum {
     PAGE_BYTES = 4096,
     SMALL_BYTES = 100, /* its block takes one page */
     LARGE_BYTES = 16 * 1024,
+    LAP_BYTES = SEGMENT_BYTES / 32, /* so much tells the log its pace */
     SMALL_PER_SEGMENT = SEGMENT_BYTES / PAGE_BYTES,
     LARGE_PER_SEGMENT = SEGMENT_BYTES / LARGE_BYTES,
     FAST_MS = 1, /* between two commits */
@@ -53,7 +54,7 @@ static Log *new_log(uint64_t seed, uint64_t sync_interval_ns) {
 
 /* Returns what these commits have written. */
 static DiskSimWrites commit(Log *log, unsigned count, size_t payload_len, uint64_t pause_ms) {
-    static const char payload[LARGE_BYTES] = "some";
+    static const char payload[LAP_BYTES] = "some";
     (void)disk_sim_take_writes();
     for (unsigned i = 0; i < count && !disk_sim_is_stopped(); i++) {
         Record record = {.type = RECORD_PUBLISH,
@@ -89,6 +90,15 @@ static void commits_of_a_slow_log_find_zeros_everywhere(void **state) {
     DiskSimWrites writes = commit(log, 2 * SMALL_PER_SEGMENT, SMALL_BYTES, SLOW_MS);
     assert_int_equal(writes.zeroed_bytes, 2 * SEGMENT_BYTES);
     assert_int_equal(writes.into_unwritten, 0);
+    end(log);
+}
+
+static void rare_large_blocks_do_not_make_a_log_fast(void **state) {
+    Log *log = new_log(1, 0);
+    for (unsigned i = 0; i < 3 * SEGMENT_BYTES / LAP_BYTES; i++) {
+        assert_int_equal(commit(log, 3, SMALL_BYTES, FAST_MS).into_unwritten, 0);
+        (void)commit(log, 1, LAP_BYTES, 60000);
+    }
     end(log);
 }
 
@@ -162,6 +172,7 @@ static void zeros_cost_no_block_in_a_power_cut(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commits_of_a_slow_log_find_zeros_everywhere),
+        cmocka_unit_test(rare_large_blocks_do_not_make_a_log_fast),
         cmocka_unit_test(commits_of_a_fast_log_wait_for_no_segment_of_zeros),
         cmocka_unit_test(an_upload_is_written_once_with_small_blocks_between),
         cmocka_unit_test(small_commits_get_their_zeros_soon_after_an_upload),

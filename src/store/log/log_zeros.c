@@ -16,6 +16,8 @@ enum {
 };
 
 void log_zeros_on_head(Log *log) {
+    if (log->zeros.lap_began_ns == 0)
+        log->zeros.lap_began_ns = clock_mono_ns();
     /* With sync_interval no commit waits for metadata. */
     log->zeros.written_to =
         log->options.sync_interval_ns ? UINT64_MAX : disk_unwritten_from(log->file, log->offset);
@@ -25,14 +27,15 @@ DiskZeros log_zeros_for_spare(const Log *log) {
     return log->zeros.was_lap_fast ? ZEROS_ALLOCATED : ZEROS_WRITTEN;
 }
 
+/* A lap begins where the last one has ended, so the pause before a large block counts. */
 static void measure_pace(Log *log, uint64_t bytes) {
     LogZeros *zeros = &log->zeros;
-    if (zeros->lap_bytes == 0)
-        zeros->lap_began_ns = clock_mono_ns();
     zeros->lap_bytes += bytes;
     if (zeros->lap_bytes < log->options.segment_bytes / LAP_PARTS)
         return;
-    zeros->was_lap_fast = clock_mono_ns() - zeros->lap_began_ns < (uint64_t)FAST_LAP_MS * NS_PER_MS;
+    const uint64_t now_ns = clock_mono_ns();
+    zeros->was_lap_fast = now_ns - zeros->lap_began_ns < (uint64_t)FAST_LAP_MS * NS_PER_MS;
+    zeros->lap_began_ns = now_ns;
     zeros->lap_bytes = 0;
 }
 
