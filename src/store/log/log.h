@@ -222,7 +222,8 @@ uint64_t log_bytes_used(const Log *log);
  */
 typedef struct LogReader LogReader;
 LogReader *log_reader_new(Log *log, Worker *home, size_t cache_bytes);
-/* After offload was stopped; calls of done that did not happen never will. */
+/* After offload was stopped. A fetch that has not come back ends with ERR_CLOSED, and its done must
+ * only free what it owns. */
 void log_reader_free(LogReader *reader);
 
 /* Puts a durable batch into the cache (takes a reference of its own). For a batch that has only

@@ -10,7 +10,7 @@ typedef struct LogPrefetch LogPrefetch;
 
 /* ram_bytes: of the machine. */
 LogPrefetch *log_prefetch_new(const Log *log, Worker *home, uint64_t ram_bytes);
-/* As log_reader_free. */
+/* After offload was stopped. */
 void log_prefetch_free(LogPrefetch *prefetch);
 
 /* A single record was not there. now_ns: monotonic. */

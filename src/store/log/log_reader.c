@@ -25,6 +25,7 @@ void log_reader_free(LogReader *reader) {
         FetchJob *job = CONTAINER_OF(link, FetchJob, link);
         if (job->opened)
             disk_close(job->opened);
+        job->done(job->cookie, ERR_CLOSED);
         reader_job_free(job);
     }
     for (size_t i = 0; i < reader->ring_len; i++)

@@ -675,6 +675,25 @@ static void the_cache_stays_small_for_records_that_nobody_reads(void **state) {
     log_close(log);
 }
 
+static void a_reader_that_is_freed_ends_its_fetches(void **state) {
+    begin();
+    Offload *offload;
+    Log *log = open_with_offload(&offload);
+    LogReader *reader = log_reader_new(log, all[0], 256 * 1024);
+    assert_int_equal(log_start(log), OK);
+    submit(log, 2000, 1);
+    wait_for(1);
+    is_fetched = false;
+    log_reader_fetch(reader, last_done->place, last_done->len, on_fetched, NULL);
+    forget_last();
+    log_stop(log);
+    offload_stop(offload);
+    log_reader_free(reader);
+    assert_true(is_fetched);
+    assert_int_equal(fetched, ERR_CLOSED);
+    log_close(log);
+}
+
 static void the_reader_finds_new_records_in_memory_and_old_ones_on_disk(void **state) {
     (void)state;
     begin();
@@ -859,6 +878,7 @@ int main(void) {
         TEST(reading_ahead_tells_the_same_as_reading_in_turn),
         TEST(the_cache_stays_small_for_records_that_nobody_reads),
         TEST(the_reader_finds_new_records_in_memory_and_old_ones_on_disk),
+        TEST(a_reader_that_is_freed_ends_its_fetches),
         TEST(a_log_that_memory_has_room_for_is_brought_there_after_many_misses),
         TEST(who_reads_a_flipped_bit_sets_it_right),
         TEST(wide_damage_is_given_up_in_few_fetches_and_no_further_than_it_reaches),
