@@ -323,3 +323,45 @@ bool account_imports_service(Account *account, Slice literal) {
     return account->imports.services.len > 0 &&
            bus_find_sub(account, &account->bus->imports.port, literal) != NULL;
 }
+
+/* *out_own: a subscription of this worker there, or NULL. */
+static bool find_longest(Account *account, Slice literal, Responder *out_responder,
+                         const Sub **out_own) {
+    Matched matched;
+    Receivers receivers;
+    *out_responder = (Responder){.account = account};
+    interest_match(&account->interest, literal, &matched);
+    for (size_t i = 0; i < matched.len; i++) {
+        const Slice subject = ref_subject(matched.at[i]);
+        if (subject.len <= out_responder->subject.len ||
+            !ref_next_receivers(matched.at[i], &(uint32_t){0}, &receivers))
+            continue;
+        out_responder->subject = subject;
+        out_responder->queue = queue_name(receivers.queue);
+        *out_own = receivers.own_len ? receivers.own[0] : NULL;
+    }
+    matched_done(&matched);
+    return out_responder->subject.len > 0;
+}
+
+bool account_find_responder(Account *account, Slice literal, Responder *out_responder) {
+    Arena *turn = account->bus->home->turn;
+    Responder found;
+    const Sub *own;
+    for (unsigned depth = 0; depth <= IMPORT_CHAIN_MAX && literal.len; depth++) {
+        if (!find_longest(account, literal, &found, &own))
+            return false;
+        const Import *import = own && (own->flags & SUB_IMPORT) ? sub_link(own)->import : NULL;
+        if (!import) {
+            found.is_api = own && own->port->ops->kind == PORT_API;
+            *out_responder = found;
+            return true;
+        }
+        Buf name = {0};
+        account = import->exporter;
+        literal = arena_copy(turn, renaming_to_remote(import->renaming, literal, &name));
+        literal = map_subject(account, literal);
+        buf_done(&name);
+    }
+    return false;
+}

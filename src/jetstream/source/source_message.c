@@ -216,7 +216,10 @@ static void count_stall(SourceOrigin *source, Slice question) {
 
 static void on_data(SourceOrigin *source, const Message *message) {
     Delivered delivered;
-    if (source->state == SOURCE_ASKING)
+    /* A subscriber makes a named consumer deliver at once, so what comes early is mostly from
+     * before the reset. The reset numbers deliveries from 1 again, and a gap shows if it was not.
+     */
+    if (source->state == SOURCE_ASKING && !source->config->has_consumer)
         source->has_missed = true;
     if (source->state != SOURCE_RUNNING || !parse_ack(message->reply, &delivered))
         return;

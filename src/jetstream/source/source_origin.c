@@ -22,7 +22,7 @@ static void on_deliver(Port *port, Sub *sub, const Message *message) {
 static const PortOps port_ops = {.kind = PORT_CONSUMER, .deliver = on_deliver};
 
 static bool is_near(const SourceOrigin *source) {
-    return jetstream_is_clustered(source_stream(source)->js) && !source->config->has_external &&
+    return jetstream_is_clustered(source_stream(source)->js) && source_origin_account(source) &&
            !source->config->has_consumer;
 }
 
@@ -33,11 +33,12 @@ static uint64_t silence_ns(const SourceOrigin *source) {
 }
 
 static void watch_lead(SourceOrigin *source) {
-    const Stream *stream = source_stream(source);
-    StreamRef *origin = jetstream_find(stream->js, stream->account, source->config->name);
+    Account *account = source_origin_account(source);
+    StreamRef *origin =
+        account ? jetstream_find(source_stream(source)->js, account, source->config->name) : NULL;
 
     wait_cancel(&source->lead_wait);
-    if (origin && !source->config->has_external)
+    if (origin)
         wait_add(&origin->lead_waits, &source->lead_wait);
 }
 
@@ -58,52 +59,68 @@ static void on_origin_led(Wait *wait, WaitEnd end) {
     source_origin_start(source, 0);
 }
 
-/* A server that was away, however briefly, may have lost the consumer. So a source looks for its
- * link more often than a leafnode reconnects. */
+/* A source looks for its link more often than a leafnode reconnects. */
+static void wake_by(SourceOrigin *source, uint64_t due_ns) {
+    Worker *home = source_home(source);
+    const bool looks = source_has_own_api(source) && home->now_ns + look_ns < due_ns;
+    timer_set(home, &source->timer, looks ? home->now_ns + look_ns : due_ns);
+}
+
 static void watch_consumer(SourceOrigin *source) {
-    const bool has_link = source->config->has_external && source->config->external_api.len;
-    uint64_t now_ns = source_home(source)->now_ns, due_ns = source->heard_ns + silence_ns(source);
-    if (now_ns - source->heard_ns >= silence_ns(source) || (has_link && !source_may_ask(source)))
+    if (source_home(source)->now_ns - source->heard_ns >= silence_ns(source) ||
+        (source_has_own_api(source) && !source_may_ask(source)))
         source_origin_restart(source);
     else
-        timer_set(source_home(source), &source->timer, has_link ? now_ns + look_ns : due_ns);
+        wake_by(source, source->heard_ns + silence_ns(source));
+}
+
+static void ask_if_due(SourceOrigin *source) {
+    const Stream *stream = source_stream(source);
+    const uint64_t now_ns = source_home(source)->now_ns;
+
+    if (now_ns < source->retry_ns) {
+        wake_by(source, source->retry_ns);
+        return;
+    }
+    /* Before its config it would have to refuse what it acknowledges. During a change a source that
+     * goes may still hold a work queue. */
+    if (stream_awaits_config(stream) || source->sources->change) {
+        wake_by(source, now_ns + (stream_log_works(stream) ? retry_soon_ns : look_ns));
+        return;
+    }
+    if (source->in_flight > 0)
+        return;
+    if (!source_may_ask(source)) {
+        wake_by(source, now_ns + look_ns);
+        return;
+    }
+    watch_lead(source);
+    source_ask(source);
+    if (source->state == SOURCE_ASKING)
+        wake_by(source, now_ns + answer_ns);
 }
 
 static void on_timer(Timer *timer) {
     SourceOrigin *source = CONTAINER_OF(timer, SourceOrigin, timer);
-    const Stream *stream = source_stream(source);
-    uint64_t now_ns = source_home(source)->now_ns;
-    switch (source->state) {
-    case SOURCE_STOPPED:
-        break;
-    case SOURCE_WAITING:
-        /* Before its config it would have to refuse what it acknowledges. During a change a source
-         * that goes may still hold a work queue. */
-        if (stream_awaits_config(stream) || source->sources->change) {
-            timer_set(source_home(source), timer,
-                      now_ns + (stream_log_works(stream) ? retry_soon_ns : look_ns));
-            break;
-        }
-        if (!source->name[0]) /* here, as it takes too long for very many in one turn */
-            source_write_name(source);
-        if (source->in_flight == 0 && !source_may_ask(source)) {
-            timer_set(source_home(source), timer, now_ns + look_ns);
-            break;
-        }
-        if (source->in_flight == 0) {
-            watch_lead(source);
-            source_ask(source);
-        }
-        if (source->state == SOURCE_ASKING)
-            timer_set(source_home(source), timer, now_ns + answer_ns);
-        break;
-    case SOURCE_ASKING: /* no answer */
+
+    if (source->state == SOURCE_STOPPED)
+        return;
+    if (!source->name[0]) /* here, as it takes too long for very many in one turn */
+        source_write_name(source);
+    if (source_has_own_api(source) && source_find_new_link(source)) {
         source_origin_restart(source);
-        break;
-    case SOURCE_RUNNING:
+        source->failures = 0;
+        source->retry_ns = 0;
+    }
+    if (source->state == SOURCE_WAITING) {
+        ask_if_due(source);
+    } else if (source->state == SOURCE_RUNNING) {
         source_delete_former_consumers(source);
         watch_consumer(source);
-        break;
+    } else if (source_home(source)->now_ns < source->tried_ns + answer_ns) {
+        wake_by(source, source->tried_ns + answer_ns);
+    } else { /* no answer */
+        source_origin_restart(source);
     }
 }
 
@@ -164,6 +181,7 @@ void source_origin_cancel(SourceOrigin *source) {
     timer_cancel(source_home(source), &source->timer);
     wait_cancel(&source->counter_wait);
     wait_cancel(&source->lead_wait);
+    source_forget_link(source);
 }
 
 void source_origin_free(SourceOrigin *source) {
@@ -193,17 +211,20 @@ void source_origin_start(SourceOrigin *source, size_t ahead) {
     if (source->name[0]) /* a stream that was parked has another account by now */
         source_write_name(source);
     source->state = SOURCE_WAITING;
+    source->retry_ns = 0;
     timer_set(source_home(source), &source->timer, now_ns + wait_ns);
 }
 
-/* A stream may be made at any time, and a server of this cluster is ready soon after its start. */
+/* A stream may be made at any time, and a server of this cluster is ready soon after its start. A
+ * message seldom overtakes the answer twice. */
 static uint64_t backoff_ns(const SourceOrigin *source) {
     if (source->error_code == JSStreamNotFoundErr)
         return retry_ns;
     bool is_starting = source->error_code == JSClusterNotAvailErr && is_near(source);
-    uint64_t wait_ns = (is_starting ? retry_soon_ns : retry_ns)
+    uint64_t wait_ns = (is_starting || source->has_missed ? retry_soon_ns : retry_ns)
                        << (source->failures < 10 ? source->failures : 10);
-    return wait_ns < retry_max_ns ? wait_ns : retry_max_ns;
+    const uint64_t max_ns = source->has_missed ? retry_ns : retry_max_ns;
+    return wait_ns < max_ns ? wait_ns : max_ns;
 }
 
 void source_origin_restart(SourceOrigin *source) {
@@ -215,12 +236,14 @@ void source_origin_restart(SourceOrigin *source) {
     buf_clear(&source->flow.reply);
     source->state = SOURCE_WAITING;
     uint64_t now_ns = source_home(source)->now_ns, due_ns = source->tried_ns + backoff_ns(source);
-    timer_set(source_home(source), &source->timer, due_ns > now_ns ? due_ns : now_ns);
+    source->retry_ns = due_ns;
+    wake_by(source, due_ns > now_ns ? due_ns : now_ns);
 }
 
 void source_origin_stop(SourceOrigin *source) {
     timer_cancel(source_home(source), &source->timer);
     wait_cancel(&source->lead_wait);
+    source_forget_link(source);
     source_unsubscribe(source);
     if (source->consumer.len)
         source_give_up_consumer(source);

@@ -40,6 +40,8 @@ typedef struct SourceFlow {
     unsigned stalls;     /* how often they have */
 } SourceFlow;
 
+typedef struct SourceLink SourceLink;
+
 struct SourceOrigin {
     Port port; /* first */
     Sources *sources;
@@ -66,6 +68,7 @@ struct SourceOrigin {
     bool has_missed;    /* a message came before the answer */
     bool has_forgotten; /* the origin is another incarnation: from its beginning */
     uint64_t tried_ns;  /* mono; 0 = never */
+    uint64_t retry_ns;  /* mono; while it waits, it does not ask earlier */
     unsigned failures;  /* in a row */
     uint64_t heard_ns;  /* mono; 0 = never */
     uint64_t lag;
@@ -80,7 +83,8 @@ struct SourceOrigin {
     bool was_refused;     /* that entry did not move the position */
     SourceFlow flow;
     Wait counter_wait;
-    Wait lead_wait; /* for the next leader of an origin in this cluster */
+    Wait lead_wait;   /* for the next leader of an origin in this cluster */
+    SourceLink *link; /* NULL: none was found so far, or it needs none */
     uint16_t error_http, error_code;
     Buf error;               /* text; empty = none */
     SourceOrigin *twin;      /* the next one with its key: they differ in their consumers */
@@ -111,6 +115,10 @@ static inline Worker *source_home(const SourceOrigin *source) {
 }
 static inline Stream *source_stream(const SourceOrigin *source) {
     return source->sources->stream;
+}
+
+static inline bool source_has_own_api(const SourceOrigin *source) {
+    return source->config->has_external && source->config->external_api.len;
 }
 
 /* The last sequence of the origin that is applied. */
@@ -151,7 +159,17 @@ void source_origin_stop(SourceOrigin *source);
 /* Something in flight came back. */
 void source_origin_settled(SourceOrigin *source);
 
+/* source_link.c */
+/* Of a source with an API of its own. True: somebody is there to be asked who was not there, or not
+ * all the time, since the last call. */
+bool source_find_new_link(SourceOrigin *source);
+void source_forget_link(SourceOrigin *source);
+/* The origin's account, if the origin is in this server's JetStream; else NULL. */
+Account *source_origin_account(const SourceOrigin *source);
+
 /* source_request.c */
+/* Where the consumer of that name is asked for. */
+void source_write_question(const SourceOrigin *source, Slice name, Buf *out);
 /* Somebody is there to be asked. False: an origin here that was not there does not exist yet, or
  * there is no link to another server's. */
 bool source_may_ask(const SourceOrigin *source);

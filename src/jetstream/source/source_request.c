@@ -130,8 +130,7 @@ static void write_create(const SourceOrigin *source, Slice name, Slice deliver, 
 
 static void write_subject(const SourceOrigin *source, Slice verb, Slice consumer, Buf *out) {
     const SourceConfig *config = source->config;
-    bool is_other = config->has_external && config->external_api.len;
-    buf_append(out, is_other ? config->external_api : LIT("$JS.API"));
+    buf_append(out, source_has_own_api(source) ? config->external_api : LIT("$JS.API"));
     buf_append(out, verb);
     buf_append(out, config->name);
     if (consumer.len) {
@@ -171,8 +170,7 @@ void source_note_error(SourceOrigin *source, uint16_t http, uint16_t code, Slice
     buf_append(&source->error, text);
 }
 
-/* Where the consumer is asked for. */
-static void write_question(const SourceOrigin *source, Slice name, Buf *out) {
+void source_write_question(const SourceOrigin *source, Slice name, Buf *out) {
     const SourceConfig *config = source->config;
     if (config->has_consumer) {
         write_subject(source, LIT(".CONSUMER.RESET."), config->consumer_name, out);
@@ -192,11 +190,11 @@ bool source_may_ask(const SourceOrigin *source) {
     const SourceConfig *config = source->config;
     if (!subject_is_literal(config->name))
         return true; /* and learn why not */
-    if (!config->has_external || !config->external_api.len)
+    if (!source_has_own_api(source))
         return source->error_code != JSStreamNotFoundErr ||
                jetstream_find(stream->js, stream->account, config->name);
     Buf subject = {0};
-    write_question(source, source_name(source), &subject);
+    source_write_question(source, source_name(source), &subject);
     bool has_interest = bus_has_interest(stream->account, buf_slice(&subject));
     buf_done(&subject);
     return has_interest;
@@ -246,7 +244,7 @@ void source_ask(SourceOrigin *source) {
     source->has_missed = false;
     source->taken_seq = source_position(source);
     write_headers(source, &headers);
-    write_question(source, buf_slice(&name), &subject);
+    source_write_question(source, buf_slice(&name), &subject);
     if (config->has_consumer) {
         if (source->taken_seq || config->opt_start_seq)
             buf_printf(&body, "{\"seq\":%llu}",
@@ -402,14 +400,12 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
     const bool is_same_name = slice_equal(answer.name, source_name(source));
     source->dseq = source->acks_by_flow || is_same_name ? 0 : answer.delivered_dseq;
     source->lag = answer.num_pending;
-    source->failures = 0;
-    source->state = SOURCE_RUNNING;
-    /* A subscriber makes a named consumer deliver at once, so what came early is mostly from before
-     * the reset. The reset numbers deliveries from 1 again, and a gap shows if it was not. */
-    if (source->has_missed && !source->config->has_consumer) {
+    if (source->has_missed) {
         source_origin_restart(source);
         return;
     }
+    source->failures = 0;
+    source->state = SOURCE_RUNNING;
     if (!source->heard_ns || source->heard_ns < source->tried_ns)
         source->heard_ns = source->tried_ns;
     timer_set(source_home(source), &source->timer, source_home(source)->now_ns + 1);

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "bus/import.h"
 #include "io/clock.h"
 #include "jetstream/source/source_positions.h"
 #include "rig/world.h"
@@ -422,12 +423,91 @@ static void positions_come_back_as_they_were_saved(void **state) {
     buf_done(&saved);
 }
 
+/* ---- an origin behind a link: the test's subscription stands for it, in that account ---- */
+
+enum { DIRECTLY = 0, BY_IMPORT = 2 };
+
+static Sub *link_up(size_t account) {
+    return sub_add(bus_account(world.all[0]->bus, account), &world.port, LIT("$JS.hub.API.>"),
+                   (Slice){0}, (Slice){0}, false);
+}
+
+/* The reply subject of a request for a consumer that comes in time, or NULL. */
+static const char *next_create(unsigned within_ms) {
+    for (unsigned ms = 0; ms < within_ms; ms++) {
+        world_step(1);
+        while (world.got_seen < world.got_count)
+            if (strstr(world.got[world.got_seen++].subject, ".CONSUMER.CREATE."))
+                return world.got[world.got_seen - 1].reply;
+    }
+    return NULL;
+}
+
+static void answer_create(size_t account, const char *json) {
+    const char *reply = next_create(1000);
+    assert_non_null(reply);
+    const Message answer = {.subject = slice_of_text(reply), .payload = slice_of_text(json)};
+    assert_true(
+        bus_publish(bus_account(world.all[0]->bus, account), answer.subject, &answer, NULL));
+    world_step(4);
+}
+
+/* Its server restarts between two looks of the mirror or source, in each of their states. */
+static void check_return_of_link(size_t account, const char *config) {
+    static const char *const created = "{\"name\":\"C\"}",
+                             *const refused = "{\"error\":{\"code\":503,\"err_code\":10008}}";
+    const char *const answers[] = {created, refused, NULL, created};
+    const ImportSpec import = {.exporter = account,
+                               .remote = LIT("$JS.hub.API.>"),
+                               .local = LIT("hub.>"),
+                               .export = LIT("$JS.hub.API.>"),
+                               .is_service = true};
+    for (unsigned i = 0; account == BY_IMPORT && i < WORLD_WORKERS; i++)
+        account_set_imports(bus_account(world.all[i]->bus, 0), &import, 1);
+    make("M", config);
+    world_step(100);
+    Sub *link = link_up(account);
+    for (unsigned i = 0; i < sizeof answers / sizeof answers[0]; i++) {
+        if (answers[i])
+            answer_create(account, answers[i]);
+        else
+            assert_non_null(next_create(1000));
+        assert_null(next_create(1200));
+        sub_remove(link);
+        world_step(i == 3 ? 3000 : i);
+        link = link_up(account);
+    }
+    assert_non_null(next_create(1000));
+}
+
+static void a_mirror_asks_again_when_its_link_is_back_at_once(void **state) {
+    check_return_of_link(DIRECTLY,
+                         ",\"mirror\":{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}");
+}
+
+static void a_source_sees_its_link_come_back_beside_a_subscriber_of_more(void **state) {
+    (void)world_subscribe("$JS.hub.>");
+    make("M", ",\"sources\":[{\"name\":\"O\",\"external\":{\"api\":\"$JS.hub.API\"}}]");
+    while (next_create(1000)) /* only that subscriber hears it */
+        continue;
+    (void)link_up(DIRECTLY);
+    assert_non_null(next_create(1000));
+}
+
+static void a_source_sees_its_link_come_back_behind_an_import(void **state) {
+    check_return_of_link(BY_IMPORT,
+                         ",\"sources\":[{\"name\":\"O\",\"external\":{\"api\":\"hub\"}}]");
+}
+
 #define WORLD_TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         WORLD_TEST(a_mirror_has_sequence_time_and_bytes_of_its_origin),
         WORLD_TEST(a_mirror_shows_what_has_come_to_it),
+        WORLD_TEST(a_mirror_asks_again_when_its_link_is_back_at_once),
+        WORLD_TEST(a_source_sees_its_link_come_back_beside_a_subscriber_of_more),
+        WORLD_TEST(a_source_sees_its_link_come_back_behind_an_import),
         WORLD_TEST(sources_say_where_a_message_is_from),
         WORLD_TEST(a_restart_copies_nothing_twice_and_leaves_nothing_out),
         WORLD_TEST(a_promoted_mirror_goes_on_by_itself),

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "bus/import.h"
 #include "jetstream/source/source_origin.h"
 #include "rig/world_stream.h"
 
@@ -191,6 +192,31 @@ static void a_mirror_asks_the_next_leader_of_its_origin_at_once(void **state) {
     map64_done(&script.js->servers);
 }
 
+static void a_mirror_asks_the_next_leader_of_an_origin_in_another_account_at_once(void **state) {
+    RemoteServer other = {.number = 2};
+    Account *exporter = bus_account(script.worker->bus, 2);
+    const ImportSpec import = {.exporter = 2,
+                               .remote = LIT("$JS.API.CONSUMER.>"),
+                               .local = LIT("other.CONSUMER.>"),
+                               .export = LIT("$JS.API.CONSUMER.>"),
+                               .is_service = true};
+    account_set_imports(script.account, &import, 1);
+    map64_put(&script.js->servers, other.number, &other);
+    jetstream_add_ref(script.js, exporter, LIT("O"), 8, NULL);
+    Stream *stream = world_stream(
+        "{\"name\":\"M\",\"mirror\":{\"name\":\"O\",\"external\":{\"api\":\"other\"}}}");
+    SourceOrigin *source = origin_of(stream);
+    assert_true(asks_at_once(source));
+
+    source->state = SOURCE_RUNNING;
+    jetstream_lead_ref(script.js, jetstream_find(script.js, exporter, LIT("O")), NULL, true);
+    assert_true(asks_at_once(source));
+
+    jetstream_remove_ref(script.js, exporter, LIT("O"));
+    stream_free(stream);
+    map64_done(&script.js->servers);
+}
+
 static void a_mirror_notices_at_once_that_its_origin_is_deleted(void **state) {
     (void)state;
     jetstream_add_ref(script.js, script.account, LIT("O"), 8, NULL);
@@ -219,6 +245,24 @@ static void a_mirror_notices_a_short_loss_of_its_link(void **state) {
     sub_remove(link);
     source->timer.fire(&source->timer);
     assert_int_equal(source->state, SOURCE_WAITING);
+    stream_free(stream);
+}
+
+/* nats-server may deliver before it answers. One that always does is not flooded. */
+static void a_mirror_soon_asks_again_for_a_message_that_came_before_the_answer(void **state) {
+    const Message early = {.subject = LIT("o"), .reply = LIT("$JS.ACK.O.C.1.1.1.1.0")},
+                  answer = {.payload = LIT("{\"name\":\"C\"}")};
+    Stream *stream = world_stream("{\"name\":\"M\",\"mirror\":{\"name\":\"O\"}}");
+    SourceOrigin *source = origin_of(stream);
+    for (unsigned i = 0; i < 10; i++) {
+        source_origin_start(source, 0);
+        assert_true(asks_at_once(source));
+        source_on_message(source, &early);
+        source_on_answer(source, &answer);
+        assert_int_equal(source->state, SOURCE_WAITING);
+        assert_in_range((source->timer.due_ns - source->tried_ns) / NS_PER_MS, i < 9 ? 1 : 1000,
+                        i == 0 ? 100 : 2000);
+    }
     stream_free(stream);
 }
 
@@ -288,6 +332,8 @@ int main(void) {
         TEST(a_refused_copy_is_remembered),
         TEST(a_mirror_asks_the_next_leader_of_its_origin_at_once),
         TEST(a_mirror_notices_at_once_that_its_origin_is_deleted),
+        TEST(a_mirror_asks_the_next_leader_of_an_origin_in_another_account_at_once),
+        TEST(a_mirror_soon_asks_again_for_a_message_that_came_before_the_answer),
         TEST(a_mirror_notices_a_short_loss_of_its_link),
         TEST(a_source_asks_a_new_incarnation_of_its_origin_at_once),
         TEST(many_sources_ask_a_few_at_a_time),
