@@ -17,7 +17,7 @@
 typedef struct Words {
     const char *words[3]; /* without options */
     int count;
-    bool is_json, is_bad;
+    bool is_json, is_repair, is_bad;
     const char *at, *seq, *key_file;
     Slice key;
 } Words;
@@ -29,7 +29,7 @@ static void print(FILE *to, Buf *text) {
 }
 
 static int usage(void) {
-    (void)fprintf(stderr, "usage: holdwater backup DIR TARGET [--json]\n"
+    (void)fprintf(stderr, "usage: holdwater backup DIR TARGET [--repair] [--json]\n"
                           "       holdwater restore TARGET DIR [--at TIME | --seq BLOCK]"
                           " [--key-file FILE] [--json]\n"
                           "       holdwater check-store DIR [--key-file FILE] [--json]\n");
@@ -96,10 +96,21 @@ static int not_backed_up(const Words *words, Status status, const BackupReport *
     return code;
 }
 
+static void write_repairs(const Words *words, const BackupReport *report, Buf *out) {
+    const unsigned long long count = report->repaired_files;
+    if (words->is_json)
+        buf_printf(out, ",\"repaired_files\":%llu,\"damaged_target\":%s", count,
+                   report->is_target_damaged ? "true" : "false");
+    else
+        buf_printf(out, "%llu files repaired, %s\n", count,
+                   report->is_target_damaged ? "the target is still damaged: check-store says where"
+                                             : "the target is whole");
+}
+
 static int backup(const Words *words, const char *dir) {
     BackupReport report;
     Buf out = {0};
-    Status status = backup_run(dir, words->words[2], &report);
+    Status status = (words->is_repair ? backup_repair : backup_run)(dir, words->words[2], &report);
     if (status != OK)
         return not_backed_up(words, status, &report);
     buf_printf(&out,
@@ -113,7 +124,10 @@ static int backup(const Words *words, const char *dir) {
                (unsigned long long)report.bytes_written, (unsigned long long)report.last_block,
                (unsigned long long)report.damaged_blocks,
                (unsigned long long)report.damaged_checkpoints);
-    return finish(words, words->words[2], report.damaged_blocks || report.damaged_checkpoints,
+    if (words->is_repair)
+        write_repairs(words, &report, &out);
+    return finish(words, words->words[2],
+                  report.damaged_blocks || report.damaged_checkpoints || report.is_target_damaged,
                   &out);
 }
 
@@ -131,12 +145,17 @@ static bool read_point(const Words *words, RestorePoint *out_point) {
 static int not_restored(const Words *words, Status status, const RestoreReport *report) {
     Buf why = {0};
     int64_t time_ns = report->first_time_ns ? report->first_time_ns : report->gap_time_ns;
-    if (status != ERR_RANGE || !time_ns)
+    if (status != ERR_RANGE || (!time_ns && !report->loss[0]))
         return not_done(words, status, report->why);
-    buf_printf(&why, "%s: %s ", report->why,
-               report->first_time_ns ? "the first possible time is"
-                                     : "it has a gap behind its entry of");
-    time_write(&why, time_ns);
+    if (report->loss[0]) {
+        buf_printf(&why, "the backup's %s, and the restore needs it", report->loss);
+        status = ERR_CORRUPT;
+    } else {
+        buf_printf(&why, "%s: %s ", report->why,
+                   report->first_time_ns ? "the first possible time is"
+                                         : "it has a gap behind its entry of");
+        time_write(&why, time_ns);
+    }
     int code = not_done(words, status, buf_text(&why));
     buf_done(&why);
     return code;
@@ -194,6 +213,8 @@ static Words parse(int argc, char **argv) {
             *value = argv[++i];
         else if (strcmp(argv[i], "--json") == 0)
             words.is_json = true;
+        else if (strcmp(argv[i], "--repair") == 0)
+            words.is_repair = true;
         else if (value || argv[i][0] == '-' || argv[i][0] == '\0' || words.count == 3)
             words.is_bad = true;
         else
@@ -241,7 +262,8 @@ int store_command_run(int argc, char **argv) {
     if (words.is_bad || words.count == 0)
         return usage();
     bool is_restore = strcmp(words.words[0], "restore") == 0;
-    if (!is_restore && (words.at || words.seq))
+    if ((!is_restore && (words.at || words.seq)) ||
+        (words.is_repair && strcmp(words.words[0], "backup") != 0))
         return usage();
     char *key;
     Status status = store_command_read_key(words.key_file, &key);

@@ -214,3 +214,41 @@ def an_index_file_with_a_whole_head_replaces_another_of_its_name_and_size(contex
             spoil_head(folder)
             tool(server, "backup", store, target)
             tool(server, "check-store", target)
+
+
+@test()
+def a_repair_gives_a_target_what_has_rotted_there(context):
+    def spoil(pattern):
+        path = min(glob.glob(pattern))
+        with open(path, "r+b") as file:
+            file.seek(4096 + 200)
+            file.write(b"rotten")
+
+    for key in ("", KEY):
+        with Server(context.binary, jetstream=SMALL + key) as server:
+            with Wire(server.port) as wire:
+                fill(wire, "S", {}, 1024, 100)
+            server.stop()
+            store, target = f"{server.dir}/store/jetstream", f"{server.dir}/target"
+            tool(server, "backup", store, target)
+            for files in ("idx/*.run", "log/*.log"):
+                spoil(f"{target}/{files}")
+                tool(server, "check-store", target, code=1)
+                report = tool(server, "backup", store, target, "--repair")
+                assert (report["repaired_files"], report["damaged_target"]) == (1, False), report
+                tool(server, "check-store", target)
+            spoil(f"{store}/idx/*.run")
+            assert tool(server, "backup", store, target, "--repair")["bytes_written"] == 0
+            spoil(f"{target}/idx/*.run")
+            assert tool(server, "backup", store, target, "--repair", code=1)["damaged_target"]
+
+
+@test()
+def a_restore_without_a_checkpoint_names_the_segment_that_it_lacks(context):
+    with Server(context.binary) as server, Wire(server.port) as wire:
+        fill(wire, "S", {}, 60, 100_000)
+        target = f"{server.dir}/target"
+        tool(server, "backup", f"{server.dir}/store", target)
+        for path in (f"{target}/log/1.log", *glob.glob(f"{target}/checkpoint.*")):
+            os.remove(path)
+        assert "log/1.log is missing" in tool(server, "restore", target, f"{server.dir}/copy", code=2)["error"]

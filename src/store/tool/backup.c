@@ -11,6 +11,7 @@
 #include "store/format/path.h"
 #include "store/tool/backup_mark.h"
 #include "store/tool/backup_recall.h"
+#include "store/tool/store_check_files.h"
 #include "store/tool/store_path.h"
 #include "store/tool/store_scan.h"
 
@@ -32,6 +33,7 @@ typedef struct Backup {
     uint64_t durable;    /* the newest block that is known to have been synced */
     bool has_missed;     /* the store has recycled a listed segment before it was read */
     bool has_unknown_files;
+    bool is_repair;
 } Backup;
 
 static Status fail(Backup *backup, Status status, const char *why) {
@@ -119,9 +121,33 @@ static Status copy_checkpoints(Backup *backup) {
     return has_newest ? OK : ERR_AGAIN;
 }
 
+static Status repair_index_file(Backup *backup, const KeptFile *file) {
+    if (store_check_index_file(backup->target, file) != ERR_CORRUPT ||
+        store_check_index_file(backup->scan.dir, file) != OK)
+        return OK;
+    CLEANUP(path_free) char *from = kept_file_path(backup->scan.dir, file);
+    CLEANUP(path_free) char *to = kept_file_path(backup->target, file);
+    CLEANUP(path_free) char *temporary = path_join(backup->target, "idx/copy.tmp");
+    Status status = store_scan_copy_file(from, to, temporary, &backup->report->bytes_written);
+    backup->report->repaired_files += status == OK;
+    return status == ERR_NOT_FOUND ? OK : status;
+}
+
+static Status repair_index_files(Backup *backup) {
+    KeptFiles files = {0};
+    Status status = kept_files_list(backup->target, &files);
+    for (size_t i = 0; i < files.len && status == OK; i++)
+        if (files.at[i].kind == KEPT_INDEX_FILE)
+            status = repair_index_file(backup, &files.at[i]);
+    vec_done(&files);
+    return status;
+}
+
 static Status copy_index_files(Backup *backup) {
-    Status status = store_scan_copy_folder(&backup->scan, "idx", backup->target,
-                                           &backup->report->bytes_written);
+    Status status = backup->is_repair ? repair_index_files(backup) : OK;
+    if (status == OK)
+        status = store_scan_copy_folder(&backup->scan, "idx", backup->target,
+                                        &backup->report->bytes_written);
     return status == OK ? OK : fail(backup, status, "index file not copied");
 }
 
@@ -169,6 +195,20 @@ static uint64_t common_prefix_bytes(const Backup *backup, DiskFile *to, uint64_t
     return size;
 }
 
+/* Whether the target's file of that size is a prefix of the store's in every byte. */
+static bool is_exact_prefix(const Backup *backup, DiskFile *to, uint64_t size, uint64_t end) {
+    enum { PIECE_BYTES = 1024 * 1024 };
+    char *piece = mem_alloc(PIECE_BYTES);
+    bool is_equal = size <= end;
+    for (uint64_t at = 0; at < size && is_equal; at += PIECE_BYTES) {
+        size_t len = size - at < PIECE_BYTES ? (size_t)(size - at) : PIECE_BYTES;
+        is_equal =
+            disk_read(to, piece, len, at) == OK && memcmp(piece, backup->scan.bytes + at, len) == 0;
+    }
+    mem_free(piece);
+    return is_equal;
+}
+
 static Status write_rest(Backup *backup, DiskFile *to, uint64_t size, uint64_t from, uint64_t end) {
     struct iovec part = {backup->scan.bytes + from, end - from};
     Status status = disk_write(to, &part, 1, from);
@@ -179,7 +219,8 @@ static Status write_rest(Backup *backup, DiskFile *to, uint64_t size, uint64_t f
     return status == OK ? disk_sync(to) : status;
 }
 
-/* Appends to the target's file. One that does not end as the store's is written anew. */
+/* Appends to the target's file. One that does not end as the store's is written anew, with the
+ * whole blocks of both; by a repair, one that differs anywhere. */
 static Status write_segment(Backup *backup, const char *path, uint64_t end) {
     DiskFile *to;
     uint64_t size = 0;
@@ -188,8 +229,14 @@ static Status write_segment(Backup *backup, const char *path, uint64_t end) {
         return status;
     uint64_t from = common_prefix_bytes(backup, to, end);
     status = disk_size(to, &size);
+    if (backup->is_repair && !is_exact_prefix(backup, to, from, end))
+        from = 0;
     if (status == OK && from == 0 && size)
         status = backup_recall_blocks(&backup->scan, backup->target, &end);
+    if (status == OK && from == 0 && size && backup->is_repair) {
+        from = is_exact_prefix(backup, to, size, end) ? size : 0; /* the damage was the store's */
+        backup->report->repaired_files += from == 0;
+    }
     if (status == OK && from < end)
         status = write_rest(backup, to, size, from, end);
     disk_close(to);
@@ -419,6 +466,16 @@ static Status check_target(Backup *backup) {
     return status == OK ? check_history(backup, &super) : OK;
 }
 
+static Status check_repaired(Backup *backup) {
+    StoreCheck check;
+    Status status = store_check(backup->target, (Slice){0}, NULL, &check);
+    if (status != OK)
+        return fail(backup, status, "target not read");
+    backup->report->is_target_damaged = !store_check_is_whole(&check);
+    store_check_done(&check);
+    return OK;
+}
+
 static Status run(Backup *backup) {
     CLEANUP(path_free) char *log = path_join(backup->target, "log");
     Status status = disk_list(backup->scan.dir, check_folder, backup);
@@ -442,12 +499,15 @@ static Status run(Backup *backup) {
         status = write_mark(backup);
     if (status == OK)
         status = disk_sync_dir(backup->target);
+    if (status == OK && backup->is_repair)
+        status = check_repaired(backup);
     disk_unlock(lock);
     return status;
 }
 
-Status backup_run(const char *dir, const char *target, BackupReport *out_report) {
-    Backup backup = {.target = target, .report = out_report};
+static Status back_up(const char *dir, const char *target, bool is_repair,
+                      BackupReport *out_report) {
+    Backup backup = {.target = target, .report = out_report, .is_repair = is_repair};
     *out_report = (BackupReport){0};
     Status status = store_scan_open(dir, &backup.scan);
     if (status == ERR_NOT_FOUND)
@@ -459,4 +519,12 @@ Status backup_run(const char *dir, const char *target, BackupReport *out_report)
                  : run(&backup);
     store_scan_done(&backup.scan);
     return status;
+}
+
+Status backup_run(const char *dir, const char *target, BackupReport *out_report) {
+    return back_up(dir, target, false, out_report);
+}
+
+Status backup_repair(const char *dir, const char *target, BackupReport *out_report) {
+    return back_up(dir, target, true, out_report);
 }

@@ -26,6 +26,8 @@ enum { BACKUP_HISTORY_SHIFT = 32 };
 typedef struct BackupReport {
     uint64_t segments, segments_written, bytes_written, last_block;
     uint64_t damaged_blocks, damaged_checkpoints;
+    uint64_t repaired_files; /* this and the next: of backup_repair */
+    bool is_target_damaged;  /* still, after the run */
     const char *why;         /* of a failure */
     char unknown_folder[64]; /* with ERR_VERSION: the one that is in the way, if any; may be cut */
 } BackupReport;
@@ -33,6 +35,9 @@ typedef struct BackupReport {
 /* ERR_NOT_FOUND: no store; ERR_BUSY: another backup writes there, or the store changes too fast;
  * ERR_EXISTS: the target holds something else; ERR_VERSION, ERR_IO, ERR_FULL. */
 MUST_CHECK Status backup_run(const char *dir, const char *target, BackupReport *out_report);
+/* The same, but it reads the whole target too, and replaces what is damaged there and whole in the
+ * store. */
+MUST_CHECK Status backup_repair(const char *dir, const char *target, BackupReport *out_report);
 
 typedef struct RestorePoint {
     bool has_time;
@@ -50,6 +55,8 @@ typedef struct RestoreReport {
                               be had back; 0 = it is not known from when on there is */
     int64_t gap_time_ns; /* with ERR_RANGE: of the newest entry before the gap that is in the way; 0
                             = there is none */
+    char loss[64]; /* with ERR_RANGE: what the target has lost, as "log/3.log is missing", if that
+                      is in the way; else empty */
 } RestoreReport;
 /* Makes dir, which must not exist or be empty. ERR_EXISTS; ERR_NOT_FOUND: no finished backup;
  * ERR_CORRUPT: it has no readable SUPER. ERR_DENIED: encrypted, and the key is missing or wrong.

@@ -1,4 +1,5 @@
 /* Restores a store from a backup's target: its newest state, or the one at a point of its log. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/buf.h"
@@ -38,11 +39,13 @@ typedef struct Restoring {
     Cut cut;
     BlockRun run;
     bool has_run;
-    BlockHead previous;  /* the last block that was read */
-    bool may_lack_end;   /* its segment */
-    uint64_t gap_end;    /* the segment behind the last gap that a backup has left; 0 = none */
-    bool has_unfinished; /* a run that did not finish has left blocks behind run.end */
-    Map64 after;         /* group -> first index at or behind the cut */
+    BlockHead previous;     /* the last block that was read */
+    bool may_lack_end;      /* its segment */
+    uint64_t gap_end;       /* the segment behind the last gap that a backup has left; 0 = none */
+    uint64_t before_gap;    /* of the last blocks that are missing before the cut: the segment of */
+    LogPosition behind_gap; /* the block before them, and the place of the one behind them */
+    bool has_unfinished;    /* a run that did not finish has left blocks behind run.end */
+    Map64 after;            /* group -> first index at or behind the cut */
     uint64_t checkpoint;
     LogPosition floor;
     uint64_t epoch;
@@ -138,8 +141,11 @@ static Status walk_block(Restoring *restoring, const ScanBlock *block) {
     bool was_cut = restoring->cut.is_there;
     if (block->head.epoch > restoring->epoch)
         restoring->epoch = block->head.epoch;
-    if (!was_cut && block->head.number != restoring->previous.number + 1)
+    if (!was_cut && block->head.number != restoring->previous.number + 1) {
         restoring->report->gap_time_ns = restoring->report->last_time_ns;
+        restoring->before_gap = restoring->previous.segment;
+        restoring->behind_gap = log_position_of(block->head.segment, block->head.offset);
+    }
     if (!was_cut && point->last_block && block->head.number > point->last_block)
         restoring->cut =
             (Cut){true, block->head.segment, block->head.offset, block->head.number, 0, 0};
@@ -279,6 +285,55 @@ static bool has_lost_blocks(const Restoring *restoring) {
             return true;
     return restoring->gap_end > log_position_segment(restoring->floor) ||
            (!cut->is_there && mark->last_block > restoring->run.last_number);
+}
+
+/* How a file that a run has left in the target falls short; NULL: it does not. */
+static const char *loss_of(const Restoring *restoring, const KeptFile *file) {
+    CLEANUP(path_free) char *path = kept_file_path(restoring->scan.dir, file);
+    uint64_t bytes;
+    if (path_file_bytes(path, &bytes) != OK)
+        return "is missing";
+    if (file->kind == KEPT_CHECKPOINT &&
+        checkpoint_read(restoring->scan.dir, file->number, NULL, NULL, NULL, NULL) != OK)
+        return "is damaged";
+    return bytes < file->bytes ? "has lost its end" : NULL;
+}
+
+/* how may be NULL. The first loss stays. */
+static void note_loss(const Restoring *restoring, const KeptFile *file, const char *how) {
+    RestoreReport *report = restoring->report;
+    Buf name = {0};
+    if (!how || report->loss[0])
+        return;
+    kept_file_write(&name, file);
+    (void)snprintf(report->loss, sizeof report->loss, "%s %s", buf_text(&name), how);
+    buf_done(&name);
+}
+
+/* A point cannot be had, for the blocks that are missing last before it. Finds out whether
+ * the target has lost them, or a checkpoint that needs none of them. */
+static void find_loss(const Restoring *restoring) {
+    const BackupMark *mark = &restoring->scan.mark;
+    const LogPosition behind = restoring->behind_gap;
+    const uint64_t first = restoring->before_gap, last = log_position_segment(behind);
+    for (size_t i = 0; i < mark->kept.len; i++) {
+        const KeptFile *file = &mark->kept.at[i];
+        if (file->kind == KEPT_SEGMENT && file->number >= first && file->number < last)
+            note_loss(restoring, file, loss_of(restoring, file));
+    }
+    for (size_t i = 0; i < mark->segments.len; i++) {
+        const MarkedSegment *marked = &mark->segments.at[i];
+        const KeptFile file = {KEPT_SEGMENT, .number = marked->number, .bytes = marked->bytes};
+        if (marked->is_found || file.number < first || file.number >= last)
+            continue;
+        const char *how = loss_of(restoring, &file);
+        note_loss(restoring, &file, how ? how : "has lost blocks");
+    }
+    if (log_position_offset(behind) > 0)
+        note_loss(restoring, &(KeptFile){KEPT_SEGMENT, .number = last}, "has lost blocks");
+    const KeptFile checkpoint = {KEPT_CHECKPOINT, .number = mark->checkpoint};
+    if (mark->checkpoint && !restoring->cut.is_there)
+        note_loss(restoring, &checkpoint, loss_of(restoring, &checkpoint));
 }
 
 static Status write_segment(const char *path, Slice bytes, Slice last) {
@@ -422,6 +477,8 @@ static Status run(Restoring *restoring) {
         status = check_point(restoring);
     if (status == OK)
         status = choose_checkpoint(restoring);
+    if (status == ERR_RANGE)
+        find_loss(restoring);
     if (status != OK)
         return status;
     if (restoring->report->damaged_blocks == 0 && has_lost_blocks(restoring))

@@ -327,6 +327,75 @@ static void a_target_that_has_lost_what_the_store_needs_is_damaged(void **state)
     }
 }
 
+static void a_restore_names_the_file_that_is_in_its_way(void **state) {
+    static const char *const losses[][2] = {
+        {"rm target/log/1.log", "log/1.log is missing"},
+        {"rm target/log/2.log", "log/2.log is missing"},
+        {"truncate -s 8192 target/log/2.log", "log/2.log has lost its end"},
+        {"dd if=/dev/zero of=target/log/3.log bs=4096 seek=2 count=1 conv=notrunc status=none",
+         "log/3.log has lost blocks"},
+    };
+    RestoreReport report;
+    for (int i = 0; i < 55; i++)
+        put(1000, LIT("payload"));
+    for (size_t i = 0; i < sizeof losses / sizeof losses[0]; i++) {
+        shell("rm -rf target");
+        (void)back_up();
+        shell(losses[i][0]);
+        assert_int_equal(backup_restore(rig.target, rig.copy, &(RestorePoint){0}, &report),
+                         ERR_RANGE);
+        assert_string_equal(report.loss, losses[i][1]);
+    }
+}
+
+static void a_restore_tells_a_lost_checkpoint_or_old_segment_from_a_gap(void **state) {
+    const RestorePoint in_gap = {.last_block = 2, .key = LIT("key")},
+                       first = {.last_block = 1, .key = LIT("key")};
+    RestoreReport report;
+    back_up_with_a_gap();
+    assert_int_equal(backup_restore(rig.target, rig.copy, &in_gap, &report), ERR_RANGE);
+    assert_string_equal(report.loss, "");
+    shell("rm target/checkpoint.[123]");
+    assert_int_equal(backup_restore(rig.target, rig.copy, &(RestorePoint){0}, &report), ERR_RANGE);
+    assert_string_equal(report.loss, "checkpoint.3 is missing");
+    shell("rm target/log/1.log");
+    assert_int_equal(backup_restore(rig.target, rig.copy, &first, &report), ERR_RANGE);
+    assert_string_equal(report.loss, "log/1.log is missing");
+}
+
+#define ROT(file, at) "printf rot | dd of=" file " bs=1 seek=" #at " conv=notrunc status=none"
+
+static BackupReport repair(void) {
+    BackupReport report;
+    assert_int_equal(backup_repair(rig.store, rig.target, &report), OK);
+    return report;
+}
+
+/* The target's only good copy of another block is in the same segment. */
+static void a_repair_replaces_what_has_rotted_in_the_target(void **state) {
+    for (int i = 0; i < 40; i++)
+        put(1000, LIT("payload"));
+    (void)back_up();
+    assert_int_equal(repair().repaired_files, 0);
+    shell(ROT("target/log/1.log", 4250) " && " ROT("target/log/3.log", 10));
+    put(1000, LIT("payload"));
+    (void)back_up();
+    assert_false(is_whole(rig.target));
+    shell(ROT("store/log/1.log", 8346) " && " ROT("store/log/2.log", 4250));
+    const BackupReport report = repair();
+    assert_int_equal(report.repaired_files, 2);
+    assert_int_equal(report.segments_written, 2);
+    assert_false(report.is_target_damaged);
+    restore_at(INT64_MAX, 82, 0);
+}
+
+static void a_repair_tells_of_damage_that_the_store_cannot_replace(void **state) {
+    back_up_with_a_gap();
+    assert_false(repair().is_target_damaged);
+    shell(ROT("target/log/1.log", 154));
+    assert_true(repair().is_target_damaged);
+}
+
 static void the_mark_tells_a_lost_end_and_a_lost_checkpoint(void **state) {
     (void)state;
     put(1000, LIT("a"));
@@ -672,6 +741,10 @@ int main(void) {
         TEST(no_point_within_a_gap_is_restored),
         TEST(a_gap_in_the_history_is_no_damage),
         TEST(a_target_that_has_lost_what_the_store_needs_is_damaged),
+        TEST(a_restore_names_the_file_that_is_in_its_way),
+        TEST(a_restore_tells_a_lost_checkpoint_or_old_segment_from_a_gap),
+        TEST(a_repair_replaces_what_has_rotted_in_the_target),
+        TEST(a_repair_tells_of_damage_that_the_store_cannot_replace),
         TEST(the_mark_tells_a_lost_end_and_a_lost_checkpoint),
         TEST(a_target_that_has_lost_history_stays_damaged_until_its_mark_is_new),
         TEST(a_checkpoint_replaces_another_of_its_generation_if_it_is_whole),

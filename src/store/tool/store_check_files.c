@@ -103,6 +103,18 @@ static Status check_runs(const char *dir, StoreCheck *check) {
     return status;
 }
 
+Status store_check_index_file(const char *dir, const KeptFile *file) {
+    StoreCheck check = {0};
+    Scrub *scrub = scrub_new(NULL, dir);
+    check_run(scrub, &(ScrubFile){SCRUB_INDEX_FILE, file->number, file->group, 0}, &check);
+    Status status = check.runs.len == 0       ? ERR_NOT_FOUND
+                    : check.runs.at[0].damage ? ERR_CORRUPT
+                                              : OK;
+    scrub_free(scrub);
+    store_check_done(&check);
+    return status;
+}
+
 Status store_check_files(const char *dir, StoreCheck *check) {
     Folder folders[] = {{dir, "", is_of_store, check},
                         {dir, "log", is_of_log, check},

@@ -6,3 +6,5 @@
 
 /* Adds to check. ERR_IO. */
 MUST_CHECK Status store_check_files(const char *dir, StoreCheck *check);
+/* Reads one index file. ERR_NOT_FOUND; ERR_CORRUPT: it is damaged, or cannot be read. */
+MUST_CHECK Status store_check_index_file(const char *dir, const KeptFile *file);

@@ -352,9 +352,8 @@ static Status copy_bytes(DiskFile *from, DiskFile *to, uint64_t size) {
     return status == OK ? disk_sync(to) : status;
 }
 
-/* ERR_NOT_FOUND: the source file was removed meanwhile. */
-static Status copy_file(const char *from_path, const char *to_path, const char *temporary,
-                        uint64_t *out_bytes) {
+Status store_scan_copy_file(const char *from_path, const char *to_path, const char *temporary,
+                            uint64_t *out_bytes) {
     DiskFile *from, *to;
     uint64_t size = 0;
     Status status = disk_open(from_path, DISK_READ, &from);
@@ -393,7 +392,7 @@ static void on_folder_file(void *cookie, const char *name, bool is_dir) {
          is_cut(from, size, to, copy_size)))
         return;
     CLEANUP(path_free) char *temporary = path_join(copy->to, "copy.tmp");
-    Status status = copy_file(from, to, temporary, &copy->bytes);
+    Status status = store_scan_copy_file(from, to, temporary, &copy->bytes);
     if (status != ERR_NOT_FOUND)
         copy->status = status;
 }

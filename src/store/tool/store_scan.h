@@ -75,6 +75,10 @@ bool store_scan_has_position(const StoreScan *scan, LogPosition place);
  * lacks; those that go meanwhile are left out. */
 MUST_CHECK Status store_scan_copy_folder(const StoreScan *scan, const char *name,
                                          const char *to_dir, uint64_t *out_bytes);
+/* Replaces the file at to_path by way of temporary; durable after disk_sync_dir. Adds to
+ * *out_bytes. ERR_NOT_FOUND: the source file was removed meanwhile. */
+MUST_CHECK Status store_scan_copy_file(const char *from_path, const char *to_path,
+                                       const char *temporary, uint64_t *out_bytes);
 /* Lists anew. */
 MUST_CHECK Status store_scan_list(StoreScan *scan);
 char *store_scan_path(const StoreScan *scan, uint64_t segment);
