@@ -269,6 +269,39 @@ def allow_lists_of_a_leafnode_need_not_name_the_subjects_of_mqtt(context):
 
 
 @test()
+def only_a_deny_keeps_a_leafnode_from_the_messages_of_mqtt(context):
+    def crossing(below, deny):
+        """The subjects that the leafnode hears, and the payloads that a subscriber of the hub gets."""
+        rights = f"{{allow: [open] {deny}}}"
+        edge = f"{{user: edge, password: p, permissions: {{publish: {rights}, subscribe: {rights}}}}}"
+        users = f"no_auth_user: all\nauthorization {{ users: [{{user: all, password: p}}, {edge}] }}\n"
+        with broker(context, conf='leafnodes { listen: "127.0.0.1:-1" }\n' + users) as hub, Wire(hub.port) as here:
+            remote = f'leafnodes {{ remotes: [{{url: "nats://edge:p@127.0.0.1:{hub.get("/varz")["leaf"]["port"]}"}}] }}'
+            with Server(below, conf=remote, jetstream=False) as leaf, Wire(leaf.port) as there:
+                for subject in ("$MQTT.>", ">", "open"):
+                    there.sub(subject)
+                until(lambda: here.pub("open", "") or any(isinstance(op, Msg) for op in there.flush()))
+                receiver, sender = device(hub), device(hub)
+                assert receiver.subscribe(("secret", 1)) == [1]
+                sender.publish("secret", "first", 1)
+                here.pub("open", "down")
+                heard = set()
+                while (message := there.take(lambda op: isinstance(op, Msg))).data != b"down":
+                    heard.add(message.subject)
+                here.sub("open")
+                there.pub("$MQTT.msgs.secret", "forged", headers={"Nmqtt-Pub": "1"})
+                until(lambda: there.pub("open", "up") or any(isinstance(op, Msg) for op in here.flush()))
+                sender.publish("secret", "last", 1)
+                return heard, list(iter(lambda: receiver.receive()[1], b"last"))
+
+    for below in (context.binary, genuine()):
+        heard, got = crossing(below, "")
+        assert "$MQTT.msgs.secret" in heard and got == [b"first", b"forged"], (heard, got)
+        heard, got = crossing(below, ', deny: "$MQTT.>"')
+        assert heard <= {"open"} and got == [b"first"], (heard, got)
+
+
+@test()
 def clean_mqtt_sessions_leave_nothing_behind(context):
     with broker(context) as server:
         for end in (lambda: one.drop(), lambda: (server.kill(), device(server.start()).disconnect())):
