@@ -282,6 +282,30 @@ static void answers_of_a_fast_batch_wait_for_the_messages_before(void **state) {
     stream_free(stream);
 }
 
+/* Else the client takes the refusal for the answer, though the messages before it are stored. */
+static void the_last_ack_of_a_fast_batch_comes_before_the_refusal_of_what_follows(void **state) {
+    (void)state;
+    const char *const ends[][2] = {
+        {"i.b.9.fail.3.1.$FI", "i.b.9.fail.4.1.$FI"}, /* a gap, and the next message */
+        {"i.b.9.fail.2.2.$FI", "i.b.9.fail.2.4.$FI"}, /* a commit, and a ping */
+        {"i.b.9.fail.2.3.$FI", "i.b.9.fail.2.4.$FI"},
+    };
+    Stream *stream = world_stream(FAST);
+    for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++) {
+        size_t before = script.sent_count;
+        world_publish(stream, "s.a", NULL, LIT("x"), "i.b.9.fail.1.0.$FI");
+        world_publish(stream, "s.a", NULL, LIT("x"), ends[i][0]);
+        world_publish(stream, "s.a", NULL, LIT("x"), ends[i][1]);
+        assert_int_equal(script.sent_count, before);
+        world_flush(stream);
+        assert_non_null(strstr(script.sent[script.sent_count - 2].payload, "\"batch\":\"b\""));
+        assert_true(has_error(script.sent[script.sent_count - 1].payload, 10208));
+    }
+    world_publish(stream, "s.a", NULL, LIT("x"), "i.b.9.fail.1.2.$FI");
+    world_publish(stream, "s.a", NULL, LIT("x"), "i.b.9.fail.1.4.$FI");
+    stream_free(stream); /* with a refusal that waits */
+}
+
 /* The rest of the batch is in the log before the verdict is known, or waits for it. */
 static void nothing_of_a_fast_batch_is_stored_behind_a_refused_message(void **state) {
     (void)state;
@@ -341,6 +365,7 @@ int main(void) {
         TEST(a_fast_batch_is_acked_as_its_reply_says),
         TEST(a_gap_ends_a_fast_batch_that_does_not_go_on),
         TEST(answers_of_a_fast_batch_wait_for_the_messages_before),
+        TEST(the_last_ack_of_a_fast_batch_comes_before_the_refusal_of_what_follows),
         TEST(nothing_of_a_fast_batch_is_stored_behind_a_refused_message),
         TEST(nothing_of_a_fast_batch_is_stored_behind_a_full_disk),
 #undef TEST

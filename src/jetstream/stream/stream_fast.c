@@ -15,7 +15,8 @@ enum {
     FAST_PER_STREAM = 1000,
     FAST_TOTAL = 50000,
     FAST_TIMEOUT_S = 10,
-    /* Replies that wait behind undecided messages; beyond this the stream ignores pings. */
+    /* Replies that wait behind undecided messages; beyond this the stream ignores pings, and
+     * messages of unknown batches. */
     EVENTS_MAX = 200000,
     FLOW_MAX = 500,
 };
@@ -40,7 +41,7 @@ typedef struct FastBatch {
     char id[];
 } FastBatch;
 
-typedef enum FastKind { EVENT_MESSAGE, EVENT_GAP, EVENT_PING, EVENT_END } FastKind;
+typedef enum FastKind { EVENT_MESSAGE, EVENT_GAP, EVENT_PING, EVENT_END, EVENT_UNKNOWN } FastKind;
 
 struct FastEvent {
     Link link; /* in the order of arrival */
@@ -77,6 +78,15 @@ static Slice reply_of(const FastEvent *event) {
 }
 
 /* --- open batches --- */
+
+static FastBatch *batch_new(Slice id) {
+    FastBatch *batch = mem_zalloc(sizeof *batch + id.len);
+    link_init(&batch->link);
+    list_init(&batch->held);
+    batch->id_len = id.len;
+    memcpy(batch->id, id.ptr, id.len);
+    return batch;
+}
 
 static void batch_unref(FastBatch *batch) {
     if (--batch->refs == 0)
@@ -194,15 +204,11 @@ static ApiError open_batch(Stream *stream, const FastControl *control, FastBatch
         batch_counts_sub(counts, BATCHES_FAST, 1);
         return api_error(JSBatchPublishTooManyInflight);
     }
-    FastBatch *batch = mem_zalloc(sizeof *batch + control->id.len);
-    link_init(&batch->link);
-    list_init(&batch->held);
+    FastBatch *batch = batch_new(control->id);
     batch->refs = 1;
     batch->is_open = true;
     batch->flow = control->flow;
     batch->allows_gaps = control->allows_gaps;
-    batch->id_len = control->id.len;
-    memcpy(batch->id, control->id.ptr, control->id.len);
     map_put(&fast->by_id, id_of(batch), batch);
     batch->ack_each = fast->by_id.len == 1 ? flow_limit(stream, batch) : 1;
     *out_batch = batch;
@@ -315,6 +321,9 @@ static void answer(Stream *stream, FastEvent *event) {
         break;
     case EVENT_END:
         finish(stream, batch, reply_of(event), event->seq - 1);
+        break;
+    case EVENT_UNKNOWN:
+        puback_refuse(stream, reply_of(event), api_error(JSBatchPublishUnknownBatchIDErr));
         break;
     }
 }
@@ -493,6 +502,14 @@ static void take(Stream *stream, FastBatch *batch, const FastControl *control,
     }
 }
 
+/* The batch may have just ended, and its last ack may wait for the disk. The refusal must not
+ * overtake that ack: the client would take it for the outcome of the batch. */
+static void refuse_unknown(Stream *stream, const FastControl *control, Slice reply) {
+    if (stream->parts->fast->event_count < EVENTS_MAX)
+        add_event(stream, batch_new(control->id), EVENT_UNKNOWN, control->seq, reply);
+    stream_fast_drain(stream);
+}
+
 void stream_fast_on_publish(Stream *stream, const Message *message, const PubHeaders *ask) {
     FastControl control;
     FastBatch *batch = NULL;
@@ -522,7 +539,10 @@ void stream_fast_on_publish(Stream *stream, const Message *message, const PubHea
         }
     }
     if (api_failed(error)) {
-        puback_refuse(stream, message->reply, error);
+        if (error.code == JSBatchPublishUnknownBatchIDErr)
+            refuse_unknown(stream, &control, message->reply);
+        else
+            puback_refuse(stream, message->reply, error);
         if (message->trace)
             stream_trace_refused(stream, message->trace, (Slice){0}, NULL,
                                  &(PubVerdict){.error = error});
