@@ -244,3 +244,19 @@ def a_damaged_definition_costs_a_memory_stream_one_consumer(context):
         put(wire, "D", durable_name="D")
         restart(cluster, "kill")
         assert sorted(definitions(wire)) == ["A", "C", "D"]
+
+
+@test()
+def a_durable_consumer_in_memory_outlives_the_only_server_of_its_file_stream(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        configure(wire, "CREATE", "S", 1, ["on:n1"])
+        for end in ("kill", "stop", "kill"):
+            name = f"c{len(definitions(wire))}"
+            put(wire, name, durable_name=name, mem_storage=True, deliver_policy="new")
+            put(wire, f"late{name}", mem_storage=True, inactive_threshold=HOUR)
+            put(wire, f"late{name}", durable_name=f"late{name}", mem_storage=True, inactive_threshold=HOUR)
+            before = set(definitions(wire))
+            restart(cluster, end)
+            assert set(definitions(wire)) == before
+            store(wire, "S", name)
+            assert consume(wire, name) == name

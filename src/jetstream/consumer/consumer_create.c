@@ -73,9 +73,11 @@ bool consumer_set_logs(const ConsumerSet *set, const ConsumerConfig *config) {
     const Stream *stream = set->stream;
     if (stream->config->retention != RETENTION_LIMITS)
         return !stream->group.is_memory || stream->is_replicated;
-    if (stream->is_replicated)
+    if (stream->group.is_memory && !stream->is_replicated)
+        return false;
+    if (stream->is_replicated || jetstream_is_clustered(stream->js))
         return outlives_its_server(config);
-    return !stream->group.is_memory && !config->direct && !config->mem_storage;
+    return !config->direct && !config->mem_storage;
 }
 
 bool consumer_set_enrolls(const ConsumerSet *set, const ConsumerConfig *config) {
@@ -241,8 +243,8 @@ static void put_existing(ConsumerSet *set, Consumer *consumer, ConsumerDraft *dr
     }
     set_default_threshold(config, consumer->is_durable);
     bool is_same = consumer_config_equal(config, &old);
-    if (!is_same && set->stream->is_replicated && consumer_set_logs(set, config))
-        consumer_enter_log(consumer); /* it may ask for replicas only now */
+    if (!is_same && jetstream_is_clustered(set->stream->js) && consumer_set_logs(set, config))
+        consumer_enter_log(consumer); /* it may ask for replicas, or be durable, only now */
     if (!is_same && (consumer_changes_by_entry(consumer) || consumer_set_enrolls(set, config))) {
         consumer_log_flush(consumer);
         note_creating(set, config, draft_name(draft))->is_reset = config->sourcing;
