@@ -9,12 +9,12 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
-#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/leader_advisory.h"
 #include "jetstream/catalog/step_down.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
 #include "proto/archive.h"
+#include "rig/heir.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
 
@@ -39,19 +39,6 @@ WRAP(size_t, consumer_shown_replicas, const Consumer *consumer) {
 WRAP(void, consumer_archive_write, Buf *out, const Consumer *consumer) {
     visits++;
     __real_consumer_archive_write(out, consumer);
-}
-
-static bool has_heir; /* which never takes the lead */
-
-WRAP(bool, group_view_take, const JetStream *js, const JournalGroup *group, GroupView *out_view) {
-    if (!has_heir)
-        return __real_group_view_take(js, group, out_view);
-    *out_view = (GroupView){.count = 1, .peers = {{.replica = replica_of(2, 1)}}};
-    return true;
-}
-
-WRAP(Status, journal_transfer, Journal *journal, JournalGroup *group, uint64_t to) {
-    return OK;
 }
 
 static Stream *stream;

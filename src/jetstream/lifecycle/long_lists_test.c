@@ -9,10 +9,11 @@
 
 #include "base/map.h"
 #include "base/mem.h"
+#include "rig/long_lists.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
 
-enum { LISTED = 10000, WORK_MAX = LISTED / 5 };
+enum { WORK_MAX = LISTED / 5 };
 
 static uint64_t frees, puts_in_maps;
 
@@ -24,21 +25,6 @@ WRAP(void, mem_free, void *ptr) {
 WRAP(void *, map_put, Map *map, Slice key, void *value) {
     puts_in_maps++;
     return __real_map_put(map, key, value);
-}
-
-static const char *ask_long(const char *subject, const char *before, const char *left,
-                            const char *right, const char *after) {
-    return world_ask(subject, world_long_body(LISTED, before, left, right, after));
-}
-
-static void expect(const char *answer, const char *part) {
-    if (!strstr(answer, part))
-        fail_msg("no %s in %.300s", part, answer);
-}
-
-static void expect_success(const char *answer) {
-    if (answer[0] != '{' || strstr(answer, "\"error\""))
-        fail_msg("%.300s", answer);
 }
 
 #define FILTERS                                                                                    \

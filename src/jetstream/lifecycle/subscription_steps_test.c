@@ -8,13 +8,14 @@
 #include <cmocka.h>
 
 #include "io/clock.h"
-#include "jetstream/call/group_view.h"
 #include "jetstream/catalog/step_down.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
+#include "rig/heir.h"
+#include "rig/long_lists.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
 
-enum { LISTED = 10000, CHANGES_MAX = LISTED / 2, STEPS = 50 };
+enum { CHANGES_MAX = LISTED / 2, STEPS = 50 };
 
 static uint64_t sub_changes;
 
@@ -33,34 +34,6 @@ static bool is_behind;
 
 WRAP(bool, bus_has_worker_behind, Bus *bus) {
     return is_behind || __real_bus_has_worker_behind(bus);
-}
-
-static bool has_heir; /* which never takes the lead */
-
-WRAP(bool, group_view_take, const JetStream *js, const JournalGroup *group, GroupView *out_view) {
-    if (!has_heir)
-        return __real_group_view_take(js, group, out_view);
-    *out_view = (GroupView){.count = 1, .peers = {{.replica = replica_of(2, 1)}}};
-    return true;
-}
-
-WRAP(Status, journal_transfer, Journal *journal, JournalGroup *group, uint64_t to) {
-    return OK;
-}
-
-static const char *ask_long(const char *subject, const char *before, const char *left,
-                            const char *right, const char *after) {
-    return world_ask(subject, world_long_body(LISTED, before, left, right, after));
-}
-
-static void expect(const char *answer, const char *part) {
-    if (!strstr(answer, part))
-        fail_msg("no %s in %.300s", part, answer);
-}
-
-static void expect_success(const char *answer) {
-    if (answer[0] != '{' || strstr(answer, "\"error\""))
-        fail_msg("%.300s", answer);
 }
 
 static const char subjects[] = "{\"name\":\"S\",\"subjects\":[";
