@@ -251,6 +251,10 @@ bool worker_is_spent(const Worker *worker) {
     return worker->loop->spent >= WORKER_BUDGET;
 }
 
+bool worker_has_spent(const Worker *worker, unsigned budgets) {
+    return worker->loop->spent >= (size_t)budgets * WORKER_BUDGET;
+}
+
 void worker_hold_input(Worker *worker) {
     worker->must_yield = worker->loop->is_hold_due = true;
 }

@@ -97,6 +97,8 @@ enum { WORKER_BUDGET = 64 * 1024 };
  * (conn_yields), and other input waits for the next turn. */
 void worker_spend(Worker *worker, size_t units);
 bool worker_is_spent(const Worker *worker);
+/* For work that had better not wait: whether the budget is spent so many times over. */
+bool worker_has_spent(const Worker *worker, unsigned budgets);
 /* The input that is acted on now has made too much work for another worker. Its connection yields,
  * and no connection that has yielded goes on before worker_release_input. Others are read as
  * usual. */

@@ -6,6 +6,9 @@
 #include "front/client/client_private.h"
 #include "io/chore.h"
 
+/* Until a turn has spent so many budgets, the clients that close remove queue members at once. */
+enum { QUEUE_BUDGETS_PER_TURN = 4 };
+
 struct ClientLeave {
     Chore chore; /* first */
     Client *client;
@@ -83,7 +86,8 @@ void client_leave(Client *client) {
     client->clients->stats.subscriptions -= client->subs.len;
     client->subs = (SubTable){0};
     client->port.ops = &left_port_ops;
-    if (client->had_queue && !remove_queue_members(leave))
+    if (client->had_queue && (worker_has_spent(client->port.home, QUEUE_BUDGETS_PER_TURN) ||
+                              !remove_queue_members(leave)))
         port_begin_leaving(&client->port);
     chore_begin(client->clients->home, &leave->chore);
 }

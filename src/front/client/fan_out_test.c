@@ -291,6 +291,37 @@ static void queue_members_of_clients_that_close_together_go_at_once(void **state
     assert_int_equal(subs_on_worker(), few);
 }
 
+static size_t publish_here(Slice subject) {
+    const Message message = {.subject = subject};
+    return bus_publish(bus_account(rig.all[0]->bus, 0), subject, &message, NULL);
+}
+
+static void very_many_queue_members_go_in_several_turns_and_others_get_their_share(void **state) {
+    enum { CLIENTS = 40, EACH = 500, MOST_PER_TURN = 6000 };
+    Peer *staying = peer_on(0);
+    peer_send(staying, "SUB s.0 q 1\r\n");
+    peer_expect_before_pong(staying, "");
+    const uint64_t few = subs_on_worker(), end = rig_deadline();
+    for (unsigned k = 0; k < EACH; k++)
+        buf_printf(&lines, "SUB s.%u q %u\r\n", k, k);
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        Peer *peer = peer_on(0);
+        peer_send(peer, buf_text(&lines));
+        peer_expect_before_pong(peer, "");
+    }
+    close_peers(1);
+    for (uint64_t before; (before = subs_on_worker()) > few;) {
+        rig_step(&rig);
+        rig_check_deadline(end, "all have left", __FILE__, __LINE__);
+        assert_in_range(before - subs_on_worker(), 0, MOST_PER_TURN);
+        if (rig_stats(&rig).open > spare_count + 1)
+            continue;
+        const uint64_t sent = rig_stats(&rig).out_msgs;
+        assert_int_equal(publish_here(LIT("s.0")), 1);
+        assert_int_equal(rig_stats(&rig).out_msgs, sent + 1);
+    }
+}
+
 /* A flood of messages can keep it behind for as long as it lasts. */
 static void
 clients_with_few_subscriptions_leave_in_few_turns_though_a_worker_is_behind(void **state) {
@@ -342,6 +373,7 @@ int main(void) {
         TEST(the_last_of_a_burst_reaches_all_of_a_crowd),
         TEST(many_clients_subscribe_and_close_in_several_turns),
         TEST(queue_members_of_clients_that_close_together_go_at_once),
+        TEST(very_many_queue_members_go_in_several_turns_and_others_get_their_share),
         TEST(clients_with_few_subscriptions_leave_in_few_turns_though_a_worker_is_behind),
         TEST(a_client_subscribes_no_faster_than_other_workers_learn_of_it),
     };
