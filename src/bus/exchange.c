@@ -227,6 +227,7 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         item->subject_len = (uint16_t)subject.len;
         item->queue_len = (uint16_t)queue.len;
         bytes_put(bytes_put(item->text, subject), queue);
+        bus->exchange.peers[i].unprocessed.changes++;
         note_sent(bus, i, item->item.size, EXCHANGE_INTEREST_DELIVERIES);
     }
     if (delta > 0)
@@ -343,11 +344,19 @@ bool exchange_is_behind(Bus *bus, unsigned worker) {
     return true;
 }
 
+bool mail_credit_awaits_changes(const Worker *from) {
+    const Exchange *exchange = &from->bus->exchange;
+    for (unsigned i = 0; i < exchange->peer_count; i++)
+        if (exchange->peers[i].unprocessed.changes > EXCHANGE_BEHIND_CHANGES)
+            return true;
+    return false;
+}
+
 bool bus_has_worker_behind(Bus *bus) {
     for (unsigned i = 0; i < bus->exchange.peer_count; i++)
         if (exchange_is_behind(bus, i))
             return true;
-    return false;
+    return mail_credit_awaits_changes(bus->home);
 }
 
 /* Arrival. */
@@ -380,6 +389,7 @@ static void on_interest(Account *account, unsigned from, const InterestItem *ite
     if (item->item.flag)
         account_count_unrouted(account, subject, queue, item->delta);
     watches_tell_of_worker(account, subject, queue, item->delta);
+    account->bus->exchange.peers[from].uncredited.changes++;
     note_processed(account->bus, from, item->item.size, EXCHANGE_INTEREST_DELIVERIES);
 }
 
@@ -413,6 +423,7 @@ static void on_credit(Bus *bus, unsigned from, const CreditItem *item) {
     peer->unprocessed.bytes -= item->load.bytes;
     peer->unprocessed.messages -= item->load.messages;
     peer->unprocessed.deliveries -= item->load.deliveries;
+    peer->unprocessed.changes -= item->load.changes;
     if (peer->holds_input) /* even if it is still behind: consumers could keep it so for ever */
         worker_release_input(bus->home);
     peer->holds_input = false;

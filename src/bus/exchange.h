@@ -29,6 +29,8 @@ enum {
     EXCHANGE_BEHIND_DELIVERIES = WORKER_BUDGET,
     /* A change of interest counts as so many of those. */
     EXCHANGE_INTEREST_DELIVERIES = 32,
+    /* Above so many changes of interest, work in steps waits. Each may start or stop a consumer. */
+    EXCHANGE_BEHIND_CHANGES = 2048,
     /* A stream can say that it is congested only when it has the mail. For so many bytes after it
      * has said so, publishers of large messages wait for each credit, and so hear it in time. */
     EXCHANGE_PACED_BYTES = 16 * 1024 * 1024,
@@ -52,6 +54,7 @@ typedef struct Pick {
 typedef struct Load {
     uint64_t bytes, messages;
     uint64_t deliveries; /* see EXCHANGE_BEHIND_DELIVERIES */
+    uint64_t changes;    /* of interest */
 } Load;
 
 typedef struct Peer {

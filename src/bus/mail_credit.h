@@ -10,3 +10,7 @@
 void mail_credit_take(Worker *from, const Worker *to, uint32_t units);
 /* When that mail arrives, with the same units. */
 void mail_credit_return(Worker *here, const Worker *from, uint32_t units);
+
+/* Whether another worker has yet to learn of many changes of this one's subscriptions. Unlike
+ * bus_has_worker_behind, a flood of messages cannot keep it true. */
+bool mail_credit_awaits_changes(const Worker *from);
