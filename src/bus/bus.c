@@ -157,6 +157,11 @@ static inline void announce(Account *account, const Sub *sub, uint32_t before, u
     watches_tell_of(sub, before, after);
 }
 
+static bool is_touched_by_denials(const Sub *sub) {
+    Shared *denials = sub->port->denials;
+    return denials && denials_touch(denials, sub_subject(sub), queue_name(sub_queue(sub)));
+}
+
 static Sub *add(Account *account, Port *port, Slice subject, Slice queue, Slice sid, bool is_local,
                 uint32_t members) {
     Bus *bus = account->bus;
@@ -165,7 +170,7 @@ static Sub *add(Account *account, Port *port, Slice subject, Slice queue, Slice 
     Sub *sub = sub_new(account, port, subject, queue, sid,
                        offsetof(Sub, text) + subject.len + queue.len + sid.len);
     sub->flags = (uint8_t)((is_local ? SUB_LOCAL : 0) | (sub_is_of_server(sub) ? SUB_SERVER : 0));
-    if (port->denials && denials_touch(port->denials, subject, queue_name(queue)))
+    if (is_touched_by_denials(sub))
         sub->flags |= SUB_FILTERED;
     sub->max = queue_is_marked(queue) ? members : 0;
     interest_add(&account->interest, sub);
@@ -263,24 +268,29 @@ void port_end_leaving(Port *port) {
 
 /* Other workers count subscriptions by their denials: they hear of the new ones first, so that the
  * interest is never gone. */
-void port_set_denials(Port *port, Shared *denials, Sub *const *subs, size_t sub_count) {
-    ASSERT_HOME(port);
-    for (size_t i = 0; i < sub_count; i++) {
-        Sub *sub = subs[i];
+static void set_filtered(Sub *sub, bool is_filtered) {
+    ASSERT_HOME(sub->port);
+    if (is_filtered == ((sub->flags & SUB_FILTERED) != 0))
+        return;
+    Shared *before = sub_denials(sub);
+    sub->flags ^= SUB_FILTERED;
+    worker_spend(sub->port->home, 2 * WORKER_BUDGET / SUBS_PER_TURN);
+    if (is_told_to_workers(sub)) {
+        Account *account = sub_account(sub);
         Slice subject = sub_subject(sub), queue = sub_queue(sub);
-        bool is_filtered = denials && denials_touch(denials, subject, queue_name(queue));
-        if (!(sub->flags & SUB_LOCAL) && (is_filtered || sub_denials(sub))) {
-            Account *account = sub_account(sub);
-            exchange_send_interest(account, subject, queue, is_filtered ? denials : NULL, 1, false);
-            exchange_send_interest(account, subject, queue, sub_denials(sub), -1, false);
-        }
-        sub->flags = (uint8_t)((sub->flags & ~SUB_FILTERED) | (is_filtered ? SUB_FILTERED : 0));
+        exchange_send_interest(account, subject, queue, sub_denials(sub), 1, false);
+        exchange_send_interest(account, subject, queue, before, -1, false);
     }
-    shared_unref(port->denials);
-    port->denials = denials;
-    for (size_t i = 0; i < sub_count; i++)
-        if (subs[i]->flags & SUB_SHADOWED)
-            shadows_renew(subs[i]);
+    if (sub->flags & SUB_SHADOWED)
+        shadows_renew(sub);
+}
+
+void sub_lift_denials(Sub *sub) {
+    set_filtered(sub, false);
+}
+
+void sub_apply_denials(Sub *sub) {
+    set_filtered(sub, is_touched_by_denials(sub));
 }
 
 void bus_stats(const Bus *bus, BusStats *out) {

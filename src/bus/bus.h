@@ -116,6 +116,9 @@ typedef struct PortOps {
     /* Together with is_restricted: whether the client may publish to subject itself. Asked when a
      * request writes in its name. With is_told a client that may not gets the -ERR. */
     bool (*may_publish)(Port *port, Slice subject, bool is_told);
+    /* Asked while Port.has_new_rights: whether the client may still have sub, and get a message of
+     * that subject through it. subject is empty when the bus does not know it yet. */
+    bool (*may_receive)(Port *port, const Sub *sub, Slice subject);
     /* Not NULL for another server: takes the place of deliver. Called once for each message,
      * however many of its subscriptions cover it; queues: the groups that were left to it. from:
      * who published it on this worker, or NULL. */
@@ -139,8 +142,11 @@ struct Port {
     uint64_t id;     /* of the connection; 0 = it is none */
     bool no_echo;    /* its own messages are not delivered to its own subscriptions */
     bool is_leaving; /* see port_begin_leaving */
-    Shared *denials; /* denials.h: of its subscriptions, owned; NULL = none. Set before the first of
-                        them; then see port_set_denials */
+    /* Its subscriptions are not all checked yet: PortOps.may_receive judges each delivery. */
+    bool has_new_rights;
+    /* denials.h: of its subscriptions, owned; NULL = none. Others may take their place only while
+     * they apply to none: see sub_lift_denials. */
+    Shared *denials;
 };
 
 /* A subscription. Made by sub_new, owned by its port, freed by sub_remove.
@@ -230,8 +236,11 @@ bool port_may_leave_at_once(const Port *port, size_t sub_count);
 void port_begin_leaving(Port *port);
 /* It has removed the last one. Not needed when the server stops. */
 void port_end_leaving(Port *port);
-/* Takes denials. subs: all that the port has. */
-void port_set_denials(Port *port, Shared *denials, Sub *const *subs, size_t sub_count);
+/* A port gets other denials in three stages, which may take many turns: it lifts the old ones from
+ * each subscription, replaces Port.denials, and applies them to each. sub_add applies them too.
+ * Both calls may be repeated. */
+void sub_lift_denials(Sub *sub);
+void sub_apply_denials(Sub *sub);
 
 /* Delivers to everyone whose interest covers `to` (mostly message->subject; for consumers the
  * deliver subject or inbox, while receivers see message->subject). from may be NULL (the server).

@@ -86,7 +86,8 @@ bool sub_is_denied(const Sub *sub, Slice to, const Message *message);
 bool sub_may_have_filtered(const Sub *sub, Slice to, const Message *message, const Port *from);
 static inline bool sub_may_have(const Sub *sub, Slice to, const Message *message,
                                 const Port *from) {
-    return __builtin_expect((sub->flags & (SUB_FILTERED | SUB_SERVER)) == 0, 1) ||
+    return __builtin_expect(
+               !(sub->flags & (SUB_FILTERED | SUB_SERVER)) && !sub->port->has_new_rights, 1) ||
            sub_may_have_filtered(sub, to, message, from);
 }
 

@@ -200,8 +200,10 @@ static void they_may_change_while_there_are_subscriptions(void **state) {
     static const char *denied[] = {"a.secret", "a.open", "b", NULL};
     for (size_t i = 0; i < sizeof denied / sizeof denied[0]; i++) {
         receiver->received = 0;
-        Shared *denials = denied[i] ? deny(denied[i], "") : NULL;
-        port_set_denials(&receiver->port, denials, &receiver->sub, 1);
+        sub_lift_denials(receiver->sub);
+        shared_unref(receiver->port.denials);
+        receiver->port.denials = denied[i] ? deny(denied[i], "") : NULL;
+        sub_apply_denials(receiver->sub);
         settle(&fixture);
         assert_int_equal(publish_all(&fixture, "a.secret", "a.secret"),
                          i == 0 ? 0 : WORKERS * MESSAGES);

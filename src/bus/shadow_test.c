@@ -123,6 +123,26 @@ static void shadows_are_not_made_in_the_order_of_their_hashes(void **state) {
     assert_in_range(ascending, 0, LISTED / 4);
 }
 
+static bool may_not_receive(Port *to, const Sub *sub, Slice subject) {
+    return false;
+}
+
+static void new_rights_hold_for_what_an_import_brings(void **state) {
+    static const PortOps ops = {
+        .kind = PORT_CLIENT, .deliver = on_deliver, .may_receive = may_not_receive};
+    static Port restricted;
+    restricted = (Port){.ops = &ops, .home = all[0], .has_new_rights = true};
+    Account *importer = bus_account(bus, IMPORTER);
+    import_streams("a.", "", 2);
+    (void)sub_add(importer, &restricted, LIT("a.0"), (Slice){0}, (Slice){0}, false);
+    assert_int_equal(publish(LIT("a.0")), 0);
+    (void)sub_add(importer, &restricted, LIT("a.1"), LIT("q"), (Slice){0}, false);
+    const Sub *allowed = sub_add(importer, &port, LIT("a.1"), LIT("q"), (Slice){0}, false);
+    for (unsigned i = 0; i < LISTED; i++)
+        assert_int_equal(publish(LIT("a.1")), 1);
+    assert_int_equal(allowed->delivered, LISTED);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -130,6 +150,7 @@ int main(void) {
         TEST(a_subscription_meets_only_the_imports_that_it_overlaps),
         TEST(the_same_imports_are_not_indexed_again),
         TEST(shadows_are_not_made_in_the_order_of_their_hashes),
+        TEST(new_rights_hold_for_what_an_import_brings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

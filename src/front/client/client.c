@@ -126,6 +126,7 @@ static void end(Client *client, CloseReason reason) {
     CLIENT_LOG(client, LOG_DEBUG_LEVEL, "Client connection closed: %s", close_reason_text(reason));
     timer_cancel(client->clients->home, &client->timer);
     list_remove(&client->stall_link);
+    client_forget_recheck(client);
     client_leave(client);
     if (client->dialect)
         client->dialect->ops->on_close(client, reason);

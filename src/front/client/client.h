@@ -39,6 +39,8 @@ void client_set_timer(Client *client, uint64_t due_ns);
 
 /* Of a plain subscription: permissions and max_sub_tokens. */
 bool client_may_subscribe(const Client *client, Slice subject);
+/* What its user's permissions deny to subscriptions. Borrowed; NULL = nothing. */
+Shared *client_denials(const Client *client);
 /* Whether count more subscriptions stay within its limit. */
 bool client_has_room_for_subs(const Client *client, size_t count);
 /* NULL: it has none with that sid. */
@@ -59,6 +61,7 @@ void client_identify(Port *port, Buf *out);
 Slice client_jwt(Port *port);
 bool client_is_restricted(Port *port);
 bool client_may_publish(Port *port, Slice subject, bool is_told);
+bool client_may_receive(Port *port, const Sub *sub, Slice subject);
 
 /* Call these two only when log_wants. */
 void client_trace_payload(const Client *client, const char *arrow, Slice header, Slice payload);

@@ -29,6 +29,7 @@ const PortOps CLIENT_PORT_OPS = {
     .presence = client_presence,
     .is_restricted = client_is_restricted,
     .may_publish = client_may_publish,
+    .may_receive = client_may_receive,
 };
 
 static Client *client_of(Port *port) {

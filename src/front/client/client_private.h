@@ -38,6 +38,7 @@ typedef struct HeldConnect HeldConnect;
 typedef struct ClientExpiry ClientExpiry;
 typedef struct ClientMove ClientMove;
 typedef struct ClientLeave ClientLeave;
+typedef struct ClientRecheck ClientRecheck;
 typedef struct CalloutCall CalloutCall;
 typedef struct LeaderWait LeaderWait;
 
@@ -62,6 +63,7 @@ struct Client {
     ClientDialect *dialect;  /* NULL: it speaks NATS */
     ClientMove *move;        /* NULL: it stays on this worker */
     ClientLeave *leave;      /* NULL, or: it is closed, and some of its subscriptions are left */
+    ClientRecheck *recheck;  /* NULL, or: its subscriptions are checked against new rights */
     LeaderWait *leader_wait; /* NULL until a request in a cluster had no responder */
     ClosedClient *closed;    /* its row for /connz, once it is closing */
     char *texts;             /* ip, name, lang, version, claimed user */
@@ -288,8 +290,16 @@ void client_write_server(const Clients *clients, unsigned flags, uint64_t sequen
 void client_subscribe(Client *client, const NatsOp *op);
 void client_unsubscribe(Client *client, const NatsOp *op);
 void client_remove_subs(Client *client);
-/* New permissions: drops what is no longer allowed. */
-void client_recheck_subs(Client *client);
+/* Whether its permissions allow the subscription. */
+bool client_is_permitted(const Client *client, Slice subject, Slice queue);
+/* Its port gets client_denials. The former ones apply to none of its subscriptions. */
+void client_take_denials(Client *client);
+
+/* client_recheck.c */
+/* The client has new rights: drops what is no longer allowed. With has_lower_limit it is closed if
+ * more than subs_max are left then. */
+void client_recheck_subs(Client *client, bool has_lower_limit);
+void client_forget_recheck(Client *client);
 
 /* client_deliver.c */
 extern const PortOps CLIENT_PORT_OPS;

@@ -7,24 +7,23 @@
 /* The queue group in which servers answer. */
 static const Slice servers_queue = LIT("_sys_");
 
-static bool may_subscribe(const Client *client, Slice subject, Slice queue) {
+bool client_is_permitted(const Client *client, Slice subject, Slice queue) {
     const Permissions *permissions = client->user->permissions;
     return !slice_equal(queue, servers_queue) &&
            (!permissions || permissions_may_subscribe(permissions, subject, queue));
 }
 
-/* Tells the bus what the client's subscriptions must not get. */
-static void use_denials(Client *client) {
+Shared *client_denials(const Client *client) {
     const Permissions *permissions = client->user->permissions;
-    Shared *denials = permissions ? permissions_denials(permissions) : NULL;
+    return permissions ? permissions_denials(permissions) : NULL;
+}
+
+void client_take_denials(Client *client) {
+    Shared *denials = client_denials(client);
     if (denials_equal(denials, client->port.denials))
         return;
-    VEC(Sub *) subs = {0};
-    Sub *sub;
-    for (uint32_t i = 0; (sub = sub_table_next(&client->subs, &i));)
-        vec_push(&subs, sub);
-    port_set_denials(&client->port, denials ? shared_ref(denials) : NULL, subs.at, subs.len);
-    vec_done(&subs);
+    shared_unref(client->port.denials);
+    client->port.denials = denials ? shared_ref(denials) : NULL;
 }
 
 static void refuse(Client *client, const NatsOp *op) {
@@ -53,13 +52,16 @@ static bool fits(const NatsOp *op) {
 }
 
 bool client_may_subscribe(const Client *client, Slice subject) {
-    return !has_too_many_tokens(client, subject) && may_subscribe(client, subject, (Slice){0});
+    return !has_too_many_tokens(client, subject) &&
+           client_is_permitted(client, subject, (Slice){0});
 }
 
 Sub *client_add_sub(Client *client, Slice subject, Slice queue, Slice sid) {
     if (client->subs.len == 0)
-        use_denials(client);
+        client_take_denials(client);
     Sub *sub = sub_add(client->account, &client->port, subject, queue, sid, false);
+    if (client->recheck && !denials_equal(client_denials(client), client->port.denials))
+        sub_lift_denials(sub); /* the recheck may have passed its place */
     sub_table_add(&client->subs, sub);
     client->had_queue |= queue.len > 0;
     client->clients->stats.subscriptions++;
@@ -72,7 +74,7 @@ void client_subscribe(Client *client, const NatsOp *op) {
                           client_quote(client, op->subject));
         return;
     }
-    if (!may_subscribe(client, op->subject, op->queue)) {
+    if (!client_is_permitted(client, op->subject, op->queue)) {
         refuse(client, op);
         return;
     }
@@ -125,38 +127,4 @@ void client_unsubscribe(Client *client, const NatsOp *op) {
     }
     if (client->is_verbose)
         client_send_ok(client);
-}
-
-static void drop_denied(Client *client, Sub *sub) {
-    Slice subject = sub_subject(sub), queue = sub_queue(sub), sid = sub_sid(sub);
-    if (queue.len)
-        client_send_error(
-            client, "Permissions Violation for Subscription to %s using queue %s (sid %s)",
-            client_quote(client, subject), client_quote(client, queue), client_quote(client, sid));
-    else
-        client_send_error(client, "Permissions Violation for Subscription to %s (sid %s)",
-                          client_quote(client, subject), client_quote(client, sid));
-    CLIENT_LOG(client, LOG_INFO_LEVEL, "Removed sub \"%.*s\" (sid \"%.*s\"): no longer permitted",
-               SLICE_ARG(subject), SLICE_ARG(sid));
-    client_remove_sub(client, sub);
-}
-
-static void drop_all_denied(Client *client) {
-    VEC(Sub *) denied = {0};
-    Sub *sub;
-
-    for (uint32_t i = 0; (sub = sub_table_next(&client->subs, &i));)
-        if (!may_subscribe(client, sub_subject(sub), sub_queue(sub)))
-            vec_push(&denied, sub);
-    for (size_t i = 0; i < denied.len; i++)
-        drop_denied(client, denied.at[i]);
-    vec_done(&denied);
-}
-
-void client_recheck_subs(Client *client) {
-    if (client->dialect)
-        client->dialect->ops->on_new_rights(client);
-    else
-        drop_all_denied(client);
-    use_denials(client);
 }

@@ -92,12 +92,9 @@ static void keep_or_close(Client *client, const AuthUser *user, Status why,
         client_refuse_for(client, client->proxy ? CLOSE_PROXY_NOT_TRUSTED : CLOSE_PROXY_REQUIRED);
         return;
     }
-    /* The check takes one turn for all subscriptions: make it only if its result can differ. */
     if (!has_same_permissions || client->subs_max != subs_max ||
         client->clients->options->max_sub_tokens != before->max_sub_tokens)
-        client_recheck_subs(client);
-    if (client->subs_max < subs_max && client->subs.len > client->subs_max)
-        client_close(client, CLOSE_MAX_SUBSCRIPTIONS, "maximum subscriptions exceeded");
+        client_recheck_subs(client, client->subs_max < subs_max);
     /* As in nats-server, a client is not told that the server's own limit has fallen. */
     if (client->payload_max > payload_max ||
         (client->payload_max < payload_max &&

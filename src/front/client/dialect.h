@@ -16,8 +16,9 @@ typedef struct DialectOps {
     void (*on_login)(Client *client);
     void (*on_timer)(Client *client); /* see client_set_timer */
     void (*on_drained)(Client *client);
-    /* The dialect removes the subscriptions that new permissions forbid. */
-    void (*on_new_rights)(Client *client);
+    /* The client has new rights: the dialect checks the next of what it has subscribed to, and
+     * moves *at, which begins as 0. Turns may lie between two calls. False: nothing is left. */
+    bool (*recheck_next)(Client *client, size_t *at);
     /* It closes with subscriptions that go in steps: the dialect removes those that cannot wait. */
     void (*on_leave)(Client *client);
     /* Its subscriptions get nothing any more; its user is still there, and output still goes out.

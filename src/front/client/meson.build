@@ -19,6 +19,7 @@ client_sources = files(
   'client_presence.c',
   'client_proxy_header.c',
   'client_publish.c',
+  'client_recheck.c',
   'client_stall.c',
   'client_sub.c',
   'client_tls.c',
@@ -55,4 +56,8 @@ test('listing_test', executable('listing_test', 'listing_test.c', 'door_rig.c',
   include_directories: include_directories('../../../tests'),
   link_args: ['-Wl,--wrap=subject_matches', '-Wl,--wrap=json_write_string', '-Wl,--wrap=worker_post',
               '-Wl,--wrap=account_index', '-Wl,--wrap=slice_compare'],
+  dependencies: [client_dep, cmocka]), suite: 'unit')
+test('recheck_test', executable('recheck_test', 'recheck_test.c', 'door_rig.c',
+  include_directories: include_directories('../../../tests'),
+  link_args: ['-Wl,--wrap=permissions_may_subscribe'],
   dependencies: [client_dep, cmocka]), suite: 'unit')

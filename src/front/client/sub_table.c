@@ -57,3 +57,16 @@ bool sub_table_each_part(const SubTable *table, SubCursor *cursor,
     cursor->hash = last + 1;
     return last == UINT32_MAX;
 }
+
+bool sub_table_sweep_part(const SubTable *table, SubSweep *sweep,
+                          void (*each)(void *cookie, const Sub *sub), void *cookie) {
+    enum { PART_SUBS = 64 };
+    while (sweep->done == 0 && table->len >> sweep->bits > PART_SUBS)
+        sweep->bits++;
+    uint32_t first = 0; /* the bits of done in reverse */
+    for (uint32_t i = 0; i < sweep->bits; i++)
+        first |= (sweep->done >> i & 1) << (31 - i);
+    ref_table_each_between(table, first, first | UINT32_MAX >> sweep->bits, give_sub,
+                           &(EachSub){each, cookie});
+    return ++sweep->done >> sweep->bits != 0;
+}

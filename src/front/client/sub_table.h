@@ -33,3 +33,11 @@ typedef struct SubCursor {
 /* Visits some hundred subs. True: that was the last part. */
 bool sub_table_each_part(const SubTable *table, SubCursor *cursor,
                          void (*each)(void *cookie, const Sub *sub), void *cookie);
+
+/* The same for a walk that may remove most of them. Its parts come from all over the table: else
+ * the rest would crowd into one end when the table shrinks. */
+typedef struct SubSweep {
+    uint32_t done, bits; /* of 1 << bits parts; zero-initialised is the start */
+} SubSweep;
+bool sub_table_sweep_part(const SubTable *table, SubSweep *sweep,
+                          void (*each)(void *cookie, const Sub *sub), void *cookie);

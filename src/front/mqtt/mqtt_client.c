@@ -340,11 +340,15 @@ static void on_drained(Client *base) {
         subscribe_on_drained(mqtt_of(base)->session);
 }
 
-static void on_new_rights(Client *base) {
+static bool recheck_next(Client *base, size_t *at) {
     MqttClient *client = mqtt_of(base);
-    if (has_subscriptions(client))
-        for (size_t at = 0; subscriptions_restore_next(client->session, &at);)
-            ;
+    return has_subscriptions(client) && subscriptions_restore_next(client->session, at);
+}
+
+/* An inbox needs no allowance: outbound.c judges the stored messages that come to it. */
+static bool may_receive(Port *port, const Sub *sub, Slice subject) {
+    return (sub->cookie & (SUB_OF_MESSAGES | SUB_OF_RELEASES)) ||
+           client_may_receive(port, sub, subject);
 }
 
 static void deliver(Port *port, Sub *sub, const Message *message) {
@@ -369,12 +373,13 @@ MqttClient *mqtt_client_new(Brokers *all) {
                  .jwt = client_jwt,
                  .on_crossing = inbound_on_crossing,
                  .is_restricted = client_is_restricted,
-                 .may_publish = client_may_publish},
+                 .may_publish = client_may_publish,
+                 .may_receive = may_receive},
         .on_data = on_data,
         .on_login = on_login,
         .on_timer = on_timer,
         .on_drained = on_drained,
-        .on_new_rights = on_new_rights,
+        .recheck_next = recheck_next,
         .on_leave = on_leave,
         .on_close = on_close,
         .free = free_dialect,

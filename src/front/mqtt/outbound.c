@@ -283,8 +283,13 @@ static bool is_hidden(const Sub *sub, Slice subject) {
 
 /* For stored messages, whose own subject the bus has not seen. */
 static bool may_have(const Sub *sub, Slice subject) {
-    Shared *denials = sub->port->denials;
-    return !is_hidden(sub, subject) && !(denials && denials_cover(denials, subject, (Slice){0}));
+    Port *port = sub->port;
+    if (is_hidden(sub, subject))
+        return false;
+    if (!port->has_new_rights)
+        return !(port->denials && denials_cover(port->denials, subject, (Slice){0}));
+    const Permissions *permissions = client_user(client_of_port(port))->permissions;
+    return !permissions || permissions_may_subscribe(permissions, subject, (Slice){0});
 }
 
 static void deliver_stored(Session *session, const Sub *sub, const Message *message) {

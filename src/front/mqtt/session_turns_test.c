@@ -24,6 +24,7 @@ enum { FILTERS = 30000, MOST_PER_TURN = 10000 };
 static DoorRig rig;
 static MqttDoor *door;
 static Port jetstream;
+static UserOptions user;
 static Buf record;
 static uint64_t work;
 
@@ -71,6 +72,10 @@ static void answer(Port *port, Sub *sub, const Message *request) {
 static int set_up(void **state) {
     static const PortOps ops = {.kind = PORT_API, .deliver = answer};
     rig_prepare(&rig);
+    user = (UserOptions){.name = LIT("u"), .password = LIT("pw")};
+    rig.auth.users = &user;
+    rig.auth.user_count = 1;
+    rig.options.mqtt_auth_timeout_ns = INT64_MAX;
     rig_open(&rig);
     door = mqtt_door_new(rig.all[RIG_WORKERS],
                          &(MqttFacts){.server_name = LIT("name"), .api_timeout_ns = INT64_MAX},
@@ -135,7 +140,7 @@ static Peer *begin_connect(void) {
     clients_accept_mqtt(rig.main, fds[0], NULL, mqtt_door_dialect(door));
     Peer *peer = mem_zalloc(sizeof *peer);
     *peer = (Peer){.rig = &rig, .fd = fds[1]};
-    send_packet(peer, 0x10, LIT("\0\4MQTT\4\0\0\0\0\1c"));
+    send_packet(peer, 0x10, LIT("\0\4MQTT\4\xc0\0\0\0\1c\0\1u\0\2pw"));
     return peer;
 }
 
@@ -242,29 +247,60 @@ static void a_client_may_leave_at_any_step_of_its_return(void **state) {
     peer_close(peer);
 }
 
-static void reload(void (*turn)(Peer *peer)) {
+static void reload(void) {
     assert_int_equal(clients_reload(rig.main, &rig.options, &rig.auth, NULL), OK);
-    turn(NULL);
-    turn(NULL);
-}
-
-static void step_uncounted(Peer *peer) {
-    rig_step(&rig);
+    step(NULL);
+    step(NULL);
 }
 
 static void a_reload_checks_the_filters_only_against_new_rights(void **state) {
     Peer *peer = connect_and_subscribe();
-    reload(step);
+    const uint64_t all = subs();
+    reload();
     assert_int_equal(publish_to_filter(1), 1);
 
     log_set_level(LOG_FATAL); /* of each refused filter */
     rig.options.max_sub_tokens = 1;
-    reload(step_uncounted);
-    assert_int_equal(publish_to_filter(1), 0);
-    reload(step);
+    reload();
+    for (unsigned i = 1; i < FILTERS; i++)
+        assert_int_equal(publish_to_filter(i), 0);
+    STEP_UNTIL(peer, subs() < 10);
+    reload();
     rig.options.max_sub_tokens = 0;
-    reload(step_uncounted);
+    reload();
+    STEP_UNTIL(peer, subs() == all);
     assert_int_equal(publish_to_filter(1), 1);
+    peer_close(peer);
+}
+
+static void deliver_stored(Slice subject, Slice ack) {
+    const Message message = {
+        .subject = subject, .reply = ack, .headers = LIT("NATS/1.0\r\n" HEADER_QOS ":1\r\n\r\n")};
+    assert_int_equal(bus_publish(account(), inbox(), &message, NULL), 1);
+}
+
+static void new_permissions_hold_at_once_for_stored_messages(void **state) {
+    Peer *peer = connect_and_subscribe();
+    buf_clear(&peer->got);
+    user.permissions =
+        (PermissionsOptions){.is_set = true, .subscribe = {.deny = &LIT("t.1"), .deny_count = 1}};
+    reload();
+    deliver_stored(LIT(MESSAGES_PREFIX "t.1"), LIT("$JS.ACK.S.c.1.1.1.1.0"));
+    deliver_stored(LIT(MESSAGES_PREFIX "t.0"), LIT("$JS.ACK.S.c.1.2.2.1.0"));
+    expect(peer, LIT("\x32\7\0\3t/0"));
+    peer_close(peer);
+}
+
+/* The last filter of the record takes the place of the one that goes. */
+static void an_unsubscribe_hides_no_filter_from_the_check_of_a_reload(void **state) {
+    Peer *peer = connect_and_subscribe();
+    log_set_level(LOG_FATAL);
+    rig.options.max_sub_tokens = 1;
+    reload();
+    buf_clear(&peer->got);
+    send_packet(peer, 0xa2, LIT("\0\2\0\7t/00001"));
+    expect(peer, LIT("\xb0\2\0\2"));
+    STEP_UNTIL(peer, rig_stats(&rig).subscriptions == 0);
     peer_close(peer);
 }
 
@@ -278,6 +314,8 @@ int main(void) {
         TEST(what_comes_during_a_return_follows_connack),
         TEST(a_client_may_leave_at_any_step_of_its_return),
         TEST(a_reload_checks_the_filters_only_against_new_rights),
+        TEST(new_permissions_hold_at_once_for_stored_messages),
+        TEST(an_unsubscribe_hides_no_filter_from_the_check_of_a_reload),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

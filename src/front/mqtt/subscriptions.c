@@ -38,8 +38,7 @@ static bool is_valid(Slice subject) {
 
 /* Inboxes need no allowance, but a user may be denied them. */
 static bool are_inboxes_denied(const Client *client, uint8_t qos) {
-    const Permissions *permissions = client_user(client)->permissions;
-    Shared *denials = permissions ? permissions_denials(permissions) : NULL;
+    Shared *denials = client_denials(client);
     return denials && ((qos > 0 && denials_cover(denials, LIT(MESSAGES_INBOX "_"), (Slice){0})) ||
                        (qos > 1 && denials_cover(denials, LIT(RELEASES_INBOX "_"), (Slice){0})));
 }
@@ -142,11 +141,16 @@ bool subscriptions_add(Session *session, Slice subject, uint8_t qos) {
 }
 
 void subscriptions_remove(Session *session, Slice subject) {
-    if (!map_get(&session->record.filters, subject))
+    const Filter *filter = map_get(&session->record.filters, subject);
+    if (!filter)
         return;
+    size_t position = filter->position;
     take_off_bus(session, subject);
     plan_durables(session, subject, 0);
     session_record_remove_filter(&session->record, subject);
+    /* The last filter has moved to that position, which the check of new rights may have passed. */
+    if (client_port(session->client->base)->has_new_rights)
+        (void)subscriptions_restore_next(session, &position);
 }
 
 static bool exists(const Session *session, Slice sid) {
@@ -174,7 +178,7 @@ void subscriptions_complete(Session *session, const Filter *filter) {
 bool subscriptions_restore_next(Session *session, size_t *at) {
     if (*at == 0)
         listen_to_releases(session);
-    if (*at == session->record.order.len)
+    if (*at >= session->record.order.len)
         return false;
     const Filter *filter = session->record.order.at[(*at)++];
     if (is_allowed(session, filter->subject, filter->qos))
