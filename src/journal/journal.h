@@ -114,6 +114,9 @@ typedef struct GroupOps {
     /* Optional: the same for a damaged entry that holds others. Its type and length are unchecked.
      * The group notes the positions of the members that are whole. */
     void (*place_damaged)(JournalGroup *group, const Record *record, LogPosition place);
+    /* Optional: recovery has read the log for a group with needs_log. The group must count its
+     * records as live now, as the log recycles segments from its start on. */
+    void (*placed)(JournalGroup *group);
 
     /* Optional, in recovery: the next entry is damaged. record has what its bytes say, unchecked.
      * It has no subject and place when only its index is known, and type 0 when its kind is unknown

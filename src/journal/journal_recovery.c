@@ -339,6 +339,14 @@ static Status check_membership(Replay *replay, const uint8_t *store_id) {
     return set_store_aside(store);
 }
 
+static void end_placing(Journal *journal) {
+    LIST_FOR_EACH(link, &journal->groups) {
+        JournalGroup *group = CONTAINER_OF(link, JournalGroup, link);
+        if (group->needs_log && group->ops->placed)
+            group->ops->placed(group);
+    }
+}
+
 Status journal_store_recover(JournalStore *store, const JournalRecovery *recovery) {
     Replay replay = {.store = store, .recovery = recovery};
     uint8_t store_id[STORE_ID_BYTES];
@@ -360,8 +368,10 @@ Status journal_store_recover(JournalStore *store, const JournalRecovery *recover
         status = check_membership(&replay, store_id);
     if (status == OK)
         replay.has_damage |= witness_find_copy(store->witness);
-    for (unsigned i = 0; status == OK && i < store->all[0]->count; i++)
+    for (unsigned i = 0; status == OK && i < store->all[0]->count; i++) {
+        end_placing(&store->journals[i]);
         replicas_check(&store->journals[i], replay.has_damage);
+    }
     witness_start(store, replay.has_damage);
     shared_unref(replay.buffer);
     journal_progress_enter(store->progress, STAGE_STARTING);

@@ -1,6 +1,8 @@
 """While a large store is read at the start: /healthz says so, clients wait at the door and are let in, signals are heeded."""
-import json, re, signal, socket, subprocess, threading, time, urllib.error, urllib.request
+import glob, json, re, signal, socket, subprocess, threading, time, urllib.error, urllib.request
 
+from late_account_tests import accounts, restart_with
+from reload_tests import login
 from run import test
 from server import HANG_S, Server, free_port, until
 from wire import Wire
@@ -117,3 +119,24 @@ def a_server_that_recovers_can_be_stopped_and_keeps_everything(context):
         server.start()
         with Wire(server.port) as wire:
             assert wire.api("STREAM.INFO.S")["state"]["messages"] == MESSAGES
+
+
+@test()
+def a_damaged_index_file_costs_nothing_while_its_stream_is_not_served(context):
+    store = " checkpoint_bytes: 64KB, segment_bytes: 256KB\n"
+    with Server(context.binary, accounts("A", "B"), jetstream=store, monitor=True) as server:
+        with login(server, "A") as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S"})
+            for _ in range(600):
+                wire.request("S", bytes(2000))
+        server.stop()
+        for path in glob.glob(f"{server.dir}/store/jetstream/idx/*.run"):
+            with open(path, "r+b") as file:
+                file.seek(4096)
+                file.write(b"rot")
+        restart_with(server, "", accounts("B"))
+        assert "index run damaged" in server.log_text()
+        server.until_at_rest()
+        restart_with(server, "", accounts("A", "B"))
+        with login(server, "A") as wire:
+            assert [seq for seq in range(1, 601) if "error" in wire.api("STREAM.MSG.GET.S", {"seq": seq})] == []

@@ -1,6 +1,7 @@
 /* Runs in which stores lose what they had: wiped, restored, rotten, or without syncs. */
 #include "cluster_stage.h"
 #include "file_damage.h"
+#include "jetstream/message/stream_read.h"
 #include "store/index_file/index_file.h"
 
 /* ---- stores that forget ---- */
@@ -364,6 +365,40 @@ static void message_rots_with_its_index_file(void) {
     cluster_finish();
 }
 
+/* A byte of its first section: both copies of the positions stay whole. */
+static void flip_if_index_file(const char *path) {
+    if (strstr(path, "/idx/"))
+        (void)disk_sim_flip(path, 4096, 1);
+}
+
+/* B makes checkpoints, and recycles segments, before it hears of a leader. */
+static void index_file_rots_and_nobody_leads(void) {
+    StoredMsg msg;
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin_with(BOOK_LOG, "\"storage\":\"file\"");
+    publish(a, book, INDEX_FILE_PAGE_SLOTS);
+    watch_until_settled(SETTLE_MS);
+    server_stream(b, book->name)->group.wants_index_file = true;
+    checkpoint(b);
+    server_end(b, END_STOP);
+    fault_isolate(b);
+    machine_enter(b);
+    files_harm_all(flip_if_index_file);
+    server_start(b);
+    for (unsigned i = 0; i < 3; i++)
+        checkpoint(b);
+    restart(b, END_KILL);
+    fault_heal(b);
+    watch_until_settled(SETTLE_MS);
+    machine_enter(b);
+    for (uint64_t seq = 1; seq <= INDEX_FILE_PAGE_SLOTS; seq++) {
+        if (stream_read_now(server_stream(b, book->name), seq, &msg) != OK)
+            seed_fail("n%u has lost message %" PRIu64, b, seq);
+        stored_msg_done(&msg);
+    }
+    cluster_finish();
+}
+
 static void power_cuts_with_sync_interval(void) {
     world.sync_interval_ns = 1000ull * 1000 * 1000;
     world.has_damage = true;
@@ -555,6 +590,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(store_forgets_before_its_witness_file),
     SCENARIO(healed_store_restarts_at_once),
     SCENARIO(message_rots_with_its_index_file),
+    SCENARIO(index_file_rots_and_nobody_leads),
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),

@@ -501,21 +501,21 @@ static void on_lead(JournalGroup *group, bool leads) {
         tell_lead(stream);
         return;
     }
-    if (stream->unseen) /* the copy looks for the messages that are pending */
-        stream_settle_places(stream);
     if (!consumer_set_copy_ahead(stream->consumers, begin_lead))
         begin_lead(stream);
 }
 
 static void on_leader(JournalGroup *group) {
     Stream *stream = (Stream *)group;
-    if (stream->unseen)
-        stream_settle_places(stream);
     stream_repair_start(stream, 0);
     if (journal_leader(group))
         stream->unled_ns = 0;
     else if (!stream->unled_ns)
         stream->unled_ns = clock_wall_ns();
+}
+
+static void on_placed(JournalGroup *group) {
+    stream_settle_places((Stream *)group);
 }
 
 const GroupOps stream_group_ops = {
@@ -527,6 +527,7 @@ const GroupOps stream_group_ops = {
     .soon = on_soon,
     .place = stream_place,
     .place_damaged = stream_place_damaged,
+    .placed = on_placed,
     .lost = stream_lost,
     .save = stream_save,
     .freeze = stream_freeze,
