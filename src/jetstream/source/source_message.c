@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "jetstream/source/source_origin.h"
 #include "jetstream/stream/stream_group.h"
+#include "jetstream/stream/usage.h"
 #include "proto/headers.h"
 #include "proto/subject.h"
 
@@ -176,6 +177,10 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
     }
     if (stream_is_subject_full(stream, draft.subject)) {
         stall(source, delivered->sseq, "its subject is full");
+        return;
+    }
+    if (api_failed(usage_check(stream, &draft))) {
+        stall(source, delivered->sseq, "its account is full");
         return;
     }
     if (stream->config->allow_msg_counter && !count(source, &draft, delivered->sseq))

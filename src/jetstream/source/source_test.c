@@ -238,6 +238,26 @@ static void a_full_stream_takes_up_where_it_stopped(void **state) {
     assert_non_null(strstr(get("F", 3), "Nats-Stream-Source: O 3 > > o.a "));
 }
 
+static void check_wait_for_account(const char *origin) {
+    char config[128];
+    three_messages();
+    world.limits[0].max_memory = 10;
+    (void)snprintf(config, sizeof config, ",\"storage\":\"memory\",%s", origin);
+    make("M", config);
+    await("M", "\"lag\":2,");
+    assert_non_null(strstr(world_ask(API "STREAM.INFO.M", ""), "\"messages\":0,"));
+    world.limits[0].max_memory = -1;
+    await("M", "\"messages\":3,");
+}
+
+static void a_mirror_waits_while_its_account_is_full(void **state) {
+    check_wait_for_account("\"mirror\":{\"name\":\"O\"}");
+}
+
+static void a_source_waits_while_its_account_is_full(void **state) {
+    check_wait_for_account("\"sources\":[{\"name\":\"O\"}]");
+}
+
 static void a_counter_waits_at_a_message_that_is_no_total(void **state) {
     (void)state;
     make("O", ORIGIN);
@@ -516,6 +536,8 @@ int main(void) {
         WORLD_TEST(what_an_origin_says_is_no_other_subject),
         WORLD_TEST(what_a_config_calls_an_origin_is_no_other_subject),
         WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
+        WORLD_TEST(a_mirror_waits_while_its_account_is_full),
+        WORLD_TEST(a_source_waits_while_its_account_is_full),
         WORLD_TEST(a_counter_waits_at_a_message_that_is_no_total),
         WORLD_TEST(another_incarnation_of_the_origin_is_refused),
         WORLD_TEST(an_origin_that_is_deleted_shows_its_sources_a_gap),
