@@ -367,6 +367,26 @@ static void members_that_leave_are_out_of_the_choice(void **state) {
     fixture_free(fixture);
 }
 
+/* Every worker has members that leave, so none can be avoided. */
+static void a_message_finds_the_member_that_stays_among_workers_whose_members_leave(void **state) {
+    (void)state;
+    enum { MESSAGES = 1000, ROUNDS = 100 };
+    Fixture *fixture = fixture_new(WORKERS_MAX);
+    for (unsigned i = 0; i < WORKERS_MAX; i++) {
+        for (unsigned k = 0; k <= i; k++)
+            subscribe(fixture, i, 0, "work", "q");
+        port_begin_leaving(&fixture->ports[i][0].port);
+    }
+    subscribe(fixture, 1, 1, "work", "q");
+    settle(fixture);
+    for (unsigned i = 0; i < MESSAGES; i++)
+        assert_int_equal(publish(fixture, 0, "work", NULL), 1);
+    for (unsigned i = 0; i < ROUNDS; i++)
+        settle(fixture);
+    assert_int_equal(fixture->ports[1][1].received, MESSAGES);
+    fixture_free(fixture);
+}
+
 static void local_subscriptions_are_not_known_elsewhere(void **state) {
     (void)state;
     Fixture *fixture = fixture_new(2);
@@ -832,6 +852,7 @@ int main(void) {
         cmocka_unit_test(a_queue_group_shares_by_members_over_all_workers),
         cmocka_unit_test(what_was_for_a_member_that_left_goes_to_another_if_there_is_one),
         cmocka_unit_test(members_that_leave_are_out_of_the_choice),
+        cmocka_unit_test(a_message_finds_the_member_that_stays_among_workers_whose_members_leave),
         cmocka_unit_test(local_subscriptions_are_not_known_elsewhere),
         cmocka_unit_test(large_payloads_cross_by_reference),
         cmocka_unit_test(a_congested_receiver_elsewhere_is_known_until_it_drains_or_goes),

@@ -189,6 +189,17 @@ Sub *parts_choose_server(const Part *parts, size_t count, const GroupChoice *cho
     return chosen;
 }
 
+bool parts_have_leaving(const Parts *parts) {
+    for (size_t i = 0; i < parts->len; i++) {
+        const Ref ref = parts->at[i].ref;
+        if (ref_kind(ref) == REF_QUEUE_GROUP
+                ? ((const QueueGroup *)ref_ptr(ref))->aside > 0
+                : ref_kind(ref) == REF_SUB && ((const Sub *)ref_ptr(ref))->port->is_leaving)
+            return true;
+    }
+    return false;
+}
+
 size_t parts_count_here(const Part *parts, size_t count) {
     size_t here = 0;
     while (here < count && parts[here].side == SIDE_HERE)

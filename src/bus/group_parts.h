@@ -37,6 +37,8 @@ static inline bool part_is_same_group(const Part *a, const Part *b) {
 
 /* Own subscriptions in them; some may have gone. */
 uint64_t parts_len(const Part *parts, size_t count);
+/* Whether a choice among them has met members whose ports are leaving. */
+bool parts_have_leaving(const Parts *parts);
 /* How many of the parts, the first ones, have members of this server. */
 size_t parts_count_here(const Part *parts, size_t count);
 

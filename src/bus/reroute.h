@@ -4,7 +4,11 @@
  *
  * Only that group gets a rerouted message: all others have had it. For that reason it never goes to
  * a leafnode, whose protocol cannot say so. Clients without echo do not get it either, as its
- * publisher is no longer known. A traced message is not rerouted. */
+ * publisher is no longer known. A traced message is not rerouted.
+ *
+ * When many clients close at once, every worker may have members that leave (port_begin_leaving). A
+ * further try from such a worker is not counted, so the message goes on until it finds a member
+ * that stays, or until they have left. */
 #pragma once
 
 #include "bus/bus.h"

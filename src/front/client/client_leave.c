@@ -3,6 +3,7 @@
  * last of them. */
 #include "base/log.h"
 #include "base/mem.h"
+#include "bus/mail_credit.h"
 #include "front/client/client_private.h"
 #include "io/chore.h"
 
@@ -41,11 +42,14 @@ static bool remove_queue_members(ClientLeave *leave) {
 }
 
 /* Every worker learns of each removal, and would take all that has piled up in one turn. A few
- * never wait: a flood of messages can keep a worker behind for as long as it lasts. */
+ * never wait: a flood of messages can keep a worker behind for as long as it lasts. Nor do queue
+ * members wait for messages, which may be the ones that are rerouted because of them. */
 static bool step(Chore *chore) {
     ClientLeave *leave = (ClientLeave *)chore;
     Port *port = &leave->client->port;
-    if (leave->subs.len > CLIENT_SUBS_PER_TURN && bus_has_worker_behind(port->home->bus))
+    if (leave->subs.len > CLIENT_SUBS_PER_TURN &&
+        (port->is_leaving ? mail_credit_awaits_changes(port->home)
+                          : bus_has_worker_behind(port->home->bus)))
         return false;
     if (port->is_leaving) {
         if (remove_queue_members(leave))
