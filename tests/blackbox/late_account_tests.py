@@ -91,3 +91,25 @@ def streams_are_served_when_their_account_comes_after_the_start(context, conf):
         restart_with(server, conf, accounts("A", "B"))
         with login(server, "A") as wire:
             assert base64.b64decode(wire.api("STREAM.MSG.GET.S", {"seq": 4})["message"]["data"]) == large
+
+
+@test(workers=(1, 3))
+def a_purge_deletes_the_streams_of_an_account_that_is_not_served(context, conf):
+    def with_system(text):
+        return text.replace("accounts {", "system_account: SYS\naccounts { SYS { users: [ { user: SYS, password: pw } ] }\n")
+
+    served = with_system(accounts("A", "B", "C"))
+    with Server(context.binary, f"{conf}# changes\n{served}", monitor=True) as server:
+        for name in "ABC":
+            with login(server, name) as wire:
+                fill(wire, os.urandom(100_000))
+        restart_with(server, conf, with_system(accounts("B", "C", jetstream="disabled")))
+        with login(server, "SYS") as wire:
+            for name in "AB":
+                assert must(wire, f"ACCOUNT.PURGE.{name}", None)["initiated"]
+        for bring in (lambda: reload(server, served), lambda: restart_with(server, conf, served)):
+            bring()
+            for name, streams in (("A", 0), ("B", 0), ("C", 3)):
+                with login(server, name) as wire:
+                    assert wire.api("INFO")["streams"] == streams, name
+            assert server.get("/jsz")["hw_chunks"]["chunks"] == 1

@@ -3,7 +3,7 @@
 import json
 
 from catalog_tests import B, add_account
-from replicas import configure, create_filled, messages_of
+from replicas import administer, configure, create_filled, messages_of
 from rig import SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import until
@@ -104,3 +104,20 @@ def streams_go_to_servers_that_have_their_account(context):
 
         assert until(leader, "the meta leader hears of the accounts of n3") != "n3"
         assert [peer["name"] for peer in configure(wire, "CREATE", "S", 3)["cluster"]["replicas"]].count("n3") == 1
+
+
+@test(only_ours=True)  # the genuine servers are not healthy without the account
+def a_purge_deletes_the_streams_of_an_account_that_no_server_has(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as wire:
+            create_filled(wire, "ONE", 1)
+            create_filled(wire, "THREE", 3)
+        for member in cluster:
+            restart_without_jetstream(cluster, member)
+        assert administer(cluster["n2"], "ACCOUNT.PURGE.A")["initiated"]
+        until(lambda: all(member.get("/jsz")["messages"] == 0 for member in cluster), "the end of the replicas")
+        for member in cluster:
+            member.reload(more=member.more.replace("jetstream: disabled", "jetstream: enabled"))
+        with cluster["n1"].wire() as wire:
+            assert ask(wire, "STREAM.NAMES")["total"] == 0
+            assert create_filled(wire, "THREE", 3) == messages_of(wire, "THREE")

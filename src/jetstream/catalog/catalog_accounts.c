@@ -93,9 +93,9 @@ static void find_overlapping(AccountAssets *account_assets, Slice filter, Assets
     map64_done(&owners);
 }
 
-void catalog_page(const Catalog *catalog, const Account *account, Slice filter, size_t max,
-                  Arena *arena, AssetPage *page) {
-    AccountAssets *account_assets = map_get(&catalog->accounts, account_name(account));
+void catalog_page(const Catalog *catalog, Slice account, Slice filter, size_t max, Arena *arena,
+                  AssetPage *page) {
+    AccountAssets *account_assets = map_get(&catalog->accounts, account);
     Assets found = {0};
     if (account_assets && filter.len)
         find_overlapping(account_assets, filter, &found);

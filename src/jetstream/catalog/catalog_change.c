@@ -346,34 +346,34 @@ enum {
 };
 
 /* Takes call, which may be NULL. */
-static void propose_delete(Catalog *catalog, const Asset *asset, ApiCall *call) {
+static void propose_delete(Catalog *catalog, const Asset *asset, size_t account, ApiCall *call) {
     Proposal *proposal = catalog_new_proposal(catalog, call);
 
-    proposal->account = account_index(asset->account);
+    proposal->account = account;
     catalog_append(catalog, proposal, RECORD_STREAM_DELETE, asset_key(asset),
                    slice_from(&asset->group, sizeof asset->group));
 }
 
+/* A stream that is kept without its account has no home that could answer. */
 bool catalog_purge_goes_on(const Asset *asset, const ApiCall *call) {
     return call && call->endpoint->run == catalog_on_account_purge &&
-           asset->account_assets->order.len > 1;
+           (asset->account_assets->order.len > 1 || !asset->account);
 }
 
+/* It goes by the account's name, as the streams of an account that is gone are still there. */
 void catalog_on_account_purge(ApiCall *call) {
     Catalog *catalog = catalog_of(call);
     const Account *account = bus_account_by_name(call->home->bus, call->stream);
+    size_t index = account ? account_index(account) : SIZE_MAX;
     AssetPage page = {0};
 
-    if (account && catalog_wait(catalog, account_index(account), call))
+    if (catalog_wait(catalog, index, call))
         return;
-    if (account)
-        catalog_page(catalog, account, (Slice){0}, PURGED_AT_ONCE, api_arena(call), &page);
-    if (page.count && !page.assets[0]->account) /* kept, since it has no JetStream now */
-        page.count = 0;
+    catalog_page(catalog, call->stream, (Slice){0}, PURGED_AT_ONCE, api_arena(call), &page);
     LOG_INFO("account purge asked for", "account=%.*s streams=%zu", SLICE_ARG(call->stream),
-             page.count ? page.total : 0);
+             page.total);
     for (size_t i = 0; i < page.count; i++) /* the last one answers, or goes on */
-        propose_delete(catalog, page.assets[i], i + 1 < page.count ? NULL : call);
+        propose_delete(catalog, page.assets[i], index, i + 1 < page.count ? NULL : call);
     if (page.count == 0)
         api_reply_success(call);
 }

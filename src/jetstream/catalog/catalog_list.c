@@ -31,8 +31,8 @@ static bool read_page(ApiCall *call, const JsonSchema *schema, size_t limit, Ass
     if (json_looks_structured(call->body) && !api_read_body(call, schema, JSON_STRICT, &request))
         return false;
     out_page->offset = request.offset > 0 ? (size_t)request.offset : 0;
-    catalog_page(call->js->catalog, call->account, request.subject, limit, api_arena(call),
-                 out_page);
+    catalog_page(call->js->catalog, account_name(call->account), request.subject, limit,
+                 api_arena(call), out_page);
     listing_count(call, request.subject.len ? out_page->total * LISTING_COST_OF_MATCH
                                             : out_page->count * LISTING_COST_OF_NAME);
     return true;

@@ -366,8 +366,8 @@ typedef struct AssetPage {
 } AssetPage;
 /* Lists up to max assets of an account whose subjects overlap filter (empty = all), from
  * page->offset on. An offset beyond the end becomes total. O(page), or with a filter O(matches). */
-void catalog_page(const Catalog *catalog, const Account *account, Slice filter, size_t max,
-                  Arena *arena, AssetPage *page);
+void catalog_page(const Catalog *catalog, Slice account, Slice filter, size_t max, Arena *arena,
+                  AssetPage *page);
 
 /* True: it has taken call, which would fail now, and runs it again when the account's entries in
  * flight are applied. A call waits only once, so later entries cannot starve it. */
