@@ -167,3 +167,14 @@ def a_replicated_memory_stream_refuses_a_delete_as_a_memory_stream(context):
         ask(wire, "STREAM.MSG.DELETE.S", {"seq": 1})
         for seq in (1, 2):
             assert error_of(wire, "STREAM.MSG.DELETE.S", {"seq": seq}) == 10043
+
+
+@test()
+def a_message_counts_against_its_account_once_for_each_replica(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        for member in cluster:
+            member.reload(more=member.more.replace("jetstream: enabled", "jetstream: {max_file: 10000}"))
+        configure(wire, "CREATE", "S", 3)
+        store(wire, "S", "one")
+        assert b"10002" in wire.request("S", bytes(4000)).data
+        assert b"error" not in wire.request("S", bytes(3000)).data

@@ -52,23 +52,47 @@ def a_missing_consumer_has_no_responders_through_every_server(context):
                 assert wire.request("$JS.ACK.S.C.1.1.1.1.0", "+ACK").headers.startswith("NATS/1.0 503")
 
 
+def back_up_and_delete(wire, name):
+    """The request that restores it, and its chunks."""
+    wire.sub("archive")
+    backup = ask(wire, f"STREAM.SNAPSHOT.{name}", {"deliver_subject": "archive"})
+    chunks = []
+    while (chunk := wire.take(lambda op: getattr(op, "subject", "") == "archive")).data:
+        chunks.append(chunk.data)
+        if chunk.reply:
+            wire.pub(chunk.reply)
+    ask(wire, f"STREAM.DELETE.{name}")
+    return {"config": backup["config"], "state": backup["state"]}, chunks
+
+
+def restore(wire, name, request, chunks):
+    """The first answer that is not empty."""
+    subject = ask(wire, f"STREAM.RESTORE.{name}", request)["deliver_subject"]
+    return json.loads(next(filter(None, (wire.request(subject, data).data for data in [*chunks, b""]))))
+
+
+@test(only_ours=True)  # nats-server keeps an empty stream of a restore that has failed
+def a_restore_counts_against_its_account_once_for_each_replica(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
+        for member in cluster:
+            member.reload(more=member.more.replace("jetstream: enabled", "jetstream: {max_file: 20000, max_mem: 20000}"))
+        configure(wire, "CREATE", "S", 1)
+        for at in range(8):
+            store(wire, "S", f"{at:0500}")
+        request, chunks = back_up_and_delete(wire, "S")
+        for storage, code in (("file", 10047), ("memory", 10028)):
+            config = request["config"] | {"num_replicas": 3, "storage": storage}
+            answer = restore(wire, "S", request | {"config": config}, chunks)
+            assert answer.get("error", {}).get("err_code") == code, answer
+        request["config"]["num_replicas"] = 2
+        assert until(lambda: restore(wire, "S", request, chunks).get("state"), "room for two replicas")["messages"] == 8
+
+
 @test(only_ours=True)
 def a_restored_stream_gets_all_its_replicas(context):
     with healthy_cluster(context.binary) as cluster, cluster["n2"].wire() as wire:
         messages = create_filled(wire, "S", 3)
-        wire.sub("archive")
-        backup = ask(wire, "STREAM.SNAPSHOT.S", {"deliver_subject": "archive"})
-        chunks = []
-        while (chunk := wire.take(lambda op: getattr(op, "subject", "") == "archive")).data:
-            chunks.append(chunk.data)
-            if chunk.reply:
-                wire.pub(chunk.reply)
-        ask(wire, "STREAM.DELETE.S")
-        request = {"config": backup["config"], "state": backup["state"]}
-        subject = ask(wire, "STREAM.RESTORE.S", request)["deliver_subject"]
-        for data in chunks:
-            wire.request(subject, data)
-        assert json.loads(wire.request(subject).data)["config"]["num_replicas"] == 3
+        assert restore(wire, "S", *back_up_and_delete(wire, "S"))["config"]["num_replicas"] == 3
         for name in until_on(wire, "S", "n1 n2 n3")[:2]:
             lead_from(wire, "S", name)
             assert messages_of(wire, "S") == messages

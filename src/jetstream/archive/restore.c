@@ -75,14 +75,21 @@ static void decide(Restore *restore, bool is_whole, ApiCall *call) {
     api_continue(told, restore->js->home->all[0], end_endpoint.run);
 }
 
+static ApiError error_of(const Restore *restore, Arena *arena) {
+    if (!restore->exceeds_account)
+        return api_error_with(arena, JSStreamRestoreErrF, buf_slice(&restore->why));
+    return api_error(restore->stream->config->storage == STORAGE_MEMORY
+                         ? JSMemoryResourcesExceededErr
+                         : JSStorageResourcesExceededErr);
+}
+
 static void answer_failure(Restore *restore, ApiCall *call) {
     ApiCall *answer = api_call_make(restore->js->api, restore->account, &end_endpoint,
                                     call->subject, call->stream, call->reply, (Slice){0});
 
     LOG_WARNING("restore failed", "stream=%.*s why=%.*s", SLICE_ARG(stream_name(restore->stream)),
                 SLICE_ARG(buf_slice(&restore->why)));
-    api_reply_error(
-        answer, api_error_with(api_arena(answer), JSStreamRestoreErrF, buf_slice(&restore->why)));
+    api_reply_error(answer, error_of(restore, api_arena(answer)));
 }
 
 static void answer_pieces(Restore *restore) {

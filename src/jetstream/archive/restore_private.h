@@ -43,6 +43,7 @@ struct Restore {
     Status refused;    /* why an entry was not taken */
     Buf why;           /* it failed */
     bool is_failed, is_whole, is_decided;
+    bool exceeds_account; /* it failed for that */
     uint64_t bytes;
     int64_t start_ns, created_ns;
     uint64_t seq_last; /* proposed */

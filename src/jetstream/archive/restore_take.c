@@ -205,6 +205,7 @@ static void take_message(Restore *restore, const ArchiveItem *item) {
         .subject = item->subject, .headers = item->headers, .payload = item->payload};
     ApiError error = stream_check_server(restore->stream, &record);
     if (api_failed(error)) {
+        restore->exceeds_account = error.code == JSAccountResourcesExceededErr;
         restore_fail(restore, error.text);
         return;
     }

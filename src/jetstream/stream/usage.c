@@ -146,6 +146,16 @@ bool usage_lacks_room(const JetStream *js, Storage storage, bool did_lack) {
     return max >= 0 && held(js, OF_SERVER, storage) > (uint64_t)(did_lack ? max - max / 10 : max);
 }
 
+/* The record on all replicas, and what the other replicas have yet to get: the messages in flight,
+ * and all those of a stream that is being restored. */
+static uint64_t to_come(const Stream *stream, const Record *record) {
+    uint64_t replicas = (uint64_t)stream->config->num_replicas;
+    uint64_t only_here =
+        stream->parts->intake.bytes + (stream->is_hidden ? stream->state.bytes : 0);
+
+    return replicas * usage_of_record(stream, record) + (replicas - 1) * only_here;
+}
+
 ApiError usage_check(Stream *stream, const Record *record) {
     JetStream *js = stream->js;
     const JetStreamOptions *options = js->options;
@@ -164,7 +174,7 @@ ApiError usage_check(Stream *stream, const Record *record) {
         return check_tier(js, account_index(stream->account), tier_of(stream), kind,
                           stream->parts->intake.bytes + usage_of_record(stream, record));
     if (is_kept &&
-        held_in_cluster(js, row_of(stream), kind) + usage_of_record(stream, record) > (uint64_t)max)
+        held_in_cluster(js, row_of(stream), kind) + to_come(stream, record) > (uint64_t)max)
         return api_error(JSAccountResourcesExceededErr);
     return API_OK;
 }
