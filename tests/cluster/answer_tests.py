@@ -169,6 +169,19 @@ def a_replicated_memory_stream_refuses_a_delete_as_a_memory_stream(context):
             assert error_of(wire, "STREAM.MSG.DELETE.S", {"seq": seq}) == 10043
 
 
+@test(only_ours=True)  # the genuine servers need long to find that they have no leader
+def a_replica_without_a_leader_does_not_deny_a_consumer(context):
+    with healthy_cluster(context.binary) as cluster:
+        with cluster["n1"].wire() as wire:
+            configure(wire, "CREATE", "S", 3)
+            cluster["n3"].stop()
+            create_consumer(wire, "S", "MISSED")
+        cluster["n1"].stop(), cluster["n2"].stop()
+        with cluster["n3"].start().wire() as wire:
+            ask(wire, "STREAM.INFO.S")
+            assert error_of(wire, "CONSUMER.INFO.S.MISSED") == 10008
+
+
 @test()
 def a_message_counts_against_its_account_once_for_each_replica(context):
     with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:

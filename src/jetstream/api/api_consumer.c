@@ -222,8 +222,9 @@ void api_on_consumer_info(ApiCall *call) {
     if (!stream)
         return;
     Consumer *consumer = consumer_set_find(stream->serving, call->consumer);
-    if (!consumer) {
-        api_reply_error(call, api_error(JSConsumerNotFoundErr));
+    if (!consumer) { /* a replica without a leader may have missed its creation */
+        api_reply_error(
+            call, api_error(stream->is_started ? JSConsumerNotFoundErr : JSClusterNotAvailErr));
         return;
     }
     if (waits_for_numbers(stream, call, &consumer, 1))
