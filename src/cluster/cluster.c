@@ -271,7 +271,6 @@ void cluster_each_lane(const Cluster *cluster, void (*each)(void *cookie, const 
             .port = setup->port,
             .lane = setup->lane,
             .is_dialled = setup->is_dialled,
-            .is_configured = setup->is_configured,
             .start_ns = link->start_ns,
             .last_activity_ns = link->conn.last_input_ns,
             .rtt_ns = link->rtt_ns,

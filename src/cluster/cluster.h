@@ -88,6 +88,10 @@ void cluster_find_without_jetstream(const Cluster *main, bool out[CLUSTER_PEERS_
 /* Visits the URLs of all other servers, but for those that leave. Borrowed until the next turn. */
 void cluster_each_url(const Cluster *main, unsigned kind, void (*each)(void *cookie, Slice url),
                       void *cookie);
+/* Visits the ids of the servers that routes of the configuration have led to. Borrowed for the
+ * call. */
+void cluster_each_configured(const Cluster *main, void (*each)(void *cookie, Slice id),
+                             void *cookie);
 
 /* A lane for monitoring: all borrowed for the call. */
 typedef struct LinkInfo {
@@ -95,10 +99,10 @@ typedef struct LinkInfo {
     Slice remote_id, remote_name, ip;
     uint16_t port;
     unsigned lane;
-    bool is_dialled, is_configured; /* a route of the configuration leads there */
-    int64_t start_ns;               /* wall */
-    uint64_t last_activity_ns;      /* monotonic */
-    uint64_t rtt_ns;                /* 0 = not known yet */
+    bool is_dialled;
+    int64_t start_ns;          /* wall */
+    uint64_t last_activity_ns; /* monotonic */
+    uint64_t rtt_ns;           /* 0 = not known yet */
     size_t pending_bytes;
     LinkCounts counts;
 } LinkInfo;

@@ -99,7 +99,7 @@ typedef struct LinkSetup {
     unsigned index, lane; /* lane: LANE_CONTROL for that */
     Slice peer_id, peer_name, ip;
     uint16_t port;
-    bool takes_congestion, takes_reroutes, is_dialled, is_configured;
+    bool takes_congestion, takes_reroutes, is_dialled;
     uint64_t ping_interval_ns, write_deadline_ns;
     bool retries_writes;
     unsigned ping_max;
@@ -153,7 +153,7 @@ typedef struct Member {
     Slice id, name, ip;
     uint16_t port; /* of the socket */
     char key[65];  /* of its certificate: tls_peer_key */
-    bool is_dialled, is_configured, is_leaving;
+    bool is_dialled, is_leaving;
     /* Dialled: how it was reached. */
     ClusterUrl url;
     DialAddress dialled;
@@ -245,7 +245,6 @@ void routes_free(Cluster *main);
 void routes_learn(Cluster *main, Slice address, Slice id);
 /* The server with that id is no longer linked: routes that lead there are dialled again. */
 void routes_on_member_gone(Cluster *main, Slice id);
-bool routes_lead_to(const Cluster *main, Slice id);
 /* An attempt to dial has ended. id: of the server that answered, or empty. reason NULL: it has
  * succeeded, or there is a link already. */
 void route_on_greeted(Cluster *main, uint64_t route, Slice id, const char *reason);

@@ -297,7 +297,6 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .takes_congestion = greeting->hello.congestion,
         .takes_reroutes = greeting->hello.reroutes,
         .is_dialled = purpose != NULL,
-        .is_configured = routes_lead_to(cluster, greeting->hello.server_id),
         .ping_interval_ns =
             options->ping_interval_ns > 0 ? (uint64_t)options->ping_interval_ns : LINK_PING_NS,
         .retries_writes = options->retries_writes,

@@ -163,14 +163,13 @@ void routes_learn(Cluster *main, Slice address, Slice id) {
         route->leads_to = slice_to_text(id);
 }
 
-bool routes_lead_to(const Cluster *main, Slice id) {
+void cluster_each_configured(const Cluster *main, void (*each)(void *cookie, Slice id),
+                             void *cookie) {
     for (size_t i = 0; i < main->main->routes.len; i++) {
         const Route *route = main->main->routes.at[i];
-        if (route->is_configured && route->leads_to &&
-            slice_equal(slice_of_text(route->leads_to), id))
-            return true;
+        if (route->is_configured && route->leads_to)
+            each(cookie, slice_of_text(route->leads_to));
     }
-    return false;
 }
 
 void routes_on_member_gone(Cluster *main, Slice id) {

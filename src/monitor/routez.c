@@ -1,5 +1,6 @@
 /* /routez: the connections to other servers of the cluster. */
 #include "base/mem.h"
+#include "base/vec.h"
 #include "bus/bus.h"
 #include "cluster/cluster.h"
 #include "io/clock.h"
@@ -17,6 +18,7 @@ typedef struct Routez {
     const MonitorFacts *facts;
     bool with_subs, in_detail;
     ServerSubs subs;
+    VEC(char *) configured; /* owned: ids of the servers that the configuration's routes lead to */
     Buf routes;
     size_t count;
 } Routez;
@@ -55,6 +57,18 @@ static void add_duration(Buf *out, const char *name, int64_t ns,
     buf_append_char(out, '"');
 }
 
+static void note_configured(void *cookie, Slice id) {
+    Routez *all = cookie;
+    vec_push(&all->configured, slice_to_text(id));
+}
+
+static bool is_configured(const Routez *all, Slice id) {
+    for (size_t i = 0; i < all->configured.len; i++)
+        if (slice_equal(slice_of_text(all->configured.at[i]), id))
+            return true;
+    return false;
+}
+
 static void write_route(void *cookie, const LinkInfo *info) {
     Routez *all = cookie;
     Buf *out = &all->routes;
@@ -62,12 +76,14 @@ static void write_route(void *cookie, const LinkInfo *info) {
     uint64_t mono_ns = clock_mono_ns();
     int64_t idle_ns =
         mono_ns > info->last_activity_ns ? (int64_t)(mono_ns - info->last_activity_ns) : 0;
+    bool has_route = is_configured(all, info->remote_id);
     buf_append(out, all->count++ ? LIT(",{") : LIT("{"));
     json_add_u64(out, "rid", info->id);
     json_add_text(out, "remote_id", info->remote_id);
     json_add_text(out, "remote_name", info->remote_name);
-    json_add_bool(out, "did_solicit", info->is_dialled);
-    json_add_bool(out, "is_configured", info->is_configured);
+    /* Of two servers that dial each other, both have solicited the link that stays. */
+    json_add_bool(out, "did_solicit", info->is_dialled || has_route);
+    json_add_bool(out, "is_configured", has_route);
     json_add_text(out, "ip", info->ip);
     json_add_u64(out, "port", info->port);
     json_add_time(out, "start", info->start_ns);
@@ -130,6 +146,9 @@ static void finish(Gather *gather) {
     buf_append_lit(out, "]}");
     page_finish(all->page);
     buf_done(&all->routes);
+    for (size_t i = 0; i < all->configured.len; i++)
+        mem_free(all->configured.at[i]);
+    vec_done(&all->configured);
     mem_free(all);
 }
 
@@ -144,5 +163,7 @@ void routez_page(Page *page, void *cookie) {
                     .with_subs = with_subs,
                     .in_detail = in_detail,
                     .subs = {.of_peers = true, .write = in_detail ? write_detail : write_subject}};
+    if (page->home->cluster)
+        cluster_each_configured(page->home->cluster, note_configured, all);
     gather_start(&all->gather, page->home);
 }

@@ -6,7 +6,7 @@ import tempfile
 
 from rig import Cluster
 from run import test
-from server import free_port
+from server import free_port, until
 
 MISTAKES = [
     ("cluster: 5", "Expected map to define cluster"),
@@ -92,3 +92,15 @@ def a_route_to_a_server_that_is_known_changes_no_link(context):
             member.until_logged("Reloaded")
         cluster.until_whole()
         assert links() == before
+
+
+@test()
+def a_configured_route_is_shown_so_whichever_server_has_dialled(context):
+    def shown(member):
+        return {(r["is_configured"], r["did_solicit"]) for r in member.get("/routez")["routes"]}
+
+    with Cluster(context.binary, 2) as cluster:
+        cluster.until_whole()
+        assert [shown(member) for member in cluster] == [{(False, False)}, {(True, True)}]
+        cluster["n1"].reload(routes=[cluster["n2"].route])
+        until(lambda: all(shown(member) == {(True, True)} for member in cluster), "both have the route")
