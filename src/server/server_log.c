@@ -45,6 +45,22 @@ static void log_operators(const OperatorOptions *operators) {
     arena_free(arena);
 }
 
+static void warn_of_insecure(const char *links) {
+    LOG_WARNING("TLS certificate chain and hostname of solicited",
+                "%s will not be verified. DO NOT USE IN PRODUCTION!", links);
+}
+
+void server_log_insecure(const Options *options) {
+    bool to_hubs = options->leafnodes.tls.is_insecure;
+
+    for (size_t i = 0; i < options->leafnodes.remote_count; i++)
+        to_hubs |= options->leafnodes.remotes[i].tls.is_insecure;
+    if (options->cluster.tls.is_insecure)
+        warn_of_insecure("routes");
+    if (to_hubs)
+        warn_of_insecure("leafnodes");
+}
+
 void server_log_start(const Server *server) {
     const Options *options = server->options;
     char node[SERVER_ID_LEN + 1];
@@ -68,6 +84,7 @@ void server_log_start(const Server *server) {
     log_labels(options);
     if (options->has_plain_passwords)
         LOG_WARNING("Plaintext passwords detected, use nkeys or bcrypt", "%s", "");
+    server_log_insecure(options);
     for (size_t i = 0; i < options->ignored.len; i++)
         LOG_WARNING("Option without effect here:", "%.*s", SLICE_ARG(options->ignored.at[i]));
     for (size_t i = 0; i < options->feature_flags.len; i++)

@@ -223,4 +223,6 @@ void server_remove_files(Server *server);
 /* The lines that begin a log. */
 void server_log_start(const Server *server);
 void server_log_jetstream(const Server *server);
+/* Warns of each kind of link whose other end is not verified. */
+void server_log_insecure(const Options *options);
 void server_log_tls(const Server *server);

@@ -266,6 +266,7 @@ static bool take_effect(Reload *reload, Buf *out_complaint) {
         server_write_files(server);
         log_lines(LOG_WARN, "Configuration:", &reload->warnings);
         log_lines(LOG_WARN, "Configuration:", &server->options->oddities);
+        server_log_insecure(server->options);
         log_lines(LOG_INFO_LEVEL, "Reloaded:", &changed);
         log_lines(LOG_INFO_LEVEL, "Reloaded:", &reload->changed_blocks);
         log_lines(LOG_WARN, "Waits for a restart: config reload not supported for", &restart);

@@ -98,3 +98,20 @@ def a_gossiped_server_may_have_a_certificate_for_its_address_alone(context):
                 assert "handshake error" not in two.log_text()
                 stranger = add("n4", "stranger").start()
                 stranger.until_logged("TLS route handshake error")
+
+
+@test()
+def a_server_warns_when_it_does_not_verify_whom_it_dials(context):
+    warning = "TLS certificate chain and hostname of solicited %s will not be verified"
+    with tempfile.TemporaryDirectory(prefix="hw-certs-") as folder:
+        certs = Certs(folder).make("server")
+        insecure = f"tls {{ {certs.block('server', 'insecure: true')} }}"
+        with Cluster(context.binary, 1, block=f"tls {{ {certs.block()} }}") as cluster:
+            assert "will not be verified" not in cluster["n1"].log_text()
+            cluster["n1"].reload(block=insecure)
+            assert warning % "routes" in cluster["n1"].log_text()
+            remote = f'{{ url: "nats://127.0.0.1:{free_port()}", {insecure} }}'
+            conf = f'leafnodes {{ listen: "127.0.0.1:-1", remotes: [{remote}] }}'
+            second = cluster.add("n2", block=insecure, conf=conf).start()
+            second.until_logged(warning % "routes")
+            second.until_logged(warning % "leafnodes")
