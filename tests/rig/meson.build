@@ -63,7 +63,7 @@ own_wraps = {
   'search_turns_test': [comparisons, '-Wl,--wrap=msg_scan_next_up,--wrap=stream_last_per_subject',
     '-Wl,--wrap=subject_index_entry,--wrap=subject_index_find_node,--wrap=index_file_scan_next',
     '-Wl,--wrap=subject_chain_count'],
-  'source_steps_test': ['-Wl,--wrap=source_origin_new,--wrap=source_origin_free'],
+  'source_steps_test': ['-Wl,--wrap=source_origin_new,--wrap=source_origin_free,--wrap=source_ask'],
   'subscription_steps_test': ['-Wl,--wrap=sub_add,--wrap=sub_remove,--wrap=bus_has_worker_behind',
     '-Wl,--wrap=group_view_take,--wrap=journal_transfer'],
 }

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "bus/mail_credit.h"
 #include "io/clock.h"
 #include "jetstream/call/account_hash.h"
 #include "jetstream/consumer/consumer_stream.h"
@@ -74,6 +75,14 @@ static void watch_consumer(SourceOrigin *source) {
         wake_by(source, source->heard_ns + silence_ns(source));
 }
 
+/* Timers space the requests of very many sources, but a worker may be slower than the clock. Each
+ * request changes subscriptions, so those tell how far the other workers are. */
+static bool would_flood(const SourceOrigin *source) {
+    const Worker *home = source_home(source);
+    return source->sources->count > SOURCE_STARTS_PER_MS &&
+           (worker_is_spent(home) || mail_credit_awaits_changes(home));
+}
+
 static void ask_if_due(SourceOrigin *source) {
     const Stream *stream = source_stream(source);
     const uint64_t now_ns = source_home(source)->now_ns;
@@ -92,6 +101,10 @@ static void ask_if_due(SourceOrigin *source) {
         return;
     if (!source_may_ask(source)) {
         wake_by(source, now_ns + look_ns);
+        return;
+    }
+    if (would_flood(source)) {
+        wake_by(source, now_ns + retry_soon_ns);
         return;
     }
     watch_lead(source);

@@ -15,7 +15,7 @@
 
 enum { LISTED = 6000, CHANGES_MAX = LISTED / 2, STEPS = 40 };
 
-static unsigned made, freed;
+static unsigned made, freed, asked;
 
 WRAP(SourceOrigin *, source_origin_new, Sources *sources, const SourceConfig *config, Slice label,
      size_t origin_len, bool is_mirror) {
@@ -26,6 +26,11 @@ WRAP(SourceOrigin *, source_origin_new, Sources *sources, const SourceConfig *co
 WRAP(void, source_origin_free, SourceOrigin *source) {
     freed++;
     __real_source_origin_free(source);
+}
+
+WRAP(void, source_ask, SourceOrigin *source) {
+    asked++;
+    __real_source_ask(source);
 }
 
 static void short_steps(unsigned count) {
@@ -159,6 +164,24 @@ static void the_lead_may_go_between_the_steps(void **state) {
     until_copied(2);
 }
 
+static void sources_that_are_due_ask_no_faster_than_the_workers_answer(void **state) {
+    enum { ASKS_PER_TURN = 256, ASKS_AHEAD = 1500 };
+    create();
+    begin_update(config('b', "O"), 1);
+    short_steps(STEPS);
+    asked = 0;
+    for (unsigned i = 0; i < 10 * STEPS; i++) { /* the other worker stands still */
+        const unsigned before = asked;
+        world.wall_ns += 10 * NS_PER_MS;
+        worker_turn(world_find_stream("S")->group.home, false);
+        assert_in_range(asked - before, 0, ASKS_PER_TURN);
+    }
+    assert_in_range(asked, 1, ASKS_AHEAD);
+    for (unsigned i = 0; i < 100 * STEPS && asked < LISTED - ASKS_AHEAD; i++)
+        world_step(1);
+    assert_in_range(asked, LISTED - ASKS_AHEAD, 2 * LISTED);
+}
+
 static void a_long_config_that_repeats_a_source_is_refused(void **state) {
     expect(world_ask("$JS.API.STREAM.CREATE.S", config('a', "a7")), "10140");
 }
@@ -173,6 +196,7 @@ int main(void) {
         TEST(the_sources_of_a_deleted_stream_are_freed_in_steps),
         TEST(the_stream_or_its_server_may_go_between_the_steps),
         TEST(the_lead_may_go_between_the_steps),
+        TEST(sources_that_are_due_ask_no_faster_than_the_workers_answer),
         TEST(a_long_config_that_repeats_a_source_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
