@@ -1,6 +1,7 @@
 /* Runs in which a careless cluster loses data or stands still. The seed still decides the order of
  * turns, and all invariants are watched. */
 #include "cluster_stage.h"
+#include "jetstream/consumer/consumer.h"
 
 /* ---- quiet groups ---- */
 
@@ -568,6 +569,27 @@ static void one_three_one_three(void) {
     cluster_finish();
 }
 
+/* One message waits for its ack, and one for the end of its NAK's delay. */
+static void deadlines_go_on_while_a_stream_is_scaled(void) {
+    world_begin(3);
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    publish(a, book, 2);
+    must(client_ask(a, book, "$JS.API.CONSUMER.CREATE.S0.D",
+                    "{\"stream_name\":\"S0\",\"config\":{\"durable_name\":\"D\","
+                    "\"ack_policy\":\"explicit\",\"ack_wait\":3600000000000}}"),
+         "a consumer");
+    (void)client_ask(a, book, "$JS.API.CONSUMER.MSG.NEXT.S0.D", "10");
+    world_run(RETRY_MS);
+    must(client_ask(a, book, "$JS.ACK.S0.D.1.1.1.0.0", "-NAK {\"delay\":3600000000000}"), "a NAK");
+    must(client_scale(a, book, 3), "scaling");
+    world_run(ELECTIONS_MS);
+    const Consumer *consumer = consumer_set_find(server_stream(a, book->name)->consumers, LIT("D"));
+    if (consumer->delivered.dseq != 2)
+        seed_fail("2 messages had %" PRIu64 " deliveries", consumer->delivered.dseq);
+    cluster_finish();
+}
+
 /* The cleaner moves a blob from the time when the stream had one replica. A start reads the
  * note of that, and saves the stream before any entry follows. */
 static void blob_moves_in_a_replica(void) {
@@ -724,6 +746,7 @@ const ClusterScenario cluster_scenarios[] = {
     SCENARIO(rolling_restart),
     SCENARIO(majority_is_full),
     SCENARIO(one_three_one_three),
+    SCENARIO(deadlines_go_on_while_a_stream_is_scaled),
     SCENARIO(blob_moves_in_a_replica),
     SCENARIO(members_change_in_a_partition),
     SCENARIO(deposed_leader_is_removed),
