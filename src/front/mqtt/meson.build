@@ -20,5 +20,5 @@ mqtt_dep = declare_dependency(link_with: mqtt_lib, include_directories: inc, dep
 
 test('session_turns_test', executable('session_turns_test', 'session_turns_test.c',
   '../client/door_rig.c', include_directories: include_directories('../../../tests'),
-  link_args: ['-Wl,--wrap=json_write_string,--wrap=sub_remove,--wrap=map_get'],
+  link_args: ['-Wl,--wrap=json_write_string,--wrap=sub_remove,--wrap=map_get,--wrap=json_read'],
   dependencies: [mqtt_dep, cmocka]), suite: 'unit')

@@ -18,6 +18,8 @@ enum {
     UNITS_PER_VISIT = WORKER_BUDGET / 2048,
     /* A walk makes so many in each turn, whatever others have left of the budget. */
     VISITS_FEW = 16,
+    /* A longer record is parsed in the next turn: its answer has cost this one as much. */
+    RECORD_BYTES_AT_ONCE = 64 * 1024,
 };
 
 static SessionStep load;
@@ -213,7 +215,7 @@ void session_save(Session *session, SessionStep *then) {
     session_walk(session, write_filter, store_record);
 }
 
-/* Opening: load, clear or read_filter, claim, check_durables, restore, accept. */
+/* Opening: load, parse, clear or read_filter, claim, check_durables, restore, accept. */
 
 static void accept_client(Session *session) {
     if (session->client)
@@ -272,9 +274,45 @@ static void clear(Session *session, bool may_hold_messages) {
     session_record_done(&session->record);
 }
 
+static void parse(Session *session, Slice json) {
+    StoredSession stored = {.id = session->id};
+
+    if (session->seq &&
+        session_record_parse(&session->record, json, session_worker(session)->turn, &stored) !=
+            OK &&
+        !session->client->is_clean) {
+        session_fail(session, "unable to connect", LIT("the session record is malformed"));
+        return;
+    }
+    if (!slice_equal(stored.id, session->id)) {
+        mqtt_client_refuse(session->client, MQTT_BAD_CLIENT_ID,
+                           "stored session does not match client ID");
+        return;
+    }
+    session->is_resumed = session->seq && !session->record.is_clean && !session->client->is_clean;
+    if (session->is_resumed)
+        buf_append(&session->filters_json, stored.filters);
+    else
+        clear(session, session->seq != 0);
+    session_walk(session, read_filter, claim);
+}
+
+static void parse_kept(Session *session) {
+    Buf json = session->filters_json;
+    session->filters_json = (Buf){0};
+    if (session->client)
+        parse(session, buf_slice(&json));
+    buf_done(&json);
+}
+
+/* A step of its own: a wait that began in the mail would end in the same turn. */
+static void parse_later(Session *session) {
+    session_wait_for_next_turn(session);
+    session_then(session, parse_kept);
+}
+
 static void on_loaded(void *cookie, const Answer *answer) {
     Session *session = cookie;
-    StoredSession stored = {.id = session->id};
 
     if (!session->client)
         return;
@@ -291,24 +329,12 @@ static void on_loaded(void *cookie, const Answer *answer) {
     if (answer->seq != session->seq)
         outbound_done(&session->outbound);
     session->seq = answer->seq;
-    if (answer->seq &&
-        session_record_parse(&session->record, answer->payload, session_worker(session)->turn,
-                             &stored) != OK &&
-        !session->client->is_clean) {
-        session_fail(session, "unable to connect", LIT("the session record is malformed"));
+    if (answer->payload.len <= RECORD_BYTES_AT_ONCE) {
+        parse(session, answer->payload);
         return;
     }
-    if (!slice_equal(stored.id, session->id)) {
-        mqtt_client_refuse(session->client, MQTT_BAD_CLIENT_ID,
-                           "stored session does not match client ID");
-        return;
-    }
-    session->is_resumed = answer->seq && !session->record.is_clean && !session->client->is_clean;
-    if (session->is_resumed)
-        buf_append(&session->filters_json, stored.filters);
-    else
-        clear(session, answer->seq != 0);
-    session_walk(session, read_filter, claim);
+    buf_append(&session->filters_json, answer->payload);
+    session_then(session, parse_later);
 }
 
 static void load_record(Session *session, OnAnswer *done) {

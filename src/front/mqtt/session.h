@@ -38,7 +38,8 @@ struct Session {
     Slice id;
     char hash[NAME_HASH_LEN];
     SessionRecord record;
-    Buf filters_json;   /* of the record, while a walk reads or writes them */
+    Buf filters_json;   /* of the record, while a walk reads or writes them; or all of a record that
+                           waits to be parsed */
     uint64_t seq;       /* of the stored record; 0 = none */
     uint64_t rival_seq; /* the highest that another server has saved */
     uint64_t contested_until_ns;

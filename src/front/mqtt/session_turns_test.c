@@ -26,7 +26,7 @@ static MqttDoor *door;
 static Port jetstream;
 static UserOptions user;
 static Buf record;
-static uint64_t work;
+static uint64_t work, parsed_bytes, most_parsed_bytes; /* in a turn */
 
 WRAP(void, json_write_string, Buf *out, Slice text) {
     work++;
@@ -41,6 +41,12 @@ WRAP(void, sub_remove, Sub *sub) {
 WRAP(void *, map_get, const Map *map, Slice key) {
     work++;
     return __real_map_get(map, key);
+}
+
+WRAP(Status, json_read, Slice text, const JsonSchema *schema, JsonMode mode, Arena *arena,
+     void *out, Buf *out_error) {
+    parsed_bytes += text.len;
+    return __real_json_read(text, schema, mode, arena, out, out_error);
 }
 
 static Account *account(void) {
@@ -101,9 +107,11 @@ static uint64_t subs(void) {
 
 static void step(Peer *peer) {
     for (unsigned i = 0; i <= RIG_WORKERS; i++) {
-        work = 0;
+        work = parsed_bytes = 0;
         worker_turn(rig.all[i], false);
         assert_in_range(work, 0, MOST_PER_TURN);
+        if (parsed_bytes > most_parsed_bytes)
+            most_parsed_bytes = parsed_bytes;
     }
     if (peer)
         peer_pump(peer);
@@ -185,6 +193,15 @@ static void a_client_subscribes_leaves_and_returns_in_several_turns(void **state
     assert_int_equal(subs(), all);
     assert_int_equal(record.len, record_bytes);
     leave(peer);
+}
+
+static void a_long_record_is_parsed_in_a_later_turn_than_the_answer_that_brings_it(void **state) {
+    leave(connect_and_subscribe());
+    most_parsed_bytes = 0;
+    Peer *peer = begin_connect();
+    STEP_UNTIL(peer, peer->got.len > 0);
+    assert_in_range(most_parsed_bytes, record.len, record.len * 3 / 2);
+    peer_close(peer);
 }
 
 static void the_record_has_what_is_left_after_an_unsubscribe(void **state) {
@@ -309,6 +326,7 @@ static void an_unsubscribe_hides_no_filter_from_the_check_of_a_reload(void **sta
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_client_subscribes_leaves_and_returns_in_several_turns),
+        TEST(a_long_record_is_parsed_in_a_later_turn_than_the_answer_that_brings_it),
         TEST(the_record_has_what_is_left_after_an_unsubscribe),
         TEST(consumers_lose_their_listener_with_the_connection),
         TEST(what_comes_during_a_return_follows_connack),
