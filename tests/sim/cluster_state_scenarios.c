@@ -343,6 +343,26 @@ static void server_misses_the_end_of_a_restore(void) {
     cluster_finish();
 }
 
+/* B gets the catalog as a snapshot, which has a stream and an unfinished restore of one name. */
+static void stream_takes_the_name_of_a_restore(void) {
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    server_end(b, END_STOP);
+    world_run(ELECTIONS_MS);
+    must(client_scale(a, book, 3), "an update");
+    publish(a, book, 300); /* the log of the catalog is let go */
+    book = client_new_book(BOOK_LOG, 2);
+    must(client_begin_restore(a, book), "a restore");
+    must(client_create(a, book), "a create");
+    server_start(b);
+    watch_until_settled(SETTLE_MS);
+    machine_enter(b);
+    JetStream *js = world.servers[b].all[0]->jetstream;
+    if (!jetstream_find(js, bus_account(js->home->bus, 0), slice_of_text(book->name)))
+        seed_fail("n%u does not know %s", b, book->name);
+    cluster_finish();
+}
+
 static void restore_of_a_memory_stream_is_killed(void) {
     begin_restore("\"storage\":\"memory\"", 2);
     restart(a, END_KILL);
@@ -510,6 +530,7 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(new_follower_of_a_queue_copies_at_once),
     SCENARIO(first_replica_leads_at_once),
     SCENARIO(server_misses_the_end_of_a_restore),
+    SCENARIO(stream_takes_the_name_of_a_restore),
     SCENARIO(restore_of_a_memory_stream_is_killed),
     SCENARIO(restored_stream_loses_its_first_replica),
     SCENARIO(restored_memory_stream_is_killed_before_its_fill),

@@ -31,7 +31,8 @@ static void add_asset(Catalog *catalog, Slice key, const AssetFacts *facts, Stre
 Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
                           StreamConfig *config) {
     Asset *known = map64_get(&catalog->by_group, facts->group);
-    Asset *named = map_get(&catalog->assets, key);
+    /* A restore takes its name only at its end: another stream may have it. */
+    Asset *named = facts->is_hidden ? NULL : map_get(&catalog->assets, key);
 
     if (named && named != known) /* deleted, and made anew */
         remove_asset(catalog, named);
