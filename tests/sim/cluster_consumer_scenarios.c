@@ -7,6 +7,7 @@
 #include "jetstream/stream/roster.h"
 #include "jetstream/stream/schedules.h"
 #include "jetstream/stream/stream_repair.h"
+#include "link_sim.h"
 
 enum { TEXT_BYTES = 256 };
 
@@ -499,6 +500,20 @@ static void publishes_cross_a_step_down(void) {
     cluster_finish();
 }
 
+/* The link for control overtakes the account's. */
+static void publishes_wait_in_a_link_at_a_step_down(void) {
+    const unsigned lane = account_lane(LIT("$G"));
+    begin(3);
+    link_sim_slow_lane(b, a, lane, true);
+    const Request *sent = client_publish(b, book);
+    (void)client_step_down(a, book);
+    world_run(200);
+    link_sim_slow_lane(b, a, lane, false);
+    if (client_had_receiver(sent) && !client_wait(sent))
+        seed_fail("the publish is not stored");
+    cluster_finish();
+}
+
 /* A has confirmed the step-down, and may have chosen B. */
 static void follower_dies_in_a_step_down(void) {
     begin(3);
@@ -565,6 +580,7 @@ const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(consumers_do_anything),
     SCENARIO(deposed_leader_is_asked),
     SCENARIO(publishes_cross_a_step_down),
+    SCENARIO(publishes_wait_in_a_link_at_a_step_down),
     SCENARIO(follower_dies_in_a_step_down),
     SCENARIO(server_is_asked_before_it_has_the_catalog),
     {0},

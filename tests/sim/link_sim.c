@@ -32,6 +32,7 @@ struct PeerLink {
     unsigned lane;
     uint64_t life; /* that `up` was told of; 0: it is down */
     uint64_t sent_after_ns;
+    bool is_slow;
     bool is_drain_due; /* the other side has read so much that this one is not congested any more */
     VEC(Frame) frames;
     Buf room;
@@ -148,6 +149,11 @@ void link_sim_cut(unsigned from, unsigned to, bool is_now_cut) {
     is_cut[from][to] = is_now_cut;
 }
 
+void link_sim_slow_lane(unsigned from, unsigned to, unsigned lane, bool is_slow) {
+    servers[to].links[from][lane].is_slow = is_slow;
+    stir(from, to, lane);
+}
+
 bool link_sim_is_cut(unsigned from, unsigned to) {
     return is_cut[from][to];
 }
@@ -232,6 +238,8 @@ static bool run_link(PeerLink *link, Rand *rand) {
     size_t count = link->frames.len;
     if (is_cut[other][self])
         return false;
+    if (link->is_slow)
+        return has_changed;
     if (rand && count)
         count = rand_below(rand, count + 1);
     for (size_t i = 0; i < count; i++)

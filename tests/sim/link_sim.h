@@ -29,6 +29,8 @@ bool link_sim_has_input(const Worker *worker);
 /* Nothing arrives from one at the other, until it is mended: then what waits does. */
 void link_sim_cut(unsigned from, unsigned to, bool is_cut);
 bool link_sim_is_cut(unsigned from, unsigned to);
+/* The frames of one lane wait, as behind a backlog, while the other links go on. */
+void link_sim_slow_lane(unsigned from, unsigned to, unsigned lane, bool is_slow);
 /* All links between the two end; they begin anew by themselves. */
 void link_sim_break(unsigned one, unsigned other);
 void link_sim_break_lane(unsigned one, unsigned other, unsigned lane);

@@ -1,5 +1,6 @@
 #include "jetstream/catalog/barrier.h"
 
+#include "base/bytes.h"
 #include "base/mem.h"
 #include "base/vec.h"
 #include "jetstream/catalog/call_route.h"
@@ -23,6 +24,7 @@ typedef struct RequestMail {
     Mail mail; /* to the account's home */
     size_t account;
     uint64_t ask, catalog_index;
+    uint32_t asker; /* the number of this server, if it wants the answers in line; else 0 */
     VEC(const RemoteServer *) servers;
 } RequestMail;
 
@@ -30,6 +32,8 @@ static void send_requests(Worker *here, Mail *mail) {
     RequestMail *all = CONTAINER_OF(mail, RequestMail, mail);
     const RemoteRequest request = {.subject = BARRIER_SUBJECT,
                                    .reply = here->jetstream->options->server_name,
+                                   .headers =
+                                       slice_from(&all->asker, all->asker ? sizeof all->asker : 0),
                                    .payload = slice_from(&all->ask, sizeof all->ask),
                                    .catalog_index = all->catalog_index};
 
@@ -77,6 +81,7 @@ static void begin(Worker *here, Mail *mail) {
     requests->mail.arrive = send_requests;
     requests->account = barrier->account;
     requests->catalog_index = barrier->call ? catalog->group.index_applied : 0;
+    requests->asker = barrier->call ? 0 : members_own_number(catalog->members);
     barrier->ask.end = on_end;
     requests->ask =
         remote_ask_await(&barrier->ask, catalog, requests->servers.len, BARRIER_WAIT_NS);
@@ -134,9 +139,51 @@ static void confirm_applied(ApiCall *call) {
     api_drop(call);
 }
 
+/* Answers on the account's link, behind the messages that are on their way. Older releases ignore
+ * that wish. False: the asker has none, or cannot be reached so. */
+static bool confirm_in_line(JetStream *js, Account *account, const RemoteRequest *request) {
+    uint32_t number;
+
+    if (request->headers.len != sizeof number)
+        return false;
+    memcpy(&number, request->headers.ptr, sizeof number);
+    const RemoteServer *asker = jetstream_server(js, number);
+    const RemoteRequest answer = {.subject = BARRIER_SUBJECT, .payload = request->payload};
+    worker_fence(js->home);
+    return asker && remote_request_send(js, account, asker, &answer);
+}
+
+typedef struct AnswerMail {
+    Mail mail; /* to the catalog's worker */
+    uint64_t ask;
+} AnswerMail;
+
+static void count_answer(Worker *here, Mail *mail) {
+    AnswerMail *answer = CONTAINER_OF(mail, AnswerMail, mail);
+
+    if (here->jetstream)
+        remote_ask_on_answer(here->jetstream->catalog, answer->ask, (Slice){0});
+    mem_free(answer);
+}
+
+static void on_answer_in_line(Worker *here, Slice ask) {
+    if (ask.len != sizeof(uint64_t))
+        return;
+    AnswerMail *answer = mem_alloc(sizeof *answer);
+    *answer = (AnswerMail){{.arrive = count_answer}, bytes_get_u64(ask.ptr)};
+    worker_fence(here); /* the messages before it reach their streams first */
+    worker_post(here, here->all[0], &answer->mail);
+}
+
 void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request) {
     static const ApiEndpoint applied = {.scope = API_CATALOG, .run = confirm_applied};
 
+    if (request->reply.len == 0) {
+        on_answer_in_line(js->home, request->payload);
+        return;
+    }
+    if (confirm_in_line(js, account, request))
+        return;
     if (request->catalog_index == 0 || js->api->calls >= API_CALLS_MAX / 2) {
         confirm(js, request->reply, request->payload);
         return;

@@ -13,11 +13,11 @@
  */
 void barrier_finish(ApiCall *call, Buf *answer);
 /* Calls then, on this worker, when the other servers have heard what the account has subscribed
- * and unsubscribed here so far. */
+ * and unsubscribed here so far. What they sent before they heard has arrived. */
 void barrier_pass(JetStream *js, Account *account, uint32_t group,
                   void (*then)(JetStream *js, uint32_t group));
 /* The same for the other workers of this server. What they mailed before they heard has arrived. */
 void barrier_pass_workers(JetStream *js, uint32_t group,
                           void (*then)(JetStream *js, uint32_t group));
-/* Another server's request. On the account's home. */
+/* Another server's request, or its answer, which has no reply subject. On the account's home. */
 void barrier_on_request(JetStream *js, Account *account, const RemoteRequest *request);

@@ -23,8 +23,7 @@ typedef struct StepDown {
     uint64_t from, to, until_ns;
     bool has_paused, is_drained;
     bool may_choose_again; /* once, and only if the request named no server */
-    SubReach reach;        /* of a stream's subscriptions */
-    bool is_withdrawing;   /* those beyond that may not know it yet */
+    bool is_withdrawing;   /* those beyond the stream's reach may not know it yet */
 } StepDown;
 
 /* NULL: it is gone. */
@@ -91,16 +90,19 @@ static void replace_offline_target(StepDown *down, JournalGroup *group) {
         on_drained(group, down);
 }
 
+/* A stream whose lead has ended meanwhile has its whole reach again. */
 static void end_withdrawing(JetStream *js, uint32_t group, SubReach reach, uint64_t pause_ns) {
     StepDown *down = map64_get(&js->step_downs, group);
+    const Stream *stream = map64_get(&js->streams, group);
 
-    if (!down || !down->is_withdrawing || down->reach != reach)
+    if (!down || !down->is_withdrawing || !stream ||
+        (stream_reach(stream) != reach && stream_reach(stream) != REACH_CLUSTER))
         return;
     down->is_withdrawing = false;
     timer_set(js->home, &down->timer, js->home->now_ns + pause_ns);
 }
 
-/* Publishes that other servers sent earlier get one more poll interval to arrive. */
+/* The answer of an older release overtakes its publishes: they get one more poll interval. */
 static void on_servers_told(JetStream *js, uint32_t group) {
     end_withdrawing(js, group, REACH_SERVER, POLL_NS);
 }
@@ -115,7 +117,7 @@ static void tell_of_withdrawal(Wait *wait, WaitEnd end) {
 
     if (end != WAIT_READY || !down->is_withdrawing)
         return;
-    if (down->reach == REACH_SERVER)
+    if (stream_reach(stream) == REACH_SERVER)
         barrier_pass(down->js, stream->account, down->group, on_servers_told);
     else
         barrier_pass_workers(down->js, down->group, on_workers_told);
@@ -126,7 +128,6 @@ static void tell_of_withdrawal(Wait *wait, WaitEnd end) {
 static void withdraw(StepDown *down, Stream *stream, SubReach reach) {
     wait_cancel(&down->withdrawal);
     stream_withdraw(stream, reach);
-    down->reach = reach;
     down->is_withdrawing = reach == REACH_WORKER || jetstream_is_clustered(down->js);
     down->withdrawal.done = tell_of_withdrawal;
     if (!stream_wait_for_subscriptions(stream, &down->withdrawal))
@@ -147,8 +148,8 @@ static void on_timer(Timer *timer) {
         replace_offline_target(down, group);
         if (down->has_paused || down->is_withdrawing || journal_is_paused(group))
             return;
-        if (down->reach == REACH_SERVER)
-            withdraw(down, stream, REACH_WORKER);
+        if (stream && stream_reach(stream) != REACH_WORKER)
+            withdraw(down, stream, stream_reach(stream) + 1);
         else
             pause_group(down, group);
         return;

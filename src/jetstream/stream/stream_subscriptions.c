@@ -157,6 +157,10 @@ void stream_withdraw(Stream *stream, SubReach reach) {
         begin_task(stream);
 }
 
+SubReach stream_reach(const Stream *stream) {
+    return stream->parts->intake.reach;
+}
+
 void stream_end_withdrawal(Stream *stream) {
     stream->parts->intake.reach = REACH_CLUSTER;
 }

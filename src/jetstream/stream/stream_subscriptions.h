@@ -25,6 +25,7 @@ void stream_end_subscription_waits(Stream *stream);
  * their way. After it has unsubscribed, it does not subscribe anew before stream_end_withdrawal or
  * the end of its lead. */
 void stream_withdraw(Stream *stream, SubReach reach);
+SubReach stream_reach(const Stream *stream);
 void stream_end_withdrawal(Stream *stream);
 
 /* At once. */
