@@ -13,6 +13,7 @@ typedef struct Arrival {
     Slice to;
     const Message *message;
     Forwards forwards;
+    bool is_taken;
 } Arrival;
 
 static void deliver_arrived(Arrival *arrival, Sub *sub) {
@@ -20,6 +21,7 @@ static void deliver_arrived(Arrival *arrival, Sub *sub) {
         delivery_note_refusal(&arrival->forwards, sub, arrival->message);
         return;
     }
+    arrival->is_taken = true;
     (void)delivery_make(&arrival->forwards, sub, arrival->to, arrival->message);
     if (sub->flags & SUB_GONE)
         return;
@@ -76,7 +78,7 @@ static void deliver_arrived_pick(Arrival *arrival, const Matched *matched, Slice
     parts_done(&parts);
 }
 
-void bus_deliver_from(Account *account, unsigned from, Slice to, const Message *message,
+bool bus_deliver_from(Account *account, unsigned from, Slice to, const Message *message,
                       Slice packed_picks) {
     Bus *bus = account->bus;
     Arrival arrival;
@@ -87,6 +89,7 @@ void bus_deliver_from(Account *account, unsigned from, Slice to, const Message *
     arrival.from = from;
     arrival.to = to;
     arrival.message = message;
+    arrival.is_taken = false;
     forwards_init(&arrival.forwards);
     interest_match(&account->interest, to, &matched);
     busy_enter(bus);
@@ -98,4 +101,5 @@ void bus_deliver_from(Account *account, unsigned from, Slice to, const Message *
         forwards_send(&arrival.forwards, to, message, NULL);
     busy_leave(bus);
     matched_done(&matched);
+    return arrival.is_taken;
 }

@@ -119,6 +119,9 @@ typedef struct PortOps {
     /* Asked while Port.has_new_rights: whether the client may still have sub, and get a message of
      * that subject through it. subject is empty when the bus does not know it yet. */
     bool (*may_receive)(Port *port, const Sub *sub, Slice subject);
+    /* Optional, for a port with an id. bus_publish has counted a receiver for its request, but that
+     * one had gone, and nobody has got it (unheard.h). */
+    void (*on_unheard)(Port *port, Slice subject, Slice reply);
     /* Not NULL for another server: takes the place of deliver. Called once for each message,
      * however many of its subscriptions cover it; queues: the groups that were left to it. from:
      * who published it on this worker, or NULL. */

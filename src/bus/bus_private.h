@@ -91,8 +91,9 @@ static inline bool sub_may_have(const Sub *sub, Slice to, const Message *message
            sub_may_have_filtered(sub, to, message, from);
 }
 
-/* What another worker sent: to own subscriptions, and to one member of each picked queue. */
-void bus_deliver_from(Account *account, unsigned from, Slice to, const Message *message,
+/* What another worker sent: to own subscriptions, and to one member of each picked queue. False:
+ * none here has got it. */
+bool bus_deliver_from(Account *account, unsigned from, Slice to, const Message *message,
                       Slice packed_picks);
 
 static inline void busy_enter(Bus *bus) {

@@ -18,7 +18,7 @@ typedef struct TestPort TestPort;
 struct TestPort {
     Port port;
     VEC(Sub *) subs;
-    unsigned received;
+    unsigned received, unheard;
     bool is_congested;
     void (*then)(TestPort *port, Sub *sub,
                  const Message *message); /* what it does on delivery, or NULL */
@@ -52,8 +52,15 @@ static bool is_congested(Port *port) {
     return ((TestPort *)port)->is_congested;
 }
 
-static const PortOps ops = {
-    .kind = PORT_CLIENT, .deliver = on_deliver, .is_congested = is_congested};
+static void on_unheard(Port *port, Slice subject, Slice reply) {
+    assert_true(slice_equal(subject, LIT("a")) && slice_equal(reply, LIT("reply.to")));
+    ((TestPort *)port)->unheard++;
+}
+
+static const PortOps ops = {.kind = PORT_CLIENT,
+                            .deliver = on_deliver,
+                            .is_congested = is_congested,
+                            .on_unheard = on_unheard};
 
 static Fixture *fixture_new(unsigned count) {
     static const Slice names[] = {{"$G", 2}, {"$SYS", 4}, {"other", 5}};
@@ -64,7 +71,7 @@ static Fixture *fixture_new(unsigned count) {
         rand_init(&fixture->all[i]->rand, 77 + i);
         fixture->buses[i] = bus_new(fixture->all[i], names, 3);
         for (unsigned k = 0; k < PORTS; k++)
-            fixture->ports[i][k].port = (Port){.ops = &ops, .home = fixture->all[i]};
+            fixture->ports[i][k].port = (Port){.ops = &ops, .home = fixture->all[i], .id = 1 + k};
     }
     return fixture;
 }
@@ -338,6 +345,26 @@ static void what_was_for_a_member_that_left_goes_to_another_if_there_is_one(void
     assert_int_equal(fixture->ports[0][0].received, 100);
     assert_int_equal(fixture->ports[0][1].received, 100);
     assert_int_equal(fixture->ports[1][1].received, 101);
+    fixture_free(fixture);
+}
+
+static void a_request_whose_only_receiver_has_left_is_told_to_its_publisher(void **state) {
+    Fixture *fixture = fixture_new(3);
+    TestPort *asker = &fixture->ports[0][0];
+    subscribe(fixture, 0, 0, "reply.*", "");
+    subscribe(fixture, 0, 1, "reply.to", "");
+    for (unsigned other = 0; other <= 3; other++) { /* the worker of another receiver; 3: none */
+        Sub *leaving = subscribe(fixture, 1, 0, "a", "");
+        Sub *staying = other < 3 ? subscribe(fixture, other, 2, "*", "") : NULL;
+        settle(fixture);
+        unsubscribe(&fixture->ports[1][0], leaving); /* worker 0 does not know yet */
+        assert_true(publish(fixture, 0, "a", asker) > 0);
+        settle(fixture);
+        assert_int_equal(asker->unheard, staying == NULL);
+        if (staying)
+            unsubscribe(&fixture->ports[other][2], staying);
+    }
+    assert_int_equal(fixture->ports[0][1].unheard, 0);
     fixture_free(fixture);
 }
 
@@ -851,6 +878,7 @@ int main(void) {
         cmocka_unit_test(a_receiver_may_answer_at_once),
         cmocka_unit_test(a_queue_group_shares_by_members_over_all_workers),
         cmocka_unit_test(what_was_for_a_member_that_left_goes_to_another_if_there_is_one),
+        cmocka_unit_test(a_request_whose_only_receiver_has_left_is_told_to_its_publisher),
         cmocka_unit_test(members_that_leave_are_out_of_the_choice),
         cmocka_unit_test(a_message_finds_the_member_that_stays_among_workers_whose_members_leave),
         cmocka_unit_test(local_subscriptions_are_not_known_elsewhere),

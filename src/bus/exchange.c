@@ -6,6 +6,7 @@
 #include "bus/bus_private.h"
 #include "bus/mail_credit.h"
 #include "bus/trace.h"
+#include "bus/unheard.h"
 
 /* An item lies in a part, aligned to 8: its struct, then its texts. Sender and receiver are
  * threads of one process. */
@@ -39,7 +40,7 @@ typedef struct MessageItem {
     Trace *trace;  /* of the sender, held for us; NULL = none */
     bool is_trace_only;
     uint8_t via;
-    uint32_t origin, deliveries;
+    uint32_t origin, deliveries, requester;
     uint64_t sent_after_ns;
     const char *headers, *payload;
     uint32_t to_len, subject_len, reply_len, headers_len, payload_len, picks_size;
@@ -253,7 +254,8 @@ static size_t message_bytes(const MessageItem *item) {
 }
 
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,
-                           const Pick *picks, size_t pick_count, uint32_t deliveries) {
+                           const Pick *picks, size_t pick_count, uint32_t deliveries,
+                           uint32_t requester) {
     Bus *bus = account->bus;
     Message room;
     const Message *held =
@@ -275,6 +277,7 @@ void exchange_send_message(Account *account, unsigned to_worker, Slice to, const
     item->via = (uint8_t)message->via;
     item->origin = message->origin;
     item->deliveries = deliveries;
+    item->requester = requester;
     item->sent_after_ns = message->sent_after_ns;
     item->trace = message->trace;
     if (message->trace) {
@@ -408,8 +411,11 @@ static void on_message(Account *account, unsigned from, const MessageItem *item)
     };
     if (item->trace)
         message.trace = trace_part_new(bus->home, item->trace, from, item->is_trace_only);
-    bus_deliver_from(account, from, slice_from(item->text, item->to_len), &message,
-                     slice_from(reply + item->reply_len, item->picks_size));
+    const bool is_taken =
+        bus_deliver_from(account, from, slice_from(item->text, item->to_len), &message,
+                         slice_from(reply + item->reply_len, item->picks_size));
+    if (__builtin_expect(!is_taken, 0) && item->requester)
+        unheard_return(account, from, item->requester, &message);
 
     if (message.trace)
         trace_release(message.trace);

@@ -93,9 +93,10 @@ void exchange_send_leaving(Bus *bus, bool has_leaving_ports);
 void exchange_send_stream_comes(Account *account);
 
 /* picks: those of other workers are skipped. deliveries: about how many that worker makes of it,
- * if they are many; else 0. */
+ * if they are many; else 0. requester: as in unheard.h, if nobody else gets it; else 0. */
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,
-                           const Pick *picks, size_t pick_count, uint32_t deliveries);
+                           const Pick *picks, size_t pick_count, uint32_t deliveries,
+                           uint32_t requester);
 /* Cuts the next queue name off the picks that came with a message. */
 bool exchange_cut_pick(Slice *packed, Slice *out_queue);
 

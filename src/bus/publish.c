@@ -10,6 +10,7 @@
 #include "bus/service.h"
 #include "bus/shadow.h"
 #include "bus/trace.h"
+#include "bus/unheard.h"
 
 enum { PICKS_INLINE = 8 };
 
@@ -303,10 +304,13 @@ static void deliver_groups(Fanout *fanout, const Matched *matched, size_t refs_w
 static void mail_workers(Fanout *fanout, Slice to) {
     Worker *home = fanout->account->bus->home;
     const uint32_t deliveries = fanout->most_there + (uint32_t)fanout->pick_count;
+    const bool is_only = fanout->receivers == 1 && fanout->pick_count == 0;
+    const uint32_t requester = is_only ? unheard_requester(fanout->from, fanout->message) : 0;
     for (unsigned i = 0; i <= home->count; i++)
         if (worker_set_has(&fanout->workers, i))
             exchange_send_message(fanout->account, i, to, fanout->message, fanout->picks,
-                                  fanout->pick_count, deliveries < RECEIVERS_MANY ? 0 : deliveries);
+                                  fanout->pick_count, deliveries < RECEIVERS_MANY ? 0 : deliveries,
+                                  requester);
     if (++fanout->account->bus->exchange.messages % EXCHANGE_MESSAGES_PER_POST == 0)
         worker_fence(home);
 }

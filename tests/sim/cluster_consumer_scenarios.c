@@ -482,19 +482,22 @@ static void deposed_leader_is_asked(void) {
     cluster_finish();
 }
 
-/* A client of the leader publishes in every step, often on another worker than the stream's. */
+/* A client publishes in every step, often on another worker than the stream's or the account's.
+ * The leader's own are stored; another server may say that nobody responds. */
 static void publishes_cross_a_step_down(void) {
     enum { STEPS = 80 };
     const Request *sent[STEPS];
     begin(3);
-    for (unsigned round = 0; round < 4; round++) {
+    for (unsigned round = 0; round < 8; round++) {
         unsigned leader = watch_leader_of(book);
+        unsigned via = round % 2 ? leader : (leader + 1 + pick(2)) % 3;
         (void)client_step_down(leader, book);
         for (unsigned i = 0; i < STEPS; i++, world_step(1))
-            sent[i] = client_publish(leader, book);
+            sent[i] = client_publish(via, book);
         watch_until_settled(SETTLE_MS);
         for (unsigned i = 0; i < STEPS; i++)
-            if (client_had_receiver(sent[i]) && !client_wait(sent[i]))
+            if (client_had_receiver(sent[i]) && !client_wait(sent[i]) &&
+                (via == leader || client_answer_count(sent[i]) != 1))
                 seed_fail("publish %u of round %u is not stored", i, round);
     }
     cluster_finish();
@@ -506,6 +509,7 @@ static void publishes_wait_in_a_link_at_a_step_down(void) {
     begin(3);
     link_sim_slow_lane(b, a, lane, true);
     const Request *sent = client_publish(b, book);
+    world_run(20);
     (void)client_step_down(a, book);
     world_run(200);
     link_sim_slow_lane(b, a, lane, false);

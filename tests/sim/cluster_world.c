@@ -37,6 +37,10 @@ static void on_message(Port *port, Sub *sub, const Message *message) {
         clients_on_message(message);
 }
 
+static void on_unheard(Port *port, Slice subject, Slice reply) {
+    on_message(port, NULL, &(Message){.subject = reply, .headers = LIT("NATS/1.0 503\r\n\r\n")});
+}
+
 static void set_options(SimServer *server) {
     static JetStreamAccountLimits limits[ACCOUNTS] = {{-1, -1, -1, -1, -1, -1, -1, false, true}};
     server->enabled[0] = true;
@@ -72,7 +76,8 @@ static void set_options(SimServer *server) {
 
 void server_start(unsigned n) {
     static const Slice accounts[ACCOUNTS] = {LIT("$G"), LIT("$SYS")};
-    static const PortOps port_ops = {.kind = PORT_CLIENT, .deliver = on_message};
+    static const PortOps port_ops = {
+        .kind = PORT_CLIENT, .deliver = on_message, .on_unheard = on_unheard};
     static const PeerFacts facts;
     SimServer *server = &world.servers[n];
     unsigned workers = 1 + pick(3);
@@ -103,7 +108,7 @@ void server_start(unsigned n) {
     bool is_crowded = pick(2); /* a few streams then behave as thousands do */
     for (unsigned i = 0; is_crowded && i < workers; i++)
         all[i]->journal->ticks.window = 1;
-    server->port = (Port){.ops = &port_ops, .home = all[pick(workers)]};
+    server->port = (Port){.ops = &port_ops, .home = all[pick(workers)], .id = 1};
     (void)snprintf(inbox, sizeof inbox, "r.%u.>", n);
     for (unsigned i = 0; i < ACCOUNTS; i++)
         (void)sub_add(bus_account(server->port.home->bus, i), &server->port, slice_of_text(inbox),

@@ -17,6 +17,7 @@ void client_count_out(Client *client, size_t size) {
 
 static void deliver(Port *port, Sub *sub, const Message *message);
 static bool is_congested(Port *port);
+static void on_unheard(Port *port, Slice subject, Slice reply);
 
 const PortOps CLIENT_PORT_OPS = {
     .kind = PORT_CLIENT,
@@ -29,6 +30,7 @@ const PortOps CLIENT_PORT_OPS = {
     .presence = client_presence,
     .is_restricted = client_is_restricted,
     .may_publish = client_may_publish,
+    .on_unheard = on_unheard,
     .may_receive = client_may_receive,
 };
 
@@ -231,4 +233,11 @@ void client_send_no_responders(Client *client, Slice subject, Slice reply) {
     to = put(to, subject);
     to = put(to, LIT("\r\n\r\n\r\n"));
     conn_commit(&client->conn, (size_t)(to - start));
+}
+
+/* It cannot wait for the next leader of a stream: later publishes may have passed it. */
+static void on_unheard(Port *port, Slice subject, Slice reply) {
+    Client *client = client_of(port);
+    if (client->wants_no_responders && client_is_open(client))
+        client_send_no_responders(client, subject, reply);
 }
