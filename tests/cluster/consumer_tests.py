@@ -2,7 +2,7 @@
 
 import json
 
-from replicas import configure, lead_from
+from replicas import configure, lead_from, until_on
 from rig import ask, healthy_cluster, store
 from run import test
 from server import until
@@ -131,3 +131,31 @@ def an_ephemeral_consumer_in_memory_that_gets_replicas_outlives_the_leader(conte
         for member in cluster:
             lead_from(wire, "S", member.name)
             assert wire.api("CONSUMER.INFO.S.C").get("config") == made["config"]
+
+
+def pull(wire, stream, name, **request):
+    """The next message, or the status that ends the request."""
+    wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}", json.dumps(request), wire.new_inbox())
+    return wire.take(lambda op: hasattr(op, "subject"))
+
+
+@test(only_ours=True)
+def pending_messages_keep_their_deadlines_when_their_stream_gets_replicas(context):
+    hour = 3600 * 10**9
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        for storage in ("file", "memory"):
+            configure(wire, "CREATE", storage, 1, storage=storage)
+            store(wire, storage, "one")
+            for name, max_deliver in (("WAITS", -1), ("DELAYED", -1), ("ONCE", 1)):
+                create(wire, storage, name, durable_name=name, ack_policy="explicit", ack_wait=hour, max_deliver=max_deliver)
+                message = pull(wire, storage, name, batch=1)
+                if name == "DELAYED":
+                    assert wire.request(message.reply, "-NAK 1h")
+            configure(wire, "UPDATE", storage, 3, storage=storage)
+            until_on(wire, storage, 3)
+            # Its redelivery comes later than any that was due at the change.
+            create(wire, storage, "SHORT", durable_name="SHORT", ack_policy="explicit", ack_wait=2 * 10**9)
+            assert pull(wire, storage, "SHORT", batch=1).data == pull(wire, storage, "SHORT", batch=1).data == b"one"
+            for name in ("WAITS", "DELAYED", "ONCE"):
+                assert not pull(wire, storage, name, batch=1, no_wait=True).data, (storage, name)
+                assert ask(wire, f"CONSUMER.INFO.{storage}.{name}")["num_ack_pending"] == 1, (storage, name)
