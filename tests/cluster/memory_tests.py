@@ -260,3 +260,14 @@ def a_durable_consumer_in_memory_outlives_the_only_server_of_its_file_stream(con
             assert set(definitions(wire)) == before
             store(wire, "S", name)
             assert consume(wire, name) == name
+
+
+@test(only_ours=True)
+def a_consumer_without_acks_consumes_after_its_memory_stream_has_changed_to_interest(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 1, **IN_MEMORY)
+        put(wire, "C", durable_name="C", ack_policy="none")
+        configure(wire, "UPDATE", "S", 1, retention="interest", **IN_MEMORY)
+        store(wire, "S", "one"), store(wire, "S", "two")
+        assert replicated.fetch(wire, "S", "C").data == b"one"
+        ask(wire, "STREAM.INFO.S", wanted=lambda info: info.get("state", {}).get("messages") == 1)

@@ -196,9 +196,16 @@ void consumer_enter_log(Consumer *consumer) {
     buf_done(&state);
 }
 
+/* A memory stream without replicas has no log. Its consumers without acks only get the delta that
+ * tells the stream what they have consumed. */
 void consumer_set_log_all(ConsumerSet *set) {
-    for (size_t i = 0; i < set->all.len; i++)
-        consumer_enter_log(set->all.at[i]);
+    for (size_t i = 0; i < set->all.len; i++) {
+        Consumer *consumer = set->all.at[i];
+        if (!set->stream->group.is_memory)
+            consumer_enter_log(consumer);
+        else if (consumer->ack_policy == ACK_NONE)
+            consumer_need_delta(consumer);
+    }
 }
 
 typedef struct ConsumerSaving {

@@ -14,8 +14,7 @@ static void arm(Stream *stream) {
 void stream_log_consumers_for(Stream *stream, const StreamConfig *config) {
     if (!stream->is_started || config->retention == RETENTION_LIMITS)
         return;
-    if (!stream->group.is_memory)
-        consumer_set_log_all(stream->serving);
+    consumer_set_log_all(stream->serving);
     consumer_set_make_sourcing_durable(stream->serving);
 }
 
