@@ -165,6 +165,8 @@ void leaf_begin(LeafConn *leaf) {
                  "them different domains to reach those of the other");
     leaf_tell_all(leaf);
     leaf_start_pings(leaf);
+    if (leaf->target)
+        leaf_remotes_tell_begin(leafnodes, leaf->target->remote);
     if (leafnodes->events.on_connect) {
         LeafInfo info;
         leaf_info(leaf, &info);

@@ -74,6 +74,7 @@ static void has_ended(LeafRemotes *remotes, uint64_t id, uint64_t delay_ns, Leaf
         vec_remove_ordered(&remotes->all, at);
         return;
     }
+    leaf_migrate_on_end(remote);
     retry(remote, delay_ns, reach);
 }
 
@@ -220,6 +221,26 @@ void leaf_remote_on_timer(Timer *timer) {
 }
 
 /* ---- what homes tell ---- */
+
+typedef struct BeginMail {
+    Mail mail; /* first */
+    uint64_t remote;
+} BeginMail;
+
+static void begin_arrives(Worker *here, Mail *mail) {
+    BeginMail *begin = CONTAINER_OF(mail, BeginMail, mail);
+    size_t at;
+    LeafRemote *remote = find_id(here->leafnodes->main->remotes, begin->remote, &at);
+    if (remote)
+        leaf_migrate_cancel(remote);
+    mem_free(begin);
+}
+
+void leaf_remotes_tell_begin(Leafnodes *home, uint64_t remote) {
+    BeginMail *begin = mem_zalloc(sizeof *begin);
+    *begin = (BeginMail){{.arrive = begin_arrives}, remote};
+    worker_post(home->home, leaf_main_worker(home), &begin->mail);
+}
 
 typedef struct EndMail {
     Mail mail; /* first */

@@ -55,6 +55,8 @@ typedef struct LeafRemoteOptions {
     bool ignores_discovered; /* urls that the other side tells of */
     bool is_isolated;        /* it does not hear of the interest of other leafs */
     bool asks_isolation;     /* we do not want to hear of that */
+    bool migrates;           /* without this remote, others lead the account's streams */
+    int64_t migrate_delay_ns;
     int64_t dial_timeout_ns, first_info_timeout_ns; /* 0 = default */
     LeafCompression compression;
     bool asks_deflate, asks_no_masking; /* of a WebSocket */

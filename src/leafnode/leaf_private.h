@@ -224,6 +224,7 @@ struct Leafnodes {
     size_t account_count;
     Map64 by_id;
     Map64 callouts; /* of leaf_callout.c, on worker 0 */
+    Map64 cut_off;  /* of leaf_migrate.c: by the index of an account */
     uint64_t slow_consumers, stale_connections;
     uint64_t traces; /* events sent */
     bool is_ending;  /* the server stops: homes post nothing more to the main worker */
@@ -324,6 +325,8 @@ void leaf_remotes_free(LeafRemotes *remotes);
 void leaf_remotes_configure(LeafRemotes *remotes, const LeafOptions *options);
 void leaf_remotes_start(LeafRemotes *remotes);
 void leaf_remotes_stop(LeafRemotes *remotes);
+/* From a home: that remote is connected. */
+void leaf_remotes_tell_begin(Leafnodes *home, uint64_t remote);
 /* From a home: the connection of that remote has ended. */
 void leaf_remotes_tell_end(Leafnodes *home, uint64_t remote, uint64_t delay_ns, LeafReach reach);
 /* From a home: the URLs that the remote has gossiped. */

@@ -18,6 +18,8 @@ typedef struct LeafRemote {
     bool is_under_way; /* looked up, dialled or connected */
     bool is_gone;      /* freed when nothing is under way */
     unsigned attempts;
+    Timer migrate_timer; /* until it is missed */
+    bool is_missed;      /* it has been away for its migrate_delay_ns */
 } LeafRemote;
 
 struct LeafRemotes {
@@ -38,6 +40,12 @@ LeafRemoteOptions leaf_remote_copy_options(Arena *arena, const LeafRemoteOptions
 LeafUrl leaf_remote_with_login(const LeafRemoteOptions *options, LeafUrl url);
 /* Does nothing while an attempt is under way, or dialling has stopped. */
 void leaf_remote_dial_after(LeafRemote *remote, uint64_t delay_ns);
+
+/* leaf_migrate.c. An attempt or a connection has ended. */
+void leaf_migrate_on_end(LeafRemote *remote);
+/* The remote is connected, or is removed. */
+void leaf_migrate_cancel(LeafRemote *remote);
+void leaf_migrate_on_timer(Timer *timer);
 
 /* leaf_dial.c: begins an attempt. */
 void leaf_remote_on_timer(Timer *timer);

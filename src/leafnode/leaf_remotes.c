@@ -10,6 +10,7 @@ LeafRemotes *leaf_remotes_new(Leafnodes *main) {
 
 void leaf_remote_free(LeafRemote *remote) {
     timer_cancel(remote->remotes->main->home, &remote->timer);
+    timer_cancel(remote->remotes->main->home, &remote->migrate_timer);
     vec_done(&remote->urls);
     tls_context_unref(remote->options.tls.context);
     arena_free(remote->arena);
@@ -82,6 +83,7 @@ static void print_options(Buf *out, const LeafRemoteOptions *options) {
                options->compression.is_configured);
     buf_append_bytes(out, options->compression.thresholds_ns,
                      sizeof options->compression.thresholds_ns);
+    buf_printf(out, "%d,%lld,", options->migrates, (long long)options->migrate_delay_ns);
     print_list(out, options->deny_imports, options->deny_import_count);
     print_list(out, options->deny_exports, options->deny_export_count);
     buf_printf(out, "%zu,%d%d%d%d%d,%lld,%lld", options->account, options->is_hub,
@@ -123,6 +125,7 @@ static LeafRemote *remote_new(LeafRemotes *remotes, const LeafRemoteOptions *opt
     remote->print = mem_copy(print->ptr, print->len);
     remote->print_len = print->len;
     timer_init(&remote->timer, leaf_remote_on_timer);
+    timer_init(&remote->migrate_timer, leaf_migrate_on_timer);
     return remote;
 }
 
@@ -158,6 +161,7 @@ static bool is_kept(const LeafOptions *options, const LeafRemote *remote) {
 static void leave(LeafRemotes *remotes, size_t at) {
     LeafRemote *remote = remotes->all.at[at];
     remote->is_gone = true;
+    leaf_migrate_cancel(remote);
     timer_cancel(remotes->main->home, &remote->timer);
     if (!remote->is_under_way) {
         leaf_remote_free(remote);

@@ -48,6 +48,7 @@ void leafnodes_attach(Leafnodes *leafnodes) {
         return;
     js->on_ref = leaf_on_stream;
     js->ping_hubs = ping_hubs;
+    js->cut_off = &leafnodes->cut_off;
 }
 
 void leafnodes_free(Leafnodes *leafnodes) {
@@ -59,6 +60,7 @@ void leafnodes_free(Leafnodes *leafnodes) {
     for (size_t i = 0; map64_next(&leafnodes->by_id, &i, &id, &leaf);)
         leaf_discard(leaf);
     map64_done(&leafnodes->by_id);
+    map64_done(&leafnodes->cut_off);
     leaf_discard_callouts(leafnodes);
     if (leafnodes->main) {
         leaf_guests_free(leafnodes->main->guests);

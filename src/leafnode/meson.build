@@ -12,6 +12,7 @@ leafnode_sources = files(
   'leaf_limits.c',
   'leaf_login.c',
   'leaf_message.c',
+  'leaf_migrate.c',
   'leaf_pings.c',
   'leaf_remotes.c',
   'leaf_rules.c',

@@ -6,7 +6,7 @@ import socket
 import threading
 
 from replicas import configure, lead_from, messages_of
-from rig import Cluster, hold_port, store
+from rig import Cluster, ask, hold_port, store
 from run import test
 from server import Server, until
 from wire import Wire
@@ -151,3 +151,30 @@ def a_leafnode_says_that_it_does_not_extend_the_jetstream_of_its_hub(context):
             Server(context.binary, conf + remote) as leaf,
         ):
             until(lambda: "JetStream is not extended over leafnodes" in leaf.log_text())
+
+
+@test()
+def a_server_that_has_lost_its_hub_hands_over_its_leads(context):
+    cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS, domain="three")
+    with hold_port() as shared, hold_port() as own:
+        ports = [held.getsockname()[1] for held in (shared, own)]
+        for member in cluster:
+            url = f"nats://a:a@127.0.0.1:{ports[member.name == 'n2']}"
+            migrate = 'jetstream_cluster_migrate: { leader_migrate_delay: "100ms" }'
+            member.routes = [other.route for other in cluster]
+            member.more += f'leafnodes {{ remotes: [{{url: "{url}", account: A, {migrate}}}] }}\n'
+        conf = "accounts { A { users: [{user: a, password: a}] } }\nno_auth_user: a\n"
+        hub, lost = (Server(context.binary, conf + f"leafnodes {{ listen: \"127.0.0.1:{port}\" }}\n", jetstream=False) for port in ports)
+        with hub, lost, cluster, cluster["n1"].wire() as wire, cluster["n1"].wire(user="b", **{"pass": "b"}) as other:
+            cluster.until_healthy()
+            for client in (wire, other):
+                configure(client, "CREATE", "S", 3)
+                lead_from(client, "S", "n2")
+            lost.stop()
+            ask(wire, "STREAM.INFO.S", wanted=lambda info: info.get("cluster", {}).get("leader") in ("n1", "n3"))
+            with Wire(hub.port) as far:
+                store(far, "S", "from the hub")
+            assert ask(other, "STREAM.INFO.S")["cluster"]["leader"] == "n2"
+            lost.start()
+            until(lambda: cluster["n2"].get("/leafz")["leafnodes"] == 1)
+            lead_from(wire, "S", "n2")

@@ -93,6 +93,8 @@ struct JetStream {
     void (*on_ref)(JetStream *js, const StreamRef *ref, bool is_there);
     /* NULL or: pings the hubs of this worker's leafnode connections, of all accounts. */
     void (*ping_hubs)(JetStream *js);
+    /* NULL or: the indexes of the accounts that are cut off from a hub (catalog/unfit.h). */
+    const Map64 *cut_off;
     uint64_t hubs_pinged_ns;
 };
 

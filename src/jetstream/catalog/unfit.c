@@ -34,14 +34,19 @@ typedef struct RoomNews {
     bool lacks_room[2];
 } RoomNews;
 
-static void take_room_news(Worker *here, Mail *mail) {
-    JetStream *js = here->jetstream;
+void unfit_note_reluctance(JetStream *js) {
     uint64_t group;
     void *stream;
 
-    memcpy(js->lacks_room, ((RoomNews *)mail)->lacks_room, sizeof js->lacks_room);
     for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);)
         stream_note_reluctance(stream);
+}
+
+static void take_room_news(Worker *here, Mail *mail) {
+    JetStream *js = here->jetstream;
+
+    memcpy(js->lacks_room, ((RoomNews *)mail)->lacks_room, sizeof js->lacks_room);
+    unfit_note_reluctance(js);
     mem_free(mail);
 }
 
@@ -94,7 +99,7 @@ void unfit_tick(Catalog *catalog, DiskWatch *disk) {
     if (refuses_writes) {
         tell_workers(js->home, step_down_from_all);
     } else if (catalog->group.is_reluctant || js->lacks_room[STORAGE_FILE] ||
-               js->lacks_room[STORAGE_MEMORY]) {
+               js->lacks_room[STORAGE_MEMORY] || (js->cut_off && js->cut_off->len)) {
         tell_workers(js->home, step_down_where_reluctant);
     }
 }

@@ -4,7 +4,8 @@
  *
  * A server on which an account has streams and no JetStream steps down from those, and from the
  * catalog. A server over max_file_store or max_memory_store steps down from the streams of that
- * storage. Both are only reluctant to lead: they keep a lead for which no willing replica exists.
+ * storage. One that is cut off from the hub of an account steps down from that account's streams.
+ * All three are only reluctant to lead: they keep a lead for which no willing replica exists.
  */
 #pragma once
 
@@ -14,6 +15,9 @@ typedef struct DiskWatch {
     uint64_t last_block;
     unsigned stalled_ticks; /* for so long writes have waited, and none has ended */
 } DiskWatch;
+
+/* On a worker whose JetStream.cut_off has changed. O(streams). */
+void unfit_note_reluctance(JetStream *js);
 
 /* Each second, on the catalog's worker. */
 void unfit_tick(Catalog *catalog, DiskWatch *disk);

@@ -59,9 +59,10 @@ static void on_damaged(Stream *stream, uint64_t seq, Slice subject, bool is_dama
 
 void stream_note_reluctance(Stream *stream) {
     const bool *is_enabled = stream->js->options->account_is_enabled;
-    journal_set_reluctant(&stream->group,
-                          stream->js->lacks_room[stream->config->storage] ||
-                              (is_enabled && !is_enabled[account_index(stream->account)]));
+    size_t account = account_index(stream->account);
+    bool is_cut_off = stream->js->cut_off && map64_get(stream->js->cut_off, account);
+    journal_set_reluctant(&stream->group, stream->js->lacks_room[stream->config->storage] ||
+                                              is_cut_off || (is_enabled && !is_enabled[account]));
 }
 
 Stream *stream_new(JetStream *js, Account *account, uint32_t group, StreamConfig *config,

@@ -26,8 +26,8 @@ void stream_on_account(Stream *stream);
  * leads with entries in flight. */
 bool stream_may_unpark(const Stream *stream);
 void stream_unpark(Stream *stream, Account *account);
-/* Another server shall lead the stream if its account has no JetStream here, or if this server
- * lacks room for its kind of storage. */
+/* Another server shall lead the stream if its account has no JetStream here or is cut off from its
+ * hub, or if this server lacks room for its kind of storage. */
 void stream_note_reluctance(Stream *stream);
 /* A new stream that nobody shall see yet, and the end of that (before stream_start). */
 void stream_hide(Stream *stream);

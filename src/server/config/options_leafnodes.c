@@ -8,11 +8,9 @@ enum { LEAF_PORT_DEFAULT = 7422 };
     { name, DIRECTIVE_##kind, offsetof(T, member), 0, 0, NULL, field, 0 }
 #define READ(T, name, handler_, member)                                                            \
     { name, DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(T, member), 0, 0, handler_, NULL, 0 }
-#define OTHER(name, kind)                                                                          \
-    { name, DIRECTIVE_##kind, 0, 0, 0, NULL, NULL, 0 }
 
 static DirectiveHandler read_listen, read_leaf_authorization, read_leaf_users, read_remotes,
-    read_urls, read_denied, read_min_version, read_proxy;
+    read_urls, read_denied, read_min_version, read_proxy, read_migrate;
 
 static const Directive rows[] = {
     {"listen", DIRECTIVE_WHAT_HANDLER_SAYS, offsetof(LeafOptions, host), 0, 0, read_listen,
@@ -77,8 +75,7 @@ static const Directive remote_rows[] = {
     ROW(LeafRemoteOptions, "ws_compression|ws_compress|websocket_compress|websocket_compression",
         BOOL, asks_deflate, NULL),
     ROW(LeafRemoteOptions, "ws_no_masking|websocket_no_masking", BOOL, asks_no_masking, NULL),
-    /* Of clusters. */
-    OTHER("jetstream_cluster_migrate|js_cluster_migrate", HARMLESS),
+    READ(LeafRemoteOptions, "jetstream_cluster_migrate|js_cluster_migrate", read_migrate, migrates),
 };
 
 DirectiveTable options_leafnodes_table(void) {
@@ -242,6 +239,19 @@ static void read_proxy(OptionsReader *reader, const ConfValue *value, void *targ
                                       .user = block.user.len ? block.user : url.user,
                                       .password = block.user.len ? block.password : url.password};
     reader->remote->proxy_timeout_ns = block.timeout_ns;
+}
+
+/* A flag, or a block. nats-server passes over what else the block has. */
+static void read_migrate(OptionsReader *reader, const ConfValue *value, void *target) {
+    bool *migrates = target;
+    *migrates = value->type == CONF_MAP;
+    if (!*migrates) {
+        (void)reader_flag(reader, value, migrates);
+        return;
+    }
+    const ConfValue *delay = conf_get(value, LIT("leader_migrate_delay"));
+    if (delay)
+        (void)reader_duration(reader, delay, true, &reader->remote->migrate_delay_ns);
 }
 
 /* target tells which of the two lists. */
