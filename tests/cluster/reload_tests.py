@@ -121,3 +121,15 @@ def a_purge_deletes_the_streams_of_an_account_that_no_server_has(context):
         with cluster["n1"].wire() as wire:
             assert ask(wire, "STREAM.NAMES")["total"] == 0
             assert create_filled(wire, "THREE", 3) == messages_of(wire, "THREE")
+
+
+@test(only_ours=True)
+def purges_of_one_account_that_come_together_all_succeed(context):
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire, cluster["n1"].wire(**SYSTEM) as system:
+        for at in range(300):  # more than one round of a purge takes
+            configure(wire, "CREATE", f"S{at}", 1)
+        inbox = system.new_inbox()
+        system.send(f"PUB $JS.API.ACCOUNT.PURGE.A {inbox} 0\r\n\r\n" * 3)
+        answers = [json.loads(system.take(lambda op: getattr(op, "subject", "") == inbox).data) for _ in range(3)]
+        assert all(answer.get("initiated") for answer in answers), answers
+        assert ask(wire, "STREAM.NAMES")["total"] == 0

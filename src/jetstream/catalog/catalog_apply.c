@@ -169,16 +169,22 @@ static void apply_put(const Applied *applied) {
 static void apply_delete(const Applied *applied) {
     Catalog *catalog = applied->catalog;
     Asset *asset = map_get(&catalog->assets, applied->record->subject);
+    bool is_purge = applied->call && applied->call->endpoint->run == catalog_on_account_purge;
     uint32_t group = 0;
 
     if (applied->record->payload.len == DELETE_BYTES)
         memcpy(&group, applied->record->payload.ptr, sizeof group);
     if (!asset || asset->group != group) {
-        if (!catalog_apply_drop_hidden(catalog, group, applied->call))
+        if (catalog_apply_drop_hidden(catalog, group, applied->call))
+            return;
+        if (is_purge) /* another request has deleted the stream first */
+            catalog_on_account_purge(applied->call);
+        else
             refuse(applied, JSStreamNotFoundErr);
         return;
     }
-    bool goes_on = catalog_purge_goes_on(asset, applied->call);
+    /* A stream that is kept without its account has no home that could answer. */
+    bool goes_on = is_purge && (asset->account_assets->order.len > 1 || !asset->account);
     if (catalog->is_started) {
         catalog_tell_removed(catalog, asset, goes_on ? NULL : applied->call);
     } else {

@@ -354,12 +354,6 @@ static void propose_delete(Catalog *catalog, const Asset *asset, size_t account,
                    slice_from(&asset->group, sizeof asset->group));
 }
 
-/* A stream that is kept without its account has no home that could answer. */
-bool catalog_purge_goes_on(const Asset *asset, const ApiCall *call) {
-    return call && call->endpoint->run == catalog_on_account_purge &&
-           (asset->account_assets->order.len > 1 || !asset->account);
-}
-
 /* It goes by the account's name, as the streams of an account that is gone are still there. */
 void catalog_on_account_purge(ApiCall *call) {
     Catalog *catalog = catalog_of(call);

@@ -209,8 +209,6 @@ ApiError catalog_check_limits(const ApiCall *call, const StreamConfig *config,
 /* Takes call and answers with error. If entries in flight or servers that are joining may change
  * the outcome, it runs the call again later instead. */
 void catalog_refuse(ApiCall *call, ApiError error);
-/* Whether call (NULL: no) deletes all streams of the account and has more to do after this one. */
-bool catalog_purge_goes_on(const Asset *asset, const ApiCall *call);
 /* Takes call. */
 void catalog_propose(ApiCall *call, RecordType type, Slice payload, const StreamConfig *config,
                      const StreamConfig *old);
