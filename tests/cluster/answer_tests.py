@@ -191,3 +191,5 @@ def a_message_counts_against_its_account_once_for_each_replica(context):
         store(wire, "S", "one")
         assert b"10002" in wire.request("S", bytes(4000)).data
         assert b"error" not in wire.request("S", bytes(3000)).data
+        if context.is_ours:  # before the followers have told of theirs
+            assert b"10002" in wire.request("S", bytes(1000)).data

@@ -146,14 +146,20 @@ bool usage_lacks_room(const JetStream *js, Storage storage, bool did_lack) {
     return max >= 0 && held(js, OF_SERVER, storage) > (uint64_t)(did_lack ? max - max / 10 : max);
 }
 
-/* The record on all replicas, and what the other replicas have yet to get: the messages in flight,
- * and all those of a stream that is being restored. */
-static uint64_t to_come(const Stream *stream, const Record *record) {
-    uint64_t replicas = (uint64_t)stream->config->num_replicas;
-    uint64_t only_here =
-        stream->parts->intake.bytes + (stream->is_hidden ? stream->state.bytes : 0);
+/* What the account holds once all replicas have the record, and the messages before it. */
+static uint64_t held_with(const Stream *stream, const Record *record) {
+    const UsageSum *sum = &stream->js->held->rows[row_of(stream)][kind_of(stream)];
+    uint64_t followers = (uint64_t)stream->config->num_replicas - 1;
+    uint64_t elsewhere = atomic_count_get(&sum->elsewhere),
+             copies = followers * stream->state.bytes;
 
-    return replicas * usage_of_record(stream, record) + (replicas - 1) * only_here;
+    if (stream->is_hidden) /* it is being restored, and has no followers yet */
+        elsewhere += copies;
+    else if (elsewhere < copies) /* the other servers tell late */
+        elsewhere = copies;
+    return held(stream->js, row_of(stream), kind_of(stream)) + elsewhere +
+           followers * stream->parts->intake.bytes +
+           (followers + 1) * usage_of_record(stream, record);
 }
 
 ApiError usage_check(Stream *stream, const Record *record) {
@@ -173,8 +179,7 @@ ApiError usage_check(Stream *stream, const Record *record) {
     if (is_kept && mine->tiers)
         return check_tier(js, account_index(stream->account), tier_of(stream), kind,
                           stream->parts->intake.bytes + usage_of_record(stream, record));
-    if (is_kept &&
-        held_in_cluster(js, row_of(stream), kind) + to_come(stream, record) > (uint64_t)max)
+    if (is_kept && held_with(stream, record) > (uint64_t)max)
         return api_error(JSAccountResourcesExceededErr);
     return API_OK;
 }
