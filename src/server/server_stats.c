@@ -1,14 +1,10 @@
 #include "server/server_stats.h"
 
-void server_stats_add_clients(ServerStats *sum, const Clients *clients) {
-    ClientsStats stats;
-    clients_stats(clients, &stats);
-    clients_stats_add(&sum->clients, &stats);
-}
-
 void server_stats_add(ServerStats *sum, Worker *here) {
     BusStats bus;
-    server_stats_add_clients(sum, here->clients);
+    ClientsStats clients;
+    clients_stats(here->clients, &clients);
+    clients_stats_add(&sum->clients, &clients);
     if (here->leafnodes)
         leafnodes_stats(here->leafnodes, &sum->leafs);
     if (here->cluster)

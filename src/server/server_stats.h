@@ -16,7 +16,6 @@ typedef struct ServerStats {
 } ServerStats;
 /* Adds the counters of one worker, on that worker. The main worker has no bus. */
 void server_stats_add(ServerStats *sum, Worker *here);
-void server_stats_add_clients(ServerStats *sum, const Clients *clients);
 
 /* Messages of clients, leafnodes and routes together. */
 typedef struct ServerFlow {

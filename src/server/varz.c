@@ -127,7 +127,7 @@ static void finish(Gather *gather) {
     Varz *varz = CONTAINER_OF(gather, Varz, gather);
     const VarzFacts *facts = varz->facts;
     Buf *out = &varz->page->body;
-    server_stats_add_clients(&varz->sum, gather->main->clients);
+    server_stats_add(&varz->sum, gather->main);
     varz_write_settings(out, facts);
     write_jetstream(out, varz, true);
     write_process(out, facts, clock_wall_ns());
@@ -203,7 +203,7 @@ static void finish_statsz(Gather *gather) {
     const ClientsStats *clients = &varz->sum.clients;
     double seconds = (double)(clock_wall_ns() - facts->start_ns) / NS_PER_S;
     Buf *out = &varz->page->body;
-    server_stats_add_clients(&varz->sum, gather->main->clients);
+    server_stats_add(&varz->sum, gather->main);
     const ServerFlow flow = server_stats_flow(&varz->sum);
     buf_append_char(out, '{');
     json_add_time(out, "start", facts->start_ns);
