@@ -125,6 +125,22 @@ static ConnCodec *connect_by_tls(const ClusterOptions *options, const ClusterUrl
     return codec;
 }
 
+static uint64_t ping_interval_ns(const ClusterOptions *options) {
+    return options->ping_interval_ns > 0 ? (uint64_t)options->ping_interval_ns : LINK_PING_NS;
+}
+
+static unsigned ping_max(const ClusterOptions *options) {
+    return options->ping_max > 0 ? (unsigned)options->ping_max : LINK_PINGS_MAX;
+}
+
+/* A server that is dialled may be silent no longer than one that has a link. */
+static uint64_t hello_timeout_ns(const ClusterOptions *options) {
+    uint64_t intervals = (uint64_t)ping_max(options) + 1;
+    return ping_interval_ns(options) < CLUSTER_HELLO_TIMEOUT_NS / intervals
+               ? ping_interval_ns(options) * intervals
+               : CLUSTER_HELLO_TIMEOUT_NS;
+}
+
 Status greeting_dial(Cluster *main, const DialPurpose *purpose) {
     int fd;
     char ip[IP_TEXT_BYTES];
@@ -133,7 +149,7 @@ Status greeting_dial(Cluster *main, const DialPurpose *purpose) {
         return status;
     const ClusterOptions *options = &main->main->options;
     ConnCodec *codec = options->tls.context ? connect_by_tls(options, &purpose->url) : NULL;
-    Greeting *greeting = greeting_new(main, fd, codec, CLUSTER_HELLO_TIMEOUT_NS);
+    Greeting *greeting = greeting_new(main, fd, codec, hello_timeout_ns(options));
     if (!greeting)
         return ERR_IO;
     dial_address_text(&purpose->address, ip);
@@ -297,12 +313,11 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .takes_congestion = greeting->hello.congestion,
         .takes_reroutes = greeting->hello.reroutes,
         .is_dialled = purpose != NULL,
-        .ping_interval_ns =
-            options->ping_interval_ns > 0 ? (uint64_t)options->ping_interval_ns : LINK_PING_NS,
+        .ping_interval_ns = ping_interval_ns(options),
         .retries_writes = options->retries_writes,
         .write_deadline_ns =
             options->write_deadline_ns > 0 ? (uint64_t)options->write_deadline_ns : 0,
-        .ping_max = options->ping_max > 0 ? (unsigned)options->ping_max : LINK_PINGS_MAX,
+        .ping_max = ping_max(options),
         .greeting = arena_copy(arena, reply),
         .early = arena_copy(arena, early),
     };

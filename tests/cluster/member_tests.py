@@ -1,8 +1,10 @@
 """Who is there: servers find each other, leave and come back, and clients hear of it."""
 
 import asyncio
+import contextlib
 import json
 import random
+import select
 import signal
 import socket
 
@@ -449,3 +451,35 @@ def without_the_engine_jetstream_stays_alone(context):
         other.until_logged("built without the consensus engine")
         with alone.wire() as wire:
             assert "error" not in wire.api("STREAM.CREATE.S", {"name": "S"})
+
+
+@test()
+def a_server_that_hangs_counts_as_a_stale_connection(context):
+    with Cluster(context.binary, 2, block='ping_interval: "200ms"') as cluster:
+        cluster.until_whole()
+        cluster["n2"].signal(signal.SIGSTOP)
+        try:
+            until(lambda: cluster["n1"].get("/varz")["stale_connection_stats"]["routes"] > 0, "it is counted")
+        finally:
+            cluster["n2"].signal(signal.SIGCONT)
+
+
+@test(only_ours=True)  # the genuine server dials several connections at once
+def a_route_that_says_nothing_is_given_up_by_the_ping_settings(context):
+    """The server with the shorter interval dials more often."""
+    with contextlib.ExitStack() as stack, Cluster(context.binary, 0) as cluster:
+        attempts = {}
+        for name, interval in (("n1", "20s"), ("n2", "10ms")):
+            listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+            route = f"nats://127.0.0.1:{listener.getsockname()[1]}"
+            cluster.add(name, routes=[route], block=f'ping_interval: "{interval}"').start()
+            attempts[listener] = 0
+
+        def is_ahead():
+            for listener in select.select(list(attempts), [], [], 0)[0]:
+                stack.enter_context(listener.accept()[0])
+                attempts[listener] += 1
+            slow, quick = attempts.values()
+            return quick >= slow + 2
+
+        until(is_ahead, "n2 has given up more often")
