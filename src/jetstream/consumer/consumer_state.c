@@ -437,9 +437,8 @@ Status consumer_set_load(ConsumerSet *set, Slice saved) {
 
 /* Positions and acks are saved and loaded, so a copy begins as it would after a restart. */
 void consumer_copy_into(ConsumerSet *copy, Consumer *original, Buf *scratch) {
-    if (!original->is_started)     /* else its deadlines run already */
-        if (!original->is_started) /* else it is settled, and its deadlines are no wall times */
-            consumer_settle_pending(original);
+    if (!original->is_started) /* else it is settled, and its deadlines are no wall times */
+        consumer_settle_pending(original);
     if (!original->is_logged)
         return;
     buf_clear(scratch);
