@@ -307,10 +307,12 @@ static bool lacks_a_member(const Cluster *cluster, const News *news, const Membe
     return false;
 }
 
+/* With connect_retries, also one that has dialled first: this server dials when it is gone. */
 static void learn_members(Cluster *cluster, const News *news) {
+    const bool retries = cluster->main->options.connect_retries > 0;
     for (size_t i = 0; i < news->member_count; i++)
         if (!slice_equal(news->members[i].id, cluster->facts->server_id) &&
-            !member_by_id(cluster->main, news->members[i].id))
+            (retries || !member_by_id(cluster->main, news->members[i].id)))
             routes_learn(cluster, news->members[i].address, news->members[i].id);
 }
 

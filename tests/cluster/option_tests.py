@@ -104,3 +104,14 @@ def a_configured_route_is_shown_so_whichever_server_has_dialled(context):
         assert [shown(member) for member in cluster] == [{(False, False)}, {(True, True)}]
         cluster["n1"].reload(routes=[cluster["n2"].route])
         until(lambda: all(shown(member) == {(True, True)} for member in cluster), "both have the route")
+
+
+@test(only_ours=True)
+def connect_retries_bring_back_a_server_whichever_had_dialled(context):
+    for name in ("n2", "n3"):
+        with Cluster(context.binary, block="connect_retries: 1000") as cluster:
+            cluster.until_whole()
+            cluster["n1"].stop()
+            cluster[name].stop()
+            cluster[name].start()
+            until(lambda: cluster[name].remotes() == 1, f"a link to {name}")
