@@ -10,9 +10,14 @@
 /* The other servers forget an announcement after 2.5 s. */
 #define ANNOUNCE_NS ((uint64_t)1 * NS_PER_S)
 
+/* The clients of a former leader's consumers may be on other servers, so the links must stay until
+ * they have been told. */
 static void visit(Gather *gather, Worker *here) {
-    if (here->jetstream)
-        CONTAINER_OF(gather, HandOver, gather)->under_way += step_down_all(here->jetstream);
+    HandOver *hand_over = CONTAINER_OF(gather, HandOver, gather);
+    if (here->jetstream == NULL)
+        return;
+    hand_over->under_way += step_down_all(here->jetstream);
+    hand_over->under_way += here->jetstream->ending_sets;
 }
 
 static void finish(Gather *gather) {

@@ -159,3 +159,22 @@ def pending_messages_keep_their_deadlines_when_their_stream_gets_replicas(contex
             for name in ("WAITS", "DELAYED", "ONCE"):
                 assert not pull(wire, storage, name, batch=1, no_wait=True).data, (storage, name)
                 assert ask(wire, f"CONSUMER.INFO.{storage}.{name}")["num_ack_pending"] == 1, (storage, name)
+
+
+@test(only_ours=True)
+def the_pulls_of_very_many_consumers_end_before_their_leader_leaves(context):
+    names = [f"c{i}" for i in range(8000)]
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        configure(wire, "CREATE", "S", 3)
+        lead_from(wire, "S", "n2")
+        for name in names:
+            body = {"stream_name": "S", "config": {"durable_name": name, "ack_policy": "explicit"}}
+            wire.pub(f"$JS.API.CONSUMER.CREATE.S.{name}", json.dumps(body), "nobody")
+        ask(wire, "STREAM.INFO.S", wanted=lambda info: info.get("state", {}).get("consumer_count") == len(names))
+        inbox = wire.new_inbox()
+        for name in names:
+            wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.S.{name}", "1", inbox)
+        ask(wire, f"CONSUMER.INFO.S.{names[-1]}", wanted=lambda info: info.get("num_waiting") == 1)
+        cluster["n2"].stop()
+        for _ in names:
+            assert wire.take(lambda op: getattr(op, "subject", "") == inbox).headers.startswith("NATS/1.0 409 Leadership Change")

@@ -80,6 +80,7 @@ struct JetStream {
     Account *system;                  /* the system account on this worker */
     Map mirrors;                      /* catalog/alternates.c */
     Map64 step_downs;                 /* catalog/step_down.c: those under way */
+    size_t ending_sets; /* of consumers, which tell their clients of their end in steps */
     /* NULL or: takes a call to the next leader, as this server lost the lead before it wrote it. */
     void (*retry_unwritten)(ApiCall *call);
     /* In a cluster, what consumers need of their stream's group. */

@@ -336,10 +336,11 @@ static void on_removed(JetStream *js, Account *account, Broadcast *broadcast) {
     if (!stream)
         return;
     bool is_follower = stream->is_replicated && !stream->is_started;
+    bool is_held = broadcast->call && consumer_set_holds_answer(stream->serving, broadcast->call);
     stream_delete(stream);
     if (!is_follower)
         api_advise_stream(js, account, name, LIT("delete"));
-    if (broadcast->call)
+    if (broadcast->call && !is_held)
         api_reply_success(broadcast->call);
 }
 

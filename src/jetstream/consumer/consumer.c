@@ -236,13 +236,23 @@ static void leave_set(Consumer *consumer) {
     consumer_leave_lagging(consumer);
 }
 
-static void stop_search(Consumer *consumer) {
+void consumer_keep_search(Consumer *consumer, Search *search) {
+    ASSERT(consumer->search == NULL);
+    consumer->search = search;
+    if (search)
+        (void)map64_put(&consumer->set->searching, (uintptr_t)consumer, consumer);
+}
+
+void consumer_stop_search(Consumer *consumer) {
+    if (consumer->search == NULL)
+        return;
     search_free(consumer->search);
     consumer->search = NULL;
+    (void)map64_remove(&consumer->set->searching, (uintptr_t)consumer);
 }
 
 static void stop_waiting(Consumer *consumer) {
-    stop_search(consumer);
+    consumer_stop_search(consumer);
     timer_cancel(consumer->home, &consumer->timer);
     if (consumer->pump_task.run)
         task_cancel(&consumer->pump_task);
@@ -260,21 +270,13 @@ static void forget_acks(Consumer *consumer) {
     *consumer->acks = (Acks){0};
 }
 
-void consumer_quiet(Consumer *consumer) {
-    stop_waiting(consumer);
-    if (consumer->push)
-        push_stop(consumer);
-    if (consumer->pull && (consumer->pull->is_draining || !list_is_empty(&consumer->pull->waiting)))
-        pull_free(consumer);
-    consumer_delta_free(consumer);
-}
-
 void consumer_free(Consumer *consumer) {
     if (consumer == NULL)
         return;
     if (!consumer->is_gone)
         leave_set(consumer);
-    consumer_quiet(consumer);
+    stop_waiting(consumer);
+    consumer_delta_free(consumer);
     push_free(consumer);
     pull_free(consumer);
     pacing_free(consumer);
@@ -287,18 +289,14 @@ void consumer_free(Consumer *consumer) {
     mem_free(consumer);
 }
 
-void consumer_tell_deleted(Consumer *consumer) {
-    if (consumer->pull)
-        pull_end_all(consumer, LIT("409 Consumer Deleted"));
-    else if (consumer->push && consumer_config(consumer)->sourcing)
-        push_show_gap(consumer);
-    consumer_advise_action(consumer, false);
-}
-
 void consumer_remove(Consumer *consumer) {
     ConsumerSet *set = consumer->set;
     ASSERT(!consumer->is_gone);
-    consumer_tell_deleted(consumer);
+    if (consumer_pulls_at_most(consumer) <= PULLS_ENDED_AT_ONCE && !worker_is_spent(set->home))
+        pull_end_all(consumer, PULL_END_DELETED);
+    if (consumer->push && consumer_config(consumer)->sourcing)
+        push_show_gap(consumer);
+    consumer_advise_action(consumer, false);
     leave_set(consumer);
     consumer->is_gone = true;
     stop_waiting(consumer);
@@ -392,7 +390,7 @@ void consumer_recount(Consumer *consumer) {
     if (consumer->next_seq <= stream->state.last_seq)
         consumer->num_pending += stream_count(stream, &filters, consumer->next_seq);
     if (consumer->is_counting)
-        stop_search(consumer);
+        consumer_stop_search(consumer);
     consumer->is_counting = false;
     consumer_note_lagging(consumer);
 }
@@ -436,10 +434,10 @@ static void on_counted(void *consumer) {
 
 /* Until the count is known, no pull hears that there is nothing, and removals cannot use it up. */
 static void recount_in_steps(Consumer *consumer) {
-    stop_search(consumer);
+    consumer_stop_search(consumer);
     consumer->is_counting = true;
     consumer->num_pending = UINT32_MAX;
-    consumer->search = start_search_recount(consumer, on_counted);
+    consumer_keep_search(consumer, start_search_recount(consumer, on_counted));
     if (search_is_done(consumer->search))
         consumer_recount(consumer);
     else
@@ -485,7 +483,7 @@ void consumer_change(Consumer *consumer, const ConsumerConfig *config) {
     ConsumerFilters *old_filters = NULL;
     Filters before = consumer_filters(consumer);
     if (has_new_filters) {
-        stop_search(consumer);
+        consumer_stop_search(consumer);
         unindex_filters(consumer);
         old_filters = consumer->filters;
         consumer->filters = consumer_filters_new(config);

@@ -139,12 +139,19 @@ typedef struct TimeText {
     char digits[21];
 } TimeText;
 
+/* What the clients of a set's consumers are yet to hear. */
+typedef enum SetEnd { SET_END_NONE, SET_END_LEAD_LOST, SET_END_DELETED } SetEnd;
+
 struct ConsumerSet {
     Worker *home;
-    Stream *stream;
+    Stream *stream;        /* NULL: the set has ended, and is freed in steps */
+    Account *last_account; /* of the stream, from then on */
     Map by_name;
     VEC(Consumer *) all;
-    VEC(Consumer *) gone;  /* freed by sweep */
+    VEC(Consumer *) gone;  /* sweep ends the pulls that they still have, and frees them */
+    List answers;          /* ApiCall: deletions whose pulls have yet to end */
+    size_t pull_count;     /* that wait, in all and gone */
+    Map64 searching;       /* address -> Consumer that has a search */
     Map creating;          /* name -> Creating: its creation or update is on its way */
     FilterIndex in_flight; /* of a work queue: what those want; owners are Creating */
     List drafts;           /* ConsumerDraft that wait for those */
@@ -158,12 +165,16 @@ struct ConsumerSet {
     Map64 options;       /* hash -> ConsumerOptions */
     VEC(void *) retired; /* memory that a sender may still look at */
     Task sweep;
+    uint64_t step_ns; /* mono: of the last step of sweep, or of its end */
+    Task start;
+    size_t unstarted; /* all.at below this index may not have started with the set yet */
     Task reconfigure;
     size_t unconfigured; /* all.at below this index may not know the stream's new config yet */
     uint32_t direct_count;
     uint32_t sourcing_count; /* of those that are not direct */
     bool is_started;
     bool owes_advisories; /* of the deletion of its consumers: they go out as it is freed */
+    SetEnd end;           /* likewise */
     uint64_t seen_seq;    /* messages up to here were offered to, or counted by, the consumers */
     TimeText time_text;
     int64_t wall_ns;               /* of this event */
@@ -189,6 +200,12 @@ static inline void consumer_will_change(Consumer *consumer) {
 /* What its consumers have done with decides what the stream keeps. */
 static inline bool consumer_set_decides(const ConsumerSet *set) {
     return set == set->stream->consumers;
+}
+
+/* It is deleted, or its set has ended. Until it is freed its timers, tasks and watches still call
+ * back, and must do nothing. */
+static inline bool consumer_is_over(const Consumer *consumer) {
+    return consumer->is_gone || consumer->set->stream == NULL;
 }
 
 /* Then it neither delivers nor takes acknowledgements. Their entry would follow the reset in the
@@ -253,14 +270,14 @@ Consumer *consumer_new_copy(ConsumerSet *set, const Consumer *original);
 /* Timers, interest, exact num_pending, first pump. With may_search a long count goes in steps, and
  * the consumer delivers after them. */
 void consumer_start(Consumer *consumer, bool may_search);
-/* Without effects. */
+/* Without effects. It needs no stream, unless the consumer has a search. */
 void consumer_free(Consumer *consumer);
-/* The consumer is over: answers requests, advisory, leaves the set; freed later. */
+/* The consumer is deleted: answers requests, advisory, leaves the set; freed later. Very many
+ * requests, or any when the turn's budget is spent, get their answer later too. */
 void consumer_remove(Consumer *consumer);
-/* Ends its pull requests and sends the advisory. */
-void consumer_tell_deleted(Consumer *consumer);
-/* Ends all that it waits for. Then it can only be freed, which needs no stream. */
-void consumer_quiet(Consumer *consumer);
+/* It has no search, and takes this one, which may be NULL. */
+void consumer_keep_search(Consumer *consumer, Search *search);
+void consumer_stop_search(Consumer *consumer);
 /* Takes the new config over (already allowed), counts anew. */
 void consumer_change(Consumer *consumer, const ConsumerConfig *config);
 void consumer_reset(Consumer *consumer, uint64_t seq);
@@ -394,8 +411,15 @@ void consumer_propose_delete(Consumer *consumer, ApiCall *call);
 void consumer_propose_reset(Consumer *consumer, uint64_t seq, bool consumes, ApiCall *call);
 
 /* consumer_set.c */
+/* Its set starts in steps, and somebody asks for it before its turn. */
+void consumer_start_if_due(Consumer *consumer);
 /* By name. */
 void consumer_sort(Consumer **consumers, size_t n);
+
+/* consumer_set_end.c */
+void consumer_set_run_sweep(Task *task);
+/* Takes call, a deletion. It succeeds once the consumers that are gone have ended their pulls. */
+void consumer_set_answer_later(ConsumerSet *set, ApiCall *call);
 
 /* consumer_sourcing.c */
 /* Fits the request of a mirror or source to the stream's retention; returns the name to use. */

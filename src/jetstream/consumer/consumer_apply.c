@@ -8,7 +8,9 @@
 enum { PUT_WORK = 15, DELETE_WORK = 3 };
 
 static void on_end_of_turn(Task *task) {
-    consumer_log_flush(CONTAINER_OF(task, Delta, soon)->consumer);
+    Consumer *consumer = CONTAINER_OF(task, Delta, soon)->consumer;
+    if (!consumer_is_over(consumer))
+        consumer_log_flush(consumer);
 }
 
 Delta *consumer_need_delta(Consumer *consumer) {
@@ -162,21 +164,23 @@ void consumer_log_flush(Consumer *consumer) {
     buf_clear(&delta->replies);
 }
 
-/* What only it needed goes too. */
-static void remove_for_good(Consumer *consumer) {
+/* What only it needed goes too. Takes call, which may be NULL. */
+static void remove_for_good(Consumer *consumer, ApiCall *call) {
     uint64_t from = consumer_first_needed(consumer);
     consumer_remove(consumer);
     Filters filters = consumer_filters(consumer); /* freed later */
     if (consumer_set_decides(consumer->set))
         stream_on_consumer_gone(consumer_stream(consumer), &filters, from);
+    if (call && consumer_pulls_at_most(consumer) > 0)
+        consumer_set_answer_later(consumer->set, call);
+    else if (call)
+        api_reply_success(call);
 }
 
 void consumer_propose_delete(Consumer *consumer, ApiCall *call) {
     consumer_log_flush(consumer);
     if (!consumer_changes_by_entry(consumer)) {
-        remove_for_good(consumer);
-        if (call)
-            api_reply_success(call);
+        remove_for_good(consumer, call);
         return;
     }
     consumer->is_deleting = true;
@@ -424,11 +428,8 @@ static void apply_state(ConsumerSet *set, const Record *record, ApiCall *call, b
 
 static void apply_delete(ConsumerSet *set, const Record *record, ApiCall *call) {
     Consumer *consumer = consumer_set_find(set, record->subject);
-    if (consumer) {
-        remove_for_good(consumer);
-    }
-    if (call && consumer)
-        api_reply_success(call);
+    if (consumer)
+        remove_for_good(consumer, call);
     else if (call)
         api_reply_error(call, api_error(JSConsumerNotFoundErr));
     consumer_set_run_drafts(set);

@@ -1,7 +1,7 @@
 /* The copy of a set, with which a leader serves. */
 #include "jetstream/consumer/consumer.h"
 
-enum { COPIES_PER_STEP = 512 };
+enum { COPIES_PER_STEP = 256 };
 
 typedef struct ConsumerCopying {
     Task task;

@@ -71,9 +71,10 @@ static uint64_t left_of_delay(const Consumer *consumer, uint64_t due_ns, uint64_
 }
 
 void consumer_set_on_clock_back(ConsumerSet *set, int64_t from_ns, int64_t to_ns) {
-    for (size_t i = 0; !set->is_started && i < set->all.len; i++) {
+    for (size_t i = 0; (!set->is_started || set->unstarted) && i < set->all.len; i++) {
         Consumer *consumer = set->all.at[i];
-        Pending *pending = consumer->acks ? &consumer->acks->pending : NULL;
+        Pending *pending =
+            consumer->acks && !consumer->is_started ? &consumer->acks->pending : NULL;
         for (PendingEntry *entry = pending ? pending_above(pending, 0) : NULL; entry;
              entry = pending_above(pending, entry->sseq)) {
             if (!(entry->flags & PENDING_DELAYED) || entry->due_ns <= (uint64_t)to_ns)

@@ -135,7 +135,8 @@ void consumer_send_status(const Consumer *consumer, Slice to, Slice reply, Slice
         memcpy(at, extra.ptr, extra.len);
     memcpy(at + extra.len, "\r\n", 2);
     Message message = {.subject = to, .reply = reply, .headers = slice_from(text, len)};
-    (void)bus_publish(consumer_stream(consumer)->account, to, &message, NULL);
+    const ConsumerSet *set = consumer->set;
+    (void)bus_publish(set->stream ? set->stream->account : set->last_account, to, &message, NULL);
 }
 
 void consumer_send_empty(const Consumer *consumer, Slice to) {

@@ -18,6 +18,7 @@ static void write_sequences(Buf *out, SeqPair pair, int64_t active_ns) {
 }
 
 bool consumer_hurry_count(Consumer *consumer) {
+    consumer_start_if_due(consumer);
     if (!consumer->is_counting || search_is_done(consumer->search))
         return false;
     search_hurry(consumer->search);
@@ -26,6 +27,7 @@ bool consumer_hurry_count(Consumer *consumer) {
 
 void consumer_stats(Consumer *consumer, ConsumerStats *out_stats) {
     ASSERT_HOME(consumer);
+    consumer_start_if_due(consumer);
     if (consumer->is_counting) {
         consumer_recount(consumer);
         consumer_pump_soon(consumer);

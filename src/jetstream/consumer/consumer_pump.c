@@ -12,7 +12,7 @@
 typedef enum Sent {
     SENT_ONE,
     SENT_NOTHING, /* no request qualifies */
-    SENT_NOT_YET, /* paced: the timer is set */
+    SENT_NOT_YET, /* paced, or very many requests end first: the consumer pumps again */
 } Sent;
 
 /* Of the turn's budget. */
@@ -26,6 +26,10 @@ static void pump(Consumer *consumer, bool may_defer);
 
 static void run_pump(Task *task) {
     Consumer *consumer = CONTAINER_OF(task, Consumer, pump_task);
+    if (consumer_is_over(consumer)) {
+        worker_spend(consumer->home, PUMP_UNITS);
+        return;
+    }
     pump(consumer, true);
     /* Else the next removal would visit all that have only waited for their turn. */
     if (consumer_is_caught_up(consumer))
@@ -49,6 +53,11 @@ void consumer_pump_after_input(Consumer *consumer) {
         return;
     need_task(consumer);
     worker_run_this_turn(consumer->home, &consumer->pump_task);
+}
+
+static void defer(Consumer *consumer) {
+    consumer->is_deferred = true;
+    consumer_pump_soon(consumer);
 }
 
 static bool is_searching(const Consumer *consumer) {
@@ -119,9 +128,12 @@ static Sent send_one(Consumer *consumer, const StoredMsg *msg, PendingEntry *ent
     Slice pin;
     bool has_pin = false;
     if (consumer->pull) {
-        request = pull_take(consumer, delivery.bytes);
+        bool is_unfinished = false;
+        request = pull_take(consumer, delivery.bytes, &is_unfinished);
+        if (is_unfinished)
+            defer(consumer);
         if (request == NULL)
-            return SENT_NOTHING;
+            return is_unfinished ? SENT_NOT_YET : SENT_NOTHING;
         has_pin = priority_on_serve(consumer, request, &pin);
     }
     pacing_sent(consumer, msg, delivery.bytes, is_new);
@@ -176,9 +188,9 @@ static Status read_message(Consumer *consumer, uint64_t seq, StoredMsg *out_msg)
 }
 
 void consumer_on_fetched(Wait *wait, WaitEnd end) {
-    if (end != WAIT_READY)
-        return;
     Consumer *consumer = CONTAINER_OF(wait, Consumer, fetch);
+    if (end != WAIT_READY || consumer_is_over(consumer))
+        return;
     consumer->is_fetching = false;
     consumer_pump(consumer);
 }
@@ -228,9 +240,10 @@ static uint64_t find_next(Consumer *consumer, const Filters *filters, uint64_t f
     uint64_t seq;
     if (stream_next_nearby(stream, filters, from, &seq))
         return seq;
-    search_free(consumer->search);
-    consumer->search =
-        search_begin(stream, &(SearchWanted){SEARCH_NEXT, *filters, from}, on_searched, consumer);
+    consumer_stop_search(consumer);
+    consumer_keep_search(
+        consumer,
+        search_begin(stream, &(SearchWanted){SEARCH_NEXT, *filters, from}, on_searched, consumer));
     return is_searching(consumer) ? 0 : stream_next(stream, filters, from);
 }
 
@@ -355,11 +368,6 @@ static bool pump_one(Consumer *consumer, size_t *bytes, bool *is_empty) {
     return sent == SENT_ONE;
 }
 
-static void defer(Consumer *consumer) {
-    consumer->is_deferred = true;
-    consumer_pump_soon(consumer);
-}
-
 static void pump(Consumer *consumer, bool may_defer) {
     ASSERT_HOME(consumer);
     if (consumer->is_pumping) { /* its own message came back to it */
@@ -391,10 +399,8 @@ static void pump(Consumer *consumer, bool may_defer) {
     worker_spend(consumer->home, PUMP_UNITS);
     if (is_empty && consumer->pull && consumer->is_started)
         pull_on_nothing(consumer);
-    if (consumer->search && search_is_done(consumer->search)) {
-        search_free(consumer->search);
-        consumer->search = NULL;
-    }
+    if (consumer->search && search_is_done(consumer->search))
+        consumer_stop_search(consumer);
     consumer->is_pumping = false;
     consumer_note_lagging(consumer);
 }

@@ -1,27 +1,12 @@
 #include "jetstream/consumer/consumer_set.h"
 
 #include "base/sort.h"
-#include "io/chore.h"
 #include "jetstream/call/account_hash.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/priority.h"
-#include "jetstream/consumer/pull.h"
 #include "jetstream/consumer/push.h"
 
-enum { FREES_PER_STEP = 512, CONFIGS_PER_STEP = 2048 };
-
-static void sweep(ConsumerSet *set) {
-    for (size_t i = 0; i < set->gone.len; i++)
-        consumer_free(set->gone.at[i]);
-    vec_done(&set->gone);
-    for (size_t i = 0; i < set->retired.len; i++)
-        mem_free(set->retired.at[i]);
-    vec_done(&set->retired);
-}
-
-static void run_sweep(Task *task) {
-    sweep(CONTAINER_OF(task, ConsumerSet, sweep));
-}
+enum { STARTS_PER_STEP = 512, CONFIGS_PER_STEP = 2048 };
 
 /* Goes down from the last consumer, so one that takes the place of a deleted one is not missed. */
 static void reconfigure(Task *task) {
@@ -34,92 +19,45 @@ static void reconfigure(Task *task) {
         worker_run_next_turn(set->home, task);
 }
 
+void consumer_start_if_due(Consumer *consumer) {
+    if (consumer->is_started || consumer->set->unstarted == 0)
+        return;
+    /* It counts the newest message, which the set may be offering at this moment. */
+    consumer->offered_seq = consumer_stream(consumer)->state.last_seq;
+    consumer_start(consumer, true);
+}
+
+/* Goes down as reconfigure does. */
+static void start_next(ConsumerSet *set) {
+    if (set->unstarted > set->all.len)
+        set->unstarted = set->all.len;
+    if (set->unstarted == 0)
+        return;
+    consumer_start_if_due(set->all.at[set->unstarted - 1]);
+    set->unstarted--;
+}
+
+static void start_some(Task *task) {
+    ConsumerSet *set = CONTAINER_OF(task, ConsumerSet, start);
+    for (unsigned i = 0; i < STARTS_PER_STEP && set->unstarted; i++)
+        start_next(set);
+    if (set->unstarted)
+        worker_run_next_turn(set->home, task);
+}
+
 ConsumerSet *consumer_set_new(Stream *stream) {
     ConsumerSet *set = mem_zalloc(sizeof *set);
     set->home = stream->group.home;
     set->stream = stream;
     list_init(&set->behind);
+    list_init(&set->answers);
     list_init(&set->drafts);
     list_init(&set->initial_lists);
     list_init(&set->archivings);
-    task_init(&set->sweep, run_sweep);
+    task_init(&set->sweep, consumer_set_run_sweep);
+    task_init(&set->start, start_some);
     task_init(&set->reconfigure, reconfigure);
     return set;
-}
-
-/* True when none is left. */
-static bool free_consumers(ConsumerSet *set, size_t max) {
-    for (; max && set->all.len; max--)
-        consumer_free(set->all.at[set->all.len - 1]);
-    return set->all.len == 0;
-}
-
-static void free_rest(ConsumerSet *set) {
-    (void)free_consumers(set, SIZE_MAX);
-    task_cancel(&set->sweep);
-    sweep(set);
-    vec_done(&set->all);
-    map_done(&set->by_name);
-    map64_done(&set->options);
-    name_order_done(&set->order);
-    filter_index_done(&set->index);
-    filter_index_done(&set->in_flight);
-    mem_free(set);
-}
-
-/* Frees a large set, which may outlive its stream. */
-typedef struct Freeing {
-    Chore chore; /* first */
-    ConsumerSet *set;
-    JetStream *js;
-    Account *account;
-    size_t name_len;
-    char name[]; /* of the stream */
-} Freeing;
-
-static bool freeing_step(Chore *chore) {
-    Freeing *freeing = (Freeing *)chore;
-    ConsumerSet *set = freeing->set;
-    if (set->owes_advisories && bus_has_worker_behind(set->home->bus))
-        return false;
-    for (size_t i = 1; set->owes_advisories && i <= FREES_PER_STEP && i <= set->all.len; i++)
-        consumer_advise_action_of(freeing->js, freeing->account,
-                                  slice_from(freeing->name, freeing->name_len),
-                                  consumer_name(set->all.at[set->all.len - i]), false);
-    return free_consumers(set, FREES_PER_STEP);
-}
-
-static void freeing_end(Chore *chore) {
-    free_rest(((Freeing *)chore)->set);
-    mem_free(chore);
-}
-
-void consumer_set_free(ConsumerSet *set) {
-    if (set == NULL)
-        return;
-    consumer_set_cancel_copy(set);
-    consumer_set_archive_rest(set);
-    consumer_set_drop_drafts(set, false);
-    consumer_set_forget_prepared(set);
-    task_cancel(&set->reconfigure);
-    if (set->all.len <= FREES_PER_STEP && !set->owes_advisories) {
-        free_rest(set);
-        return;
-    }
-    sweep(set);
-    for (size_t i = 0; i < set->all.len; i++)
-        consumer_quiet(set->all.at[i]);
-    const Stream *stream = set->stream;
-    Slice name = stream_name(stream);
-    Freeing *freeing = mem_alloc(sizeof *freeing + name.len);
-    *freeing = (Freeing){.chore = {.owner = stream->js, .step = freeing_step, .end = freeing_end},
-                         .set = set,
-                         .js = stream->js,
-                         .account = stream->account,
-                         .name_len = name.len};
-    memcpy(freeing->name, name.ptr, name.len);
-    set->stream = NULL;
-    chore_begin(set->home, &freeing->chore);
 }
 
 void consumer_set_note_time(ConsumerSet *set) {
@@ -135,7 +73,10 @@ size_t consumer_set_visible_count(const ConsumerSet *set) {
 }
 
 Consumer *consumer_set_find(const ConsumerSet *set, Slice name) {
-    return map_get(&set->by_name, name);
+    Consumer *consumer = map_get(&set->by_name, name);
+    if (__builtin_expect(set->unstarted > 0, 0) && consumer)
+        consumer_start_if_due(consumer);
+    return consumer;
 }
 
 static int compare_names(const void *a, const void *b) {
@@ -210,14 +151,21 @@ void consumer_set_start(ConsumerSet *set) {
     set->is_started = true;
     set->seen_seq = set->stream->state.last_seq;
     consumer_set_note_time(set);
+    if (set->all.len > STARTS_PER_STEP && !consumer_set_decides(set)) {
+        set->unstarted = set->all.len;
+        worker_run_next_turn(set->home, &set->start);
+        return;
+    }
     for (size_t i = 0; i < set->all.len; i++)
         consumer_start(set->all.at[i], true);
 }
 
 void consumer_set_serve(ConsumerSet *set, bool is_served) {
     ASSERT_HOME(set);
+    while (set->unstarted)
+        start_next(set);
     if (!is_served)
-        pull_end_everywhere(set, LIT("409 Server Shutdown"));
+        consumer_set_end_pulls(set);
     for (size_t i = 0; i < set->all.len; i++) {
         Consumer *consumer = set->all.at[i];
         if (consumer->push) /* one that was created or moved meanwhile has started */
@@ -227,32 +175,6 @@ void consumer_set_serve(ConsumerSet *set, bool is_served) {
         if (is_served)
             consumer_pump_soon(consumer);
     }
-}
-
-void consumer_set_hand_over(ConsumerSet *set) {
-    ASSERT_HOME(set);
-    pull_end_everywhere(set, LIT("409 Leadership Change"));
-    for (size_t i = 0; i < set->all.len; i++)
-        if (set->all.at[i]->push && !set->all.at[i]->is_logged)
-            push_show_gap(set->all.at[i]);
-    consumer_set_free(set);
-}
-
-void consumer_set_stop(ConsumerSet *set) {
-    ASSERT_HOME(set);
-    map_done(&set->by_name);
-    set->owes_advisories = set->is_started && set->all.len > FREES_PER_STEP;
-    for (size_t i = set->all.len; i-- > 0;) {
-        Consumer *consumer = set->all.at[i];
-        if (!set->owes_advisories)
-            consumer_tell_deleted(consumer);
-        else if (consumer->pull)
-            pull_end_all(consumer, LIT("409 Consumer Deleted"));
-        else if (consumer->push && consumer_config(consumer)->sourcing)
-            push_show_gap(consumer);
-    }
-    consumer_set_drop_drafts(set, true);
-    set->is_started = false;
 }
 
 void consumer_set_on_config(ConsumerSet *set) {

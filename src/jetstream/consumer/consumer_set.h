@@ -10,13 +10,18 @@ typedef struct Consumer Consumer;
 typedef struct ConsumerSet ConsumerSet;
 
 ConsumerSet *consumer_set_new(Stream *stream);
-/* Frees all consumers, without effects but for those that consumer_set_stop has left. */
+/* Frees all consumers, without effects but for those that consumer_set_stop has left. A large set,
+ * with very many consumers or waiting pulls, does nothing more, and is freed in steps. */
 void consumer_set_free(ConsumerSet *set);
+/* The server stops: those steps end for all sets of the worker. Unless JetStream is closing, pulls
+ * and watchers are told. */
+void consumer_sets_finish_ending(JetStream *js);
 size_t consumer_set_count(const ConsumerSet *set);
 /* The set has more consumers than the stream or the account allows. O(consumers). */
 bool consumer_set_exceeds_limit(const ConsumerSet *set);
 /* Not counting direct (internal) ones. */
 size_t consumer_set_visible_count(const ConsumerSet *set);
+/* In a set that has started, the consumer has too. */
 Consumer *consumer_set_find(const ConsumerSet *set, Slice name);
 /* Up to max of them in the order of their names, from an index on, without direct ones; how many.
  * In the turn arena. O(page + log n). */
@@ -43,16 +48,23 @@ void consumer_set_make_sourcing_durable(ConsumerSet *set);
 /* The stream has another account than at its recovery: long ack subjects name it. Before the set
  * starts. */
 void consumer_set_on_account(ConsumerSet *set);
-/* After recovery or for a new stream: timers, interest, first pump. */
+/* After recovery or for a new stream: timers, interest, first pump. Very many consumers of a
+ * leader's copy start in steps, or when somebody asks for them. */
 void consumer_set_start(ConsumerSet *set);
 /* JetStream of the account is switched off: nothing is delivered any more, waiting pulls are
  * answered. Or on again. */
 void consumer_set_serve(ConsumerSet *set, bool is_served);
-/* Another server serves from now on: waiting pulls and watchers are told. Frees the set. */
+/* All waiting pulls get 409 Server Shutdown, in one turn. */
+void consumer_set_end_pulls(ConsumerSet *set);
+/* Another server serves from now on: waiting pulls and watchers are told, in steps if the set is
+ * large. Frees the set. */
 void consumer_set_hand_over(ConsumerSet *set);
 /* Before the stream goes: answers waiting requests (409 Consumer Deleted) and sends advisories.
- * Those of very many consumers follow in steps after consumer_set_free. */
+ * Those of a large set follow in steps after consumer_set_free. */
 void consumer_set_stop(ConsumerSet *set);
+/* Before consumer_set_stop. True: pulls will get their status in those steps. Then it takes call,
+ * the stream's deletion, which succeeds after the last. */
+bool consumer_set_holds_answer(ConsumerSet *set, ApiCall *call);
 
 /* The stream stored a message (bytes in memory): visits only consumers whose filters cover it;
  * those that are caught up send it at once. */
@@ -72,7 +84,7 @@ bool consumer_set_needs(const ConsumerSet *set, uint64_t seq, Slice subject);
 /* Whether any consumer's filter covers subject (interest retention: else it is not stored). */
 bool consumer_set_wants(const ConsumerSet *set, Slice subject);
 /* The stream's clock was ahead and went back: the delays of NAKs that only entries tell of go back
- * with it. A set that has started has them by the monotonic clock. */
+ * with it. A consumer that has started has them by the monotonic clock. */
 void consumer_set_on_clock_back(ConsumerSet *set, int64_t from_ns, int64_t to_ns);
 /* The stream's config changed. Very many consumers learn of it in steps. */
 void consumer_set_on_config(ConsumerSet *set);

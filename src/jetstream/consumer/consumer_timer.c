@@ -112,6 +112,8 @@ static bool tick_inactive(Consumer *consumer, uint64_t now_ns, uint64_t *next_ns
 void consumer_on_timer(Timer *timer) {
     Consumer *consumer = CONTAINER_OF(timer, Consumer, timer);
     uint64_t now_ns = consumer->home->now_ns, next_ns = 0;
+    if (consumer_is_over(consumer))
+        return;
     consumer_set_note_time(consumer->set);
     consumer->is_pumping = true; /* what it sends must not come back to it before the end */
     uint64_t acks_due_ns = tick_acks(consumer, now_ns);

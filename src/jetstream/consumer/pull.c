@@ -10,6 +10,7 @@
 enum {
     CHECKED_AT_ONCE_MAX = 1024, /* requests; more are checked in steps */
     CHECK_UNITS = 8,            /* of the turn's budget, for one */
+    END_UNITS = 24,             /* likewise, for one that ends */
 };
 /* Monitoring and the like begin no check while the last one is as recent as this. */
 #define CHECK_FRESH_NS ((uint64_t)1 * NS_PER_S)
@@ -52,6 +53,7 @@ static void leave_queue(Pull *pull, PullRequest *request) {
         pull->check->next = request->link.prev;
     list_remove(&request->link);
     pull->count--;
+    pull->consumer->set->pull_count--;
     pull->no_wait_count -= is_no_wait(request);
     pull->asked -= (uint64_t)request->batch_left;
 }
@@ -84,7 +86,8 @@ void pull_free(Consumer *consumer) {
 static void drained(DrainWait *wait) {
     Pull *pull = CONTAINER_OF(wait, Pull, drain);
     pull->is_draining = false;
-    consumer_pump(pull->consumer);
+    if (!consumer_is_over(pull->consumer))
+        consumer_pump(pull->consumer);
 }
 
 /* Behind its equals; with priorities, before those that come later. */
@@ -95,6 +98,7 @@ static void enter_queue(Pull *pull, PullRequest *request, bool is_prioritized) {
         before = before->prev;
     list_push_back(before, &request->link);
     pull->count++;
+    pull->consumer->set->pull_count++;
     pull->no_wait_count += is_no_wait(request);
     pull->asked += (uint64_t)request->batch_left;
 }
@@ -118,30 +122,33 @@ static void pull_end(Consumer *consumer, PullRequest *request, Slice status, boo
                          buf_slice(&lines));
     buf_done(&lines);
     request_free(request);
+    worker_spend(consumer->home, END_UNITS);
 }
 
-void pull_end_all(Consumer *consumer, Slice status) {
+bool pull_end_some(Consumer *consumer, PullEnd why, size_t *allowance) {
+    static const Slice statuses[] = {
+        [PULL_END_DELETED] = LIT("409 Consumer Deleted"),
+        [PULL_END_LEAD_LOST] = LIT("409 Leadership Change"),
+        [PULL_END_SHUTDOWN] = LIT("409 Server Shutdown"),
+    };
     Pull *pull = consumer->pull;
-    while (!list_is_empty(&pull->waiting))
-        pull_end(consumer, request_at(pull->waiting.next), status, false);
+    for (; pull && pull->count > 0; --*allowance) {
+        if (*allowance == 0)
+            return false;
+        pull_end(consumer, request_at(pull->waiting.next), statuses[why], why != PULL_END_DELETED);
+    }
+    return true;
 }
 
-void pull_end_everywhere(ConsumerSet *set, Slice status) {
-    ASSERT_HOME(set);
-    for (size_t i = 0; i < set->all.len; i++) {
-        Consumer *consumer = set->all.at[i];
-        if (consumer->pull == NULL)
-            continue;
-        LIST_FOR_EACH(link, &consumer->pull->waiting)
-        pull_end(consumer, request_at(link), status, true);
-    }
+void pull_end_all(Consumer *consumer, PullEnd why) {
+    (void)pull_end_some(consumer, why, &(size_t){SIZE_MAX});
 }
 
 static void check_some(Task *task) {
     PullCheck *check = CONTAINER_OF(task, PullCheck, task);
     Pull *pull = check->pull;
     Worker *home = pull->consumer->home;
-    while (check->next != &pull->waiting) {
+    while (check->next != &pull->waiting && !consumer_is_over(pull->consumer)) {
         if (worker_is_spent(home)) {
             task_defer(home, task);
             return;
@@ -205,16 +212,27 @@ static void wait_for_drain(Consumer *consumer) {
     bus_wait_for_drain(account_bus(consumer_stream(consumer)->account), &pull->drain);
 }
 
-PullRequest *pull_take(Consumer *consumer, size_t bytes) {
+/* So many requests have ended since pull->count was count that the rest is for a later turn. */
+static bool has_ended_enough(const Pull *pull, size_t count) {
+    return pull->count + PULLS_ENDED_AT_ONCE <= count && worker_is_spent(pull->consumer->home);
+}
+
+PullRequest *pull_take(Consumer *consumer, size_t bytes, bool *out_is_unfinished) {
     Pull *pull = consumer->pull;
     uint64_t now_ns = consumer->home->now_ns;
+    const size_t count = pull->count;
     bool has_congested = false;
     LIST_FOR_EACH(link, &pull->waiting) {
         PullRequest *request = request_at(link);
+        if (has_ended_enough(pull, count)) {
+            *out_is_unfinished = true;
+            return NULL;
+        }
         if (request->expires_ns && request->expires_ns <= now_ns) {
             pull_end(consumer, request, LIT("408 Request Timeout"), true);
         } else if (!has_interest(consumer, request)) {
             drop(pull, request);
+            worker_spend(consumer->home, END_UNITS);
         } else if (!priority_admits(consumer, request)) {
             if (priority_has_lost_pin(consumer, request))
                 pull_end(consumer, request, LIT("423 Nats-Wrong-Pin-Id"), true);
@@ -258,8 +276,13 @@ void pull_served(Consumer *consumer, PullRequest *request, size_t bytes) {
 void pull_on_nothing(Consumer *consumer) {
     if (consumer->pull->no_wait_count == 0)
         return;
+    const size_t count = consumer->pull->count;
     LIST_FOR_EACH(link, &consumer->pull->waiting) {
         PullRequest *request = request_at(link);
+        if (has_ended_enough(consumer->pull, count)) {
+            consumer_pump_soon(consumer);
+            return;
+        }
         if (is_no_wait(request))
             pull_end(consumer, request, LIT("404 No Messages"), false);
     }
@@ -305,6 +328,8 @@ static void tick(Consumer *consumer, PullRequest *request, uint64_t now_ns) {
 static void request_due(Timer *timer) {
     PullRequest *request = CONTAINER_OF(timer, PullRequest, timer);
     Consumer *consumer = request->consumer;
+    if (consumer_is_over(consumer)) /* the request is about to hear why */
+        return;
     consumer_set_note_time(consumer->set);
     consumer->is_pumping = true; /* what it sends must not come back to it before the end */
     tick(consumer, request, consumer->home->now_ns);

@@ -5,6 +5,12 @@
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/pull_request.h"
 
+/* So many requests may end together, whatever is left of the turn's budget: all that wait by
+ * default. */
+enum { PULLS_ENDED_AT_ONCE = 512 };
+
+typedef enum PullEnd { PULL_END_DELETED, PULL_END_LEAD_LOST, PULL_END_SHUTDOWN } PullEnd;
+
 struct Pull {
     List waiting; /* PullRequest, whose turn comes first is first; by priority where the consumer
                      has some */
@@ -25,21 +31,23 @@ void pull_free(Consumer *consumer);
 void pull_on_request(Consumer *consumer, Slice inbox, Slice body);
 
 /* The request that gets a message of that size, taken out of the queue; NULL when none qualifies.
- * Requests whose end is due end here. */
-PullRequest *pull_take(Consumer *consumer, size_t bytes);
+ * Requests whose end is due end here. If they are too many for one turn, it returns NULL and sets
+ * *out_is_unfinished. */
+PullRequest *pull_take(Consumer *consumer, size_t bytes, bool *out_is_unfinished);
 /* The message was sent: the request goes on waiting or is done. Takes request. */
 void pull_served(Consumer *consumer, PullRequest *request, size_t bytes);
 
-/* Nothing is to be had now: requests that do not want to wait end. */
+/* Nothing is to be had now: requests that do not want to wait end, very many in steps. */
 void pull_on_nothing(Consumer *consumer);
 /* Some who wait would not, had there not been something for them that is held up. */
 static inline bool pull_has_no_wait(const Consumer *consumer) {
     return consumer->pull && consumer->pull->no_wait_count > 0;
 }
-/* Every request ends with status. */
-void pull_end_all(Consumer *consumer, Slice status);
-/* Every request of all consumers ends with status and what was left of it. */
-void pull_end_everywhere(ConsumerSet *set, Slice status);
+/* Every request ends with the status for why. */
+void pull_end_all(Consumer *consumer, PullEnd why);
+/* The same for *allowance at most, which it lowers. True: none is left, or it is a push consumer.
+ */
+bool pull_end_some(Consumer *consumer, PullEnd why, size_t *allowance);
 /* Requests whose inbox still has interest; drops the others. Of very many, it may count those whose
  * interest went since the last check, and begins the next one (consumer_checks_pulls). */
 size_t pull_count(Consumer *consumer);

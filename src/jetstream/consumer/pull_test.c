@@ -106,7 +106,7 @@ static void who_waits_hears_that_the_server_stops(void **state) {
         rig_pull(rig, "C", "A", "3");
         rig_pull(rig, "C", "B", "{\"batch\":2,\"max_bytes\":100}");
         rig_pull(rig, "D", "B", "1");
-        pull_end_everywhere(rig->set, LIT("409 Server Shutdown"));
+        consumer_set_end_pulls(rig->set);
         sent("A 409 Server Shutdown|Nats-Pending-Messages: 3|Nats-Pending-Bytes: 0\n"
              "B 409 Server Shutdown|Nats-Pending-Messages: 2|Nats-Pending-Bytes: 100\n"
              "B 409 Server Shutdown|Nats-Pending-Messages: 1|Nats-Pending-Bytes: 0\n");

@@ -40,7 +40,7 @@ void push_new(Consumer *consumer, Slice subject, Slice queue) {
 void push_stop(Consumer *consumer) {
     Push *push = consumer->push;
     if (push->is_watching)
-        interest_watch_remove(consumer_stream(consumer)->account, &push->watch);
+        interest_watch_remove(push->watch.account, &push->watch);
     if (push->is_draining)
         bus_cancel_wait(&push->drain);
     push->is_watching = push->is_draining = push->is_active = false;
@@ -79,6 +79,8 @@ void push_start(Consumer *consumer) {
 
 static void interest_changed(InterestWatch *watch) {
     Consumer *consumer = CONTAINER_OF(watch, Push, watch)->consumer;
+    if (consumer_is_over(consumer))
+        return;
     set_active(consumer);
     consumer_pump(consumer);
 }
@@ -86,7 +88,8 @@ static void interest_changed(InterestWatch *watch) {
 static void drained(DrainWait *wait) {
     Push *push = CONTAINER_OF(wait, Push, drain);
     push->is_draining = false;
-    consumer_pump(push->consumer);
+    if (!consumer_is_over(push->consumer))
+        consumer_pump(push->consumer);
 }
 
 bool push_may_send(Consumer *consumer) {

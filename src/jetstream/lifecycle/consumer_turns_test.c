@@ -496,6 +496,128 @@ static void pulls_and_their_consumer_may_go_while_they_are_counted(void **state)
     }
 }
 
+static uint64_t count_got(void) {
+    return world.got_count;
+}
+
+/* Since world.got_seen, so many pulls have got that status. What follows them is not taken. */
+static void expect_statuses(const char *status, unsigned count) {
+    for (unsigned i = 0; i < count; i++)
+        assert_non_null(strstr(world_next(), status));
+}
+
+static void wait_in_each(unsigned consumers, unsigned pulls, const char *more, const char *body) {
+    create_stream_on(0, "");
+    create_many(consumers, more);
+    for (unsigned i = 0; i < consumers * pulls; i++)
+        pull_from(i % consumers, body);
+    world_step(STEPS);
+    world.got_seen = world.got_count;
+}
+
+static const char roomy[] = ",\"max_waiting\":100000";
+static const char roomy_unlogged[] = ",\"max_waiting\":100000,\"mem_storage\":true";
+
+static void pulls_hear_of_a_deletion_in_steps_and_before_its_answer(void **state) {
+    static const struct {
+        const char *subject, *more;
+        unsigned consumers;
+    } cases[] = {
+        {"$JS.API.CONSUMER.DELETE.S.c0", roomy, 1},
+        {"$JS.API.CONSUMER.DELETE.S.c0", roomy_unlogged, 1},
+        {"$JS.API.STREAM.DELETE.S", roomy, 1},
+        {"$JS.API.STREAM.DELETE.S", roomy, 100},
+        {"$JS.API.STREAM.DELETE.S", roomy, 3000},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        wait_in_each(cases[i].consumers, MESSAGES / cases[i].consumers, cases[i].more, "");
+        world_tell(cases[i].subject, "_INBOX.answer", "");
+        assert_in_range(world.got_count - world.got_seen, 0, MOST_PER_TURN);
+        (void)step_and_watch(count_got, NULL);
+        expect_statuses("409 Consumer Deleted", MESSAGES);
+        assert_non_null(strstr(world_next(), "\"success\":true"));
+    }
+}
+
+static void many_deletions_at_once_share_the_steps(void **state) {
+    enum { PULLING = 100 };
+    wait_in_each(PULLING, MESSAGES / PULLING, "", "");
+    for (unsigned i = 0; i < PULLING; i++) {
+        char subject[64];
+        (void)snprintf(subject, sizeof subject, "$JS.API.CONSUMER.DELETE.S.c%u", i);
+        world_tell(subject, "_INBOX.answer", "");
+    }
+    assert_int_equal(step_and_watch(count_got, NULL) - world.got_seen, MESSAGES + PULLING);
+}
+
+/* Each pull gets one status, and each deletion its answer. */
+static void the_stream_the_time_and_the_server_may_end_between_the_statuses(void **state) {
+    for (unsigned way = 0; way < 5; way++) {
+        const bool is_of_stream = way >= 3;
+        wait_in_each(1, MESSAGES, roomy, "{\"expires\":2000000000}");
+        world_tell(is_of_stream ? "$JS.API.STREAM.DELETE.S" : "$JS.API.CONSUMER.DELETE.S.c0",
+                   "_INBOX.answer", "");
+        while (world.got_count == world.got_seen)
+            world_step(1);
+        if (way == 0)
+            world_tell("$JS.API.STREAM.DELETE.S", "", "");
+        if (way == 1 || way == 3)
+            world.wall_ns += 3 * (int64_t)NS_PER_S;
+        if (way == 2 || way == 4)
+            jetstream_end_pulls(world.all[0]);
+        else
+            world_step(STEPS);
+        assert_int_equal(world.got_count - world.got_seen, MESSAGES + 1);
+        expect_statuses("409 Consumer Deleted", MESSAGES);
+        world.got_seen = world.got_count;
+    }
+    wait_in_each(1, MESSAGES, roomy, "");
+    world_tell("$JS.API.CONSUMER.DELETE.S.c0", "_INBOX.answer", "");
+    while (world.got_count == world.got_seen)
+        world_step(1); /* and JetStream closes */
+}
+
+static void a_message_ends_the_pulls_that_it_does_not_fit_in_steps(void **state) {
+    wait_in_each(1, MESSAGES, roomy, "{\"max_bytes\":1}");
+    pull_from(0, "");
+    world_tell("s.x", "", "payload");
+    (void)step_and_watch(count_got, NULL);
+    expect_statuses("409 Message Size Exceeds MaxBytes", MESSAGES);
+    expect_statuses("payload", 1);
+}
+
+static void a_message_passes_the_pulls_of_a_client_that_left_in_steps(void **state) {
+    create_stream_on(0, "");
+    create_many(1, roomy);
+    Sub *sub = world_subscribe("leaves");
+    for (unsigned i = 0; i < MESSAGES; i++)
+        world_tell("$JS.API.CONSUMER.MSG.NEXT.S.c0", "leaves", "");
+    pull_from(0, "");
+    world_step(STEPS);
+    sub_remove(sub);
+    world.got_seen = world.got_count;
+    world_tell("s.x", "", "payload");
+    (void)step_and_watch(count_inboxes_asked, NULL);
+    expect_statuses("payload", 1);
+}
+
+/* They wait because the consumer may have no more messages unacknowledged. */
+static void a_pause_ends_the_pulls_that_would_not_wait_in_steps(void **state) {
+    create_stream_on(0, "");
+    flood(1);
+    world_succeed("s.x", "x");
+    create_consumer("c0", ",\"max_waiting\":100000,\"max_ack_pending\":1");
+    world_step(STEPS);
+    for (unsigned i = 0; i <= MESSAGES; i++)
+        pull_from(0, "{\"no_wait\":true}");
+    world_step(STEPS);
+    assert_int_equal(count_waiting(), MESSAGES);
+    world.got_seen = world.got_count;
+    world_tell("$JS.API.CONSUMER.PAUSE.S.c0", "", "{\"pause_until\":\"2100-01-01T00:00:00Z\"}");
+    (void)step_and_watch(count_got, NULL);
+    expect_statuses("404 No Messages", MESSAGES);
+}
+
 /* Without the list of all consumers, a visit to one would crash. */
 static void a_refusal_at_the_limit_visits_no_consumer(void **state) {
     static const char create[] = "$JS.API.CONSUMER.CREATE.S";
@@ -533,6 +655,12 @@ int main(void) {
         TEST(a_turn_writes_to_some_of_the_connections_of_many_watchers),
         TEST(infos_count_the_waiting_pulls_in_steps_and_truly),
         TEST(pulls_and_their_consumer_may_go_while_they_are_counted),
+        TEST(pulls_hear_of_a_deletion_in_steps_and_before_its_answer),
+        TEST(many_deletions_at_once_share_the_steps),
+        TEST(the_stream_the_time_and_the_server_may_end_between_the_statuses),
+        TEST(a_message_ends_the_pulls_that_it_does_not_fit_in_steps),
+        TEST(a_message_passes_the_pulls_of_a_client_that_left_in_steps),
+        TEST(a_pause_ends_the_pulls_that_would_not_wait_in_steps),
         TEST(a_refusal_at_the_limit_visits_no_consumer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

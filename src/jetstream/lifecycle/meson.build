@@ -11,6 +11,7 @@ jetstream_sources += files(
   'stream_save.c',
 )
 world_tests += files(
+  'consumer_crowd_test.c',
   'consumer_turns_test.c',
   'crowd_test.c',
   'failed_checkpoints_test.c',

@@ -15,7 +15,7 @@
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/catalog/listings.h"
 #include "jetstream/catalog/step_down.h"
-#include "jetstream/consumer/pull.h"
+#include "jetstream/consumer/consumer_set.h"
 #include "jetstream/extension/lease.h"
 #include "jetstream/index/prefix_filter.h"
 #include "jetstream/lifecycle/stream.h"
@@ -239,7 +239,9 @@ void jetstream_end_pulls(Worker *here) {
     void *value;
 
     for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &value);)
-        pull_end_everywhere(((Stream *)value)->serving, LIT("409 Server Shutdown"));
+        consumer_set_end_pulls(((Stream *)value)->serving);
+    if (js)
+        consumer_sets_finish_ending(js);
 }
 
 static void free_on_worker(Worker *worker) {
@@ -259,6 +261,7 @@ static void free_on_worker(Worker *worker) {
         for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);)
             stream_free(value);
     rosters_done(js);
+    consumer_sets_finish_ending(js);
     chores_abandon(worker, js);
     damage_watch_free(js->damage);
     catalog_free(js->catalog);

@@ -68,6 +68,8 @@ void clock_step_on_entry(Stream *stream, const Record *record) {
     find_dues(stream);
     dup_window_set_back(&parts->duplicates, time_ns);
     consumer_set_on_clock_back(stream->consumers, stream->applied_ns, time_ns);
+    if (stream->serving != stream->consumers)
+        consumer_set_on_clock_back(stream->serving, stream->applied_ns, time_ns);
     if (stream->leases)
         stream->js->leases->set_back(stream, time_ns);
     if (parts->schedules)

@@ -1,0 +1,155 @@
+/* What concerns all consumers of a stream takes no long turn: they start, end or are saved, or the
+ * last of them acknowledges a message. */
+#include "io/clock.h"
+#include "jetstream/lifecycle/stream_group_ops.h"
+#include "rig/turns.h"
+
+enum { CONSUMERS = 3000 };
+
+static Stream *stream;
+static uint64_t changes; /* of consumers that start, end or are saved */
+static uint64_t looks;   /* for a message among those that a consumer has pending */
+
+WRAP(void, consumer_start, Consumer *consumer, bool may_search) {
+    changes++;
+    __real_consumer_start(consumer, may_search);
+}
+
+WRAP(void, consumer_delta_free, Consumer *consumer) {
+    changes++;
+    __real_consumer_delta_free(consumer);
+}
+
+WRAP(PendingEntry *, pending_find, const Pending *pending, uint64_t sseq) {
+    looks++;
+    return __real_pending_find(pending, sseq);
+}
+
+WRAP(bool, consumer_set_save_one, ConsumerSet *set) {
+    changes++;
+    return __real_consumer_set_save_one(set);
+}
+
+/* Each takes as long as four of the other things that are counted. */
+static uint64_t count_changes(void) {
+    return 4 * changes;
+}
+
+/* Returns those since the last call. */
+static uint64_t watch_changes(void) {
+    assert_in_range(count_changes(), 0, MOST_PER_TURN);
+    (void)step_and_watch(count_changes, NULL);
+    const uint64_t all = changes;
+    changes = 0;
+    return all;
+}
+
+static const char *ask(const char *subject, const char *body) {
+    world.got_seen = world.got_count;
+    return world_ask(subject, body);
+}
+
+static void succeed(const char *subject, const char *body) {
+    world.got_seen = world.got_count;
+    world_succeed(subject, body);
+}
+
+static void create_durable(const char *name, const char *more) {
+    char fields[128];
+    (void)snprintf(fields, sizeof fields, ",\"durable_name\":\"%s\"%s", name, more);
+    create_consumer(name, fields);
+}
+
+static void create_crowd(void) {
+    world.options.are_streams_replicated = true;
+    succeed("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s\"]}");
+    succeed("s", "x");
+    for (unsigned i = 0; i < CONSUMERS; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "c%04u", i);
+        create_durable(name, "");
+    }
+    world_step(STEPS);
+    stream = world_find_stream("S");
+    assert_int_equal(consumer_set_count(stream->serving), CONSUMERS);
+    changes = 0;
+}
+
+static void lead(bool leads) {
+    stream_group_ops.lead(&stream->group, leads);
+}
+
+static void consumers_stop_start_and_go_in_steps(void **state) {
+    create_crowd();
+    lead(false);
+    assert_int_equal(watch_changes(), CONSUMERS);
+    lead(true);
+    assert_int_equal(watch_changes(), CONSUMERS);
+    world_tell("$JS.API.STREAM.DELETE.S", "", "");
+    assert_int_equal(watch_changes(), 2 * CONSUMERS);
+}
+
+static void ask_each(const char *before, const char *after, const char *reply, const char *body) {
+    for (unsigned i = 0; i < CONSUMERS; i++) {
+        char subject[64];
+        (void)snprintf(subject, sizeof subject, "%s.S.c%04u%s", before, i, after);
+        world_tell(subject, reply, body);
+    }
+    world_step(STEPS);
+}
+
+/* Redeliveries, heartbeats and the ends of pulls fall due, and a watcher's client comes. */
+static void the_consumers_of_a_former_leader_only_end_their_pulls(void **state) {
+    create_crowd();
+    create_durable("c0000", ",\"inactive_threshold\":1000000000");
+    world_tell("$JS.API.CONSUMER.DELETE.S.c0001", "", "");
+    world_step(4);
+    create_durable("c0001", ",\"deliver_subject\":\"watch\",\"idle_heartbeat\":1000000000");
+    world_step(4);
+    ask_each("$JS.API.CONSUMER.MSG.NEXT", "", "_INBOX.pull",
+             "{\"batch\":2,\"expires\":9000000000,\"idle_heartbeat\":1000000000}");
+    world.got_seen = world.got_count;
+    lead(false);
+    (void)world_subscribe("watch");
+    world.wall_ns += 60 * (int64_t)NS_PER_S;
+    world_step(STEPS);
+    assert_int_equal(world.got_count - world.got_seen, CONSUMERS - 1);
+    while (world.got_seen < world.got_count)
+        assert_non_null(strstr(world_next(), "409 Leadership Change|Nats-Pending-Messages: 1|"));
+}
+
+static void lead_anew(void) {
+    lead(false);
+    lead(true);
+    while (!stream->is_started)
+        world_step(1);
+    assert_false(stream->serving->all.at[0]->is_started);
+}
+
+static void a_consumer_that_is_asked_for_starts_before_its_turn(void **state) {
+    create_crowd();
+    lead_anew();
+    assert_non_null(strstr(ask("$JS.API.CONSUMER.INFO.S.c0000", ""), "\"num_pending\":1,"));
+    lead_anew();
+    assert_null(strstr(ask("$JS.API.CONSUMER.LIST.S", ""), "\"num_pending\":0,"));
+    lead_anew();
+    world_step(1); /* the other worker learns of its subject */
+    world_tell("s", "", "y");
+    assert_string_equal(ask("$JS.API.CONSUMER.MSG.NEXT.S.c0000", "1"), "x");
+    world_step(STEPS);
+    assert_int_equal(stream->state.messages, 2);
+    for (size_t i = 0; i < CONSUMERS; i++)
+        assert_int_equal(stream->serving->all.at[i]->num_pending, i == 0 ? 1 : 2);
+    lead_anew();
+    world_tell("$JS.API.STREAM.DELETE.S", "", "");
+    world_step(STEPS);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(consumers_stop_start_and_go_in_steps),
+        TEST(the_consumers_of_a_former_leader_only_end_their_pulls),
+        TEST(a_consumer_that_is_asked_for_starts_before_its_turn),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
