@@ -569,6 +569,7 @@ void consumer_on_stream_config(Consumer *consumer) {
 void consumer_reset(Consumer *consumer, uint64_t seq) {
     consumer_will_change(consumer);
     forget_acks(consumer);
+    consumer_lower_marks(consumer);
     consumer->delivered = consumer->floor = (SeqPair){0, seq - 1};
     consumer->delivered_at_ns = consumer->acked_at_ns = 0;
     consumer->next_seq = seq;

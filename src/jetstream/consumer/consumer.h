@@ -416,6 +416,12 @@ void consumer_start_if_due(Consumer *consumer);
 /* By name. */
 void consumer_sort(Consumer **consumers, size_t n);
 
+/* consumer_set_messages.c: marks, which tell what a consumer has finished with */
+/* It has finished with more messages. This only saves time. */
+void consumer_raise_marks(const Consumer *consumer);
+/* It may need messages again that it had finished with. */
+void consumer_lower_marks(const Consumer *consumer);
+
 /* consumer_set_end.c */
 void consumer_set_run_sweep(Task *task);
 /* Takes call, a deletion. It succeeds once the consumers that are gone have ended their pulls. */

@@ -475,6 +475,8 @@ bool consumer_on_ack(Consumer *consumer, Slice tokens, const Message *message) {
     if (!consumer->is_logged) /* else it acts when it is applied */
         consumer_set_note_time(consumer->set);
     act(consumer, &parsed, message);
+    if (!consumer->is_logged)
+        consumer_raise_marks(consumer);
     consumer_pump(consumer);
     return true;
 }

@@ -142,6 +142,7 @@ void consumer_log_flush(Consumer *consumer) {
     if (!consumer->is_logged) {
         delta_clear(&delta->writer);
         consume_up_to(consumer, consumer->delivered.sseq);
+        consumer_raise_marks(consumer);
         return;
     }
     if (__builtin_expect(consumer->is_untold, 0)) {
@@ -416,6 +417,7 @@ static void apply_state(ConsumerSet *set, const Record *record, ApiCall *call, b
     }
     while (!consumer->is_gone && delta_next(&reader, &op))
         apply_op(consumer, &op, record->time_ns, is_recovery);
+    consumer_raise_marks(consumer);
     if (reader.status != OK)
         LOG_ERR("consumer entry not understood", "stream=%.*s consumer=%.*s status=%s",
                 SLICE_ARG(stream_name(set->stream)), SLICE_ARG(record->subject),

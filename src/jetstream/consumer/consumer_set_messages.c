@@ -12,6 +12,8 @@ enum {
     /* So many take as long as a usual entry. */
     SENT_PER_ENTRY = 2,
     VISITS_PER_ENTRY = 32,
+    /* So few consumers are asked about a message as quickly without marks. */
+    CONSUMERS_FEW = 16,
 };
 
 /* A message that was stored. */
@@ -128,7 +130,8 @@ static bool pass_removed_to_node(void *cookie, FilterNode *node) {
     return false;
 }
 
-/* To those that are behind, or to those whose filters cover the subject: whichever are fewer. */
+/* To those that are behind, or to those whose filters cover the subject: whichever are fewer.
+ * A message that all have finished with concerns none. */
 void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, bool has_advisory) {
     ASSERT_HOME(set);
     if (!list_is_empty(&set->initial_lists))
@@ -140,6 +143,10 @@ void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, bool
     Removal removal = {seq, subject, has_advisory, 0};
     bool is_covered_known =
         set->outside_filters_count == 0 && subject.len > 0 && set->lagging_count > 1;
+    if (is_covered_known && set->lagging_count > CONSUMERS_FEW &&
+        set->stream->config->retention != RETENTION_LIMITS &&
+        !consumer_set_needs(set, seq, subject))
+        return;
     if (is_covered_known) {
         (void)filter_index_visit(&set->index, subject, count_slots, &removal);
         if (removal.slots < set->lagging_count) {
@@ -211,21 +218,76 @@ static bool needs(const Consumer *consumer, uint64_t seq) {
     return consumer->acks && pending_find(&consumer->acks->pending, seq);
 }
 
-/* Whoever needed the last message that was asked for is asked first: of many equal consumers, each
- * is passed over once on the way to the slowest. */
-static bool node_needs(void *cookie, FilterNode *node) {
-    uint64_t seq = *(const uint64_t *)cookie;
-    size_t len = node->slots.len, at = node->last_at < len ? node->last_at : 0;
-    for (size_t i = 0; i < len; i++, at = at + 1 < len ? at + 1 : 0) {
-        if (node->slots.at[at].owner && needs(node->slots.at[at].owner, seq)) {
-            node->last_at = (uint32_t)at;
-            return true;
-        }
-    }
+/* Marks spare a look at each of very many consumers. A consumer needs nothing below the mark of its
+ * slot in the index. None of a node, but the one at last_at, needs anything below the node's mark.
+ * Marks may be too low, so they change no answer. */
+
+/* An archive may have given a consumer without acks some messages that it has given up. */
+static uint64_t mark_of(const Consumer *consumer) {
+    return consumer->acks && !consumer_tracks_acks(consumer) ? 0 : consumer_first_needed(consumer);
+}
+
+static void mark_slot(const FilterLink *link, uint64_t seq) {
+    FilterNode *node = link->node;
+    if (node == NULL)
+        return;
+    node->slots.at[link->at].mark = seq;
+    if (seq < node->mark && link->at != node->last_at)
+        node->mark = seq;
+}
+
+void consumer_lower_marks(const Consumer *consumer) {
+    mark_slot(&consumer->link, 0);
+    for (size_t i = 0; consumer->links && i < consumer->links->count; i++)
+        mark_slot(&consumer->links->at[i], 0);
+}
+
+void consumer_raise_marks(const Consumer *consumer) {
+    const ConsumerSet *set = consumer->set;
+    if (set->all.len <= CONSUMERS_FEW || set->stream->config->retention == RETENTION_LIMITS)
+        return;
+    const FilterLink *links = consumer->links ? consumer->links->at : &consumer->link;
+    const size_t count = consumer->links ? consumer->links->count : 1;
+    for (size_t i = 0; i < count && i < FILTERS_FEW; i++)
+        if (links[i].node && links[i].node->slots.len > CONSUMERS_FEW)
+            mark_slot(&links[i], mark_of(consumer));
+}
+
+static bool slot_needs(FilterSlot *slot, uint64_t seq) {
+    if (seq < slot->mark || slot->owner == NULL)
+        return false;
+    if (needs(slot->owner, seq))
+        return true;
+    slot->mark = mark_of(slot->owner);
     return false;
 }
 
-/* Asking does not change the index; only the count of visits is touched. */
+/* Whoever needed the last message that was asked for is asked first: of many equal consumers, each
+ * is passed over once on the way to the slowest. */
+static bool node_needs(void *cookie, FilterNode *node) {
+    const uint64_t seq = *(const uint64_t *)cookie;
+    const size_t len = node->slots.len;
+    size_t at = node->last_at < len ? node->last_at : 0;
+    uint64_t least = UINT64_MAX;
+    if (node->slots.at[at].owner && needs(node->slots.at[at].owner, seq))
+        return true;
+    if (seq < node->mark)
+        return false;
+    for (size_t i = 1; i < len; i++) {
+        at = at + 1 < len ? at + 1 : 0;
+        FilterSlot *slot = &node->slots.at[at];
+        if (slot_needs(slot, seq)) {
+            node->last_at = (uint32_t)at;
+            node->mark = 0;
+            return true;
+        }
+        least = slot->mark < least ? slot->mark : least;
+    }
+    node->mark = least;
+    return false;
+}
+
+/* Asking changes no owner of the index, only marks and the count of visits. */
 static FilterIndex *index_of(const ConsumerSet *set) {
     return (FilterIndex *)&set->index;
 }

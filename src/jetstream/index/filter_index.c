@@ -105,7 +105,7 @@ static bool has_owner(const FilterList *list) {
 void filter_index_done(FilterIndex *index) {
     Slice key;
     void *node;
-    for (size_t at = 0; map_next(&index->literals, &at, &key, &node);)
+    for (size_t at = 0; index->literals.len && map_next(&index->literals, &at, &key, &node);)
         node_free(node);
     map_done(&index->literals);
     levels_free(index->wildcards);
@@ -185,7 +185,7 @@ static FilterNode *list_node(FilterIndex *index, const Slice *filters, size_t co
 
 static void add_slot(FilterIndex *index, FilterNode *node, void *owner, FilterLink *link) {
     ASSERT(link->node == NULL);
-    FilterSlot slot = {owner, link};
+    FilterSlot slot = {owner, link, 0};
     if (node->slots.at == first_slot(node) && node->slots.len == 1) {
         node->slots.at = mem_alloc(2 * sizeof slot);
         node->slots.at[0] = *first_slot(node);
@@ -194,6 +194,7 @@ static void add_slot(FilterIndex *index, FilterNode *node, void *owner, FilterLi
     link->node = node;
     link->at = (uint32_t)node->slots.len;
     vec_push(&node->slots, slot);
+    node->mark = 0;
     index->links++;
 }
 
@@ -251,6 +252,7 @@ static void node_drop(FilterIndex *index, FilterNode *node) {
 
 static void remove_slot(FilterNode *node, size_t at) {
     vec_remove_unordered(&node->slots, at);
+    node->mark = 0;
     if (at < node->slots.len && node->slots.at[at].owner)
         node->slots.at[at].link->at = (uint32_t)at;
 }

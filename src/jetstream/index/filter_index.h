@@ -36,6 +36,7 @@ typedef struct FilterLinks {
 typedef struct FilterSlot {
     void *owner; /* NULL: left during a visit */
     FilterLink *link;
+    uint64_t mark; /* the callers'; 0 at first */
 } FilterSlot;
 
 struct FilterNode {
@@ -46,6 +47,7 @@ struct FilterNode {
     bool is_dirty;
     uint32_t text_len;
     uint32_t last_at; /* the callers': where a search through slots ended */
+    uint64_t mark;    /* likewise; 0 after a slot came or went */
     char text[];      /* the filter */
 };
 

@@ -145,11 +145,71 @@ static void a_consumer_that_is_asked_for_starts_before_its_turn(void **state) {
     world_step(STEPS);
 }
 
+/* ---- interest retention ---- */
+
+/* All consumers have got three messages, and all but "last" have acknowledged the first two. */
+static void leave_two_to_the_last(bool is_replicated) {
+    world.options.are_streams_replicated = is_replicated;
+    succeed("$JS.API.STREAM.CREATE.S",
+            "{\"name\":\"S\",\"subjects\":[\"s\",\"t\"],\"retention\":\"interest\"}");
+    stream = world_find_stream("S");
+    create_durable("last", "");
+    for (unsigned i = 0; i < CONSUMERS; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "c%04u", i);
+        create_durable(name, i % 2 ? "" : ",\"filter_subjects\":[\"s\",\"t\"]");
+    }
+    world_step(STEPS);
+    for (unsigned i = 0; i < 3; i++)
+        succeed("s", "x");
+    world_tell("$JS.API.CONSUMER.MSG.NEXT.S.last", "_INBOX.pull", "3");
+    ask_each("$JS.API.CONSUMER.MSG.NEXT", "", "_INBOX.pull", "3");
+    ask_each("$JS.ACK", ".1.1.1.0.0", "", "+ACK");
+    ask_each("$JS.ACK", ".1.2.2.0.0", "", "+ACK");
+    assert_int_equal(stream->state.messages, 3);
+}
+
+static void the_last_ack_of_a_message_asks_few_consumers(void **state) {
+    for (unsigned way = 0; way < 2; way++) {
+        leave_two_to_the_last(way == 1);
+        looks = 0;
+        world_tell("$JS.ACK.S.last.1.1.1.0.0", "", "+ACK");
+        world_tell("$JS.ACK.S.last.1.2.2.0.0", "", "+ACK");
+        world_tell("$JS.ACK.S.last.1.3.3.0.0", "", "+ACK");
+        world_step(STEPS);
+        assert_in_range(looks, 1, 50);
+        assert_int_equal(stream->state.messages, 1);
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
+static void a_consumer_that_is_reset_or_new_keeps_what_all_others_have_acknowledged(void **state) {
+    static const char *const resets[] = {"$JS.API.CONSUMER.RESET.S.c0006",
+                                         "$JS.API.CONSUMER.RESET.S.c0007"};
+    for (unsigned way = 0; way < 3; way++) {
+        leave_two_to_the_last(false);
+        world_tell("$JS.ACK.S.last.1.1.1.0.0", "", "+ACK");
+        world_step(4);
+        assert_int_equal(stream->state.first_seq, 2);
+        if (way < 2)
+            succeed(resets[way], "{\"seq\":2}");
+        else
+            create_durable("new", "");
+        world_step(4);
+        world_tell("$JS.ACK.S.last.1.2.2.0.0", "", "+ACK");
+        world_step(4);
+        assert_int_equal(stream->state.first_seq, 2);
+        succeed("$JS.API.STREAM.DELETE.S", "");
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(consumers_stop_start_and_go_in_steps),
         TEST(the_consumers_of_a_former_leader_only_end_their_pulls),
         TEST(a_consumer_that_is_asked_for_starts_before_its_turn),
+        TEST(the_last_ack_of_a_message_asks_few_consumers),
+        TEST(a_consumer_that_is_reset_or_new_keeps_what_all_others_have_acknowledged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
