@@ -145,6 +145,19 @@ static void a_consumer_that_is_asked_for_starts_before_its_turn(void **state) {
     world_step(STEPS);
 }
 
+static void a_long_turn_does_not_make_the_next_step_of_a_checkpoint_long(void **state) {
+    create_crowd();
+    world.mono_step_ns = 50 * 1000;
+    (void)journal_want_checkpoint(world.all[0]->journal);
+    for (unsigned i = 0; i < STEPS; i++) {
+        const uint64_t before = count_changes();
+        world.wall_ns += NS_PER_S / 10;
+        world_step(1);
+        assert_in_range(count_changes() - before, 0, MOST_PER_TURN);
+    }
+    assert_true(changes >= CONSUMERS);
+}
+
 /* ---- interest retention ---- */
 
 /* All consumers have got three messages, and all but "last" have acknowledged the first two. */
@@ -208,6 +221,7 @@ int main(void) {
         TEST(consumers_stop_start_and_go_in_steps),
         TEST(the_consumers_of_a_former_leader_only_end_their_pulls),
         TEST(a_consumer_that_is_asked_for_starts_before_its_turn),
+        TEST(a_long_turn_does_not_make_the_next_step_of_a_checkpoint_long),
         TEST(the_last_ack_of_a_message_asks_few_consumers),
         TEST(a_consumer_that_is_reset_or_new_keeps_what_all_others_have_acknowledged),
     };

@@ -13,10 +13,11 @@
 #include "jetstream/stream/stream_repair.h"
 
 enum {
-    SLICE_NS = 100 * 1000, /* of a turn */
-    SLICE_LOOK = 16,       /* steps between two looks at the clock */
-    TAKE_BACK_STEP = 8,    /* buckets of subjects */
-    CONSUMERS_MANY = 128,  /* more are not saved in one turn */
+    SLICE_NS = 100 * 1000,           /* of a turn */
+    SAVE_SLICE_NS_MAX = 1000 * 1000, /* saving consumers has nothing to catch up with */
+    SLICE_LOOK = 16,                 /* steps between two looks at the clock */
+    TAKE_BACK_STEP = 8,              /* buckets of subjects */
+    CONSUMERS_MANY = 128,            /* more are not saved in one turn */
 };
 
 static void run_slice(Task *task);
@@ -408,6 +409,8 @@ static void take_back(StreamBuild *build) {
 static void save_consumers(StreamBuild *build) {
     Stream *stream = build->stream;
     TimeSlice slice = begin_slice(build);
+    if (slice.most_ns > SAVE_SLICE_NS_MAX)
+        slice.most_ns = SAVE_SLICE_NS_MAX;
     while (consumer_set_save_one(stream->consumers))
         if (!has_time(&slice)) {
             go_on_later(build);
