@@ -20,7 +20,7 @@ void priority_refresh(Consumer *consumer) {
     consumer->priority->count = count;
 }
 
-static Pin *pin_of(const Consumer *consumer, int16_t group) {
+static Pin *pin_of(const Consumer *consumer, int32_t group) {
     Priority *priority = consumer->priority;
     return priority && group >= 0 && (size_t)group < priority->count ? &priority->pins[group]
                                                                      : NULL;
@@ -30,11 +30,11 @@ static size_t pinned_count(const Consumer *consumer) {
     return consumer->priority ? consumer->priority->set_count : 0;
 }
 
-static int16_t find_group(const Consumer *consumer, Slice name) {
+static int32_t find_group(const Consumer *consumer, Slice name) {
     if (consumer_config(consumer)->priority_group_count == 0)
         return GROUP_NONE;
     const size_t at = subject_table_find(&consumer->options->groups, name);
-    return (int16_t)(at < INT16_MAX ? (int)at : GROUP_NONE);
+    return at == SIZE_MAX ? GROUP_NONE : (int32_t)at;
 }
 
 static void renew(Consumer *consumer, Pin *pin) {
@@ -43,10 +43,10 @@ static void renew(Consumer *consumer, Pin *pin) {
 }
 
 bool priority_on_request(Consumer *consumer, Slice inbox, const PullBody *body,
-                         int16_t *out_group) {
+                         int32_t *out_group) {
     const ConsumerConfig *config = consumer_config(consumer);
     Slice refusal = {0};
-    int16_t group = find_group(consumer, body->group);
+    int32_t group = find_group(consumer, body->group);
     Pin *pin = pin_of(consumer, group);
     if ((body->min_pending > 0 || body->min_ack_pending > 0) &&
         config->priority_policy != PRIORITY_OVERFLOW)
@@ -155,7 +155,7 @@ uint64_t priority_tick(Consumer *consumer, uint64_t now_ns) {
 }
 
 bool priority_unpin(Consumer *consumer, Slice group) {
-    int16_t at = find_group(consumer, group);
+    int32_t at = find_group(consumer, group);
     if (at == GROUP_NONE)
         return false;
     Pin *pin = pin_of(consumer, at);

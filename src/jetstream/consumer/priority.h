@@ -22,7 +22,7 @@ void priority_refresh(Consumer *consumer);
 void priority_free(Consumer *consumer);
 
 /* Checks a new request; renews a pin. False: it was refused and answered. */
-bool priority_on_request(Consumer *consumer, Slice inbox, const PullBody *body, int16_t *out_group);
+bool priority_on_request(Consumer *consumer, Slice inbox, const PullBody *body, int32_t *out_group);
 /* Whether the request may have the next message. */
 bool priority_admits(const Consumer *consumer, const PullRequest *request);
 /* Not admitted, and never again: it carries another pin. */

@@ -400,7 +400,7 @@ static bool is_turned_away(Consumer *consumer, Slice inbox, const PullBody *body
 }
 
 static PullRequest *request_new(Consumer *consumer, Slice inbox, const PullBody *body,
-                                int16_t group) {
+                                int32_t group) {
     uint64_t now_ns = consumer->home->now_ns;
     PullRequest *request = mem_zalloc(sizeof *request + inbox.len);
     link_init(&request->link);
@@ -444,7 +444,7 @@ bool consumer_read_pull(Consumer *consumer, Slice inbox, Slice text, PullBody *o
 }
 
 void consumer_on_pull(Consumer *consumer, Slice inbox, const PullBody *body) {
-    int16_t group = GROUP_NONE;
+    int32_t group = GROUP_NONE;
     consumer_pump_deferred(consumer); /* requests that it could serve must not turn this one away */
     bool is_taken = !is_over_ceiling(consumer, inbox, body) &&
                     priority_on_request(consumer, inbox, body, &group);

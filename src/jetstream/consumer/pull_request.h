@@ -35,7 +35,7 @@ typedef struct PullRequest {
     int64_t bytes_left; /* 0 = no limit */
     int64_t min_pending, min_ack_pending;
     uint32_t served;
-    int16_t group; /* index, or GROUP_NONE */
+    int32_t group; /* index, or GROUP_NONE */
     uint8_t priority;
     bool no_wait;
     bool has_pin, has_no_batch;

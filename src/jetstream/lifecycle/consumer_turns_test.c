@@ -618,6 +618,19 @@ static void a_pause_ends_the_pulls_that_would_not_wait_in_steps(void **state) {
     expect_statuses("404 No Messages", MESSAGES);
 }
 
+static void the_last_of_very_many_priority_groups_takes_pulls(void **state) {
+    static const char start[] = "{\"stream_name\":\"S\",\"config\":{\"mem_storage\":true,"
+                                "\"priority_policy\":\"pinned_client\",\"priority_groups\":[";
+    world_succeed("$JS.API.STREAM.CREATE.S", config(""));
+    world_succeed("s.x", "payload");
+    world_tell("$JS.API.CONSUMER.CREATE.S.c0", "",
+               world_long_body(70000, start, "g", "", ",\"last\"]}}"));
+    world_step(STEPS);
+    const char *answer = world_ask("$JS.API.CONSUMER.MSG.NEXT.S.c0", "{\"group\":\"last\"}");
+    assert_non_null(strstr(answer, "Nats-Pin-Id"));
+    assert_non_null(strstr(answer, "payload"));
+}
+
 /* Without the list of all consumers, a visit to one would crash. */
 static void a_refusal_at_the_limit_visits_no_consumer(void **state) {
     static const char create[] = "$JS.API.CONSUMER.CREATE.S";
@@ -661,6 +674,7 @@ int main(void) {
         TEST(a_message_ends_the_pulls_that_it_does_not_fit_in_steps),
         TEST(a_message_passes_the_pulls_of_a_client_that_left_in_steps),
         TEST(a_pause_ends_the_pulls_that_would_not_wait_in_steps),
+        TEST(the_last_of_very_many_priority_groups_takes_pulls),
         TEST(a_refusal_at_the_limit_visits_no_consumer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
