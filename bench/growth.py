@@ -23,7 +23,7 @@ lists    one stream of n subjects, one consumer of n filters, a get of n pattern
 removals what else takes n messages at once: lower limits, a rollup, their age, deleting their consumer or stream
 reads    of n keys: batches, last of many subjects, a watcher's start, a snapshot
 crowd    a stream with n consumers is updated, purged, shown on monitoring pages, put in a snapshot, deleted
-leader   a stream with n consumers on three servers changes its leader, unheard and with its advisories heard; one with n subjects does
+leader   a stream with n consumers on three servers changes its leader, unheard and with its advisories heard, and is deleted; one with n subjects changes its leader
 subs     a client makes n subscriptions, is shown on monitoring pages, leaves; the same in queue groups
 wide     100 messages at once for n subscriptions of one client, then (up to 10,000) of a connection each
 leaving  clients with 500 subscriptions each, n in all, subscribe at once, see a reload and close at once; the same in queue groups
@@ -555,6 +555,9 @@ class Cluster(list):
         return sum(server.cpu_us() for server in self)
     def longest_turn_ms(self):
         return max(server.longest_turn_ms() for server in self)
+    def until_idle(self):
+        for server in self:
+            server.until_idle()
 
 def leader(server, n):
     with socket.socket() as a, socket.socket() as b, socket.socket() as c:
@@ -574,11 +577,12 @@ def leader(server, n):
             time.sleep(1)
             ask(client, "$JS.API.CONSUMER.INFO.R.c0")
         time.sleep(1)
+        cluster.until_idle()  # the creations bring a checkpoint
         table.measure("unheard", n, lambda: change(0))
         listener.send(b"SUB $JS.EVENT.ADVISORY.CONSUMER.LEADER_ELECTED.> 2\r\n")
         listener.request("$JS.API.INFO")
         table.measure("heard", n, lambda: change(n))
-        ask(client, "$JS.API.STREAM.DELETE.R")
+        table.measure("delete", n, lambda: (ask(client, "$JS.API.STREAM.DELETE.R"), cluster.until_idle()))
         ask(client, "$JS.API.STREAM.CREATE.S", name="S", subjects=[f"s.{i}.*" for i in range(n)], num_replicas=3)
         time.sleep(1)
         table.measure("subjects", n, lambda: (ask(client, "$JS.API.STREAM.LEADER.STEPDOWN.S"), time.sleep(2)))
@@ -763,8 +767,9 @@ def costly(server, n):
         table.measure(f"increments, publisher {i}", 3000, lambda: burst(increment(b"1"), 0))
     ask(client, "$JS.API.STREAM.CREATE.G", name="G")
     for policy in ("overflow", "pinned_client"):
-        client.many([create("G", policy, ack_policy="explicit", priority_policy=policy, priority_groups=[f"g{i}" for i in range(n)])])
-        for what, group in (("known", min(n, 30000) - 1), ("unknown", n)):
+        request = create("G", policy, ack_policy="explicit", priority_policy=policy, priority_groups=[f"g{i}" for i in range(n)])
+        table.measure(f"{policy}, create", n, lambda: client.many([request]))
+        for what, group in (("known", n - 1), ("unknown", n)):
             body = b'{"no_wait":true,"group":"g%d"}' % group
             pull = b"PUB $JS.API.CONSUMER.MSG.NEXT.G.%s %s.r %d\r\n%s\r\n" % (policy.encode(), client.inbox.encode(), len(body), body)
             table.measure(f"{policy}, {what}", 3000, lambda: burst(pull, 3000))
