@@ -248,6 +248,36 @@ def an_account_without_jetstream_leaves_the_shared_api_and_mqtt_to_the_hub(conte
             assert state(hub, "sess")["messages"] == 1
 
 
+@contextlib.contextmanager
+def hub_and_leafnode_of_another_domain(context):
+    """Account A of the leafnode has no JetStream, and uses that of the hub, which has no domain."""
+    account = 'default_js_domain { A: "" }\nno_auth_user: a\naccounts { A { users: [{user: a, password: p}] } }\n'
+    with broker(context, conf='leafnodes { listen: "127.0.0.1:-1" }\n') as hub:
+        remote = 'leafnodes { remotes: [{url: "nats://127.0.0.1:%d", account: A}] }' % hub.get("/varz")["leaf"]["port"]
+        with broker(context, conf=account + remote, jetstream="domain: edge\n") as leaf, Wire(leaf.port) as wire:
+            until(lambda: "error" not in wire.api("STREAM.NAMES"))
+            yield hub, leaf
+
+
+@test()
+def sessions_at_a_hub_without_a_domain_do_not_take_the_domain_of_the_leafnode(context):
+    with hub_and_leafnode_of_another_domain(context) as (hub, leaf):
+        first = device(leaf, "one", clean=False)
+        with Wire(hub.port) as wire:
+            assert wire.api("STREAM.INFO.$MQTT_sess")["config"]["subjects"] == ["$MQTT.sess.>"]
+        device(hub, "one", clean=False, present=True)
+        assert first.until_closed() == []
+
+
+@test()
+def a_stream_of_sessions_that_has_the_domain_of_the_leafnode_goes_on(context):
+    with hub_and_leafnode_of_another_domain(context) as (hub, leaf), Wire(hub.port) as wire:
+        config = {"name": "$MQTT_sess", "subjects": ["$MQTT.sess.edge.>"], "max_msgs_per_subject": 1}
+        assert "error" not in wire.api("STREAM.CREATE.$MQTT_sess", config)
+        device(leaf, "one", clean=False).disconnect()
+        device(leaf, "one", clean=False, present=True)
+
+
 @test()
 def allow_lists_of_a_leafnode_need_not_name_the_subjects_of_mqtt(context):
     rights = '{publish: [a, "$JS.hub.API.>", "$JS.ACK.>"], subscribe: {allow: [a], deny: "$MQTT.msgs.secret"}}'

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "front/mqtt/session.h"
 #include "front/mqtt/sweeper.h"
+#include "jetstream/call/jetstream_root.h"
 #include "proto/subject.h"
 
 /* The subject is "$MQTT.JSA.<asker>.SP.<hash of the client ID>.<number>". */
@@ -19,12 +20,29 @@ static void on_save(Port *port, Sub *sub, const Message *message) {
         session_on_saved_elsewhere(session, answer.seq);
 }
 
-/* Empty: the account's own JetStream. */
-static Slice api_domain(const MqttFacts *facts, Slice account) {
+/* The account's default_js_domain, which may be empty; NULL if it has none. */
+static const Slice *default_domain(const MqttFacts *facts, const Account *account) {
     for (size_t i = 0; i + 1 < facts->account_domain_count; i += 2)
-        if (slice_equal(facts->account_domains[i], account) && facts->account_domains[i + 1].len)
-            return facts->account_domains[i + 1];
-    return facts->js_domain;
+        if (slice_equal(facts->account_domains[i], account_name(account)))
+            return &facts->account_domains[i + 1];
+    return NULL;
+}
+
+/* Empty: requests go to $JS.API. */
+static Slice api_domain(const MqttFacts *facts, const Account *account) {
+    const Slice *domain = default_domain(facts, account);
+    return domain && domain->len ? *domain : facts->js_domain;
+}
+
+/* An account without JetStream here, and with an empty default domain, uses the JetStream of a hub
+ * that has no domain. */
+static Slice streams_domain(const Brokers *brokers, const Account *account) {
+    const JetStream *js = brokers->home->jetstream;
+    const Slice asked = api_domain(brokers->facts, account);
+    const bool has_jetstream = js && js->options->account_is_enabled[account_index(account)];
+    if (asked.len || (!has_jetstream && default_domain(brokers->facts, account)))
+        return asked;
+    return brokers->facts->own_domain;
 }
 
 Broker *broker_of(Brokers *brokers, Account *account) {
@@ -34,10 +52,10 @@ Broker *broker_of(Brokers *brokers, Account *account) {
         return broker;
 
     const MqttFacts *facts = brokers->facts;
-    const Slice domain = api_domain(facts, account_name(account));
+    const Slice domain = api_domain(facts, account);
     broker = mem_zalloc(sizeof *broker);
     broker->brokers = brokers;
-    broker->domain = domain.len ? domain : facts->own_domain;
+    broker->domain = streams_domain(brokers, account);
     broker->saves = (Port){.ops = &ops, .home = brokers->home};
     requests_init(&broker->requests, brokers->home, account, domain, facts->api_timeout_ns);
     job_init(&broker->setup, &broker->requests, broker_on_setup);

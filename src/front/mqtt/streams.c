@@ -71,10 +71,21 @@ static void create(Broker *broker, size_t i) {
     buf_done(&config);
 }
 
+/* A stream at a hub without a domain may take sessions only under the domain of this server. */
+static void adopt_own_domain(Broker *broker, Slice subjects) {
+    const Slice own = broker->brokers->facts->own_domain;
+    const Slice under_own =
+        turn_printf(broker->brokers->home, "[\"" SESSIONS_PREFIX "%.*s.", SLICE_ARG(own));
+    if (broker->domain.len == 0 && slice_starts_with(subjects, under_own))
+        broker->domain = own;
+}
+
 static void check_config(Broker *broker, size_t i, Slice config) {
     const unsigned wanted = broker->brokers->settings.stream_replicas;
+    const Slice subjects = json_member(config, LIT("subjects"));
     uint64_t replicas;
 
+    adopt_own_domain(broker, subjects);
     if (wanted && slice_parse_u64(json_member(config, LIT("num_replicas")), &replicas) == OK &&
         replicas != wanted)
         LOG_WARNING("MQTT",
@@ -82,7 +93,7 @@ static void check_config(Broker *broker, size_t i, Slice config) {
                     "'%.*s > %s'",
                     STREAMS[i].purpose, (unsigned long long)replicas, wanted,
                     SLICE_ARG(account_name(broker->requests.account)), STREAMS[i].name);
-    if (slice_equal(json_member(config, LIT("subjects")), LIT("[\"$MQTT.rmsgs\"]")))
+    if (slice_equal(subjects, LIT("[\"$MQTT.rmsgs\"]")))
         fail(broker, "use",
              LIT("it has the layout of nats-server before 2.10: let an MQTT client connect to a "
                  "newer nats-server before the takeover, or delete the stream " RETAINED_STREAM
