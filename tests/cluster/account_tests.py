@@ -338,6 +338,33 @@ def each_tier_has_its_own_limits(context):
         assert [info["tiers"][name]["consumers"] for name in tiers] == [2, 1]
 
 
+@test(only_ours=True)
+def a_stream_whose_tier_is_removed_gets_no_new_consumer(context):
+    operator, system, account, user = Key("O"), Key("A"), Key("A"), Key("U")
+
+    def with_tier(name):
+        tiers = {name: {"disk_storage": 1000, "consumer": 1}}
+        return f"""operator: {operator.operator()}
+          system_account: {system.public}
+          resolver: MEMORY
+          resolver_preload {{
+            {system.public}: {operator.account(system)}
+            {account.public}: {operator.account(account, limits={"tiered_limits": tiers})}
+          }}\n"""
+
+    cluster = Cluster(context.binary, conf=with_tier("R1"), jetstream=True)
+    for member in cluster:
+        member.routes = [other.route for other in cluster]
+    with cluster:
+        cluster.until_healthy()
+        wire = enter(cluster["n1"].port, user, account.user(user))
+        ask(wire, "STREAM.CREATE.S", {"name": "S"})
+        for member in cluster:
+            member.reload(more=with_tier("R3"))
+        answer = wire.api("CONSUMER.CREATE.S.c", {"stream_name": "S", "config": {"durable_name": "c"}})
+        assert answer.get("error", {}).get("err_code") == 10120, answer
+
+
 @test()
 def a_pull_passes_imports_on_both_sides_of_a_leafnode(context):
     def accounts(api, more=""):

@@ -156,12 +156,22 @@ bool consumer_set_exceeds_limit(const ConsumerSet *set) {
     return false;
 }
 
+/* An update of the account's JWT may have removed the tier of the stream. */
+static bool has_tier(const Stream *stream, const ConsumerConfig *config) {
+    const JetStreamAccountLimits *limits =
+        jetstream_limits(stream->js->options, account_index(stream->account));
+    unsigned tier = consumer_tier_for(stream, config->num_replicas, config->durable_name.len > 0);
+    return !jetstream_tier(limits, tier)->is_absent;
+}
+
 static ApiError check_new(ConsumerSet *set, const ConsumerDraft *draft) {
     const StreamConfig *stream = set->stream->config;
     if (draft->action == CONSUMER_UPDATE)
         return api_error(JSConsumerDoesNotExist);
     if (!is_counted(draft->config))
         return API_OK;
+    if (!has_tier(set->stream, draft->config))
+        return api_error(JSNoLimitsErr);
     if (consumers_left(set, draft->config) <= 0)
         return api_error(JSMaximumConsumersLimitErr);
     return stream->retention == RETENTION_WORKQUEUE ? check_unique(set, NULL, draft->config)
