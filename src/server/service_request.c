@@ -132,7 +132,8 @@ static bool is_asked(const VarzFacts *facts, const ServiceBody *body) {
     const Options *options = facts->options;
     for (size_t i = 0; i < body->tag_count; i++) {
         size_t at = 0;
-        while (at < options->tags.count && !slice_equal(options->tags.at[at], body->tags[i]))
+        while (at < options->tags.count &&
+               !slice_equal_ignoring_case(options->tags.at[at], body->tags[i]))
             at++;
         if (at == options->tags.count)
             return false;

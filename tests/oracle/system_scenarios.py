@@ -60,7 +60,7 @@ def connections_of_the_global_account(trial):
 def requests_to_some_of_the_servers(trial):
     wire = trial.wire({"user": "sys", "pass": "sys"})
     for body in ({"server_name": "he"}, {"server_name": "he", "exact_match": True}, {"server_name": "here", "exact_match": True}, {"host": "127"}, {"host": "128"}, {"cluster": "c"},
-                 {"tags": ["x"]}, {"tags": ["x", "z"]}, {"tags": []}, {"domain": "d"}, {"domain": ""}):
+                 {"tags": ["x"]}, {"tags": ["X"]}, {"tags": ["x", "z"]}, {"tags": []}, {"domain": "d"}, {"domain": ""}):
         reply = wire.request("$SYS.REQ.SERVER.PING.VARZ", json.dumps(body), timeout=0.3)
         trial.note(body, reply and list(json.loads(reply.data)))
 
