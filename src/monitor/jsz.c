@@ -212,8 +212,9 @@ static void add_piece(Jsz *all, Buf *piece) {
 }
 
 static void write_account(Jsz *all, Buf *out, size_t index, Slice name) {
+    const MonitorFacts *facts = all->facts;
     buf_append_char(out, '{');
-    json_add_text(out, "name", name);
+    json_add_text(out, "name", facts->name_tag ? facts->name_tag(facts->cookie, name) : name);
     json_add_text(out, "id", name);
     buf_append_char(out, ',');
     write_usage(out, &all->by_account[index], false, 0, 0);

@@ -75,9 +75,17 @@ static void write_token(Buf *out, const AccountJwt *token) {
     accountz_write_revocations(out, "revoked_user", claims->revocations, claims->revocation_count);
 }
 
+static const AccountJwt *token_of(const Options *options, Slice name) {
+    return options->trust ? trust_find_account(options->trust, name, &(size_t){0}) : NULL;
+}
+
+Slice accountz_name_tag(const Options *options, Slice name) {
+    const AccountJwt *token = token_of(options, name);
+    return token && token->claims.jwt.name.len ? token->claims.jwt.name : name;
+}
+
 bool accountz_is_expired(const Options *options, Slice name) {
-    const AccountJwt *token =
-        options->trust ? trust_find_account(options->trust, name, &(size_t){0}) : NULL;
+    const AccountJwt *token = token_of(options, name);
     int64_t expires_s = token ? token->claims.jwt.expires_s : 0;
     return expires_s != 0 && expires_s <= clock_wall_ns() / NS_PER_S;
 }

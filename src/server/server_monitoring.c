@@ -32,6 +32,11 @@ static bool is_expired(void *cookie, Slice account) {
     return accountz_is_expired(server->options, account);
 }
 
+static Slice name_tag(void *cookie, Slice account) {
+    const Server *server = cookie;
+    return accountz_name_tag(server->options, account);
+}
+
 Status server_open_monitoring(Server *server) {
     const Options *options = server->options;
     char reason[128];
@@ -48,6 +53,7 @@ Status server_open_monitoring(Server *server) {
         .recovery = &server->recovery,
         .write_warning = write_warning,
         .is_expired = is_expired,
+        .name_tag = name_tag,
         .cookie = server};
     server->pages = pages_new();
     server->varz = (VarzFacts){.monitor = &server->monitor,

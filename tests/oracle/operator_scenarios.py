@@ -171,6 +171,14 @@ def health(trial, query):
 
 
 @scenario(conf=lambda: operated(FULL), fresh=True, monitor=True)
+def the_page_of_jetstream_names_an_account_as_its_token_does(trial):
+    with enter(trial.server.port, key("ann"), app().user(key("ann"))) as wire:
+        assert "error" not in wire.api("STREAM.CREATE.S", {"name": "S"})
+    (details,) = trial.server.get(f"/jsz?acc={app().public}")["account_details"]
+    trial.note(details["name"], details["id"])
+
+
+@scenario(conf=lambda: operated(FULL), fresh=True, monitor=True)
 def health_names_an_expired_account_only_when_asked_for_it(trial):
     root, asked = system_user(trial), f"?account={app().public}"
     with enter(trial.server.port, key("ann"), app().user(key("ann"))) as wire:
