@@ -58,6 +58,12 @@ static bool shows_groups(const Jsz *all) {
     return all->raft && all->meta.is_clustered;
 }
 
+static void write_consumer(const Jsz *all, Buf *out, Consumer *consumer) {
+    buf_append_char(out, '{');
+    consumer_info_write(out, consumer, all->config ? SHOW_CONFIG : SHOW_NO_CONFIG);
+    buf_append_char(out, '}');
+}
+
 /* Writes up to max of those that follow the last one; how many, or max when the step has to end.
  * Consumers are part of their stream's group. */
 static size_t write_consumers(Jsz *all, Stream *stream, size_t max) {
@@ -68,9 +74,8 @@ static size_t write_consumers(Jsz *all, Stream *stream, size_t max) {
     size_t listed = consumer_set_page(stream->serving, from, max, &list);
     size_t n = stream_walk_counted(&all->walk, list, listed);
     for (size_t i = 0; i < n; i++) {
-        buf_append(out, last->len ? LIT(",{") : LIT(",\"consumer_detail\":[{"));
-        consumer_info_write(out, list[i], false);
-        buf_append_char(out, '}');
+        buf_append(out, last->len ? LIT(",") : LIT(",\"consumer_detail\":["));
+        write_consumer(all, out, list[i]);
         buf_clear(last);
         buf_append(last, consumer_name(list[i]));
         if (!shows_groups(all))
@@ -104,11 +109,25 @@ static void begin_stream(Jsz *all, Stream *stream) {
     stream_state_write(out, stream, NULL);
 }
 
+/* Those of the mirrors and sources that copy the stream. */
+static void write_direct_consumers(const Jsz *all, Buf *out, const Stream *stream) {
+    Consumer **list;
+    size_t count = consumer_set_direct(stream->serving, &list);
+    for (size_t i = 0; i < count; i++) {
+        buf_append(out, i ? LIT(",") : LIT(",\"direct_consumer_detail\":["));
+        write_consumer(all, out, list[i]);
+    }
+    if (count)
+        buf_append_char(out, ']');
+}
+
 static void end_stream(Jsz *all, Stream *stream) {
     Draft *draft = &all->draft;
     Buf *out = &draft->text.json;
     if (draft->last_consumer.len)
         buf_append_char(out, ']');
+    if (all->consumers && all->direct_consumers)
+        write_direct_consumers(all, out, stream);
     sources_info_write(out, stream);
     if (shows_groups(all))
         stream_add_group_name(out, "stream_raft_group", stream);

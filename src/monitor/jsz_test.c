@@ -25,10 +25,10 @@ static uint64_t written;
 static Page page;
 static bool is_done;
 
-WRAP(void, consumer_info_write, Buf *out, Consumer *consumer, bool has_dynamic_metadata) {
+WRAP(void, consumer_info_write, Buf *out, Consumer *consumer, ShownConfig shown) {
     written++;
     assert_false(consumer_hurry_count(consumer));
-    __real_consumer_info_write(out, consumer, has_dynamic_metadata);
+    __real_consumer_info_write(out, consumer, shown);
 }
 
 WRAP(void, consumer_stats, Consumer *consumer, ConsumerStats *out_stats) {

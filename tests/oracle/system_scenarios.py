@@ -77,6 +77,19 @@ def page_of_streams_that_copy(trial):
             trial.note(clean(sorted(account["stream_detail"], key=lambda stream: stream["name"])))
 
 
+@scenario(monitor=True, fresh=True)
+def page_has_configs_and_direct_consumers_only_when_asked(trial):
+    trial.stream("O")
+    trial.main.api("CONSUMER.CREATE.O.C", {"stream_name": "O", "config": {"durable_name": "C"}})
+    for name in ("M", "N"):
+        trial.main.api(f"STREAM.CREATE.{name}", {"name": name, "mirror": {"name": "O"}})
+    trial.until(lambda: all(trial.main.api(f"STREAM.INFO.{name}")["mirror"]["active"] >= 0 for name in ("M", "N")))
+    for query in ("streams=1&direct-consumers=1", "consumers=1", "consumers=1&config=1", "consumers=1&direct-consumers=1", "consumers=1&direct-consumers=1&config=1"):
+        (account,) = trial.server.get("/jsz?" + query)["account_details"]
+        for stream in sorted(account["stream_detail"], key=lambda stream: stream["name"]):
+            trial.note(query, stream["name"], [["config" in one for one in stream.get(key, [])] for key in ("consumer_detail", "direct_consumer_detail")])
+
+
 SERVER_LIMITS = """unique_tag: "az:"
 limits { max_ack_pending: 5000, duplicate_window: "1m", max_request_batch: 10, max_ha_assets: 7, default_max_consumers: 9
   batch { max_inflight_per_stream: 3, max_inflight_total: 4, max_msgs: 5, timeout: "6s" } }

@@ -197,7 +197,7 @@ static void list(ApiCall *call, bool is_info) {
         if (is_info) {
             listing_count(call, consumer_pulls_at_most(consumers[i]) * LISTING_COST_OF_PULL);
             buf_append_char(&out, '{');
-            consumer_info_write(&out, consumers[i], false);
+            consumer_info_write(&out, consumers[i], SHOW_CONFIG);
             buf_append_char(&out, '}');
         } else {
             json_write_string(&out, consumer_name(consumers[i]));
@@ -235,7 +235,7 @@ void api_on_consumer_info(ApiCall *call) {
     if (is_long && listing_waits(call))
         return;
     api_begin(call, &out);
-    consumer_info_write(&out, consumer, true);
+    consumer_info_write(&out, consumer, SHOW_CONFIG_WITH_DYNAMIC_METADATA);
     if (is_long)
         listing_count(call, out.len / LISTING_BYTES_PER_COST + pulls * LISTING_COST_OF_PULL);
     api_finish(call, &out);

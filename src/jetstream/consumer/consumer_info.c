@@ -95,7 +95,7 @@ size_t consumer_config_items(const Consumer *consumer) {
            config->metadata_count;
 }
 
-void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata) {
+void consumer_info_write(Buf *out, Consumer *consumer, ShownConfig shown) {
     ASSERT_HOME(consumer);
     ConsumerConfig config = consumer_whole_config(consumer);
     int64_t now_ns = jetstream_now_ns(consumer_stream(consumer)->js);
@@ -105,9 +105,11 @@ void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata
     json_write_string(out, stream_name(consumer_stream(consumer)));
     json_add_text(out, "name", consumer_name(consumer));
     json_add_time(out, "created", consumer->created_ns);
-    buf_append_lit(out, ",\"config\":");
-    config.num_replicas = replicas_now(&config, consumer_stream(consumer)->config);
-    consumer_config_write(out, &config, has_dynamic_metadata);
+    if (shown != SHOW_NO_CONFIG) {
+        buf_append_lit(out, ",\"config\":");
+        config.num_replicas = replicas_now(&config, consumer_stream(consumer)->config);
+        consumer_config_write(out, &config, shown == SHOW_CONFIG_WITH_DYNAMIC_METADATA);
+    }
     write_numbers(out, consumer);
     const Stream *stream = consumer_stream(consumer);
     if (jetstream_is_clustered(stream->js))
@@ -171,7 +173,7 @@ static void finish_with_identity(const Consumer *consumer, ApiCall *call, Buf *o
 void consumer_reply_info(Consumer *consumer, ApiCall *call) {
     Buf out = {0};
     api_begin(call, &out);
-    consumer_info_write(&out, consumer, true);
+    consumer_info_write(&out, consumer, SHOW_CONFIG_WITH_DYNAMIC_METADATA);
     if (!consumer_config(consumer)->direct && !consumer_config(consumer)->sourcing) {
         api_finish(call, &out);
         return;
@@ -182,7 +184,7 @@ void consumer_reply_info(Consumer *consumer, ApiCall *call) {
 void consumer_reply_reset(Consumer *consumer, ApiCall *call) {
     Buf out = {0};
     api_begin(call, &out);
-    consumer_info_write(&out, consumer, true);
+    consumer_info_write(&out, consumer, SHOW_CONFIG_WITH_DYNAMIC_METADATA);
     json_add_u64(&out, "reset_seq", consumer->delivered.sseq + 1);
     if (slice_find_slice(call->headers, LIT("\nNats-Stream-Identity:")) < call->headers.len)
         finish_with_identity(consumer, call, &out);

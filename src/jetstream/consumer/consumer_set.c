@@ -134,6 +134,15 @@ size_t consumer_set_page(ConsumerSet *set, size_t from, size_t max, Consumer ***
     return name_order_page(&set->order, from, max, (void **)*out_consumers);
 }
 
+size_t consumer_set_direct(const ConsumerSet *set, Consumer ***out_consumers) {
+    size_t count = set->all.len - consumer_set_visible_count(set), found = 0;
+    *out_consumers = arena_alloc(set->home->turn, (count + 1) * sizeof(Consumer *));
+    for (size_t i = 0; i < set->all.len && found < count; i++)
+        if (consumer_config(set->all.at[i])->direct)
+            (*out_consumers)[found++] = set->all.at[i];
+    return found;
+}
+
 void consumer_set_on_account(ConsumerSet *set) {
     const JetStreamOptions *options = set->stream->js->options;
     Buf start = {0};

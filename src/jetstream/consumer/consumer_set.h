@@ -26,6 +26,8 @@ Consumer *consumer_set_find(const ConsumerSet *set, Slice name);
 /* Up to max of them in the order of their names, from an index on, without direct ones; how many.
  * In the turn arena. O(page + log n). */
 size_t consumer_set_page(ConsumerSet *set, size_t from, size_t max, Consumer ***out_consumers);
+/* The direct ones; how many. In the turn arena. O(consumers) if there are any. */
+size_t consumer_set_direct(const ConsumerSet *set, Consumer ***out_consumers);
 /* The index, for a page, of the first one whose name comes after name. */
 size_t consumer_set_index_after(ConsumerSet *set, Slice name);
 
@@ -155,9 +157,14 @@ bool consumer_hurry_count(Consumer *consumer);
 bool consumer_checks_pulls(Consumer *consumer, uint64_t since_ns);
 /* The pulls that wait, whether or not somebody listens. O(1). */
 size_t consumer_pulls_at_most(const Consumer *consumer);
+typedef enum ShownConfig {
+    SHOW_NO_CONFIG,
+    SHOW_CONFIG,
+    SHOW_CONFIG_WITH_DYNAMIC_METADATA,
+} ShownConfig;
 /* Object of consumer info, fields only (the caller has begun the object and closes it): stream_name
  * ... ts, priority_groups. */
-void consumer_info_write(Buf *out, Consumer *consumer, bool has_dynamic_metadata);
+void consumer_info_write(Buf *out, Consumer *consumer, ShownConfig shown);
 /* How many filters, backoffs, priority groups and pairs of metadata its info lists. */
 size_t consumer_config_items(const Consumer *consumer);
 Slice consumer_name(const Consumer *consumer);
