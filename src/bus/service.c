@@ -347,7 +347,7 @@ static bool find_longest(Account *account, Slice literal, Responder *out_respond
 bool account_find_responder(Account *account, Slice literal, Responder *out_responder) {
     Arena *turn = account->bus->home->turn;
     Responder found;
-    const Sub *own;
+    const Sub *own = NULL;
     for (unsigned depth = 0; depth <= IMPORT_CHAIN_MAX && literal.len; depth++) {
         if (!find_longest(account, literal, &found, &own))
             return false;
