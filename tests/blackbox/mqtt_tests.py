@@ -279,6 +279,20 @@ def a_stream_of_sessions_that_has_the_domain_of_the_leafnode_goes_on(context):
 
 
 @test()
+def sessions_that_have_the_domain_of_the_leafnode_go_on(context):
+    with hub_and_leafnode_of_another_domain(context) as (hub, leaf), Wire(hub.port) as wire:
+        config = {"name": "$MQTT_sess", "subjects": ["$MQTT.sess.edge.>"], "max_msgs_per_subject": 1}
+        assert "error" not in wire.api("STREAM.CREATE.$MQTT_sess", config)
+        device(leaf, "one", clean=False).disconnect()
+        assert "error" not in wire.api("STREAM.UPDATE.$MQTT_sess", config | {"subjects": ["$MQTT.sess.>"]})
+        leaf.stop()
+        leaf.start()
+        with Wire(leaf.port) as again:
+            until(lambda: "error" not in again.api("STREAM.NAMES"))
+        device(leaf, "one", clean=False, present=True)
+
+
+@test()
 def allow_lists_of_a_leafnode_need_not_name_the_subjects_of_mqtt(context):
     rights = '{publish: [a, "$JS.hub.API.>", "$JS.ACK.>"], subscribe: {allow: [a], deny: "$MQTT.msgs.secret"}}'
     door = f'leafnodes {{ listen: "127.0.0.1:-1" }}\nno_auth_user: all\naccounts {{ A {{ jetstream: true, users: [{{user: all, password: p}}, {{user: edge, password: p, permissions: {rights}}}] }} }}\n'

@@ -71,13 +71,28 @@ static void create(Broker *broker, size_t i) {
     buf_done(&config);
 }
 
-/* A stream at a hub without a domain may take sessions only under the domain of this server. */
+static void on_session_of_own_domain(void *cookie, const Answer *answer) {
+    Broker *broker = cookie;
+    if (answer->error.len == 0)
+        broker->domain = broker->brokers->facts->own_domain;
+    else if (answer->code != CODE_NO_MESSAGE)
+        fail(broker, "lookup", answer->error);
+}
+
+/* Earlier releases kept sessions under the domain of this server, also at a hub without one. That
+ * goes on while the stream takes no others, or holds such a session. */
 static void adopt_own_domain(Broker *broker, Slice subjects) {
+    Worker *home = broker->brokers->home;
     const Slice own = broker->brokers->facts->own_domain;
-    const Slice under_own =
-        turn_printf(broker->brokers->home, "[\"" SESSIONS_PREFIX "%.*s.", SLICE_ARG(own));
-    if (broker->domain.len == 0 && slice_starts_with(subjects, under_own))
+
+    if (broker->domain.len || own.len == 0)
+        return;
+    if (slice_starts_with(subjects,
+                          turn_printf(home, "[\"" SESSIONS_PREFIX "%.*s.", SLICE_ARG(own))))
         broker->domain = own;
+    else
+        job_load(&broker->setup, on_session_of_own_domain, broker, SESSIONS_STREAM,
+                 turn_printf(home, SESSIONS_PREFIX "%.*s.*", SLICE_ARG(own)));
 }
 
 static void check_config(Broker *broker, size_t i, Slice config) {
@@ -85,7 +100,8 @@ static void check_config(Broker *broker, size_t i, Slice config) {
     const Slice subjects = json_member(config, LIT("subjects"));
     uint64_t replicas;
 
-    adopt_own_domain(broker, subjects);
+    if (!STREAMS[i].subjects)
+        adopt_own_domain(broker, subjects);
     if (wanted && slice_parse_u64(json_member(config, LIT("num_replicas")), &replicas) == OK &&
         replicas != wanted)
         LOG_WARNING("MQTT",
