@@ -120,6 +120,34 @@ def promoted_mirror_goes_on(trial):
     show(trial, "C"), messages(trial, "C", 5)
 
 
+def nothing_to_copy(trial, name, purges, start):
+    origin(trial)
+    if purges:
+        trial.api("STREAM.PURGE.O")
+    trial.api("STREAM.CREATE.C", {"name": "C", "mirror": {"name": "O", **start}}, quiet=True)
+    upto(trial, "C", 4), show(trial, "C")
+    trial.api("STREAM.UPDATE.C", {"name": "C", "subjects": ["c.>"]}, quiet=True)
+    ask(trial, "c.x", b"mine")
+
+
+table("mirror with nothing to copy takes its origin's sequence", [
+    ("of a purged stream", True, {}), ("from a later sequence", False, {"opt_start_seq": 9}), ("from a later time", False, {"opt_start_time": "2100-01-01T00:00:00Z"}),
+], nothing_to_copy)
+
+
+@scenario()
+def promoted_mirror_takes_over_the_sources_of_its_origin(trial):
+    origin(trial)
+    first, second = {"name": "O", "filter_subject": "o.a"}, {"name": "O", "filter_subject": "o.b"}
+    trial.api("STREAM.CREATE.A", {"name": "A", "sources": [first, second]}, quiet=True)
+    trial.api("STREAM.CREATE.C", {"name": "C", "mirror": {"name": "A"}}, quiet=True)
+    upto(trial, "C", 3)
+    for last, sources in ((4, [first]), (5, [first, second])):
+        trial.api("STREAM.UPDATE.C", {"name": "C", "sources": sources}, quiet=True)
+        trial.publish(sources[-1]["filter_subject"], b"new")
+        upto(trial, "C", last), messages(trial, "C", last)
+
+
 @scenario()
 def mirror_of_nothing_shows_why(trial):
     trial.api("STREAM.CREATE.C", {"name": "C", "mirror": {"name": "NOPE"}})

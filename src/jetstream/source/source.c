@@ -80,6 +80,7 @@ void sources_free(Sources *sources) {
     buf_done(&sources->subject);
     buf_done(&sources->headers);
     buf_done(&sources->payload);
+    buf_done(&sources->mirrored_name);
     mem_free(sources);
 }
 

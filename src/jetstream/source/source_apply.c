@@ -144,6 +144,8 @@ void source_apply(Stream *stream, const Entry *applied) {
     source->was_refused = !is_taken;
     if (is_taken && record->flags & SOURCE_KEEPS_POSITIONS)
         add_position(stream->sources, entry.key);
+    if (is_taken && entry.is_mirror && ask && ask->stream_source.len)
+        sources_note_mirrored(stream->sources, ask->stream_source);
     if (verdict != SOURCE_DETACHED)
         act(stream, verdict, &entry, &store, context);
     if (context && record->flags & RECORD_COUNTED)

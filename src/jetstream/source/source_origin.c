@@ -86,6 +86,7 @@ static bool would_flood(const SourceOrigin *source) {
 static void ask_if_due(SourceOrigin *source) {
     const Stream *stream = source_stream(source);
     const uint64_t now_ns = source_home(source)->now_ns;
+    const uint64_t soon_ns = now_ns + (stream_log_works(stream) ? retry_soon_ns : look_ns);
 
     if (now_ns < source->retry_ns) {
         wake_by(source, source->retry_ns);
@@ -94,11 +95,15 @@ static void ask_if_due(SourceOrigin *source) {
     /* Before its config it would have to refuse what it acknowledges. During a change a source that
      * goes may still hold a work queue. */
     if (stream_awaits_config(stream) || source->sources->change) {
-        wake_by(source, now_ns + (stream_log_works(stream) ? retry_soon_ns : look_ns));
+        wake_by(source, soon_ns);
         return;
     }
     if (source->in_flight > 0)
         return;
+    if (source_adopt_mirrored(source)) {
+        wake_by(source, soon_ns);
+        return;
+    }
     if (!source_may_ask(source)) {
         wake_by(source, now_ns + look_ns);
         return;

@@ -102,6 +102,7 @@ struct Sources {
     bool is_started;
     SourcePositions positions;
     Buf subject, headers, payload; /* of the entry being made */
+    Buf mirrored_name;             /* scratch of sources_note_mirrored */
 };
 
 static inline Slice source_origin_text(const SourceOrigin *source) {
@@ -194,6 +195,13 @@ void source_delete_former_consumers(SourceOrigin *source);
 /* source_restore.c */
 /* The origin told its identity for the first time: the position is one of that incarnation. */
 void source_adopt_identity(SourceOrigin *source);
+/* The origin's consumer starts behind seq. A mirror skips to there, also if no message follows. */
+void source_adopt_start(SourceOrigin *source, uint64_t seq);
+/* A mirror applies a message with this Nats-Stream-Source, and notes how far that source has come.
+ */
+void sources_note_mirrored(Sources *sources, Slice header);
+/* True: it has proposed to go on behind what the stream had of that source as a mirror. */
+bool source_adopt_mirrored(SourceOrigin *source);
 
 /* source_message.c */
 void source_on_message(SourceOrigin *source, const Message *message);

@@ -1,6 +1,7 @@
 /* SourcePositions: how far a stream has copied each of its sources; state, saved with the stream.
  * Sources that were taken away keep theirs for when they come back, the newest
- * SOURCE_POSITIONS_MAX. */
+ * SOURCE_POSITIONS_MAX. A mirror keeps those of its origin's sources here, for when it is promoted.
+ */
 #pragma once
 
 #include "base/map.h"

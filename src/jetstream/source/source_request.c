@@ -282,7 +282,7 @@ typedef struct Answer {
     int64_t http, code;
     Slice text, name, ack_policy;
     bool has_config, has_delivered;
-    uint64_t num_pending, delivered_dseq;
+    uint64_t num_pending, delivered_dseq, delivered_sseq;
 } Answer;
 
 static const JsonField error_rows[] = {
@@ -297,6 +297,7 @@ static const JsonField config_rows[] = {
 static const JsonSchema config_schema = JSON_SCHEMA("ConsumerConfig", config_rows);
 static const JsonField delivered_rows[] = {
     JSON_ROW(Answer, delivered_dseq, "consumer_seq", JSON_UINT),
+    JSON_ROW(Answer, delivered_sseq, "stream_seq", JSON_UINT),
 };
 static const JsonSchema delivered_schema = JSON_SCHEMA("SequenceInfo", delivered_rows);
 static const JsonField answer_rows[] = {
@@ -409,4 +410,6 @@ void source_on_answer(SourceOrigin *source, const Message *message) {
     if (!source->heard_ns || source->heard_ns < source->tried_ns)
         source->heard_ns = source->tried_ns;
     timer_set(source_home(source), &source->timer, source_home(source)->now_ns + 1);
+    if (answer.delivered_dseq == 0)
+        source_adopt_start(source, answer.delivered_sseq);
 }

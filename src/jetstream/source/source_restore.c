@@ -1,13 +1,16 @@
-/* Recovers the positions of sources that the stream has not recorded itself: after a restore, or
- * from the time before the origin told its identity. */
+/* Sets the positions that the stream has not reached by copying: after a restore, from the time
+ * before the origin told its identity, from the time when the stream was a mirror, and where the
+ * origin of a mirror has nothing to send. */
 #include <string.h>
 
 #include "jetstream/source/source_origin.h"
 
-/* The position becomes seq, if there was none or none of an origin with identity. */
+/* The position becomes seq. That of a source does so only if there was none, or none of an origin
+ * with identity. */
 static void adopt(SourceOrigin *source, uint64_t seq, const char identity[SOURCE_IDENTITY_LEN]) {
     Sources *sources = source->sources;
-    SourceEntry entry = {.seq = seq, .key = source->key};
+    SourceEntry entry = {
+        .seq = seq, .before = source->is_mirror ? source_position(source) : 0, .key = source->key};
     memcpy(entry.identity, identity, SOURCE_IDENTITY_LEN);
     buf_clear(&sources->payload);
     source_entry_write(&sources->payload, &entry);
@@ -29,6 +32,14 @@ void source_adopt_identity(SourceOrigin *source) {
     if (!source->is_mirror && position && position->seq && !position->identity[0] &&
         source->identity[0] && !source->has_forgotten)
         adopt(source, position->seq, source->identity);
+}
+
+void source_adopt_start(SourceOrigin *source, uint64_t seq) {
+    if (!source->is_mirror || seq <= source->taken_seq || seq == UINT64_MAX ||
+        source_stream(source)->config->sealed)
+        return;
+    source->taken_seq = seq;
+    adopt(source, seq, source->identity);
 }
 
 static void note(SourceOrigin *source, uint64_t seq, Slice identity) {
@@ -54,22 +65,63 @@ void sources_note_position(Stream *stream, Slice name, uint64_t seq, Slice ident
 }
 
 /* "<origin> <seq> <filters> <destinations> <subject> <identity>"; nats-server before 2.10 wrote the
- * first two, and before 2.14 no identity. */
-void sources_note_header(Stream *stream, Slice header) {
+ * first two, and before 2.14 no identity. Appends the name of the source to out_name. */
+static bool parse_header(Slice header, Buf *out_name, uint64_t *out_seq, Slice *out_identity) {
     enum { ORIGIN, SEQ, FILTERS, DESTINATIONS, SUBJECT, IDENTITY, FIELDS };
     Slice fields[FIELDS] = {0}, rest = header;
-    uint64_t seq;
-    Buf name = {0};
     for (size_t i = 0; i < FIELDS && slice_cut(&rest, ' ', &fields[i]); i++) {
     }
-    if (slice_parse_u64(fields[SEQ], &seq) != OK || seq == UINT64_MAX)
-        return;
-    buf_append(&name, fields[ORIGIN]);
-    if (fields[DESTINATIONS].len)
-        buf_printf(&name, " %.*s %.*s", SLICE_ARG(fields[FILTERS]),
-                   SLICE_ARG(fields[DESTINATIONS]));
-    sources_note_position(stream, buf_slice(&name), seq, fields[IDENTITY]);
+    if (slice_parse_u64(fields[SEQ], out_seq) != OK || *out_seq == UINT64_MAX)
+        return false;
+    buf_append(out_name, fields[ORIGIN]);
+    for (size_t i = FILTERS; fields[DESTINATIONS].len && i <= DESTINATIONS; i++) {
+        buf_append_char(out_name, ' ');
+        buf_append(out_name, fields[i]);
+    }
+    *out_identity = fields[IDENTITY];
+    return true;
+}
+
+void sources_note_header(Stream *stream, Slice header) {
+    Buf name = {0};
+    uint64_t seq;
+    Slice identity;
+    if (parse_header(header, &name, &seq, &identity))
+        sources_note_position(stream, buf_slice(&name), seq, identity);
     buf_done(&name);
+}
+
+/* No entry has such a key. So what a mirror notes decides nothing when an entry is applied, and a
+ * replica of an earlier build, which notes nothing, stores the same messages. */
+static uint64_t mirrored_key(Slice name) {
+    return ~source_key(name);
+}
+
+void sources_note_mirrored(Sources *sources, Slice header) {
+    SourcePositions *positions = &sources->positions;
+    SourceEntry entry = {0};
+    Slice identity;
+    buf_clear(&sources->mirrored_name);
+    if (!parse_header(header, &sources->mirrored_name, &entry.seq, &identity) || !entry.seq)
+        return;
+    entry.key = mirrored_key(buf_slice(&sources->mirrored_name));
+    if (identity.len == SOURCE_IDENTITY_LEN)
+        memcpy(entry.identity, identity.ptr, SOURCE_IDENTITY_LEN);
+    if (positions->len < SOURCE_POSITIONS_MAX || source_positions_find(positions, entry.key))
+        source_positions_set(positions, &entry);
+}
+
+bool source_adopt_mirrored(SourceOrigin *source) {
+    const SourcePositions *positions = &source->sources->positions;
+    if (source->is_mirror || source_stream(source)->config->sealed ||
+        source_positions_find(positions, source->key))
+        return false;
+    const SourcePosition *noted = source_positions_find(positions, mirrored_key(source->label));
+    if (!noted)
+        noted = source_positions_find(positions, mirrored_key(source_origin_text(source)));
+    if (noted)
+        adopt(source, noted->seq, noted->identity);
+    return noted != NULL;
 }
 
 void sources_propose_noted(Stream *stream) {

@@ -59,6 +59,21 @@ static void three_messages(void) {
     put("o.a", "", "three");
 }
 
+static void a_restarted_mirror_knows_how_far_the_sources_of_its_origin_had_come(void **state) {
+    three_messages();
+    make("A", ",\"sources\":[{\"name\":\"O\"}]");
+    make("M", ",\"mirror\":{\"name\":\"A\"}");
+    await("M", "\"last_seq\":3");
+    world_succeed(API "STREAM.PURGE.M", "");
+    world_close();
+    world_open();
+    world_succeed(API "STREAM.UPDATE.M",
+                  "{\"name\":\"M\",\"sources\":[{\"name\":\"O\"}]" DIRECT "}");
+    put("o.c", "", "four");
+    await("M", "\"seq\":4");
+    assert_non_null(strstr(get("M", 4), "|four"));
+}
+
 static unsigned answers_of_mirror(const char *subject, const char *value) {
     unsigned count = 0;
     for (int i = 0; i < 10; i++) {
@@ -546,6 +561,7 @@ int main(void) {
         WORLD_TEST(a_rotten_entry_costs_a_mirror_only_its_own_message),
         WORLD_TEST(a_rotten_entry_costs_a_source_only_its_own_message),
         cmocka_unit_test(positions_come_back_as_they_were_saved),
+        WORLD_TEST(a_restarted_mirror_knows_how_far_the_sources_of_its_origin_had_come),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_that_it_has),
         WORLD_TEST(a_direct_mirror_shares_the_gets_of_messages_on_disk),
         WORLD_TEST(the_origin_answers_for_a_mirror_that_is_deleted_while_it_reads),
