@@ -109,6 +109,17 @@ static void stall(SourceOrigin *source, uint64_t sseq, const char *why) {
     source_origin_restart(source);
 }
 
+/* Copies in flight count against the account, although they may replace older messages. So the
+ * source asks again as soon as they are applied. */
+static void wait_for_room(SourceOrigin *source, uint64_t sseq) {
+    if (source->in_flight == 0) {
+        stall(source, sseq, "its account is full");
+        return;
+    }
+    source_origin_restart(source);
+    source_origin_start(source, 0);
+}
+
 /* Makes draft the copy of a counter's message; false: later. A marker is passed over. */
 static bool count(SourceOrigin *source, Record *draft, uint64_t sseq) {
     Stream *stream = source_stream(source);
@@ -179,8 +190,8 @@ static void append(SourceOrigin *source, const Message *message, const Delivered
         stall(source, delivered->sseq, "its subject is full");
         return;
     }
-    if (api_failed(usage_check(stream, &draft))) {
-        stall(source, delivered->sseq, "its account is full");
+    if (!usage_displaces(stream, &draft) && api_failed(usage_check(stream, &draft))) {
+        wait_for_room(source, delivered->sseq);
         return;
     }
     if (stream->config->allow_msg_counter && !count(source, &draft, delivered->sseq))

@@ -273,6 +273,28 @@ static void a_source_waits_while_its_account_is_full(void **state) {
     check_wait_for_account("\"sources\":[{\"name\":\"O\"}]");
 }
 
+/* The origin has five times what the account may hold. A wait for room would take 2 s. */
+static void check_catch_up_near_limit(const char *limit) {
+    char config[128];
+    make("O", ORIGIN);
+    for (unsigned i = 0; i < 200; i++)
+        put("o.a", "", "123456");
+    world.limits[0].max_memory = 1000;
+    (void)snprintf(config, sizeof config, ",\"storage\":\"memory\",\"mirror\":{\"name\":\"O\"},%s",
+                   limit);
+    make("M", config);
+    world_step(1000);
+    assert_non_null(strstr(world_ask(API "STREAM.INFO.M", ""), "\"last_seq\":200,"));
+}
+
+static void a_mirror_may_have_all_the_room_of_its_account_as_max_bytes(void **state) {
+    check_catch_up_near_limit("\"max_bytes\":1000");
+}
+
+static void copies_in_flight_do_not_make_a_mirror_wait_for_room(void **state) {
+    check_catch_up_near_limit("\"max_msgs_per_subject\":1");
+}
+
 static void a_counter_waits_at_a_message_that_is_no_total(void **state) {
     (void)state;
     make("O", ORIGIN);
@@ -553,6 +575,8 @@ int main(void) {
         WORLD_TEST(a_full_stream_takes_up_where_it_stopped),
         WORLD_TEST(a_mirror_waits_while_its_account_is_full),
         WORLD_TEST(a_source_waits_while_its_account_is_full),
+        WORLD_TEST(a_mirror_may_have_all_the_room_of_its_account_as_max_bytes),
+        WORLD_TEST(copies_in_flight_do_not_make_a_mirror_wait_for_room),
         WORLD_TEST(a_counter_waits_at_a_message_that_is_no_total),
         WORLD_TEST(another_incarnation_of_the_origin_is_refused),
         WORLD_TEST(an_origin_that_is_deleted_shows_its_sources_a_gap),

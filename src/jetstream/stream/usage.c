@@ -184,6 +184,14 @@ ApiError usage_check(Stream *stream, const Record *record) {
     return API_OK;
 }
 
+bool usage_displaces(const Stream *stream, const Record *record) {
+    const int64_t max = stream->config->max_bytes;
+
+    return max > 0 &&
+           stream->state.bytes + stream->parts->intake.bytes + usage_of_record(stream, record) >
+               (uint64_t)max;
+}
+
 ApiError usage_check_bytes(const JetStream *js, size_t account, bool is_memory, uint64_t bytes) {
     const JetStreamAccountLimits *limits = jetstream_limits(js->options, account);
     int64_t max = is_memory ? limits->max_memory : limits->max_file;

@@ -42,3 +42,6 @@ ApiError usage_check_bytes(const JetStream *js, size_t account, bool is_memory, 
 /* Whether the message may be proposed: 10023 when the server holds more than it may; 10002 when the
  * message would bring the account above its limit (record NULL: not looked at). Cheap. */
 ApiError usage_check(Stream *stream, const Record *record);
+/* Whether the stream has reached max_bytes with what is in flight, so that it cannot grow by the
+ * message. */
+bool usage_displaces(const Stream *stream, const Record *record);
