@@ -389,7 +389,7 @@ void rig_flow_reply(Rig *r, const char *name, const char *headers) {
 const char *rig_info_json(Rig *r, const char *name) {
     Buf out = {0};
     buf_append_char(&out, '{');
-    consumer_info_write(&out, rig_consumer(r, name), true);
+    consumer_info_write(&out, rig_consumer(r, name), SHOW_CONFIG_WITH_DYNAMIC_METADATA);
     buf_append_char(&out, '}');
     const char *text = text_of(buf_slice(&out));
     buf_done(&out);
