@@ -188,12 +188,11 @@ static void on_record_of_replica(Replay *replay, JournalGroup *group, const Reco
     bool is_note = record->term == 0 && record->index == 0;
     if (!is_note)
         group->index_read = record->index;
-    bool is_covered = at < replay->floor || group->index_read < group->index_loaded;
-    if (!is_note || (group->needs_log && is_covered)) {
-        if (group->needs_log && record->index <= group->index_loaded)
-            group->ops->place(group, record, at);
+    /* A note has no index, so the checkpoint may also cover one behind its floor. */
+    if (group->needs_log && record->index <= group->index_loaded)
+        group->ops->place(group, record, at);
+    if (!is_note || (group->needs_log && at < replay->floor))
         return;
-    }
     Record copy;
     record = copy_record(replay, record, &copy);
     group->ops->apply(group, record, at, replay->buffer, NULL);
@@ -287,8 +286,9 @@ static Status load_checkpoint(Replay *replay) {
         if (!replay->is_log_needed)
             replay->from = replay->has_replicas ? replay->replicas_from : floor;
     }
-    checkpointer_resume(store->checkpointer, generation, floor,
-                        damaged > 0 || replay->is_log_needed);
+    checkpointer_resume(store->checkpointer, generation, floor, damaged > 0);
+    if (replay->is_log_needed) /* until neither of the two that are kept needs the log */
+        checkpointer_request(store->checkpointer, 2);
     return OK;
 }
 

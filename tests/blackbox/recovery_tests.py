@@ -121,22 +121,92 @@ def a_server_that_recovers_can_be_stopped_and_keeps_everything(context):
             assert wire.api("STREAM.INFO.S")["state"]["messages"] == MESSAGES
 
 
+def store_files(server, pattern):
+    return glob.glob(f"{server.dir}/store/jetstream/{pattern}")
+
+
+def rot(path, at):
+    with open(path, "r+b") as file:
+        file.seek(at)
+        file.write(b"rot")
+
+
+def rot_index_files(server):
+    """In the first section: both copies of the positions stay whole."""
+    for path in store_files(server, "idx/*.run"):
+        rot(path, 4096)
+
+
+def rot_entry(server, text):
+    (path,) = store_files(server, "log/1.log")
+    with open(path, "rb") as file:
+        rot(path, file.read().rindex(text))
+
+
+def publish(wire, count):
+    for _ in range(count):
+        wire.request("S", bytes(2000))
+
+
+def missing(wire, count):
+    return [seq for seq in range(1, count + 1) if "error" in wire.api("STREAM.MSG.GET.S", {"seq": seq})]
+
+
 @test()
 def a_damaged_index_file_costs_nothing_while_its_stream_is_not_served(context):
     store = " checkpoint_bytes: 64KB, segment_bytes: 256KB\n"
     with Server(context.binary, accounts("A", "B"), jetstream=store, monitor=True) as server:
         with login(server, "A") as wire:
             wire.api("STREAM.CREATE.S", {"name": "S"})
-            for _ in range(600):
-                wire.request("S", bytes(2000))
+            publish(wire, 600)
         server.stop()
-        for path in glob.glob(f"{server.dir}/store/jetstream/idx/*.run"):
-            with open(path, "r+b") as file:
-                file.seek(4096)
-                file.write(b"rot")
+        rot_index_files(server)
         restart_with(server, "", accounts("B"))
         assert "index run damaged" in server.log_text()
         server.until_at_rest()
         restart_with(server, "", accounts("A", "B"))
         with login(server, "A") as wire:
-            assert [seq for seq in range(1, 601) if "error" in wire.api("STREAM.MSG.GET.S", {"seq": seq})] == []
+            assert missing(wire, 600) == []
+
+
+@test()
+def a_damaged_checkpoint_costs_nothing_after_a_start_with_a_damaged_index_file(context):
+    with Server(context.binary, jetstream=" checkpoint_bytes: 64KB, clean: false\n") as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S"})
+            publish(wire, 600)
+        server.stop()
+        rot_index_files(server)
+        damaged = set(store_files(server, "idx/*.run"))
+        server.start()
+        assert "index run damaged" in server.log_text()
+        until(lambda: not damaged & set(store_files(server, "idx/*.run")), "the damaged files to go")
+        server.stop()
+        rot(max(store_files(server, "checkpoint.[0-9]*"), key=lambda path: int(path.rsplit(".", 1)[1])), 100)
+        server.start()
+        assert "damaged checkpoint set aside" in server.log_text()
+        with Wire(server.port) as wire:
+            assert missing(wire, 600) == []
+
+
+@test()
+def a_lost_message_keeps_its_sequence_when_the_index_file_is_damaged(context):
+    with Server(context.binary, jetstream=" checkpoint_bytes: 64KB\n") as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S", "max_msgs": 600})
+            wire.request("S", b"the first one")
+            publish(wire, 1)
+        server.kill()
+        rot_entry(server, b"the first one")
+        server.start()
+        with Wire(server.port) as wire:
+            publish(wire, 598)
+        server.stop()
+        rot_index_files(server)
+        server.start()
+        assert "index run damaged" in server.log_text()
+        with Wire(server.port) as wire:
+            state = wire.api("STREAM.INFO.S")["state"]
+            assert state["messages"] == 600 and state["lost"]["msgs"] == [1], state
+            publish(wire, 2)
+            assert missing(wire, 602) == [1, 2]

@@ -371,9 +371,18 @@ static void flip_if_index_file(const char *path) {
         (void)disk_sim_flip(path, 4096, 1);
 }
 
+static void must_have_a_page(unsigned n) {
+    StoredMsg msg;
+    machine_enter(n);
+    for (uint64_t seq = 1; seq <= INDEX_FILE_PAGE_SLOTS; seq++) {
+        if (stream_read_now(server_stream(n, book->name), seq, &msg) != OK)
+            seed_fail("n%u has lost message %" PRIu64, n, seq);
+        stored_msg_done(&msg);
+    }
+}
+
 /* B makes checkpoints, and recycles segments, before it hears of a leader. */
 static void index_file_rots_and_nobody_leads(void) {
-    StoredMsg msg;
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
     begin_with(BOOK_LOG, "\"storage\":\"file\"");
     publish(a, book, INDEX_FILE_PAGE_SLOTS);
@@ -390,12 +399,57 @@ static void index_file_rots_and_nobody_leads(void) {
     restart(b, END_KILL);
     fault_heal(b);
     watch_until_settled(SETTLE_MS);
-    machine_enter(b);
-    for (uint64_t seq = 1; seq <= INDEX_FILE_PAGE_SLOTS; seq++) {
-        if (stream_read_now(server_stream(b, book->name), seq, &msg) != OK)
-            seed_fail("n%u has lost message %" PRIu64, b, seq);
-        stored_msg_done(&msg);
-    }
+    must_have_a_page(b);
+    cluster_finish();
+}
+
+static void on_moved(GroupMove *move) {
+    (void)move;
+}
+
+static void end_move(const Stream *stream) {
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; stream->move; world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("a move does not end");
+}
+
+/* As the cleaner does, with the segment of the first message. */
+static void move_records(unsigned n) {
+    Stream *stream = server_stream(n, book->name);
+    end_move(stream);
+    uint64_t segment = log_position_segment(msg_index_get(stream->index, 1)->place);
+    GroupMove move = {.segments = &segment,
+                      .segment_count = 1,
+                      .bytes_left = UINT64_MAX,
+                      .entry_bytes = 1000,
+                      .piece_bytes = 2000,
+                      .done = on_moved};
+    machine_enter(n);
+    if (!stream->group.ops->move(&stream->group, &move))
+        seed_fail("n%u moves nothing", n);
+    end_move(stream);
+}
+
+/* An entry without a majority holds A's floor back, so its checkpoint covers moves behind that. */
+static void index_file_rots_after_a_move(void) {
+    begin_with(BOOK_LOG, "\"storage\":\"file\"");
+    publish(a, book, INDEX_FILE_PAGE_SLOTS);
+    watch_until_settled(SETTLE_MS);
+    fault_isolate(a);
+    (void)client_publish(a, book);
+    world_run(RETRY_MS);
+    move_records(a);
+    server_stream(a, book->name)->group.wants_index_file = true;
+    checkpoint(a);
+    server_end(a, END_KILL);
+    machine_enter(a);
+    files_harm_all(flip_if_index_file);
+    server_start(a);
+    if (server_stream(a, book->name)->state.damaged)
+        seed_fail("n%u takes moved messages for lost", a);
+    fault_heal(a);
+    watch_until_settled(SETTLE_MS);
+    must_have_a_page(a);
     cluster_finish();
 }
 
@@ -591,6 +645,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(healed_store_restarts_at_once),
     SCENARIO(message_rots_with_its_index_file),
     SCENARIO(index_file_rots_and_nobody_leads),
+    SCENARIO(index_file_rots_after_a_move),
     SCENARIO(power_cuts_with_sync_interval),
     SCENARIO(disk_is_not_mounted),
     SCENARIO(rescue_prefers_a_whole_replica),

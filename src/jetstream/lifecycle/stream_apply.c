@@ -319,12 +319,12 @@ static void on_apply(JournalGroup *group, const Record *record, LogPosition plac
     Stream *stream = (Stream *)group;
     const Entry entry = {.record = record, .place = place, .owner = owner, .context = context};
 
-    if (stream->unseen)
-        stream_settle_places(stream);
-    if (record_is_note(record)) {
+    if (record_is_note(record)) { /* a later one may have the records of unseen messages */
         apply_note(stream, &entry);
         return;
     }
+    if (stream->unseen)
+        stream_settle_places(stream);
     if (!context && record->time_ns > stream->clock_ns)
         stream->clock_ns = record->time_ns;
     clock_step_on_entry(stream, record);

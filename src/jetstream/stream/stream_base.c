@@ -334,7 +334,7 @@ static Status stand_on(Stream *stream, IndexFile *file, uint64_t generation, con
     for (size_t i = 0; i < count; i++)
         log_add_live(journal_log(stream->js->journal), log_position_of(segments[i].segment, 0),
                      segments[i].bytes);
-    parts->index_generation = stream->group.index_file = generation;
+    parts->index_generation = generation;
     if (!apply_part(stream, part))
         return ERR_CORRUPT;
     push_dues(stream, file);
@@ -376,30 +376,31 @@ static LogPosition place_of_moved(Rebuild *rebuild, uint64_t seq, LogPosition pl
     return rebuild->moved_seq == seq ? rebuild->moved_place : place;
 }
 
-static void rebuild_in_heap(Rebuild *rebuild, uint64_t seq) {
+static bool rebuild_in_heap(Rebuild *rebuild, uint64_t seq) {
     HeapPart *part = &rebuild->in_heap;
     while (rebuild->heap_left && part->seq < seq) {
         rebuild->heap_left--;
         if (!next_heap(&rebuild->heap, part))
-            return;
+            return false;
     }
-    if (part->seq == seq && part->subject.len && part->subject.len <= UINT16_MAX &&
-        part->headers.len + part->payload.len <= MSG_LEN_MASK)
-        stream_load_in_heap(rebuild->stream, seq, part->time_ns, part->subject, part->headers,
-                            part->payload);
+    if (part->seq != seq || !part->subject.len || part->subject.len > UINT16_MAX ||
+        part->headers.len + part->payload.len > MSG_LEN_MASK)
+        return false;
+    stream_load_in_heap(rebuild->stream, seq, part->time_ns, part->subject, part->headers,
+                        part->payload);
+    return true;
 }
 
-/* Its record fills the slot when it comes. */
+/* Its record fills the slot when it comes. A message that was lost before has none, and ends as
+ * damaged again. */
 static void rebuild_one(void *cookie, uint64_t seq, LogPosition place) {
     Rebuild *rebuild = cookie;
     Stream *stream = rebuild->stream;
     if (is_removed(rebuild, seq) || seq == 0 || seq > stream->state.last_seq ||
         seq <= msg_index_prev(stream->index, UINT64_MAX))
         return;
-    if (!place) {
-        rebuild_in_heap(rebuild, seq);
+    if (!place && rebuild_in_heap(rebuild, seq))
         return;
-    }
     MsgSlot *slot = msg_index_add(stream->index, seq);
     slot->place = place_of_moved(rebuild, seq, place);
     slot->size = MSG_UNSEEN;
@@ -443,6 +444,7 @@ Status stream_load_base(Stream *stream, bool has_moved, Slice *from) {
         return stream_load_messages(stream, from);
     if (!read_part(from, has_moved, &part))
         return ERR_CORRUPT;
+    stream->group.index_file = generation; /* the checkpoint needs a damaged file too */
     char *path = journal_index_path(stream->js->journal, stream->group.id, generation);
     Status status = index_file_open(path, journal_cipher(stream->js->journal), &file);
     if (status == OK)
