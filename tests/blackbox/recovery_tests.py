@@ -210,3 +210,19 @@ def a_lost_message_keeps_its_sequence_when_the_index_file_is_damaged(context):
             assert state["messages"] == 600 and state["lost"]["msgs"] == [1], state
             publish(wire, 2)
             assert missing(wire, 602) == [1, 2]
+
+
+@test()
+def a_stream_without_its_account_takes_a_lost_config_from_the_catalog(context):
+    with Server(context.binary, accounts("A", "B")) as server:
+        with login(server, "A") as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S", "max_msgs": 1})
+            wire.api("STREAM.UPDATE.S", {"name": "S", "description": "no limit"})
+            publish(wire, 10)
+        server.kill()
+        rot_entry(server, b"no limit")
+        restart_with(server, "", accounts("B"))
+        assert "entry lost by the disk" in server.log_text()
+        restart_with(server, "", accounts("A", "B"))
+        with login(server, "A") as wire:
+            assert missing(wire, 10) == []

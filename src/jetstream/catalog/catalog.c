@@ -238,8 +238,8 @@ Stream *catalog_stream_of(const Catalog *catalog, uint32_t group) {
     return map64_get(&js->streams, group);
 }
 
-const StreamConfig *catalog_config_of(const Catalog *catalog, Slice account, Slice stream) {
-    const Asset *asset = catalog_find(catalog, account, stream);
+const StreamConfig *catalog_config_of(const Catalog *catalog, uint32_t group) {
+    const Asset *asset = map64_get(&catalog->by_group, group);
     return asset ? asset->config : NULL;
 }
 

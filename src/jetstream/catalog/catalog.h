@@ -22,7 +22,7 @@ uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream);
 
 /* In recovery: the config of a stream as of the catalog's entries so far; NULL when there is
  * none. Borrowed. */
-const StreamConfig *catalog_config_of(const Catalog *catalog, Slice account, Slice stream);
+const StreamConfig *catalog_config_of(const Catalog *catalog, uint32_t group);
 
 /* Whether that literal subject belongs to a stream that may soon have a leader: one with several
  * replicas or on another server that is online, or any while this server starts. */

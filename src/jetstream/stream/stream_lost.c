@@ -59,8 +59,7 @@ void stream_add_lost(Stream *stream) {
 /* Replaces a lost config entry with the catalog's config. */
 static void take_config(Stream *stream, const Record *record) {
     const JetStream *first = stream->js->home->all[0]->jetstream;
-    const StreamConfig *config =
-        catalog_config_of(first->catalog, account_name(stream->account), stream_name(stream));
+    const StreamConfig *config = catalog_config_of(first->catalog, stream->group.id);
     Buf json = {0};
     if (!config || stream_config_equal(config, stream->config))
         return;
