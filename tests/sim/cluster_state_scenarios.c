@@ -465,6 +465,35 @@ static void restoring_follower_is_killed(void) {
     finish_without_hidden_streams();
 }
 
+static JournalGroup *enter_catalog(unsigned n) {
+    machine_enter(n);
+    return (JournalGroup *)catalog_group(world.servers[n].all[0]->jetstream->catalog);
+}
+
+/* As after a rescue of the meta group: each server gets a snapshot from before the restore's
+ * end. */
+static void snapshot_hides_a_restored_stream(void) {
+    Buf state = {0};
+    begin_restore(pick(2) ? "\"storage\":\"file\"" : "\"storage\":\"memory\"", 1 + pick(3));
+    JournalGroup *catalog = enter_catalog(a);
+    catalog->ops->give(catalog, &state);
+    must(client_end_restore(a, book), "the end of a restore");
+    world_run(FAILOVER_MS);
+    for (unsigned n = 0; n < world.count; n++) {
+        catalog = enter_catalog(n);
+        if (catalog->ops->take(catalog, buf_slice(&state)) != OK)
+            seed_fail("n%u refuses the snapshot", n);
+    }
+    buf_done(&state);
+    book->created = NO;
+    world_run(RETRY_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        if (server_stream(n, book->name))
+            seed_fail("n%u has the stream both hidden and by its name", n);
+    world_run(SETTLE_MS);
+    finish_without_hidden_streams();
+}
+
 /* ---- requests that overlap, or do not fit ---- */
 
 /* A leads the catalog. The stream is scaled to a server whose disk stalls, so the change lasts. */
@@ -538,6 +567,7 @@ const ClusterScenario cluster_state_scenarios[] = {
     SCENARIO(restore_outlasts_meta_leaders),
     SCENARIO(restoring_server_is_cut_off),
     SCENARIO(restoring_follower_is_killed),
+    SCENARIO(snapshot_hides_a_restored_stream),
     SCENARIO(cancel_of_a_move_meets_an_update),
     SCENARIO(messages_are_as_large_as_a_segment),
     {0},

@@ -36,6 +36,10 @@ Status catalog_take_asset(Catalog *catalog, Slice key, const AssetFacts *facts,
 
     if (named && named != known) /* deleted, and made anew */
         remove_asset(catalog, named);
+    if (known && facts->is_hidden) { /* a rescue of the meta group has lost the restore's end */
+        remove_asset(catalog, known);
+        known = NULL;
+    }
     if (!facts->is_hidden &&
         map64_get(&catalog->hidden, facts->group)) { /* its restore has ended */
         catalog_apply_reveal(catalog, key, facts, NULL);
