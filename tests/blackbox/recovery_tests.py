@@ -1,5 +1,5 @@
 """While a large store is read at the start: /healthz says so, clients wait at the door and are let in, signals are heeded."""
-import glob, json, re, signal, socket, subprocess, threading, time, urllib.error, urllib.request
+import glob, json, os, re, signal, socket, subprocess, threading, time, urllib.error, urllib.request
 
 from late_account_tests import accounts, restart_with
 from reload_tests import login
@@ -8,6 +8,7 @@ from server import HANG_S, Server, free_port, until
 from wire import Wire
 
 MESSAGES = 500_000
+RECORD_HEADER_BYTES, RECORD_INDEX_AT = 40, 16
 
 
 def fill(server):
@@ -226,3 +227,25 @@ def a_stream_without_its_account_takes_a_lost_config_from_the_catalog(context):
         restart_with(server, "", accounts("A", "B"))
         with login(server, "A") as wire:
             assert missing(wire, 10) == []
+
+
+@test()
+def an_old_entry_that_rots_into_the_next_index_costs_only_itself(context):
+    with Server(context.binary, jetstream=" checkpoint_bytes: 64KB\n") as server:
+        with Wire(server.port) as wire:
+            wire.api("STREAM.CREATE.S", {"name": "S"})
+            wire.request("S", b"the first one")
+            publish(wire, 599)
+        server.stop()
+        (path,) = store_files(server, "log/1.log")
+        with open(path, "r+b") as file:
+            file.seek(file.read().rindex(b"Sthe first one") - RECORD_HEADER_BYTES + RECORD_INDEX_AT)
+            next_index = int.from_bytes(file.read(8), "little") + 600
+            file.seek(-8, os.SEEK_CUR)
+            file.write(next_index.to_bytes(8, "little"))
+        rot_index_files(server)
+        server.start()
+        assert "index run damaged" in server.log_text()
+        with Wire(server.port) as wire:
+            assert missing(wire, 600) == [1]
+            assert wire.api("STREAM.INFO.S")["state"]["last_seq"] == 600
