@@ -88,6 +88,31 @@ static void who_gives_a_message_back_has_its_ack_wait_to_pull_again(void **state
     }
 }
 
+static void serve(bool is_served) {
+    rig->stream->is_unserved = !is_served;
+    consumer_set_serve(rig->set, is_served);
+}
+
+static void the_threshold_counts_only_while_the_stream_is_served(void **state) {
+    (void)state;
+    FOR_EACH_STORAGE(RETENTION_INTEREST) {
+        create("W", "{" EXPLICIT ",\"inactive_threshold\":5000000000}");
+        create("P", "{" EXPLICIT ",\"deliver_subject\":\"d\",\"inactive_threshold\":5000000000}");
+        store("a");
+        serve(false);
+        rig_advance_ms(rig, 7000);
+        rig_advance_ms(rig, 3000);
+        assert_int_equal(rig->stream->state.messages, 1);
+        serve(true);
+        rig_advance_ms(rig, 4900);
+        assert_non_null(consumer_set_find(rig->set, LIT("W")));
+        assert_non_null(consumer_set_find(rig->set, LIT("P")));
+        rig_advance_ms(rig, 1200);
+        assert_null(consumer_set_find(rig->set, LIT("W")));
+        assert_null(consumer_set_find(rig->set, LIT("P")));
+    }
+}
+
 static void the_inactive_go_when_the_log_takes_entries_again(void **state) {
     (void)state;
     (void)rig_new(STORAGE_FILE, RETENTION_INTEREST);
@@ -110,6 +135,7 @@ int main(void) {
         cmocka_unit_test(who_works_on_a_message_is_not_inactive),
         cmocka_unit_test(who_never_answers_is_inactive_after_the_ack_wait),
         cmocka_unit_test(who_gives_a_message_back_has_its_ack_wait_to_pull_again),
+        cmocka_unit_test(the_threshold_counts_only_while_the_stream_is_served),
         cmocka_unit_test(the_inactive_go_when_the_log_takes_entries_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -181,8 +181,10 @@ void consumer_set_serve(ConsumerSet *set, bool is_served) {
             push_stop(consumer);
         if (consumer->push && is_served && consumer->is_started)
             push_start(consumer);
-        if (is_served)
-            consumer_pump_soon(consumer);
+        if (!is_served)
+            continue;
+        consumer_note_work(consumer, consumer->home->now_ns); /* its threshold begins again */
+        consumer_pump_soon(consumer);
     }
 }
 

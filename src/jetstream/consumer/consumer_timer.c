@@ -92,10 +92,11 @@ static bool is_in_use(Consumer *consumer) {
             pull_count(consumer) > 0);
 }
 
-/* True when the consumer ended. */
+/* True when the consumer ended. It stays while its stream is not served: no client can use it. */
 static bool tick_inactive(Consumer *consumer, uint64_t now_ns, uint64_t *next_ns) {
     uint64_t due_ns = inactive_due(consumer);
-    if (due_ns != 0 && due_ns <= now_ns && is_in_use(consumer)) {
+    if (due_ns != 0 && due_ns <= now_ns &&
+        (is_in_use(consumer) || consumer_stream(consumer)->is_unserved)) {
         consumer->inactive_ns = now_ns;
         due_ns = inactive_due(consumer);
     }
