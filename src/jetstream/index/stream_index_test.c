@@ -350,6 +350,18 @@ static void looking_for_what_is_not_there_ends(void **state) {
     subject_index_done(&index);
 }
 
+/* A message that the disk has lost may have no subject. */
+static void no_subject_stays_none_while_subjects_are_set_aside(void **state) {
+    (void)state;
+    SubjectIndex subjects = {0};
+    (void)subject_index_add(&subjects, LIT("a"));
+    SubjectIndex *aside = subject_index_set_aside(&subjects);
+    assert_int_equal(subject_index_own(&subjects, 0), 0);
+    assert_int_equal(subjects.entry_count, 0);
+    subject_index_done(&subjects);
+    subject_index_free(aside);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(looking_for_what_is_not_there_ends),
@@ -360,6 +372,7 @@ int main(void) {
         cmocka_unit_test(a_chain_reaches_over_any_distance),
         cmocka_unit_test(ids_are_known_as_long_as_the_window),
         cmocka_unit_test(due_times_come_in_order),
+        cmocka_unit_test(no_subject_stays_none_while_subjects_are_set_aside),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -204,8 +204,10 @@ static void hash_remove(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, 
 
 /* ---- trie ---- */
 
+/* Id 0 is no entry, though its page may be set aside. */
 static bool is_below(const SubjectIndex *index, SubjectId id) {
-    return index->below && !(id & SUBJECT_OF_BASE) && slab_is_below(index, id >> SLAB_PAGE_BITS);
+    return index->below && id && !(id & SUBJECT_OF_BASE) &&
+           slab_is_below(index, id >> SLAB_PAGE_BITS);
 }
 
 SubjectEntry *subject_index_entry(const SubjectIndex *index, SubjectId id) {
