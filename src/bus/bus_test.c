@@ -673,6 +673,22 @@ static void interest_is_known_everywhere_before_other_mail_arrives(void **state)
     fixture_free(fixture);
 }
 
+/* Else a client that has the answer to STREAM.DELETE could still publish to the stream, unheard. */
+static void the_end_of_interest_is_known_everywhere_before_other_mail_arrives(void **state) {
+    (void)state;
+    Fixture *fixture = fixture_new(3);
+    CountedMail mail = {.mail.arrive = count_arrival};
+    subscribe(fixture, 0, 0, "orders", "");
+    settle(fixture);
+    sub_remove(vec_pop(&fixture->ports[0][0].subs));
+    worker_post(fixture->all[0], fixture->all[1], &mail.mail);
+    worker_turn(fixture->all[2], false);
+    assert_false(bus_has_interest(account_of(fixture, 2), LIT("orders")));
+    settle(fixture);
+    assert_int_equal(mail.count, 1);
+    fixture_free(fixture);
+}
+
 /* Whoever got it may have freed it while the turn here goes on. */
 static void mail_that_was_taken_elsewhere_within_the_turn_is_left_alone(void **state) {
     (void)state;
@@ -891,6 +907,7 @@ int main(void) {
         cmocka_unit_test(waits_end_when_a_port_here_drains_and_can_be_cancelled),
         cmocka_unit_test(interest_is_known_everywhere_before_what_is_sent_after_it),
         cmocka_unit_test(interest_is_known_everywhere_before_other_mail_arrives),
+        cmocka_unit_test(the_end_of_interest_is_known_everywhere_before_other_mail_arrives),
         cmocka_unit_test(mail_that_was_taken_elsewhere_within_the_turn_is_left_alone),
         cmocka_unit_test(watches_follow_the_interest_in_one_subject_on_all_workers),
         cmocka_unit_test(any_publish_reaches_those_and_only_those_who_want_it),

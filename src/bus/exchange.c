@@ -231,8 +231,7 @@ void exchange_send_interest(Account *account, Slice subject, Slice queue, Shared
         bus->exchange.peers[i].unprocessed.changes++;
         note_sent(bus, i, item->item.size, EXCHANGE_INTEREST_DELIVERIES);
     }
-    if (delta > 0)
-        worker_fence(bus->home);
+    worker_fence(bus->home);
 }
 
 void exchange_send_leaving(Bus *bus, bool has_leaving_ports) {
