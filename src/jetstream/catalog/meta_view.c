@@ -55,7 +55,8 @@ void meta_view_take(const Catalog *catalog, MetaView *out_view) {
     out_view->is_removed = catalog->seat.is_removed;
     out_view->holds_streams = reconciler_holds_streams(catalog);
     out_view->led_ns = catalog->led_ns;
-    if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns)
+    if (catalog->js->home->now_ns < catalog->seat.rescue_until_ns &&
+        !journal_leader(&catalog->group))
         out_view->rescue_quorum = catalog->seat.rescue_quorum;
     out_view->log_bytes = journal_replica_log_bytes(&catalog->group);
     for (const Link *link = catalog->held.next; link != &catalog->held; link = link->next)
