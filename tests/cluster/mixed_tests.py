@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 
 import nats
+from move_tests import until_pulls_arrive
 from replicas import configure, create_filled, error_of, lead_from, messages_of
 from rig import ACCOUNTS, Cluster, ask, store
 from run import test
@@ -37,6 +38,7 @@ def pull(wire, stream):
     sid = wire.sub(inbox := "pull" + wire.new_inbox())
     wire.pub(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.C", "1", inbox)
     message = wire.take(lambda op: getattr(op, "sid", None) == sid)
+    assert message.reply, message
     until(lambda: wire.request(message.reply, "+ACK").headers is None, "a leader takes the ack")
     return message.data.decode()
 
@@ -46,6 +48,9 @@ def clients_of_a_member_without_jetstream_use_streams_and_consumers(context):
     with mixed_cluster(context.binary, 3, 1) as cluster, cluster["m1"].wire() as wire:
         messages = create_filled(wire, "S", 3, allow_direct=True)
         make_consumer(wire, "S")
+        if not context.is_ours:
+            with cluster["m1"].wire() as probe:  # it takes the answers that come late
+                until_pulls_arrive(probe, "S")
         assert [pull(wire, "S") for _ in messages] == messages
         ask(wire, "CONSUMER.INFO.S.C", wanted=lambda info: info["ack_floor"]["stream_seq"] == 10)
         until(lambda: wire.request("$JS.API.DIRECT.GET.S.S").data == b"first 9")

@@ -3,7 +3,7 @@
 import json
 
 from catalog_tests import B, add_account
-from replicas import administer, configure, create_filled, messages_of
+from replicas import administer, configure, create_filled, lead_catalog_from, messages_of
 from rig import SYSTEM, ask, healthy_cluster, store
 from run import test
 from server import until
@@ -15,15 +15,6 @@ def restart_without_jetstream(cluster, member):
     member.more = member.more.replace("jetstream: enabled", "jetstream: disabled")
     member.start()
     cluster.until_healthy()
-
-
-def lead_catalog_from(member):
-    def leads():
-        with member.wire(**SYSTEM) as wire:
-            wire.api("META.LEADER.STEPDOWN", {"placement": {"preferred": member.name}}, timeout=2)
-        return member.get("/jsz")["meta_cluster"].get("leader") == member.name
-
-    until(leads, f"{member.name} leads the catalog")
 
 
 @test(only_ours=True)

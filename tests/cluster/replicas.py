@@ -59,6 +59,15 @@ def lead_from(wire, name, server):
     until(leads, f"{server} leads {name}")
 
 
+def lead_catalog_from(member):
+    def leads():
+        with member.wire(**SYSTEM) as wire:
+            wire.api("META.LEADER.STEPDOWN", {"placement": {"preferred": member.name}}, timeout=2)
+        return member.get("/jsz")["meta_cluster"].get("leader") == member.name
+
+    until(leads, f"{member.name} leads the catalog")
+
+
 def error_of(wire, subject, body=None):
     return wire.api(subject, body)["error"]["err_code"]
 

@@ -2,11 +2,13 @@
 
 import signal
 
+from move_tests import until_pulls_arrive
 from replicas import (
     administer,
     configure,
     create_filled,
     error_of,
+    lead_catalog_from,
     lead_from,
     messages_of,
     until_meta,
@@ -185,6 +187,9 @@ def clients_of_a_server_that_was_removed_still_reach_the_api(context):
         removed = cluster["n4"]
         messages = create_filled(wire, "S", 3, ["!on:n4"])
         add_consumer(wire, "S")
+        if not context.is_ours:  # a meta leader that removes itself may neither answer nor leave
+            lead_catalog_from(cluster["n1"])
+            until_pulls_arrive(wire, "S")
         administer(cluster["n1"], "SERVER.REMOVE", {"peer": "n4"})
         until(lambda: removed.get("/jsz").get("disabled"), "n4 has heard of it")
         status, health = removed.health()
