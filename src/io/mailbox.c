@@ -41,17 +41,20 @@ void mailbox_close(Mailbox *box) {
 }
 
 void mailbox_post(Mailbox *box, Mail *mail) {
-    mailbox_post_reversed(box, mail, mail);
+    mailbox_push(box, mail, mail);
+    mailbox_wake(box);
 }
 
-/* Sequentially consistent on both sides: either the sender sees is_asleep, or the owner, which sets
- * that before it looks, sees the mail. */
-void mailbox_post_reversed(Mailbox *box, Mail *newest, Mail *oldest) {
+void mailbox_push(Mailbox *box, Mail *newest, Mail *oldest) {
     Mail *before = atomic_load_explicit(&box->newest, memory_order_relaxed);
     do {
         oldest->next = before;
     } while (!atomic_compare_exchange_weak(&box->newest, &before, newest));
+}
 
+/* Sequentially consistent on both sides: either the sender sees is_asleep after its push, or the
+ * owner, which sets that before it looks, sees the mail. */
+void mailbox_wake(Mailbox *box) {
     if (atomic_load(&box->is_asleep) && atomic_exchange(&box->is_asleep, false))
         mailbox_nudge(box);
 }

@@ -30,8 +30,10 @@ void mailbox_close(Mailbox *box);
 /* Any thread. Takes mail. Never blocks, never fails: senders are bounded by their own credit. */
 void mailbox_post(Mailbox *box, Mail *mail);
 
-/* Any thread. Posts a whole chain at once, linked by next from the newest to the oldest. */
-void mailbox_post_reversed(Mailbox *box, Mail *newest, Mail *oldest);
+/* Any thread: a post in two steps. mailbox_push adds a whole chain, linked by next from the newest
+ * to the oldest, and makes no system call. mailbox_wake must follow: the owner may sleep. */
+void mailbox_push(Mailbox *box, Mail *newest, Mail *oldest);
+void mailbox_wake(Mailbox *box);
 
 /* Owner only. Everything posted so far, oldest first; NULL when empty. One atomic load when empty.
  */

@@ -36,8 +36,8 @@ static void take_returns_mail_oldest_first(void **state) {
 
     assert_null(mailbox_take(box));
     mailbox_post(box, &notes[0].mail);
-    mailbox_post_reversed(box, &notes[2].mail, &notes[1].mail);
-    mailbox_post_reversed(box, &notes[4].mail, &notes[3].mail);
+    mailbox_push(box, &notes[2].mail, &notes[1].mail);
+    mailbox_push(box, &notes[4].mail, &notes[3].mail);
 
     int want = 0;
     for (Mail *mail = mailbox_take(box); mail; mail = mail->next)

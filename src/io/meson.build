@@ -7,8 +7,9 @@ io_dep = declare_dependency(link_with: io_lib, include_directories: inc, depende
 
 io_tests = [
   'broadcast_test', 'chain_test', 'conn_coded_test', 'conn_test', 'conn_wide_test', 'dial_test', 'disk_test', 'io_pool_test', 'listener_test', 'mailbox_test', 'offload_test', 'page_guard_test', 'process_test', 'send_ring_test', 'timer_test',
-  'worker_test',
 ]
 foreach name : io_tests
   test(name, executable(name, name + '.c', dependencies: [io_dep, cmocka]), suite: ['unit', 'threads'])
 endforeach
+test('worker_test', executable('worker_test', 'worker_test.c', link_args: '-Wl,--wrap=eventfd_write',
+  dependencies: [io_dep, cmocka]), suite: ['unit', 'threads'])

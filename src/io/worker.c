@@ -213,13 +213,18 @@ void worker_post_now(Worker *to, Mail *mail) {
     mailbox_post(to->loop->box, mail);
 }
 
+/* The wakes come last, since the kernel may give this processor to the first worker that wakes. Its
+ * client could then answer a message while earlier ones for other workers still lay here. */
 void loop_post_mail(WorkerLoop *loop) {
+    Worker **all = loop->worker->all;
     for (unsigned i = 0; i < loop->dirty_count; i++) {
         unsigned to = loop->dirty[i];
         MailBatch batch = loop->batches[to];
         loop->batches[to] = (MailBatch){0};
-        mailbox_post_reversed(loop->worker->all[to]->loop->box, batch.newest, batch.oldest);
+        mailbox_push(all[to]->loop->box, batch.newest, batch.oldest);
     }
+    for (unsigned i = 0; i < loop->dirty_count; i++)
+        mailbox_wake(all[loop->dirty[i]]->loop->box);
     loop->mailings += loop->dirty_count != 0;
     loop->dirty_count = 0;
     loop->is_fence_due = false;

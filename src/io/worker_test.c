@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/conn.h"
+#include "io/loop.h"
 
 static Worker **all;
 static char story[256]; /* what happened, a letter each */
@@ -106,6 +107,34 @@ static void mail_is_kept_until_the_posting_step_and_in_order(void **state) {
     assert_string_equal(story, "dab");
     worker_turn(all[0], true);
     assert_string_equal(story, "dabc");
+}
+
+/* The kernel may give the waker's processor to the thread that it wakes. */
+static bool does_wake_preempt;
+
+int __real_eventfd_write(int fd, eventfd_t value);
+int __wrap_eventfd_write(int fd, eventfd_t value);
+int __wrap_eventfd_write(int fd, eventfd_t value) {
+    if (does_wake_preempt) {
+        worker_turn(all[1], false);
+        worker_turn(all[2], false);
+        tell('w');
+    }
+    return __real_eventfd_write(fd, value);
+}
+
+/* Else a client's answer to one message could reach a subscriber before an earlier message. */
+static void all_mail_is_posted_before_the_first_worker_is_woken(void **state) {
+    (void)state;
+    Step a = step_named('a'), b = step_named('b');
+    assert_true(mailbox_sleep(all[1]->loop->box));
+    assert_true(mailbox_sleep(all[2]->loop->box));
+    worker_post(all[0], all[1], &a.mail);
+    worker_post(all[0], all[2], &b.mail);
+    does_wake_preempt = true;
+    worker_turn(all[0], false);
+    does_wake_preempt = false;
+    assert_string_equal(story, "abww");
 }
 
 /* A connection, a timer, tasks and a hook on one worker; each tells its letter. */
@@ -330,6 +359,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(ready_tasks_run_once_in_the_next_turn, set_up, tear_down),
         cmocka_unit_test_setup_teardown(mail_is_kept_until_the_posting_step_and_in_order, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(all_mail_is_posted_before_the_first_worker_is_woken, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_turn_has_its_order, set_up, tear_down),
         cmocka_unit_test_setup_teardown(mail_is_taken_before_each_input_is_acted_on, set_up,
