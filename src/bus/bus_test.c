@@ -689,6 +689,30 @@ static void the_end_of_interest_is_known_everywhere_before_other_mail_arrives(vo
     fixture_free(fixture);
 }
 
+/* Each change makes a fence due, which the next one must not set off: that would cost a post and a
+ * wake for each. Here the first change finds mail open for some of the workers only. */
+static void changes_of_interest_in_a_row_are_posted_together(void **state) {
+    (void)state;
+    for (unsigned asked = 1; asked < 4; asked++) {
+        Fixture *fixture = fixture_new(4);
+        subscribe(fixture, asked, 0, "request", "");
+        settle(fixture);
+        fixture->all[0]->now_ns++; /* a turn begins */
+        assert_true(publish(fixture, 0, "request", NULL) == 1);
+        worker_fence(fixture->all[0]);
+        const uint64_t before = worker_mailings(fixture->all[0]);
+        for (int i = 0; i < 20; i++) {
+            char subject[16];
+            (void)snprintf(subject, sizeof subject, "answer.%d", i);
+            subscribe(fixture, 0, 0, subject, "");
+        }
+        assert_in_range(worker_mailings(fixture->all[0]) - before, 0, 2);
+        settle(fixture);
+        assert_true(bus_has_interest(account_of(fixture, 3), LIT("answer.19")));
+        fixture_free(fixture);
+    }
+}
+
 /* Whoever got it may have freed it while the turn here goes on. */
 static void mail_that_was_taken_elsewhere_within_the_turn_is_left_alone(void **state) {
     (void)state;
@@ -908,6 +932,7 @@ int main(void) {
         cmocka_unit_test(interest_is_known_everywhere_before_what_is_sent_after_it),
         cmocka_unit_test(interest_is_known_everywhere_before_other_mail_arrives),
         cmocka_unit_test(the_end_of_interest_is_known_everywhere_before_other_mail_arrives),
+        cmocka_unit_test(changes_of_interest_in_a_row_are_posted_together),
         cmocka_unit_test(mail_that_was_taken_elsewhere_within_the_turn_is_left_alone),
         cmocka_unit_test(watches_follow_the_interest_in_one_subject_on_all_workers),
         cmocka_unit_test(any_publish_reaches_those_and_only_those_who_want_it),

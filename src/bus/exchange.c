@@ -141,7 +141,9 @@ static void *add_item(Bus *bus, unsigned to, size_t size, ItemKind kind, const A
     size = (size + 7) & ~(size_t)7;
     ASSERT(size <= UINT32_MAX);
 
-    if (kind != ITEM_INTEREST && kind != ITEM_STREAM_COMES)
+    /* New mail sets off a due fence too. That must come before the check below, or the next item
+     * would close the new mail along with what the fence has posted. */
+    if ((kind != ITEM_INTEREST && kind != ITEM_STREAM_COMES) || peer->open == NULL)
         worker_fence_now(bus->home);
     if (exchange->has_open && exchange->opened_in != worker_mailings(bus->home))
         close_all(bus);
