@@ -10,6 +10,7 @@
 
 #include "io/conn_rig.h"
 #include "jetstream/config/pattern_clash.h"
+#include "jetstream/index/subject_table.h"
 #include "proto/json.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
@@ -33,6 +34,13 @@ WRAP(PatternClash, patterns_find_clash, const Slice *patterns, size_t count, boo
 WRAP(FilterLookup *, filter_lookup_new, const Slice *filters, size_t count) {
     work += count;
     return __real_filter_lookup_new(filters, count);
+}
+
+static uint64_t names_indexed;
+
+WRAP(size_t, subject_table_add, SubjectTable *table, size_t position) {
+    names_indexed++;
+    return __real_subject_table_add(table, position);
 }
 
 /* A connection of worker 0. Each byte of its input stands for the next request. */
@@ -64,7 +72,7 @@ static int set_up(void **state) {
     static const ConnOps ops = {.on_data = on_data};
     (void)world_setup(state);
     world.holds_jobs = true;
-    client.sent = client.taken = work = 0;
+    client.sent = client.taken = work = names_indexed = 0;
     client.peer = rig_conn_open(&client.conn, world.all[0], &ops);
     return client.peer < 0;
 }
@@ -76,9 +84,10 @@ static int tear_down(void **state) {
 }
 
 static bool run_a_job(void) {
-    const uint64_t before = work;
+    const uint64_t before = work, names_before = names_indexed;
     bool has_run = offload_sim_run(world.offload);
     work = before;
+    names_indexed = names_before;
     return has_run;
 }
 
@@ -132,6 +141,25 @@ static void no_worker_parses_the_config_of_a_consumer(void **state) {
         world_long_body(LISTED, FILTERS("\"mem_storage\":true,"), "s.", ".*", "]}}"),
         "\"num_pending\":1");
     assert_in_range(work, 0, WORK_MAX);
+}
+
+#define GROUPS(more)                                                                               \
+    "{\"stream_name\":\"S\",\"config\":{" more                                                     \
+    "\"priority_policy\":\"overflow\",\"priority_groups\":["
+
+static void no_worker_indexes_priority_groups(void **state) {
+    ask("$JS.API.STREAM.CREATE.S", PLAIN_STREAM, "did_create");
+    ask("s.7.x", "payload", "\"seq\":1");
+    ask("$JS.API.CONSUMER.CREATE.S.a", world_long_body(LISTED, GROUPS(""), "group", "", "]}}"),
+        "{\"group\":\"group7\",\"pinned_ts\":\"0001-01-01T00:00:00Z\"}");
+    ask("$JS.API.CONSUMER.CREATE.S.b",
+        world_long_body(LISTED, GROUPS("\"mem_storage\":true,"), "group", "", "]}}"),
+        "\"num_pending\":1");
+    ask("$JS.API.CONSUMER.PAUSE.S.b", "{\"pause_until\":\"2000-01-01T00:00:00Z\"}",
+        "\"paused\":false");
+    ask("$JS.API.CONSUMER.MSG.NEXT.S.a", "{\"group\":\"group7\"}", "payload");
+    ask("$JS.API.CONSUMER.MSG.NEXT.S.b", "{\"group\":\"group7\"}", "payload");
+    assert_in_range(work + names_indexed, 0, WORK_MAX);
 }
 
 static void a_work_queue_borrows_the_index_of_filters_in_flight(void **state) {
@@ -231,6 +259,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(no_worker_parses_the_config_of_a_stream),
         TEST(no_worker_parses_the_config_of_a_consumer),
+        TEST(no_worker_indexes_priority_groups),
         TEST(a_work_queue_borrows_the_index_of_filters_in_flight),
         TEST(no_worker_parses_a_long_multi_last),
         TEST(a_bad_long_config_gets_its_usual_error),

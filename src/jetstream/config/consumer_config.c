@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "jetstream/config/consumer_filters.h"
+#include "jetstream/config/priority_groups.h"
 
 /* A config as JSON has it, and around it the request. */
 typedef struct ConsumerJson {
@@ -163,6 +164,7 @@ void consumer_config_free(ConsumerConfig *config) {
     if (!config)
         return;
     consumer_filters_free(config->indexed);
+    priority_groups_unref(config->indexed_groups);
     arena_free(config->arena);
     mem_free(config);
 }

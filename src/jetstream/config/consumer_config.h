@@ -65,6 +65,7 @@ typedef struct ConsumerConfig {
     int64_t pause_until_ns; /* TIME_ZERO is echoed too */
     Slice *priority_groups;
     size_t priority_group_count;
+    struct PriorityGroups *indexed_groups; /* NULL, or the same groups with their table */
     PriorityPolicy priority_policy;
     int64_t priority_timeout_ns;
 } ConsumerConfig;

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "jetstream/config/pattern_clash.h"
+#include "jetstream/config/priority_groups.h"
 #include "proto/subject.h"
 
 ConsumerFilters *consumer_filters_new(const ConsumerConfig *config) {
@@ -50,6 +51,7 @@ bool consumer_filters_equal(const ConsumerFilters *filters, const ConsumerConfig
 }
 
 void consumer_config_index(ConsumerConfig *config) {
+    config->indexed_groups = priority_groups_new(config);
     for (size_t i = 0; i < config->filter_count; i++)
         if (!subject_is_valid(config->filters[i]))
             return;

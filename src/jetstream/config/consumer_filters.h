@@ -18,6 +18,7 @@ ConsumerFilters *consumer_filters_new(const ConsumerConfig *config);
 void consumer_filters_free(ConsumerFilters *filters);
 bool consumer_filters_equal(const ConsumerFilters *filters, const ConsumerConfig *config);
 
-/* The costly work for a config with very many filters, so that another thread can do it first. It
- * sets config->indexed if they are valid and none covers another. */
+/* The costly work for a config with very many filters or priority groups, so that another thread
+ * can do it first. It sets config->indexed_groups, and config->indexed if the filters are valid and
+ * none covers another. */
 void consumer_config_index(ConsumerConfig *config);

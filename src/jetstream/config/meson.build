@@ -7,6 +7,7 @@ jetstream_sources += files(
   'consumer_filters.c',
   'jetstream_options.c',
   'pattern_clash.c',
+  'priority_groups.c',
   'schedule.c',
   'source_config.c',
   'source_config_check.c',

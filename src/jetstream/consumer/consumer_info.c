@@ -74,9 +74,12 @@ static void write_groups(Buf *out, const Consumer *consumer) {
             buf_append_char(out, ',');
         buf_append_lit(out, "{\"group\":");
         json_write_string(out, config->priority_groups[i]);
-        if (pin)
+        if (pin) {
             buf_printf(out, ",\"pinned_client_id\":\"%.*s\"", PIN_BYTES, pin->id);
-        json_add_time(out, "pinned_ts", pin ? pin->since_ns : TIME_ZERO);
+            json_add_time(out, "pinned_ts", pin->since_ns);
+        } else {
+            buf_append_lit(out, ",\"pinned_ts\":\"0001-01-01T00:00:00Z\"");
+        }
         buf_append_char(out, '}');
     }
     buf_append_char(out, ']');

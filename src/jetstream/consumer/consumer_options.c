@@ -23,16 +23,6 @@ static Slice pack_slice(Packer *packer, Slice slice) {
     return slice.len ? slice_from(at, slice.len) : (Slice){0};
 }
 
-static Slice *pack_slices(Packer *packer, const Slice *slices, size_t count) {
-    Slice *at = pack_bytes(packer, slices, count * sizeof *slices, _Alignof(Slice));
-    for (size_t i = 0; i < count; i++) {
-        Slice copy = pack_slice(packer, slices[i]);
-        if (at)
-            at[i] = copy;
-    }
-    return at;
-}
-
 static MetaPair *pack_pairs(Packer *packer, const MetaPair *pairs, size_t count) {
     MetaPair *at = pack_bytes(packer, pairs, count * sizeof *pairs, _Alignof(MetaPair));
     for (size_t i = 0; i < count; i++) {
@@ -54,7 +44,6 @@ static void pack_config(Packer *packer, const ConsumerConfig *from, ConsumerConf
     to->backoff_ns = pack_bytes(packer, from->backoff_ns,
                                 from->backoff_count * sizeof *from->backoff_ns, _Alignof(int64_t));
     to->metadata = pack_pairs(packer, from->metadata, from->metadata_count);
-    to->priority_groups = pack_slices(packer, from->priority_groups, from->priority_group_count);
     to->description = pack_slice(packer, from->description);
     to->opt_start_time_text = pack_slice(packer, from->opt_start_time_text);
     to->sample_freq = pack_slice(packer, from->sample_freq);
@@ -70,7 +59,9 @@ static uint8_t sample_percent(Slice text) {
     return (uint8_t)(percent > 100 ? 100 : percent);
 }
 
-static ConsumerOptions *options_new(const ConsumerConfig *config, uint64_t hash) {
+/* Takes groups, which are those of config. */
+static ConsumerOptions *options_new(const ConsumerConfig *config, PriorityGroups *groups,
+                                    uint64_t hash) {
     ConsumerConfig ignored;
     Packer packer = {NULL, 0};
     pack_config(&packer, config, &ignored);
@@ -79,34 +70,40 @@ static ConsumerOptions *options_new(const ConsumerConfig *config, uint64_t hash)
     size_t skip = (_Alignof(Slice) - (uintptr_t)options->text % _Alignof(Slice)) % _Alignof(Slice);
     packer = (Packer){options->text + skip, 0};
     pack_config(&packer, config, &options->config);
-    if (config->priority_group_count)
-        subject_table_init(&options->groups, options->config.priority_groups,
-                           config->priority_group_count);
-    for (size_t i = 0; i < config->priority_group_count; i++)
-        (void)subject_table_add(&options->groups, i);
+    options->config.indexed_groups = groups;
+    options->config.priority_groups = groups ? groups->names : NULL;
     options->hash = hash;
     options->refs = 1;
     options->sample_percent = sample_percent(config->sample_freq);
     return options;
 }
 
-ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *config) {
-    Buf text = {0}, other = {0};
+/* What equal options have in common, but for their priority groups. */
+static void write_shared(Buf *out, const ConsumerConfig *config) {
     ConsumerConfig stripped = *config;
     stripped.durable_name = stripped.name = stripped.deliver_subject = (Slice){0};
-    stripped.filter_count = 0;
-    consumer_config_write(&text, &stripped, false);
-    uint64_t hash = hash_slice(buf_slice(&text));
+    stripped.filter_count = stripped.priority_group_count = 0;
+    consumer_config_write(out, &stripped, false);
+}
+
+ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *config) {
+    Buf text = {0}, other = {0};
+    PriorityGroups *groups = priority_groups_new(config);
+    write_shared(&text, config);
+    uint64_t hash = hash_slice(buf_slice(&text)) ^ (groups ? groups->hash : 0);
 
     ConsumerOptions *options = map64_get(table, hash);
     if (options) {
-        consumer_config_write(&other, &options->config, false);
-        if (slice_equal(buf_slice(&text), buf_slice(&other)))
+        write_shared(&other, &options->config);
+        if (slice_equal(buf_slice(&text), buf_slice(&other)) &&
+            priority_groups_equal(groups, options->config.indexed_groups)) {
             options->refs++;
-        else
-            options = options_new(config, hash);
+            priority_groups_unref(groups);
+        } else {
+            options = options_new(config, groups, hash);
+        }
     } else {
-        options = options_new(config, hash);
+        options = options_new(config, groups, hash);
         options->is_listed = true;
         map64_put(table, hash, options);
     }
@@ -121,7 +118,8 @@ ConsumerOptions *consumer_options_copy(Map64 *table, const ConsumerOptions *orig
         options->refs++;
         return options;
     }
-    options = options_new(&original->config, original->hash);
+    options =
+        options_new(&original->config, priority_groups_new(&original->config), original->hash);
     options->is_listed = original->is_listed;
     if (options->is_listed)
         map64_put(table, options->hash, options);
@@ -133,6 +131,6 @@ void consumer_options_release(Map64 *table, ConsumerOptions *options) {
         return;
     if (options->is_listed)
         map64_remove(table, options->hash);
-    subject_table_done(&options->groups);
+    priority_groups_unref(options->config.indexed_groups);
     mem_free(options);
 }

@@ -1,16 +1,15 @@
-/* ConsumerOptions: a consumer's config without its names and filters, in one block of memory. Equal
- * ones of a stream are shared: thousands of watchers of a bucket differ by name, inbox and filter
- * only. */
+/* ConsumerOptions: a consumer's config without its names and filters, in one block of memory beside
+ * its PriorityGroups. Equal ones of a stream are shared: thousands of watchers of a bucket differ
+ * by name, inbox and filter only. */
 #pragma once
 
 #include "base/map.h"
 #include "jetstream/config/consumer_filters.h"
-#include "jetstream/index/subject_table.h"
+#include "jetstream/config/priority_groups.h"
 #include "jetstream/message/stream_read.h"
 
 typedef struct ConsumerOptions {
     ConsumerConfig config; /* arena, durable_name, name, deliver_subject and filters are empty */
-    SubjectTable groups;   /* of config.priority_groups, if there are any */
     uint64_t hash;
     uint32_t refs;
     uint8_t sample_percent;

@@ -31,9 +31,8 @@ static size_t pinned_count(const Consumer *consumer) {
 }
 
 static int32_t find_group(const Consumer *consumer, Slice name) {
-    if (consumer_config(consumer)->priority_group_count == 0)
-        return GROUP_NONE;
-    const size_t at = subject_table_find(&consumer->options->groups, name);
+    const PriorityGroups *groups = consumer_config(consumer)->indexed_groups;
+    const size_t at = groups ? subject_table_find(&groups->table, name) : SIZE_MAX;
     return at == SIZE_MAX ? GROUP_NONE : (int32_t)at;
 }
 

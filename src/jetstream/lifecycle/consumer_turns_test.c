@@ -631,6 +631,24 @@ static void the_last_of_very_many_priority_groups_takes_pulls(void **state) {
     assert_non_null(strstr(answer, "payload"));
 }
 
+static void only_consumers_with_the_same_priority_groups_share_their_options(void **state) {
+    static const char *const lists[] = {"\"a\",\"b\"", "\"a\",\"b\"", "\"b\",\"a\"", "\"ab\""};
+    const ConsumerOptions *options[4];
+    world_succeed("$JS.API.STREAM.CREATE.S", config(""));
+    for (unsigned i = 0; i < 4; i++) {
+        const char name[] = {(char)('a' + i), '\0'};
+        char more[96];
+        (void)snprintf(more, sizeof more,
+                       ",\"priority_groups\":[%s],\"priority_policy\":\"overflow\"", lists[i]);
+        create_consumer(name, more);
+        world_step(4);
+        assert_non_null(strstr(world_next(), more));
+        options[i] =
+            consumer_set_find(world_find_stream("S")->serving, slice_of_text(name))->options;
+        assert_int_equal(options[i] == options[0], i < 2);
+    }
+}
+
 /* Without the list of all consumers, a visit to one would crash. */
 static void a_refusal_at_the_limit_visits_no_consumer(void **state) {
     static const char create[] = "$JS.API.CONSUMER.CREATE.S";
@@ -675,6 +693,7 @@ int main(void) {
         TEST(a_message_passes_the_pulls_of_a_client_that_left_in_steps),
         TEST(a_pause_ends_the_pulls_that_would_not_wait_in_steps),
         TEST(the_last_of_very_many_priority_groups_takes_pulls),
+        TEST(only_consumers_with_the_same_priority_groups_share_their_options),
         TEST(a_refusal_at_the_limit_visits_no_consumer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
