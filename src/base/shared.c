@@ -41,6 +41,15 @@ Shared *shared_new_over(size_t len, Shared *under) {
     return shared;
 }
 
+Shared *shared_take_buf(Buf *buf) {
+    Shared *shared = mem_realloc(buf->ptr, sizeof *shared + buf->len);
+    memmove(shared->bytes, shared, buf->len);
+    atomic_init(&shared->refs, 1);
+    shared->len = buf->len;
+    *buf = (Buf){0};
+    return shared;
+}
+
 Shared *shared_shrink(Shared *shared, size_t len) {
     ASSERT(len <= shared->len); /* and nothing lies under it */
     shared = mem_realloc(shared, sizeof *shared + len);

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/buf.h"
 #include "base/slice.h"
 
 typedef struct Shared Shared;
@@ -19,6 +20,10 @@ Shared *shared_try_new(size_t len);
  * under.
  */
 Shared *shared_new_over(size_t len, Shared *under);
+
+/* Takes the bytes of buf and its memory, so that a large one needs no new pages. buf is empty then.
+ */
+Shared *shared_take_buf(Buf *buf);
 
 /* As long as nobody else has it: less of it, in place as a rule. */
 Shared *shared_shrink(Shared *shared, size_t len);

@@ -11,6 +11,7 @@ enum { WORLD_WORKERS = 2, WORLD_ACCOUNTS = 3 }; /* $G, $SYS, and "other", which 
 
 typedef struct WorldReply {
     char *subject, *reply, *headers, *payload;
+    bool had_owner; /* so a receiver needs no copy */
 } WorldReply;
 
 typedef struct World {

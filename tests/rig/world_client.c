@@ -22,6 +22,7 @@ static void on_message(Port *port, Sub *sub, const Message *message) {
         .reply = slice_to_text(message->reply),
         .headers = message->headers.len ? slice_to_text(message->headers) : NULL,
         .payload = slice_to_text(message->payload),
+        .had_owner = message->owner != NULL,
     };
 }
 

@@ -10,6 +10,9 @@
 #include "jetstream/call/preparse.h"
 #include "proto/headers.h"
 
+/* The receivers of so long an answer share its memory. Each copy of it would take new pages. */
+enum { SHARED_ANSWER_BYTES_MIN = 64 * 1024 };
+
 static void free_call(ApiCall *call) {
     ASSERT_HOME(call);
     if (call->js->api) /* not while closing */
@@ -35,6 +38,11 @@ void api_begin(ApiCall *call, Buf *out) {
     api_begin_as(call, call->endpoint->type, out);
 }
 
+static void publish_answer(Api *api, Account *account, const Message *message) {
+    if (message->subject.len && !api->is_closing)
+        (void)bus_publish(account, message->subject, message, NULL);
+}
+
 static void send_and_free(ApiCall *call, Slice headers, Buf *out, bool is_error) {
     Api *api = call->js->api;
 
@@ -44,12 +52,18 @@ static void send_and_free(ApiCall *call, Slice headers, Buf *out, bool is_error)
         usage->api_total++;
         usage->api_errors += is_error;
         unsigned flags = call->endpoint->flags;
+        Message answer = {.subject = call->reply, .headers = headers, .payload = buf_slice(out)};
+        if (out->len >= SHARED_ANSWER_BYTES_MIN && headers.len == 0) {
+            answer.owner = shared_take_buf(out);
+            answer.payload.ptr = shared_bytes(answer.owner);
+        }
         if (call->is_unsure && call->reply.len)
-            late_answer_send(call->js, call->account, call->reply, headers, buf_slice(out));
+            late_answer_send(call->js, call->account, call->reply, headers, answer.payload);
         else
-            api_send(api, call->account, call->reply, headers, buf_slice(out));
+            publish_answer(api, call->account, &answer);
         if (!(flags & (is_error ? API_UNAUDITED : API_QUIET)))
-            api_audit(call, buf_slice(out));
+            api_audit(call, answer.payload);
+        shared_unref(answer.owner);
     }
     buf_done(out);
     free_call(call);
@@ -203,10 +217,8 @@ uint64_t api_clamp_offset(int64_t offset, uint64_t total) {
 }
 
 void api_send(Api *api, Account *account, Slice reply, Slice headers, Slice payload) {
-    if (reply.len == 0 || api->is_closing)
-        return;
-    Message message = {.subject = reply, .headers = headers, .payload = payload};
-    (void)bus_publish(account, reply, &message, NULL);
+    publish_answer(api, account,
+                   &(Message){.subject = reply, .headers = headers, .payload = payload});
 }
 
 void api_send_status(Api *api, Account *account, Slice reply, Slice status) {

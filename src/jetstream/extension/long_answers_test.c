@@ -61,6 +61,17 @@ static void many_walks_over_keys_share_a_turn(void **state) {
         assert_non_null(strstr(world_next(), "\"count\":30000,"));
 }
 
+static void the_receivers_of_a_long_answer_need_no_copy(void **state) {
+    static const char start[] = "{\"type\":\"io.nats.jetstream.api.v1.stream_create_response\"";
+    const char *body =
+        world_long_body(MESSAGES / 3, "{\"name\":\"S\",\"subjects\":[", "s.", "", "]}");
+    const char *answer = world_ask("$JS.API.STREAM.CREATE.S", body);
+    assert_true(world.got[world.got_count - 1].had_owner);
+    assert_memory_equal(answer, start, sizeof start - 1);
+    assert_non_null(strstr(answer, "\"s.9998\",\"s.9999\"]"));
+    assert_int_equal(answer[strlen(answer) - 1], '}');
+}
+
 static void expect_deleted(const char *list) {
     messages_seen = 0;
     assert_non_null(strstr(world_ask("$JS.API.STREAM.INFO.S", "{\"deleted_details\":true}"), list));
@@ -122,6 +133,7 @@ static void many_streams_that_match_a_subject_need_no_sorting(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(many_walks_over_keys_share_a_turn),
+        TEST(the_receivers_of_a_long_answer_need_no_copy),
         TEST(deleted_messages_are_listed_without_a_look_at_the_others),
         TEST(a_long_list_of_deleted_messages_is_whole),
         TEST(many_streams_that_match_a_subject_need_no_sorting),
