@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "jetstream/catalog/catalog_private.h"
 #include "jetstream/catalog/meta_members.h"
@@ -158,13 +160,14 @@ uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream) {
 }
 
 Asset *catalog_find(const Catalog *catalog, Slice account, Slice stream) {
-    Buf key = {0};
+    char room[2 * LIMIT_NAME_BYTES + 1]; /* the check of a config asks for each source */
+    const size_t len = account.len + 1 + stream.len;
+    char *key = len <= sizeof room ? room : mem_alloc(len);
 
-    buf_append(&key, account);
-    buf_append_char(&key, ' ');
-    buf_append(&key, stream);
-    Asset *asset = map_get(&catalog->assets, buf_slice(&key));
-    buf_done(&key);
+    (void)bytes_put(bytes_put(bytes_put(key, account), LIT(" ")), stream);
+    Asset *asset = map_get(&catalog->assets, slice_from(key, len));
+    if (key != room)
+        mem_free(key);
     return asset;
 }
 

@@ -338,6 +338,8 @@ typedef struct Walk {
 } Walk;
 
 static bool was_visited(const Walk *walk, Slice name) {
+    if (walk->next == 0) /* spares a hash for each source of the checked config */
+        return slice_equal(name, walk->streams.at[0]->name);
     uintptr_t place = (uintptr_t)map_get(&walk->places, name);
     return place && place - 1 <= walk->next;
 }

@@ -89,6 +89,13 @@ static void wildcards_that_cross_cost_by_their_number(void **state) {
     buf_done(&body);
 }
 
+static void a_source_costs_one_lookup(void **state) {
+    lookups = 0;
+    expect_linear("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"sources\":[", "{\"name\":\"O",
+                  "\"}", "]}");
+    assert_in_range(lookups, LISTED, 2 * LISTED - 1);
+}
+
 #define FILTERS_BEGIN                                                                              \
     "{\"stream_name\":\"S\",\"config\":{\"ack_policy\":\"explicit\",\"filter_subjects\":["
 
@@ -133,6 +140,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(long_lists_in_a_config_cost_by_their_length),
         TEST(wildcards_that_cross_cost_by_their_number),
+        TEST(a_source_costs_one_lookup),
         TEST(the_filters_of_a_work_queue_cost_by_their_number),
         TEST(a_literal_subject_is_indexed_once),
     };

@@ -9,6 +9,7 @@
 
 #include "base/map.h"
 #include "base/mem.h"
+#include "jetstream/catalog/catalog_private.h"
 #include "rig/long_lists.h"
 #include "rig/world.h"
 #include "rig/wrap.h"
@@ -95,6 +96,19 @@ static void the_catalog_indexes_very_many_subjects_as_a_whole(void **state) {
     assert_in_range(puts_in_maps, 0, WORK_MAX);
 }
 
+/* The check of a config does this for each of its sources. */
+static void the_catalog_finds_a_stream_without_allocating(void **state) {
+    static char too_long[4096];
+    create_stream("{\"name\":\"S\"}");
+    const Catalog *catalog = world.all[0]->jetstream->catalog;
+    assert_non_null(catalog_find(catalog, LIT("$G"), LIT("S")));
+    assert_null(catalog_find(catalog, LIT("$G"), LIT("T")));
+    assert_int_equal(frees, 0);
+    memset(too_long, 'S', sizeof too_long);
+    for (size_t len = 2; len <= sizeof too_long; len++)
+        assert_null(catalog_find(catalog, LIT("$G"), slice_from(too_long, len)));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void) {
@@ -103,6 +117,7 @@ int main(void) {
         TEST(very_many_filters_keep_others_out_of_a_work_queue),
         TEST(a_get_of_very_many_patterns_frees_them_at_once),
         TEST(the_catalog_indexes_very_many_subjects_as_a_whole),
+        TEST(the_catalog_finds_a_stream_without_allocating),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
