@@ -333,8 +333,9 @@ void consumer_pump_soon(Consumer *consumer);
 void consumer_pump_deferred(Consumer *consumer);
 /* In this turn, once all that arrived with it was acted on. */
 void consumer_pump_after_input(Consumer *consumer);
-/* A message that matches was stored; num_pending was raised. True: it was sent. Without
- * may_send_now the consumer sends it soon. */
+/* A message that matches was stored; num_pending was raised. True: it was sent, or the consumer has
+ * looked up its receivers in vain, which takes about as long. Without may_send_now the consumer
+ * sends it soon. */
 bool consumer_offer(Consumer *consumer, const StoredMsg *msg, bool may_send_now);
 void consumer_on_fetched(Wait *wait, WaitEnd end);
 

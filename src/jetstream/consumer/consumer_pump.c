@@ -419,6 +419,22 @@ void consumer_pump_deferred(Consumer *consumer) {
         pump(consumer, false);
 }
 
+/* Returns as consumer_offer. */
+static bool try_to_send(Consumer *consumer, const StoredMsg *msg) {
+    const Push *push = consumer->push;
+    if (push && push->is_draining)
+        return false;
+    if (!may_send(consumer))
+        return push && push->is_draining;
+    size_t bytes = 0;
+    consumer->is_pumping = true;
+    const Sent sent = send_next(consumer, msg, NULL, &bytes);
+    if (consumer->pull && sent != SENT_NOT_YET && !consumer->pull->is_draining)
+        pull_on_nothing(consumer);
+    consumer->is_pumping = false;
+    return true;
+}
+
 bool consumer_offer(Consumer *consumer, const StoredMsg *msg, bool may_send_now) {
     /* num_pending leaves out damaged messages, and a repair may bring one before this one. */
     bool may_be_behind = consumer_stream(consumer)->may_be_repaired;
@@ -437,20 +453,15 @@ bool consumer_offer(Consumer *consumer, const StoredMsg *msg, bool may_send_now)
             consumer_pump(consumer);
         return false;
     }
-    Sent sent = SENT_NOTHING;
+    bool has_tried = false;
     consumer->next_seq = msg->seq;
     if (consumer->is_pumping) {
         consumer_pump_soon(consumer);
     } else if (!may_send_now) {
         defer(consumer);
-    } else if (may_send(consumer) && !is_stalled(consumer)) {
-        size_t bytes = 0;
-        consumer->is_pumping = true;
-        sent = send_next(consumer, msg, NULL, &bytes);
-        if (consumer->pull && sent != SENT_NOT_YET && !consumer->pull->is_draining)
-            pull_on_nothing(consumer);
-        consumer->is_pumping = false;
+    } else if (!is_stalled(consumer)) {
+        has_tried = try_to_send(consumer, msg);
     }
     consumer_note_lagging(consumer);
-    return sent == SENT_ONE;
+    return has_tried;
 }

@@ -7,10 +7,11 @@
 #include "jetstream/consumer/pull.h"
 
 enum {
-    /* So many consumers get a message as it is stored. Further ones read it in later turns. */
-    OFFER_SENT_MAX = 8192,
+    /* So many consumers try to send a message as it is stored. Further ones read it in later turns.
+     */
+    OFFER_TRIES_MAX = 8192,
     /* So many take as long as a usual entry. */
-    SENT_PER_ENTRY = 2,
+    TRIES_PER_ENTRY = 2,
     VISITS_PER_ENTRY = 32,
     /* So few consumers are asked about a message as quickly without marks. */
     CONSUMERS_FEW = 16,
@@ -20,7 +21,7 @@ enum {
 typedef struct Offer {
     Worker *home;
     const StoredMsg *msg;
-    size_t visits, sent;
+    size_t visits, tries;
 } Offer;
 
 static bool offer_to_node(void *cookie, FilterNode *node) {
@@ -36,7 +37,7 @@ static bool offer_to_node(void *cookie, FilterNode *node) {
             continue;
         consumer->offered_seq = msg->seq;
         consumer->num_pending++;
-        offer->sent += consumer_offer(consumer, msg, offer->sent < OFFER_SENT_MAX);
+        offer->tries += consumer_offer(consumer, msg, offer->tries < OFFER_TRIES_MAX);
     }
     if (n > CROWD_SHARE)
         crowd_end(offer->home);
@@ -56,7 +57,7 @@ void consumer_set_on_stored(ConsumerSet *set, const StoredMsg *msg) {
     (void)filter_index_visit(&set->index, msg->subject, offer_to_node, &offer);
     if (offer.visits > 1)
         journal_count_work(set->stream->js->journal,
-                           offer.sent / SENT_PER_ENTRY + offer.visits / VISITS_PER_ENTRY);
+                           offer.tries / TRIES_PER_ENTRY + offer.visits / VISITS_PER_ENTRY);
 }
 
 static bool is_in_initial(const Consumer *consumer, uint64_t seq) {

@@ -221,10 +221,11 @@ static void turn_without_log(unsigned worker, unsigned turns) {
 }
 
 static uint64_t receivers_asked;
+static bool are_receivers_congested;
 
 WRAP(bool, bus_is_congested, Account *account, Slice literal) {
     receivers_asked++;
-    return __real_bus_is_congested(account, literal);
+    return are_receivers_congested || __real_bus_is_congested(account, literal);
 }
 
 static uint64_t count_receivers_asked(void) {
@@ -241,6 +242,25 @@ static void watchers_that_have_waited_for_another_worker_go_on_in_steps(void **s
     assert_in_range(deliveries, 1, MESSAGES / 2);
     (void)step_and_watch(count_receivers_asked, NULL);
     assert_int_equal(deliveries, MESSAGES);
+}
+
+/* A turn may ask for 8192 consumers as it stores the message, and for half as many that pump. */
+static uint64_t count_receivers_asked_for_one_message(void) {
+    return receivers_asked / 3;
+}
+
+static void a_message_for_very_many_congested_watchers_goes_in_steps(void **state) {
+    enum { WATCHERS = 20000 };
+    (void)world_subscribe("watch");
+    create_stream_on(0, "");
+    create_many(WATCHERS, watcher);
+    are_receivers_congested = true;
+    world_tell("s.key", "", "x");
+    (void)step_and_watch(count_receivers_asked_for_one_message, NULL);
+    are_receivers_congested = false;
+    assert_int_equal(deliveries, 0);
+    expect_watcher("c0", 1, 1);
+    expect_watcher("c19999", 1, 1);
 }
 
 /* Making or ending one takes as long as five of the other things that are counted. */
@@ -677,6 +697,7 @@ int main(void) {
         TEST(the_steps_of_a_burst_for_another_worker_go_in_few_mails),
         TEST(a_message_for_very_many_watchers_goes_in_steps),
         TEST(watchers_that_have_waited_for_another_worker_go_on_in_steps),
+        TEST(a_message_for_very_many_congested_watchers_goes_in_steps),
         TEST(creations_that_become_durable_together_are_applied_in_steps),
         TEST(many_inactive_consumers_end_in_steps),
         TEST(many_large_pulls_are_served_in_steps_and_none_is_refused),
