@@ -281,6 +281,10 @@ def interest(server, n):
     table.measure("pull", puts * n, pull)
     table.measure("ack", puts * n, lambda: client.many((a.decode(), b"+ACK") for a in acks))
     assert b'"messages":0,' in client.request("$JS.API.STREAM.INFO.I")
+    acks.clear()
+    client.many((f"i.{i}", b"v") for i in range(puts))
+    pull()
+    table.measure("ack all but the first", (puts - 1) * n, lambda: client.many((a.decode(), b"+ACK") for k in range(1, puts) for a in acks[k::puts]))
     table.show()
 
 def pulls(server, n):

@@ -77,8 +77,8 @@ WRAP(void, consumer_set_on_removed, ConsumerSet *set, uint64_t seq, Slice subjec
     __real_consumer_set_on_removed(set, seq, subject, has_advisory);
 }
 
-WRAP(bool, consumer_set_needs, const ConsumerSet *set, uint64_t seq, Slice subject) {
-    return script.needs ? script.needs(seq) : __real_consumer_set_needs(set, seq, subject);
+WRAP(bool, consumer_set_lets_go, ConsumerSet *set, uint64_t seq, Slice subject) {
+    return script.needs ? !script.needs(seq) : __real_consumer_set_lets_go(set, seq, subject);
 }
 
 WRAP(bool, consumer_set_wants, const ConsumerSet *set, Slice subject) {

@@ -80,9 +80,10 @@ void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool
 void consumer_set_on_purged(ConsumerSet *set, Slice filter);
 /* Everything below first_seq went at once (purge of all): cheaper than one by one. */
 void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq);
-/* Of the set that entries tell of (stream->consumers). Whether a consumer still needs seq
- * (interest, work queue): it matches and is not consumed. On work queues only acked counts. */
-bool consumer_set_needs(const ConsumerSet *set, uint64_t seq, Slice subject);
+/* Of the set that entries tell of (stream->consumers). False while a consumer still needs seq
+ * (interest, work queue): it matches and is not consumed. On work queues only acked counts. After
+ * true the caller removes the message at once, and consumer_set_on_removed does not ask again. */
+bool consumer_set_lets_go(ConsumerSet *set, uint64_t seq, Slice subject);
 /* Whether any consumer's filter covers subject (interest retention: else it is not stored). */
 bool consumer_set_wants(const ConsumerSet *set, Slice subject);
 /* The stream's clock was ahead and went back: the delays of NAKs that only entries tell of go back

@@ -196,6 +196,31 @@ static void the_last_ack_of_a_message_asks_few_consumers(void **state) {
     }
 }
 
+static void the_last_ack_behind_an_awaited_one_asks_each_consumer_once(void **state) {
+    succeed("$JS.API.STREAM.CREATE.S",
+            "{\"name\":\"S\",\"subjects\":[\"s\"],\"retention\":\"interest\"}");
+    stream = world_find_stream("S");
+    create_durable("last", "");
+    for (unsigned i = 0; i < CONSUMERS; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "c%04u", i);
+        create_durable(name, "");
+    }
+    world_step(STEPS);
+    succeed("s", "x");
+    succeed("s", "x");
+    world_tell("$JS.API.CONSUMER.MSG.NEXT.S.last", "_INBOX.pull", "2");
+    ask_each("$JS.API.CONSUMER.MSG.NEXT", "", "_INBOX.pull", "2");
+    ask_each("$JS.ACK", ".1.2.2.0.0", "", "+ACK");
+    assert_int_equal(stream->state.messages, 2);
+    looks = 0;
+    world_tell("$JS.ACK.S.last.1.2.2.0.0", "", "+ACK");
+    world_step(STEPS);
+    assert_in_range(looks, 1, CONSUMERS + 50);
+    assert_int_equal(stream->state.messages, 1);
+    assert_int_equal(stream->state.first_seq, 1);
+}
+
 static void a_consumer_that_is_reset_or_new_keeps_what_all_others_have_acknowledged(void **state) {
     static const char *const resets[] = {"$JS.API.CONSUMER.RESET.S.c0006",
                                          "$JS.API.CONSUMER.RESET.S.c0007"};
@@ -223,6 +248,7 @@ int main(void) {
         TEST(a_consumer_that_is_asked_for_starts_before_its_turn),
         TEST(a_long_turn_does_not_make_the_next_step_of_a_checkpoint_long),
         TEST(the_last_ack_of_a_message_asks_few_consumers),
+        TEST(the_last_ack_behind_an_awaited_one_asks_each_consumer_once),
         TEST(a_consumer_that_is_reset_or_new_keeps_what_all_others_have_acknowledged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

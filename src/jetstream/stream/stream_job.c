@@ -140,7 +140,7 @@ void stream_job_add_rollup(Stream *stream, Slice filter, uint64_t seq) {
 void stream_drop_unless_needed(Stream *stream, uint64_t seq) {
     Slice subject;
     if (stream_subject_of(stream, seq, &subject) == OK &&
-        !consumer_set_needs(stream->consumers, seq, subject))
+        consumer_set_lets_go(stream->consumers, seq, subject))
         stream_drop(stream, seq, false);
 }
 
@@ -212,7 +212,7 @@ static bool drop_consumed(Stream *stream, StreamJob *job) {
         job->at = seq + 1;
         if (stream_subject_of(stream, seq, &subject) == OK &&
             consumer_set_wants(stream->consumers, subject) &&
-            !consumer_set_needs(stream->consumers, seq, subject))
+            consumer_set_lets_go(stream->consumers, seq, subject))
             stream_drop(stream, seq, false);
     }
     return false;
