@@ -160,9 +160,8 @@ static void a_long_turn_does_not_make_the_next_step_of_a_checkpoint_long(void **
 
 /* ---- interest retention ---- */
 
-/* All consumers have got three messages, and all but "last" have acknowledged the first two. */
-static void leave_two_to_the_last(bool is_replicated) {
-    world.options.are_streams_replicated = is_replicated;
+/* "last" and CONSUMERS others. Every second of those has more_config too. */
+static void create_interested_consumers(const char *more_config) {
     succeed("$JS.API.STREAM.CREATE.S",
             "{\"name\":\"S\",\"subjects\":[\"s\",\"t\"],\"retention\":\"interest\"}");
     stream = world_find_stream("S");
@@ -170,9 +169,15 @@ static void leave_two_to_the_last(bool is_replicated) {
     for (unsigned i = 0; i < CONSUMERS; i++) {
         char name[16];
         (void)snprintf(name, sizeof name, "c%04u", i);
-        create_durable(name, i % 2 ? "" : ",\"filter_subjects\":[\"s\",\"t\"]");
+        create_durable(name, i % 2 ? "" : more_config);
     }
     world_step(STEPS);
+}
+
+/* All consumers have got three messages, and all but "last" have acknowledged the first two. */
+static void leave_two_to_the_last(bool is_replicated) {
+    world.options.are_streams_replicated = is_replicated;
+    create_interested_consumers(",\"filter_subjects\":[\"s\",\"t\"]");
     for (unsigned i = 0; i < 3; i++)
         succeed("s", "x");
     world_tell("$JS.API.CONSUMER.MSG.NEXT.S.last", "_INBOX.pull", "3");
@@ -197,16 +202,7 @@ static void the_last_ack_of_a_message_asks_few_consumers(void **state) {
 }
 
 static void the_last_ack_behind_an_awaited_one_asks_each_consumer_once(void **state) {
-    succeed("$JS.API.STREAM.CREATE.S",
-            "{\"name\":\"S\",\"subjects\":[\"s\"],\"retention\":\"interest\"}");
-    stream = world_find_stream("S");
-    create_durable("last", "");
-    for (unsigned i = 0; i < CONSUMERS; i++) {
-        char name[16];
-        (void)snprintf(name, sizeof name, "c%04u", i);
-        create_durable(name, "");
-    }
-    world_step(STEPS);
+    create_interested_consumers("");
     succeed("s", "x");
     succeed("s", "x");
     world_tell("$JS.API.CONSUMER.MSG.NEXT.S.last", "_INBOX.pull", "2");
