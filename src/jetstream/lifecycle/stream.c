@@ -147,6 +147,7 @@ void stream_start(Stream *stream) {
     if (stream->leases)
         stream->js->leases->start(stream);
     piece_sweep_start(stream);
+    stream_reread_damaged(stream);
     stream_arm(stream);
     stream->led_ns = clock_wall_ns();
     if (stream->is_replicated)

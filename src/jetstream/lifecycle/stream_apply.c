@@ -507,6 +507,7 @@ static void on_lead(JournalGroup *group, bool leads) {
 
 static void on_leader(JournalGroup *group) {
     Stream *stream = (Stream *)group;
+    stream_reread_damaged(stream);
     stream_repair_start(stream, 0);
     if (journal_leader(group))
         stream->unled_ns = 0;

@@ -16,6 +16,7 @@ jetstream_sources += files(
   'stream_wait.c',
   'stream_find.c',
   'stream_read.c',
+  'stream_reread.c',
   'stream_search.c',
   'stream_subjects.c',
 )

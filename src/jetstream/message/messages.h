@@ -84,6 +84,9 @@ static inline uint64_t stream_last_of(Stream *stream, Slice subject) {
 bool stream_mark_damaged(Stream *stream, uint64_t seq);
 /* seq was damaged, and is readable again. */
 void stream_mark_whole(Stream *stream, uint64_t seq);
+/* After the stream is loaded: tries whether the disk gives its damaged messages again. Only the
+ * first call that finds any counts. */
+void stream_reread_damaged(Stream *stream);
 /* Readers that wait for a repair read again. */
 void stream_wake_for_repair(Stream *stream);
 /* stream_read, waiting for the disk: for what is rare. */

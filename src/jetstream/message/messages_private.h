@@ -3,6 +3,7 @@
 
 #include "base/map.h"
 #include "base/vec.h"
+#include "jetstream/message/blob_read.h"
 #include "jetstream/message/messages.h"
 #include "jetstream/message/retained.h"
 #include "jetstream/message/stream_search.h"
@@ -33,6 +34,7 @@ typedef struct Messages {
     List fetches;                          /* StreamFetch under way */
     Unreadable unreadable[UNREADABLE_MAX]; /* stream_read.c */
     unsigned unreadable_count;
+    struct Reread *reread; /* stream_reread.c; NULL: no message was damaged yet */
     List waits[WAIT_EVENTS];
     Task turn_task, input_task;
     size_t state_wait_count, lead_wait_count;
@@ -56,6 +58,13 @@ typedef struct Found {
     uint64_t *lasts;
     size_t last_count;
 } Found;
+
+/* Reads seq though it counts as damaged. OK: it is whole again, or gone. ERR_AGAIN: out_missing is
+ * on disk only. */
+MUST_CHECK Status stream_read_damaged(Stream *stream, uint64_t seq, BlobPart *out_missing);
+/* seq counts as damaged because the disk has refused it. */
+void stream_reread_later(Stream *stream, uint64_t seq);
+void stream_reread_free(Stream *stream);
 
 void searches_init(Stream *stream);
 void msg_queries_init(Stream *stream);

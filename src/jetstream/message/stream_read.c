@@ -141,7 +141,8 @@ static void note_unreadable(Stream *stream, uint64_t seq, Status status) {
     if (status != ERR_IO || ++trouble->tries < UNREADABLE_TRIES_MAX)
         return;
     *trouble = messages->unreadable[--messages->unreadable_count];
-    (void)stream_mark_damaged(stream, seq);
+    if (stream_mark_damaged(stream, seq))
+        stream_reread_later(stream, seq);
 }
 
 static void forget_unreadable(Stream *stream, uint64_t seq) {
@@ -180,6 +181,12 @@ static Status read_of_base(Stream *stream, uint64_t seq, const MsgSlot *slot, Re
     return ERR_AGAIN;
 }
 
+static BlobPart record_part(const Stream *stream, const MsgSlot *slot) {
+    return (BlobPart){.place = slot->place,
+                      .bytes =
+                          stream_record_bytes(stream_slot_subject(stream, slot).len, slot->size)};
+}
+
 static Status read_record(Stream *stream, uint64_t seq, const MsgSlot *slot, Record *out_record,
                           Shared **out_owner) {
     if (read_of_base(stream, seq, slot, out_record, out_owner) == OK)
@@ -211,7 +218,7 @@ static Status unless_repairing(const Stream *stream, Status status) {
     return status == ERR_CORRUPT && stream->is_repairing ? ERR_AGAIN : status;
 }
 
-/* Its blob may have come anew since it was found damaged. */
+/* The disk gives it again, or its blob has come anew. */
 static void mark_healed(Stream *stream, uint64_t seq) {
     stream_mark_whole(stream, seq);
     LOG_INFO("message damaged on disk is whole again", "stream=%.*s seq=%llu",
@@ -247,8 +254,9 @@ Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
         heap_msg_get(shared_ref(slot_heap(slot)), out_msg);
         return OK;
     }
+    /* Readers still try the blob of a message that was given up. They must get past it. */
     if (stream->messages->unreadable_count && is_unreadable(stream, seq))
-        return ERR_IO;
+        return slot->size & MSG_DAMAGED && !stream->may_be_repaired ? ERR_CORRUPT : ERR_IO;
     if (slot->place & MSG_REF)
         return unless_repairing(stream, read_ref(stream, seq, slot, out_msg, &(BlobPart){0}));
     if (slot->size & (MSG_DAMAGED | MSG_UNSEEN))
@@ -268,6 +276,32 @@ Status stream_read(Stream *stream, uint64_t seq, StoredMsg *out_msg) {
                            .payload = record.payload,
                            .owner = owner};
     return OK;
+}
+
+Status stream_read_damaged(Stream *stream, uint64_t seq, BlobPart *out_missing) {
+    const MsgSlot *slot = msg_index_get(stream->index, seq);
+    StoredMsg msg = {0};
+    Record record;
+    Status status;
+    if (!slot || !(slot->size & MSG_DAMAGED))
+        return OK;
+    if (slot->size & MSG_UNSEEN || !slot->place || slot->place & MSG_IN_HEAP)
+        return ERR_CORRUPT;
+    if (slot->place & MSG_REF) {
+        status = read_ref(stream, seq, slot, &msg, out_missing);
+    } else {
+        *out_missing = record_part(stream, slot);
+        status = read_record(stream, seq, slot, &record, &msg.owner);
+        if (status != OK)
+            return status;
+        /* Of an entry that a start could not apply, the index only guesses the time. */
+        if (record.time_ns == slot->time_ns)
+            mark_healed(stream, seq);
+        else
+            status = ERR_CORRUPT;
+    }
+    stored_msg_done(&msg);
+    return status;
 }
 
 Status stream_subject_of(Stream *stream, uint64_t seq, Slice *out_subject) {
@@ -333,9 +367,7 @@ static bool part_to_fetch(Stream *stream, uint64_t seq, BlobPart *out_part, Blob
     if (!(slot->place & MSG_REF)) {
         if (slot->size & (MSG_DAMAGED | MSG_UNSEEN))
             return false;
-        *out_part = (BlobPart){
-            .place = slot->place,
-            .bytes = stream_record_bytes(stream_slot_subject(stream, slot).len, slot->size)};
+        *out_part = record_part(stream, slot);
         return true;
     }
     Status status = read_ref(stream, seq, slot, &msg, out_part);
@@ -418,6 +450,7 @@ void messages_free(Stream *stream) {
         fetch->blob = NULL;
         fetch->stream = NULL;
     }
+    stream_reread_free(stream);
     filter_lookup_free(messages->subject_lookup);
     mem_free(messages);
 }

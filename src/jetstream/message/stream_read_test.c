@@ -14,14 +14,22 @@
 
 enum { MESSAGES = 3 * UNREADABLE_MAX, TRIES = 10 };
 
-static const Stream *start_on_a_disk_that_does_not_read(void) {
+static Stream *the_stream(void) {
+    return map64_get(&jetstream_home_of(world.all[0], 1)->jetstream->streams, 1);
+}
+
+static Stream *start_with(const char *payload) {
     (void)world_ask("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"allow_direct\":true}");
     for (unsigned i = 0; i < MESSAGES; i++)
-        (void)world_ask("S", "text");
+        (void)world_ask("S", payload);
     world_close();
     world_open();
     disk_sim_fail_reads(1, UINT32_MAX);
-    return map64_get(&jetstream_home_of(world.all[0], 1)->jetstream->streams, 1);
+    return the_stream();
+}
+
+static const Stream *start_on_a_disk_that_does_not_read(void) {
+    return start_with("text");
 }
 
 static void get_again_and_again(unsigned first, unsigned last, unsigned rounds) {
@@ -76,6 +84,60 @@ static void a_page_of_keys_goes_past_a_value_that_was_given_up(void **state) {
         strstr(world_ask("$JS.API.HW.KEYS.S", "{\"values\":true}"), "\"damaged\":true"));
 }
 
+static void pass_seconds(unsigned seconds) {
+    for (; seconds; seconds--) {
+        world.wall_ns += NS_PER_S;
+        for (unsigned turn = 0; turn < 4 * MESSAGES; turn++)
+            world_step(1);
+    }
+}
+
+static const char *blob_text(void) {
+    static char text[64 * 1024];
+    memset(text, 'b', sizeof text - 1);
+    return text;
+}
+
+static void give_up_until_the_disk_reads(const char *payload) {
+    const Stream *stream = start_with(payload);
+    get_again_and_again(1, 3, TRIES);
+    pass_seconds(3);
+    assert_int_equal(stream->state.damaged, 3);
+    disk_sim_fail_reads(0, 0);
+    pass_seconds(2);
+    assert_int_equal(stream->state.damaged, 0);
+    assert_null(strstr(world_ask("$JS.API.STREAM.MSG.GET.S", "{\"seq\":2}"), "error"));
+}
+
+static void what_was_given_up_is_whole_when_the_disk_reads_again(void **state) {
+    give_up_until_the_disk_reads("text");
+}
+
+static void a_blob_that_was_given_up_is_whole_when_the_disk_reads_again(void **state) {
+    give_up_until_the_disk_reads(blob_text());
+}
+
+static void what_was_given_up_is_whole_after_the_next_start(void **state) {
+    const Stream *stream = start_on_a_disk_that_does_not_read();
+    get_again_and_again(1, 3, TRIES);
+    assert_int_equal(stream->state.damaged, 3);
+    (void)world_ask("S", "more");
+    (void)journal_want_checkpoint(stream->js->journal);
+    pass_seconds(1);
+    world_close();
+    disk_sim_fail_reads(0, 0);
+    world_open();
+    pass_seconds(1);
+    assert_int_equal(the_stream()->state.damaged, 0);
+}
+
+static void readers_get_past_a_blob_that_was_given_up(void **state) {
+    Stream *stream = start_with(blob_text());
+    get_again_and_again(1, 1, TRIES);
+    (void)world_ask("$JS.API.STREAM.MSG.GET.S", "{\"seq\":1}");
+    assert_int_equal(stream_read(stream, 1, &(StoredMsg){0}), ERR_CORRUPT);
+}
+
 static void put_keys(unsigned from, unsigned count) {
     for (unsigned key = from; key < from + count; key++) {
         char subject[32];
@@ -107,6 +169,10 @@ int main(void) {
         TEST(a_batch_skips_no_message_that_may_be_read_later),
         TEST(a_page_of_keys_calls_no_value_damaged_that_may_be_read_later),
         TEST(a_page_of_keys_goes_past_a_value_that_was_given_up),
+        TEST(what_was_given_up_is_whole_when_the_disk_reads_again),
+        TEST(a_blob_that_was_given_up_is_whole_when_the_disk_reads_again),
+        TEST(what_was_given_up_is_whole_after_the_next_start),
+        TEST(readers_get_past_a_blob_that_was_given_up),
         TEST(a_search_with_values_ends_while_keys_keep_coming),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
