@@ -1,6 +1,7 @@
 /* Runs in which stores lose what they had: wiped, restored, rotten, or without syncs. */
 #include "cluster_stage.h"
 #include "file_damage.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "jetstream/message/stream_read.h"
 #include "store/index_file/index_file.h"
 
@@ -548,9 +549,10 @@ static void rot_message(unsigned n, const Value *value) {
     }
 }
 
-/* All stores count as damaged, and each has an old message that is rotten only there. */
-static void seed_of_a_rescue_has_rot(void) {
-    world.is_never_cleaned = true; /* the cleaner would find the rot */
+/* No start reads the first messages. */
+static void begin_with_old_messages(void) {
+    world.is_never_cleaned = true;   /* the cleaner would find the rot */
+    world.is_never_encrypted = true; /* rot_message looks for the payload */
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
     begin(3);
     publish(a, book, 200);
@@ -559,6 +561,11 @@ static void seed_of_a_rescue_has_rot(void) {
         checkpoint(n);
         checkpoint(n);
     }
+}
+
+/* All stores count as damaged, and each has an old message that is rotten only there. */
+static void begin_rescue_with_rot(void) {
+    begin_with_old_messages();
     for (unsigned n = 0; n < world.count; n++) {
         server_end(n, END_STOP);
         fault_back_up(n);
@@ -568,7 +575,172 @@ static void seed_of_a_rescue_has_rot(void) {
     world_run(FAILOVER_MS);
     for (unsigned n = 0; n < world.count; n++)
         rot_message(n, book->at[20 + 10 * n]);
+}
+
+static void seed_of_a_rescue_has_rot(void) {
+    begin_rescue_with_rot();
     cluster_finish();
+}
+
+/* The server that is the only replica in its stream's assignment, or the seed of a rescue that is
+ * over; world.count: none is. */
+static unsigned server_left_alone(void) {
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = server_stream(n, book->name);
+        const StreamAssignment *assigned = stream ? stream->assigned : NULL;
+        if (assigned && stream->is_started && !assigned->assignment.rescue &&
+            (assigned->assignment.count == 1 || assigned->assignment.rescue_epoch))
+            return n;
+    }
+    return world.count;
+}
+
+static void await_server_left_alone(void) {
+    for (uint64_t until_ms = world.now_ms + 3 * SETTLE_MS; server_left_alone() == world.count;
+         world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the other replicas do not go");
+}
+
+static void kill_server_left_alone(void) {
+    await_server_left_alone();
+    restart(server_left_alone(), END_KILL);
+}
+
+static void seed_of_a_rescue_is_killed_after_a_repair(void) {
+    begin_rescue_with_rot();
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+/* A leads, and does not know of the rot. */
+static void begin_with_rot_on_the_leader(void) {
+    begin_with_old_messages();
+    restart(a, END_STOP);
+    give_lead_to(a);
+    rot_message(a, book->at[20]);
+}
+
+static void last_replica_has_rot(void) {
+    begin_with_rot_on_the_leader();
+    must(client_scale(a, book, 1), "a scaling");
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+static void last_replica_has_rot_and_read_errors(void) {
+    begin_with_rot_on_the_leader();
+    machine_enter(a);
+    disk_sim_fail_reads(1, UINT32_MAX);
+    must(client_scale(a, book, 1), "a scaling");
+    world_run(FAILOVER_MS);
+    machine_enter(a);
+    disk_sim_fail_reads(0, 0);
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+/* Only C has the message whole. */
+static void begin_scaling_that_waits_for_c(void) {
+    begin_with_rot_on_the_leader();
+    restart(b, END_STOP);
+    give_lead_to(a);
+    rot_message(b, book->at[20]);
+    server_end(c, END_STOP);
+    world_run(ELECTIONS_MS);
+    must(client_scale(a, book, 1), "a scaling");
+    world_run(SETTLE_MS);
+    if (server_left_alone() != world.count)
+        seed_fail("the only whole copy of a message is given up");
+}
+
+static void last_replica_has_rot_while_a_peer_is_away(void) {
+    begin_scaling_that_waits_for_c();
+    server_start(c);
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+static void last_replica_has_rot_and_the_absent_peer_is_removed(void) {
+    begin_scaling_that_waits_for_c();
+    must(client_remove_peer(a, book, c), "a peer-remove");
+    await_server_left_alone();
+    must(client_remove_message(a, book->at[20]), "a removal");
+    cluster_finish();
+}
+
+static void last_replica_has_rot_that_is_deleted(void) {
+    begin_scaling_that_waits_for_c();
+    must(client_remove_message(a, book->at[20]), "a removal");
+    await_server_left_alone();
+    cluster_finish();
+}
+
+static void last_replica_is_whole_and_busy_while_a_peer_is_away(void) {
+    begin_with_old_messages();
+    give_lead_to(a);
+    server_end(c, END_STOP);
+    world_run(ELECTIONS_MS);
+    must(client_scale(a, book, 1), "a scaling");
+    for (unsigned n = 0; server_left_alone() == world.count; n++) {
+        if (n == 1000)
+            seed_fail("the other replicas do not go");
+        (void)client_publish(a, book);
+        world_run(10);
+    }
+    cluster_finish();
+}
+
+static void last_replica_has_rot_that_all_have(void) {
+    begin_with_old_messages();
+    for (unsigned n = 0; n < world.count; n++) {
+        restart(n, END_STOP);
+        rot_message(n, book->at[20]);
+    }
+    give_lead_to(a);
+    must(client_scale(a, book, 1), "a scaling");
+    kill_server_left_alone();
+    watch_until_settled(SETTLE_MS);
+    must(client_remove_message(a, book->at[20]), "a removal");
+    cluster_finish();
+}
+
+static void begin_scaling_from_a_disk_that_does_not_read(void) {
+    world.is_never_cleaned = true;
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    publish(a, book, 200);
+    checkpoint(a);
+    checkpoint(a);
+    restart(a, END_STOP);
+    world_run(ELECTIONS_MS);
+    machine_enter(a);
+    disk_sim_fail_reads(1, UINT32_MAX);
+    must(client_scale(a, book, 3), "a scaling");
+}
+
+static void finish_with_a_disk_that_reads(void) {
+    machine_enter(a);
+    disk_sim_fail_reads(0, 0);
+    world_run(2 * SETTLE_MS);
+    cluster_finish();
+}
+
+/* The fill gives a message up, and the new replicas get it as damaged. */
+static void only_replica_does_not_read_during_a_scaling(void) {
+    begin_scaling_from_a_disk_that_does_not_read();
+    world_run(SETTLE_MS);
+    finish_with_a_disk_that_reads();
+}
+
+/* Learners have nothing that the leader lacks, so they go at once. */
+static void only_replica_does_not_read_and_the_scaling_is_taken_back(void) {
+    begin_scaling_from_a_disk_that_does_not_read();
+    world_run(ELECTIONS_MS);
+    must(client_scale(a, book, 1), "a scaling");
+    await_server_left_alone();
+    finish_with_a_disk_that_reads();
 }
 
 /* ---- sync_interval: a majority may lose messages, but all replicas must agree afterwards ---- */
@@ -651,6 +823,16 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(rescue_prefers_a_whole_replica),
     SCENARIO(peer_is_removed_beside_a_damaged_one),
     SCENARIO(seed_of_a_rescue_has_rot),
+    SCENARIO(seed_of_a_rescue_is_killed_after_a_repair),
+    SCENARIO(last_replica_has_rot),
+    SCENARIO(last_replica_has_rot_and_read_errors),
+    SCENARIO(last_replica_has_rot_while_a_peer_is_away),
+    SCENARIO(last_replica_has_rot_and_the_absent_peer_is_removed),
+    SCENARIO(last_replica_has_rot_that_is_deleted),
+    SCENARIO(last_replica_is_whole_and_busy_while_a_peer_is_away),
+    SCENARIO(last_replica_has_rot_that_all_have),
+    SCENARIO(only_replica_does_not_read_during_a_scaling),
+    SCENARIO(only_replica_does_not_read_and_the_scaling_is_taken_back),
     SCENARIO(rescue_waits_for_a_server_that_has_just_gone),
     SCENARIO(unsynced_majority_loses_power),
     SCENARIO(unsynced_cluster_loses_power),

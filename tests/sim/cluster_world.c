@@ -335,7 +335,7 @@ static void on_log_line(LogLevel level, const char *event, const char *facts) {
 
 void world_begin(unsigned count) {
     world.count = count;
-    world.is_encrypted = pick(8) == 0;
+    world.is_encrypted = pick(8) == 0 && !world.is_never_encrypted;
     if (!world.checkpoint_bytes)
         world.checkpoint_bytes = (uint64_t)CHECKPOINT_BYTES_MIN << 2 * pick(4);
     rand_init(&world.network, pick_wide(UINT64_MAX));

@@ -39,7 +39,7 @@ typedef struct World {
     uint64_t checkpoint_bytes; /* 0 before world_begin: by the seed */
     uint64_t sync_interval_ns;
     bool keeps_unsynced; /* a power cut is only a kill, and no disk fails */
-    bool is_encrypted;
+    bool is_encrypted, is_never_encrypted;
     Rand network;
     bool is_never_cleaned, sends_entries_singly;
     bool has_large_caches;    /* else some servers get one of 4 KiB */

@@ -68,8 +68,20 @@ static MembershipStep next_step(const StreamAssignment *assigned, const Consensu
     return membership_step(&goal, members, count);
 }
 
-/* The seed of a rescue may have rotten messages that another survivor has whole. Survivors are
- * deleted when the seed reports, so it reads its messages first. It serves meanwhile. */
+/* A replica that is left alone may have rotten messages that the others have whole. So it reads its
+ * messages before they go, and saves what it has repaired. It serves meanwhile. */
+static bool is_verified(Stream *stream, uint64_t round) {
+    StreamAssignment *assigned = stream->assigned;
+
+    assigned->is_verifying = !stream_repair_verify(stream, round);
+    if (!assigned->is_verifying && stream_repair_take_news(stream)) {
+        assigned->needs_checkpoint = true;
+        assigned->checkpoint = 0;
+    }
+    return !assigned->is_verifying && !assigned->needs_checkpoint;
+}
+
+/* The other survivors are deleted when the seed of a rescue reports. */
 static bool is_seed_verified(Stream *stream) {
     const Assignment *assignment = &stream->assigned->assignment;
     uint64_t survivors[ASSIGNED_MAX];
@@ -82,7 +94,24 @@ static bool is_seed_verified(Stream *stream) {
             remote_server_is_online(remote, stream->js->home->now_ns))
             survivors[count++] = assignment->replicas[i];
     }
-    return stream_repair_verify(stream, assignment->rescue_epoch, survivors, count);
+    stream_repair_set_survivors(stream, survivors, count);
+    if (count && !is_verified(stream, assignment->rescue_epoch))
+        return false;
+    stream_repair_set_survivors(stream, NULL, 0);
+    return true;
+}
+
+/* The step removes a voter that nobody has given up, and only the leader shall stay. */
+static bool gives_up_a_copy(const StreamAssignment *assigned, MembershipStep step,
+                            const ConsensusProgress *members, size_t count) {
+    const Assignment *assignment = &assigned->assignment;
+    const ConsensusProgress *member = membership_find(members, count, step.replica);
+    uint32_t wanted[ASSIGNED_MAX];
+
+    return step.action == MEMBERSHIP_CHANGE && step.kind == ENTRY_REMOVE && member &&
+           !member->is_learner && !(assignment_marks(assignment, step.replica) & MARK_LOST) &&
+           !(assignment_marks(assignment, assigned->own) & MARK_LEAVING) &&
+           assignment_wanted(assignment, wanted) == 1;
 }
 
 /* What fails here is tried again with the next probe. */
@@ -93,6 +122,7 @@ static void lead_change(Stream *stream, Probe *probe) {
     ConsensusProgress members[MEMBERS_MAX];
     size_t count = journal_progress(group, members, MEMBERS_MAX);
 
+    assigned->is_verifying = false;
     if (count > MEMBERS_MAX || (assignment->rescue && !is_seed_verified(stream)))
         return;
     MembershipStep step = next_step(assigned, members, count);
@@ -107,6 +137,9 @@ static void lead_change(Stream *stream, Probe *probe) {
     probe->report.is_done = step.action == MEMBERSHIP_DONE;
     probe->has_report = probe->report.removed || probe->report.is_done || assignment->rescue;
     if (assignment->rescue) /* a restart would make the seed the only member again */
+        return;
+    if (gives_up_a_copy(assigned, step, members, count) &&
+        !is_verified(stream, (uint64_t)assignment->since_ns))
         return;
     if (step.action == MEMBERSHIP_CHANGE)
         (void)(journal_change_member(stream->js->journal, group, step.kind, step.replica) == OK);

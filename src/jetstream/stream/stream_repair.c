@@ -65,11 +65,12 @@ void repair_run_in(StreamRepair *repair, uint64_t ms) {
     timer_set(repair->stream->group.home, &repair->timer, clock_mono_ns() + ms * NS_PER_MS);
 }
 
-static size_t count_voters(const Stream *stream) {
+/* but: a replica that does not count; 0: all do. */
+static size_t count_voters(const Stream *stream, uint64_t but) {
     ConsensusMember members[MEMBERS_MAX];
     size_t count = journal_members(&stream->group, members, MEMBERS_MAX), voters = 0;
     for (size_t i = 0; i < count && i < MEMBERS_MAX; i++)
-        voters += !members[i].is_learner;
+        voters += !members[i].is_learner && members[i].replica != but;
     return voters;
 }
 
@@ -91,11 +92,16 @@ static bool are_all_lacking(const StreamRepair *repair) {
     return true;
 }
 
+/* This replica may be a learner, which a fill has given damaged messages. */
+static bool has_somebody_to_ask(const Stream *stream) {
+    return (stream->parts->repair && stream->parts->repair->survivors.len) ||
+           (stream->group.replica && count_voters(stream, journal_replica(&stream->group)) > 0);
+}
+
 void stream_repair_start(Stream *stream, uint64_t seq) {
     if (stream->parts->repair)
         stream->parts->repair->are_dues_kept = false;
-    bool has_survivors = stream->parts->repair && stream->parts->repair->survivors.len;
-    if (!stream->state.damaged || (count_voters(stream) < 2 && !has_survivors))
+    if (!stream->state.damaged || !has_somebody_to_ask(stream))
         return;
     StreamRepair *repair = repair_of(stream);
     if (seq) {
@@ -134,7 +140,7 @@ uint64_t stream_repair_keep_dues(Stream *stream) {
 }
 
 bool stream_repair_may_refill(const Stream *stream) {
-    return count_voters(stream) > 2;
+    return count_voters(stream, 0) > 2;
 }
 
 void stream_repair_all(Stream *stream, const char *why) {

@@ -25,10 +25,15 @@ void stream_repair_all(Stream *stream, const char *why);
 /* After stream_settle_places. ERR_CORRUPT: messages are lost in a way that only stream_repair_all
  * mends. ERR_BUSY: the search of a long index goes on in later turns; ask again. */
 MUST_CHECK Status stream_repair_check(Stream *stream);
-/* For the seed of a rescue, while the other survivors still have their data: reads all messages,
- * and fetches the damaged ones from these replicas. Ask again until it returns true. rescue: a
- * number that is not 0; with another one it starts over. */
-bool stream_repair_verify(Stream *stream, uint32_t rescue, const uint64_t *survivors, size_t count);
+/* Repairs ask these replicas too, though they are no members: the survivors of a rescue. */
+void stream_repair_set_survivors(Stream *stream, const uint64_t *survivors, size_t count);
+/* For a replica that is about to be the only one, while the others still have their data: reads all
+ * messages, and repairs the damaged ones. Ask again until it returns true. It waits for a replica
+ * that does not answer, and for a disk that refuses a read. round: a number that is not 0; with
+ * another one it starts over. */
+bool stream_repair_verify(Stream *stream, uint64_t round);
+/* Messages were repaired since the last call. */
+bool stream_repair_take_news(Stream *stream);
 void stream_repair_free(Stream *stream);
 
 /* FillOps.told */

@@ -16,6 +16,8 @@ typedef struct StreamRepair {
     VEC(uint64_t) lacking; /* replicas that had nothing for the last request */
     bool is_unanswered;    /* this pass has left messages that a silent replica may have */
     bool is_writing;
+    bool has_news;           /* stream_repair_take_news */
+    VEC(uint64_t) survivors; /* stream_repair_set_survivors */
 
     /* stream_repair_keep_dues */
     uint64_t kept_dues;
@@ -26,10 +28,10 @@ typedef struct StreamRepair {
     Wait check;
 
     /* stream_repair_verify */
-    uint32_t rescue;
-    uint64_t verify_seq; /* the next message to read; 0: all are read */
+    uint64_t round;
+    uint64_t verify_seq;  /* the next message to read; 0: all are read */
+    uint64_t verify_last; /* later ones were written after the round began */
     Wait verify;
-    VEC(uint64_t) survivors; /* are asked too; empty when it is over */
 
     /* The last request of another replica. */
     uint64_t asker;

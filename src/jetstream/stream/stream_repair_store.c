@@ -82,9 +82,17 @@ void stream_repair_apply(Stream *stream, const Record *note, LogPosition place) 
         replace(stream, &member, *slot);
         count++;
     }
+    repair->has_news |= count > 0;
     LOG_INFO("damaged messages repaired from another replica", "stream=%.*s messages=%zu left=%llu",
              SLICE_ARG(stream_name(stream)), count, (unsigned long long)stream->state.damaged);
     repair->tries = 0;
     repair_run_in(repair, 0);
     stream_wake_for_repair(stream);
+}
+
+bool stream_repair_take_news(Stream *stream) {
+    StreamRepair *repair = repair_of(stream);
+    bool has_news = repair->has_news;
+    repair->has_news = false;
+    return has_news;
 }
