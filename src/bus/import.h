@@ -42,14 +42,21 @@ void account_set_imports(Account *account, const ImportSpec *specs, size_t count
 /* Whether a service import of the account covers the subject. */
 bool account_imports_service(Account *account, Slice literal);
 
+typedef struct Destination {
+    Account *account;
+    Slice subject; /* good for the turn; empty: the request gets nowhere */
+} Destination;
+/* Where a request to literal ends, behind the service imports that it passes. Of all that covers a
+ * subject the longest counts, as others only listen. */
+Destination account_follow_services(Account *account, Slice literal);
+
 /* The interest that a request is meant for. Its texts are good until interest changes. */
 typedef struct Responder {
     Account *account;
     Slice subject, queue;
     bool is_api; /* it is JetStream's on this server */
 } Responder;
-/* Of all that covers literal the longest subject counts, as others only listen. If that is a
- * service import, the search goes on in its exporter. False: there is none. */
+/* The longest interest at the destination of literal. False: there is none. */
 bool account_find_responder(Account *account, Slice literal, Responder *out_responder);
 
 /* How much of account_interest the other servers of the cluster are not told: mappings, service

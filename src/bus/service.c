@@ -344,24 +344,36 @@ static bool find_longest(Account *account, Slice literal, Responder *out_respond
     return out_responder->subject.len > 0;
 }
 
-bool account_find_responder(Account *account, Slice literal, Responder *out_responder) {
+static const Import *import_of(const Sub *own) {
+    return own && (own->flags & SUB_IMPORT) ? sub_link(own)->import : NULL;
+}
+
+Destination account_follow_services(Account *account, Slice literal) {
     Arena *turn = account->bus->home->turn;
-    Responder found;
-    const Sub *own = NULL;
-    for (unsigned depth = 0; depth <= IMPORT_CHAIN_MAX && literal.len; depth++) {
-        if (!find_longest(account, literal, &found, &own))
-            return false;
-        const Import *import = own && (own->flags & SUB_IMPORT) ? sub_link(own)->import : NULL;
-        if (!import) {
-            found.is_api = own && own->port->ops->kind == PORT_API;
-            *out_responder = found;
-            return true;
-        }
+    for (unsigned depth = 0; literal.len && account->imports.services.len > 0; depth++) {
+        Responder found;
+        const Sub *own = NULL;
+        const Import *import = find_longest(account, literal, &found, &own) ? import_of(own) : NULL;
+        if (!import)
+            break;
+        if (depth == IMPORT_CHAIN_MAX)
+            return (Destination){.account = account};
         Buf name = {0};
         account = import->exporter;
         literal = arena_copy(turn, renaming_to_remote(import->renaming, literal, &name));
         literal = map_subject(account, literal);
         buf_done(&name);
     }
-    return false;
+    return (Destination){account, literal};
+}
+
+bool account_find_responder(Account *account, Slice literal, Responder *out_responder) {
+    const Destination to = account_follow_services(account, literal);
+    Responder found;
+    const Sub *own = NULL;
+    if (to.subject.len == 0 || !find_longest(to.account, to.subject, &found, &own))
+        return false;
+    found.is_api = own && own->port->ops->kind == PORT_API;
+    *out_responder = found;
+    return true;
 }

@@ -1,12 +1,14 @@
 /* A publish to a stream that is between two leaders reaches nobody. It is stored nowhere, so the
  * server may keep it and publish it again when the next leader has subscribed. The client is not
  * read meanwhile, which keeps its order. Only the catalog knows the subjects of streams, so the
- * server asks there first, unless the prefix filter rules the subject out.
+ * server asks there first, unless the prefix filter rules the subject out. The stream may lie in
+ * another account, behind a service import.
  *
  * A server that has just started knows neither all streams nor all subscribers, so there every
  * request without a receiver waits. */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "bus/import.h"
 #include "front/client/client_private.h"
 #include "jetstream/catalog/catalog.h"
 #include "jetstream/index/prefix_filter.h"
@@ -51,7 +53,7 @@ static void end(LeaderWait *wait, bool is_taken) {
     client_go_on(wait->client);
 }
 
-static void ask_catalog(Client *client, Slice subject);
+static void ask_catalog(Client *client, Destination to);
 
 static bool awaits_catalog(const Worker *home) {
     return home->jetstream && jetstream_awaits_catalog(home->jetstream);
@@ -62,8 +64,11 @@ static void look(Timer *timer) {
     Client *client = wait->client;
     Worker *home = client->clients->home;
     Message message = wait->message;
+    const Destination to = account_follow_services(client->account, message.subject);
 
-    if (bus_has_interest(client->account, message.subject)) {
+    if (to.subject.len == 0) { /* a reload has changed the imports */
+        end(wait, false);
+    } else if (bus_has_interest(to.account, to.subject)) {
         /* A delivery to the client itself may close it, which frees the wait. */
         Buf bytes = wait->bytes;
         wait->bytes = (Buf){0};
@@ -73,7 +78,7 @@ static void look(Timer *timer) {
         buf_done(&bytes);
     } else if (wait->awaits_catalog && !awaits_catalog(home)) {
         wait->awaits_catalog = false;
-        ask_catalog(client, message.subject);
+        ask_catalog(client, to);
     } else if (home->now_ns < wait->until_ns) {
         timer_set(home, timer, home->now_ns + LOOK_NS);
     } else {
@@ -110,29 +115,29 @@ static void on_question(Worker *here, Mail *mail) {
     worker_post(here, question->clients->home, mail);
 }
 
-static void ask_catalog(Client *client, Slice subject) {
+static void ask_catalog(Client *client, Destination to) {
     Worker *home = client->clients->home;
-    Question *question = mem_alloc(sizeof *question + subject.len);
+    Question *question = mem_alloc(sizeof *question + to.subject.len);
 
     *question = (Question){.mail = {.arrive = on_question},
                            .clients = client->clients,
                            .cid = client->cid,
-                           .account = account_index(client->account),
-                           .subject_len = subject.len};
-    memcpy(question->subject, subject.ptr, subject.len);
+                           .account = account_index(to.account),
+                           .subject_len = to.subject.len};
+    memcpy(question->subject, to.subject.ptr, to.subject.len);
     worker_post(home, home->all[0], &question->mail);
 }
 
-static bool may_wait(const Client *client, const Message *message) {
+static bool may_wait(const Client *client, const Message *message, Destination to) {
     const Worker *home = client->clients->home;
     const JetStream *js = home->jetstream;
     const LeaderWait *wait = client->leader_wait;
     bool may_have_stream =
         awaits_catalog(home) ||
         (js && jetstream_is_clustered(js) &&
-         prefix_filter_may_match(js->subjects, account_name(client->account), message->subject));
+         prefix_filter_may_match(js->subjects, account_name(to.account), to.subject));
 
-    if (!may_have_stream || message->trace || !client_is_open(client) ||
+    if (!may_have_stream || to.subject.len == 0 || message->trace || !client_is_open(client) ||
         !subject_is_literal(message->subject))
         return false;
     return !wait || (home->now_ns >= wait->impatient_until_ns &&
@@ -156,7 +161,8 @@ static void keep(LeaderWait *wait, const Message *message) {
 }
 
 void client_on_unanswered(Client *client, const Message *message) {
-    if (!may_wait(client, message)) {
+    const Destination to = account_follow_services(client->account, message->subject);
+    if (!may_wait(client, message, to)) {
         refuse(client, message);
         return;
     }
@@ -175,7 +181,7 @@ void client_on_unanswered(Client *client, const Message *message) {
     if (wait->awaits_catalog)
         timer_set(home, &wait->timer, home->now_ns + LOOK_NS);
     else
-        ask_catalog(client, message->subject);
+        ask_catalog(client, to);
 }
 
 void client_forget_leader_wait(Client *client) {
