@@ -140,7 +140,8 @@ static bool is_unrouted(const Sub *sub) {
 }
 
 static bool is_told_to_workers(const Sub *sub) {
-    return !(sub->flags & SUB_LOCAL) && (sub->flags & SUB_LINKED || !sub->port->ops->is_untold);
+    return !(sub->flags & SUB_LOCAL) && !sub->is_withdrawn &&
+           (sub->flags & SUB_LINKED || !sub->port->ops->is_untold);
 }
 
 /* Tells other workers, watches and taps that its members change. */
@@ -224,6 +225,18 @@ void sub_set_members(Sub *sub, uint32_t members) {
     ASSERT_HOME(account->bus);
     sub->max = members;
     announce(account, sub, before, members);
+}
+
+void sub_set_withdrawn(Sub *sub, bool is_withdrawn) {
+    ASSERT_HOME(sub->port);
+    const int64_t was_told = is_told_to_workers(sub);
+    sub->is_withdrawn = is_withdrawn;
+    const int64_t delta = (is_told_to_workers(sub) - was_told) * sub_members(sub);
+    if (delta == 0)
+        return;
+    worker_spend(sub->port->home, WORKER_BUDGET / SUBS_PER_TURN);
+    exchange_send_interest(sub_account(sub), sub_subject(sub), sub_queue(sub), sub_denials(sub),
+                           delta, is_unrouted(sub));
 }
 
 Account *sub_account(const Sub *sub) {

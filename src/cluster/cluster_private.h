@@ -99,7 +99,7 @@ typedef struct LinkSetup {
     unsigned index, lane; /* lane: LANE_CONTROL for that */
     Slice peer_id, peer_name, ip;
     uint16_t port;
-    bool takes_congestion, takes_reroutes, is_dialled;
+    bool takes_congestion, takes_reroutes, takes_withdrawals, is_dialled;
     uint64_t ping_interval_ns, write_deadline_ns;
     bool retries_writes;
     unsigned ping_max;

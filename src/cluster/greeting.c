@@ -71,6 +71,7 @@ Hello greeting_own_hello(const Greeting *greeting) {
         .dynamic = main->is_name_dynamic,
         .congestion = true,
         .reroutes = true,
+        .withdrawals = true,
         .nonce = greeting->nonce,
     };
 }
@@ -312,6 +313,7 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .port = greeting->port,
         .takes_congestion = greeting->hello.congestion,
         .takes_reroutes = greeting->hello.reroutes,
+        .takes_withdrawals = greeting->hello.withdrawals,
         .is_dialled = purpose != NULL,
         .ping_interval_ns = ping_interval_ns(options),
         .retries_writes = options->retries_writes,

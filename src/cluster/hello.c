@@ -19,6 +19,7 @@ static const JsonField hello_fields[] = {
     FLAG(dynamic),
     FLAG(congestion),
     FLAG(reroutes),
+    FLAG(withdrawals),
     TEXT(nonce),
     FLAG(auth_required),
     FLAG(agreed),

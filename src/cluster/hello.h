@@ -22,9 +22,10 @@ typedef struct Hello {
     int64_t link; /* version; 0 = the other side is no Holdwater route */
     Slice server_id, server_name, version;
     Slice cluster;
-    bool dynamic;    /* the cluster's name is generated */
-    bool congestion; /* it understands FRAME_CONGESTION */
-    bool reroutes;   /* and FRAME_REROUTED */
+    bool dynamic;     /* the cluster's name is generated */
+    bool congestion;  /* it understands FRAME_CONGESTION */
+    bool reroutes;    /* and FRAME_REROUTED */
+    bool withdrawals; /* and FRAME_WITHDRAWAL */
     Slice nonce;
     bool auth_required, agreed;
     Slice salt; /* of the password, which is bcrypt: the proof is made with its hash */

@@ -49,6 +49,10 @@ bool link_takes_reroutes(const PeerLink *link) {
     return link->setup->takes_reroutes;
 }
 
+bool link_takes_withdrawals(const PeerLink *link) {
+    return link->setup->takes_withdrawals;
+}
+
 unsigned link_lane(const PeerLink *link) {
     ASSERT(!link_is_control(link));
     return link->setup->lane;

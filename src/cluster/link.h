@@ -112,6 +112,8 @@ unsigned link_lane(const PeerLink *link);
 bool link_takes_congestion(const PeerLink *link);
 /* The same for FRAME_REROUTED. */
 bool link_takes_reroutes(const PeerLink *link);
+/* The same for FRAME_WITHDRAWAL. */
+bool link_takes_withdrawals(const PeerLink *link);
 
 /* Below CLUSTER_PEERS_MAX, and the same on all workers. Another peer gets it only when all links to
  * this one are down. */

@@ -15,6 +15,7 @@ cluster_sources = files(
   'peer_interest.c',
   'peer_message.c',
   'peer_port.c',
+  'peer_withdrawal.c',
   'pulses.c',
   'replica_link.c',
   'routes.c',

@@ -19,6 +19,14 @@ static bool may_be_imported(const PeerPort *peer, Slice subject) {
     return permissions == NULL || permissions_may_publish(permissions, subject);
 }
 
+/* The subject has no interest left for other servers, but still a taker: a stream that steps down.
+ */
+static bool is_withdrawal(const PeerPort *peer, const InterestFrame *frame) {
+    return frame->members == 0 && frame->queue.len == 0 && frame->origin.len == 0 &&
+           link_takes_withdrawals(peer->lane->link) &&
+           account_unrouted(peer->account->account, frame->subject, frame->queue) > 0;
+}
+
 static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint64_t members) {
     if (!may_be_imported(peer, subject))
         return;
@@ -27,7 +35,8 @@ static void tell(PeerPort *peer, Slice subject, Slice queue, Slice origin, uint6
                                  .subject = subject,
                                  .queue = queue,
                                  .origin = origin};
-    char *to = link_reserve(peer->lane->link, FRAME_INTEREST, interest_frame_room(&frame));
+    const FrameType type = is_withdrawal(peer, &frame) ? FRAME_WITHDRAWAL : FRAME_INTEREST;
+    char *to = link_reserve(peer->lane->link, type, interest_frame_room(&frame));
     link_commit(peer->lane->link, (size_t)(interest_frame_write(to, &frame) - to));
 }
 
@@ -191,17 +200,23 @@ static bool may_be_exported(const PeerPort *peer, Slice subject, Slice queue) {
     return permissions == NULL || permissions_may_subscribe(permissions, subject, queue);
 }
 
+Sub *peer_find_sub(PeerPort *peer, const InterestFrame *frame) {
+    Search search = {&peer->port, frame->origin, NULL};
+    account_each_server_sub(peer->account->account, frame->subject, frame->queue, compare, &search);
+    return search.found;
+}
+
 void peer_on_interest(PeerPort *peer, const InterestFrame *frame) {
     Account *account = peer->account->account;
-    Search search = {&peer->port, frame->origin, NULL};
-    account_each_server_sub(account, frame->subject, frame->queue, compare, &search);
+    Sub *sub = peer_find_sub(peer, frame);
     if (frame->members == 0) {
-        if (search.found)
-            sub_remove(search.found);
-        peer->lane->counts->subscriptions -= search.found != NULL;
-    } else if (search.found) {
+        if (sub)
+            sub_remove(sub);
+        peer->lane->counts->subscriptions -= sub != NULL;
+    } else if (sub) {
+        sub_set_withdrawn(sub, false);
         if (frame->queue.len)
-            sub_set_members(search.found, frame->members);
+            sub_set_members(sub, frame->members);
     } else if (may_be_exported(peer, frame->subject, frame->queue)) {
         if (frame->queue.len)
             (void)sub_add_group(account, &peer->port, frame->subject, frame->queue, frame->origin,

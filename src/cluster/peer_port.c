@@ -298,13 +298,15 @@ static PeerPort *port_at(const PeerLane *lane, uint32_t account) {
     return account < lane->count ? lane->at[account] : NULL;
 }
 
-static bool take_interest(PeerLane *lane, Slice body) {
+static bool take_interest(PeerLane *lane, FrameType type, Slice body) {
     InterestFrame frame;
     if (interest_frame_read(body, &frame) != OK || !subject_is_valid(frame.subject) ||
         queue_is_marked(frame.queue))
         return false;
     PeerPort *peer = port_at(lane, frame.account);
-    if (peer)
+    if (peer && type == FRAME_WITHDRAWAL)
+        peer_on_withdrawal(peer, &frame);
+    else if (peer)
         peer_on_interest(peer, &frame);
     return peer != NULL;
 }
@@ -330,7 +332,8 @@ static void on_frame(void *cookie, PeerLink *link, FrameType type, Slice body, S
         is_good = peer_on_rerouted(lane, body, owner);
         break;
     case FRAME_INTEREST:
-        is_good = take_interest(lane, body);
+    case FRAME_WITHDRAWAL:
+        is_good = take_interest(lane, type, body);
         break;
     case FRAME_CONGESTION:
         is_good = take_congestion(lane, body);

@@ -111,6 +111,9 @@ bool link_takes_congestion(const PeerLink *link) {
 bool link_takes_reroutes(const PeerLink *link) {
     return !link->is_of_old_release;
 }
+bool link_takes_withdrawals(const PeerLink *link) {
+    return !link->is_of_old_release;
+}
 unsigned link_lane(const PeerLink *link) {
     return link->lane;
 }
@@ -688,6 +691,56 @@ static void nobody_waits_for_a_server_that_is_gone_or_was_not_told(void **state)
     assert_false(publish_until_paused(fixture, client, 1));
 }
 
+/* As a stream that steps down does it. Returns the subscription that is left. */
+static Sub *withdraw(Fixture *fixture, Client *stream) {
+    static const PortOps unrouted_ops = {
+        .kind = PORT_STREAM, .deliver = on_deliver, .is_unrouted = true};
+    Sub *routed = subscribe(client_at(fixture, 1, stream->port.home->index, 0), "s", "");
+    settle(fixture);
+    stream->port.ops = &unrouted_ops;
+    Sub *unrouted = subscribe(stream, "s", "");
+    sub_remove(routed);
+    return unrouted;
+}
+
+static void a_withdrawn_stream_gets_what_was_between_two_workers_of_another_server(void **state) {
+    Fixture *fixture = *state;
+    const unsigned home = home_of(&fixture->nodes[0], 0)->index;
+    Client *stream = client_at(fixture, 1, home, 1), *client = client_at(fixture, 0, !home, 0);
+    (void)withdraw(fixture, stream);
+    assert_true(take_frames(&fixture->nodes[0].links[1][account_lane(LIT("$G"))]));
+    for (unsigned turn = 0; turn < 4; turn++)
+        worker_turn(fixture->nodes[0].all[home], false);
+    assert_int_equal(publish(client, "s", "its worker has not heard yet"), 1);
+    settle(fixture);
+    assert_int_equal(stream->received, 1);
+    for (unsigned worker = 0; worker < WORKERS; worker++)
+        assert_int_equal(publish(client_at(fixture, 0, worker, 0), "s", ""), 0);
+    assert_int_equal(fixture->nodes[0].links[1][account_lane(LIT("$G"))].counts.subscriptions, 0);
+}
+
+static void interest_may_return_and_a_link_may_end_during_a_withdrawal(void **state) {
+    Fixture *fixture = *state;
+    const unsigned home = home_of(&fixture->nodes[0], 0)->index;
+    (void)withdraw(fixture, client_at(fixture, 1, home, 1));
+    assert_true(take_frames(&fixture->nodes[2].links[1][account_lane(LIT("$G"))]));
+    part(fixture, 1, 2);
+    (void)subscribe(client_at(fixture, 1, home, 0), "s", "");
+    settle(fixture);
+    for (unsigned worker = 0; worker < WORKERS; worker++) {
+        assert_int_equal(publish(client_at(fixture, 0, worker, 0), "s", ""), 1);
+        assert_int_equal(publish(client_at(fixture, 2, worker, 0), "s", ""), 0);
+    }
+}
+
+static void a_server_of_an_older_release_hears_of_a_withdrawal_too(void **state) {
+    Fixture *fixture = *state;
+    fixture->nodes[1].links[0][account_lane(LIT("$G"))].is_of_old_release = true;
+    (void)withdraw(fixture, client_at(fixture, 1, 0, 1));
+    settle(fixture);
+    assert_int_equal(publish(client_at(fixture, 0, 0, 0), "s", ""), 0);
+}
+
 static void accounts_are_apart_and_may_come_later(void **state) {
     Fixture *fixture = *state;
     Client *client = client_at(fixture, 0, 1, 0);
@@ -871,6 +924,9 @@ int main(void) {
         TEST(nothing_is_rerouted_to_an_older_release_or_a_client_without_echo),
         TEST(publishers_wait_for_a_stream_on_another_server),
         TEST(nobody_waits_for_a_server_that_is_gone_or_was_not_told),
+        TEST(a_withdrawn_stream_gets_what_was_between_two_workers_of_another_server),
+        TEST(interest_may_return_and_a_link_may_end_during_a_withdrawal),
+        TEST(a_server_of_an_older_release_hears_of_a_withdrawal_too),
         TEST(accounts_are_apart_and_may_come_later),
         TEST(a_large_payload_and_headers_arrive_whole),
         TEST(leafnodes_get_a_message_once),

@@ -13,7 +13,8 @@ enum {
     FRAME_INTEREST,
     FRAME_MESSAGE,
     FRAME_CONGESTION,
-    FRAME_REROUTED, /* u8 how often it was rerouted (bus/reroute.h) | as FRAME_MESSAGE */
+    FRAME_REROUTED,   /* u8 how often it was rerouted (bus/reroute.h) | as FRAME_MESSAGE */
+    FRAME_WITHDRAWAL, /* as FRAME_INTEREST, without members: peer_withdrawal.c */
 };
 
 enum {
@@ -71,7 +72,8 @@ struct PeerAccount {
     PeerPorts *ports;
     Account *account;
     VEC(PeerPort *) peers;
-    LinkCounts counts; /* of its messages, since the start */
+    LinkCounts counts;               /* of its messages, since the start */
+    struct Withdrawals *withdrawals; /* the newest that have not ended, or NULL */
 };
 
 struct PeerPorts {
@@ -109,5 +111,10 @@ void peer_tell_all(PeerPort *peer);
 void peer_tell_more(PeerLane *lane);
 /* Before a request, while the peer lacks some interest: sends that in the reply subject. */
 void peer_tell_of_inbox(PeerPort *peer, Slice reply);
+/* The peer's subscription that the frame is about, or NULL. */
+Sub *peer_find_sub(PeerPort *peer, const InterestFrame *frame);
 /* The peer's interest has changed. */
 void peer_on_interest(PeerPort *peer, const InterestFrame *frame);
+
+/* peer_withdrawal.c */
+void peer_on_withdrawal(PeerPort *peer, const InterestFrame *frame);

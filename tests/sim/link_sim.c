@@ -368,6 +368,10 @@ bool link_takes_reroutes(const PeerLink *link) {
     return true;
 }
 
+bool link_takes_withdrawals(const PeerLink *link) {
+    return true;
+}
+
 unsigned link_lane(const PeerLink *link) {
     return link->lane;
 }

@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/vec.h"
+#include "io/round.h"
 #include "jetstream/catalog/call_route.h"
 #include "jetstream/catalog/remote_ask.h"
 
@@ -10,7 +11,8 @@
 #define BARRIER_WAIT_NS ((uint64_t)500 * NS_PER_MS)
 
 typedef struct Barrier {
-    Mail mail; /* to the catalog's worker */
+    Mail mail;   /* to the catalog's worker */
+    Round round; /* or round the workers */
     RemoteAsk ask;
     size_t account;
     ApiCall *call; /* NULL: then is called on home */
@@ -103,13 +105,8 @@ void barrier_pass(JetStream *js, Account *account, uint32_t group,
     start(js->home, account, (Barrier){.home = js->home, .group = group, .then = then});
 }
 
-/* The mail goes round the workers, and ends at its home. */
-static void visit_next_worker(Worker *here, Mail *mail) {
-    Worker *next = here->all[(here->index + 1) % here->count];
-
-    mail->arrive = next == CONTAINER_OF(mail, Barrier, mail)->home ? on_passed : visit_next_worker;
-    worker_fence(here);
-    worker_post(here, next, mail);
+static void on_workers_passed(Round *round) {
+    on_passed(round->home, &CONTAINER_OF(round, Barrier, round)->mail);
 }
 
 void barrier_pass_workers(JetStream *js, uint32_t group,
@@ -117,7 +114,7 @@ void barrier_pass_workers(JetStream *js, uint32_t group,
     Barrier *barrier = mem_alloc(sizeof *barrier);
 
     *barrier = (Barrier){.home = js->home, .group = group, .then = then};
-    visit_next_worker(js->home, &barrier->mail);
+    round_begin(&barrier->round, js->home, on_workers_passed);
 }
 
 void barrier_finish(ApiCall *call, Buf *answer) {
@@ -139,18 +136,38 @@ static void confirm_applied(ApiCall *call) {
     api_drop(call);
 }
 
-/* Answers on the account's link, behind the messages that are on their way. Older releases ignore
- * that wish. False: the asker has none, or cannot be reached so. */
-static bool confirm_in_line(JetStream *js, Account *account, const RemoteRequest *request) {
-    uint32_t number;
+typedef struct Confirmation {
+    Round round;
+    Account *account;
+    uint32_t asker;
+    uint64_t ask;
+} Confirmation;
 
-    if (request->headers.len != sizeof number)
+static void send_confirmation(Round *round) {
+    Confirmation *confirmation = CONTAINER_OF(round, Confirmation, round);
+    JetStream *js = round->home->jetstream;
+    const RemoteServer *asker = js && js->api ? jetstream_server(js, confirmation->asker) : NULL;
+    const Slice ask = slice_from(&confirmation->ask, sizeof confirmation->ask);
+    const RemoteRequest answer = {.subject = BARRIER_SUBJECT, .payload = ask};
+
+    if (asker && !remote_request_send(js, confirmation->account, asker, &answer))
+        confirm(js, slice_from(asker->name, asker->name_len), ask);
+    mem_free(confirmation);
+}
+
+/* Answers on the account's link, behind the messages that are on their way, also from the other
+ * workers. Older releases ignore that wish. False: the asker has none, or is not known. */
+static bool confirm_in_line(JetStream *js, Account *account, const RemoteRequest *request) {
+    if (request->headers.len != sizeof(uint32_t) || request->payload.len != sizeof(uint64_t))
         return false;
-    memcpy(&number, request->headers.ptr, sizeof number);
-    const RemoteServer *asker = jetstream_server(js, number);
-    const RemoteRequest answer = {.subject = BARRIER_SUBJECT, .payload = request->payload};
-    worker_fence(js->home);
-    return asker && remote_request_send(js, account, asker, &answer);
+    const uint32_t asker = bytes_get_u32(request->headers.ptr);
+    if (!jetstream_server(js, asker))
+        return false;
+    Confirmation *confirmation = mem_alloc(sizeof *confirmation);
+    *confirmation = (Confirmation){
+        .account = account, .asker = asker, .ask = bytes_get_u64(request->payload.ptr)};
+    round_begin(&confirmation->round, js->home, send_confirmation);
+    return true;
 }
 
 typedef struct AnswerMail {
