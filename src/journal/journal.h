@@ -153,6 +153,7 @@ struct JournalGroup {
     uint64_t index_loaded;   /* recovery: entries up to here are in the loaded checkpoint */
     uint64_t index_read;     /* recovery: of the newest entry that was read, loaded or not */
     uint64_t damages_seen;   /* recovery: pieces of damage before its newest entry */
+    LogPosition last_place;  /* set by ops->load: the state has all entries up to here; 0 = none */
     uint64_t index_file;     /* its generation, set by save, freeze and load; 0 = none */
     bool is_index_file_lost; /* recovery: journal_note_index_file_lost */
     bool wants_index_file;   /* set by the group: its next freeze must write a file */

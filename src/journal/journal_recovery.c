@@ -114,12 +114,13 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
     JournalGroup *group = record ? recovery->find(recovery->cookie, record->group) : NULL;
     if (group && (group->replica || group->awaited_replica) && record->index > group->index_loaded)
         return; /* the entry is not skipped: replicas_check marks the replica as damaged */
-    /* The checkpoint holds every entry before its floor, whatever a damaged header says. */
-    bool may_be_lost = group && at >= replay->floor;
+    /* The checkpoint holds every entry before its floor, and before a record that the group's state
+     * names, whatever a damaged header says. */
+    bool may_be_lost = group && at >= replay->floor && at > group->last_place;
     if (may_be_lost && !group->is_memory && record->index > group->index_loaded &&
         record->index == group->index_last + 1) {
         report_lost(replay, group, record, at);
-    } else if (may_be_lost && record->type == RECORD_TRANSACTION &&
+    } else if (may_be_lost && group->id == CATALOG_GROUP && record->type == RECORD_TRANSACTION &&
                record->index <= group->index_loaded && group->ops->lost) {
         group->ops->lost(group, record, at); /* its streams may not have it */
     } else if (group && is_saved(group, record)) {

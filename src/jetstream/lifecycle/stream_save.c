@@ -151,6 +151,7 @@ static Status load(Stream *stream, Slice state, bool is_of_fill) {
         return status;
     retained_forget(stream); /* unless its section says it */
     stream->group.needs_log = stream->unseen > 0;
+    stream->group.last_place = stream_last_place(stream);
     status = consumer_set_load(stream->consumers, consumers);
     return status || head.version == 1 ? status : load_sections(stream, &state);
 }

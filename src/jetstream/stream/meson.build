@@ -78,6 +78,7 @@ world_tests += files(
   'stream_batch_test.c',
   'stream_beside_test.c',
   'stream_fault_test.c',
+  'stream_lost_test.c',
   'stream_model_test.c',
   'stream_purge_test.c',
   'stream_repair_test.c',

@@ -92,6 +92,8 @@ void stream_age_drops(Stream *stream);
 /* stream_places.c: GroupOps.place, .place_damaged. */
 void stream_place(JournalGroup *group, const Record *record, LogPosition place);
 void stream_place_damaged(JournalGroup *group, const Record *record, LogPosition place);
+/* For JournalGroup.last_place. O(messages) while some are unseen, else O(1). */
+LogPosition stream_last_place(const Stream *stream);
 /* The last record of the checkpoint came, or will never come. */
 void stream_settle_places(Stream *stream);
 

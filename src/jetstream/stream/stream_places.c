@@ -86,6 +86,24 @@ Status stream_load_places(Stream *stream, Slice *from) {
     return OK;
 }
 
+/* A moved record may lie behind that of the newest message. Only the search for unseen messages
+ * needs to know that. */
+LogPosition stream_last_place(const Stream *stream) {
+    MsgScan scan;
+    uint64_t seq;
+    const MsgSlot *slot;
+    LogPosition last = 0;
+
+    msg_scan_up(&scan, stream->index,
+                stream->unseen ? 0 : msg_index_prev(stream->index, UINT64_MAX));
+    while ((slot = msg_scan_next_up(&scan, &seq))) {
+        LogPosition place = log_position_of_frame(slot->place & ~MSG_REF);
+        if (!(slot->place & MSG_IN_HEAP) && place > last)
+            last = place;
+    }
+    return last;
+}
+
 /* Those that wait for their record, by place: the log has its own order. */
 typedef struct PlaceSeq {
     LogPosition place;

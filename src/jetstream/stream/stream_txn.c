@@ -44,7 +44,7 @@ void stream_txn_lost(Stream *stream, uint64_t index, Slice members, LogPosition 
                      Shared *owner) {
     (void)owner;
     const Record batch = {.type = RECORD_BATCH, .group = stream->group.id, .payload = members};
-    if (index <= stream->parts->transaction_last)
+    if (index <= stream->parts->transaction_last || place < stream->group.last_place)
         return;
     stream_lost_batch(stream, &batch, place);
     stream->parts->transaction_last = index;
