@@ -641,13 +641,17 @@ static void last_replica_has_rot_and_read_errors(void) {
 }
 
 /* Only C has the message whole. */
-static void begin_scaling_that_waits_for_c(void) {
+static void begin_with_rot_that_only_c_lacks(void) {
     begin_with_rot_on_the_leader();
     restart(b, END_STOP);
     give_lead_to(a);
     rot_message(b, book->at[20]);
     server_end(c, END_STOP);
     world_run(ELECTIONS_MS);
+}
+
+static void begin_scaling_that_waits_for_c(void) {
+    begin_with_rot_that_only_c_lacks();
     must(client_scale(a, book, 1), "a scaling");
     world_run(SETTLE_MS);
     if (server_left_alone() != world.count)
@@ -705,7 +709,21 @@ static void last_replica_has_rot_that_all_have(void) {
     cluster_finish();
 }
 
-static void begin_scaling_from_a_disk_that_does_not_read(void) {
+/* A has found its rotten message, and waits for C. */
+static void two_last_replicas_have_rot_while_a_peer_is_away(void) {
+    char subject[128], body[64];
+    begin_with_rot_that_only_c_lacks();
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.MSG.GET.%s", book->name);
+    (void)snprintf(body, sizeof body, "{\"seq\":%" PRIu64 "}", book->at[20]->seq);
+    (void)client_wait(client_ask(a, book, subject, body));
+    must(client_scale(a, book, 2), "a scaling");
+    world_run(SETTLE_MS);
+    server_start(c);
+    cluster_finish();
+}
+
+/* No start reads the first messages of a stream that only A has. */
+static void begin_with_one_old_replica(void) {
     world.is_never_cleaned = true;
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
     begin(3);
@@ -715,6 +733,54 @@ static void begin_scaling_from_a_disk_that_does_not_read(void) {
     checkpoint(a);
     restart(a, END_STOP);
     world_run(ELECTIONS_MS);
+}
+
+/* Returns when the new replica, B, has been filled. */
+static void begin_move(void) {
+    char subject[128];
+    (void)snprintf(subject, sizeof subject, "$JS.API.ACCOUNT.STREAM.MOVE.$G.%s", book->name);
+    (void)client_ask(a, book, subject, "");
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; world.now_ms < until_ms; world_step(1))
+        for (b = 0; b < world.count; b++) {
+            const Stream *stream = b == a ? NULL : server_stream(b, book->name);
+            if (stream && !stream->group.fill_index && stream->state.messages == book->last_seq)
+                return;
+        }
+    seed_fail("no server is filled");
+}
+
+/* Nobody has the message whole. That holds nothing up, and costs no other message. */
+static void moved_replica_has_rot_at_its_source(void) {
+    world.is_never_encrypted = true;
+    begin_with_one_old_replica();
+    rot_message(a, book->at[20]);
+    begin_move();
+    kill_server_left_alone();
+    watch_until_settled(SETTLE_MS);
+    if (server_left_alone() != b || server_stream(b, book->name)->state.damaged != 1)
+        seed_fail("the stream has not moved with one damaged message");
+    must(client_remove_message(b, book->at[20]), "a removal");
+    cluster_finish();
+}
+
+/* B has a checkpoint of its fill, and has forgotten the records that it wrote. */
+static void moved_replica_has_rot_at_its_target(void) {
+    world.is_never_encrypted = true;
+    begin_with_one_old_replica();
+    begin_move();
+    fault_isolate(b);
+    checkpoint(b);
+    checkpoint(b);
+    restart(b, END_STOP);
+    world_run(FAILOVER_MS);
+    rot_message(b, book->at[20]);
+    fault_heal(b);
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+static void begin_scaling_from_a_disk_that_does_not_read(void) {
+    begin_with_one_old_replica();
     machine_enter(a);
     disk_sim_fail_reads(1, UINT32_MAX);
     must(client_scale(a, book, 3), "a scaling");
@@ -831,6 +897,9 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(last_replica_has_rot_that_is_deleted),
     SCENARIO(last_replica_is_whole_and_busy_while_a_peer_is_away),
     SCENARIO(last_replica_has_rot_that_all_have),
+    SCENARIO(two_last_replicas_have_rot_while_a_peer_is_away),
+    SCENARIO(moved_replica_has_rot_at_its_source),
+    SCENARIO(moved_replica_has_rot_at_its_target),
     SCENARIO(only_replica_does_not_read_during_a_scaling),
     SCENARIO(only_replica_does_not_read_and_the_scaling_is_taken_back),
     SCENARIO(rescue_waits_for_a_server_that_has_just_gone),

@@ -68,12 +68,14 @@ static MembershipStep next_step(const StreamAssignment *assigned, const Consensu
     return membership_step(&goal, members, count);
 }
 
-/* A replica that is left alone may have rotten messages that the others have whole. So it reads its
- * messages before they go, and saves what it has repaired. It serves meanwhile. */
-static bool is_verified(Stream *stream, uint64_t round) {
+/* The replicas that go may have the only whole copy of a rotten message. So the leader first
+ * repairs the damage that it knows of, and saves that. If it is left alone, it reads all its
+ * messages too. It serves meanwhile. */
+static bool is_verified(Stream *stream, uint64_t round, bool is_left_alone) {
     StreamAssignment *assigned = stream->assigned;
 
-    assigned->is_verifying = !stream_repair_verify(stream, round);
+    assigned->is_verifying =
+        is_left_alone ? !stream_repair_verify(stream, round) : stream->may_be_repaired;
     if (!assigned->is_verifying && stream_repair_take_news(stream)) {
         assigned->needs_checkpoint = true;
         assigned->checkpoint = 0;
@@ -95,23 +97,27 @@ static bool is_seed_verified(Stream *stream) {
             survivors[count++] = assignment->replicas[i];
     }
     stream_repair_set_survivors(stream, survivors, count);
-    if (count && !is_verified(stream, assignment->rescue_epoch))
+    if (count && !is_verified(stream, assignment->rescue_epoch, true))
         return false;
     stream_repair_set_survivors(stream, NULL, 0);
     return true;
 }
 
-/* The step removes a voter that nobody has given up, and only the leader shall stay. */
+/* The step removes a voter that nobody has given up. */
 static bool gives_up_a_copy(const StreamAssignment *assigned, MembershipStep step,
                             const ConsensusProgress *members, size_t count) {
     const Assignment *assignment = &assigned->assignment;
     const ConsensusProgress *member = membership_find(members, count, step.replica);
-    uint32_t wanted[ASSIGNED_MAX];
 
     return step.action == MEMBERSHIP_CHANGE && step.kind == ENTRY_REMOVE && member &&
-           !member->is_learner && !(assignment_marks(assignment, step.replica) & MARK_LOST) &&
-           !(assignment_marks(assignment, assigned->own) & MARK_LEAVING) &&
-           assignment_wanted(assignment, wanted) == 1;
+           !member->is_learner && !(assignment_marks(assignment, step.replica) & MARK_LOST);
+}
+
+static bool stays_alone(const StreamAssignment *assigned) {
+    uint32_t wanted[ASSIGNED_MAX];
+
+    return !(assignment_marks(&assigned->assignment, assigned->own) & MARK_LEAVING) &&
+           assignment_wanted(&assigned->assignment, wanted) == 1;
 }
 
 /* What fails here is tried again with the next probe. */
@@ -139,7 +145,7 @@ static void lead_change(Stream *stream, Probe *probe) {
     if (assignment->rescue) /* a restart would make the seed the only member again */
         return;
     if (gives_up_a_copy(assigned, step, members, count) &&
-        !is_verified(stream, (uint64_t)assignment->since_ns))
+        !is_verified(stream, (uint64_t)assignment->since_ns, stays_alone(assigned)))
         return;
     if (step.action == MEMBERSHIP_CHANGE)
         (void)(journal_change_member(stream->js->journal, group, step.kind, step.replica) == OK);

@@ -24,7 +24,7 @@ typedef struct StreamAssignment {
     uint64_t asked_term, confirmed_term;
     uint64_t caught_up, caught_up_ns; /* what it had applied then */
     bool lacks_quorum;
-    bool is_verifying; /* it reads its messages before the other replicas go */
+    bool is_verifying; /* it reads or repairs its messages before other replicas go */
 } StreamAssignment;
 
 /* own: the replica of this server. Copies origin, which may be NULL. is_start: the store was just

@@ -55,7 +55,8 @@ static void write_status(Buf *out, const Stream *stream) {
         type = "meta";
         text = "confirming the assignment with the meta leader";
     } else if (stream->assigned->is_verifying) {
-        text = "checking the messages of the last replica";
+        text = stream->may_be_repaired ? "repairing damaged messages"
+                                       : "checking the messages of the last replica";
     }
     buf_printf(out, ",\"status\":{\"description\":\"%s\",\"type\":\"%s\"}", text, type);
 }
