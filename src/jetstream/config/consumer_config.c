@@ -163,7 +163,7 @@ Status consumer_config_parse_stored(Slice text, ConsumerConfig **out_config) {
 void consumer_config_free(ConsumerConfig *config) {
     if (!config)
         return;
-    consumer_filters_free(config->indexed);
+    consumer_filters_unref(config->indexed);
     priority_groups_unref(config->indexed_groups);
     arena_free(config->arena);
     mem_free(config);

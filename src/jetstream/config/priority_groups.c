@@ -4,20 +4,21 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
-PriorityGroups *priority_groups_new(const ConsumerConfig *config) {
+PriorityGroups *priority_groups_take(const ConsumerConfig *config) {
     const size_t count = config->priority_group_count;
     size_t bytes = 0;
     if (count == 0)
         return NULL;
     if (config->indexed_groups) {
-        config->indexed_groups->refs++;
+        (void)atomic_count_add(&config->indexed_groups->refs, 1);
         return config->indexed_groups;
     }
     for (size_t i = 0; i < count; i++)
         bytes += config->priority_groups[i].len;
     PriorityGroups *groups = mem_alloc(sizeof *groups + count * sizeof(Slice) + bytes);
     char *to = (char *)&groups->names[count];
-    *groups = (PriorityGroups){.count = (uint32_t)count, .refs = 1};
+    *groups = (PriorityGroups){.count = (uint32_t)count};
+    atomic_count_set(&groups->refs, 1);
     subject_table_init(&groups->table, groups->names, count);
     for (size_t i = 0; i < count; i++) {
         const Slice name = config->priority_groups[i];
@@ -30,7 +31,7 @@ PriorityGroups *priority_groups_new(const ConsumerConfig *config) {
 }
 
 void priority_groups_unref(PriorityGroups *groups) {
-    if (!groups || --groups->refs > 0)
+    if (!groups || atomic_count_sub(&groups->refs, 1) > 0)
         return;
     subject_table_done(&groups->table);
     mem_free(groups);

@@ -209,7 +209,7 @@ static void index_in_flight(ConsumerSet *set, Creating *creating, const Consumer
     const Slice everything = {0};
     Filters filters = {config->filters, config->filter_count};
     if (config->indexed) {
-        ConsumerFilters *shared = creating->filters = consumer_filters_new(config);
+        ConsumerFilters *shared = creating->filters = consumer_filters_take(config);
         filters = (Filters){shared->patterns, shared->count, shared->lookup};
     } else if (filters.count == 0) {
         filters = (Filters){&everything, 1};
@@ -232,7 +232,7 @@ static void creating_free(ConsumerSet *set, Creating *creating) {
     if (creating == NULL)
         return;
     filter_index_remove_list(&set->in_flight, creating->links);
-    consumer_filters_free(creating->filters);
+    consumer_filters_unref(creating->filters);
     mem_free(creating);
 }
 

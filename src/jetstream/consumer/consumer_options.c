@@ -88,7 +88,7 @@ static void write_shared(Buf *out, const ConsumerConfig *config) {
 
 ConsumerOptions *consumer_options_take(Map64 *table, const ConsumerConfig *config) {
     Buf text = {0}, other = {0};
-    PriorityGroups *groups = priority_groups_new(config);
+    PriorityGroups *groups = priority_groups_take(config);
     write_shared(&text, config);
     uint64_t hash = hash_slice(buf_slice(&text)) ^ (groups ? groups->hash : 0);
 
@@ -119,7 +119,7 @@ ConsumerOptions *consumer_options_copy(Map64 *table, const ConsumerOptions *orig
         return options;
     }
     options =
-        options_new(&original->config, priority_groups_new(&original->config), original->hash);
+        options_new(&original->config, priority_groups_take(&original->config), original->hash);
     options->is_listed = original->is_listed;
     if (options->is_listed)
         map64_put(table, options->hash, options);
