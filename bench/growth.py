@@ -67,11 +67,8 @@ class Server:
         self.process.send_signal(signal.SIGTERM)
         self.process.wait(60)
     def cpu_us(self):
-        total, folder = 0, f"/proc/{self.process.pid}/task"
-        for task in os.listdir(folder):
-            with open(f"{folder}/{task}/schedstat") as f:
-                total += int(f.read().split()[0])
-        return total / 1000
+        """By the process's CPU clock, as clock_getcpuclockid names it: a reload may end threads."""
+        return time.clock_gettime_ns(~self.process.pid << 3 | 2) / 1000
     def longest_turn_ms(self):
         """Since it was last asked."""
         with urllib.request.urlopen(f"http://127.0.0.1:{self.monitor}/metrics?streams=0&consumers=0", timeout=60) as page:
@@ -309,6 +306,13 @@ def pulls(server, n):
     table.show()
 
 def waiting(server, n):
+    with open(path := f"{server.folder}/server.conf") as f:
+        base = f.read()
+    def switch(jetstream):
+        with open(path, "w") as f:
+            f.write(f"{base}no_auth_user: a\naccounts {{ A {{ jetstream: {jetstream}, users: [{{ user: a, password: a }}] }} }}\n")
+        server.reload()
+    switch("enabled")
     client, other, table = Client(server.port), Client(server.port), Table("waiting", server, n)
     client.check(client.request("$JS.API.STREAM.CREATE.W", b'{"name":"W","subjects":["w.>"],"storage":"file"}'))
     client.many([create("W", "c", durable_name="c", ack_policy="none", max_waiting=2 * n + 1000)])
@@ -336,6 +340,12 @@ def waiting(server, n):
         for _ in range(n):
             client.next()
     table.measure("expire", n, expire)
+    ask(n, 300)
+    client.request("$JS.API.CONSUMER.INFO.W.c")
+    table.measure("switch off", n, lambda: switch("disabled"))
+    for _ in range(n):
+        client.next()
+    switch("enabled")
     ask(n, 300)
     client.request("$JS.API.CONSUMER.INFO.W.c")
     table.measure("delete", n, lambda: other.check(other.request("$JS.API.CONSUMER.DELETE.W.c")))

@@ -166,6 +166,9 @@ struct ConsumerSet {
     VEC(void *) retired; /* memory that a sender may still look at */
     Task sweep;
     uint64_t step_ns; /* mono: of the last step of sweep, or of its end */
+    /* The set is no longer served, and all.at below this index may have pulls that sweep is yet to
+     * end. No pull gets a message meanwhile. */
+    size_t unended;
     Task start;
     size_t unstarted; /* all.at below this index may not have started with the set yet */
     Task reconfigure;
@@ -426,6 +429,8 @@ void consumer_lower_marks(const Consumer *consumer);
 
 /* consumer_set_end.c */
 void consumer_set_run_sweep(Task *task);
+/* As consumer_set_end_pulls, but the sweep ends very many. */
+void consumer_set_end_pulls_in_steps(ConsumerSet *set);
 /* Takes call, a deletion. It succeeds once the consumers that are gone have ended their pulls. */
 void consumer_set_answer_later(ConsumerSet *set, ApiCall *call);
 

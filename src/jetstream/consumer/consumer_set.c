@@ -173,8 +173,10 @@ void consumer_set_serve(ConsumerSet *set, bool is_served) {
     ASSERT_HOME(set);
     while (set->unstarted)
         start_next(set);
-    if (!is_served)
-        consumer_set_end_pulls(set);
+    if (is_served)
+        set->unended = 0;
+    else
+        consumer_set_end_pulls_in_steps(set);
     for (size_t i = 0; i < set->all.len; i++) {
         Consumer *consumer = set->all.at[i];
         if (consumer->push) /* one that was created or moved meanwhile has started */

@@ -54,7 +54,7 @@ void consumer_set_on_account(ConsumerSet *set);
  * leader's copy start in steps, or when somebody asks for them. */
 void consumer_set_start(ConsumerSet *set);
 /* JetStream of the account is switched off: nothing is delivered any more, waiting pulls are
- * answered. Or on again. */
+ * answered, very many in steps. Or on again: then those that are left wait on. */
 void consumer_set_serve(ConsumerSet *set, bool is_served);
 /* All waiting pulls get 409 Server Shutdown, in one turn. */
 void consumer_set_end_pulls(ConsumerSet *set);

@@ -44,7 +44,7 @@ bool consumer_set_holds_answer(ConsumerSet *set, ApiCall *call) {
     return true;
 }
 
-/* ---- deleted consumers ---- */
+/* ---- the sweep: deleted consumers, and the pulls of a set that is not served ---- */
 
 /* False: some have pulls left. */
 static bool free_gone(ConsumerSet *set, size_t *allowance) {
@@ -66,11 +66,28 @@ static void free_retired(ConsumerSet *set) {
     vec_done(&set->retired);
 }
 
+/* Goes down from the last consumer, so one that takes the place of a deleted one is not missed.
+ * False: some have pulls left. */
+static bool end_unserved_pulls(ConsumerSet *set, size_t *allowance) {
+    for (; set->unended > 0 && set->pull_count > 0; set->unended--) {
+        if (set->unended > set->all.len)
+            continue;
+        if (!pull_end_some(set->all.at[set->unended - 1], PULL_END_SHUTDOWN, allowance) ||
+            *allowance == 0)
+            return false;
+        --*allowance;
+    }
+    set->unended = 0;
+    return true;
+}
+
 void consumer_set_run_sweep(Task *task) {
     ConsumerSet *set = CONTAINER_OF(task, ConsumerSet, sweep);
-    if (free_gone(set, &(size_t){begin_step(set) ? STATUSES_PER_STEP : 0}))
+    size_t allowance = begin_step(set) ? STATUSES_PER_STEP : 0;
+    const bool are_all_freed = free_gone(set, &allowance);
+    if (are_all_freed)
         waits_end(&set->answers, WAIT_READY);
-    else
+    if (!are_all_freed || !end_unserved_pulls(set, &allowance))
         worker_run_next_turn(set->home, task);
     free_retired(set);
 }
@@ -88,6 +105,15 @@ static void end_all_pulls(ConsumerSet *set, PullEnd why) {
 void consumer_set_end_pulls(ConsumerSet *set) {
     ASSERT_HOME(set);
     end_all_pulls(set, PULL_END_SHUTDOWN);
+}
+
+void consumer_set_end_pulls_in_steps(ConsumerSet *set) {
+    if (set->pull_count <= PULLS_ENDED_AT_ONCE) {
+        consumer_set_end_pulls(set);
+        return;
+    }
+    set->unended = set->all.len;
+    worker_run_next_turn(set->home, &set->sweep);
 }
 
 static PullEnd pull_end_of(const ConsumerSet *set) {

@@ -222,6 +222,8 @@ PullRequest *pull_take(Consumer *consumer, size_t bytes, bool *out_is_unfinished
     uint64_t now_ns = consumer->home->now_ns;
     const size_t count = pull->count;
     bool has_congested = false;
+    if (__builtin_expect(consumer->set->unended > 0, 0))
+        return NULL;
     LIST_FOR_EACH(link, &pull->waiting) {
         PullRequest *request = request_at(link);
         if (has_ended_enough(pull, count)) {

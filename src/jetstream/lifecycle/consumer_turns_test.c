@@ -6,6 +6,7 @@
 #include "io/conn_rig.h"
 #include "io/crowd.h"
 #include "jetstream/consumer/pull.h"
+#include "jetstream/lifecycle/stream.h"
 #include "rig/turns.h"
 
 enum { CONSUMERS = 4000 };
@@ -597,6 +598,44 @@ static void the_stream_the_time_and_the_server_may_end_between_the_statuses(void
         world_step(1); /* and JetStream closes */
 }
 
+static void pulls_hear_in_steps_that_jetstream_is_switched_off(void **state) {
+    for (unsigned consumers = 1; consumers <= 3000; consumers *= 3000) {
+        wait_in_each(consumers, MESSAGES / consumers, roomy, "");
+        stream_serve(world_find_stream("S"), false);
+        assert_in_range(world.got_count - world.got_seen, 0, MOST_PER_TURN);
+        (void)step_and_watch(count_got, NULL);
+        expect_statuses("409 Server Shutdown", MESSAGES);
+        assert_int_equal(world.got_seen, world.got_count);
+    }
+}
+
+/* A message was on its way to the disk. Each pull gets one status, or waits on and is served. */
+static void a_stream_that_is_switched_off_may_return_or_end_between_the_statuses(void **state) {
+    for (unsigned way = 0; way < 4; way++) {
+        wait_in_each(1, MESSAGES, roomy, "");
+        Stream *stream = world_find_stream("S");
+        world_tell("s.key", "", "x");
+        stream_serve(stream, false);
+        while (stream->state.last_seq == 0 || world.got_count == world.got_seen)
+            world_step(1);
+        const unsigned left = (unsigned)count_waiting();
+        assert_true(left > 0);
+        expect_statuses("409 Server Shutdown", MESSAGES - left);
+        if (way == 0)
+            stream_serve(stream, true);
+        else if (way == 1)
+            jetstream_end_pulls(world.all[0]);
+        else if (way == 2)
+            world_tell("$JS.API.STREAM.DELETE.S", "", "");
+        else
+            return; /* and JetStream closes */
+        world_step(STEPS);
+        assert_int_equal(world.got_count - world.got_seen, way == 0 ? 1 : left);
+        if (way > 0)
+            expect_statuses(way == 1 ? "409 Server Shutdown" : "409", left);
+    }
+}
+
 static void a_message_ends_the_pulls_that_it_does_not_fit_in_steps(void **state) {
     wait_in_each(1, MESSAGES, roomy, "{\"max_bytes\":1}");
     pull_from(0, "");
@@ -709,6 +748,8 @@ int main(void) {
         TEST(pulls_and_their_consumer_may_go_while_they_are_counted),
         TEST(pulls_hear_of_a_deletion_in_steps_and_before_its_answer),
         TEST(many_deletions_at_once_share_the_steps),
+        TEST(pulls_hear_in_steps_that_jetstream_is_switched_off),
+        TEST(a_stream_that_is_switched_off_may_return_or_end_between_the_statuses),
         TEST(the_stream_the_time_and_the_server_may_end_between_the_statuses),
         TEST(a_message_ends_the_pulls_that_it_does_not_fit_in_steps),
         TEST(a_message_passes_the_pulls_of_a_client_that_left_in_steps),
