@@ -10,6 +10,7 @@
 #include "io/clock.h"
 #include "jetstream/catalog/step_down.h"
 #include "jetstream/lifecycle/stream_group_ops.h"
+#include "jetstream/start/jetstream.h"
 #include "rig/heir.h"
 #include "rig/long_lists.h"
 #include "rig/world.h"
@@ -272,6 +273,27 @@ static void the_subscriptions_of_a_deleted_stream_go_in_steps_and_take_nothing(v
     assert_false(has_interest("s.0.x"));
 }
 
+static void reload_with_jetstream(bool is_enabled) {
+    world.enabled[0] = is_enabled;
+    jetstream_on_accounts(world.all);
+}
+
+static void a_reload_switches_the_subscriptions_off_and_on_in_steps(void **state) {
+    create_beside_the_client(false);
+    reload_with_jetstream(false);
+    short_step();
+    expect(world_ask("s.0.9999", "x"), "503");
+    short_steps();
+    assert_false(has_interest("s.0.9999") || has_interest("s.9999.0"));
+    for (unsigned i = 0; i < 3; i++) { /* also between the steps */
+        reload_with_jetstream(i != 1);
+        short_step();
+    }
+    short_steps();
+    publish_to_both_ends();
+    expect_each_stored_once(2);
+}
+
 static void the_server_may_stop_while_they_go(void **state) {
     expect_success(ask_long("$JS.API.STREAM.CREATE.S", subjects, "s.", ".*", "]}"));
     expect_success(world_ask("$JS.API.STREAM.DELETE.S", ""));
@@ -404,6 +426,7 @@ int main(void) {
         TEST(an_update_waits_for_the_steps_of_a_new_stream),
         TEST(a_new_stream_or_its_server_may_go_between_the_steps),
         TEST(the_subscriptions_of_a_deleted_stream_go_in_steps_and_take_nothing),
+        TEST(a_reload_switches_the_subscriptions_off_and_on_in_steps),
         TEST(the_server_may_stop_while_they_go),
         TEST(steps_wait_for_a_worker_that_is_behind_but_not_for_ever),
         TEST(a_new_leader_subscribes_in_steps_and_answers_after_them),

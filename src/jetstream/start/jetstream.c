@@ -23,6 +23,7 @@
 #include "jetstream/stream/batch_counts.h"
 #include "jetstream/stream/damage.h"
 #include "jetstream/stream/roster.h"
+#include "jetstream/stream/stream_subscriptions.h"
 #include "jetstream/stream/usage.h"
 #include "journal/progress.h"
 #include "journal/replica.h"
@@ -206,6 +207,17 @@ static void add_accounts(JetStream *js) {
     js->account_count = now;
 }
 
+/* Very many subscriptions come or go in steps, after the workers have gone on. */
+static void serve_if_enabled(Stream *stream) {
+    const bool is_enabled = stream->js->options->account_is_enabled[account_index(stream->account)];
+
+    if (!is_enabled)
+        stream_orphan_subscriptions(stream, false);
+    else if (stream->is_unserved)
+        stream_subscribe_in_steps(stream);
+    stream_serve(stream, is_enabled);
+}
+
 void jetstream_on_accounts(Worker **all) {
     JetStream *first = all[0]->jetstream;
     const JetStreamOptions *options = first->options;
@@ -225,8 +237,7 @@ void jetstream_on_accounts(Worker **all) {
         add_accounts(js);
         for (size_t at = 0; map64_next(&js->streams, &at, &group, &stream);) {
             stream_on_account(stream);
-            stream_serve(stream,
-                         options->account_is_enabled[account_index(((Stream *)stream)->account)]);
+            serve_if_enabled(stream);
         }
         api_on_accounts(js->api);
     }
