@@ -51,6 +51,10 @@ typedef struct ConnOps {
     /* The codec's handshake is done: why NULL; or it has failed, and the connection ends with
      * CONN_END_READ_ERROR unless the owner closes it now. NULL = no matter. */
     void (*on_handshake)(Conn *conn, const char *why);
+
+    /* Output was dropped, as the peer has closed. The connection stays open until what the peer
+     * sent before has been read, which a pause may put off for long. NULL = no matter. */
+    void (*on_output_dropped)(Conn *conn);
 } ConnOps;
 
 typedef struct ConnCodec ConnCodec;
@@ -86,6 +90,7 @@ struct Conn {
     bool is_lingering;   /* private: closed by us after its last words were written */
     bool is_resetting;   /* private: by conn_reset_after_flush */
     bool is_drain_due;   /* private: on_drained is to be called */
+    bool has_dropped;    /* private: on_output_dropped is to be called */
     ConnEnd end;
     int error; /* errno of CONN_END_READ_ERROR and CONN_END_WRITE_ERROR; 0 = it was none */
 };

@@ -216,8 +216,10 @@ static bool has_last_input(const Conn *conn, int why) {
 static bool note_written(Conn *conn, ssize_t n, int why, size_t bytes, size_t *written) {
     if (n < 0 && why == EINTR)
         return true;
-    if (n < 0 && has_last_input(conn, why))
+    if (n < 0 && has_last_input(conn, why)) {
         n = (ssize_t)bytes; /* they are dropped, and the end of the input closes conn */
+        conn->has_dropped = conn->ops->on_output_dropped != NULL;
+    }
     if (n < 0 && why != EAGAIN) {
         conn->error = why;
         conn_close(conn, conn->state == CONN_FLUSHING ? conn->end : CONN_END_WRITE_ERROR);
@@ -283,6 +285,11 @@ static void finish_flush(Conn *conn) {
     if (conn->state == CONN_FLUSHING && !conn_has_output(conn)) {
         conn_close(conn, conn->end);
         return;
+    }
+    if (conn->has_dropped && conn->state == CONN_OPEN) {
+        conn->has_dropped = false;
+        conn->home->loop->is_restless = true;
+        conn->ops->on_output_dropped(conn);
     }
     note_drained(conn);
     if (conn->is_drain_due && conn->state == CONN_OPEN) {

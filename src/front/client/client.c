@@ -11,9 +11,10 @@
 static void on_drained(Conn *conn);
 static void on_closed(Conn *conn, ConnEnd end);
 static void on_hung_up(Conn *conn);
+static void on_output_dropped(Conn *conn);
 
-static const ConnOps CONN_OPS = {client_on_data, on_drained, on_closed, on_hung_up,
-                                 client_on_handshake};
+static const ConnOps CONN_OPS = {client_on_data, on_drained,          on_closed,
+                                 on_hung_up,     client_on_handshake, on_output_dropped};
 
 static Client *client_of(Conn *conn) {
     return CONTAINER_OF(conn, Client, conn);
@@ -109,6 +110,10 @@ static void on_drained(Conn *conn) {
 
 static void on_hung_up(Conn *conn) {
     hash_check_leave(client_of(conn)->check);
+}
+
+static void on_output_dropped(Conn *conn) {
+    client_remove_queue_members(client_of(conn));
 }
 
 /* The end as far as others can see: no subscription, not counted, no more input. */

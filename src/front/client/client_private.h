@@ -88,7 +88,7 @@ struct Client {
     bool is_announced : 1; /* on_connect was called */
     bool is_congested_counted : 1;
     bool is_websocket : 1;
-    bool had_queue : 1; /* it has subscribed with a queue group */
+    bool had_queue : 1; /* it may have members of queue groups */
     bool awaits_proxy_header : 1;
     bool is_opening : 1;   /* with TLS: the handshake is not done */
     bool is_info_due : 1;  /* INFO is sent after the handshake */
@@ -290,6 +290,9 @@ void client_write_server(const Clients *clients, unsigned flags, uint64_t sequen
 void client_subscribe(Client *client, const NatsOp *op);
 void client_unsubscribe(Client *client, const NatsOp *op);
 void client_remove_subs(Client *client);
+/* Nothing reaches the client any more, so other members shall have its share. Of very many, one
+ * call removes about CLIENT_SUBS_PER_TURN. */
+void client_remove_queue_members(Client *client);
 /* Whether its permissions allow the subscription. */
 bool client_is_permitted(const Client *client, Slice subject, Slice queue);
 /* Its port gets client_denials. The former ones apply to none of its subscriptions. */

@@ -117,6 +117,25 @@ void client_remove_subs(Client *client) {
     sub_table_done(&client->subs);
 }
 
+typedef VEC(Sub *) Members;
+
+static void note_if_member(void *cookie, const Sub *sub) {
+    if (sub->queue_len)
+        vec_push((Members *)cookie, (Sub *)sub);
+}
+
+void client_remove_queue_members(Client *client) {
+    Members members = {0};
+    SubSweep sweep = {0};
+
+    while (client->had_queue && members.len < CLIENT_SUBS_PER_TURN)
+        if (sub_table_sweep_part(&client->subs, &sweep, note_if_member, &members))
+            client->had_queue = false;
+    for (size_t i = 0; i < members.len; i++)
+        client_remove_sub(client, members.at[i]);
+    vec_done(&members);
+}
+
 void client_unsubscribe(Client *client, const NatsOp *op) {
     Sub *sub = sub_table_get(&client->subs, op->sid);
     if (sub) {

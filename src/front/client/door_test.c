@@ -611,6 +611,51 @@ static void very_many_queue_members_leave_in_steps_and_lose_no_message(void **st
     rig_close(&rig);
 }
 
+typedef struct SlowStream {
+    Port port;
+    unsigned stored;
+    bool is_congested;
+} SlowStream;
+
+static void store_slowly(Port *port, Sub *sub, const Message *message) {
+    ((SlowStream *)port)->stored++;
+}
+
+static bool is_stream_congested(Port *port) {
+    return ((SlowStream *)port)->is_congested;
+}
+
+static void a_member_that_has_closed_leaves_its_group_while_its_last_input_waits(void **state) {
+    enum { MEMBERS = 3000, PUBLISHES = 200 };
+    static const PortOps ops = {
+        .kind = PORT_STREAM, .deliver = store_slowly, .is_congested = is_stream_congested};
+    DoorRig rig;
+    Buf lines = {0};
+    rig_prepare(&rig);
+    rig_open(&rig);
+    Peer *gone = plain_peer(&rig), *stays = plain_peer(&rig), *publisher = plain_peer(&rig);
+    Account *account = bus_account(rig.all[0]->bus, 0);
+    SlowStream stream = {{.ops = &ops, .home = rig.all[0]}, .is_congested = true};
+    (void)sub_add(account, &stream.port, LIT("s"), (Slice){0}, (Slice){0}, false);
+    peer_send(stays, "SUB work q 1\r\n");
+    for (unsigned i = 0; i < MEMBERS + PUBLISHES; i++)
+        buf_printf(&lines, i < MEMBERS ? "SUB work q %u\r\n" : "PUB s 4\r\n%u\r\n", i);
+    peer_send(gone, buf_text(&lines));
+    RIG_UNTIL(&rig, rig_stats(&rig).stalled_clients > 0);
+    peer_close(gone);
+
+    RIG_UNTIL(&rig, (peer_send(publisher, "PUB work 0\r\n\r\n"),
+                     account_interest(account, LIT("work"), LIT("q")) == 1));
+    assert_true(stream.stored < PUBLISHES);
+    stream.is_congested = false;
+    bus_port_drained(&stream.port);
+    RIG_UNTIL(&rig, stream.stored == PUBLISHES);
+    peer_close(stays);
+    peer_close(publisher);
+    buf_done(&lines);
+    rig_close(&rig);
+}
+
 /* Other servers send to them until they hear that they have gone. */
 static void queue_members_leave_before_other_subscriptions(void **state) {
     (void)state;
@@ -677,6 +722,7 @@ int main(void) {
         cmocka_unit_test(requesters_learn_that_nobody_answers),
         cmocka_unit_test(very_many_subscriptions_come_and_go_in_steps),
         cmocka_unit_test(very_many_queue_members_leave_in_steps_and_lose_no_message),
+        cmocka_unit_test(a_member_that_has_closed_leaves_its_group_while_its_last_input_waits),
         cmocka_unit_test(queue_members_leave_before_other_subscriptions),
         cmocka_unit_test(a_client_leaves_no_faster_than_other_workers_learn_of_it),
         cmocka_unit_test(a_second_connect_drops_subscriptions),
