@@ -7,10 +7,11 @@
 static void on_drained(Conn *conn);
 static void on_closed(Conn *conn, ConnEnd end);
 static void on_hung_up(Conn *conn);
+static void on_output_dropped(Conn *conn);
 static void on_timer(Timer *timer);
 
-static const ConnOps CONN_OPS = {leaf_on_data, on_drained, on_closed, on_hung_up,
-                                 leaf_on_handshake};
+static const ConnOps CONN_OPS = {leaf_on_data, on_drained,        on_closed,
+                                 on_hung_up,   leaf_on_handshake, on_output_dropped};
 
 static LeafConn *leaf_of(Conn *conn) {
     return CONTAINER_OF(conn, LeafConn, conn);
@@ -262,6 +263,10 @@ static void on_drained(Conn *conn) {
 
 /* With this, the connection outlasts a reset until its paused input has been read. */
 static void on_hung_up(Conn *conn) {
+}
+
+static void on_output_dropped(Conn *conn) {
+    leaf_remove_some_subs(leaf_of(conn));
 }
 
 void leaf_send_error(LeafConn *leaf, const char *format, ...) {

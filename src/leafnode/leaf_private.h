@@ -362,6 +362,9 @@ void leaf_on_unsub(LeafConn *leaf, const LeafOp *op);
  * it. */
 void leaf_imply_sub(LeafConn *leaf, Slice subject);
 void leaf_drop_implied_sub(LeafConn *leaf, Slice subject);
+/* Nothing reaches the other side any more, so others shall have the share of its queue groups.
+ * Removes LEAF_SUBS_PER_TURN at most. */
+void leaf_remove_some_subs(LeafConn *leaf);
 /* For a closing connection. Very many subscriptions go in steps, and get no messages meanwhile. */
 void leaf_remove_subs(LeafConn *leaf);
 /* Calls leaf_free, at once or after the last of those steps. */

@@ -160,6 +160,10 @@ static bool drop_some(LeafConn *leaf, Map *subs, size_t *at) {
     return subs->len == 0;
 }
 
+void leaf_remove_some_subs(LeafConn *leaf) {
+    (void)drop_some(leaf, &leaf->subs, &(size_t){0});
+}
+
 /* Every worker learns of each removal, and would take all that has piled up in one turn. */
 static bool leave_step(Chore *chore) {
     LeafLeave *leave = (LeafLeave *)chore;
@@ -184,7 +188,7 @@ void leaf_remove_subs(LeafConn *leaf) {
     map_done(&leaf->barred);
     /* However much the turn has done: messages for queue members that are left are lost. */
     if (leaf->subs.len <= LEAF_SUBS_PER_TURN) {
-        (void)drop_some(leaf, &leaf->subs, &(size_t){0});
+        leaf_remove_some_subs(leaf);
         map_done(&leaf->subs);
         return;
     }

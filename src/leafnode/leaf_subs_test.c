@@ -136,6 +136,24 @@ static void few_go_at_once_however_much_the_turn_has_done(void **state) {
     (void)close(many);
 }
 
+static void those_of_a_leafnode_that_has_closed_go_while_its_last_input_waits(void **state) {
+    static const Slice member = LIT("LS+ s q 1\r\n"), last = LIT("LS+ last\r\n");
+    Account *account = bus_account(all[0]->bus, 0);
+    const Message message = {.subject = LIT("s")};
+    assert_int_equal(send(many, member.ptr, member.len, 0), member.len);
+    turn();
+    Conn *conn = &all[0]->leafnodes->accounts[0]->leafs.at[0]->conn;
+    conn_pause_reading(conn);
+    assert_int_equal(send(many, last.ptr, last.len, 0), last.len);
+    (void)close(many);
+    assert_int_equal(bus_publish(account, message.subject, &message, NULL), 1);
+    turn();
+    assert_int_equal(bus_publish(account, message.subject, &message, NULL), 0);
+    conn_resume_reading(conn);
+    turn();
+    assert_int_equal(lines_told(LIT("LS+ last")), 1);
+}
+
 static void deliver_nothing(Port *port, Sub *sub, const Message *message) {
 }
 
@@ -230,6 +248,7 @@ int main(void) {
         TEST(other_leafnodes_hear_of_each_that_comes_and_goes),
         TEST(those_that_are_left_get_nothing_and_the_server_may_stop),
         TEST(few_go_at_once_however_much_the_turn_has_done),
+        TEST(those_of_a_leafnode_that_has_closed_go_while_its_last_input_waits),
         TEST(a_new_leafnode_knows_an_inbox_before_it_gets_the_request),
         TEST(interest_may_change_while_a_new_leafnode_is_told),
         TEST(a_new_leafnode_may_close_and_the_server_stop_while_it_is_told),
