@@ -6,6 +6,7 @@ import signal
 import urllib.request
 from pathlib import Path
 
+import archive
 from rig import ACCOUNTS, SYSTEM, Cluster, ask, healthy_cluster, store
 from run import test
 from server import until
@@ -250,3 +251,22 @@ def an_account_counts_what_crosses_routes(context):
             assert at.take(lambda op: isinstance(op, Msg))
         until(lambda: flows(cluster["n1"], "sent") == (10, 50, 10), lambda: flows(cluster["n1"], "sent"))
         until(lambda: flows(cluster["n2"], "received") == (10, 50, 10), lambda: flows(cluster["n2"], "received"))
+
+
+@test()
+def restored_consumers_are_announced(context):
+    """Holdwater announces so many in several steps."""
+    names = [f"C{i}" for i in range(300 if context.is_ours else 3)]
+    with healthy_cluster(context.binary) as cluster, cluster["n1"].wire() as wire:
+        for stream, replicas in (("ONE", 1), ("THREE", 3)):
+            make_stream(wire, stream, num_replicas=replicas)
+            for name in names:
+                config = {"durable_name": name} | ({"pause_until": "2099-01-01T00:00:00Z"} if name == "C1" else {})
+                ask(wire, f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
+            response, whole, _ = archive.snapshot(wire, stream)
+            ask(wire, f"STREAM.DELETE.{stream}")
+            wire.sub(f"$JS.EVENT.ADVISORY.CONSUMER.*.{stream}.*")
+            assert "error" not in archive.restore(wire, stream, whole, response["config"], response["state"])
+            for name in names:
+                assert advisory(wire, f"CONSUMER.CREATED.{stream}.{name}")["action"] == "create"
+            assert advisory(wire, f"CONSUMER.PAUSE.{stream}.C1")["paused"]

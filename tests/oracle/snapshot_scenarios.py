@@ -260,6 +260,22 @@ def advisories_of_snapshots_and_restores(trial):
         trial.note(word, list(json.loads(got.data)), {k: v for k, v in client.items() if k not in ("start", "id", "rtt", "server", "ver")}, list(k for k in client if k != "rtt"))
 
 
+@scenario()
+def advisories_of_restored_consumers(trial):
+    """A single server announces none of them; a cluster does."""
+    trial.stream()
+    trial.main.api("CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C", "pause_until": "2099-01-01T00:00:00Z"}})
+    whole = archive_of(trial)
+    trial.main.api("STREAM.DELETE.S")
+    watcher = trial.wire()
+    watcher.sub("$JS.EVENT.ADVISORY.CONSUMER.CREATED.>"), watcher.sub("$JS.EVENT.ADVISORY.CONSUMER.PAUSE.>"), watcher.flush(), watcher.pending.clear()
+    subject = begin(trial, "S", subjects=["s.>"])
+    trial.main.request(subject, whole), trial.main.request(subject)
+    trial.note("restored", trial.main.api("CONSUMER.NAMES.S")["consumers"])
+    trial.main.api("CONSUMER.CREATE.S.LATER", {"stream_name": "S", "config": {"durable_name": "LATER"}})
+    trial.note("first", watcher.take(is_message).subject)
+
+
 V1_CONFIG = {"Created": "2024-01-02T03:04:05.6Z", "name": "V", "subjects": ["v.>"], "retention": "limits", "max_consumers": -1, "max_msgs": -1, "max_bytes": -1, "discard": "old", "max_age": 0,
              "max_msgs_per_subject": -1, "max_msg_size": -1, "storage": "file", "num_replicas": 1, "duplicate_window": 120_000_000_000}
 V1_RECORDS = [[(1, 1_700_000_000_000_000_000, "v.a", b"", b"one"), (2, 1_700_000_000_000_000_005, "v.b", b"", b"two")]]

@@ -8,6 +8,7 @@
 #include "io/clock.h"
 #include "jetstream/archive/restore_private.h"
 #include "jetstream/call/advisory.h"
+#include "jetstream/consumer/consumer_restored.h"
 #include "jetstream/stream/stream_write.h"
 #include "proto/timefmt.h"
 
@@ -303,6 +304,8 @@ void restore_end(Stream *stream) {
     if (stream->restore)
         advise(stream->restore, true);
     restore_free(stream->restore);
+    if (jetstream_is_clustered(stream->js)) /* a single nats-server sends none */
+        consumers_advise_restored(stream);
 }
 
 /* Later pieces find no responder. */
