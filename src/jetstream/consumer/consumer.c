@@ -550,7 +550,7 @@ static uint64_t first_after_purge(const Consumer *consumer, Slice filter) {
 
 void consumer_pass_purged(Consumer *consumer, Slice filter) {
     uint64_t first = first_after_purge(consumer, filter);
-    if (first <= consumer->delivered.sseq + 1 || consumer->is_initial)
+    if (first <= consumer->delivered.sseq + 1)
         return;
     consumer_will_change(consumer);
     consumer->delivered.sseq = first - 1;
