@@ -310,7 +310,7 @@ void bus_stats(const Bus *bus, BusStats *out) {
     BusStats stats = bus->stats;
     for (size_t i = 0; i < bus->account_count; i++) {
         const Interest *interest = &bus->accounts[i]->interest;
-        stats.cache_entries += interest->cache.entry_count;
+        stats.cache_entries += interest->cache.entry_count + (interest->walked.stem_len > 0);
         stats.matches += interest->matches;
         stats.cache_hits += interest->cache_hits;
     }

@@ -904,7 +904,7 @@ static void stats_and_listings_count_own_subscriptions(void **state) {
     assert_int_equal(stats.fanout_max, 4);
     assert_int_equal(stats.cache_entries, 1);
     assert_int_equal(stats.matches, 10);
-    assert_int_equal(stats.cache_hits, 8);
+    assert_int_equal(stats.cache_hits, 9);
     fixture_free(fixture);
 }
 

@@ -25,7 +25,8 @@ typedef struct SubjectSlot {
 static SubjectSlot find_slot(Interest *interest, Slice subject, bool make);
 static Ref get(const Interest *interest, const SubjectSlot *slot);
 static void put(Interest *interest, const SubjectSlot *slot, Slice subject, Ref ref);
-static unsigned walk(const Interest *interest, Slice subject, Matched *out);
+static unsigned walk(const Interest *interest, Slice subject, Matched *out,
+                     bool *out_covers_siblings);
 static void drop_if_empty(Interest *interest, SubjectInterest *entry);
 
 void interest_init(Interest *interest, Busy *busy) {
@@ -206,13 +207,42 @@ static Ref find_literal(const Interest *interest, uint64_t hash, Slice subject, 
     return 0;
 }
 
-static void match_hashed(Interest *interest, uint64_t hash, Slice literal, Matched *out) {
+static bool is_sibling(const LastWalk *last, Slice subject) {
+    return last->stem_len && subject.len > last->stem_len &&
+           memcmp(subject.ptr, last->stem, last->stem_len) == 0 &&
+           !memchr(subject.ptr + last->stem_len, '.', subject.len - last->stem_len);
+}
+
+static void remember_walk(LastWalk *last, Slice subject, const Ref *refs, size_t count) {
+    const char *dot = memrchr(subject.ptr, '.', subject.len);
+    if (!dot || dot - subject.ptr >= LAST_SUBJECT_MAX || count > LAST_REFS_MAX)
+        return;
+    last->stem_len = (uint16_t)(dot - subject.ptr + 1);
+    last->ref_count = (uint16_t)count;
+    memcpy(last->stem, subject.ptr, last->stem_len);
+    for (size_t i = 0; i < count; i++)
+        last->refs[i] = refs[i];
+}
+
+static void match_literal(const Interest *interest, uint64_t hash, Slice literal, Matched *out) {
     uint32_t at;
+    Ref ref = find_literal(interest, hash, literal, &at);
+    if (ref)
+        matched_push(out, ref);
+}
+
+static void match_hashed(Interest *interest, uint64_t hash, Slice literal, Matched *out) {
+    LastWalk *walked = &interest->walked;
     if (interest->pattern_count == 0) {
         interest->cache_hits++;
-        Ref ref = find_literal(interest, hash, literal, &at);
-        if (ref)
-            matched_push(out, ref);
+        match_literal(interest, hash, literal, out);
+        return;
+    }
+    if (is_sibling(walked, literal)) {
+        interest->cache_hits++;
+        match_literal(interest, hash, literal, out);
+        for (unsigned i = 0; i < walked->ref_count; i++)
+            matched_push(out, walked->refs[i]);
         return;
     }
     const CacheEntry *entry = match_cache_find(&interest->cache, hash, literal);
@@ -222,10 +252,12 @@ static void match_hashed(Interest *interest, uint64_t hash, Slice literal, Match
             matched_push(out, entry->refs[i]);
         return;
     }
-    Ref ref = find_literal(interest, hash, literal, &at);
-    if (ref)
-        matched_push(out, ref);
-    bool is_cheap = walk(interest, literal, out) <= WALK_CHEAP_NODES;
+    match_literal(interest, hash, literal, out);
+    size_t literals = out->len;
+    bool covers_siblings;
+    bool is_cheap = walk(interest, literal, out, &covers_siblings) <= WALK_CHEAP_NODES;
+    if (covers_siblings)
+        remember_walk(walked, literal, out->at + literals, out->len - literals);
     if (!is_cheap || match_cache_takes_cheap(&interest->cache))
         match_cache_offer(&interest->cache, hash, literal, out->at, out->len);
 }
@@ -491,6 +523,7 @@ static void put(Interest *interest, const SubjectSlot *slot, Slice subject, Ref 
     interest->pattern_count += (ref != 0);
     interest->pattern_count -= (*where != 0);
     *where = ref;
+    interest->walked.stem_len = 0;
     match_cache_outdate(&interest->cache, subject);
     if (ref == 0)
         prune(interest, slot->node);
@@ -525,14 +558,16 @@ typedef struct Branch {
 } Branch;
 
 /* Each node is visited at most once: the work is bounded by the trie, whatever the subject. Returns
- * how many were. */
-static unsigned walk(const Interest *interest, Slice subject, Matched *out) {
+ * how many were. *out_covers_siblings: another last token would give the same. */
+static unsigned walk(const Interest *interest, Slice subject, Matched *out,
+                     bool *out_covers_siblings) {
     VEC(Branch) branches = {0};
     const TrieNode *node = interest->root;
     size_t at = 0;
     unsigned visited = 0;
 
-    if (has_empty_token(subject))
+    *out_covers_siblings = !has_empty_token(subject);
+    if (!*out_covers_siblings)
         return 0;
     for (;; visited++) {
         if (node->tail)
@@ -540,6 +575,7 @@ static unsigned walk(const Interest *interest, Slice subject, Matched *out) {
         Slice rest = slice_from_at(subject, at), token = slice_first(rest, slice_find(rest, '.'));
         const TrieNode *child = find_child(interest, node, token), *star = node->star;
         if (token.len == rest.len) {
+            *out_covers_siblings &= node->children == 0;
             if (child && child->here)
                 matched_push(out, child->here);
             if (star && star->here)

@@ -55,6 +55,16 @@ typedef struct LastMatch {
     char subject[LAST_SUBJECT_MAX];
 } LastMatch;
 
+/* What the last walk of the trie has found, if no pattern names the last token of its subject: that
+ * covers all siblings of the subject, such as the inboxes of a client or the keys of a bucket. A
+ * change of patterns ends it. */
+typedef struct LastWalk {
+    uint16_t stem_len; /* 0 = nothing is known */
+    uint16_t ref_count;
+    Ref refs[LAST_REFS_MAX];
+    char stem[LAST_SUBJECT_MAX]; /* the subject without its last token */
+} LastWalk;
+
 struct Interest {
     Busy *busy;
     RefTable literals;
@@ -63,6 +73,7 @@ struct Interest {
     size_t pattern_count;
     MatchCache cache;
     LastMatch last;
+    LastWalk walked;
     uint64_t matches, cache_hits;
 };
 

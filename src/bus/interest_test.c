@@ -303,6 +303,30 @@ static void a_subject_asked_for_again_sees_every_change(void **state) {
     interest_done(&interest);
 }
 
+static void a_subject_matches_like_its_sibling_only_where_patterns_agree(void **state) {
+    (void)state;
+    Busy busy = {0};
+    Interest interest;
+    interest_init(&interest, &busy);
+    interest_add(&interest, make_sub("a.*", "", 1));
+    interest_add(&interest, make_sub("a.own", "", 2));
+    interest_add(&interest, make_sub("b.*.named", "", 3));
+    static const struct {
+        const char *subject;
+        size_t want;
+    } cases[] = {{"a.1", 1},   {"a.own", 2},     {"a.2", 1},   {"a.2.deeper", 0},
+                 {"a.3", 1},   {"a.", 0},        {"a.4", 1},   {"ab.4", 0},
+                 {"b.1.x", 0}, {"b.1.named", 1}, {"b.1.y", 0}, {"a.5", 1}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+        assert_int_equal(count_matches(&interest, cases[i].subject), cases[i].want);
+    Sub *wider = make_sub("*.>", "", 4);
+    interest_add(&interest, wider);
+    assert_int_equal(count_matches(&interest, "a.6"), 2);
+    interest_remove(&interest, wider);
+    assert_int_equal(count_matches(&interest, "a.7"), 1);
+    interest_done(&interest);
+}
+
 static void one_time_subjects_do_not_enter_the_cache_and_hot_ones_stay(void **state) {
     (void)state;
     Busy busy = {0};
@@ -349,9 +373,9 @@ static void the_cache_is_bounded(void **state) {
     Interest interest;
     char subject[64];
     interest_init(&interest, &busy);
-    interest_add(&interest, make_sub("x.a.b.c.d.*", "", 1));
+    interest_add(&interest, make_sub("x.a.b.c.*.d", "", 1));
     for (int i = 0; i < 60000; i++) {
-        (void)snprintf(subject, sizeof subject, "x.a.b.c.d.%d", i);
+        (void)snprintf(subject, sizeof subject, "x.a.b.c.%d.d", i);
         assert_int_equal(count_matches(&interest, subject), 1);
         assert_int_equal(count_matches(&interest, subject), 1);
         assert_int_equal(count_matches(&interest, subject), 1);
@@ -369,8 +393,10 @@ static void subjects_whose_match_is_cheap_enter_only_a_small_cache(void **state)
     interest_add(&interest, make_sub("x.>", "", 1));
     for (int i = 0; i < 20000; i++) {
         (void)snprintf(subject, sizeof subject, "x.a.b.c.d.e.%d", i);
-        for (int k = 0; k < 3; k++)
+        for (int k = 0; k < 6; k++) {
+            subject[2] = k % 2 ? 'a' : 'b'; /* no sibling of the one before */
             assert_int_equal(count_matches(&interest, subject), 1);
+        }
     }
     assert_in_range(interest.cache.entry_count, 500, 1024);
     interest_done(&interest);
@@ -427,6 +453,7 @@ int main(void) {
         cmocka_unit_test(subjects_with_empty_tokens_match_nothing),
         cmocka_unit_test(a_subject_asked_for_again_sees_every_change),
         cmocka_unit_test(an_empty_token_is_found_wherever_it_is),
+        cmocka_unit_test(a_subject_matches_like_its_sibling_only_where_patterns_agree),
         cmocka_unit_test(one_time_subjects_do_not_enter_the_cache_and_hot_ones_stay),
         cmocka_unit_test(many_groups_of_one_subject_are_found_by_an_index),
         cmocka_unit_test(the_cache_is_bounded),
