@@ -57,19 +57,28 @@ Shared *shared_shrink(Shared *shared, size_t len) {
     return shared;
 }
 
+void shared_ref_many(Shared *shared, uint32_t count) {
+    (void)atomic_fetch_add_explicit(&shared->refs, count, memory_order_relaxed);
+}
+
 Shared *shared_ref(Shared *shared) {
-    (void)atomic_fetch_add_explicit(&shared->refs, 1, memory_order_relaxed);
+    shared_ref_many(shared, 1);
     return shared;
 }
 
-void shared_unref(Shared *shared) {
-    if (shared == NULL || atomic_fetch_sub_explicit(&shared->refs, 1, memory_order_acq_rel) != 1)
+void shared_unref_many(Shared *shared, uint32_t count) {
+    if (shared == NULL ||
+        atomic_fetch_sub_explicit(&shared->refs, count, memory_order_acq_rel) != count)
         return;
     Shared *under = NULL;
     if (shared->len & IS_OVER)
         memcpy(&under, under_of(shared), sizeof under);
     mem_free(shared);
     shared_unref(under);
+}
+
+void shared_unref(Shared *shared) {
+    shared_unref_many(shared, 1);
 }
 
 bool shared_is_held_once(const Shared *shared) {

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "base/buf.h"
 #include "base/slice.h"
@@ -32,6 +33,10 @@ Shared *shared_ref(Shared *shared);
 
 /* NULL-safe; the last one frees. */
 void shared_unref(Shared *shared);
+
+/* The same for so many references, at the cost of one. */
+void shared_ref_many(Shared *shared, uint32_t count);
+void shared_unref_many(Shared *shared, uint32_t count);
 
 /* Whether the caller's reference is the only one: then what others read of it is behind them. */
 bool shared_is_held_once(const Shared *shared);

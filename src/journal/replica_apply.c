@@ -9,6 +9,39 @@ enum { ENTRIES_GONE_MIN = 64 };
 /* A group prefetches for so many entries at once. */
 enum { PREVIEW_ENTRIES = 32 };
 
+/* References to the bytes that the entries being applied lie in. Entries come in batches, so they
+ * give theirs up together: an atomic operation costs a tenth of a small entry. */
+typedef struct Held {
+    Shared *bytes;
+    uint32_t refs;
+} Held;
+
+static void let_go(Held *held) {
+    shared_unref_many(held->bytes, held->refs);
+    *held = (Held){0};
+}
+
+/* As replica_read; held->bytes is the owner. */
+static Status read_held(const Replica *replica, uint64_t index, Record *out_record, Held *held) {
+    size_t used;
+    Shared *owner;
+    if (held->bytes && replica_entry_of(replica, index)->owner == held->bytes)
+        return record_parse_trusted(replica_entry_bytes(replica, index), out_record, &used);
+    let_go(held);
+    Status status = replica_read(replica, index, out_record, &owner);
+    if (status == OK)
+        *held = (Held){owner, 1};
+    return status;
+}
+
+static void take_ref(Held *held, ReplicaEntry *entry) {
+    if (entry->owner == held->bytes)
+        held->refs++;
+    else
+        shared_unref(entry->owner);
+    entry->owner = NULL;
+}
+
 static void forget_applied(Replica *replica) {
     size_t gone = replica->group->index_applied + 1 - replica->entries_from;
     if (gone < ENTRIES_GONE_MIN || gone * 2 < replica->entries.len)
@@ -74,12 +107,11 @@ static void step_back(Replica *replica, uint64_t index, Proposal *proposal) {
 }
 
 /* False: the entry must be read from disk first, or is damaged, or is applied in steps. */
-static bool apply_next(Replica *replica) {
+static bool apply_next(Replica *replica, Held *held) {
     JournalGroup *group = replica->group;
     uint64_t index = group->index_applied + 1;
     Record record;
-    Shared *owner;
-    Status status = replica_read(replica, index, &record, &owner);
+    Status status = read_held(replica, index, &record, held);
     if (status == ERR_AGAIN)
         replica_fetch(replica, index, &replica->fetch, on_apply_fetched);
     else if (status != OK)
@@ -93,19 +125,18 @@ static bool apply_next(Replica *replica) {
     group->in_flight -= proposal != NULL;
     group->index_applied = index;
     replica->journal->again = NULL;
-    dispatch(replica, &record, replica_place_of(replica, index)->place, owner, proposal);
+    dispatch(replica, &record, replica_place_of(replica, index)->place, held->bytes, proposal);
     bool is_again = !replica->is_gone && replica->journal->again == group;
     if (is_again)
         step_back(replica, index, proposal);
     else
         replica_proposal_free(replica->journal, proposal);
-    shared_unref(owner);
     if (is_again || replica->is_gone)
         return false;
     replica->is_in_steps = false;
     replica->applied_term = record.term;
     entry_chain_add(&replica->fills.chain, index, checksum);
-    replica_entry_done(&replica->entries.at[index - replica->entries_from]);
+    take_ref(held, &replica->entries.at[index - replica->entries_from]);
     forget_applied(replica);
     if (replica->late_notes.len)
         replica_end_late_notes(replica, OK);
@@ -146,6 +177,7 @@ uint64_t replica_apply(Replica *replica, uint64_t max) {
     Journal *journal = replica->journal;
     const JournalGroup *group = replica->group;
     uint64_t count = 0, to = replica->committed;
+    Held held = {0};
     if (replica->notes_commits && to > replica->durable.commit)
         to = replica->durable.commit;
     journal->work = 0;
@@ -153,10 +185,11 @@ uint64_t replica_apply(Replica *replica, uint64_t max) {
            !replica->fetch && !task_is_listed(&replica->step) && group->index_applied < to) {
         if (count % PREVIEW_ENTRIES == 0 && group->ops->soon && group->index_applied + 1 < to)
             preview(replica, to);
-        if (!apply_next(replica))
+        if (!apply_next(replica, &held))
             break;
         count++;
     }
+    let_go(&held);
     count += journal->work;
     if (count >= max && !replica->is_gone)
         replica_schedule(replica);

@@ -177,16 +177,19 @@ uint64_t replica_append_barrier(Replica *replica) {
 }
 
 void replicas_on_batch_closed(Journal *journal, Shared *bytes) {
+    uint32_t count = 0;
     for (Link *link; (link = list_pop_front(&journal->writing)) != NULL;) {
         Replica *replica = CONTAINER_OF(link, Replica, writing);
         for (size_t i = replica->entries.len; i-- > 0 && replica->entries.at[i].is_open;) {
             replica->entries.at[i].is_open = false;
-            replica->entries.at[i].owner = shared_ref(bytes);
+            replica->entries.at[i].owner = bytes;
+            count++;
         }
     }
+    shared_ref_many(bytes, count);
 }
 
-void replica_entry_done(ReplicaEntry *entry) {
+static void entry_done(ReplicaEntry *entry) {
     ASSERT(entry->proposal == NULL);
     shared_unref(entry->owner);
     entry->owner = NULL;
@@ -194,7 +197,7 @@ void replica_entry_done(ReplicaEntry *entry) {
 
 void replica_drop_entries(Replica *replica, uint64_t index) {
     while (replica->entries.len && replica->entries_from + replica->entries.len > index)
-        replica_entry_done(&vec_pop(&replica->entries));
+        entry_done(&vec_pop(&replica->entries));
     if (replica->places.len > index - replica_tail_first(&replica->tail))
         replica->places.len = index - replica_tail_first(&replica->tail);
     replica->group->index_last = index - 1;

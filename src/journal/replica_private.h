@@ -314,8 +314,6 @@ EntryPlace *replica_place_of(const Replica *replica, uint64_t index);
 ReplicaEntry *replica_entry_of(const Replica *replica, uint64_t index);
 /* The record of an entry that has an owner. */
 Slice replica_entry_bytes(const Replica *replica, uint64_t index);
-/* Releases the record of an entry whose proposal was taken. */
-void replica_entry_done(ReplicaEntry *entry);
 /* NULL-safe. */
 void replica_proposal_free(Journal *journal, Proposal *proposal);
 /* ERR_AGAIN: it is to be fetched. The caller unrefs. */
