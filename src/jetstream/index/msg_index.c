@@ -244,7 +244,8 @@ static MsgPage *pack_page(MsgIndex *index, const MsgPage *page) {
     for (unsigned word = 0; word < MSG_PAGE_WORDS; word++)
         for (uint64_t bits = page->live[word]; bits; bits &= bits - 1) {
             unsigned i = word * 64 + (unsigned)__builtin_ctzll(bits);
-            packed->slots[to++] = page->slots[page_slot_at(page, i)];
+            packed->slots[to] = page->slots[page_is_packed(page) ? to : i];
+            to++;
         }
     index->bytes += page_bytes(cap);
     return packed;

@@ -1,6 +1,9 @@
 #include "jetstream/index/subject_index.h"
 
 #include <string.h>
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 #include "base/assert.h"
 #include "base/hash.h"
@@ -12,6 +15,7 @@
 
 enum {
     BUCKET_IDS = 12,
+    ALL_PLACES = (1 << BUCKET_IDS) - 1,
     BUCKET_FULL = 10, /* on average, when the table grows */
     TABLE_LARGE_BYTES = 2 * 1024 * 1024,
     MOVE_STEP = 1,  /* buckets of the old table moved with each insertion */
@@ -61,6 +65,28 @@ static uint8_t tag_of(uint64_t hash) {
     return tag ? tag : 1;
 }
 
+/* A bit for each place of the bucket that has the tag. A loop that ends at the first one would end
+ * at a random place, which the processor mispredicts. */
+static unsigned places_with(const IdBucket *bucket, uint8_t tag) {
+    unsigned places = 0;
+#ifdef __SSE2__
+    __m128i tags = _mm_loadu_si128((const __m128i *)(const void *)bucket);
+    places = (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(tags, _mm_set1_epi8((char)tag)));
+#else
+    for (unsigned i = 0; i < BUCKET_IDS; i++)
+        places |= (unsigned)(bucket->tags[i] == tag) << i;
+#endif
+    return places & ALL_PLACES;
+}
+
+static unsigned places_in_use(const IdBucket *bucket) {
+    return places_with(bucket, 0) ^ ALL_PLACES;
+}
+
+static unsigned first_of(unsigned places) {
+    return (unsigned)__builtin_ctz(places);
+}
+
 static bool is_table_large(size_t count) {
     return count * sizeof(IdBucket) >= TABLE_LARGE_BYTES;
 }
@@ -89,19 +115,25 @@ static void table_done(IdTable *table) {
 static void table_put(IdTable *table, uint64_t hash, uint32_t id) {
     for (size_t b = hash & (table->count - 1);; b = (b + 1) & (table->count - 1)) {
         IdBucket *bucket = &table->buckets[b];
-        for (unsigned i = 0; i < BUCKET_IDS; i++)
-            if (!bucket->tags[i]) {
-                bucket->tags[i] = tag_of(hash);
-                bucket->ids[i] = id;
-                return;
-            }
+        unsigned places = places_with(bucket, 0);
+        if (places) {
+            bucket->tags[first_of(places)] = tag_of(hash);
+            bucket->ids[first_of(places)] = id;
+            return;
+        }
         bucket->passed++;
     }
 }
 
-/* 0 when there is none; *out_at is the bucket. */
-static uint32_t table_find(const IdTable *table, const SubjectIndex *index, KeyOf *key_of,
-                           IdKey key, uint64_t hash, size_t *out_at) {
+typedef struct IdPlace {
+    size_t bucket;
+    unsigned at;
+} IdPlace;
+
+/* 0 when there is none. Inlined, so that key_of is too. */
+__attribute__((always_inline)) static inline uint32_t
+table_find(const IdTable *table, const SubjectIndex *index, KeyOf *key_of, IdKey key, uint64_t hash,
+           IdPlace *out_place) {
     if (!table->count)
         return 0;
     uint8_t tag = tag_of(hash);
@@ -109,24 +141,23 @@ static uint32_t table_find(const IdTable *table, const SubjectIndex *index, KeyO
     /* Every bucket may have been passed by ids that are still there: once around is enough. */
     for (size_t n = 0; n < table->count; n++, b = (b + 1) & (table->count - 1)) {
         const IdBucket *bucket = &table->buckets[b];
-        for (unsigned i = 0; i < BUCKET_IDS; i++)
-            if (bucket->tags[i] == tag && key_equal(key_of(index, bucket->ids[i]), key)) {
-                *out_at = b;
-                return bucket->ids[i];
+        for (unsigned places = places_with(bucket, tag); places; places &= places - 1) {
+            uint32_t id = bucket->ids[first_of(places)];
+            if (key_equal(key_of(index, id), key)) {
+                *out_place = (IdPlace){b, first_of(places)};
+                return id;
             }
+        }
         if (!bucket->passed)
             return 0;
     }
     return 0;
 }
 
-static void table_remove(IdTable *table, uint64_t hash, size_t at, uint32_t id) {
-    for (size_t b = hash & (table->count - 1); b != at; b = (b + 1) & (table->count - 1))
+static void table_remove(IdTable *table, uint64_t hash, IdPlace place) {
+    for (size_t b = hash & (table->count - 1); b != place.bucket; b = (b + 1) & (table->count - 1))
         table->buckets[b].passed--;
-    IdBucket *bucket = &table->buckets[at];
-    for (unsigned i = 0; i < BUCKET_IDS; i++)
-        if (bucket->tags[i] && bucket->ids[i] == id)
-            bucket->tags[i] = 0;
+    table->buckets[place.bucket].tags[place.at] = 0;
 }
 
 /* Prefetches the texts that the move will hash again. Always inlined, as gcc 12 drops a call to a
@@ -138,10 +169,9 @@ __attribute__((always_inline)) static inline void prefetch_moved(const IdTable *
     if (at + MOVE_AHEAD >= old->count)
         return;
     const IdBucket *bucket = &old->buckets[at + MOVE_AHEAD];
-    for (unsigned i = 0; i < BUCKET_IDS; i++)
-        if (bucket->tags[i])
-            __builtin_prefetch((const char *)slab_at(index, bucket->ids[i]) +
-                               offsetof(SubjectEntry, text));
+    for (unsigned places = places_in_use(bucket); places; places &= places - 1)
+        __builtin_prefetch((const char *)slab_at(index, bucket->ids[first_of(places)]) +
+                           offsetof(SubjectEntry, text));
 }
 
 static void hash_move_some(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, size_t n) {
@@ -149,12 +179,11 @@ static void hash_move_some(IdHash *hash, const SubjectIndex *index, KeyOf *key_o
     for (; n && hash->moved < old->count; n--, hash->moved++) {
         IdBucket *bucket = &old->buckets[hash->moved];
         prefetch_moved(old, hash->moved, index);
-        for (unsigned i = 0; i < BUCKET_IDS; i++) {
-            if (!bucket->tags[i])
-                continue;
-            uint64_t value = hash_key(key_of(index, bucket->ids[i]));
-            table_put(&hash->table, value, bucket->ids[i]);
-            table_remove(old, value, hash->moved, bucket->ids[i]);
+        for (unsigned places = places_in_use(bucket); places; places &= places - 1) {
+            uint32_t id = bucket->ids[first_of(places)];
+            uint64_t value = hash_key(key_of(index, id));
+            table_put(&hash->table, value, id);
+            table_remove(old, value, (IdPlace){hash->moved, first_of(places)});
         }
     }
     if (hash->moved == old->count)
@@ -173,7 +202,7 @@ static void hash_grow(IdHash *hash, const SubjectIndex *index, KeyOf *key_of) {
 
 static uint32_t hash_find(const IdHash *hash, const SubjectIndex *index, KeyOf *key_of, IdKey key,
                           uint64_t value) {
-    size_t at;
+    IdPlace at;
     uint32_t id = table_find(&hash->table, index, key_of, key, value, &at);
     return id || !hash->old.count ? id : table_find(&hash->old, index, key_of, key, value, &at);
 }
@@ -190,7 +219,7 @@ static void hash_add(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, uin
 
 static void hash_remove(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, IdKey key) {
     uint64_t value = hash_key(key);
-    size_t at;
+    IdPlace at = {0};
     IdTable *table = &hash->table;
     uint32_t id = table_find(table, index, key_of, key, value, &at);
     if (!id) {
@@ -198,7 +227,7 @@ static void hash_remove(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, 
         id = table_find(table, index, key_of, key, value, &at);
     }
     ASSERT(id);
-    table_remove(table, value, at, id);
+    table_remove(table, value, at);
     hash->len--;
 }
 
@@ -210,15 +239,20 @@ static bool is_below(const SubjectIndex *index, SubjectId id) {
            slab_is_below(index, id >> SLAB_PAGE_BITS);
 }
 
+static bool is_surely_own(const SubjectIndex *index, SubjectId id) {
+    return !index->below && !(id & SUBJECT_OF_BASE);
+}
+
+__attribute__((noinline)) static SubjectEntry *entry_anywhere(const SubjectIndex *index,
+                                                              SubjectId id) {
+    id = subject_index_settle(index, id);
+    if (id & SUBJECT_OF_BASE)
+        return subject_base_copy(index->base, id & ~SUBJECT_OF_BASE);
+    return slab_at(is_below(index, id) ? index->below : index, id);
+}
+
 SubjectEntry *subject_index_entry(const SubjectIndex *index, SubjectId id) {
-    if (index->below || id & SUBJECT_OF_BASE) {
-        id = subject_index_settle(index, id);
-        if (id & SUBJECT_OF_BASE)
-            return subject_base_copy(index->base, id & ~SUBJECT_OF_BASE);
-        if (is_below(index, id))
-            return slab_at(index->below, id);
-    }
-    return slab_at(index, id);
+    return is_surely_own(index, id) ? slab_at(index, id) : entry_anywhere(index, id);
 }
 
 static size_t list_bytes(uint32_t cap) {
@@ -397,14 +431,13 @@ void subject_index_prefetch(const SubjectIndex *index, Slice subject, uint64_t h
 
 void subject_index_prefetch_entry(const SubjectIndex *index, Slice subject, uint64_t hash) {
     const IdBucket *bucket = bucket_of(index, hash);
-    uint8_t tag = tag_of(hash);
-    for (unsigned i = 0; bucket && i < BUCKET_IDS; i++)
-        if (bucket->tags[i] == tag && !index->below) {
-            const char *entry = slab_at(index, bucket->ids[i]);
-            __builtin_prefetch(entry);
-            __builtin_prefetch(entry + 32); /* its text may be in the next cache line */
-            return;
-        }
+    unsigned places = bucket && !index->below ? places_with(bucket, tag_of(hash)) : 0;
+    if (places) {
+        const char *entry = slab_at(index, bucket->ids[first_of(places)]);
+        __builtin_prefetch(entry);
+        __builtin_prefetch(entry + 32); /* its text may be in the next cache line */
+        return;
+    }
     if (index->base)
         index_file_prefetch(index->base->file, subject, 1);
 }
@@ -429,15 +462,13 @@ static bool table_prefetch_entry(const IdTable *table, const SubjectIndex *index
     if (!table->count)
         return false;
     const IdBucket *bucket = table_bucket(table, hash);
-    uint8_t tag = tag_of(hash);
-    for (unsigned i = 0; i < BUCKET_IDS; i++)
-        if (bucket->tags[i] == tag) {
-            const char *entry = slab_at(index, bucket->ids[i]);
-            __builtin_prefetch(entry, 1);
-            __builtin_prefetch(entry + offsetof(SubjectEntry, text));
-            return true;
-        }
-    return false;
+    unsigned places = places_with(bucket, tag_of(hash));
+    if (!places)
+        return false;
+    const char *entry = slab_at(index, bucket->ids[first_of(places)]);
+    __builtin_prefetch(entry, 1);
+    __builtin_prefetch(entry + offsetof(SubjectEntry, text));
+    return true;
 }
 
 void subject_index_soon(const SubjectIndex *index, Slice subject, unsigned step) {
@@ -455,7 +486,7 @@ void subject_index_soon(const SubjectIndex *index, Slice subject, unsigned step)
         index_file_prefetch(index->base->file, subject, step);
 }
 
-static SubjectId make_entry(SubjectIndex *index, Slice subject) {
+static SubjectId make_entry(SubjectIndex *index, Slice subject, uint64_t hash) {
     uint32_t parent = node_get(index, subject);
     SubjectId id = slab_alloc(index, offsetof(SubjectEntry, text) + subject.len);
     SubjectEntry *entry = slab_at(index, id);
@@ -466,7 +497,7 @@ static SubjectId make_entry(SubjectIndex *index, Slice subject) {
     memcpy(entry->text, subject.ptr, subject.len);
     index->made = id;
     node_list_push(index, node_at(index, parent), id);
-    hash_add(&index->subjects, index, key_of_subject, hash_slice(subject), id);
+    hash_add(&index->subjects, index, key_of_subject, hash, id);
     index->entry_count++;
     index->changes++;
     if (index->order)
@@ -475,15 +506,18 @@ static SubjectId make_entry(SubjectIndex *index, Slice subject) {
 }
 
 SubjectId subject_index_add(SubjectIndex *index, Slice subject) {
+    /* Many streams have one subject, and an object's chunks have one. */
+    if (index->made && slice_equal(subject_entry_text(slab_at(index, index->made)), subject))
+        return index->made;
     uint64_t hash = hash_slice(subject);
     SubjectId id = hash_find(&index->subjects, index, key_of_subject, (IdKey){subject, 0}, hash);
     if (id)
         return id;
     id = find_lower(index, subject, hash);
-    return id ? subject_index_own(index, id) : make_entry(index, subject);
+    return id ? subject_index_own(index, id) : make_entry(index, subject, hash);
 }
 
-SubjectId subject_index_own(SubjectIndex *index, SubjectId id) {
+__attribute__((noinline)) static SubjectId take_over(SubjectIndex *index, SubjectId id) {
     id = subject_index_settle(index, id);
     bool is_aside = is_below(index, id);
     if (!is_aside && !(id & SUBJECT_OF_BASE))
@@ -492,7 +526,8 @@ SubjectId subject_index_own(SubjectIndex *index, SubjectId id) {
         subject_order_on_removed(index->order, id);
     SubjectEntry *lower = is_aside ? slab_at(index->below, id)
                                    : subject_base_copy(index->base, id & ~SUBJECT_OF_BASE);
-    SubjectId own = make_entry(index, subject_entry_text(lower));
+    Slice subject = subject_entry_text(lower);
+    SubjectId own = make_entry(index, subject, hash_slice(subject));
     SubjectEntry *entry = slab_at(index, own);
     entry->first = lower->first;
     entry->last = lower->last;
@@ -506,6 +541,10 @@ SubjectId subject_index_own(SubjectIndex *index, SubjectId id) {
         subject_base_take(index->base, id & ~SUBJECT_OF_BASE, own);
     }
     return own;
+}
+
+SubjectId subject_index_own(SubjectIndex *index, SubjectId id) {
+    return is_surely_own(index, id) ? id : take_over(index, id);
 }
 
 SubjectId subject_index_settle(const SubjectIndex *index, SubjectId id) {

@@ -303,7 +303,17 @@ const char *stream_check_discard_new(Stream *stream, const Record *message, cons
     const StreamConfig *config = stream->config;
     const StreamState *state = &stream->state;
     const SubjectEntry *entry = NULL;
+    uint32_t size = (uint32_t)(message->headers.len + message->payload.len);
+    if (message->headers.len)
+        size |= MSG_HAS_HEADERS;
+    uint64_t bytes = stream_accounted_bytes(stream, message->subject.len, size);
+    uint64_t messages = state->messages + (view ? view->messages : 0);
+    uint64_t used = state->bytes + (view ? view->bytes : 0);
+    bool exceeds_msgs = config->max_msgs > 0 && messages >= (uint64_t)config->max_msgs;
+    bool exceeds_bytes = config->max_bytes > 0 && used + bytes > (uint64_t)config->max_bytes;
 
+    if (!exceeds_msgs && !exceeds_bytes && !config->discard_new_per_subject)
+        return NULL;
     if (config->max_msgs_per_subject > 0) {
         SubjectId id = subject_index_find(&stream->subjects, message->subject);
         entry = id ? subject_index_entry(&stream->subjects, id) : NULL;
@@ -312,21 +322,14 @@ const char *stream_check_discard_new(Stream *stream, const Record *message, cons
     uint64_t of_subject = (entry ? entry->count : 0) + (earlier ? earlier->count : 0);
     bool is_full =
         config->max_msgs_per_subject > 0 && of_subject >= (uint64_t)config->max_msgs_per_subject;
-    uint64_t messages = state->messages + (view ? view->messages : 0);
-    uint64_t used = state->bytes + (view ? view->bytes : 0);
     if (is_full && config->discard_new_per_subject && !stream_record_rolls_up(message))
         return "maximum messages per subject exceeded";
     if (view)
         is_full = false;
-    if (config->max_msgs > 0 && messages >= (uint64_t)config->max_msgs && !is_full)
+    if (exceeds_msgs && !is_full)
         return "maximum messages exceeded";
-    uint32_t size = (uint32_t)(message->headers.len + message->payload.len);
-    if (message->headers.len)
-        size |= MSG_HAS_HEADERS;
-    uint64_t bytes = stream_accounted_bytes(stream, message->subject.len, size);
-    if (config->max_bytes > 0 && used + bytes > (uint64_t)config->max_bytes &&
-        (!is_full || !entry || !entry->count ||
-         bytes > oldest_bytes(stream, entry, message->subject.len)))
+    if (exceeds_bytes && (!is_full || !entry || !entry->count ||
+                          bytes > oldest_bytes(stream, entry, message->subject.len)))
         return "maximum bytes exceeded";
     return NULL;
 }

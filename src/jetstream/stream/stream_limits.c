@@ -138,9 +138,10 @@ static void tell_watches(Stream *stream, uint64_t seq, const MsgSlot *slot, size
 
 static void drop_one(Stream *stream, uint64_t seq, bool has_advisory, bool is_by_subject_limit) {
     StreamParts *parts = stream->parts;
-    ASSERT(msg_index_get(stream->index, seq));
+    const MsgSlot *found = msg_index_get(stream->index, seq);
+    ASSERT(found);
     /* The slot may be a copy, and the subject is to change. */
-    MsgSlot slot = *msg_index_get(stream->index, seq);
+    MsgSlot slot = *found;
     SubjectId id = slot.subject = subject_index_own(&stream->subjects, slot.subject);
     Slice subject = stream_slot_subject(stream, &slot);
 

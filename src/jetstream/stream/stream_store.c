@@ -90,9 +90,8 @@ bool stream_store(Stream *stream, const StoreMsg *msg, StoredMsg *out_msg) {
     /* The heap copy must outlive its own eviction while the caller looks at it. */
     Shared *kept = msg->place ? NULL : shared_ref(out_msg->owner);
     stream_enforce_limits(stream, id);
-    bool is_live = msg_index_get(stream->index, seq) != NULL;
     shared_unref(kept);
-    return is_live;
+    return state->messages > 0; /* limits remove the newest message last */
 }
 
 /* As nats-server: a subject that was published with wildcards in it rolls up all that they cover.

@@ -67,14 +67,16 @@ uint64_t usage_of_record(const Stream *stream, const Record *record) {
 
 void usage_count(Stream *stream, int64_t bytes) {
     JetStreamUsage *usage = &stream->js->usage[account_index(stream->account)];
-    uint64_t *total = kind_of(stream) == STORAGE_MEMORY ? &usage->memory : &usage->storage;
+    UsageTable *table = stream->js->held;
+    unsigned kind = kind_of(stream), tier = tier_of(stream);
+    size_t row = row_of(stream);
+    uint64_t *total = kind == STORAGE_MEMORY ? &usage->memory : &usage->storage;
 
     *total += (uint64_t)bytes;
     usage->bytes += (uint64_t)bytes;
-    UsageTable *table = stream->js->held;
-    add(&table->rows[OF_SERVER][kind_of(stream)], bytes);
-    add(&table->rows[row_of(stream)][kind_of(stream)], bytes);
-    add(&table->rows[row_of(stream) + tier_of(stream)][kind_of(stream)], bytes);
+    add(&table->rows[OF_SERVER][kind], bytes);
+    add(&table->rows[row][kind], bytes);
+    add(&table->rows[row + tier][kind], bytes);
 }
 
 static void note(Stream *stream, uint64_t bytes) {
