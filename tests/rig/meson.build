@@ -3,7 +3,7 @@ world_wraps = []
 foreach name : [
   'bus_publish',
   'consumer_set_count',
-  'consumer_set_lets_go',
+  'consumer_set_needs',
   'consumer_set_on_removed',
   'consumer_set_on_stored',
   'consumer_set_wants',

@@ -72,13 +72,13 @@ WRAP(void, consumer_set_on_stored, ConsumerSet *set, const StoredMsg *msg) {
 }
 
 WRAP(void, consumer_set_on_removed, ConsumerSet *set, uint64_t seq, Slice subject,
-     bool has_advisory) {
+     RemovalKind kind) {
     script.removed_count++;
-    __real_consumer_set_on_removed(set, seq, subject, has_advisory);
+    __real_consumer_set_on_removed(set, seq, subject, kind);
 }
 
-WRAP(bool, consumer_set_lets_go, ConsumerSet *set, uint64_t seq, Slice subject) {
-    return script.needs ? !script.needs(seq) : __real_consumer_set_lets_go(set, seq, subject);
+WRAP(bool, consumer_set_needs, const ConsumerSet *set, uint64_t seq, Slice subject) {
+    return script.needs ? script.needs(seq) : __real_consumer_set_needs(set, seq, subject);
 }
 
 WRAP(bool, consumer_set_wants, const ConsumerSet *set, Slice subject) {

@@ -176,10 +176,9 @@ struct ConsumerSet {
     uint32_t direct_count;
     uint32_t sourcing_count; /* of those that are not direct */
     bool is_started;
-    bool owes_advisories;  /* of the deletion of its consumers: they go out as it is freed */
-    SetEnd end;            /* likewise */
-    uint64_t seen_seq;     /* messages up to here were offered to, or counted by, the consumers */
-    uint64_t unneeded_seq; /* 0, or the message that consumer_set_lets_go has just let go */
+    bool owes_advisories; /* of the deletion of its consumers: they go out as it is freed */
+    SetEnd end;           /* likewise */
+    uint64_t seen_seq;    /* messages up to here were offered to, or counted by, the consumers */
     TimeText time_text;
     int64_t wall_ns;               /* of this event */
     struct PreparedPut *prepared;  /* NULL, or what consumer_set_prepare works on */

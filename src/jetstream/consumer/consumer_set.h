@@ -71,19 +71,22 @@ bool consumer_set_holds_answer(ConsumerSet *set, ApiCall *call);
 /* The stream stored a message (bytes in memory): visits only consumers whose filters cover it;
  * those that are caught up send it at once. */
 void consumer_set_on_stored(ConsumerSet *set, const StoredMsg *msg);
-/* A message is about to be removed by a limit, an expiry, a delete (has_advisory: 'terminated'
- * advisories for pending ones) or a purge. */
-void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, bool has_advisory);
+typedef enum RemovalKind {
+    REMOVAL_SILENT,
+    REMOVAL_ADVISED,  /* consumers that await its ack send 'terminated' advisories */
+    REMOVAL_UNNEEDED, /* silent; consumer_set_needs has said no, so the set does not ask again */
+} RemovalKind;
+/* A message is about to be removed by a limit, an expiry, a delete, a purge or its retention. */
+void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, RemovalKind kind);
 /* The disk does not give a live message: nobody awaits it; or it gives it again. */
 void consumer_set_on_damaged(ConsumerSet *set, uint64_t seq, Slice subject, bool is_damaged);
 /* A purge of those messages (filter may be empty) is over: positions move to what is left. */
 void consumer_set_on_purged(ConsumerSet *set, Slice filter);
 /* Everything below first_seq went at once (purge of all): cheaper than one by one. */
 void consumer_set_on_purged_all(ConsumerSet *set, uint64_t last_seq);
-/* Of the set that entries tell of (stream->consumers). False while a consumer still needs seq
- * (interest, work queue): it matches and is not consumed. On work queues only acked counts. After
- * true the caller removes the message at once, and consumer_set_on_removed does not ask again. */
-bool consumer_set_lets_go(ConsumerSet *set, uint64_t seq, Slice subject);
+/* Of the set that entries tell of (stream->consumers). Whether a consumer still needs seq
+ * (interest, work queue): it matches and is not consumed. On work queues only acked counts. */
+bool consumer_set_needs(const ConsumerSet *set, uint64_t seq, Slice subject);
 /* Whether any consumer's filter covers subject (interest retention: else it is not stored). */
 bool consumer_set_wants(const ConsumerSet *set, Slice subject);
 /* The stream's clock was ahead and went back: the delays of NAKs that only entries tell of go back

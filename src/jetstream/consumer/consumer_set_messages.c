@@ -131,26 +131,22 @@ static bool pass_removed_to_node(void *cookie, FilterNode *node) {
     return false;
 }
 
-static bool is_needed(const ConsumerSet *set, uint64_t seq, Slice subject);
-
 /* To those that are behind, or to those whose filters cover the subject: whichever are fewer.
  * A message that all have finished with concerns none. */
-void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, bool has_advisory) {
+void consumer_set_on_removed(ConsumerSet *set, uint64_t seq, Slice subject, RemovalKind kind) {
     ASSERT_HOME(set);
-    const bool is_unneeded = set->unneeded_seq == seq;
-    set->unneeded_seq = 0;
     if (!list_is_empty(&set->initial_lists))
         initial_lists_on_removed(set, seq);
     if (list_is_empty(&set->behind))
         return;
     if (set->is_started)
         consumer_set_note_time(set);
-    Removal removal = {seq, subject, has_advisory, 0};
+    Removal removal = {seq, subject, kind == REMOVAL_ADVISED, 0};
     bool is_covered_known =
         set->outside_filters_count == 0 && subject.len > 0 && set->lagging_count > 1;
     if (is_covered_known && set->lagging_count > CONSUMERS_FEW &&
         set->stream->config->retention != RETENTION_LIMITS &&
-        (is_unneeded || !is_needed(set, seq, subject)))
+        (kind == REMOVAL_UNNEEDED || !consumer_set_needs(set, seq, subject)))
         return;
     if (is_covered_known) {
         (void)filter_index_visit(&set->index, subject, count_slots, &removal);
@@ -297,15 +293,8 @@ static FilterIndex *index_of(const ConsumerSet *set) {
     return (FilterIndex *)&set->index;
 }
 
-static bool is_needed(const ConsumerSet *set, uint64_t seq, Slice subject) {
+bool consumer_set_needs(const ConsumerSet *set, uint64_t seq, Slice subject) {
     return filter_index_visit(index_of(set), subject, node_needs, &seq);
-}
-
-bool consumer_set_lets_go(ConsumerSet *set, uint64_t seq, Slice subject) {
-    if (is_needed(set, seq, subject))
-        return false;
-    set->unneeded_seq = seq;
-    return true;
 }
 
 static bool node_wants(void *cookie, FilterNode *node) {

@@ -137,13 +137,6 @@ void stream_job_add_rollup(Stream *stream, Slice filter, uint64_t seq) {
 
 /* ---- messages that no consumer needs ---- */
 
-void stream_drop_unless_needed(Stream *stream, uint64_t seq) {
-    Slice subject;
-    if (stream_subject_of(stream, seq, &subject) == OK &&
-        consumer_set_lets_go(stream->consumers, seq, subject))
-        stream_drop(stream, seq, false);
-}
-
 /* Returns where to go on; 0 at the end. */
 static uint64_t drop_some_unwanted(Stream *stream, const Filters *filters, uint64_t from,
                                    uint64_t end) {
@@ -211,9 +204,8 @@ static bool drop_consumed(Stream *stream, StreamJob *job) {
             return true;
         job->at = seq + 1;
         if (stream_subject_of(stream, seq, &subject) == OK &&
-            consumer_set_wants(stream->consumers, subject) &&
-            consumer_set_lets_go(stream->consumers, seq, subject))
-            stream_drop(stream, seq, false);
+            consumer_set_wants(stream->consumers, subject))
+            stream_drop_unless_needed(stream, seq);
     }
     return false;
 }

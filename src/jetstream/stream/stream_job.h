@@ -17,8 +17,6 @@ void stream_job_add_unwanted(Stream *stream, const Filters *filters, uint64_t fr
 void stream_job_add_consumed(Stream *stream);
 /* Each of seqs, unless a consumer needs it. It takes seqs (mem_free). Few go at once. */
 void stream_job_add_acknowledged(Stream *stream, uint64_t *seqs, size_t count);
-/* The same for one message, at once. */
-void stream_drop_unless_needed(Stream *stream, uint64_t seq);
 
 /* ---- other jobs ---- */
 

@@ -136,7 +136,7 @@ static void tell_watches(Stream *stream, uint64_t seq, const MsgSlot *slot, size
     }
 }
 
-static void drop_one(Stream *stream, uint64_t seq, bool has_advisory, bool is_by_subject_limit) {
+static void drop_one(Stream *stream, uint64_t seq, RemovalKind kind, bool is_by_subject_limit) {
     StreamParts *parts = stream->parts;
     const MsgSlot *found = msg_index_get(stream->index, seq);
     ASSERT(found);
@@ -152,9 +152,10 @@ static void drop_one(Stream *stream, uint64_t seq, bool has_advisory, bool is_by
     if (stream->leases)
         stream->js->leases->forget(stream, seq);
     tell_watches(stream, seq, &slot, subject.len);
-    consumer_set_on_removed(stream->consumers, seq, subject, has_advisory);
-    if (stream->serving != stream->consumers)
-        consumer_set_on_removed(stream->serving, seq, subject, has_advisory);
+    consumer_set_on_removed(stream->consumers, seq, subject, kind);
+    if (stream->serving != stream->consumers) /* that set was not asked */
+        consumer_set_on_removed(stream->serving, seq, subject,
+                                kind == REMOVAL_UNNEEDED ? REMOVAL_SILENT : kind);
     stream_count_live(stream, subject, slot.size, -1);
     drop_bytes(stream, &slot, subject.len);
     if (slot.place & MSG_REF)
@@ -185,7 +186,14 @@ static void drop_one(Stream *stream, uint64_t seq, bool has_advisory, bool is_by
 }
 
 void stream_drop(Stream *stream, uint64_t seq, bool has_advisory) {
-    drop_one(stream, seq, has_advisory, false);
+    drop_one(stream, seq, has_advisory ? REMOVAL_ADVISED : REMOVAL_SILENT, false);
+}
+
+void stream_drop_unless_needed(Stream *stream, uint64_t seq) {
+    Slice subject;
+    if (stream_subject_of(stream, seq, &subject) == OK &&
+        !consumer_set_needs(stream->consumers, seq, subject))
+        drop_one(stream, seq, REMOVAL_UNNEEDED, false);
 }
 
 /* Consumers are not told. */
@@ -257,14 +265,14 @@ static void enforce_subject(Stream *stream, SubjectId id) {
     id = subject_index_own(&stream->subjects, id);
     const SubjectEntry *entry = subject_index_entry(&stream->subjects, id);
     while (entry->count > (uint64_t)max)
-        drop_one(stream, entry->first, true, true);
+        drop_one(stream, entry->first, REMOVAL_ADVISED, true);
 }
 
 void stream_trim_subject(Stream *stream, uint64_t seq) {
     SubjectId id = msg_index_get(stream->index, seq)->subject;
     if (id && subject_index_entry(&stream->subjects, id)->count >
                   (uint64_t)stream->config->max_msgs_per_subject)
-        drop_one(stream, seq, true, true);
+        drop_one(stream, seq, REMOVAL_ADVISED, true);
 }
 
 static inline bool is_over_limits(const Stream *stream) {

@@ -152,8 +152,10 @@ void stream_apply_skip(Stream *stream, const Record *record);
 
 /* ---- stream_limits.c ---- */
 
-/* Removes a live message. has_advisory: see consumer_set_on_removed. */
+/* Removes a live message. has_advisory: as REMOVAL_ADVISED. */
 void stream_drop(Stream *stream, uint64_t seq, bool has_advisory);
+/* Removes a message if it is live and no consumer needs it. */
+void stream_drop_unless_needed(Stream *stream, uint64_t seq);
 /* Everything, at once; the next message gets next_seq. */
 void stream_drop_all(Stream *stream, uint64_t next_seq);
 void stream_enforce_limits(Stream *stream, SubjectId just_stored);
