@@ -192,7 +192,7 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaSet
     for (size_t i = 0; i < setup->members.count; i++)
         vec_push(&replica->members, setup->members.list[i]);
     if (setup->is_repeat && journal->has_damage)
-        replica_forgot(replica, witness_why_damaged(journal->store->witness));
+        replica_found_damage(replica);
     else if (setup->has_forgotten || witness_is_catalog_damaged(journal->store->witness))
         replica_forgot(replica, "the store has forgotten something: it may have had this replica");
     Status status = replica->is_damaged ? OK : replica_open(replica);

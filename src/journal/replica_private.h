@@ -49,6 +49,8 @@ enum {
 
 /* As the commit of a note: no log reaches it, so every start finds the replica damaged. */
 #define NEVER_REACHED UINT64_MAX
+/* As a commit in a checkpoint: the same, and the replica's data is worthless too. */
+#define NEVER_REACHED_WORTHLESS (NEVER_REACHED - 1)
 
 /* Where an entry lies, from the tail's first on. */
 typedef struct EntryPlace {
@@ -446,3 +448,5 @@ Status replicas_load(JournalStore *store, const JournalRecovery *recovery, Slice
 LogPosition replica_floor(Replica *replica, uint64_t index);
 /* Recovery has read everything. has_damage: some acknowledged bytes were unreadable. */
 void replicas_check(Journal *journal, bool has_damage);
+/* It forgets, as recovery has found damage. A guessed state is no base for its fill. */
+void replica_found_damage(Replica *replica);

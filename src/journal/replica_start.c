@@ -170,12 +170,18 @@ static void list_old(Replica *replica) {
     replica->tail = tail;
 }
 
+void replica_found_damage(Replica *replica) {
+    replica->fills.is_worthless |= replica->group->is_guessed && replica->group->ops->fill;
+    replica_forgot(replica, witness_why_damaged(replica->journal->store->witness));
+}
+
 void replicas_check(Journal *journal, bool has_damage) {
     journal->has_damage = has_damage;
     LIST_FOR_EACH(link, &journal->replicas) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
+        replica->fills.is_worthless |= replica->durable.commit == NEVER_REACHED_WORTHLESS;
         if (has_damage)
-            replica_forgot(replica, witness_why_damaged(journal->store->witness));
+            replica_found_damage(replica);
         else if (!replica_tail_is_whole(&replica->tail, replica->durable.commit))
             replica_forgot(replica, "entries are lost");
         if (replica->group->is_index_file_lost && replica->members.len != 1) {
@@ -190,6 +196,12 @@ void replicas_check(Journal *journal, bool has_damage) {
 
 /* --- checkpoints --- */
 
+static uint64_t saved_commit(const Replica *replica, uint64_t index) {
+    if (!replica->has_forgotten)
+        return index;
+    return replica->fills.is_worthless ? NEVER_REACHED_WORTHLESS : NEVER_REACHED;
+}
+
 void replica_save(Replica *replica, uint64_t index, Buf *out) {
     MemberList members = {0};
     replica_members_at(replica, index, &members);
@@ -203,7 +215,7 @@ void replica_save(Replica *replica, uint64_t index, Buf *out) {
                               .replica = replica->id,
                               .term = replica->noted.term,
                               .vote = replica->noted.vote,
-                              .commit = replica->has_forgotten ? NEVER_REACHED : index,
+                              .commit = saved_commit(replica, index),
                               .index = index,
                               .index_term = replica_tail_term(&replica->tail, index)};
     Buf payload = {0};

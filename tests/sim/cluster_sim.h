@@ -17,7 +17,7 @@ typedef struct ClusterScenario {
     ClusterRun *run;
 } ClusterScenario;
 /* The last one of each has no name. */
-extern const ClusterScenario cluster_scenarios[], cluster_loss_scenarios[],
+extern const ClusterScenario cluster_scenarios[], cluster_loss_scenarios[], cluster_rot_scenarios[],
     cluster_state_scenarios[], cluster_consumer_scenarios[], cluster_account_scenarios[],
     cluster_clock_scenarios[], cluster_read_scenarios[], cluster_disk_scenarios[],
     cluster_pair_scenarios[], cluster_erase_scenarios[];

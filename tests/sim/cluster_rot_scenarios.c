@@ -1,0 +1,401 @@
+/* Runs in which single records rot, and other replicas have them whole. */
+#include "cluster_stage.h"
+#include "jetstream/lifecycle/stream_assignment.h"
+
+/* Overwrites the payload of one message on the disk of a server. */
+static void rot_message(unsigned n, const Value *value) {
+    char text[PAYLOAD_BYTES_MAX];
+    size_t len = strlen(ledger_payload(value, text));
+    const char *path;
+    machine_enter(n);
+    for (size_t i = 0; (path = disk_sim_name(i)) != NULL; i++) {
+        uint64_t size;
+        const char *bytes = disk_sim_bytes(path, &size);
+        const char *found = size ? memmem(bytes, size, text, len) : NULL;
+        for (size_t k = 0; found && k < len; k++)
+            (void)disk_sim_flip(path, (uint64_t)(found - bytes) + k, pick(DISK_SIM_FLIPS));
+    }
+}
+
+/* No start reads the first messages. */
+static void begin_with_old_messages(void) {
+    world.is_never_cleaned = true;   /* the cleaner would find the rot */
+    world.is_never_encrypted = true; /* rot_message looks for the payload */
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    publish(a, book, 200);
+    world_run(FAILOVER_MS);
+    for (unsigned n = 0; n < world.count; n++) {
+        checkpoint(n);
+        checkpoint(n);
+    }
+}
+
+/* All stores count as damaged, and each has an old message that is rotten only there. */
+static void begin_rescue_with_rot(void) {
+    begin_with_old_messages();
+    for (unsigned n = 0; n < world.count; n++) {
+        server_end(n, END_STOP);
+        fault_back_up(n);
+        fault_restore(n);
+    }
+    fault_heal_all();
+    world_run(FAILOVER_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        rot_message(n, book->at[20 + 10 * n]);
+}
+
+static void seed_of_a_rescue_has_rot(void) {
+    begin_rescue_with_rot();
+    cluster_finish();
+}
+
+/* The server that is the only replica in its stream's assignment, or the seed of a rescue that is
+ * over; world.count: none is. */
+static unsigned server_left_alone(void) {
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = server_stream(n, book->name);
+        const StreamAssignment *assigned = stream ? stream->assigned : NULL;
+        if (assigned && stream->is_started && !assigned->assignment.rescue &&
+            (assigned->assignment.count == 1 || assigned->assignment.rescue_epoch))
+            return n;
+    }
+    return world.count;
+}
+
+static void await_server_left_alone(void) {
+    for (uint64_t until_ms = world.now_ms + 3 * SETTLE_MS; server_left_alone() == world.count;
+         world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the other replicas do not go");
+}
+
+static void kill_server_left_alone(void) {
+    await_server_left_alone();
+    restart(server_left_alone(), END_KILL);
+}
+
+static void seed_of_a_rescue_is_killed_after_a_repair(void) {
+    begin_rescue_with_rot();
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+/* A leads, and does not know of the rot. */
+static void begin_with_rot_on_the_leader(void) {
+    begin_with_old_messages();
+    restart(a, END_STOP);
+    give_lead_to(a);
+    rot_message(a, book->at[20]);
+}
+
+static void last_replica_has_rot(void) {
+    begin_with_rot_on_the_leader();
+    must(client_scale(a, book, 1), "a scaling");
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+static void last_replica_has_rot_and_read_errors(void) {
+    begin_with_rot_on_the_leader();
+    machine_enter(a);
+    disk_sim_fail_reads(1, UINT32_MAX);
+    must(client_scale(a, book, 1), "a scaling");
+    world_run(FAILOVER_MS);
+    machine_enter(a);
+    disk_sim_fail_reads(0, 0);
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+/* Only C has the message whole. */
+static void begin_with_rot_that_only_c_lacks(void) {
+    begin_with_rot_on_the_leader();
+    restart(b, END_STOP);
+    give_lead_to(a);
+    rot_message(b, book->at[20]);
+    server_end(c, END_STOP);
+    world_run(ELECTIONS_MS);
+}
+
+static void begin_scaling_that_waits_for_c(void) {
+    begin_with_rot_that_only_c_lacks();
+    must(client_scale(a, book, 1), "a scaling");
+    world_run(SETTLE_MS);
+    if (server_left_alone() != world.count)
+        seed_fail("the only whole copy of a message is given up");
+}
+
+static void last_replica_has_rot_while_a_peer_is_away(void) {
+    begin_scaling_that_waits_for_c();
+    server_start(c);
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+static void last_replica_has_rot_and_the_absent_peer_is_removed(void) {
+    begin_scaling_that_waits_for_c();
+    must(client_remove_peer(a, book, c), "a peer-remove");
+    await_server_left_alone();
+    must(client_remove_message(a, book->at[20]), "a removal");
+    cluster_finish();
+}
+
+static void last_replica_has_rot_that_is_deleted(void) {
+    begin_scaling_that_waits_for_c();
+    must(client_remove_message(a, book->at[20]), "a removal");
+    await_server_left_alone();
+    cluster_finish();
+}
+
+static void last_replica_is_whole_and_busy_while_a_peer_is_away(void) {
+    begin_with_old_messages();
+    give_lead_to(a);
+    server_end(c, END_STOP);
+    world_run(ELECTIONS_MS);
+    must(client_scale(a, book, 1), "a scaling");
+    for (unsigned n = 0; server_left_alone() == world.count; n++) {
+        if (n == 1000)
+            seed_fail("the other replicas do not go");
+        (void)client_publish(a, book);
+        world_run(10);
+    }
+    cluster_finish();
+}
+
+static void last_replica_has_rot_that_all_have(void) {
+    begin_with_old_messages();
+    for (unsigned n = 0; n < world.count; n++) {
+        restart(n, END_STOP);
+        rot_message(n, book->at[20]);
+    }
+    give_lead_to(a);
+    must(client_scale(a, book, 1), "a scaling");
+    kill_server_left_alone();
+    watch_until_settled(SETTLE_MS);
+    must(client_remove_message(a, book->at[20]), "a removal");
+    cluster_finish();
+}
+
+/* A has found its rotten message, and waits for C. */
+static void two_last_replicas_have_rot_while_a_peer_is_away(void) {
+    char subject[128], body[64];
+    begin_with_rot_that_only_c_lacks();
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.MSG.GET.%s", book->name);
+    (void)snprintf(body, sizeof body, "{\"seq\":%" PRIu64 "}", book->at[20]->seq);
+    (void)client_wait(client_ask(a, book, subject, body));
+    must(client_scale(a, book, 2), "a scaling");
+    world_run(SETTLE_MS);
+    server_start(c);
+    cluster_finish();
+}
+
+/* No start reads the first messages of a stream that only A has. */
+static void begin_with_one_old_replica(void) {
+    world.is_never_cleaned = true;
+    world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
+    begin(3);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    publish(a, book, 200);
+    checkpoint(a);
+    checkpoint(a);
+    restart(a, END_STOP);
+    world_run(ELECTIONS_MS);
+}
+
+/* Returns when the new replica, B, has been filled. */
+static void begin_move(void) {
+    char subject[128];
+    (void)snprintf(subject, sizeof subject, "$JS.API.ACCOUNT.STREAM.MOVE.$G.%s", book->name);
+    (void)client_ask(a, book, subject, "");
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; world.now_ms < until_ms; world_step(1))
+        for (b = 0; b < world.count; b++) {
+            const Stream *stream = b == a ? NULL : server_stream(b, book->name);
+            if (stream && !stream->group.fill_index && stream->state.messages == book->last_seq)
+                return;
+        }
+    seed_fail("no server is filled");
+}
+
+/* Nobody has the message whole. That holds nothing up, and costs no other message. */
+static void moved_replica_has_rot_at_its_source(void) {
+    world.is_never_encrypted = true;
+    begin_with_one_old_replica();
+    rot_message(a, book->at[20]);
+    begin_move();
+    kill_server_left_alone();
+    watch_until_settled(SETTLE_MS);
+    if (server_left_alone() != b || server_stream(b, book->name)->state.damaged != 1)
+        seed_fail("the stream has not moved with one damaged message");
+    must(client_remove_message(b, book->at[20]), "a removal");
+    cluster_finish();
+}
+
+/* B has a checkpoint of its fill, and has forgotten the records that it wrote. */
+static void moved_replica_has_rot_at_its_target(void) {
+    world.is_never_encrypted = true;
+    begin_with_one_old_replica();
+    begin_move();
+    fault_isolate(b);
+    checkpoint(b);
+    checkpoint(b);
+    restart(b, END_STOP);
+    world_run(FAILOVER_MS);
+    rot_message(b, book->at[20]);
+    fault_heal(b);
+    kill_server_left_alone();
+    cluster_finish();
+}
+
+static void begin_scaling_from_a_disk_that_does_not_read(void) {
+    begin_with_one_old_replica();
+    machine_enter(a);
+    disk_sim_fail_reads(1, UINT32_MAX);
+    must(client_scale(a, book, 3), "a scaling");
+}
+
+static void finish_with_a_disk_that_reads(void) {
+    machine_enter(a);
+    disk_sim_fail_reads(0, 0);
+    world_run(2 * SETTLE_MS);
+    cluster_finish();
+}
+
+/* The fill gives a message up, and the new replicas get it as damaged. */
+static void only_replica_does_not_read_during_a_scaling(void) {
+    begin_scaling_from_a_disk_that_does_not_read();
+    world_run(SETTLE_MS);
+    finish_with_a_disk_that_reads();
+}
+
+/* Learners have nothing that the leader lacks, so they go at once. */
+static void only_replica_does_not_read_and_the_scaling_is_taken_back(void) {
+    begin_scaling_from_a_disk_that_does_not_read();
+    world_run(ELECTIONS_MS);
+    must(client_scale(a, book, 1), "a scaling");
+    await_server_left_alone();
+    finish_with_a_disk_that_reads();
+}
+
+/* ---- rot before a checkpoint has the replica, which a note creates ---- */
+
+static void rot_creation(unsigned n, uint32_t group) {
+    enum { GROUP_AT = 8, TIME_AT = 32 };
+    const char *path = "/sim/log/1.log";
+    char head[RECORD_HEADER_BYTES];
+    uint64_t size;
+    record_write(&(Record){.type = RECORD_REPLICA, .flags = REPLICA_NOTE_STATE, .group = group},
+                 head);
+    machine_enter(n);
+    world.has_damage = true;
+    const char *bytes = disk_sim_bytes(path, &size);
+    const char *found = memmem(bytes, size, head + GROUP_AT, TIME_AT - GROUP_AT);
+    if (!found)
+        seed_fail("n%u has no note of its replica", n);
+    for (uint64_t k = 0; k < sizeof group; k++)
+        (void)disk_sim_flip(path, (uint64_t)(found - bytes) + k, pick(DISK_SIM_FLIPS));
+}
+
+static void begin_without_checkpoints(void) {
+    world.is_never_cleaned = world.is_never_encrypted = true;
+    world.checkpoint_bytes = 1ull << 30;
+    begin(3);
+}
+
+static void kill_and_rot_creation(unsigned n) {
+    uint32_t group = server_stream(n, book->name)->group.id;
+    server_end(n, END_KILL);
+    rot_creation(n, group);
+}
+
+/* The next leader has replaced two entries of A's log, so its messages keep their sequences. */
+static void creation_rots_before_a_void_entry(void) {
+    begin_without_checkpoints();
+    give_lead_to(a);
+    fault_isolate(a);
+    (void)client_add_consumer(a, book);
+    world_run(RETRY_MS);
+    (void)client_publish(a, book);
+    world_run(ELECTIONS_MS);
+    publish(b, book, 3);
+    fault_heal(a);
+    watch_until_settled(SETTLE_MS);
+    kill_and_rot_creation(a);
+    server_start(a);
+    cluster_finish();
+}
+
+static void creation_rots_with_a_message(void) {
+    begin_without_checkpoints();
+    kill_and_rot_creation(b);
+    rot_message(b, book->at[3]);
+    server_start(b);
+    cluster_finish();
+}
+
+static void creation_rots_and_a_checkpoint_precedes_the_fill(void) {
+    begin_without_checkpoints();
+    kill_and_rot_creation(b);
+    rot_message(b, book->at[3]);
+    fault_isolate(b);
+    server_start(b);
+    checkpoint(b);
+    checkpoint(b);
+    restart(b, END_KILL);
+    fault_heal(b);
+    cluster_finish();
+}
+
+/* The start replays the entries from before the creation without a replica too. */
+static void creation_follows_a_rotten_message(void) {
+    begin_without_checkpoints();
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    publish(a, book, 6);
+    must(client_scale(a, book, 3), "a scaling");
+    watch_until_settled(SETTLE_MS);
+    server_end(a, END_KILL);
+    world.has_damage = true;
+    rot_message(a, book->at[4]);
+    server_start(a);
+    cluster_finish();
+}
+
+static void creation_rots_on_all(void) {
+    begin_without_checkpoints();
+    for (unsigned n = 0; n < world.count; n++)
+        kill_and_rot_creation(n);
+    cluster_finish();
+}
+
+static void creation_rots_on_the_last_replica(void) {
+    begin_without_checkpoints();
+    must(client_scale(a, book, 1), "a scaling");
+    await_server_left_alone();
+    publish(a, book, 3);
+    kill_and_rot_creation(server_left_alone());
+    cluster_finish();
+}
+
+const ClusterScenario cluster_rot_scenarios[] = {
+    SCENARIO(seed_of_a_rescue_has_rot),
+    SCENARIO(seed_of_a_rescue_is_killed_after_a_repair),
+    SCENARIO(last_replica_has_rot),
+    SCENARIO(last_replica_has_rot_and_read_errors),
+    SCENARIO(last_replica_has_rot_while_a_peer_is_away),
+    SCENARIO(last_replica_has_rot_and_the_absent_peer_is_removed),
+    SCENARIO(last_replica_has_rot_that_is_deleted),
+    SCENARIO(last_replica_is_whole_and_busy_while_a_peer_is_away),
+    SCENARIO(last_replica_has_rot_that_all_have),
+    SCENARIO(two_last_replicas_have_rot_while_a_peer_is_away),
+    SCENARIO(moved_replica_has_rot_at_its_source),
+    SCENARIO(moved_replica_has_rot_at_its_target),
+    SCENARIO(only_replica_does_not_read_during_a_scaling),
+    SCENARIO(only_replica_does_not_read_and_the_scaling_is_taken_back),
+    SCENARIO(creation_rots_before_a_void_entry),
+    SCENARIO(creation_rots_with_a_message),
+    SCENARIO(creation_rots_and_a_checkpoint_precedes_the_fill),
+    SCENARIO(creation_follows_a_rotten_message),
+    SCENARIO(creation_rots_on_all),
+    SCENARIO(creation_rots_on_the_last_replica),
+    {0},
+};
