@@ -111,6 +111,15 @@ static void commits_of_a_fast_log_wait_for_no_segment_of_zeros(void **state) {
     end(log);
 }
 
+/* The first segment of a new store is a sixteenth of a whole one. */
+static void the_first_upload_into_a_store_waits_for_no_segment_of_zeros(void **state) {
+    Log *log = new_log(1, 0);
+    (void)commit(log, SMALL_PER_SEGMENT - SMALL_PER_SEGMENT / 16, SMALL_BYTES, SLOW_MS);
+    clock_sim_move(60 * (uint64_t)NS_PER_S);
+    assert_int_equal(commit(log, LARGE_PER_SEGMENT, LARGE_BYTES, FAST_MS).zeroed_bytes, 0);
+    end(log);
+}
+
 static void an_upload_is_written_once_with_small_blocks_between(void **state) {
     Log *log = new_log(1, 0);
     for (unsigned i = 0; i < LARGE_PER_SEGMENT; i++) {
@@ -174,6 +183,7 @@ int main(void) {
         cmocka_unit_test(commits_of_a_slow_log_find_zeros_everywhere),
         cmocka_unit_test(rare_large_blocks_do_not_make_a_log_fast),
         cmocka_unit_test(commits_of_a_fast_log_wait_for_no_segment_of_zeros),
+        cmocka_unit_test(the_first_upload_into_a_store_waits_for_no_segment_of_zeros),
         cmocka_unit_test(an_upload_is_written_once_with_small_blocks_between),
         cmocka_unit_test(small_commits_get_their_zeros_soon_after_an_upload),
         cmocka_unit_test(small_commits_get_their_zeros_after_a_restart_too),

@@ -4,13 +4,13 @@
 #include "store/log/log_private.h"
 
 enum {
-    /* Parts of a whole segment of 64 MiB: a large block has 128 KiB, zeros come by 1 MiB, and a lap
-     * has 2 MiB. */
+    /* Parts of a whole segment of 64 MiB: a large block has 128 KiB, and zeros come by 1 MiB. */
     LARGE_BLOCK_PARTS = 512,
     ZEROS_PARTS = 64,
-    LAP_PARTS = 32,
+    /* The second lap of a burst tells its pace. It ends before a new store's first segment does. */
+    LAP_PARTS = 64,
     /* From about this pace on, the helper's burst delays more commits than zeros by 1 MiB do. */
-    FAST_LAP_MS = 1000,
+    FAST_LAP_MS = 500,
     /* So many small blocks may lie between large ones, as the names of objects do. */
     SMALL_IN_ROW_MAX = 16,
 };
