@@ -197,7 +197,8 @@ typedef enum StoreRole {
     STORE_EMPTY, /* there is no catalog */
     STORE_ALONE,
     STORE_MEMBER,
-    STORE_STRANGER, /* it names the members of a cluster, and none has this store's id */
+    STORE_STRANGER, /* it names the members of a cluster; none has this store's id, or not the one
+                       whose replica it holds */
 } StoreRole;
 
 /* Set-up: replays the checkpoint and the log. find returns the group of an id, or NULL when the

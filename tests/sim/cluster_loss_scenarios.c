@@ -118,6 +118,28 @@ static void catalog_loses_its_birth(void) {
     cluster_finish();
 }
 
+/* The others know B by the id in SUPER, and its checkpoint has the replica of its second store. */
+static void member_has_files_of_two_stores(void) {
+    uint64_t len;
+    Buf super = {0};
+    world.is_never_encrypted = true;
+    begin(3);
+    server_end(b, END_STOP);
+    machine_enter(b);
+    const char *bytes = disk_sim_bytes("/sim/SUPER.a", &len);
+    buf_append_bytes(&super, bytes, len);
+    fault_wipe(b);
+    server_start(b);
+    watch_until_settled(3 * SETTLE_MS);
+    checkpoint(b);
+    server_end(b, END_STOP);
+    machine_enter(b);
+    disk_sim_put("/sim/SUPER.a", super.ptr, super.len);
+    disk_sim_put("/sim/SUPER.b", super.ptr, super.len);
+    buf_done(&super);
+    cluster_finish();
+}
+
 /* Stops B when its log has lost its first segments, and hands each of its files to harm. */
 static void harm_all_files(FileHarm *harm) {
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
@@ -596,6 +618,7 @@ const ClusterScenario cluster_loss_scenarios[] = {
     SCENARIO(member_loses_its_store_id),
     SCENARIO(member_loses_all_but_its_log),
     SCENARIO(member_loses_most_files),
+    SCENARIO(member_has_files_of_two_stores),
     SCENARIO(deleted_stream_is_cut_off),
     SCENARIO(only_replica_is_asked_during_its_start),
     SCENARIO(leader_loses_both_followers),

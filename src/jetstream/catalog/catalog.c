@@ -151,7 +151,11 @@ bool catalog_has_members(const Catalog *catalog) {
 StoreRole catalog_store_role(const Catalog *catalog) {
     if (!catalog->members)
         return catalog->group.index_applied ? STORE_ALONE : STORE_EMPTY;
-    return members_own_number(catalog->members) ? STORE_MEMBER : STORE_STRANGER;
+    const uint64_t replica = journal_replica(&catalog->group);
+    const Member *own = members_find(catalog->members, members_own_number(catalog->members));
+    const Member *seated = replica ? members_find(catalog->members, replica_server(replica)) : own;
+    /* With files of two stores the server would be known as one member, and speak as another. */
+    return own && seated && seated->store == own->store ? STORE_MEMBER : STORE_STRANGER;
 }
 
 uint32_t catalog_group_of(const Catalog *catalog, Slice account, Slice stream) {
