@@ -156,9 +156,9 @@ struct JournalGroup {
     LogPosition last_place;  /* set by ops->load: the state has all entries up to here; 0 = none */
     uint64_t index_file;     /* its generation, set by save, freeze and load; 0 = none */
     bool is_index_file_lost; /* recovery: journal_note_index_file_lost */
-    /* Recovery has made up a lost entry, or has applied those of a replica whose creation is lost.
-     * Other replicas may have another state, so this one serves only if none of them is left. */
-    bool is_guessed;
+    /* Recovery has made up a lost entry; it has applied the entries of a replica whose creation is
+     * lost, committed or not. Such a state serves only if no other replica is left. */
+    bool has_guessed, has_lost_replica;
     bool wants_index_file; /* set by the group: its next freeze must write a file */
     bool needs_log; /* set by ops->load: place wants the records up to index_loaded, from wherever
                        they lie in the log */

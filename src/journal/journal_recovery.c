@@ -89,7 +89,7 @@ static const Record *copy_record(Replay *replay, const Record *record, Record *o
 static void report_lost(Replay *replay, JournalGroup *group, const Record *record, LogPosition at) {
     group->index_last = group->index_applied = group->index_read = record->index;
     group->damages_seen = replay->damages;
-    group->is_guessed = true;
+    group->has_guessed = true;
     if (group->ops->lost)
         group->ops->lost(group, record, at);
 }
@@ -235,7 +235,7 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
     }
     if (record->index <= group->index_last)
         return; /* a duplicate: it should not occur, and applying it would do harm */
-    group->is_guessed |= record->term != 0; /* it may never have been committed */
+    group->has_lost_replica |= record->term != 0 && replay->has_damage;
     report_gap_lost(replay, group, record);
     group->damages_seen = replay->damages;
     group->index_last = group->index_applied = record->index;

@@ -192,9 +192,11 @@ Status journal_replicate(Journal *journal, JournalGroup *group, const ReplicaSet
     for (size_t i = 0; i < setup->members.count; i++)
         vec_push(&replica->members, setup->members.list[i]);
     if (setup->is_repeat && journal->has_damage)
-        replica_found_damage(replica);
-    else if (setup->has_forgotten || witness_is_catalog_damaged(journal->store->witness))
-        replica_forgot(replica, "the store has forgotten something: it may have had this replica");
+        replica_begin_damaged(replica, witness_why_damaged(journal->store->witness));
+    else if (setup->has_forgotten || group->has_lost_replica ||
+             witness_is_catalog_damaged(journal->store->witness))
+        replica_begin_damaged(replica,
+                              "the store has forgotten something: it may have had this replica");
     Status status = replica->is_damaged ? OK : replica_open(replica);
     if (status != OK) {
         replica_leave(group);

@@ -448,5 +448,6 @@ Status replicas_load(JournalStore *store, const JournalRecovery *recovery, Slice
 LogPosition replica_floor(Replica *replica, uint64_t index);
 /* Recovery has read everything. has_damage: some acknowledged bytes were unreadable. */
 void replicas_check(Journal *journal, bool has_damage);
-/* It forgets, as recovery has found damage. A guessed state is no base for its fill. */
-void replica_found_damage(Replica *replica);
+/* replica_forgot, for one on the state that recovery has left. No fill builds on a guessed state.
+ */
+void replica_begin_damaged(Replica *replica, const char *why);

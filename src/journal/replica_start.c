@@ -170,9 +170,11 @@ static void list_old(Replica *replica) {
     replica->tail = tail;
 }
 
-void replica_found_damage(Replica *replica) {
-    replica->fills.is_worthless |= replica->group->is_guessed && replica->group->ops->fill;
-    replica_forgot(replica, witness_why_damaged(replica->journal->store->witness));
+void replica_begin_damaged(Replica *replica, const char *why) {
+    const JournalGroup *group = replica->group;
+    replica->fills.is_worthless |=
+        group->ops->fill && (group->has_guessed || group->has_lost_replica);
+    replica_forgot(replica, why);
 }
 
 void replicas_check(Journal *journal, bool has_damage) {
@@ -181,7 +183,7 @@ void replicas_check(Journal *journal, bool has_damage) {
         Replica *replica = CONTAINER_OF(link, Replica, link);
         replica->fills.is_worthless |= replica->durable.commit == NEVER_REACHED_WORTHLESS;
         if (has_damage)
-            replica_found_damage(replica);
+            replica_begin_damaged(replica, witness_why_damaged(journal->store->witness));
         else if (!replica_tail_is_whole(&replica->tail, replica->durable.commit))
             replica_forgot(replica, "entries are lost");
         if (replica->group->is_index_file_lost && replica->members.len != 1) {

@@ -1,11 +1,11 @@
 /* Runs in which single records rot, and other replicas have them whole. */
+#include "cluster_damage.h"
 #include "cluster_stage.h"
 #include "jetstream/lifecycle/stream_assignment.h"
 
-/* Overwrites the payload of one message on the disk of a server. */
-static void rot_message(unsigned n, const Value *value) {
-    char text[PAYLOAD_BYTES_MAX];
-    size_t len = strlen(ledger_payload(value, text));
+/* Overwrites its first occurrence in each file of a server. */
+static void rot_text(unsigned n, const char *text) {
+    size_t len = strlen(text);
     const char *path;
     machine_enter(n);
     for (size_t i = 0; (path = disk_sim_name(i)) != NULL; i++) {
@@ -15,6 +15,11 @@ static void rot_message(unsigned n, const Value *value) {
         for (size_t k = 0; found && k < len; k++)
             (void)disk_sim_flip(path, (uint64_t)(found - bytes) + k, pick(DISK_SIM_FLIPS));
     }
+}
+
+static void rot_message(unsigned n, const Value *value) {
+    char text[PAYLOAD_BYTES_MAX];
+    rot_text(n, ledger_payload(value, text));
 }
 
 /* No start reads the first messages. */
@@ -346,13 +351,30 @@ static void creation_rots_and_a_checkpoint_precedes_the_fill(void) {
     cluster_finish();
 }
 
-/* The start replays the entries from before the creation without a replica too. */
-static void creation_follows_a_rotten_message(void) {
+static void begin_with_a_scaled_stream(void) {
     begin_without_checkpoints();
     a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
     publish(a, book, 6);
     must(client_scale(a, book, 3), "a scaling");
     watch_until_settled(SETTLE_MS);
+}
+
+/* A's catalog takes the stream for one with one replica, and no meta leader corrects it. */
+static void creation_rots_with_its_assignment(void) {
+    begin_with_a_scaled_stream();
+    kill_and_rot_creation(a);
+    rot_text(a, "\"since\"");
+    fault_isolate(a);
+    server_start(a);
+    world_run(ELECTIONS_MS);
+    if (client_wait(client_publish(a, book)))
+        seed_fail("one of three replicas acknowledges a publish");
+    cluster_finish();
+}
+
+/* The start replays the entries from before the creation without a replica too. */
+static void creation_follows_a_rotten_message(void) {
+    begin_with_a_scaled_stream();
     server_end(a, END_KILL);
     world.has_damage = true;
     rot_message(a, book->at[4]);
@@ -376,6 +398,73 @@ static void creation_rots_on_the_last_replica(void) {
     cluster_finish();
 }
 
+static void work_a_while(void) {
+    for (unsigned left = 5 + pick(25); left; left--) {
+        client_do_anything(pick(world.count), book);
+        world_run(pick(RETRY_MS));
+    }
+}
+
+static void change_something(void) {
+    unsigned n = pick(world.count);
+    switch (pick(7)) {
+    case 0:
+    case 1:
+        (void)client_wait(client_scale(n, book, 1 + pick(3)));
+        break;
+    case 2:
+        (void)client_wait(client_move(n, book));
+        break;
+    case 3:
+        fault_isolate(n);
+        work_a_while();
+        world_run(ELECTIONS_MS);
+        work_a_while();
+        fault_heal(n);
+        break;
+    case 4:
+        restart(n, END_KILL);
+        break;
+    case 5:
+        checkpoint(n);
+        break;
+    default:
+        (void)client_wait(client_step_down(n, book));
+    }
+}
+
+/* A log with few checkpoints has all kinds of notes, and anything in it may rot. */
+static void page_rots_after_changes(void) {
+    world.checkpoint_bytes = 1ull << 30;
+    world.is_never_cleaned = true; /* the cleaner would make checkpoints */
+    world_begin(3 + pick(2));
+    watch_until_settled(SETTLE_MS);
+    book = cluster_make_book((BookKind)pick(BOOK_MIXED), pick(2) ? 1 : 3);
+    (void)client_wait(client_add_consumer(0, book));
+    for (unsigned left = pick(5); left; left--) {
+        work_a_while();
+        change_something();
+        watch_until_settled(3 * SETTLE_MS);
+    }
+    must(client_scale(0, book, 3), "a scaling");
+    work_a_while();
+    watch_until_settled(3 * SETTLE_MS);
+    b = next_replica(pick(world.count));
+    fault_back_up(b);
+    work_a_while();
+    for (unsigned round = 1 + pick(2); round; round--) {
+        server_end(b, END_KILL);
+        world_run(FAILOVER_MS);
+        for (unsigned left = 1 + pick(8); left; left--)
+            (pick(4) ? fault_rot : damage_files)(b);
+        server_start(b);
+        work_a_while();
+        if (pick(2))
+            checkpoint(b);
+    }
+    cluster_finish();
+}
+
 const ClusterScenario cluster_rot_scenarios[] = {
     SCENARIO(seed_of_a_rescue_has_rot),
     SCENARIO(seed_of_a_rescue_is_killed_after_a_repair),
@@ -395,7 +484,9 @@ const ClusterScenario cluster_rot_scenarios[] = {
     SCENARIO(creation_rots_with_a_message),
     SCENARIO(creation_rots_and_a_checkpoint_precedes_the_fill),
     SCENARIO(creation_follows_a_rotten_message),
+    SCENARIO(creation_rots_with_its_assignment),
     SCENARIO(creation_rots_on_all),
     SCENARIO(creation_rots_on_the_last_replica),
+    SCENARIO(page_rots_after_changes),
     {0},
 };

@@ -48,5 +48,8 @@ void promise_on_invite(CatalogCluster *cluster, Slice body);
 void promise_consider_founding(CatalogCluster *cluster);
 /* A promise leads to a replica of the meta group, or is given up. */
 void promise_judge(CatalogCluster *cluster);
+/* Of a member without a replica of the catalog: the log has entries of the meta group, and has lost
+ * the first note of that replica. */
+bool promise_has_lost_creation(const Catalog *catalog);
 /* For a member: stops its replica if the other founders have begun without it. */
 void promise_check_founders(const CatalogCluster *cluster);

@@ -174,8 +174,7 @@ void promise_on_invite(CatalogCluster *cluster, Slice body) {
         learn_servers(cluster->catalog, body);
 }
 
-/* The log has entries of the meta group, and has lost the first note of its replica. */
-static bool has_lost_creation(const Catalog *catalog) {
+bool promise_has_lost_creation(const Catalog *catalog) {
     return catalog->group.index_last > catalog->founding_index &&
            catalog->group.index_last > CONSENSUS_FOUNDING_INDEX;
 }
@@ -196,7 +195,7 @@ static void on_drained(JournalGroup *group, void *cookie) {
     };
     if (!setup.is_later && group->index_last > setup.index) {
         setup.index = group->index_last;
-        setup.has_forgotten = has_lost_creation(catalog);
+        setup.has_forgotten = promise_has_lost_creation(catalog);
     }
     Status status = journal_replicate(catalog->js->journal, group, &setup);
 
@@ -215,7 +214,7 @@ static FoundingTally count_promises(const CatalogCluster *cluster) {
     FoundingTally tally = {.founders = catalog->founders, .named = own.named, .promised = 1};
 
     tally.has_begun = members_own_number(catalog->members) > catalog->founders || own.has_streams ||
-                      has_lost_creation(catalog);
+                      promise_has_lost_creation(catalog);
     for (size_t i = 0; i < cluster->count; i++) {
         const Neighbour *other = &cluster->all[i];
         const Member *member = members_find_peer(catalog->members, other->facts.name);

@@ -28,8 +28,11 @@ static void start_stream(Catalog *catalog, const Asset *asset) {
         return;
     if (!stream) /* a memory stream begins empty */
         stream = catalog_make_empty_stream(catalog, asset);
-    jetstream_find(stream->js, stream->account, asset->config->name)->stream = stream;
     uint64_t own = catalog_own_replica(catalog, asset);
+    /* The catalog has lost the assignment too. No request finds the stream until that is back. */
+    if (!own && stream->group.has_lost_replica && catalog->members)
+        return;
+    jetstream_find(stream->js, stream->account, asset->config->name)->stream = stream;
     if (own)
         stream_assign(stream, &asset->assignment, own, asset->origin, true);
     if (catalog->js->options->archives || stream->group.replica) /* it starts when it leads */

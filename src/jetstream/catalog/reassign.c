@@ -76,6 +76,8 @@ static void assign_arrived(Worker *here, Mail *mail) {
     if (!stream && news->own && ref)
         ref->stream = stream = stream_new(js, account, news->group,
                                           stream_config_copy(news->config), news->created_ns);
+    if (stream && stream->group.has_lost_replica && news->own && ref)
+        ref->stream = stream; /* the start has held it back */
     if (stream)
         stream_assign(stream, &news->assignment, news->own, news->origin, false);
     stream_config_free(news->config);

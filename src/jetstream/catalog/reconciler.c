@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/vec.h"
 #include "io/clock.h"
+#include "jetstream/catalog/catalog_cluster.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
 #include "journal/replica.h"
@@ -83,13 +84,15 @@ static void end_start_wait(JournalRead *read) {
 static void begin_start_wait(Reconciler *reconciler) {
     const Catalog *catalog = reconciler->catalog;
     Worker *home = catalog->js->home;
+    const bool is_member =
+        catalog->group.replica || (catalog->members && promise_has_lost_creation(catalog));
     Slice key;
     void *value;
 
     reconciler->is_starting = true;
     for (unsigned i = 0; i < home->count; i++)
         home->all[i]->jetstream->is_starting = true;
-    for (size_t at = 0; catalog->group.replica && map_next(&catalog->assets, &at, &key, &value);) {
+    for (size_t at = 0; is_member && map_next(&catalog->assets, &at, &key, &value);) {
         Stream *stream = catalog_stream_of(catalog, ((const Asset *)value)->group);
         if (!stream || !stream->is_started || stream->is_replicated)
             continue;
