@@ -286,19 +286,23 @@ static void only_replica_does_not_read_and_the_scaling_is_taken_back(void) {
 
 static void rot_creation(unsigned n, uint32_t group) {
     enum { GROUP_AT = 8, TIME_AT = 32 };
-    const char *path = "/sim/log/1.log";
-    char head[RECORD_HEADER_BYTES];
-    uint64_t size;
-    record_write(&(Record){.type = RECORD_REPLICA, .flags = REPLICA_NOTE_STATE, .group = group},
-                 head);
+    const Record note = {.type = RECORD_REPLICA, .flags = REPLICA_NOTE_STATE, .group = group};
+    char head[RECORD_HEADER_BYTES], path[64];
+    record_write(&note, head);
     machine_enter(n);
     world.has_damage = true;
-    const char *bytes = disk_sim_bytes(path, &size);
-    const char *found = memmem(bytes, size, head + GROUP_AT, TIME_AT - GROUP_AT);
-    if (!found)
-        seed_fail("n%u has no note of its replica", n);
-    for (uint64_t k = 0; k < sizeof group; k++)
-        (void)disk_sim_flip(path, (uint64_t)(found - bytes) + k, pick(DISK_SIM_FLIPS));
+    for (unsigned segment = 1;; segment++) {
+        uint64_t size;
+        (void)snprintf(path, sizeof path, "/sim/log/%u.log", segment);
+        const char *bytes = disk_sim_bytes(path, &size);
+        if (!bytes)
+            seed_fail("n%u has no note of its replica", n);
+        const char *found = memmem(bytes, size, head + GROUP_AT, TIME_AT - GROUP_AT);
+        for (uint64_t k = 0; found && k < sizeof group; k++)
+            (void)disk_sim_flip(path, (uint64_t)(found - bytes) + k, pick(DISK_SIM_FLIPS));
+        if (found)
+            return;
+    }
 }
 
 static void begin_without_checkpoints(void) {
