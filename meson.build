@@ -31,9 +31,21 @@ endif
 # With link-time optimisation only the server is made by it: each test would cost its code anew. So objects hold
 # both kinds of code, and tests, which depend on `plain` (mostly by way of cmocka), take the ready one.
 plain = declare_dependency()
-if get_option('b_lto') and cc.has_argument('-ffat-lto-objects')
+if get_option('b_lto') and get_option('fat_lto') and cc.has_argument('-ffat-lto-objects')
   add_project_arguments('-ffat-lto-objects', language: 'c')
   plain = declare_dependency(compile_args: '-fno-lto', link_args: '-fno-lto')
+endif
+
+# Profile-guided builds (tools/build-trained). Threads share the counters, and code that the training does not reach
+# is compiled as without a profile, not for size.
+profile_args = {
+  'off': [],
+  'generate': ['-fprofile-update=prefer-atomic'],
+  'use': ['-fprofile-partial-training', '-Wno-missing-profile'],
+}
+add_project_arguments(profile_args[get_option('b_pgo')], language: 'c')
+if get_option('b_pgo') == 'use' # what is not hot is compiled for size, and the training spreads over many paths
+  add_project_link_arguments('--param=hot-bb-count-ws-permille=999', language: 'c')
 endif
 
 inc = include_directories('src')

@@ -60,6 +60,7 @@ RULES: list[tuple[str, dict[str, str]]] = [
     (r"src/server/.*(ocsp|staples).*", {"oracle": "ocsp"}),
     (r"src/server/.*(account_book|claims|resolver).*", {"oracle": "account operator"}),
     (r"packaging/.*|meson.build|meson_options.txt", {"blackbox": "install"}),
+    (r"tools/train\.py", {"blackbox": "training"}),
     (r"docs/(ACCOUNTS|CONFIGURATION|PROMISES).md", {"blackbox": "promise"}),
     (r"docs/CONSOLE.md", {"console": ""}),
     (r"tests/(blackbox|oracle|cluster)/(\w+)_(tests|scenarios)\.py", {r"\1": r"\2"}),
