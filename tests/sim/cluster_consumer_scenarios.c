@@ -81,47 +81,16 @@ static void publish_to(const char *subject, unsigned count) {
         must(client_ask(a, book, subject, ""), "a publish");
 }
 
-/* Of the messages 1 to 5, the first and the last pass the filter. */
-static void begin_with_a_filter(const char *config) {
+/* Only the consumer that serves notices the end of its initial messages. */
+static void purge_behind_the_last_per_subject(void) {
     begin_with(BOOK_LOG, "\"storage\":\"file\"");
     publish_to("s0.a", 1);
     publish_to("s0.b", 3);
-    must(put_consumer("D", config), "a consumer");
+    must(put_consumer("D", EXPLICIT
+                      ",\"filter_subject\":\"s0.a\",\"deliver_policy\":\"last_per_subject\""),
+         "a consumer");
     pull("1");
     publish_to("s0.a", 1);
-}
-
-/* A delivers the next message while the entry that lets the first one go waits for a majority. */
-static void deliver_behind(const char *subject, const char *body) {
-    stall_followers(true);
-    const Request *request = client_ask(a, book, subject, body);
-    world_run(RETRY_MS);
-    pull("1");
-    stall_followers(false);
-    must(request, subject);
-    watch_until_settled(SETTLE_MS);
-    uint64_t floor = shown_floor(a);
-    give_lead_to(b);
-    if (floor == 0 || shown_floor(b) != floor)
-        seed_fail("the ack floor goes from %" PRIu64 " to %" PRIu64, floor, shown_floor(b));
-    must(client_delete(a, book), "a delete");
-    cluster_finish();
-}
-
-static void floor_of_a_purge_outlives_the_leader(void) {
-    begin_with_a_filter(EXPLICIT ",\"filter_subject\":\"s0.a\"");
-    deliver_behind("$JS.API.STREAM.PURGE.S0", "{\"seq\":2}");
-}
-
-static void floor_of_an_ack_outlives_the_leader(void) {
-    begin_with_a_filter(EXPLICIT ",\"filter_subject\":\"s0.a\"");
-    deliver_behind("$JS.ACK.S0.D.1.1.1.0.0", "");
-}
-
-/* Only the consumer that serves notices the end of its initial messages. */
-static void purge_behind_the_last_per_subject(void) {
-    begin_with_a_filter(EXPLICIT
-                        ",\"filter_subject\":\"s0.a\",\"deliver_policy\":\"last_per_subject\"");
     pull("1");
     publish_to("s0.a", 3);
     must(client_ask(a, book, "$JS.API.STREAM.PURGE.S0", "{\"seq\":8}"), "a purge");
@@ -629,8 +598,6 @@ static void server_is_asked_before_it_has_the_catalog(void) {
 
 const ClusterScenario cluster_consumer_scenarios[] = {
     SCENARIO(acks_of_all_have_other_numbers),
-    SCENARIO(floor_of_a_purge_outlives_the_leader),
-    SCENARIO(floor_of_an_ack_outlives_the_leader),
     SCENARIO(purge_behind_the_last_per_subject),
     SCENARIO(leader_is_paused_in_a_step_down),
     SCENARIO(push_consumer_is_created_during_a_start),

@@ -25,18 +25,6 @@ bool consumer_hurry_count(Consumer *consumer) {
     return true;
 }
 
-/* A leader's consumer delivers ahead of the log, so an ack or a removal can raise its floor over a
- * gap that the replicas do not know yet. Clients see the floor of the replicas, which outlives the
- * leader. Before the first delivery both are the same, but the leader's takes a reset first. No
- * entry tells the replicas that a damaged message was skipped. */
-static SeqPair replicated_floor(const Consumer *consumer) {
-    const Consumer *logged = NULL;
-    if (!consumer_set_decides(consumer->set) && consumer->is_logged &&
-        consumer_tracks_acks(consumer) && consumer->delivered.dseq > 0 && !consumer->was_corrupt)
-        logged = consumer_set_find(consumer_stream(consumer)->consumers, consumer_name(consumer));
-    return consumer_shown_floor(logged ? logged : consumer);
-}
-
 void consumer_stats(Consumer *consumer, ConsumerStats *out_stats) {
     ASSERT_HOME(consumer);
     consumer_start_if_due(consumer);
@@ -44,7 +32,7 @@ void consumer_stats(Consumer *consumer, ConsumerStats *out_stats) {
         consumer_recount(consumer);
         consumer_pump_soon(consumer);
     }
-    SeqPair floor = replicated_floor(consumer);
+    SeqPair floor = consumer_shown_floor(consumer);
     const Acks *acks = consumer->acks;
     *out_stats = (ConsumerStats){
         .delivered_dseq = consumer->delivered.dseq,
