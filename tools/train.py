@@ -124,8 +124,13 @@ class Client:
     def reaches(self, subject: str, other: "Client") -> bool:
         """The other client gets the request, or this one hears that nobody has subscribed."""
         self.request([Message(subject)])
-        ready = select.select([self.socket, other.socket], [], [], HANG_S)[0]
-        return not (other if other.socket in ready else self).next().is_error()
+        while ready := select.select([self.socket, other.socket], [], [], HANG_S)[0]:
+            client = other if other.socket in ready else self
+            if client.reader.peek() != b"PING\r\n":
+                return not client.next().is_error()
+            client.reader.readline()
+            client.socket.sendall(b"PONG\r\n")
+        raise Failure(f"nobody heard of a request to {subject}")
 
 
 class Server:
