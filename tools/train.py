@@ -7,6 +7,7 @@ counts of a like size."""
 
 import argparse
 import http.client
+import io
 import json
 import os
 import random
@@ -65,7 +66,7 @@ class Client:
     def __init__(self, port: int) -> None:
         self.socket = socket.create_connection((HOST, port), HANG_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.reader = self.socket.makefile("rb", 1 << 16)
+        self.reader = io.BufferedReader(socket.SocketIO(self.socket, "rb"), 1 << 16)
         self.inbox, self.last_id = f"_INBOX.{random.randbytes(11).hex()}", 0
         self.socket.sendall(b'CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\n')
         self.subscribe(f"{self.inbox}.*")
