@@ -6,6 +6,7 @@ jetstream_sources += files(
   'dup_window.c',
   'filter_index.c',
   'filter_lookup.c',
+  'id_hash.c',
   'msg_base.c',
   'msg_index.c',
   'prefix_filter.c',

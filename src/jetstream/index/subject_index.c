@@ -1,235 +1,16 @@
 #include "jetstream/index/subject_index.h"
 
 #include <string.h>
-#ifdef __SSE2__
-#include <emmintrin.h>
-#endif
 
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "io/io_memory.h"
+#include "jetstream/index/id_hash.h"
 #include "jetstream/index/subject_base.h"
 #include "jetstream/index/subject_index_private.h"
 #include "jetstream/index/subject_order.h"
 
-enum {
-    BUCKET_IDS = 12,
-    ALL_PLACES = (1 << BUCKET_IDS) - 1,
-    BUCKET_FULL = 10, /* on average, when the table grows */
-    TABLE_LARGE_BYTES = 2 * 1024 * 1024,
-    MOVE_STEP = 1,  /* buckets of the old table moved with each insertion */
-    MOVE_AHEAD = 4, /* the move prefetches the texts so many buckets ahead */
-};
 #define IN_RING (1u << 31)
-
-/* What is looked up: a subject, or a node's token under its parent. */
-typedef struct IdKey {
-    Slice text;
-    uint32_t parent; /* 0: a subject */
-} IdKey;
-
-/* ---- hash of ids ---- */
-
-static IdKey key_of_subject(const SubjectIndex *index, uint32_t id) {
-    return (IdKey){subject_entry_text(subject_index_entry(index, id)), 0};
-}
-
-static IdKey key_of_node(const SubjectIndex *index, uint32_t id) {
-    const SubjectNode *node = node_at(index, id);
-    return (IdKey){{node->token, node->len}, node->parent};
-}
-
-typedef IdKey KeyOf(const SubjectIndex *index, uint32_t id);
-
-static uint64_t hash_key(IdKey key) {
-    uint64_t hash = hash_slice(key.text);
-    return key.parent ? hash ^ hash_u64(key.parent) : hash;
-}
-
-static bool key_equal(IdKey a, IdKey b) {
-    return a.parent == b.parent && slice_equal(a.text, b.text);
-}
-
-/* One cache line. An id whose bucket is full goes to a later one, and counts in `passed` of each
- * bucket that it skips. */
-typedef struct IdBucket {
-    uint8_t tags[BUCKET_IDS]; /* 0 = free */
-    uint32_t passed;
-    uint32_t ids[BUCKET_IDS];
-} IdBucket;
-_Static_assert(sizeof(IdBucket) == 64, "a bucket is a cache line");
-
-static uint8_t tag_of(uint64_t hash) {
-    uint8_t tag = (uint8_t)(hash >> 56);
-    return tag ? tag : 1;
-}
-
-/* A bit for each place of the bucket that has the tag. A loop that ends at the first one would end
- * at a random place, which the processor mispredicts. */
-static unsigned places_with(const IdBucket *bucket, uint8_t tag) {
-    unsigned places = 0;
-#ifdef __SSE2__
-    __m128i tags = _mm_loadu_si128((const __m128i *)(const void *)bucket);
-    places = (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(tags, _mm_set1_epi8((char)tag)));
-#else
-    for (unsigned i = 0; i < BUCKET_IDS; i++)
-        places |= (unsigned)(bucket->tags[i] == tag) << i;
-#endif
-    return places & ALL_PLACES;
-}
-
-static unsigned places_in_use(const IdBucket *bucket) {
-    return places_with(bucket, 0) ^ ALL_PLACES;
-}
-
-static unsigned first_of(unsigned places) {
-    return (unsigned)__builtin_ctz(places);
-}
-
-static bool is_table_large(size_t count) {
-    return count * sizeof(IdBucket) >= TABLE_LARGE_BYTES;
-}
-
-/* Look-ups are random accesses, so a large table uses huge pages where the system has them. */
-static void table_new(IdTable *table, size_t count) {
-    if (is_table_large(count)) {
-        table->memory = io_memory_new(count * sizeof(IdBucket));
-        table->buckets = table->memory;
-        table->count = count;
-        return;
-    }
-    *table = (IdTable){.memory = mem_zalloc((count + 1) * sizeof(IdBucket)), .count = count};
-    uintptr_t at = (uintptr_t)table->memory;
-    table->buckets = (void *)((at + sizeof(IdBucket) - 1) / sizeof(IdBucket) * sizeof(IdBucket));
-}
-
-static void table_done(IdTable *table) {
-    if (is_table_large(table->count))
-        io_memory_free(table->memory, table->count * sizeof(IdBucket));
-    else
-        mem_free(table->memory);
-    *table = (IdTable){0};
-}
-
-static void table_put(IdTable *table, uint64_t hash, uint32_t id) {
-    for (size_t b = hash & (table->count - 1);; b = (b + 1) & (table->count - 1)) {
-        IdBucket *bucket = &table->buckets[b];
-        unsigned places = places_with(bucket, 0);
-        if (places) {
-            bucket->tags[first_of(places)] = tag_of(hash);
-            bucket->ids[first_of(places)] = id;
-            return;
-        }
-        bucket->passed++;
-    }
-}
-
-typedef struct IdPlace {
-    size_t bucket;
-    unsigned at;
-} IdPlace;
-
-/* 0 when there is none. Inlined, so that key_of is too. */
-__attribute__((always_inline)) static inline uint32_t
-table_find(const IdTable *table, const SubjectIndex *index, KeyOf *key_of, IdKey key, uint64_t hash,
-           IdPlace *out_place) {
-    if (!table->count)
-        return 0;
-    uint8_t tag = tag_of(hash);
-    size_t b = hash & (table->count - 1);
-    /* Every bucket may have been passed by ids that are still there: once around is enough. */
-    for (size_t n = 0; n < table->count; n++, b = (b + 1) & (table->count - 1)) {
-        const IdBucket *bucket = &table->buckets[b];
-        for (unsigned places = places_with(bucket, tag); places; places &= places - 1) {
-            uint32_t id = bucket->ids[first_of(places)];
-            if (key_equal(key_of(index, id), key)) {
-                *out_place = (IdPlace){b, first_of(places)};
-                return id;
-            }
-        }
-        if (!bucket->passed)
-            return 0;
-    }
-    return 0;
-}
-
-static void table_remove(IdTable *table, uint64_t hash, IdPlace place) {
-    for (size_t b = hash & (table->count - 1); b != place.bucket; b = (b + 1) & (table->count - 1))
-        table->buckets[b].passed--;
-    table->buckets[place.bucket].tags[place.at] = 0;
-}
-
-/* Prefetches the texts that the move will hash again. Always inlined, as gcc 12 drops a call to a
- * function that only prefetches. */
-__attribute__((always_inline)) static inline void prefetch_moved(const IdTable *old, size_t at,
-                                                                 const SubjectIndex *index) {
-    if (at + 2 * MOVE_AHEAD < old->count)
-        __builtin_prefetch(&old->buckets[at + 2 * MOVE_AHEAD]);
-    if (at + MOVE_AHEAD >= old->count)
-        return;
-    const IdBucket *bucket = &old->buckets[at + MOVE_AHEAD];
-    for (unsigned places = places_in_use(bucket); places; places &= places - 1)
-        __builtin_prefetch((const char *)slab_at(index, bucket->ids[first_of(places)]) +
-                           offsetof(SubjectEntry, text));
-}
-
-static void hash_move_some(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, size_t n) {
-    IdTable *old = &hash->old;
-    for (; n && hash->moved < old->count; n--, hash->moved++) {
-        IdBucket *bucket = &old->buckets[hash->moved];
-        prefetch_moved(old, hash->moved, index);
-        for (unsigned places = places_in_use(bucket); places; places &= places - 1) {
-            uint32_t id = bucket->ids[first_of(places)];
-            uint64_t value = hash_key(key_of(index, id));
-            table_put(&hash->table, value, id);
-            table_remove(old, value, (IdPlace){hash->moved, first_of(places)});
-        }
-    }
-    if (hash->moved == old->count)
-        table_done(old);
-}
-
-static void hash_grow(IdHash *hash, const SubjectIndex *index, KeyOf *key_of) {
-    if (hash->old.count)
-        hash_move_some(hash, index, key_of, hash->old.count);
-    hash->old = hash->table;
-    hash->moved = 0;
-    table_new(&hash->table, hash->old.count ? hash->old.count * 2 : 1);
-    if (hash->old.count <= 64)
-        hash_move_some(hash, index, key_of, hash->old.count);
-}
-
-static uint32_t hash_find(const IdHash *hash, const SubjectIndex *index, KeyOf *key_of, IdKey key,
-                          uint64_t value) {
-    IdPlace at;
-    uint32_t id = table_find(&hash->table, index, key_of, key, value, &at);
-    return id || !hash->old.count ? id : table_find(&hash->old, index, key_of, key, value, &at);
-}
-
-static void hash_add(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, uint64_t value,
-                     uint32_t id) {
-    if (hash->len + 1 > hash->table.count * BUCKET_FULL)
-        hash_grow(hash, index, key_of);
-    if (hash->old.count)
-        hash_move_some(hash, index, key_of, MOVE_STEP);
-    table_put(&hash->table, value, id);
-    hash->len++;
-}
-
-static void hash_remove(IdHash *hash, const SubjectIndex *index, KeyOf *key_of, IdKey key) {
-    uint64_t value = hash_key(key);
-    IdPlace at = {0};
-    IdTable *table = &hash->table;
-    uint32_t id = table_find(table, index, key_of, key, value, &at);
-    if (!id) {
-        table = &hash->old;
-        id = table_find(table, index, key_of, key, value, &at);
-    }
-    ASSERT(id);
-    table_remove(table, value, at);
-    hash->len--;
-}
 
 /* ---- trie ---- */
 
@@ -291,7 +72,7 @@ static void node_list_remove(SubjectIndex *index, SubjectNode *node, uint32_t at
 
 uint32_t subject_index_find_node(const SubjectIndex *index, uint32_t parent, Slice token) {
     IdKey key = {token, parent};
-    return hash_find(&index->nodes, index, key_of_node, key, hash_key(key));
+    return id_hash_find(&index->nodes, index, key_of_node, key, hash_key(key));
 }
 
 static uint32_t node_make(SubjectIndex *index, uint32_t parent, Slice token) {
@@ -307,7 +88,7 @@ static uint32_t node_make(SubjectIndex *index, uint32_t parent, Slice token) {
     if (above->child)
         node_at(index, above->child)->previous = id;
     above->child = id;
-    hash_add(&index->nodes, index, key_of_node, hash_key((IdKey){token, parent}), id);
+    id_hash_add(&index->nodes, index, key_of_node, hash_key((IdKey){token, parent}), id);
     return id;
 }
 
@@ -347,7 +128,7 @@ static void node_release(SubjectIndex *index, uint32_t id) {
             node_at(index, parent)->child = node->next;
         if (node->next)
             node_at(index, node->next)->previous = node->previous;
-        hash_remove(&index->nodes, index, key_of_node, key_of_node(index, id));
+        id_hash_remove(&index->nodes, index, key_of_node, key_of_node(index, id));
         slab_free(index, id, sizeof *node + node->len);
         id = parent;
     }
@@ -367,10 +148,8 @@ static void free_lists_of_nodes(SubjectIndex *index, uint32_t id) {
 void subject_index_done(SubjectIndex *index) {
     subject_order_end(index);
     free_lists_of_nodes(index, index->root);
-    table_done(&index->subjects.table);
-    table_done(&index->subjects.old);
-    table_done(&index->nodes.table);
-    table_done(&index->nodes.old);
+    id_hash_done(&index->subjects);
+    id_hash_done(&index->nodes);
     for (size_t i = 0; i < index->page_count; i++)
         mem_free(index->pages[i]);
     mem_free(index->pages);
@@ -402,7 +181,8 @@ static SubjectId find_in_base(const SubjectIndex *index, Slice subject) {
 static SubjectId find_lower(const SubjectIndex *index, Slice subject, uint64_t hash) {
     const SubjectIndex *below = index->below;
     SubjectId id =
-        below ? hash_find(&below->subjects, below, key_of_subject, (IdKey){subject, 0}, hash) : 0;
+        below ? id_hash_find(&below->subjects, below, key_of_subject, (IdKey){subject, 0}, hash)
+              : 0;
     if (!id)
         return find_in_base(index, subject);
     return is_there_below(slab_at(below, id)) ? id : 0;
@@ -410,65 +190,28 @@ static SubjectId find_lower(const SubjectIndex *index, Slice subject, uint64_t h
 
 SubjectId subject_index_find_heap(const SubjectIndex *index, Slice subject) {
     IdKey key = {subject, 0};
-    return hash_find(&index->subjects, index, key_of_subject, key, hash_slice(subject));
+    return id_hash_find(&index->subjects, index, key_of_subject, key, hash_slice(subject));
 }
 
 SubjectId subject_index_find_hashed(const SubjectIndex *index, Slice subject, uint64_t hash) {
-    SubjectId id = hash_find(&index->subjects, index, key_of_subject, (IdKey){subject, 0}, hash);
+    SubjectId id = id_hash_find(&index->subjects, index, key_of_subject, (IdKey){subject, 0}, hash);
     return id ? id : find_lower(index, subject, hash);
 }
 
-static const IdBucket *bucket_of(const SubjectIndex *index, uint64_t hash) {
-    const IdTable *table = &index->subjects.table;
-    return table->count ? &table->buckets[hash & (table->count - 1)] : NULL;
-}
-
 void subject_index_prefetch(const SubjectIndex *index, Slice subject, uint64_t hash) {
-    __builtin_prefetch(bucket_of(index, hash));
+    table_prefetch(&index->subjects.table, hash);
     if (index->base)
         index_file_prefetch(index->base->file, subject, 0);
 }
 
 void subject_index_prefetch_entry(const SubjectIndex *index, Slice subject, uint64_t hash) {
-    const IdBucket *bucket = bucket_of(index, hash);
-    unsigned places = bucket && !index->below ? places_with(bucket, tag_of(hash)) : 0;
-    if (places) {
-        const char *entry = slab_at(index, bucket->ids[first_of(places)]);
-        __builtin_prefetch(entry);
-        __builtin_prefetch(entry + 32); /* its text may be in the next cache line */
-        return;
-    }
-    if (index->base)
+    bool is_found = !index->below && table_prefetch_entry(&index->subjects.table, index, hash);
+    if (!is_found && index->base)
         index_file_prefetch(index->base->file, subject, 1);
 }
 
 SubjectId subject_index_find(SubjectIndex *index, Slice subject) {
     return subject_index_find_hashed(index, subject, hash_slice(subject));
-}
-
-/* The home bucket of the hash. */
-static const IdBucket *table_bucket(const IdTable *table, uint64_t hash) {
-    return &table->buckets[hash & (table->count - 1)];
-}
-
-__attribute__((always_inline)) static inline void table_prefetch(const IdTable *table,
-                                                                 uint64_t hash) {
-    if (table->count)
-        __builtin_prefetch(table_bucket(table, hash), 1);
-}
-
-/* True: the home bucket has a matching tag. */
-static bool table_prefetch_entry(const IdTable *table, const SubjectIndex *index, uint64_t hash) {
-    if (!table->count)
-        return false;
-    const IdBucket *bucket = table_bucket(table, hash);
-    unsigned places = places_with(bucket, tag_of(hash));
-    if (!places)
-        return false;
-    const char *entry = slab_at(index, bucket->ids[first_of(places)]);
-    __builtin_prefetch(entry, 1);
-    __builtin_prefetch(entry + offsetof(SubjectEntry, text));
-    return true;
 }
 
 void subject_index_soon(const SubjectIndex *index, Slice subject, unsigned step) {
@@ -497,7 +240,7 @@ static SubjectId make_entry(SubjectIndex *index, Slice subject, uint64_t hash) {
     memcpy(entry->text, subject.ptr, subject.len);
     index->made = id;
     node_list_push(index, node_at(index, parent), id);
-    hash_add(&index->subjects, index, key_of_subject, hash, id);
+    id_hash_add(&index->subjects, index, key_of_subject, hash, id);
     index->entry_count++;
     index->changes++;
     if (index->order)
@@ -510,7 +253,7 @@ SubjectId subject_index_add(SubjectIndex *index, Slice subject) {
     if (index->made && slice_equal(subject_entry_text(slab_at(index, index->made)), subject))
         return index->made;
     uint64_t hash = hash_slice(subject);
-    SubjectId id = hash_find(&index->subjects, index, key_of_subject, (IdKey){subject, 0}, hash);
+    SubjectId id = id_hash_find(&index->subjects, index, key_of_subject, (IdKey){subject, 0}, hash);
     if (id)
         return id;
     id = find_lower(index, subject, hash);
@@ -632,7 +375,7 @@ static void remove_entry(SubjectIndex *index, SubjectId id) {
         index->made = 0;
     if (index->order)
         subject_order_on_removed(index->order, id);
-    hash_remove(&index->subjects, index, key_of_subject, key_of_subject(index, id));
+    id_hash_remove(&index->subjects, index, key_of_subject, key_of_subject(index, id));
     node_list_remove(index, node_at(index, parent), entry->at);
     slab_free(index, id, offsetof(SubjectEntry, text) + entry->len);
     index->entry_count--;

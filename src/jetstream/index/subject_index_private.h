@@ -1,5 +1,5 @@
-/* What subject_index*.c and subject_walk.c share: the slab that entries and nodes lie in, and the
- * trie's nodes. */
+/* What subject_index.c, id_hash.c and subject_walk.c share: the slab that entries and nodes lie in,
+ * and the trie's nodes. */
 #pragma once
 
 #include "jetstream/index/subject_index.h"
