@@ -82,7 +82,9 @@ static void signals_come_as_numbers(void **state) {
     assert_int_equal(process_signal(0, 0), ERR_NOT_FOUND);
     assert_int_equal(process_signal(-1, 0), ERR_NOT_FOUND);
     assert_int_equal(process_signal(0x3ffffff, 0), ERR_NOT_FOUND);
+    assert_int_equal(process_signal(process_pid(), SIGHUP), OK); /* nobody reads it */
     signals_close(signals);
+    assert_int_equal(process_signal(process_pid(), SIGUSR1), OK);
     workers_free(all);
 }
 

@@ -14,7 +14,6 @@ struct Signals {
     Watch watch;
     void (*on_signal)(void *cookie, int number);
     void *cookie;
-    sigset_t mask_before;
 };
 
 static void on_ready(Watch *watch, uint32_t events) {
@@ -46,7 +45,7 @@ Status signals_open(Worker *worker, const int *numbers, size_t count,
         return ERR_IO;
     }
     (void)signal(SIGPIPE, SIG_IGN);
-    (void)pthread_sigmask(SIG_BLOCK, &set, &signals->mask_before);
+    (void)pthread_sigmask(SIG_BLOCK, &set, NULL);
     *out_signals = signals;
     return OK;
 }
@@ -57,6 +56,5 @@ void signals_close(Signals *signals) {
     ASSERT_HOME(signals);
     watch_remove(signals->home, &signals->watch);
     (void)close(signals->watch.fd);
-    (void)pthread_sigmask(SIG_SETMASK, &signals->mask_before, NULL);
     mem_free(signals);
 }

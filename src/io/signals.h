@@ -14,5 +14,5 @@ MUST_CHECK Status signals_open(Worker *worker, const int *numbers, size_t count,
                                void (*on_signal)(void *cookie, int number), void *cookie,
                                Signals **out_signals);
 
-/* Restores the mask of the calling thread. NULL-safe. */
+/* The numbers stay blocked, so that a later signal cannot cut the shutdown short. NULL-safe. */
 void signals_close(Signals *signals);

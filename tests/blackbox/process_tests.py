@@ -1,5 +1,5 @@
 """Command line, files, signals, store directories."""
-import glob, json, os, shutil, signal, subprocess, tempfile
+import glob, json, os, shutil, signal, subprocess, tempfile, time
 from identity import Key
 from run import test
 from server import HANG_S, Server, free_port, until
@@ -191,6 +191,19 @@ def what_is_pending_is_delivered_before_a_shutdown(context):
         ops = [op for op in subscriber.until_closed() if isinstance(op, Msg)]
         assert len(ops) == 100, len(ops)
         assert server.process.wait(HANG_S) == 0
+
+
+@test()
+def signals_during_a_shutdown_do_not_cut_it_short(context):
+    for number in signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2:
+        with Server(context.binary) as server:
+            server.signal(signal.SIGTERM)
+            until(lambda: "Trapped" in server.log_text(), server.log_text)
+            end = time.monotonic() + HANG_S
+            while server.process.poll() is None and time.monotonic() < end:
+                server.signal(number)
+            assert server.process.poll() == 0, (number, server.process.poll())
+            assert "Server Exiting" in server.log_text(), server.log_text()
 
 
 @test()
