@@ -296,6 +296,15 @@ static void setup_arrives(Worker *here, Mail *mail) {
     link_open(here->cluster, CONTAINER_OF(mail, LinkSetup, mail));
 }
 
+static void turn_down(Greeting *greeting, const char *why) {
+    if (greeting_is_dialled(greeting)) {
+        greeting_fail(greeting, why);
+        return;
+    }
+    GREETING_LOG(greeting, LOG_ERROR, "%s", why);
+    greeting_refuse(greeting, why);
+}
+
 void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice early) {
     Cluster *cluster = greeting->cluster;
     const ClusterOptions *options = &cluster->main->options;
@@ -323,15 +332,16 @@ void greeting_move_on(Greeting *greeting, unsigned lane, Slice reply, Slice earl
         .greeting = arena_copy(arena, reply),
         .early = arena_copy(arena, early),
     };
+    if (!tls_peer_is_pinned(greeting->conn.codec, options->tls.context)) {
+        turn_down(greeting, TLS_NOT_PINNED);
+        return;
+    }
     Member *member = lane == LANE_CONTROL
                          ? member_new(cluster, setup, purpose ? &purpose->url : NULL,
                                       purpose ? &purpose->address : NULL)
                          : member_by_id(cluster->main, greeting->hello.server_id);
     if (!member) {
-        if (purpose)
-            greeting_fail(greeting, "too many servers");
-        else
-            greeting_refuse(greeting, "too many servers");
+        turn_down(greeting, "too many servers");
         return;
     }
     setup->session = member->session;

@@ -159,6 +159,11 @@ static void admission_arrives(Worker *here, Mail *mail) {
 static bool let_in(LeafGuest *guest, const AuthUser *user) {
     LeafGuests *guests = guest->guests;
     Worker *main = guests->main->home, *home = leaf_home_of(guests->main, user->account);
+    if (guest->way == AUTH_LEAFNODE &&
+        !tls_peer_is_pinned(guest->conn.codec, guests->tls.context)) {
+        leaf_guest_close(guest, "TLS Handshake Failure", "%s", TLS_NOT_PINNED);
+        return false;
+    }
     if (user->connections && !(user->connections & guest->way)) {
         refuse(guest);
         return false;

@@ -240,7 +240,7 @@ static Status shake_hands(TlsCodec *tls) {
     if (result != 1)
         return fail(tls);
     if (!tls_context_accepts_key(tls->context, tls->ssl))
-        return refuse(tls, "certificate not pinned");
+        return refuse(tls, TLS_NOT_PINNED);
     if (tls->context->judge.home && !tls->is_judged)
         return ask_judge(tls);
     if (tls->refusal)

@@ -27,6 +27,8 @@ bool tls_host_is_address(Slice host);
 
 /* The error when the other side does not speak TLS. */
 #define TLS_NO_HANDSHAKE "tls: first record does not look like a TLS handshake"
+/* The error when `pinned_certs` lacks the key of the other side. */
+#define TLS_NOT_PINNED "certificate not pinned"
 
 /* Nothing of a handshake has come yet; codec may be NULL. */
 bool tls_codec_is_untouched(const ConnCodec *codec);

@@ -292,6 +292,14 @@ void tls_peer_key(const ConnCodec *codec, char out[65]) {
         tls_hash_key(cert, out);
 }
 
+bool tls_peer_is_pinned(const ConnCodec *codec, const TlsContext *context) {
+    char key[65];
+    if (!tls_context_has_pins(context))
+        return true;
+    tls_peer_key(codec, key);
+    return tls_context_accepts_hash(context, key);
+}
+
 bool tls_peer_has_host(const ConnCodec *codec, Slice host) {
     X509 *cert = tls_peer(codec);
     return cert && host.len && X509_check_host(cert, host.ptr, host.len, TLS_HOST_FLAGS, NULL) == 1;

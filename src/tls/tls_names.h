@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/slice.h"
 #include "io/conn_codec.h"
+#include "tls/tls_context.h"
 
 typedef struct x509_st X509;
 
@@ -18,6 +19,9 @@ void tls_hash_key(X509 *cert, char out[65]);
 void tls_hash_cert(X509 *cert, char out[65]);
 /* Of the key of the other side; empty when it has shown none. */
 void tls_peer_key(const ConnCodec *codec, char out[65]);
+/* False: the context pins keys, and not that of the other side. A handshake checks the pins of the
+ * context that it began with, which a reload may have replaced since. */
+bool tls_peer_is_pinned(const ConnCodec *codec, const TlsContext *context);
 
 /* One value of a distinguished name: those of one relative name have the same rdn. */
 typedef struct TlsNamePart {

@@ -74,6 +74,8 @@ def a_reload_closes_routes_whose_key_is_not_pinned(context):
         block = f"tls {{ {Certs(folder).make('server').block()}\n# pins\n}}"
         with Cluster(context.binary, block=block) as cluster:
             cluster.until_whole()
+            if not context.is_ours:  # a route of its pool that is still opening keeps the old pins
+                until(lambda: all(member.get("/routez")["num_routes"] == 8 for member in cluster))
             path = pathlib.Path(cluster["n1"].dir, "server.conf")
             path.write_text(path.read_text().replace("# pins", f'pinned_certs: ["{"a" * 64}"]'))
             cluster["n1"].signal(signal.SIGHUP)

@@ -11,10 +11,21 @@ static uint64_t timeout_of(const Client *client) {
     return client->dialect ? options->mqtt_tls_timeout_ns : options->tls_timeout_ns;
 }
 
+static void fail_handshake(Client *client, const char *why) {
+    /* Load balancers look whether somebody is there, again and again. */
+    CLIENT_LOG(client, strcmp(why, TLS_NO_HANDSHAKE) == 0 ? LOG_DEBUG_LEVEL : LOG_ERROR,
+               "TLS handshake error: %s", why);
+    client_close(client, CLOSE_TLS_HANDSHAKE, NULL);
+}
+
 bool client_start(Client *client, Slice early) {
     const ClientOptions *options = client->clients->options;
     uint64_t now_ns = client->clients->home->now_ns;
     TlsContext *context = client->dialect ? options->mqtt_tls_context : options->tls_context;
+    if (!client_is_still_pinned(client)) { /* a WebSocket, whose door did the handshake */
+        fail_handshake(client, TLS_NOT_PINNED);
+        return false;
+    }
     if (client->is_websocket || context == NULL) {
         client_begin(client);
         return true;
@@ -58,16 +69,17 @@ void client_on_handshake_timer(Client *client) {
 void client_on_handshake(Conn *conn, const char *why) {
     Client *client = CONTAINER_OF(conn, Client, conn);
     if (why) {
-        /* Load balancers look whether somebody is there, again and again. */
-        CLIENT_LOG(client, strcmp(why, TLS_NO_HANDSHAKE) == 0 ? LOG_DEBUG_LEVEL : LOG_ERROR,
-                   "TLS handshake error: %s", why);
-        client_close(client, CLOSE_TLS_HANDSHAKE, NULL);
+        fail_handshake(client, why);
         return;
     }
     client->is_opening = false;
     if (tls_session(conn->codec, &client->tls))
         CLIENT_LOG(client, LOG_DEBUG_LEVEL, "TLS handshake complete, version %s, cipher suite %s",
                    client->tls.version, client->tls.cipher_suite);
+    if (!client_is_still_pinned(client)) {
+        fail_handshake(client, TLS_NOT_PINNED);
+        return;
+    }
     if (client->is_info_due)
         client_send_info(client, INFO_FIRST);
     client->is_info_due = false;
@@ -79,11 +91,7 @@ bool client_is_still_pinned(const Client *client) {
     const TlsContext *context = client->is_websocket ? options->websocket_tls_context
                                 : client->dialect    ? options->mqtt_tls_context
                                                      : options->tls_context;
-    char key[65];
-    if (!client->tls.version || !tls_context_has_pins(context))
-        return true;
-    tls_peer_key(client->conn.codec, key);
-    return tls_context_accepts_hash(context, key);
+    return !client->tls.version || tls_peer_is_pinned(client->conn.codec, context);
 }
 
 bool client_map_certificate(const Client *client, AuthClaim *claim) {

@@ -71,7 +71,7 @@ static void keep_or_close(Client *client, const AuthUser *user, Status why,
         return;
     if (!client_is_still_pinned(client)) {
         auth_release(user);
-        CLIENT_LOG(client, LOG_INFO_LEVEL, "certificate not pinned");
+        CLIENT_LOG(client, LOG_INFO_LEVEL, "%s", TLS_NOT_PINNED);
         client_close(client, CLOSE_TLS_HANDSHAKE, NULL);
         return;
     }
