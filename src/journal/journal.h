@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "base/shared.h"
+#include "base/vec.h"
 #include "io/offload.h"
 #include "io/worker.h"
 #include "store/format/record.h"
@@ -210,10 +211,13 @@ typedef struct JournalRecovery {
     JournalGroup *(*find)(void *cookie, uint32_t id);
     void (*damaged)(void *cookie, LogPosition at, uint64_t bytes);
     StoreRole (*role)(void *cookie); /* asked after the log was read; may be NULL */
+    /* Damaged records whose headers name the wrong entry. Recovery adds them; the caller frees. */
+    VEC(LogPosition) false_headers;
 } JournalRecovery;
 /* ERR_AGAIN: the newest checkpoint lacks a file, or is not understood, and was set aside; or the
- * whole store of a cluster's member was. Close, and open anew. */
-MUST_CHECK Status journal_store_recover(JournalStore *store, const JournalRecovery *recovery);
+ * whole store of a cluster's member was; or replay has believed a false header. Close, open anew,
+ * and pass the same recovery. */
+MUST_CHECK Status journal_store_recover(JournalStore *store, JournalRecovery *recovery);
 /* From ops->load: an index file that the checkpoint needs is lost, or a part of it that cannot be
  * had from the log. An older checkpoint stands on another one; without that, a replica is filled
  * anew. */

@@ -82,7 +82,7 @@ static JournalGroup *find(void *cookie, uint32_t id) {
 static void open_store(bool is_memory) {
     assert_int_equal(workers_new(1, &all), OK);
     const JournalOptions options = {.log.dir = dir};
-    const JournalRecovery recovery = {.find = find};
+    JournalRecovery recovery = {.find = find};
     assert_int_equal(journal_store_open(&options, all, &report, &store), OK);
     for (uint32_t i = 0; i < GROUPS; i++) {
         groups[i] = mem_zalloc(sizeof *groups[i]);

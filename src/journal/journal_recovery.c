@@ -11,9 +11,16 @@
 
 enum { REPLAY_BUFFER_BYTES = 256 * 1024, CATALOG_GROUP = 0 };
 
+/* Replay has taken a damaged record for this entry, as its header says so. */
+typedef struct Guess {
+    LogPosition at;
+    uint32_t group;
+    uint64_t index;
+} Guess;
+
 typedef struct Replay {
     JournalStore *store;
-    const JournalRecovery *recovery;
+    JournalRecovery *recovery;
     Status status;
     LogPosition from;          /* where replay begins */
     LogPosition replicas_from; /* the same for entries of replicated groups */
@@ -30,6 +37,8 @@ typedef struct Replay {
      */
     uint64_t damages, lost_max;
     RecordType damaged_type; /* of the last such record; 0 = not known */
+    VEC(Guess) guesses;
+    bool is_misled; /* one of them was wrong, and so are the states */
     /* Replay copies records here, so that a group that keeps one does not pin a whole segment. */
     Shared *buffer;
     size_t buffer_used;
@@ -99,6 +108,27 @@ static bool is_saved(const JournalGroup *group, const Record *record) {
     return record->index <= group->index_loaded && record->index == group->index_read + 1;
 }
 
+static bool is_false_header(const JournalRecovery *recovery, LogPosition at) {
+    for (size_t i = 0; i < recovery->false_headers.len; i++)
+        if (recovery->false_headers.at[i] == at)
+            return true;
+    return false;
+}
+
+/* The record is intact, so no damaged one is the same entry. No group can take an entry back. */
+static void refute_guess(Replay *replay, const Record *record) {
+    for (size_t i = 0; i < replay->guesses.len; i++) {
+        const Guess guess = replay->guesses.at[i];
+        if (guess.group != record->group || guess.index != record->index)
+            continue;
+        LOG_WARNING("damaged record names the wrong entry: the log is read again",
+                    "segment=%llu offset=%llu", (unsigned long long)log_position_segment(guess.at),
+                    (unsigned long long)log_position_offset(guess.at));
+        vec_push(&replay->recovery->false_headers, guess.at);
+        replay->is_misled = true;
+    }
+}
+
 /* record: the header of the damaged bytes, or NULL. It may name a group's next entry. */
 static void on_damage(Replay *replay, const Record *record, LogPosition at, uint64_t bytes) {
     const JournalRecovery *recovery = replay->recovery;
@@ -119,7 +149,8 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
      * names, whatever a damaged header says. */
     bool may_be_lost = group && at >= replay->floor && at > group->last_place;
     if (may_be_lost && !group->is_memory && record->index > group->index_loaded &&
-        record->index == group->index_last + 1) {
+        record->index == group->index_last + 1 && !is_false_header(recovery, at)) {
+        vec_push(&replay->guesses, ((Guess){at, group->id, record->index}));
         report_lost(replay, group, record, at);
     } else if (may_be_lost && group->id == CATALOG_GROUP && record->type == RECORD_TRANSACTION &&
                record->index <= group->index_loaded && group->ops->lost) {
@@ -233,8 +264,10 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
             group->ops->place(group, record, at);
         return;
     }
-    if (record->index <= group->index_last)
-        return; /* a duplicate: it should not occur, and applying it would do harm */
+    if (record->index <= group->index_last) { /* applying it would do harm */
+        refute_guess(replay, record);
+        return;
+    }
     group->has_lost_replica |= record->term != 0 && replay->has_damage;
     report_gap_lost(replay, group, record);
     group->damages_seen = replay->damages;
@@ -352,7 +385,7 @@ static void end_placing(Journal *journal) {
     }
 }
 
-Status journal_store_recover(JournalStore *store, const JournalRecovery *recovery) {
+Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
     Replay replay = {.store = store, .recovery = recovery};
     uint8_t store_id[STORE_ID_BYTES];
     memcpy(store_id, log_store_id(store->log), sizeof store_id);
@@ -369,6 +402,8 @@ Status journal_store_recover(JournalStore *store, const JournalRecovery *recover
     replay.has_damage |= replay.is_in_gap;
     if (status == OK && replay.is_newer)
         status = ERR_VERSION;
+    if (status == OK && replay.is_misled)
+        status = ERR_AGAIN;
     if (status == OK)
         status = check_membership(&replay, store_id);
     if (status == OK)
@@ -379,6 +414,7 @@ Status journal_store_recover(JournalStore *store, const JournalRecovery *recover
     }
     witness_start(store, replay.has_damage);
     shared_unref(replay.buffer);
+    vec_done(&replay.guesses);
     journal_progress_enter(store->progress, STAGE_STARTING);
     return status;
 }

@@ -193,7 +193,7 @@ static JournalGroup *find(void *cookie, uint32_t id) {
 
 static void start(uint32_t id) {
     const JournalOptions options = {.log = {.dir = "/s", .segment_bytes = 64 * 1024}};
-    const JournalRecovery recovery = {.find = find};
+    JournalRecovery recovery = {.find = find};
     assert_int_equal(workers_new(1, &all), OK);
     assert_int_equal(journal_store_open(&options, all, &report, &store), OK);
     group = (JournalGroup){.home = all[0], .ops = &ops, .id = id};

@@ -281,7 +281,7 @@ static void start(Server *server) {
         .checkpoint_bytes = world.checkpoint_bytes,
         .is_cleaned = true,
     };
-    const JournalRecovery recovery = {.cookie = server, .find = find};
+    JournalRecovery recovery = {.cookie = server, .find = find};
     disk_sim_fail_for(0, 0);
     if (workers_new(1, &server->all) != OK ||
         journal_store_open(&options, server->all, &server->report, &server->store) != OK)

@@ -120,11 +120,10 @@ static void log_report(const JetStreamOptions *options, Worker **all, const LogR
             LOG_WARNING("store", "%.*s", SLICE_ARG(line));
 }
 
-static Status open_store(const JetStreamOptions *options, Worker **all, JournalStore **out_store) {
+static Status open_store(const JetStreamOptions *options, Worker **all, JournalRecovery *callbacks,
+                         JournalStore **out_store) {
     LogReport report = {0};
     Recovery recovery = {.all = all};
-    JournalRecovery callbacks = {
-        .cookie = &recovery, .find = find_group, .damaged = on_damage, .role = role_of_store};
     JournalStore *store = NULL;
 
     Status status = journal_store_open(&options->journal, all, &report, &store);
@@ -150,7 +149,9 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalS
     }
     all[0]->jetstream->catalog = catalog_new(all[0]->jetstream);
     all[0]->jetstream->damage = damage_watch_new(all[0]->jetstream);
-    status = journal_store_recover(store, &callbacks);
+    callbacks->cookie = &recovery;
+    status = journal_store_recover(store, callbacks);
+    callbacks->cookie = NULL;
     if (status == OK)
         blob_table_set_key(blobs, log_store_id(journal_log(all[0]->journal)));
     if (status == OK && !options->is_stepped)
@@ -165,7 +166,8 @@ static Status open_store(const JetStreamOptions *options, Worker **all, JournalS
     return status;
 }
 
-static Status try_open(const JetStreamOptions *options, Worker **all, JournalStore **out_store) {
+static Status try_open(const JetStreamOptions *options, Worker **all, JournalRecovery *callbacks,
+                       JournalStore **out_store) {
     JournalStore *store = NULL;
 
     ASSERT(options->is_enabled);
@@ -178,7 +180,7 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalSto
         all[i]->jetstream->subjects = subjects;
         all[i]->jetstream->leases = &lease_ops;
     }
-    Status status = open_store(options, all, &store);
+    Status status = open_store(options, all, callbacks, &store);
     if (status != OK) {
         jetstream_close(all, store);
         return status;
@@ -189,12 +191,14 @@ static Status try_open(const JetStreamOptions *options, Worker **all, JournalSto
     return OK;
 }
 
-/* Each time one checkpoint fewer. */
+/* Each try has one checkpoint fewer, or believes fewer damaged headers. */
 Status jetstream_open(const JetStreamOptions *options, Worker **all, JournalStore **out_store) {
+    JournalRecovery callbacks = {.find = find_group, .damaged = on_damage, .role = role_of_store};
     Status status;
     do
-        status = try_open(options, all, out_store);
+        status = try_open(options, all, &callbacks, out_store);
     while (status == ERR_AGAIN);
+    vec_done(&callbacks.false_headers);
     return status;
 }
 
