@@ -28,11 +28,16 @@ void damage_files(unsigned n) {
     damage_some(n, file_harm_somehow);
 }
 
-void damage_running(unsigned n) {
-    damage_some(n, rot_unless_last);
+void damage_scrub(unsigned n) {
+    machine_enter(n);
     JournalStore *store = world.servers[n].store;
     store->is_started = true; /* a simulated store has no log thread, and so never is */
     (void)journal_scrub_now(store);
     store->is_started = false;
     world.servers[n].due = UINT32_MAX;
+}
+
+void damage_running(unsigned n) {
+    damage_some(n, rot_unless_last);
+    damage_scrub(n);
 }

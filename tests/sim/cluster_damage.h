@@ -5,3 +5,5 @@
 void damage_files(unsigned n);
 /* The server runs. Its files rot, and its scrubber begins a pass. */
 void damage_running(unsigned n);
+/* Its scrubber begins a pass. */
+void damage_scrub(unsigned n);

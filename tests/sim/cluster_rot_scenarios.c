@@ -23,17 +23,23 @@ static void rot_message(unsigned n, const Value *value) {
 }
 
 /* No start reads the first messages. */
-static void begin_with_old_messages(void) {
+static void begin_with_old_messages_on(unsigned servers, unsigned replicas) {
     world.is_never_cleaned = true;   /* the cleaner would find the rot */
     world.is_never_encrypted = true; /* rot_message looks for the payload */
     world.checkpoint_bytes = CHECKPOINT_BYTES_MIN;
-    begin(3);
+    world_begin(servers);
+    watch_until_settled(SETTLE_MS);
+    make_book_on(BOOK_LOG, replicas);
     publish(a, book, 200);
     world_run(FAILOVER_MS);
     for (unsigned n = 0; n < world.count; n++) {
         checkpoint(n);
         checkpoint(n);
     }
+}
+
+static void begin_with_old_messages(void) {
+    begin_with_old_messages_on(3, 3);
 }
 
 /* All stores count as damaged, and each has an old message that is rotten only there. */
@@ -282,6 +288,146 @@ static void only_replica_does_not_read_and_the_scaling_is_taken_back(void) {
     finish_with_a_disk_that_reads();
 }
 
+/* ---- rot when some of several replicas leave ---- */
+
+/* The replicas read all their messages, which the audit expects to be whole. */
+static void finish_after_scrubbing(void) {
+    fault_heal_all();
+    watch_until_settled(3 * SETTLE_MS);
+    for (unsigned n = 0; n < world.count; n++)
+        damage_scrub(n);
+    world_run(SETTLE_MS);
+    cluster_finish();
+}
+
+/* Bit n: the stream's leader wants a replica on server n. */
+static unsigned wanted_servers(void) {
+    const Stream *led = server_stream(watch_leader_of(book), book->name);
+    unsigned servers = 0;
+    for (unsigned n = 0; led->assigned && n < world.count; n++) {
+        const Stream *stream = server_stream(n, book->name);
+        if (stream &&
+            !(assignment_marks(&led->assigned->assignment, journal_replica(&stream->group)) &
+              MARK_LEAVING))
+            servers |= 1u << n;
+    }
+    return servers;
+}
+
+/* A leads, and all servers have forgotten the records that they wrote. */
+static void begin_with_old_replicas(unsigned servers, unsigned replicas) {
+    begin_with_old_messages_on(servers, replicas);
+    for (unsigned n = 0; n < world.count; n++)
+        restart(n, END_STOP);
+    give_lead_to(a);
+}
+
+/* The rot is on A and on so many other replicas that stay, and nobody knows of it. */
+static void scale_down_with_rot(unsigned from, unsigned to, unsigned others) {
+    begin_with_old_replicas(5, from);
+    rot_message(a, book->at[20]);
+    (void)client_scale(a, book, to);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; !wanted_servers(); world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("the scaling does not begin");
+    for (unsigned n = 0, staying = wanted_servers(); n < world.count && others; n++)
+        if (n != a && staying >> n & 1) {
+            rot_message(n, book->at[20]);
+            others--;
+        }
+    watch_until_settled(3 * SETTLE_MS);
+    cut_all_power();
+    finish_after_scrubbing();
+}
+
+static void scaling_to_three_meets_rot_on_two(void) {
+    scale_down_with_rot(5, 3, 1);
+}
+
+static void scaling_to_three_meets_rot_on_all_that_stay(void) {
+    scale_down_with_rot(5, 3, 2);
+}
+
+static void scaling_to_two_meets_rot_on_all_that_stay(void) {
+    scale_down_with_rot(3 + pick(3), 2, 1);
+}
+
+static void evacuate(unsigned n) {
+    char subject[128], body[32];
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.PEER.EVACUATE.%s", book->name);
+    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", n);
+    must(client_ask(a, book, subject, body), "an evacuation");
+}
+
+static void replace(unsigned n) {
+    if (pick(2))
+        evacuate(n);
+    else
+        must(client_remove_peer(a, book, n), "a peer-remove");
+}
+
+/* Only the replica that goes has message 20 whole, and only it has 30 rotten. */
+static void replaced_replica_has_the_whole_copy(void) {
+    begin_with_old_replicas(4, 3);
+    const unsigned going = (unsigned[]){a, b}[pick(2)];
+    for (unsigned n = 0; n < world.count; n++)
+        rot_message(n, book->at[n == going ? 30 : 20]);
+    replace(going);
+    watch_until_settled(3 * SETTLE_MS);
+    cut_all_power();
+    finish_after_scrubbing();
+}
+
+/* The fill has the leader's damage, and only B can repair that. */
+static void absent_peer_is_removed_beside_rot(void) {
+    begin_with_old_replicas(4, 3);
+    rot_message(a, book->at[20]);
+    rot_message(b, book->at[30]);
+    server_end(c, END_KILL);
+    world_run(ELECTIONS_MS);
+    must(client_remove_peer(a, book, c), "a peer-remove");
+    world_run(SETTLE_MS);
+    finish_after_scrubbing();
+}
+
+/* No server is spare, so no fill reads the messages. C gets its replica back afterwards. */
+static void evacuated_server_has_the_whole_copy(void) {
+    char body[32];
+    begin_with_old_replicas(3, 3);
+    give_lead_to(pick(2) ? a : c);
+    rot_message(a, book->at[20]);
+    rot_message(b, book->at[20]);
+    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", c);
+    must(client_ask(a, NULL, "$JS.API.SERVER.EVACUATE", body), "an evacuation");
+    world_run(SETTLE_MS);
+    if (server_stream(c, book->name))
+        seed_fail("the evacuated server keeps its replica");
+    must(client_scale(a, book, 3), "an update");
+    finish_after_scrubbing();
+}
+
+/* Each of some messages is rotten on all replicas but one. Servers are killed meanwhile. */
+static void rot_meets_changes(void) {
+    begin_with_old_replicas(5, 2 + pick(4));
+    for (unsigned seq = 20; seq <= 100; seq += 20) {
+        unsigned whole = next_replica(pick(world.count));
+        for (unsigned n = 0; n < world.count; n++)
+            if (n != whole && pick(4))
+                rot_message(n, book->at[seq]);
+    }
+    for (unsigned left = 1 + pick(4); left; left--) {
+        unsigned n = pick(world.count);
+        (void)(pick(2) ? client_scale(n, book, 1 + pick(5)) : client_move(n, book));
+        for (unsigned steps = pick(4); steps; steps--) {
+            world_run(pick(2) ? pick(300) : pick(FAILOVER_MS));
+            (void)client_publish(pick(world.count), book);
+            if (pick(2))
+                restart(pick(world.count), END_KILL);
+        }
+    }
+    finish_after_scrubbing();
+}
+
 /* ---- rot before a checkpoint has the replica, which a note creates ---- */
 
 static void rot_creation(unsigned n, uint32_t group) {
@@ -484,6 +630,13 @@ const ClusterScenario cluster_rot_scenarios[] = {
     SCENARIO(moved_replica_has_rot_at_its_target),
     SCENARIO(only_replica_does_not_read_during_a_scaling),
     SCENARIO(only_replica_does_not_read_and_the_scaling_is_taken_back),
+    SCENARIO(scaling_to_three_meets_rot_on_two),
+    SCENARIO(scaling_to_three_meets_rot_on_all_that_stay),
+    SCENARIO(scaling_to_two_meets_rot_on_all_that_stay),
+    SCENARIO(replaced_replica_has_the_whole_copy),
+    SCENARIO(absent_peer_is_removed_beside_rot),
+    SCENARIO(evacuated_server_has_the_whole_copy),
+    SCENARIO(rot_meets_changes),
     SCENARIO(creation_rots_before_a_void_entry),
     SCENARIO(creation_rots_with_a_message),
     SCENARIO(creation_rots_and_a_checkpoint_precedes_the_fill),

@@ -49,13 +49,17 @@ static inline unsigned next_replica(unsigned n) {
     return n;
 }
 
-static inline void make_book(BookKind kind) {
-    book = cluster_make_book(kind, 3);
+static inline void make_book_on(BookKind kind, unsigned replicas) {
+    book = cluster_make_book(kind, replicas);
     a = watch_leader_of(book);
     publish(a, book, 6);
     watch_until_settled(SETTLE_MS);
     b = next_replica(a);
     c = next_replica(b);
+}
+
+static inline void make_book(BookKind kind) {
+    make_book_on(kind, 3);
 }
 
 static inline void begin(unsigned servers) {

@@ -69,13 +69,13 @@ static MembershipStep next_step(const StreamAssignment *assigned, const Consensu
 }
 
 /* The replicas that go may have the only whole copy of a rotten message. So the leader first
- * repairs the damage that it knows of, and saves that. If it is left alone, it reads all its
- * messages too. It serves meanwhile. */
-static bool is_verified(Stream *stream, uint64_t round, bool is_left_alone) {
+ * repairs the damage that it knows of, and saves that. If reads_all, it first reads all its
+ * messages to find more. It serves meanwhile. */
+static bool is_verified(Stream *stream, uint64_t round, bool reads_all) {
     StreamAssignment *assigned = stream->assigned;
 
     assigned->is_verifying =
-        is_left_alone ? !stream_repair_verify(stream, round) : stream->may_be_repaired;
+        reads_all ? !stream_repair_verify(stream, round) : stream->may_be_repaired;
     if (!assigned->is_verifying && stream_repair_take_news(stream)) {
         assigned->needs_checkpoint = true;
         assigned->checkpoint = 0;
@@ -113,11 +113,15 @@ static bool gives_up_a_copy(const StreamAssignment *assigned, MembershipStep ste
            !member->is_learner && !(assignment_marks(assignment, step.replica) & MARK_LOST);
 }
 
-static bool stays_alone(const StreamAssignment *assigned) {
-    uint32_t wanted[ASSIGNED_MAX];
+/* The stream is left with fewer replicas, or with one. Any other change fills a new replica, and
+ * that fill reads all messages. */
+static bool loses_redundancy(const Stream *stream) {
+    const Assignment *assignment = &stream->assigned->assignment;
+    uint32_t servers[ASSIGNED_MAX];
+    size_t wanted = assignment_wanted(assignment, servers);
 
-    return !(assignment_marks(&assigned->assignment, assigned->own) & MARK_LEAVING) &&
-           assignment_wanted(&assigned->assignment, wanted) == 1;
+    return assignment->change == CHANGE_SCALE || wanted == 1 ||
+           wanted < (size_t)stream->config->num_replicas;
 }
 
 /* What fails here is tried again with the next probe. */
@@ -145,7 +149,7 @@ static void lead_change(Stream *stream, Probe *probe) {
     if (assignment->rescue) /* a restart would make the seed the only member again */
         return;
     if (gives_up_a_copy(assigned, step, members, count) &&
-        !is_verified(stream, (uint64_t)assignment->since_ns, stays_alone(assigned)))
+        !is_verified(stream, (uint64_t)assignment->since_ns, loses_redundancy(stream)))
         return;
     if (step.action == MEMBERSHIP_CHANGE)
         (void)(journal_change_member(stream->js->journal, group, step.kind, step.replica) == OK);

@@ -56,7 +56,7 @@ static void write_status(Buf *out, const Stream *stream) {
         text = "confirming the assignment with the meta leader";
     } else if (stream->assigned->is_verifying) {
         text = stream->may_be_repaired ? "repairing damaged messages"
-                                       : "checking the messages of the last replica";
+                                       : "checking the messages before replicas leave";
     }
     buf_printf(out, ",\"status\":{\"description\":\"%s\",\"type\":\"%s\"}", text, type);
 }

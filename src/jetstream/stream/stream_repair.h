@@ -27,7 +27,7 @@ void stream_repair_all(Stream *stream, const char *why);
 MUST_CHECK Status stream_repair_check(Stream *stream);
 /* Repairs ask these replicas too, though they are no members: the survivors of a rescue. */
 void stream_repair_set_survivors(Stream *stream, const uint64_t *survivors, size_t count);
-/* For a replica that is about to be the only one, while the others still have their data: reads all
+/* For a leader whose stream is about to lose replicas, while these still have their data: reads all
  * messages, and repairs the damaged ones. Ask again until it returns true. It waits for a replica
  * that does not answer, and for a disk that refuses a read. round: a number that is not 0; with
  * another one it starts over. */
