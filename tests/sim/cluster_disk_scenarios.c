@@ -223,7 +223,7 @@ static void store_forgets_that_it_has_forgotten(void) {
     fault_roll_back(b);
     server_start(b);
     world_run(ELECTIONS_MS);
-    publish(b, single, 30);
+    grow_damaged_log(b, single, 30);
     restart(b, END_KILL);
     world_run(SETTLE_MS);
     cluster_finish();

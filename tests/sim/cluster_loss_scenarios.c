@@ -318,7 +318,7 @@ static void forget_twice(bool is_own_file_late) {
     checkpointer_disable(world.servers[b].store->checkpointer);
     world.servers[is_own_file_late ? b : c].are_jobs_stalled = true;
     world_run(ELECTIONS_MS);
-    publish(b, single, 30);
+    grow_damaged_log(b, single, 30);
     restart(c, END_KILL);
     restart(b, END_KILL);
     world_run(SETTLE_MS);

@@ -11,6 +11,7 @@
 #include "cluster_watch.h"
 #include "disk_sim.h"
 #include "jetstream/catalog/catalog.h"
+#include "jetstream/lifecycle/stream.h"
 #include "jetstream/stream/stream_write.h"
 #include "journal/replica_private.h"
 #include "link_sim.h"
@@ -30,6 +31,15 @@ static inline void must(const Request *request, const char *what) {
 static inline void publish(unsigned via, Book *to, unsigned count) {
     while (count--)
         must(client_publish(via, to), "a publish");
+}
+
+/* A server with a damaged catalog refuses publishes to single, whose only replica it has. They
+ * stand for what it writes by itself, such as expiries. */
+static inline void grow_damaged_log(unsigned n, Book *single, unsigned count) {
+    stream_doubt(server_stream(n, single->name), false);
+    world.servers[n].due = UINT32_MAX;
+    world_run(RETRY_MS);
+    publish(n, single, count);
 }
 
 static inline void publish_within(unsigned via, Book *to, uint64_t ms) {

@@ -43,7 +43,7 @@ static void on_unheard(Port *port, Slice subject, Slice reply) {
 
 static void set_options(SimServer *server) {
     static JetStreamAccountLimits limits[ACCOUNTS] = {{-1, -1, -1, -1, -1, -1, -1, false, true}};
-    server->enabled[0] = true;
+    server->enabled[0] = !server->starts_without_account;
     server->options = (JetStreamOptions){
         .is_enabled = true,
         .is_stepped = true,

@@ -13,6 +13,7 @@ typedef struct SimServer {
     bool is_disk_stalled;  /* no write ends */
     bool are_jobs_stalled; /* the log goes on, but no read, checkpoint or other file ends */
     uint64_t disk_ms;      /* a write takes so long; 0: a few rounds */
+    bool starts_without_account;
     Worker **all;
     LogPosition last_block_at;
     /* The rest is cluster_world.c's own. */

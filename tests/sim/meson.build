@@ -67,6 +67,7 @@ if has_clusters
     'cluster_disk_scenarios.c',
     'cluster_read_scenarios.c',
     'cluster_rot_scenarios.c',
+    'cluster_stale_scenarios.c',
     'cluster_damage.c',
     'cluster_erase_scenarios.c',
     'cluster_faults.c',

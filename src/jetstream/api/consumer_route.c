@@ -57,7 +57,10 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
         send_far(port, ref, stream, message);
         return NULL;
     }
-    bool is_served = ref && ref->stream && ref->stream->is_started;
+    bool is_in_doubt = ref && ref->stream && ref->stream->is_in_doubt;
+    if (is_in_doubt && may_wait(message) && plain_call_after_catalog(port, &waiting, message))
+        return NULL;
+    bool is_served = ref && ref->stream && ref->stream->is_started && !is_in_doubt;
     Consumer *found = is_served ? consumer_set_find(ref->stream->serving, consumer) : NULL;
     bool is_unled =
         ref && !is_served && (ref->is_unled || (ref->stream && ref->stream->group.replica));

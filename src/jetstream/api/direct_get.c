@@ -153,9 +153,11 @@ static bool is_behind_its_origin(const Stream *stream) {
            !stream_has_state(stream, (StateWanted){.is_settling = true});
 }
 
-/* After a crash it may lack messages that it has shown, until a leader commits them again. */
+/* After a crash it may lack messages that it has shown, until a leader commits them again. So may
+ * a copy that is in doubt. */
 static bool has_gone_back(const Stream *stream) {
-    return stream && !stream->is_started && journal_is_reapplying(&stream->group);
+    return stream &&
+           (stream->is_started ? stream->is_in_doubt : journal_is_reapplying(&stream->group));
 }
 
 /* NULL unless it lives here and may be asked. */

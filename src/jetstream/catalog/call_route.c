@@ -81,14 +81,16 @@ void api_run_after_wait(Wait *wait, WaitEnd end) {
         api_drop(call);
 }
 
-/* After a start a stream may have been deleted, and takes no messages yet (reconciler.c). A new one
- * may lack subscriptions. Clients would take any answer for the sign that they can publish. True:
- * call was taken. */
+/* After a start a stream may be in doubt (reconciler.c). A new one may lack subscriptions, and
+ * clients would take any answer for the sign that they can publish. True: call was taken. */
 static bool waits_for_start(Stream *stream, ApiCall *call) {
     call->wait.done = api_run_after_wait;
-    if (!stream->is_unserved || !call->js->is_starting)
+    if (!stream->is_in_doubt)
         return stream_wait_for_subscriptions(stream, &call->wait);
-    wait_add(&call->js->catalog_waits, &call->wait);
+    if (call->js->is_starting)
+        wait_add(&call->js->catalog_waits, &call->wait);
+    else
+        api_reply_error(call, api_error(JSClusterNotAvailErr));
     return true;
 }
 

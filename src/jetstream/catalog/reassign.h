@@ -30,6 +30,9 @@ void reassign(Catalog *catalog, Asset *asset, const Assignment *next);
 /* reconciler.c */
 void reconciler_start(Catalog *catalog);
 void reconciler_stop(Catalog *catalog);
+/* In set-up, or while the workers stand still: an unreplicated stream has started. It is in doubt
+ * if no meta leader has confirmed the catalog yet. */
+void reconciler_hold(Catalog *catalog, Stream *stream);
 /* There may be something to do: for that asset, or with NULL for the meta group. */
 void reconciler_wake(Catalog *catalog, Asset *asset);
 /* This server has begun to lead a stream. The stream gets the catalog's config as soon as the

@@ -6,8 +6,10 @@
  * The same holds for the config: older limits would remove messages.
  *
  * An unreplicated stream may have been deleted, or given up, while its server was down. So after a
- * start it takes no messages until the catalog is current, or until START_WAIT_NS have passed.
- * Requests for streams that the server does not know wait as long (jetstream_awaits_catalog).
+ * start it is in doubt until the catalog is current, or until START_WAIT_NS have passed. Requests
+ * for it wait as long, and so do those for streams that the server does not know
+ * (jetstream_awaits_catalog). A damaged catalog may also have forgotten that the stream was scaled
+ * or moved, so then the doubt lasts until the catalog is healed.
  */
 #include <string.h>
 
@@ -18,6 +20,7 @@
 #include "jetstream/catalog/catalog_cluster.h"
 #include "jetstream/catalog/meta_members.h"
 #include "jetstream/catalog/reassign.h"
+#include "jetstream/lifecycle/stream_assignment.h"
 #include "journal/replica.h"
 
 #define BUSY_NS  ((uint64_t)50 * NS_PER_MS)
@@ -44,60 +47,100 @@ typedef struct Reconciler {
     VEC(LedStream) new_leads;
     size_t leads_asked; /* the first so many wait for lead_read, the others for the next one */
     JournalRead start_read;
-    bool holds_streams;      /* unreplicated streams are among those that wait */
-    bool is_starting;        /* the server waits for start_read, */
+    bool is_unconfirmed;     /* unreplicated streams wait for start_read, */
+    bool holds_streams;      /* and there are some */
+    bool is_starting;        /* requests wait for start_read, */
     uint64_t start_until_ns; /* at most until then; 0 before the first tick */
 } Reconciler;
 
 static void end_start(Worker *here, Mail *mail) {
     JetStream *js = here->jetstream;
-    uint64_t group;
-    void *value;
 
     mem_free(mail);
     if (!js)
         return;
-    for (size_t at = 0; map64_next(&js->streams, &at, &group, &value);) {
-        Stream *stream = value;
-        if (stream->is_unserved)
-            stream_serve(stream, js->options->account_is_enabled[account_index(stream->account)]);
-    }
     js->is_starting = false;
     waits_end(&js->catalog_waits, WAIT_READY);
 }
 
-static void end_start_wait(JournalRead *read) {
-    Reconciler *reconciler = CONTAINER_OF(read, Reconciler, start_read);
+static void end_doubts(Worker *here, Mail *mail) {
+    JetStream *js = here->jetstream;
+    uint64_t group;
+    void *value;
+
+    for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &value);) {
+        Stream *stream = value;
+        if (stream->is_in_doubt && !stream_is_outdated(stream))
+            stream_doubt(stream, false);
+    }
+    end_start(here, mail);
+}
+
+static void end_on_workers(Reconciler *reconciler, void (*end)(Worker *here, Mail *mail)) {
     Worker *home = reconciler->catalog->js->home;
 
-    list_remove(&read->link);
-    reconciler->holds_streams = reconciler->is_starting = false;
+    reconciler->is_starting = false;
     for (unsigned i = 0; i < home->count; i++) {
         Mail *mail = mem_zalloc(sizeof *mail);
-        mail->arrive = end_start;
+        mail->arrive = end;
         worker_post(home, home->all[i], mail);
     }
     worker_fence(home);
 }
 
+static void end_start_wait(JournalRead *read) {
+    Reconciler *reconciler = CONTAINER_OF(read, Reconciler, start_read);
+
+    list_remove(&read->link);
+    reconciler->holds_streams = reconciler->is_unconfirmed = false;
+    end_on_workers(reconciler, end_doubts);
+}
+
+static bool has_lost_creation(const Catalog *catalog) {
+    return !catalog->group.replica && catalog->members && promise_has_lost_creation(catalog);
+}
+
+/* No meta leader has confirmed the catalog in time. */
+static void give_up_start_wait(Reconciler *reconciler) {
+    const Catalog *catalog = reconciler->catalog;
+
+    if (!journal_is_damaged(&catalog->group) && !has_lost_creation(catalog)) {
+        if (reconciler->holds_streams)
+            LOG_WARNING("JetStream serves streams with one replica without a meta leader", "%s",
+                        "they may have been deleted meanwhile");
+        end_start_wait(&reconciler->start_read);
+    } else if (reconciler->is_starting) {
+        if (reconciler->holds_streams)
+            LOG_WARNING("JetStream serves no stream with one replica until the catalog is healed",
+                        "%s", "the store may have forgotten that they were moved or scaled");
+        end_on_workers(reconciler, end_start);
+    }
+}
+
+void reconciler_hold(Catalog *catalog, Stream *stream) {
+    Reconciler *reconciler = catalog->reconciler;
+
+    if (!reconciler || !reconciler->is_unconfirmed || stream->is_replicated ||
+        (!catalog->group.replica && !has_lost_creation(catalog)))
+        return;
+    stream_doubt(stream, true);
+    reconciler->holds_streams = true;
+}
+
 /* In set-up. */
 static void begin_start_wait(Reconciler *reconciler) {
-    const Catalog *catalog = reconciler->catalog;
+    Catalog *catalog = reconciler->catalog;
     Worker *home = catalog->js->home;
-    const bool is_member =
-        catalog->group.replica || (catalog->members && promise_has_lost_creation(catalog));
     Slice key;
     void *value;
 
-    reconciler->is_starting = true;
+    reconciler->is_starting = reconciler->is_unconfirmed = true;
     for (unsigned i = 0; i < home->count; i++)
         home->all[i]->jetstream->is_starting = true;
-    for (size_t at = 0; is_member && map_next(&catalog->assets, &at, &key, &value);) {
+    for (size_t at = 0; map_next(&catalog->assets, &at, &key, &value);) {
         Stream *stream = catalog_stream_of(catalog, ((const Asset *)value)->group);
-        if (!stream || !stream->is_started || stream->is_replicated)
-            continue;
-        stream_serve(stream, false);
-        reconciler->holds_streams = true;
+        if (stream && stream->is_started)
+            reconciler_hold(catalog, stream);
     }
 }
 
@@ -106,7 +149,7 @@ bool reconciler_holds_streams(const Catalog *catalog) {
 }
 
 void reconciler_note_meta_leader(Catalog *catalog) {
-    if (!catalog->reconciler || !catalog->reconciler->is_starting)
+    if (!catalog->reconciler || !catalog->reconciler->is_unconfirmed)
         return;
     list_remove(&catalog->reconciler->start_read.link);
     journal_confirm(catalog->js->journal, &catalog->group, &catalog->reconciler->start_read);
@@ -203,12 +246,8 @@ static void on_timer(Timer *timer) {
 
     if (reconciler->start_until_ns == 0)
         reconciler->start_until_ns = home->now_ns + START_WAIT_NS;
-    if (reconciler->is_starting && home->now_ns >= reconciler->start_until_ns) {
-        if (reconciler->holds_streams)
-            LOG_WARNING("JetStream serves streams with one replica without a meta leader", "%s",
-                        "they may have been deleted meanwhile");
-        end_start_wait(&reconciler->start_read);
-    }
+    if (reconciler->is_unconfirmed && home->now_ns >= reconciler->start_until_ns)
+        give_up_start_wait(reconciler);
     reconciler->is_busy = false;
     if (catalog->group.replica && !catalog->seat.is_removed) {
         reconciler->is_busy = catalog_is_leading(catalog) && meta_members_tick(catalog);
@@ -246,9 +285,9 @@ void reconciler_start(Catalog *catalog) {
     link_init(&reconciler->lead_read.link);
     reconciler->start_read.ready = end_start_wait;
     link_init(&reconciler->start_read.link);
-    begin_start_wait(reconciler);
     timer_init(&reconciler->timer, on_timer);
     catalog->reconciler = reconciler;
+    begin_start_wait(reconciler);
     reconciler_wake(catalog, NULL);
 }
 

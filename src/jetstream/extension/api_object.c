@@ -340,11 +340,13 @@ void api_on_hw_object_get(ApiCall *call) {
     buf_append_lit(&name, "OBJ_");
     buf_append(&name, call->stream);
     StreamRef *ref = jetstream_find(call->js, call->account, buf_slice(&name));
+    const Stream *stream = ref && ref->home == call->home ? ref->stream : NULL;
+    bool is_whole = stream && !stream->group.fill_index && !stream->is_in_doubt;
     bool may_be_elsewhere = jetstream_is_clustered(call->js) || jetstream_is_yet_to_join(call->js);
 
     if (ref && ref->home != call->home)
         api_move(call, ref->home);
-    else if (ref ? ref->remote || !ref->stream || ref->stream->group.fill_index : may_be_elsewhere)
+    else if (ref ? ref->remote || !is_whole : may_be_elsewhere)
         send_to_leader(call, buf_slice(&name));
     else
         answer(call, ref ? ref->stream : NULL);

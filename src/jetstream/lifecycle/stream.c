@@ -172,13 +172,13 @@ void stream_stop(Stream *stream) {
     mirror_direct_configure(stream);
     stream->serving = stream->consumers;
     consumer_set_hand_over(served);
-    stream->is_unserved = false;
+    stream->is_unserved = stream->is_in_doubt = false;
 }
 
 void stream_serve(Stream *stream, bool is_served) {
     ASSERT_HOME(&stream->group);
 
-    is_served &= !stream->is_leaving;
+    is_served &= !stream->is_leaving && !stream->is_in_doubt;
     if (!stream->is_started || stream->is_unserved == !is_served)
         return;
     stream->is_unserved = !is_served;
@@ -190,6 +190,11 @@ void stream_serve(Stream *stream, bool is_served) {
         sources_stop(stream);
     }
     consumer_set_serve(stream->serving, is_served);
+}
+
+void stream_doubt(Stream *stream, bool is_in_doubt) {
+    stream->is_in_doubt = is_in_doubt;
+    stream_serve(stream, stream->js->options->account_is_enabled[account_index(stream->account)]);
 }
 
 void stream_on_account(Stream *stream) {

@@ -20,6 +20,9 @@ void stream_stop(Stream *stream);
 /* JetStream of its account is switched off: the stream stays and ages, but nothing comes in or goes
  * out. Or on again. Harmless when that is so already, and before stream_start. */
 void stream_serve(Stream *stream, bool is_served);
+/* Of a started stream without a replica, which the cluster may have deleted, moved or scaled. While
+ * it is in doubt it takes no messages, delivers none, and answers no request. */
+void stream_doubt(Stream *stream, bool is_in_doubt);
 /* The account's limits, or its usage table, have changed. */
 void stream_on_account(Stream *stream);
 /* A stream that is parked in the system account goes to its own. It may not while it is hidden, or

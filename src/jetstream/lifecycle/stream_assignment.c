@@ -14,6 +14,8 @@
 
 /* What a failing disk may have refused is tried again after so long. */
 #define RETRY_NS ((uint64_t)10 * NS_PER_S)
+/* A founding that a checkpoint or a pause has put off is tried again after so long. */
+#define FOUND_AGAIN_NS ((uint64_t)50 * NS_PER_MS)
 
 static void begin_replica(Stream *stream, const Assignment *assignment, uint64_t own,
                           bool is_start) {
@@ -74,7 +76,19 @@ static void on_drained(JournalGroup *group, void *cookie) {
         stream_assignment_tick(stream);
 }
 
+bool stream_is_outdated(const Stream *stream) {
+    const StreamAssignment *assigned = stream->assigned;
+    return assigned && !(assignment_marks(&assigned->assignment, assigned->own) & MARK_SEED);
+}
+
+/* No probe comes for an outdated copy, as the change is over. So a timer tries again. */
 static void found(Stream *stream) {
+    Worker *home = stream->js->home;
+
+    if (stream_is_outdated(stream)) {
+        stream_doubt(stream, true);
+        timer_set(home, &stream->assigned->found_timer, home->now_ns + FOUND_AGAIN_NS);
+    }
     if (journal_is_paused(&stream->group) || journal_is_saving(stream->js->journal))
         return;
     if (!stream->is_replicated) { /* before the pause: no entry that waits may refer to a blob */
@@ -93,6 +107,8 @@ bool stream_end_founding(Stream *stream, bool leads) {
     stream->assigned->is_founding = false;
     if (!leads)
         stream_stop(stream);
+    else if (stream->is_in_doubt)
+        stream_doubt(stream, false);
     journal_resume(stream->js->journal, &stream->group);
     stream->js->on_lead(stream, leads);
     return true;
@@ -148,11 +164,17 @@ void stream_assignment_tick(Stream *stream) {
     restored_stream_check(stream);
 }
 
+static void on_found_timer(Timer *timer) {
+    stream_assignment_tick(CONTAINER_OF(timer, StreamAssignment, found_timer)->stream);
+}
+
 void stream_assign(Stream *stream, const Assignment *assignment, uint64_t own,
                    const StreamConfig *origin, bool is_start) {
     if (assignment->epoch > 0 && !stream->assigned) {
         stream->assigned = mem_zalloc(sizeof *stream->assigned);
+        stream->assigned->stream = stream;
         link_init(&stream->assigned->read.link);
+        timer_init(&stream->assigned->found_timer, on_found_timer);
     }
     StreamAssignment *assigned = stream->assigned;
     if (assigned) {
@@ -180,7 +202,9 @@ bool stream_accepts(const JournalGroup *group, uint64_t from) {
 }
 
 void stream_assignment_free(Stream *stream) {
-    if (stream->assigned)
-        stream_config_free(stream->assigned->origin);
+    if (!stream->assigned)
+        return;
+    timer_cancel(stream->group.home, &stream->assigned->found_timer);
+    stream_config_free(stream->assigned->origin);
     mem_free(stream->assigned);
 }

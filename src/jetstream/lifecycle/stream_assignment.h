@@ -8,6 +8,8 @@
 
 /* Of a stream whose replicas have changed since it was created. */
 typedef struct StreamAssignment {
+    Stream *stream;
+    Timer found_timer;
     Assignment assignment;
     uint64_t own;
     StreamConfig *origin; /* before the change; NULL: it cannot be cancelled */
@@ -38,4 +40,7 @@ bool stream_end_founding(Stream *stream, bool leads);
 /* GroupOps.accepts */
 bool stream_accepts(const JournalGroup *group, uint64_t from);
 /* After the stream's group has left the journal. */
+/* Of a started stream without a replica: its group was founded long ago, and this copy is from the
+ * time before. */
+bool stream_is_outdated(const Stream *stream);
 void stream_assignment_free(Stream *stream);

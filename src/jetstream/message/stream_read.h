@@ -44,6 +44,7 @@ struct Stream {
     void (*on_clock_back)(Stream *stream, int64_t now_ns);
     bool is_started;      /* it has subscribed; not in recovery, nor when it goes */
     bool is_unserved;     /* its account has no JetStream now (stream_serve) */
+    bool is_in_doubt;     /* the stream may have gone on without this copy (stream_doubt) */
     bool is_leaving;      /* this replica is deleted, and the stream lives on elsewhere */
     bool is_hidden;       /* being restored: not started, in no directory, nobody sees it */
     bool is_repairing;    /* other replicas are asked for damaged messages: readers wait */

@@ -1,0 +1,152 @@
+/* Runs in which a server starts with a stream that had one replica, and has gone on without it. */
+#include "cluster_stage.h"
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/start/jetstream.h"
+#include "store/index_file/index_file.h"
+
+/* A's store is from the time when only A had the stream, and lacks the last publish. If the
+ * stream began with more replicas, that copy is the only voter of a group. */
+static void begin_with_a_stale_copy(unsigned first_replicas, void (*forget)(unsigned n)) {
+    begin(3);
+    book = client_new_book(BOOK_LOG, first_replicas);
+    book->storage = "\"storage\":\"file\"";
+    (void)snprintf(book->name, sizeof book->name, "OBJ_B"); /* it passes for an object store */
+    must(client_create(a, book), "a create");
+    must(client_scale(a, book, 1), "a scaling");
+    watch_until_settled(SETTLE_MS);
+    a = watch_leader_of(book);
+    must(client_add_consumer(a, book), "a consumer");
+    publish(a, book, INDEX_FILE_PAGE_SLOTS); /* enough for an index file */
+    (void)client_pull(a, book, 1);
+    world_run(FAILOVER_MS);
+    server_end(a, END_STOP);
+    fault_back_up(a);
+    server_start(a);
+    watch_until_settled(SETTLE_MS);
+    must(client_scale(a, book, 3), "a scaling");
+    watch_until_settled(SETTLE_MS);
+    publish(a, book, 1);
+    world_run(FAILOVER_MS);
+    server_end(a, END_KILL);
+    world_run(ELECTIONS_MS);
+    forget(a);
+}
+
+static const Request *ack_first(void) {
+    char subject[64];
+    (void)snprintf(subject, sizeof subject, "$JS.ACK.%s.C.1.1.1.0.1", book->name);
+    return client_ask(a, book, subject, "+ACK");
+}
+
+static const Consumer *consumer_on(unsigned n) {
+    return consumer_set_find(server_stream(n, book->name)->serving, LIT("C"));
+}
+
+static void start_behind_a_partition(void) {
+    begin_with_a_stale_copy(1, pick(2) ? fault_restore : fault_roll_back);
+    fault_isolate(a);
+    server_start(a);
+}
+
+static void stale_copy_is_pulled(void) {
+    start_behind_a_partition();
+    (void)client_pull(a, book, 2);
+    world_run(RETRY_MS);
+    if (consumer_on(a)->delivered.dseq != 1)
+        seed_fail("a stale copy delivers");
+    cluster_finish();
+}
+
+static void stale_copy_gets_an_ack(void) {
+    start_behind_a_partition();
+    const Request *ack = ack_first();
+    world_run(RETRY_MS);
+    fault_heal(a);
+    if (client_wait(ack))
+        book->at[1]->acked = YES;
+    watch_until_settled(SETTLE_MS);
+    if (book->at[1]->acked == YES && consumer_on(watch_leader_of(book))->floor.sseq == 0)
+        seed_fail("a confirmed ack is lost");
+    cluster_finish();
+}
+
+/* The ledger judges the answers to the gets. */
+static void stale_copy_is_read(void) {
+    start_behind_a_partition();
+    const Request *object = client_ask(a, book, "$JS.API.HW.OBJECT.GET.B", "{\"name\":\"new\"}");
+    (void)client_get(a, book, book->at[book->last_seq]->key);
+    for (unsigned i = 0; i < 2 * KEYS; i++)
+        (void)client_read(a, book);
+    world_run(RETRY_MS);
+    if (client_answer_count(object))
+        seed_fail("a stale copy says which objects there are");
+    cluster_finish();
+}
+
+/* The ledger notices a sequence that is given twice. */
+static void use_stale_copy(uint64_t ms) {
+    for (uint64_t until_ms = world.now_ms + ms; world.now_ms < until_ms; world_run(10 * RETRY_MS)) {
+        (void)client_read(a, book);
+        (void)client_publish(a, book);
+    }
+}
+
+/* The other servers tell A soon that it has forgotten something. */
+static void stale_copy_is_used_at_once(void) {
+    begin_with_a_stale_copy(pick(2) ? 1 : 3, fault_roll_back);
+    server_start(a);
+    for (unsigned i = 0; i < 100; i++) {
+        (void)client_read(a, book);
+        (void)client_publish(a, book);
+        world_run(pick(i + 1));
+    }
+    cluster_finish();
+}
+
+/* Its server knows that the store is a copy. */
+static void stale_copy_hears_no_meta_leader(void) {
+    begin_with_a_stale_copy(1, fault_restore);
+    fault_isolate(a);
+    server_start(a);
+    use_stale_copy(SETTLE_MS);
+    if (client_wait(ack_first()) || client_wait(client_info(a, book)))
+        seed_fail("a stale copy answers");
+    cluster_finish();
+}
+
+/* The assignment comes while a checkpoint is saving the stream. */
+static void stale_copy_is_being_saved(void) {
+    start_behind_a_partition();
+    server_stream(a, book->name)->group.wants_index_file = true;
+    world.servers[a].are_jobs_stalled = true;
+    server_checkpoint(a);
+    world_run(RETRY_MS);
+    fault_heal(a);
+    world.servers[a].are_jobs_stalled = true;
+    use_stale_copy(ELECTIONS_MS);
+    cluster_finish();
+}
+
+/* The reload may give the account JetStream. */
+static void stale_copy_meets_a_reload(void) {
+    begin_with_a_stale_copy(1, fault_roll_back);
+    world.servers[a].starts_without_account = pick(2);
+    fault_isolate(a);
+    server_start(a);
+    world.servers[a].enabled[0] = true;
+    jetstream_on_accounts(world.servers[a].all);
+    world.servers[a].due = UINT32_MAX;
+    use_stale_copy(FAILOVER_MS);
+    cluster_finish();
+}
+
+const ClusterScenario cluster_stale_scenarios[] = {
+    SCENARIO(stale_copy_is_pulled),
+    SCENARIO(stale_copy_gets_an_ack),
+    SCENARIO(stale_copy_is_read),
+    SCENARIO(stale_copy_is_used_at_once),
+    SCENARIO(stale_copy_hears_no_meta_leader),
+    SCENARIO(stale_copy_is_being_saved),
+    SCENARIO(stale_copy_meets_a_reload),
+    {0},
+};
