@@ -436,13 +436,38 @@ static void tick(Replica *replica) {
         (void)replica_called(replica, consensus_tick(replica->engine));
 }
 
+static bool is_only_voter(const Replica *replica) {
+    MemberList members = {0};
+    size_t others = 0;
+    replica_last_members(replica, &members);
+    for (size_t i = 0; i < members.len; i++)
+        others += !members.at[i].is_learner && members.at[i].replica != replica->id;
+    vec_done(&members);
+    return others == 0;
+}
+
+/* After a start a replica takes no votes until the peers have said whether its store has forgotten
+ * something. An only voter needs none, so it must not stand meanwhile. */
+static bool awaits_witnesses(Replica *replica) {
+    if (replica->leader)
+        return false;
+    if (witness_is_waiting(replica->journal->store->witness))
+        return is_only_voter(replica);
+    witness_check(replica->journal); /* second: whoever ends the wait has set the damage before */
+    return false;
+}
+
 static void run_engine(Replica *replica) {
     if (replica->has_failed && replica->written == replica->returned)
         begin_anew(replica);
     if (!can_go_on(replica) || !is_open(replica) || !replica_propose(replica))
         return;
-    if (replica->stand_ticks && replica_has_met_founders(replica))
+    if (awaits_witnesses(replica)) {
+        replica->missed_ticks += replica->is_tick_due;
+        replica->is_tick_due = false;
+    } else if (can_go_on(replica) && replica->stand_ticks && replica_has_met_founders(replica)) {
         stand(replica);
+    }
     if (can_go_on(replica) && replica->is_tick_due)
         tick(replica);
     if (can_go_on(replica) && replica->is_send_fetched && replica_end_fetch(replica))

@@ -406,7 +406,26 @@ static void evacuated_server_has_the_whole_copy(void) {
     finish_after_scrubbing();
 }
 
-/* Each of some messages is rotten on all replicas but one. Servers are killed meanwhile. */
+static void disturb(unsigned n) {
+    switch (pick(6)) {
+    case 0:
+        restart(n, END_KILL);
+        break;
+    case 1:
+        fault_any(n, UINT32_MAX);
+        break;
+    case 2:
+        (void)client_step_down(n, book);
+        break;
+    case 3:
+        fault_heal(n);
+        break;
+    default:
+        break;
+    }
+}
+
+/* Each of some messages is rotten on all replicas but one. */
 static void rot_meets_changes(void) {
     begin_with_old_replicas(5, 2 + pick(4));
     for (unsigned seq = 20; seq <= 100; seq += 20) {
@@ -421,9 +440,10 @@ static void rot_meets_changes(void) {
         for (unsigned steps = pick(4); steps; steps--) {
             world_run(pick(2) ? pick(300) : pick(FAILOVER_MS));
             (void)client_publish(pick(world.count), book);
-            if (pick(2))
-                restart(pick(world.count), END_KILL);
+            disturb(pick(world.count));
         }
+        if (pick(2))
+            fault_heal_all();
     }
     finish_after_scrubbing();
 }

@@ -1,4 +1,5 @@
 /* Runs in which a server starts with a stream that had one replica, and has gone on without it. */
+#include "cluster_damage.h"
 #include "cluster_stage.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/start/jetstream.h"
@@ -92,15 +93,19 @@ static void use_stale_copy(uint64_t ms) {
 }
 
 /* The other servers tell A soon that it has forgotten something. */
-static void stale_copy_is_used_at_once(void) {
-    begin_with_a_stale_copy(pick(2) ? 1 : 3, fault_roll_back);
-    server_start(a);
+static void use_stale_copy_at_once(void) {
     for (unsigned i = 0; i < 100; i++) {
         (void)client_read(a, book);
         (void)client_publish(a, book);
         world_run(pick(i + 1));
     }
     cluster_finish();
+}
+
+static void stale_copy_is_used_at_once(void) {
+    begin_with_a_stale_copy(pick(2) ? 1 : 3, fault_roll_back);
+    server_start(a);
+    use_stale_copy_at_once();
 }
 
 /* Its server knows that the store is a copy. */
@@ -114,13 +119,17 @@ static void stale_copy_hears_no_meta_leader(void) {
     cluster_finish();
 }
 
-/* The assignment comes while a checkpoint is saving the stream. */
-static void stale_copy_is_being_saved(void) {
-    start_behind_a_partition();
+static void hold_checkpoint_at_the_stream(void) {
     server_stream(a, book->name)->group.wants_index_file = true;
     world.servers[a].are_jobs_stalled = true;
     server_checkpoint(a);
     world_run(RETRY_MS);
+}
+
+/* The assignment comes while a checkpoint is saving the stream. */
+static void stale_copy_is_being_saved(void) {
+    start_behind_a_partition();
+    hold_checkpoint_at_the_stream();
     fault_heal(a);
     world.servers[a].are_jobs_stalled = true;
     use_stale_copy(ELECTIONS_MS);
@@ -140,6 +149,78 @@ static void stale_copy_meets_a_reload(void) {
     cluster_finish();
 }
 
+/* A's store has the assignment that lets it found the group, and not the note of its replica. */
+static void stale_copy_founds_its_group_again(void) {
+    begin(3);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    publish(a, book, INDEX_FILE_PAGE_SLOTS);
+    hold_checkpoint_at_the_stream();
+    (void)client_scale(a, book, 3);
+    world_run(FAILOVER_MS);
+    fault_back_up(a);
+    fault_heal(a);
+    watch_until_settled(SETTLE_MS);
+    publish(a, book, 1);
+    world_run(FAILOVER_MS);
+    server_end(a, END_KILL);
+    fault_roll_back(a);
+    server_start(a);
+    use_stale_copy_at_once();
+}
+
+static void work_through(unsigned via, unsigned ms_max) {
+    for (unsigned left = 5 + pick(25); left; left--) {
+        client_do_anything(via, book);
+        world_run(pick(ms_max));
+    }
+}
+
+static void change_replicas(void) {
+    unsigned via = pick(world.count);
+    (void)(pick(3) ? client_scale(via, book, 1 + pick(3)) : client_move(via, book));
+}
+
+/* The backup is from any moment of a change. The stream has three replicas when A goes back. */
+static void store_goes_back_over_changes(void) {
+    world_begin(4);
+    watch_until_settled(SETTLE_MS);
+    book = client_new_book((BookKind)pick(BOOK_MIXED), pick(3) ? 1 : 3);
+    must(client_create(0, book), "a create");
+    must(client_add_consumer(0, book), "a consumer");
+    a = watch_leader_of(book);
+    for (unsigned left = 1 + pick(4), backup = 1 + pick(left); left; left--) {
+        work_through(a, RETRY_MS);
+        change_replicas();
+        world_run(pick(2) ? pick(20) : pick(10 * RETRY_MS));
+        if (left == backup)
+            fault_back_up(a);
+        watch_until_settled(3 * SETTLE_MS);
+    }
+    must(client_scale(a, book, 3), "a scaling");
+    watch_until_settled(3 * SETTLE_MS);
+    work_through(a, RETRY_MS);
+    world_run(FAILOVER_MS);
+    server_end(a, END_KILL);
+    world_run(ELECTIONS_MS);
+    const unsigned how = pick(4);
+    if (how < 3)
+        (how ? fault_restore : fault_roll_back)(a);
+    if (how == 2) /* A needs no peer to know that its store is a copy */
+        fault_isolate(a);
+    for (unsigned left = how == 2 ? 0 : pick(2) * pick(6); left; left--)
+        (pick(2) ? fault_rot : damage_files)(a);
+    for (unsigned starts = 1 + pick(2); starts; starts--) {
+        restart(a, END_KILL);
+        for (unsigned left = pick(2) ? 0 : 5 + pick(25); left; left--) {
+            (void)(pick(2) ? client_publish(a, book) : client_pull(a, book, 1));
+            world_run(pick(RETRY_MS));
+        }
+        if (pick(2))
+            work_through(a, 10 * RETRY_MS);
+    }
+    cluster_finish();
+}
+
 const ClusterScenario cluster_stale_scenarios[] = {
     SCENARIO(stale_copy_is_pulled),
     SCENARIO(stale_copy_gets_an_ack),
@@ -148,5 +229,7 @@ const ClusterScenario cluster_stale_scenarios[] = {
     SCENARIO(stale_copy_hears_no_meta_leader),
     SCENARIO(stale_copy_is_being_saved),
     SCENARIO(stale_copy_meets_a_reload),
+    SCENARIO(stale_copy_founds_its_group_again),
+    SCENARIO(store_goes_back_over_changes),
     {0},
 };
