@@ -3,6 +3,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 #include <xxhash.h>
@@ -144,6 +145,56 @@ static void a_large_map_has_everything_while_it_grows_in_steps(void **state) {
     mem_free(keys);
 }
 
+/* Each round has other keys, so that in some a probe run wraps around the end of the table. */
+static void maps_keep_every_key_from_the_start_of_a_move_to_its_end(void **state) {
+    enum { ROUNDS = 100, KEYS = 8000 };
+    static uint64_t keys[KEYS];
+    for (uint64_t round = 0; round < ROUNDS; round++) {
+        Map map = {0};
+        Map64 map64 = {0};
+        for (size_t i = 0; i < KEYS; i++) {
+            keys[i] = round * KEYS + i;
+            assert_null(map_put(&map, slice_from(&keys[i], sizeof *keys), &keys[i]));
+            assert_null(map64_put(&map64, keys[i], &keys[i]));
+            for (size_t k = 0; i >= 6100 && i % 300 == 0 && k <= i; k++) {
+                assert_ptr_equal(map_get(&map, slice_from(&keys[k], sizeof *keys)), &keys[k]);
+                assert_ptr_equal(map64_get(&map64, keys[k]), &keys[k]);
+            }
+        }
+        assert_null(map.old);
+        assert_null(map64.old);
+        map_done(&map);
+        map64_done(&map64);
+    }
+}
+
+static size_t pages_written(const void *memory, size_t bytes) {
+    static const char zeros[4096];
+    size_t count = 0;
+    for (size_t at = 0; at < bytes; at += sizeof zeros)
+        count += memcmp((const char *)memory + at, zeros, sizeof zeros) != 0;
+    return count;
+}
+
+/* The first touch of a page costs as much as dozens of puts. */
+static void a_map_that_has_grown_touches_its_new_pages_gradually(void **state) {
+    enum { SLOTS = 128 * 1024, PUTS = 500, KEYS = SLOTS * 3 / 4 + PUTS };
+    static uint32_t keys[KEYS];
+    Map map = {0};
+    Map64 map64 = {0};
+    for (uint32_t i = 0; i < KEYS; i++) {
+        keys[i] = i;
+        map_put(&map, slice_from(&keys[i], sizeof *keys), &keys[i]);
+        map64_put(&map64, i, &keys[i]);
+    }
+    assert_int_equal(map.cap, 2 * SLOTS);
+    assert_int_equal(map64.cap, 2 * SLOTS);
+    assert_in_range(pages_written(map.slots, map.cap * sizeof *map.slots), 1, PUTS / 2);
+    assert_in_range(pages_written(map64.slots, map64.cap * sizeof *map64.slots), 1, PUTS / 4);
+    map_done(&map);
+    map64_done(&map64);
+}
+
 static void pieces_are_cut_at_the_separator(void **state) {
     (void)state;
     Slice rest = LIT("a..b"), piece;
@@ -281,6 +332,8 @@ int main(void) {
         cmocka_unit_test(a_map_agrees_with_a_plain_array),
         cmocka_unit_test(a_map64_agrees_with_a_plain_array_whenever_it_grows),
         cmocka_unit_test(a_large_map_has_everything_while_it_grows_in_steps),
+        cmocka_unit_test(maps_keep_every_key_from_the_start_of_a_move_to_its_end),
+        cmocka_unit_test(a_map_that_has_grown_touches_its_new_pages_gradually),
         cmocka_unit_test(pieces_are_cut_at_the_separator),
         cmocka_unit_test(numbers_are_parsed_exactly_or_refused),
         cmocka_unit_test(the_checksum_is_castagnolis),

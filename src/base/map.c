@@ -10,14 +10,37 @@ enum {
     CAP_MIN = 8,
     /* A table of so many slots is moved at once: that takes a tenth of a millisecond. */
     AT_ONCE_SLOTS = 4096,
-    /* Slots moved with each put: the new table is not full before all are. */
+    /* Slots moved with each put: neither table is full before all are. */
     MOVE_STEP = 8,
 };
+
+/* How far a former table is moved. It keeps the keys whose home slot is not moved yet, new ones
+ * included. So the new table fills in order, and few puts pay for the first touch of a page. */
+typedef struct Move {
+    size_t cap;
+    size_t moved; /* a step ends with a probe run, so this may be ahead of due */
+    size_t due;
+} Move;
+
+static bool is_unmoved(const Move *move, uint64_t hash) {
+    return (hash & (move->cap - 1)) >= move->moved;
+}
+
+/* A key that has wrapped around the end of the table waits until the move wraps too. */
+static bool moves_now(const Move *move, uint64_t hash) {
+    return (hash & (move->cap - 1)) <= move->moved;
+}
+
+/* False: earlier steps have moved them already. */
+static bool make_due(Move *move, size_t slots) {
+    move->due = slots < move->cap - move->due ? move->due + slots : move->cap;
+    return move->moved < move->due;
+}
 
 /* What was moved is marked as removed. Map.len and Map.used count the rest already. */
 typedef struct MapOld {
     MapSlot *slots;
-    size_t cap, moved;
+    Move move;
 } MapOld;
 
 static void forget_old(Map *map) {
@@ -56,37 +79,44 @@ static inline MapSlot *find_in(MapSlot *slots, size_t cap, uint64_t hash, Slice 
     }
 }
 
-__attribute__((noinline)) static MapSlot *find_unmoved(const Map *map, uint64_t hash, Slice key) {
-    return find_in(map->old->slots, map->old->cap, hash, key);
+__attribute__((noinline)) static MapSlot *find_while_moving(const Map *map, uint64_t hash,
+                                                            Slice key) {
+    const MapOld *old = map->old;
+    return is_unmoved(&old->move, hash) ? find_in(old->slots, old->move.cap, hash, key)
+                                        : find_in(map->slots, map->cap, hash, key);
 }
 
 static inline MapSlot *find(const Map *map, uint64_t hash, Slice key) {
     if (map->cap == 0)
         return NULL;
-    MapSlot *slot = find_in(map->slots, map->cap, hash, key);
-    return slot || __builtin_expect(!map->old, 1) ? slot : find_unmoved(map, hash, key);
+    return __builtin_expect(map->old == NULL, 1) ? find_in(map->slots, map->cap, hash, key)
+                                                 : find_while_moving(map, hash, key);
 }
 
 /* True: it took a slot that was never used. */
-static bool insert(Map *map, MapSlot entry) {
-    size_t i = entry.hash & (map->cap - 1);
-    while (map->slots[i].hash > REMOVED)
-        i = (i + 1) & (map->cap - 1);
-    bool was_free = map->slots[i].hash == FREE;
-    map->slots[i] = entry;
+static bool insert(MapSlot *slots, size_t cap, MapSlot entry) {
+    size_t i = entry.hash & (cap - 1);
+    while (slots[i].hash > REMOVED)
+        i = (i + 1) & (cap - 1);
+    bool was_free = slots[i].hash == FREE;
+    slots[i] = entry;
     return was_free;
 }
 
 static void move_slots(Map *map, size_t n) {
-    MapOld *old = map->old;
-    for (; n && old->moved < old->cap; n--, old->moved++) {
-        MapSlot *slot = &old->slots[old->moved];
-        if (slot->hash <= REMOVED)
+    Move *move = &map->old->move;
+    if (!make_due(move, n))
+        return;
+    for (;; move->moved++) {
+        MapSlot *slot = &map->old->slots[move->moved & (move->cap - 1)];
+        if (slot->hash == FREE && move->moved >= move->due)
+            break;
+        if (slot->hash <= REMOVED || !moves_now(move, slot->hash))
             continue;
-        (void)insert(map, *slot);
+        (void)insert(map->slots, map->cap, *slot);
         slot->hash = REMOVED;
     }
-    if (old->moved == old->cap)
+    if (move->moved >= move->cap)
         forget_old(map);
 }
 
@@ -98,7 +128,7 @@ static void grow(Map *map) {
         move_slots(map, SIZE_MAX);
     if (map->cap) {
         map->old = mem_alloc(sizeof *map->old);
-        *map->old = (MapOld){.slots = map->slots, .cap = map->cap};
+        *map->old = (MapOld){map->slots, {.cap = map->cap}};
     }
     map->slots = mem_zalloc(cap * sizeof *map->slots);
     map->cap = cap;
@@ -126,7 +156,13 @@ void *map_put(Map *map, Slice key, void *value) {
         grow(map);
     if (map->old)
         move_slots(map, MOVE_STEP);
-    map->used += insert(map, (MapSlot){hash, key, value});
+    const MapSlot entry = {hash, key, value};
+    if (map->old && is_unmoved(&map->old->move, hash)) {
+        (void)insert(map->old->slots, map->old->move.cap, entry);
+        map->used++;
+    } else {
+        map->used += insert(map->slots, map->cap, entry);
+    }
     map->len++;
     return NULL;
 }
@@ -142,7 +178,7 @@ void *map_remove(Map *map, Slice key) {
 }
 
 bool map_next(const Map *map, size_t *at, Slice *out_key, void **out_value) {
-    for (size_t end = map->cap + (map->old ? map->old->cap : 0); *at < end; (*at)++) {
+    for (size_t end = map->cap + (map->old ? map->old->move.cap : 0); *at < end; (*at)++) {
         const MapSlot *slot = *at < map->cap ? &map->slots[*at] : &map->old->slots[*at - map->cap];
         if (slot->hash <= REMOVED)
             continue;
@@ -156,11 +192,11 @@ bool map_next(const Map *map, size_t *at, Slice *out_key, void **out_value) {
 
 /* --- Map64 --- */
 
-/* Its slots stay as they are, so that each is still found from its home; what was removed, or put
- * anew, is marked as gone. */
+/* Its slots stay as they are, so that each is still found from its home; what was removed or moved
+ * is marked as gone. */
 typedef struct Map64Old {
     Map64Slot *slots;
-    size_t cap, moved; /* slots before moved count no longer */
+    Move move;
 } Map64Old;
 
 static char gone;
@@ -194,46 +230,53 @@ static size_t find64(const Map64Slot *slots, size_t cap, uint64_t key) {
     return i;
 }
 
-/* NULL: it is not there (any more). */
+/* The same in the former table. NULL: the key belongs in the new one. */
 static Map64Slot *find_old(const Map64 *map, uint64_t key) {
     const Map64Old *old = map->old;
-    if (__builtin_expect(old == NULL, 1))
+    if (__builtin_expect(old == NULL, 1) || !is_unmoved(&old->move, hash_u64(key)))
         return NULL;
-    size_t i = find64(old->slots, old->cap, key);
-    void *value = old->slots[i].value;
-    return i < old->moved || value == NULL || value == &gone ? NULL : &old->slots[i];
+    return &old->slots[find64(old->slots, old->move.cap, key)];
+}
+
+static void *value_of_old(const Map64Slot *slot) {
+    return slot->value == &gone ? NULL : slot->value;
 }
 
 void *map64_get(const Map64 *map, uint64_t key) {
     if (map->cap == 0)
         return NULL;
-    void *value = map->slots[find64(map->slots, map->cap, key)].value;
-    const Map64Slot *slot = value ? NULL : find_old(map, key);
-    return slot ? slot->value : value;
+    const Map64Slot *old = find_old(map, key);
+    return old ? value_of_old(old) : map->slots[find64(map->slots, map->cap, key)].value;
 }
 
 static void move_some(Map64 *map, size_t n) {
-    Map64Old *old = map->old;
-    for (; n && old->moved < old->cap; n--, old->moved++) {
-        const Map64Slot *slot = &old->slots[old->moved];
-        if (slot->value && slot->value != &gone)
-            map->slots[find64(map->slots, map->cap, slot->key)] = *slot;
+    Move *move = &map->old->move;
+    if (!make_due(move, n))
+        return;
+    for (;; move->moved++) {
+        Map64Slot *slot = &map->old->slots[move->moved & (move->cap - 1)];
+        if (slot->value == NULL && move->moved >= move->due)
+            break;
+        if (!value_of_old(slot) || !moves_now(move, hash_u64(slot->key)))
+            continue;
+        map->slots[find64(map->slots, map->cap, slot->key)] = *slot;
+        slot->value = &gone;
     }
-    if (old->moved == old->cap)
+    if (move->moved >= move->cap)
         old_done(map);
 }
 
 static void grow64(Map64 *map) {
     if (map->old)
-        move_some(map, map->old->cap);
+        move_some(map, SIZE_MAX);
     if (map->cap) {
         map->old = mem_alloc(sizeof *map->old);
-        *map->old = (Map64Old){.slots = map->slots, .cap = map->cap};
+        *map->old = (Map64Old){map->slots, {.cap = map->cap}};
     }
     map->cap = map->cap ? map->cap * 2 : CAP_MIN;
     map->slots = mem_zalloc(map->cap * sizeof *map->slots);
-    if (map->old && map->old->cap <= AT_ONCE_SLOTS)
-        move_some(map, map->old->cap);
+    if (map->old && map->old->move.cap <= AT_ONCE_SLOTS)
+        move_some(map, SIZE_MAX);
 }
 
 void *map64_put(Map64 *map, uint64_t key, void *value) {
@@ -242,13 +285,9 @@ void *map64_put(Map64 *map, uint64_t key, void *value) {
         grow64(map);
     if (map->old)
         move_some(map, MOVE_STEP);
-    Map64Slot *slot = &map->slots[find64(map->slots, map->cap, key)];
-    void *before = slot->value;
-    Map64Slot *old = before ? NULL : find_old(map, key);
-    if (old) {
-        before = old->value;
-        old->value = &gone;
-    }
+    Map64Slot *old = find_old(map, key);
+    Map64Slot *slot = old ? old : &map->slots[find64(map->slots, map->cap, key)];
+    void *before = old ? value_of_old(old) : slot->value;
     *slot = (Map64Slot){key, value};
     if (before == NULL)
         map->len++;
@@ -271,17 +310,15 @@ static void close_hole(Map64 *map, size_t hole) {
 void *map64_remove(Map64 *map, uint64_t key) {
     if (map->cap == 0)
         return NULL;
-    size_t at = find64(map->slots, map->cap, key);
-    void *value = map->slots[at].value;
-    if (value) {
-        close_hole(map, at);
-    } else {
-        Map64Slot *old = find_old(map, key);
-        if (old == NULL)
-            return NULL;
-        value = old->value;
+    Map64Slot *old = find_old(map, key);
+    const size_t at = old ? 0 : find64(map->slots, map->cap, key);
+    void *value = old ? value_of_old(old) : map->slots[at].value;
+    if (value == NULL)
+        return NULL;
+    if (old)
         old->value = &gone;
-    }
+    else
+        close_hole(map, at);
     map->len--;
     return value;
 }
@@ -293,11 +330,9 @@ Map64Slot *map64_next_slot(const Map64 *map, size_t *at) {
             return slot;
     }
     const Map64Old *old = map->old;
-    if (old && *at < map->cap + old->moved)
-        *at = map->cap + old->moved;
-    while (old && *at < map->cap + old->cap) {
+    while (old && *at < map->cap + old->move.cap) {
         Map64Slot *slot = &old->slots[(*at)++ - map->cap];
-        if (slot->value && slot->value != &gone)
+        if (value_of_old(slot))
             return slot;
     }
     return NULL;
