@@ -609,6 +609,25 @@ static void publishers_wait_for_a_worker_that_has_a_turn_of_mail(void **state) {
     fixture_free(fixture);
 }
 
+/* They do not fit the processor's caches. */
+static void a_publisher_yields_after_few_messages_for_very_many_receivers(void **state) {
+    enum { RECEIVERS = 10000 };
+    for (unsigned worker = 0; worker < 2; worker++) {
+        Fixture *fixture = fixture_new(2);
+        for (unsigned i = 0; i < RECEIVERS; i++)
+            subscribe(fixture, worker, 0, "a", "");
+        settle(fixture);
+        unsigned sent = 0;
+        for (fixture->all[0]->must_yield = false; !fixture->all[0]->must_yield; sent++)
+            (void)bus_publish(account_of(fixture, 0), LIT("a"), &(Message){.subject = LIT("a")},
+                              NULL);
+        assert_in_range(sent, 1, 3);
+        settle(fixture);
+        assert_int_equal(fixture->ports[worker][0].received, sent * RECEIVERS);
+        fixture_free(fixture);
+    }
+}
+
 static void waits_end_when_a_port_here_drains_and_can_be_cancelled(void **state) {
     (void)state;
     Fixture *fixture = fixture_new(1);
@@ -928,6 +947,7 @@ int main(void) {
         cmocka_unit_test(many_congested_subjects_are_reported_as_one_worker),
         cmocka_unit_test(bytes_not_yet_dealt_with_elsewhere_count_as_congestion),
         cmocka_unit_test(publishers_wait_for_a_worker_that_has_a_turn_of_mail),
+        cmocka_unit_test(a_publisher_yields_after_few_messages_for_very_many_receivers),
         cmocka_unit_test(waits_end_when_a_port_here_drains_and_can_be_cancelled),
         cmocka_unit_test(interest_is_known_everywhere_before_what_is_sent_after_it),
         cmocka_unit_test(interest_is_known_everywhere_before_other_mail_arrives),

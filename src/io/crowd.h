@@ -10,7 +10,7 @@
 /* A turn writes to so many. More are a crowd. */
 enum { CROWD_SHARE = 64 };
 
-/* Connections that get their first output between these two calls join the crowd. deliveries: how
- * many there will be. The calls may nest. */
+/* Connections that get their first output between these two calls join the crowd. deliveries: what
+ * they will spend of the turn's budget. The calls may nest. */
 void crowd_begin(Worker *home, size_t deliveries);
 void crowd_end(Worker *home);
