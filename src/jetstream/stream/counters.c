@@ -14,6 +14,8 @@
 enum { DIGITS_PER_DELIVERY = 32, SOURCE_BYTES_PER_DELIVERY = 4 };
 /* The limit on mail bounds the work of increments that cost less. */
 enum { COSTLY_DELIVERIES = 32 };
+/* The copies of a costly one take fresh pages, whose first touch costs most. */
+enum { COSTLY_WEIGHT = 3 };
 
 /* Of a subject that has messages. */
 typedef struct Total {
@@ -247,8 +249,9 @@ Status counters_make(Stream *stream, const Record *draft, CounterValue base, Sli
     PubHeaders ask;
     const size_t cost =
         base.total.len / DIGITS_PER_DELIVERY + base.sources.len / SOURCE_BYTES_PER_DELIVERY;
-    worker_spend(stream->group.home, cost);
-    if (cost >= COSTLY_DELIVERIES && stream->is_started)
+    const bool is_costly = cost >= COSTLY_DELIVERIES;
+    worker_spend(stream->group.home, is_costly ? COSTLY_WEIGHT * cost : cost);
+    if (is_costly && stream->is_started)
         publish_queue_open(stream);
     buf_clear(&counters->headers);
     buf_clear(&counters->payload);

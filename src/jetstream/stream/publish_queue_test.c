@@ -14,7 +14,7 @@
 enum {
     INCREMENTS = 300,
     DIGITS = 60000,
-    MOST_PER_TURN = 80,
+    MOST_PER_TURN = 30,
     STEPS = 120, /* all are stored by then */
 };
 
