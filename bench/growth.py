@@ -392,6 +392,8 @@ def streams(server, n):
     table.row["restart ms"] = server.start() * 1000
     client = Client(server.port)
     table.measure("delete", n, lambda: client.many((f"$JS.API.STREAM.DELETE.S{i}", b"") for i in range(n)))
+    for verb, body in (("CREATE", '{"name":"S%d"}'), ("DELETE", "")):
+        table.measure(f"{verb.lower()} at once", n, lambda: client.many(((f"$JS.API.STREAM.{verb}.S{i}", (body and body % i).encode()) for i in range(n)), 8000))
     table.show()
 
 def fill(client, stream, n, **config):

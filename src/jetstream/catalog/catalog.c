@@ -14,6 +14,8 @@
 
 /* A server that founds a cluster brings its streams along, and gets this number. */
 enum { FOUNDER = 1 };
+/* A change of the catalog takes as long as so many more usual entries (journal_count_work). */
+enum { CHANGE_WORK = 63 };
 
 static void apply(JournalGroup *group, const Record *record, LogPosition place, Shared *owner,
                   const ProposalContext *context) {
@@ -23,10 +25,12 @@ static void apply(JournalGroup *group, const Record *record, LogPosition place, 
         journal_apply_again(catalog->js->journal, group);
         return;
     }
-    if (record->type == RECORD_TRANSACTION)
+    if (record->type == RECORD_TRANSACTION) {
         txn_apply(catalog->js, record, place, owner, context);
-    else
+    } else {
+        journal_count_work(catalog->js->journal, CHANGE_WORK);
         catalog_apply_entry(catalog, record, context);
+    }
     if (catalog->is_started)
         catalog_settle(catalog);
 }

@@ -1,4 +1,5 @@
-/* Many lists that are asked for at once are answered over many turns. */
+/* Many lists that are asked for at once are answered over many turns, and so are many creations and
+ * deletions of streams. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +11,7 @@
 #include "io/chore.h"
 #include "jetstream/call/call.h"
 #include "jetstream/call/jetstream_root.h"
+#include "jetstream/catalog/catalog_private.h"
 #include "rig/world.h"
 
 enum { ASSETS = 300, REQUESTS = 200, STEPS_MAX = 1000 };
@@ -63,6 +65,36 @@ static void each_kind_of_list_leaves_room_for_others(void **state) {
         step_until_answered(REQUESTS, kinds[i].most_per_step);
         assert_null(strstr(world.got[world.got_count - 1].payload, "\"error\""));
     }
+}
+
+static size_t streams_known(void) {
+    return world.all[0]->jetstream->catalog->by_group.len;
+}
+
+/* The log syncs all of their entries at once. */
+static void change_many_streams(const char *verb, size_t streams_after) {
+    enum { STREAMS = 1000, MOST_PER_TURN = 80 };
+    char subject[64];
+    for (unsigned i = 0; i < STREAMS; i++) {
+        (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.%s.S%u", verb, i);
+        char body[32] = "";
+        if (streams_after)
+            (void)snprintf(body, sizeof body, "{\"name\":\"S%u\"}", i);
+        world_tell(subject, "_INBOX.x", body);
+    }
+    for (unsigned i = 0; i < STEPS_MAX && streams_known() != streams_after; i++) {
+        const size_t before = streams_known();
+        world_step(1);
+        const size_t now = streams_known();
+        assert_in_range(now > before ? now - before : before - now, 0, MOST_PER_TURN);
+    }
+    assert_int_equal(streams_known(), streams_after);
+}
+
+static void a_turn_creates_or_deletes_few_streams(void **state) {
+    change_many_streams("CREATE", 1000);
+    world_step(100);
+    change_many_streams("DELETE", 0);
 }
 
 static void create_with_many_subjects(const char *subject, const char *before, const char *after) {
@@ -245,6 +277,7 @@ int main(void) {
                                         world_teardown),
         cmocka_unit_test_setup_teardown(the_info_of_a_long_config_is_a_list, world_setup,
                                         world_teardown),
+        TEST(a_turn_creates_or_deletes_few_streams),
         TEST(a_turn_answers_few_gets_that_scan),
         TEST(requests_beyond_the_limit_are_told_of),
         TEST(many_narrow_filters_take_no_search),
