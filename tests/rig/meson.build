@@ -50,7 +50,7 @@ comparisons = ['-Wl,--wrap=subject_matches,--wrap=subject_overlaps,--wrap=subjec
   '-Wl,--wrap=subject_index_find']
 own_wraps = {
   'consumer_crowd_test': ['-Wl,--wrap=consumer_start,--wrap=consumer_delta_free,--wrap=pending_find',
-    '-Wl,--wrap=consumer_set_save_one'],
+    '-Wl,--wrap=consumer_set_save_one,--wrap=memmove'],
   'consumer_turns_test': ['-Wl,--wrap=mem_free,--wrap=consumer_on_stream_config',
     '-Wl,--wrap=consumer_pass_purged,--wrap=delivery_send,--wrap=msg_scan_next_up',
     '-Wl,--wrap=bus_has_interest,--wrap=bus_is_congested'],

@@ -468,7 +468,7 @@ static void run_seed(uint64_t seed) {
         while (rig_proposals() > 0 && pick(3) == 0)
             commit_one();
         if (i == save_step && is_logged) {
-            consumer_set_save_begin(rig->set);
+            consumer_set_save_begin(rig->set, &saved);
             saved_at = script.applied_count;
         }
         if (rig->set->saving && (pick(8) == 0 || i + 1 == STEPS)) { /* later, but as of then */

@@ -132,11 +132,13 @@ void consumer_restore_write(Buf *out, const RestoredConsumer *from);
 
 /* For the stream's checkpoint. */
 void consumer_set_save(const ConsumerSet *set, Buf *out);
-/* The same in steps, as of the moment it begins: whoever changes before its turn is saved then. */
-void consumer_set_save_begin(ConsumerSet *set);
+/* The same in steps, as of the moment it begins: whoever changes before its turn is saved then.
+ * Takes the bytes of state, which precede the consumers. */
+void consumer_set_save_begin(ConsumerSet *set, Buf *state);
 /* Saves one more; false when there is none. */
 bool consumer_set_save_one(ConsumerSet *set);
-/* Appends what consumer_set_load takes, as a packed slice. out: NULL: it is given up. */
+/* The empty out gets those bytes, and behind them what consumer_set_load takes, as a packed slice.
+ * out is NULL: the saving is given up. */
 void consumer_set_save_end(ConsumerSet *set, Buf *out);
 MUST_CHECK Status consumer_set_load(ConsumerSet *set, Slice saved);
 

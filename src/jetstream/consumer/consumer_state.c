@@ -208,15 +208,36 @@ void consumer_set_log_all(ConsumerSet *set) {
     }
 }
 
+/* The consumers are written where they stay: behind the start of the stream's state and a head that
+ * is guessed. They move at the end only if the true head has another length. */
 typedef struct ConsumerSaving {
     Buf bytes;
+    size_t head_at, head_len; /* in bytes */
     uint64_t count;
     size_t at; /* in set->all: those before it are saved */
 } ConsumerSaving;
 
-void consumer_set_save_begin(ConsumerSet *set) {
+enum { USUAL_CONSUMER_BYTES = 256 };
+
+/* The length of the packed slice, and what precedes the consumers in it. */
+static void write_head(Buf *out, uint64_t count, size_t consumers_len) {
+    Buf start = {0};
+    buf_append_char(&start, STATE_VERSION);
+    varint_write(&start, count);
+    packed_write_u64(out, start.len + consumers_len);
+    buf_append(out, buf_slice(&start));
+    buf_done(&start);
+}
+
+void consumer_set_save_begin(ConsumerSet *set, Buf *state) {
     ASSERT(set->saving == NULL);
-    set->saving = mem_zalloc(sizeof *set->saving);
+    ConsumerSaving *saving = set->saving = mem_alloc(sizeof *saving);
+    const size_t guess = set->all.len * USUAL_CONSUMER_BYTES;
+    *saving = (ConsumerSaving){.bytes = *state, .head_at = state->len};
+    *state = (Buf){0};
+    write_head(&saving->bytes, set->all.len, guess);
+    saving->head_len = saving->bytes.len - saving->head_at;
+    (void)buf_reserve(&saving->bytes, guess); /* growing may copy all that it has */
     set->save_round++;
 }
 
@@ -236,32 +257,26 @@ bool consumer_set_save_one(ConsumerSet *set) {
     return true;
 }
 
-/* Appends rest to out in the memory of the longer one, as new pages cost more than a move. The
- * caller frees rest. */
-static void join(Buf *out, Buf *rest) {
-    if (rest->len <= out->len) {
-        buf_append(out, buf_slice(rest));
-        return;
-    }
-    Buf first = *out;
-    (void)buf_reserve(rest, first.len);
-    memmove(rest->ptr + first.len, rest->ptr, rest->len);
-    memcpy(rest->ptr, first.ptr, first.len);
-    rest->len += first.len;
-    *out = *rest;
-    *rest = first;
+static void correct_head(ConsumerSaving *saving) {
+    Buf *bytes = &saving->bytes, head = {0};
+    const size_t consumers_len = bytes->len - saving->head_at - saving->head_len;
+    write_head(&head, saving->count, consumers_len);
+    (void)buf_reserve(bytes, head.len);
+    char *at = bytes->ptr + saving->head_at;
+    if (head.len != saving->head_len)
+        memmove(at + head.len, at + saving->head_len, consumers_len);
+    memcpy(at, head.ptr, head.len);
+    bytes->len = saving->head_at + head.len + consumers_len;
+    buf_done(&head);
 }
 
 void consumer_set_save_end(ConsumerSet *set, Buf *out) {
     ConsumerSaving *saving = set->saving;
     if (out) {
-        Buf head = {0};
-        buf_append_char(&head, STATE_VERSION);
-        varint_write(&head, saving->count);
-        packed_write_u64(out, head.len + saving->bytes.len);
-        buf_append(out, buf_slice(&head));
-        buf_done(&head);
-        join(out, &saving->bytes);
+        ASSERT(out->ptr == NULL);
+        correct_head(saving);
+        *out = saving->bytes;
+        saving->bytes = (Buf){0};
     }
     buf_done(&saving->bytes);
     mem_free(saving);

@@ -7,8 +7,14 @@
 enum { CONSUMERS = 3000 };
 
 static Stream *stream;
-static uint64_t changes; /* of consumers that start, end or are saved */
-static uint64_t looks;   /* for a message among those that a consumer has pending */
+static uint64_t changes;  /* of consumers that start, end or are saved */
+static uint64_t looks;    /* for a message among those that a consumer has pending */
+static size_t most_moved; /* bytes, by one memmove */
+
+WRAP(void *, memmove, void *to, const void *from, size_t len) {
+    most_moved = len > most_moved ? len : most_moved;
+    return __real_memmove(to, from, len);
+}
 
 WRAP(void, consumer_start, Consumer *consumer, bool may_search) {
     changes++;
@@ -158,6 +164,18 @@ static void a_long_turn_does_not_make_the_next_step_of_a_checkpoint_long(void **
     assert_true(changes >= CONSUMERS);
 }
 
+static void a_checkpoint_leaves_the_consumers_where_its_steps_wrote_them(void **state) {
+    create_crowd();
+    most_moved = 0;
+    const uint64_t number = journal_want_checkpoint(world.all[0]->journal);
+    world_step(STEPS);
+    assert_true(journal_has_checkpoint(world.all[0]->journal, number));
+    assert_in_range(most_moved, 0, CONSUMERS * 32);
+    world_close();
+    world_open();
+    assert_int_equal(consumer_set_count(world_find_stream("S")->consumers), CONSUMERS);
+}
+
 /* ---- interest retention ---- */
 
 /* "last" and CONSUMERS others. Every second of those has more_config too. */
@@ -243,6 +261,7 @@ int main(void) {
         TEST(the_consumers_of_a_former_leader_only_end_their_pulls),
         TEST(a_consumer_that_is_asked_for_starts_before_its_turn),
         TEST(a_long_turn_does_not_make_the_next_step_of_a_checkpoint_long),
+        TEST(a_checkpoint_leaves_the_consumers_where_its_steps_wrote_them),
         TEST(the_last_ack_of_a_message_asks_few_consumers),
         TEST(the_last_ack_behind_an_awaited_one_asks_each_consumer_once),
         TEST(a_consumer_that_is_reset_or_new_keeps_what_all_others_have_acknowledged),

@@ -123,7 +123,7 @@ void stream_give(JournalGroup *group, Buf *out) {
 static void save_begin(Stream *stream, const MessagesForm *form, Buf *out, Buf *out_tail) {
     stream_state_save(stream, form, out);
     save_tail(stream, form, out_tail);
-    consumer_set_save_begin(stream->consumers);
+    consumer_set_save_begin(stream->consumers, out);
 }
 
 static void save_end(Stream *stream, Buf *out, const Buf *tail) {
