@@ -16,6 +16,7 @@ typedef struct Guess {
     LogPosition at;
     uint32_t group;
     uint64_t index;
+    bool is_contested; /* another group lacks an entry of that index */
 } Guess;
 
 typedef struct Replay {
@@ -115,18 +116,54 @@ static bool is_false_header(const JournalRecovery *recovery, LogPosition at) {
     return false;
 }
 
-/* The record is intact, so no damaged one is the same entry. No group can take an entry back. */
+/* No group can take an entry back, so the start has to begin again. */
+static void reject_guess(Replay *replay, const Guess *guess) {
+    LOG_WARNING("damaged record names the wrong entry: the log is read again",
+                "segment=%llu offset=%llu", (unsigned long long)log_position_segment(guess->at),
+                (unsigned long long)log_position_offset(guess->at));
+    vec_push(&replay->recovery->false_headers, guess->at);
+    replay->is_misled = true;
+}
+
+/* The record is intact, so no damaged one is the same entry. */
 static void refute_guess(Replay *replay, const Record *record) {
     for (size_t i = 0; i < replay->guesses.len; i++) {
-        const Guess guess = replay->guesses.at[i];
-        if (guess.group != record->group || guess.index != record->index)
-            continue;
-        LOG_WARNING("damaged record names the wrong entry: the log is read again",
-                    "segment=%llu offset=%llu", (unsigned long long)log_position_segment(guess.at),
-                    (unsigned long long)log_position_offset(guess.at));
-        vec_push(&replay->recovery->false_headers, guess.at);
-        replay->is_misled = true;
+        const Guess *guess = &replay->guesses.at[i];
+        if (guess->group == record->group && guess->index == record->index)
+            reject_guess(replay, guess);
     }
+}
+
+/* The group lacks entries before record. One of them may be a guess whose group id has rotted,
+ * unless they are more than damage can explain. */
+static void contest_guesses(Replay *replay, const JournalGroup *group, const Record *record) {
+    uint64_t count = record->index - group->index_last - 1;
+    if (count == 0 || count > replay->lost_max + replay->guesses.len)
+        return;
+    for (size_t i = 0; i < replay->guesses.len; i++) {
+        Guess *guess = &replay->guesses.at[i];
+        guess->is_contested |= guess->index > group->index_last && guess->index < record->index;
+    }
+}
+
+/* After the last record. Only a later entry of the group that it names supports a contested guess.
+ */
+static void settle_contests(Replay *replay) {
+    const JournalRecovery *recovery = replay->recovery;
+    for (size_t i = 0; i < replay->guesses.len; i++) {
+        const Guess *guess = &replay->guesses.at[i];
+        if (!guess->is_contested)
+            continue;
+        const JournalGroup *named = recovery->find(recovery->cookie, guess->group);
+        if (!named || named->index_last == guess->index)
+            reject_guess(replay, guess);
+    }
+}
+
+static void count_unknown_damage(Replay *replay, const Record *record, uint64_t bytes) {
+    replay->damages++;
+    replay->lost_max += record ? 1 : bytes / RECORD_HEADER_BYTES;
+    replay->damaged_type = record ? record->type : 0;
 }
 
 /* record: the header of the damaged bytes, or NULL. It may name a group's next entry. */
@@ -143,14 +180,18 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
     if (recovery->damaged)
         recovery->damaged(recovery->cookie, at, bytes);
     JournalGroup *group = record ? recovery->find(recovery->cookie, record->group) : NULL;
-    if (group && (group->replica || group->awaited_replica) && record->index > group->index_loaded)
+    if (group && (group->replica || group->awaited_replica) &&
+        record->index > group->index_loaded) {
+        if (record->term == 0) /* the entry of a replica has a term: the group id may have rotted */
+            count_unknown_damage(replay, record, bytes);
         return; /* the entry is not skipped: replicas_check marks the replica as damaged */
+    }
     /* The checkpoint holds every entry before its floor, and before a record that the group's state
      * names, whatever a damaged header says. */
     bool may_be_lost = group && at >= replay->floor && at > group->last_place;
     if (may_be_lost && !group->is_memory && record->index > group->index_loaded &&
         record->index == group->index_last + 1 && !is_false_header(recovery, at)) {
-        vec_push(&replay->guesses, ((Guess){at, group->id, record->index}));
+        vec_push(&replay->guesses, ((Guess){.at = at, .group = group->id, .index = record->index}));
         report_lost(replay, group, record, at);
     } else if (may_be_lost && group->id == CATALOG_GROUP && record->type == RECORD_TRANSACTION &&
                record->index <= group->index_loaded && group->ops->lost) {
@@ -158,9 +199,7 @@ static void on_damage(Replay *replay, const Record *record, LogPosition at, uint
     } else if (group && is_saved(group, record)) {
         group->index_read = record->index;
     } else {
-        replay->damages++;
-        replay->lost_max += record ? 1 : bytes / RECORD_HEADER_BYTES;
-        replay->damaged_type = record ? record->type : 0;
+        count_unknown_damage(replay, record, bytes);
     }
     if (group && group->needs_log && group->ops->place_damaged &&
         record->index <= group->index_loaded)
@@ -269,6 +308,7 @@ static void on_record(void *cookie, const Record *record, LogPosition at, uint64
         return;
     }
     group->has_lost_replica |= record->term != 0 && replay->has_damage;
+    contest_guesses(replay, group, record);
     report_gap_lost(replay, group, record);
     group->damages_seen = replay->damages;
     group->index_last = group->index_applied = record->index;
@@ -402,6 +442,8 @@ Status journal_store_recover(JournalStore *store, JournalRecovery *recovery) {
     replay.has_damage |= replay.is_in_gap;
     if (status == OK && replay.is_newer)
         status = ERR_VERSION;
+    if (status == OK && !replay.is_misled)
+        settle_contests(&replay);
     if (status == OK && replay.is_misled)
         status = ERR_AGAIN;
     if (status == OK)

@@ -552,6 +552,36 @@ static void creation_follows_a_rotten_message(void) {
     cluster_finish();
 }
 
+/* The stream has one replica, and the header of its third message names a replicated group. */
+static void header_rots_into_a_replicated_group(void) {
+    enum { GROUP_AT = 8 };
+    char path[64];
+    begin_without_checkpoints();
+    Book *single = client_new_book(BOOK_LOG, 1);
+    single->storage = "\"storage\":\"file\"";
+    must(client_create(a, single), "a create");
+    a = watch_leader_of(single);
+    publish(a, single, 6);
+    const Stream *stream = server_stream(a, single->name);
+    const LogPosition place = msg_index_get(stream->index, 3)->place;
+    const uint32_t named = pick(2) ? 0 : server_stream(a, book->name)->group.id;
+    const uint32_t flips = stream->group.id ^ named;
+    server_end(a, END_KILL);
+    machine_enter(a);
+    world.has_damage = true;
+    (void)snprintf(path, sizeof path, "/sim/log/%" PRIu64 ".log", log_position_segment(place));
+    for (unsigned bit = 0; bit < 8; bit++)
+        if (flips >> bit & 1)
+            (void)disk_sim_flip(path, log_position_offset(place) + GROUP_AT, bit);
+    rot_message(a, single->at[3]); /* a start sets a few bits right */
+    server_start(a);
+    if (server_stream(a, single->name)->state.last_seq != 6)
+        seed_fail("the sequences behind a damaged message have shifted");
+    watch_until_settled(SETTLE_MS);
+    must(client_delete(a, single), "a delete"); /* the ledger accepts no lost message */
+    cluster_finish();
+}
+
 static void creation_rots_on_all(void) {
     begin_without_checkpoints();
     for (unsigned n = 0; n < world.count; n++)
@@ -664,6 +694,7 @@ const ClusterScenario cluster_rot_scenarios[] = {
     SCENARIO(creation_rots_with_its_assignment),
     SCENARIO(creation_rots_on_all),
     SCENARIO(creation_rots_on_the_last_replica),
+    SCENARIO(header_rots_into_a_replicated_group),
     SCENARIO(page_rots_after_changes),
     {0},
 };

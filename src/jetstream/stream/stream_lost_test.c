@@ -151,7 +151,7 @@ static void an_entry_behind_the_last_message_does_not_displace_the_next_one(void
 /* Both streams have as many entries. */
 static void an_entry_that_rots_into_another_stream_keeps_its_own_sequence(void **state) {
     (void)state;
-    for (unsigned later = 1; later <= 2; later++) {
+    for (unsigned later = 0; later <= 2; later++) {
         make_streams();
         uint32_t group = stream->group.id;
         publish("S", 1);
