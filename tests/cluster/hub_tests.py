@@ -5,9 +5,12 @@ import json
 import socket
 import threading
 
-from replicas import configure, lead_from, messages_of
+from account_tests import leafnode
+from message_tests import add_leafnode_ports
+from replicas import configure, create_filled, lead_from, messages_of, until_on
 from rig import Cluster, ask, hold_port, store
 from run import test
+from scale_tests import add_consumer
 from server import Server, until
 from wire import Wire
 
@@ -178,3 +181,44 @@ def a_server_that_has_lost_its_hub_hands_over_its_leads(context):
             lost.start()
             until(lambda: cluster["n2"].get("/leafz")["leafnodes"] == 1)
             lead_from(wire, "S", "n2")
+
+
+def restart_n1_alone(cluster):
+    """Its stream S is in doubt then. Returns the subject that acknowledges the first message."""
+    with cluster["n1"].wire() as wire:
+        create_filled(wire, "S", 1, allow_direct=True)
+        assert until_on(wire, "S", 1) == ["n1"]
+        add_consumer(wire, "S")
+        wire.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", wire.new_inbox())
+        first = wire.take(lambda op: getattr(op, "subject", None) == "S")
+    for member in cluster:
+        member.stop()
+    cluster["n1"].start()
+    return first.reply
+
+
+def requests_must_outlast_the_doubt(member, far, ack_subject):
+    with member.wire() as near:
+        until_heard(near, far, "linked")
+        far.pub(ack_subject, "+ACK")
+        far.pub("$JS.three.API.CONSUMER.MSG.NEXT.S.C", "1", far.new_inbox())
+        assert far.request("$JS.three.API.DIRECT.GET.S", '{"seq":1}').data == b"first 0"
+        assert far.take(lambda op: getattr(op, "subject", None) == "S"), "the pull is lost"
+        ask(near, "CONSUMER.INFO.S.C", wanted=lambda info: info.get("ack_floor", {}).get("stream_seq") == 1)
+
+
+@test(only_ours=True)
+def acks_pulls_and_gets_of_a_hub_wait_for_a_server_that_starts(context):
+    with under_a_hub(context) as (cluster, far, _):
+        requests_must_outlast_the_doubt(cluster["n1"], far, restart_n1_alone(cluster))
+
+
+@test(only_ours=True)
+def acks_pulls_and_gets_of_a_leafnode_wait_for_a_server_that_starts(context):
+    cluster = Cluster(context.binary, jetstream=True, conf=ACCOUNTS, domain="three")
+    url = add_leafnode_ports(cluster)[0]
+    with cluster:
+        cluster.until_healthy()
+        ack_subject = restart_n1_alone(cluster)
+        with leafnode(context, "edge", f"a:a@{url}") as leaf, Wire(leaf.port) as far:
+            requests_must_outlast_the_doubt(cluster["n1"], far, ack_subject)

@@ -58,7 +58,7 @@ static Consumer *find_consumer(ApiPort *port, Slice stream, Slice consumer, cons
         return NULL;
     }
     bool is_in_doubt = ref && ref->stream && ref->stream->is_in_doubt;
-    if (is_in_doubt && may_wait(message) && plain_call_after_catalog(port, &waiting, message))
+    if (is_in_doubt && may_wait(message) && plain_call_after_doubt(port, &waiting, stream, message))
         return NULL;
     bool is_served = ref && ref->stream && ref->stream->is_started && !is_in_doubt;
     Consumer *found = is_served ? consumer_set_find(ref->stream->serving, consumer) : NULL;

@@ -248,6 +248,9 @@ static bool await_stream(ApiPort *port, const StreamRef *ref, Slice name, const 
 
     if (!ref)
         return plain_call_after_catalog(port, endpoint, message);
+    if (ref->stream && ref->stream->is_in_doubt &&
+        plain_call_after_doubt(port, endpoint, name, message))
+        return true;
     return (ref->is_unled || has_gone_back(ref->stream)) &&
            plain_call_to_leader(port, endpoint, name, message);
 }

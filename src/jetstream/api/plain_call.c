@@ -4,6 +4,7 @@
 #include "jetstream/api/shared_request.h"
 #include "jetstream/call/preparse.h"
 #include "jetstream/catalog/call_route.h"
+#include "jetstream/message/stream_read.h"
 
 #define LEADER_WAIT_NS ((uint64_t)1 * NS_PER_S)
 
@@ -24,15 +25,23 @@ static bool is_from_leaf(const Message *message) {
     return message->from && message->from->ops->kind == PORT_LEAF;
 }
 
-static ApiCall *new_call(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
-    bool may_wait = !is_from_hub(message) && port->api->calls < API_CALLS_MAX / 2;
-    ApiCall *call = may_wait ? api_call_new(port, message) : NULL;
+static ApiCall *copy_to_call(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
+    ApiCall *call = port->api->calls < API_CALLS_MAX / 2 ? api_call_new(port, message) : NULL;
 
     if (call) {
         call->endpoint = endpoint;
         call->hops = forward_hops(message);
     }
     return call;
+}
+
+static ApiCall *new_call(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
+    return is_from_hub(message) ? NULL : copy_to_call(port, endpoint, message);
+}
+
+/* stream: a part of the subject of the message that call was made of. */
+static void set_stream(ApiCall *call, Slice stream, const Message *message) {
+    call->stream = slice_from(call->subject.ptr + (stream.ptr - message->subject.ptr), stream.len);
 }
 
 bool plain_call_preparse(ApiPort *port, const ApiEndpoint *endpoint, const Message *message) {
@@ -52,7 +61,7 @@ bool plain_call_to_leader(ApiPort *port, const ApiEndpoint *endpoint, Slice stre
 
     if (!call)
         return false;
-    call->stream = slice_from(call->subject.ptr + (stream.ptr - message->subject.ptr), stream.len);
+    set_stream(call, stream, message);
     call->held_until_ns = port->port.home->now_ns + LEADER_WAIT_NS;
     if (call->hops < REMOTE_HOPS_MAX / 2)
         api_run(call);
@@ -79,6 +88,32 @@ bool plain_call_after_catalog(ApiPort *port, const ApiEndpoint *endpoint, const 
     if (!call)
         return false;
     call->wait.done = on_catalog;
+    wait_add(&js->catalog_waits, &call->wait);
+    return true;
+}
+
+/* Other servers may have got the same message, so only a stream that serves here takes it. */
+static void on_catalog_if_served(Wait *wait, WaitEnd end) {
+    ApiCall *call = CONTAINER_OF(wait, ApiCall, wait);
+    const Stream *stream = end == WAIT_READY ? api_call_stream(call) : NULL;
+
+    if (stream && stream->is_started && !stream->is_in_doubt)
+        call->endpoint->run(call);
+    else
+        api_drop(call);
+}
+
+bool plain_call_after_doubt(ApiPort *port, const ApiEndpoint *endpoint, Slice stream,
+                            const Message *message) {
+    JetStream *js = port->api->js;
+
+    if (!is_from_leaf(message) && !is_from_hub(message))
+        return plain_call_after_catalog(port, endpoint, message);
+    ApiCall *call = jetstream_awaits_catalog(js) ? copy_to_call(port, endpoint, message) : NULL;
+    if (!call)
+        return false;
+    set_stream(call, stream, message);
+    call->wait.done = on_catalog_if_served;
     wait_add(&js->catalog_waits, &call->wait);
     return true;
 }
