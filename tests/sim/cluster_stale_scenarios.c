@@ -119,6 +119,20 @@ static void stale_copy_hears_no_meta_leader(void) {
     cluster_finish();
 }
 
+/* A has begun to serve, as it reached no peer. Then one tells it of its loss, and the other is
+ * down, so there is no meta leader. */
+static void stale_copy_is_found_out_late(void) {
+    begin_with_a_stale_copy(1, fault_roll_back);
+    server_end((a + 1) % world.count, END_KILL);
+    fault_isolate(a);
+    server_start(a);
+    world_run(ELECTIONS_MS);
+    fault_heal(a);
+    world_run(ELECTIONS_MS);
+    use_stale_copy(FAILOVER_MS);
+    cluster_finish();
+}
+
 static void hold_checkpoint_at_the_stream(void) {
     server_stream(a, book->name)->group.wants_index_file = true;
     world.servers[a].are_jobs_stalled = true;
@@ -227,6 +241,7 @@ const ClusterScenario cluster_stale_scenarios[] = {
     SCENARIO(stale_copy_is_read),
     SCENARIO(stale_copy_is_used_at_once),
     SCENARIO(stale_copy_hears_no_meta_leader),
+    SCENARIO(stale_copy_is_found_out_late),
     SCENARIO(stale_copy_is_being_saved),
     SCENARIO(stale_copy_meets_a_reload),
     SCENARIO(stale_copy_founds_its_group_again),

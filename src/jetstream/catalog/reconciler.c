@@ -9,7 +9,8 @@
  * start it is in doubt until the catalog is current, or until START_WAIT_NS have passed. Requests
  * for it wait as long, and so do those for streams that the server does not know
  * (jetstream_awaits_catalog). A damaged catalog may also have forgotten that the stream was scaled
- * or moved, so then the doubt lasts until the catalog is healed.
+ * or moved, so then the doubt lasts until the catalog is healed. It returns if a peer reveals the
+ * damage after the wait.
  */
 #include <string.h>
 
@@ -49,6 +50,7 @@ typedef struct Reconciler {
     JournalRead start_read;
     bool is_unconfirmed;     /* unreplicated streams wait for start_read, */
     bool holds_streams;      /* and there are some */
+    bool serves_unconfirmed; /* they have waited in vain, and no meta leader has come since */
     bool is_starting;        /* requests wait for start_read, */
     uint64_t start_until_ns; /* at most until then; 0 before the first tick */
 } Reconciler;
@@ -76,13 +78,25 @@ static void end_doubts(Worker *here, Mail *mail) {
     end_start(here, mail);
 }
 
-static void end_on_workers(Reconciler *reconciler, void (*end)(Worker *here, Mail *mail)) {
+static void renew_doubts(Worker *here, Mail *mail) {
+    JetStream *js = here->jetstream;
+    uint64_t group;
+    void *value;
+
+    mem_free(mail);
+    for (size_t at = 0; js && map64_next(&js->streams, &at, &group, &value);) {
+        Stream *stream = value;
+        if (stream->is_started && !stream->is_replicated)
+            stream_doubt(stream, true);
+    }
+}
+
+static void run_on_workers(Reconciler *reconciler, void (*run)(Worker *here, Mail *mail)) {
     Worker *home = reconciler->catalog->js->home;
 
-    reconciler->is_starting = false;
     for (unsigned i = 0; i < home->count; i++) {
         Mail *mail = mem_zalloc(sizeof *mail);
-        mail->arrive = end;
+        mail->arrive = run;
         worker_post(home, home->all[i], mail);
     }
     worker_fence(home);
@@ -92,12 +106,17 @@ static void end_start_wait(JournalRead *read) {
     Reconciler *reconciler = CONTAINER_OF(read, Reconciler, start_read);
 
     list_remove(&read->link);
-    reconciler->holds_streams = reconciler->is_unconfirmed = false;
-    end_on_workers(reconciler, end_doubts);
+    reconciler->holds_streams = reconciler->is_unconfirmed = reconciler->is_starting = false;
+    run_on_workers(reconciler, end_doubts);
 }
 
 static bool has_lost_creation(const Catalog *catalog) {
     return !catalog->group.replica && catalog->members && promise_has_lost_creation(catalog);
+}
+
+static void warn_of_lasting_doubt(void) {
+    LOG_WARNING("JetStream serves no stream with one replica until the catalog is healed", "%s",
+                "the store may have forgotten that they were moved or scaled");
 }
 
 /* No meta leader has confirmed the catalog in time. */
@@ -108,13 +127,21 @@ static void give_up_start_wait(Reconciler *reconciler) {
         if (reconciler->holds_streams)
             LOG_WARNING("JetStream serves streams with one replica without a meta leader", "%s",
                         "they may have been deleted meanwhile");
+        reconciler->serves_unconfirmed = reconciler->holds_streams;
         end_start_wait(&reconciler->start_read);
     } else if (reconciler->is_starting) {
         if (reconciler->holds_streams)
-            LOG_WARNING("JetStream serves no stream with one replica until the catalog is healed",
-                        "%s", "the store may have forgotten that they were moved or scaled");
-        end_on_workers(reconciler, end_start);
+            warn_of_lasting_doubt();
+        reconciler->is_starting = false;
+        run_on_workers(reconciler, end_start);
     }
+}
+
+static void hold_streams_again(Reconciler *reconciler) {
+    reconciler->serves_unconfirmed = false;
+    reconciler->holds_streams = reconciler->is_unconfirmed = true;
+    warn_of_lasting_doubt();
+    run_on_workers(reconciler, renew_doubts);
 }
 
 void reconciler_hold(Catalog *catalog, Stream *stream) {
@@ -149,10 +176,15 @@ bool reconciler_holds_streams(const Catalog *catalog) {
 }
 
 void reconciler_note_meta_leader(Catalog *catalog) {
-    if (!catalog->reconciler || !catalog->reconciler->is_unconfirmed)
+    Reconciler *reconciler = catalog->reconciler;
+
+    if (!reconciler)
         return;
-    list_remove(&catalog->reconciler->start_read.link);
-    journal_confirm(catalog->js->journal, &catalog->group, &catalog->reconciler->start_read);
+    reconciler->serves_unconfirmed = false;
+    if (!reconciler->is_unconfirmed)
+        return;
+    list_remove(&reconciler->start_read.link);
+    journal_confirm(catalog->js->journal, &catalog->group, &reconciler->start_read);
 }
 
 static void on_confirmed(JournalRead *read) {
@@ -248,6 +280,8 @@ static void on_timer(Timer *timer) {
         reconciler->start_until_ns = home->now_ns + START_WAIT_NS;
     if (reconciler->is_unconfirmed && home->now_ns >= reconciler->start_until_ns)
         give_up_start_wait(reconciler);
+    if (reconciler->serves_unconfirmed && journal_is_damaged(&catalog->group))
+        hold_streams_again(reconciler);
     reconciler->is_busy = false;
     if (catalog->group.replica && !catalog->seat.is_removed) {
         reconciler->is_busy = catalog_is_leading(catalog) && meta_members_tick(catalog);
