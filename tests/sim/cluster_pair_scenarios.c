@@ -272,6 +272,40 @@ static void fill_waits_for_a_hanging_disk(void) {
     cluster_finish();
 }
 
+/* The server, other than A, whose replica has a state; NOBODY: none has. */
+static unsigned filled_server(void) {
+    for (unsigned n = 0; n < world.count; n++) {
+        const Stream *stream = n == a ? NULL : server_stream(n, book->name);
+        if (stream && stream->group.index_applied && !stream->group.fill_index)
+            return n;
+    }
+    return NOBODY;
+}
+
+/* B's old log says that A is the only voter, and so needs no help. A needs B's vote. */
+static void one_of_two_goes_back_to_being_a_learner(void) {
+    begin(3);
+    a = watch_leader_of(book = cluster_make_book(BOOK_LOG, 1));
+    publish(a, book, 6);
+    (void)client_scale(a, book, 2);
+    for (uint64_t until_ms = world.now_ms + SETTLE_MS; (b = filled_server()) == NOBODY;
+         world_step(1))
+        if (world.now_ms > until_ms)
+            seed_fail("no replica is filled");
+    fault_isolate(b);
+    checkpoint(b);
+    fault_back_up(b);
+    fault_heal(b);
+    watch_until_settled(SETTLE_MS);
+    publish(a, book, 6);
+    world_run(FAILOVER_MS);
+    server_end(b, END_KILL);
+    world_run(ELECTIONS_MS);
+    (pick(2) ? fault_restore : fault_roll_back)(b);
+    server_start(b);
+    cluster_finish();
+}
+
 const ClusterScenario cluster_pair_scenarios[] = {
     SCENARIO(full_follower_misses_a_purge),
     SCENARIO(follower_uses_the_last_room),
@@ -283,5 +317,6 @@ const ClusterScenario cluster_pair_scenarios[] = {
     SCENARIO(purge_meets_a_fill_on_a_full_disk),
     SCENARIO(fill_waits_for_a_hanging_disk),
     SCENARIO(fill_leaves_the_last_room),
+    SCENARIO(one_of_two_goes_back_to_being_a_learner),
     {0},
 };

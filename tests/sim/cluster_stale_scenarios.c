@@ -235,6 +235,117 @@ static void store_goes_back_over_changes(void) {
     cluster_finish();
 }
 
+/* ---- a stream's whole life, with a fault at each step; then A's store goes back ---- */
+
+static void back_up_perhaps(void) {
+    if (pick(3) == 0)
+        fault_back_up(a);
+}
+
+static void disturb(unsigned n) {
+    const unsigned what = pick(12);
+    if (what < 3) {
+        restart(n, (ServerEnd)pick(3));
+    } else if (what < 4) {
+        cut_all_power();
+    } else if (what < 7 && world.servers[n].is_up) {
+        Stream *stream = server_stream(n, book->name);
+        if (stream && !stream->group.is_memory)
+            stream->group.wants_index_file = true;
+        world.servers[n].are_jobs_stalled = pick(2);
+        server_checkpoint(n);
+        world_run(pick(20));
+        if (what == 6)
+            restart(n, (ServerEnd)pick(2));
+    } else if (what < 8) {
+        fault_isolate(n);
+    } else {
+        back_up_perhaps();
+    }
+}
+
+static void replace_book(unsigned via) {
+    fault_heal_all();
+    watch_until_settled(3 * SETTLE_MS);
+    if (book)
+        must(client_delete(via, book), "a delete");
+    book = client_new_book((BookKind)pick(BOOK_KINDS), 1 + pick(3));
+    const bool is_restored = pick(2);
+    if (is_restored)
+        must(client_begin_restore(via, book), "the start of a restore");
+    const Request *made = (is_restored ? client_end_restore : client_create)(via, book);
+    world_run(pick(30));
+    back_up_perhaps();
+    must(made, "a create");
+    if (book->has_consumer != YES && book->kind < BOOK_MIXED)
+        (void)client_add_consumer(via, book);
+}
+
+static void take_disturbed_step(void) {
+    const unsigned via = pick(2) ? a : pick(world.count);
+    if (!book || pick(5) == 0)
+        replace_book(via);
+    else
+        change_replicas();
+    for (unsigned left = pick(5); left; left--) {
+        world_run(pick(2) ? pick(20) : pick(10 * RETRY_MS));
+        disturb(pick(2) ? a : pick(world.count));
+        if (pick(2))
+            work_through(pick(world.count), 20);
+    }
+    work_through(via, RETRY_MS);
+    back_up_perhaps();
+    if (pick(2))
+        fault_heal_all();
+    world_run(pick(2) * pick(2 * FAILOVER_MS));
+}
+
+/* Afterwards the stream has a replica on another server than A. */
+static void spread_book(void) {
+    char subject[64], body[32];
+    fault_heal_all();
+    watch_until_settled(3 * SETTLE_MS);
+    book->replicas = 1 + pick(3);
+    for (unsigned tries = 0; !client_wait(client_scale(a, book, book->replicas)); tries++)
+        if (tries == 40) /* a BOOK_MIXED may ask for a config that is refused */
+            seed_fail("a scaling fails");
+    watch_until_settled(3 * SETTLE_MS);
+    if (book->replicas > 1 || watch_leader_of(book) != a)
+        return;
+    (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.PEER.EVACUATE.%s", book->name);
+    (void)snprintf(body, sizeof body, "{\"peer\":\"n%u\"}", a);
+    must(client_ask(a, book, subject, body), "an evacuation");
+    world_run(RETRY_MS);
+    watch_until_settled(3 * SETTLE_MS);
+}
+
+static void changes_meet_a_store_that_went_back(void) {
+    world_begin(3 + pick(3));
+    watch_until_settled(SETTLE_MS);
+    fault_back_up(a = pick(world.count));
+    book = NULL;
+    for (unsigned left = 1 + pick(6); left; left--)
+        take_disturbed_step();
+    spread_book();
+    work_through(a, RETRY_MS);
+    world_run(FAILOVER_MS);
+    server_end(a, END_KILL);
+    world_run(pick(ELECTIONS_MS));
+    (pick(5) == 0 ? fault_wipe : pick(2) ? fault_restore : fault_roll_back)(a);
+    for (unsigned starts = 1 + pick(3); starts; starts--) {
+        restart(a, (ServerEnd)pick(3));
+        if (pick(2))
+            server_checkpoint(a);
+        world_run(pick(2) ? pick(5) : pick(10 * RETRY_MS));
+        if (pick(2))
+            change_replicas();
+        else if (book->replicas == 3 && pick(3) == 0)
+            (void)client_remove_peer(a, book, pick(world.count));
+        work_through(pick(2) ? a : pick(world.count), pick(2) ? 5 : 4 * RETRY_MS);
+    }
+    cluster_finish();
+}
+
 const ClusterScenario cluster_stale_scenarios[] = {
     SCENARIO(stale_copy_is_pulled),
     SCENARIO(stale_copy_gets_an_ack),
@@ -246,5 +357,6 @@ const ClusterScenario cluster_stale_scenarios[] = {
     SCENARIO(stale_copy_meets_a_reload),
     SCENARIO(stale_copy_founds_its_group_again),
     SCENARIO(store_goes_back_over_changes),
+    SCENARIO(changes_meet_a_store_that_went_back),
     {0},
 };

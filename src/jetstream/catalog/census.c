@@ -66,10 +66,12 @@ static bool meets_each_quorum(VoterSet voters, unsigned bits) {
 }
 
 /* A candidate asks the voters that it knows itself. A later change of members that only a lost or
- * damaged replica has applied does not help it. */
+ * damaged replica has applied does not help it. And a damaged replica may know only the voters of
+ * long ago, so its word does not stand in for that of a silent one. */
 bool census_has_quorum(const Census *census) {
     return census->best && is_majority(census->best->voters, ~census->unable) &&
-           (!census->best_able || is_majority(census->best_able->voters, ~census->unable));
+           (census->best_able ? is_majority(census->best_able->voters, ~census->unable)
+                              : census->silent == 0);
 }
 
 bool census_is_unborn(const Census *census) {

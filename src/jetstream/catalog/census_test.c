@@ -69,6 +69,22 @@ static void a_promotion_that_only_a_lost_replica_knows_gives_no_quorum(void **st
     }
 }
 
+/* B's store is from the time when it was a learner. */
+static void the_voters_in_a_damaged_log_prove_no_quorum(void **state) {
+    (void)state;
+    Group group = group_with_lost(0);
+
+    group.assignment.count = 2;
+    report(&group, B, 5, A)->damage = REPLICA_LOG_DAMAGED;
+    Census census = census_of(&group);
+    assert_false(census_has_quorum(&census));
+    assert_false(census_is_complete(&census));
+
+    report(&group, A, 9, A);
+    census = census_of(&group);
+    assert_true(census_has_quorum(&census));
+}
+
 static void a_rescue_waits_for_an_absent_majority_until_it_is_given_up(void **state) {
     (void)state;
     Group group = group_with_lost(A | B);
@@ -157,6 +173,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(two_of_three_voters_need_no_rescue),
         cmocka_unit_test(a_promotion_that_only_a_lost_replica_knows_gives_no_quorum),
+        cmocka_unit_test(the_voters_in_a_damaged_log_prove_no_quorum),
         cmocka_unit_test(a_rescue_waits_for_an_absent_majority_until_it_is_given_up),
         cmocka_unit_test(replicas_without_a_log_are_unborn_unless_one_is_to_found_the_group),
         cmocka_unit_test(a_damaged_replica_does_not_vouch_for_an_absent_one),
