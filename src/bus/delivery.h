@@ -8,13 +8,6 @@
 
 enum { RECEIVERS_MANY = 6 }; /* from here on, receivers share one encoding of a message */
 
-/* What a message for so many receivers spends of a turn's budget. Very many do not fit the
- * processor's caches, so each takes longer. */
-static inline size_t deliveries_units(size_t receivers) {
-    enum { RECEIVERS_CACHED = 2048, UNITS_UNCACHED = 3 };
-    return receivers > RECEIVERS_CACHED ? receivers * UNITS_UNCACHED : receivers;
-}
-
 /* The queue groups that may get a message from another server. */
 typedef struct Directions {
     const Slice *queues;
@@ -49,7 +42,7 @@ static inline const Message *deliveries_begin(uint32_t receivers, const Message 
     if (receivers < RECEIVERS_MANY)
         return message;
     if (receivers > CROWD_SHARE)
-        crowd_begin(bus->home, deliveries_units(receivers));
+        crowd_begin(bus->home, receivers);
     *room = *message;
     room->broadcast_id = ++bus->last_broadcast_id;
     return room;

@@ -93,7 +93,7 @@ void exchange_send_leaving(Bus *bus, bool has_leaving_ports);
 void exchange_send_stream_comes(Account *account);
 
 /* picks: those of other workers are skipped. deliveries: about what they cost that worker
- * (deliveries_units), if they are many; else 0. requester: as in unheard.h, if nobody else gets it;
+ * (crowd_units), if they are many; else 0. requester: as in unheard.h, if nobody else gets it;
  * else 0. */
 void exchange_send_message(Account *account, unsigned to_worker, Slice to, const Message *message,
                            const Pick *picks, size_t pick_count, uint32_t deliveries,

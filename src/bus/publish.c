@@ -304,7 +304,7 @@ static void deliver_groups(Fanout *fanout, const Matched *matched, size_t refs_w
 static void mail_workers(Fanout *fanout, Slice to) {
     Worker *home = fanout->account->bus->home;
     const uint32_t deliveries = fanout->most_there + (uint32_t)fanout->pick_count;
-    const uint32_t units = deliveries < RECEIVERS_MANY ? 0 : (uint32_t)deliveries_units(deliveries);
+    const uint32_t units = deliveries < RECEIVERS_MANY ? 0 : (uint32_t)crowd_units(deliveries);
     const bool is_only = fanout->receivers == 1 && fanout->pick_count == 0;
     const uint32_t requester = is_only ? unheard_requester(fanout->from, fanout->message) : 0;
     for (unsigned i = 0; i <= home->count; i++)
@@ -361,6 +361,6 @@ static size_t fan_out(Account *account, Slice to, const Message *message, Port *
     busy_leave(bus);
     matched_done(matched);
     if (fanout.receivers >= RECEIVERS_MANY) /* the limit on input bytes bounds the others */
-        worker_spend(bus->home, deliveries_units(fanout.receivers));
+        worker_spend(bus->home, crowd_units(fanout.receivers));
     return count_receivers(bus, fanout.receivers);
 }

@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "io/conn_rig.h"
+#include "io/crowd.h"
 #include "io/loop.h"
 
 /* So many that their output is written with few system calls, with a rest left over. */
@@ -111,6 +112,28 @@ static void each_is_sent_its_own(void **state) {
     }
     assert_int_equal(conn_pending_total(all[0]), 0);
     assert_null(owners[0].conn.out_first);
+}
+
+/* Messages for very many receivers spend the budget sooner, so they take more turns. */
+static void a_full_turn_writes_to_the_crowd_in_proportion_to_its_deliveries(void **state) {
+    static const struct {
+        size_t receivers, messages;
+        int writes;
+    } turns[] = {{1000, 66, CROWD_SHARE}, {11000, 2, CROWD_SHARE / 3}};
+    char room[16];
+    for (size_t k = 0; k < sizeof turns / sizeof turns[0]; k++) {
+        for (size_t message = 0; message < turns[k].messages; message++) {
+            crowd_begin(all[0], turns[k].receivers);
+            for (int i = 0; i < OWNERS; i++)
+                conn_append(&owners[i].conn, word_of(i, room));
+            crowd_end(all[0]);
+        }
+        worker_turn(all[0], false);
+        int writes = 0;
+        for (int i = 0; i < OWNERS; i++)
+            writes += owners[i].conn.pending_bytes == 0;
+        assert_int_equal(writes, turns[k].writes);
+    }
 }
 
 static void what_is_in_parts_goes_too_and_in_order(void **state) {
@@ -234,6 +257,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         WITH(each_is_sent_its_own),
         WITHOUT(each_is_sent_its_own),
+        WITH(a_full_turn_writes_to_the_crowd_in_proportion_to_its_deliveries),
         WITH(what_is_in_parts_goes_too_and_in_order),
         WITHOUT(what_is_in_parts_goes_too_and_in_order),
         WITH(who_takes_no_more_gets_the_rest_later),

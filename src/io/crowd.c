@@ -25,6 +25,7 @@ void crowd_init(Crowd *crowd) {
 void crowd_begin(Worker *home, size_t deliveries) {
     Crowd *crowd = &home->loop->crowd;
     crowd->deliveries += deliveries;
+    crowd->units += crowd_units(deliveries);
     if (crowd->depth++ == 0)
         crowd->mark = home->loop->out.appended;
 }
@@ -41,9 +42,12 @@ bool crowd_is_due(const Crowd *crowd) {
 
 void crowd_take_share(WorkerLoop *loop, List *due) {
     Crowd *crowd = &loop->crowd;
-    const bool was_full = crowd->deliveries >= WORKER_BUDGET / 2;
-    const unsigned share = was_full || crowd_is_due(crowd) ? CROWD_SHARE : 0;
-    crowd->deliveries = 0;
+    const bool was_full = crowd->units >= WORKER_BUDGET / 2;
+    /* Deliveries that fill turns sooner must not make more writes. */
+    const size_t share = was_full              ? CROWD_SHARE * crowd->deliveries / crowd->units
+                         : crowd_is_due(crowd) ? CROWD_SHARE
+                                               : 0;
+    crowd->deliveries = crowd->units = 0;
     for (unsigned i = 0; !list_is_empty(&crowd->conns); i++) {
         if (i >= share && crowd->bytes <= CROWD_BYTES_MAX) {
             if (was_full)

@@ -43,7 +43,7 @@ typedef struct Crowd {
     unsigned depth; /* of crowd_begin */
     uint64_t mark;  /* out.appended at the first of them */
     uint64_t bytes; /* what conns have pending, or more: it counts what other receivers got too */
-    size_t deliveries; /* of this turn */
+    size_t deliveries, units; /* of this turn */
     Timer pause;
 } Crowd;
 
