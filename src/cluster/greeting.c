@@ -4,6 +4,7 @@
 
 #include "io/process.h"
 #include "proto/base64.h"
+#include "tls/tls_names.h"
 
 enum { NONCE_BYTES = 16 };
 
