@@ -39,8 +39,8 @@ void stream_assignment_tick(Stream *stream);
 bool stream_end_founding(Stream *stream, bool leads);
 /* GroupOps.accepts */
 bool stream_accepts(const JournalGroup *group, uint64_t from);
-/* After the stream's group has left the journal. */
 /* Of a started stream without a replica: its group was founded long ago, and this copy is from the
  * time before. */
 bool stream_is_outdated(const Stream *stream);
+/* After the stream's group has left the journal. */
 void stream_assignment_free(Stream *stream);
